@@ -6,7 +6,18 @@ const { copy } = Buffer.prototype
 
 /** Copies a part between any byte arrays, without the view of it that `set` wants. */
 export function copyBytes(from: Uint8Array, start: number, end: number, to: Uint8Array, at: number): void {
-  copy.call(from as Buffer, to, at, start, end)
+  // A few bytes are across before a native call has begun.
+  if (end - start <= 32) for (let i = start; i < end; i++) to[at++] = from[i]
+  else copy.call(from as Buffer, to, at, start, end)
+}
+
+/** A part as an array of its own; the `slice` of a Buffer is a view. */
+export function copyOf(bytes: Uint8Array, start: number, end: number): Uint8Array {
+  const out = new Uint8Array(end - start)
+  // V8 keeps up to 64 bytes among its objects, and would have to move them out for a native call.
+  if (out.length <= 64) for (let i = 0; i < out.length; i++) out[i] = bytes[start + i]
+  else copyBytes(bytes, start, end, out, 0)
+  return out
 }
 
 export class ByteWriter {
@@ -38,9 +49,7 @@ export class ByteWriter {
   }
 
   copy(): Uint8Array {
-    const out = new Uint8Array(this.length)
-    out.set(this.bytes)
-    return out
+    return copyOf(this.buffer, 0, this.length)
   }
 
   u8(value: number): void {
@@ -127,10 +136,7 @@ export class ByteWriter {
   range(bytes: Uint8Array, start: number, end: number): void {
     const count = end - start
     this.reserve(count)
-    const b = this.buffer
-    let at = this.length
-    if (count <= 24) for (let i = start; i < end; i++) b[at++] = bytes[i]
-    else copyBytes(bytes, start, end, b, at)
+    copyBytes(bytes, start, end, this.buffer, this.length)
     this.length += count
   }
 

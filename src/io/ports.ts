@@ -156,6 +156,7 @@ export interface Socket {
   readonly remoteAddress: string
   /** Returns false when the peer reads too slowly: stop producing until `onDrain`. The bytes are not copied. */
   write(bytes: Uint8Array): boolean
+  /** Chunks are the handler's to keep: their memory is not used again. */
   onData(handler: (chunk: Uint8Array) => void): void
   onDrain(handler: () => void): void
   onClose(handler: (error: Error | undefined) => void): void

@@ -3,7 +3,7 @@
  *
  * Not here: protocols, TLS handshakes (tls.ts, loaded when first needed).
  */
-import { createServer, type Socket as NetSocket, connect as netConnect } from 'node:net'
+import { createServer, Socket as NetSocket, connect as netConnect } from 'node:net'
 import { basename, dirname } from 'node:path'
 import { assert, DbError } from '../../base/index.ts'
 import type { Listener, Network, SecureSocket, Socket, TlsClientOptions, TlsServerOptions } from '../ports.ts'
@@ -88,6 +88,15 @@ async function listenLocally(path: string, accept: (socket: Socket) => void): Pr
   }
 }
 
+/**
+ * Node hands a chunk to `push`, which emits it and then looks, in a tick of its own, whether there is more to be read. A
+ * socket that flows is being read anyway.
+ */
+function pushAtOnce(this: NetSocket, chunk: Uint8Array | null): boolean {
+  const flows = chunk !== null && this.readableFlowing === true && this.readableLength === 0
+  return (flows && this.emit('data', chunk)) || NetSocket.prototype.push.call(this, chunk)
+}
+
 export class TcpSocket implements Socket {
   readonly #socket: NetSocket
   readonly #local: boolean
@@ -99,6 +108,7 @@ export class TcpSocket implements Socket {
     socket.on('error', (error) => {
       this.#error = error
     })
+    socket.push = pushAtOnce
   }
 
   /** The stream below, for a layer that takes over; what comes in before it listens is held back. */

@@ -4,7 +4,7 @@
  *   accept ─► (TLS at once) ─► first messages ─► (TLS) ─► (SCRAM) ─► conversation ─► closed
  *               │ cancel request: acted on, closed
  *
- * An input chunk is dealt with in one synchronous pass, and its answers leave in one write at the end of the turn. Only
+ * An input chunk is dealt with in one synchronous pass, and its answers leave in one write (rounds.ts). Only
  * when a statement must wait, yields or outruns the reader does `#drive` take over; input that comes meanwhile is kept, up
  * to a limit.
  *
@@ -16,10 +16,10 @@ import { firstCertificate, parseVerifier, ScramServer, serverEndPoint } from '..
 import type { SqlDatabase, SqlSession } from '../../sql/session-api.ts'
 import { SaslExchange } from './authentication.ts'
 import { Conversation } from './conversation.ts'
-import type { Departures } from './departures.ts'
 import { FrameReader } from './frames.ts'
 import { flushBytes, Outbox } from './outbox.ts'
 import { applicationProtocol, localAddress } from './protocol.ts'
+import type { Rounds } from './rounds.ts'
 import * as messages from './server-messages.ts'
 import { readFirstMessage, type StartupMessage } from './startup.ts'
 
@@ -27,7 +27,7 @@ import { readFirstMessage, type StartupMessage } from './startup.ts'
 export interface ConnectionContext {
   readonly io: Io
   readonly database: SqlDatabase
-  readonly departures: Departures
+  readonly rounds: Rounds
   readonly messageBytes: number
   readonly authenticationTimeoutMs: number
   readonly tls: TlsServerOptions | undefined
@@ -65,6 +65,8 @@ export class Connection {
   #exchange: SaslExchange | undefined
   #session: SqlSession | undefined
   #conversation: Conversation | undefined
+  /** Input waits for the next round. */
+  #asking = false
   #busy = false
   #handling = false
   #flushScheduled = false
@@ -89,6 +91,7 @@ export class Connection {
 
   /** Ends the connection as soon as what runs on it is through. */
   stop(): void {
+    this.answer()
     if (this.#phase === 'closed') return
     if (this.#conversation === undefined) {
       this.#fatal(new DbError('admin_shutdown', 'terminating connection due to administrator command'))
@@ -112,12 +115,15 @@ export class Connection {
     socket.onData((chunk) => this.#receive(chunk))
     socket.onClose(() => {
       if (socket !== this.#socket) return
+      this.answer()
       this.#gone()
       this.#timer?.cancel()
     })
   }
 
   #receive(chunk: Uint8Array): void {
+    // Several chunks in one turn, as of a COPY, are not joined.
+    this.answer()
     if (this.#phase === 'closed') return
     if (this.#fresh) {
       this.#fresh = false
@@ -127,16 +133,26 @@ export class Connection {
       }
     }
     this.#frames.feed(chunk)
-    if (!this.#busy) {
-      const step = this.#pass()
-      if (step !== END) void this.#drive(step)
-      return
-    }
-    this.#frames.keep()
-    if (this.#frames.unread > keptBytes && !this.#paused) {
+    if (this.#conversation === undefined) this.#serve()
+    else if (!this.#busy) {
+      this.#asking = true
+      this.#context.rounds.answer(this)
+    } else if (this.#frames.unread > keptBytes && !this.#paused) {
       this.#paused = true
       this.#socket.pause()
     }
+  }
+
+  /** Deals with the input that waits for a round, if any does. */
+  answer(): void {
+    if (!this.#asking) return
+    this.#asking = false
+    if (this.#phase !== 'closed') this.#serve()
+  }
+
+  #serve(): void {
+    const step = this.#pass()
+    if (step !== END) void this.#drive(step)
   }
 
   /** Deals with the messages that are there. END: none left. WAIT, YIELD: something is under way. */
@@ -162,7 +178,7 @@ export class Connection {
         }
       }
       if (this.#conversation === undefined) this.#outbox.flush()
-      else if (this.#conversation.takeFlushDue()) this.#context.departures.add(this.#outbox)
+      else if (this.#conversation.takeFlushDue()) this.#context.rounds.flush(this.#outbox)
     } catch (error) {
       this.#fatal(asDbError(error))
     } finally {
@@ -176,7 +192,6 @@ export class Connection {
     const conversation = this.#conversation!
     const outbox = this.#outbox
     this.#busy = true
-    this.#frames.keep()
     while (step !== END) {
       if (conversation.takeFlushDue()) outbox.flush()
       try {

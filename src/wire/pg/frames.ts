@@ -5,8 +5,7 @@
  *   chunk 1  │ msg a │ msg b │ msg c, fir│            a, b: ranges of chunk 1
  *   chunk 2  │st half│ msg d │                        c: gathered; d: a range of chunk 2
  *
- * The range is valid until the next `next()`. A chunk is valid only while its data handler runs: whoever stops before
- * `next()` said false calls `keep()`.
+ * The range is valid until the next `next()`.
  *
  * Not here: what the bytes of a message mean.
  */
@@ -50,12 +49,6 @@ export class FrameReader {
   /** Bytes that were fed and not yet read as messages. */
   get unread(): number {
     return this.#input.length - this.#at + this.#filled
-  }
-
-  /** Copies what is unread out of the chunk, so that the chunk's owner may reuse it. */
-  keep(): void {
-    this.#input = this.#at < this.#input.length ? Buffer.from(this.#input.subarray(this.#at)) : none
-    this.#at = 0
   }
 
   /** Moves to the next whole message; false when more input is needed. Raises protocol_violation for a bad length. */

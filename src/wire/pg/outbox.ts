@@ -11,7 +11,7 @@
  *
  * Not here: who produces, and how it stops while `blocked`.
  */
-import { ByteWriter } from '../../encoding/index.ts'
+import { ByteWriter, copyBytes } from '../../encoding/index.ts'
 import type { Socket } from '../../io/index.ts'
 
 /** Output above this is flushed without waiting for the chunk's end; bytes. */
@@ -76,7 +76,7 @@ export class Outbox {
     let bytes: Buffer
     if (length <= copiedBytes) {
       bytes = Buffer.allocUnsafe(length)
-      writer.buffer.copy(bytes, 0, 0, length)
+      copyBytes(writer.buffer, 0, length, bytes, 0)
       if (length < end) writer.buffer.copyWithin(0, length, end)
     } else {
       bytes = writer.buffer.subarray(0, length)

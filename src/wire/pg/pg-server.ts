@@ -13,8 +13,8 @@ import { DbError } from '../../base/index.ts'
 import type { Io, Listener, Socket, TlsServerOptions } from '../../io/index.ts'
 import type { SqlDatabase } from '../../sql/session-api.ts'
 import { Connection, type ConnectionContext } from './connection.ts'
-import { Departures } from './departures.ts'
 import { applicationProtocol, defaultMessageBytes, localAddress } from './protocol.ts'
+import { Rounds } from './rounds.ts'
 
 export interface PgServerOptions {
   readonly io: Io
@@ -84,7 +84,7 @@ export class PgServer {
       get database() {
         return server!.#serving()
       },
-      departures: new Departures(options.io.tasks),
+      rounds: new Rounds(options.io.tasks),
       messageBytes: options.messageBytes ?? defaultMessageBytes,
       authenticationTimeoutMs: options.authenticationTimeoutMs ?? 60_000,
       tls: options.tls && { ...options.tls, protocol: applicationProtocol },

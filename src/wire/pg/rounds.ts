@@ -1,0 +1,57 @@
+/**
+ * Connections are served in rounds, one a turn of the loop: all are read, then all answered, then all written to.
+ *
+ *   turn   read a, read b, read c │ answer a, answer b, answer c │ write a, write b, write c
+ *
+ * The kernel's TCP and our executor push each other out of the processor's caches; this way they do so once a round
+ * instead of twice a statement. And a client with many connections is woken once for all of them.
+ *
+ * Source: Larus and Parkes, "Using Cohort Scheduling to Enhance Server Performance" (2002).
+ *
+ * Not here: output that is too long to wait (outbox.ts), statements that wait (connection.ts).
+ */
+import type { Tasks } from '../../io/index.ts'
+import type { Outbox } from './outbox.ts'
+
+interface Asking {
+  /** Deals with the input that has come; never throws. */
+  answer(): void
+}
+
+export class Rounds {
+  readonly #tasks: Tasks
+  #asking: Asking[] = []
+  #leaving: Outbox[] = []
+  #due = false
+
+  constructor(tasks: Tasks) {
+    this.#tasks = tasks
+  }
+
+  /** To be answered before the loop waits for input. */
+  answer(connection: Asking): void {
+    this.#asking.push(connection)
+    this.#schedule()
+  }
+
+  /** To be flushed before the loop waits for input. */
+  flush(outbox: Outbox): void {
+    this.#leaving.push(outbox)
+    this.#schedule()
+  }
+
+  #schedule(): void {
+    if (this.#due) return
+    this.#due = true
+    void this.#tasks.yield().then(this.#round)
+  }
+
+  readonly #round = (): void => {
+    for (const connection of this.#asking) connection.answer()
+    const leaving = this.#leaving
+    this.#asking = []
+    this.#leaving = []
+    this.#due = false
+    for (const outbox of leaving) outbox.flush()
+  }
+}

@@ -158,8 +158,16 @@ export class MergedCursor implements EngineCursor {
   }
 }
 
+/** Memory of a short array, which V8 keeps among its objects, has to move before Node may read it: that takes longer. */
+const short = Buffer.allocUnsafeSlow(64)
+
 /** A key as a string of its bytes: what maps are keyed by; compares as the bytes do. */
 export function keyText(bytes: Uint8Array, start: number, end: number): string {
+  const length = end - start
+  if (length <= short.length) {
+    for (let i = 0; i < length; i++) short[i] = bytes[start + i]
+    return short.toString('latin1', 0, length)
+  }
   return Buffer.from(bytes.buffer, bytes.byteOffset + start, end - start).toString('latin1')
 }
 

@@ -76,28 +76,45 @@ export interface OverlayRange {
   valueEnd: number
 }
 
+const rowWords = 5
+
 /**
  * Rows appended in ascending key order (COPY, row ids): kept as offsets only, without an object or a string each, until
  * somebody looks at the storage.
  */
 class Run {
   count = 0
-  readonly slabs: Slab[] = []
-  slab = new Uint16Array(8)
-  keyStart = new Int32Array(8)
-  keyEnd = new Int32Array(8)
-  valueEnd = new Int32Array(8)
-  statement = new Int32Array(8)
+  readonly #slabs: Slab[] = []
+  /** For each row: slab │ key start │ key end, where the value starts │ value end │ statement. */
+  #words = new Int32Array(2 * rowWords)
 
   add(slab: Slab, keyStart: number, keyEnd: number, valueEnd: number, statement: number): void {
-    if (this.count === this.keyStart.length) this.#grow()
-    if (this.slabs[this.slabs.length - 1] !== slab) this.slabs.push(slab)
-    const i = this.count++
-    this.slab[i] = this.slabs.length - 1
-    this.keyStart[i] = keyStart
-    this.keyEnd[i] = keyEnd
-    this.valueEnd[i] = valueEnd
-    this.statement[i] = statement
+    const at = this.count++ * rowWords
+    if (at === this.#words.length) {
+      const grown = new Int32Array(2 * at)
+      grown.set(this.#words)
+      this.#words = grown
+    }
+    if (this.#slabs.at(-1) !== slab) this.#slabs.push(slab)
+    const words = this.#words
+    words[at] = this.#slabs.length - 1
+    words[at + 1] = keyStart
+    words[at + 2] = keyEnd
+    words[at + 3] = valueEnd
+    words[at + 4] = statement
+  }
+
+  slab(i: number): Slab {
+    return this.#slabs[this.#words[i * rowWords]]
+  }
+  keyStart(i: number): number {
+    return this.#words[i * rowWords + 1]
+  }
+  keyEnd(i: number): number {
+    return this.#words[i * rowWords + 2]
+  }
+  valueEnd(i: number): number {
+    return this.#words[i * rowWords + 3]
   }
 
   /** Whether a key comes after the last one. */
@@ -120,9 +137,9 @@ class Run {
 
   /** Above, at or below 0 as the key comes after, is or comes before row `i`'s. */
   #compare(key: Uint8Array, length: number, i: number): number {
-    const { bytes } = this.slabs[this.slab[i]]
-    const start = this.keyStart[i]
-    const n = this.keyEnd[i] - start
+    const { bytes } = this.slab(i)
+    const start = this.keyStart(i)
+    const n = this.keyEnd(i) - start
     for (let k = 0; k < n && k < length; k++) if (key[k] !== bytes[start + k]) return key[k] - bytes[start + k]
     return length - n
   }
@@ -131,36 +148,21 @@ class Run {
     return new OverlayVersion(
       partition,
       key,
-      this.slabs[this.slab[i]],
-      this.keyStart[i],
-      this.keyEnd[i],
-      this.keyEnd[i],
-      this.valueEnd[i],
-      this.statement[i],
+      this.slab(i),
+      this.keyStart(i),
+      this.keyEnd(i),
+      this.keyEnd(i),
+      this.valueEnd(i),
+      this.#words[i * rowWords + 4],
       undefined,
     )
   }
 
   key(i: number): string {
-    const { bytes } = this.slabs[this.slab[i]]
-    return Buffer.from(bytes.buffer, bytes.byteOffset + this.keyStart[i], this.keyEnd[i] - this.keyStart[i]).toString(
+    const { bytes } = this.slab(i)
+    return Buffer.from(bytes.buffer, bytes.byteOffset + this.keyStart(i), this.keyEnd(i) - this.keyStart(i)).toString(
       'latin1',
     )
-  }
-
-  #grow(): void {
-    const double = (a: Int32Array<ArrayBuffer>): Int32Array<ArrayBuffer> => {
-      const out = new Int32Array(a.length * 2)
-      out.set(a)
-      return out
-    }
-    const slab = new Uint16Array(this.slab.length * 2)
-    slab.set(this.slab)
-    this.slab = slab
-    this.keyStart = double(this.keyStart)
-    this.keyEnd = double(this.keyEnd)
-    this.valueEnd = double(this.valueEnd)
-    this.statement = double(this.statement)
   }
 }
 
@@ -285,11 +287,11 @@ export class Overlay {
     const valueLength = value === undefined ? 0 : valueEnd - valueStart
     const slab = this.#room(key.length + valueLength)
     const start = this.#at
-    slab.bytes.set(key, start)
+    copyBytes(key, 0, key.length, slab.bytes, start)
     let at = start + key.length
     let from = -1
     if (value !== undefined) {
-      slab.bytes.set(valueStart === 0 && valueEnd === value.length ? value : value.subarray(valueStart, valueEnd), at)
+      copyBytes(value, valueStart, valueEnd, slab.bytes, at)
       from = at
       at += valueLength
     }
@@ -313,11 +315,11 @@ export class Overlay {
     if (partition.newest.size > partition.settled || !run.follows(key, keyLength)) return false
     const slab = this.#room(keyLength + valueLength)
     const start = this.#at
-    copy(key, keyLength, slab.bytes, start)
-    copy(value, valueLength, slab.bytes, start + keyLength)
+    copyBytes(key, 0, keyLength, slab.bytes, start)
+    copyBytes(value, 0, valueLength, slab.bytes, start + keyLength)
     this.#at = start + keyLength + valueLength
     this.bytes += keyLength + valueLength
-    const last = this.#undo[this.#undo.length - 1]
+    const last = this.#undo.at(-1)
     if (
       this.#undo.length <= this.#sealed ||
       last === undefined ||
@@ -377,11 +379,11 @@ export class Overlay {
     const range: OverlayRange = { bytes: new Uint8Array(0), keyStart: 0, keyEnd: 0, valueStart: 0, valueEnd: 0 }
     for (const { newest, run, settled } of this.#partitions.values()) {
       for (let i = settled; run !== undefined && i < run.count; i++) {
-        range.bytes = run.slabs[run.slab[i]].bytes
-        range.keyStart = run.keyStart[i]
-        range.keyEnd = run.keyEnd[i]
-        range.valueStart = run.keyEnd[i]
-        range.valueEnd = run.valueEnd[i]
+        range.bytes = run.slab(i).bytes
+        range.keyStart = run.keyStart(i)
+        range.keyEnd = run.keyEnd(i)
+        range.valueStart = run.keyEnd(i)
+        range.valueEnd = run.valueEnd(i)
         yield range
       }
       for (const version of newest.values()) {
@@ -403,8 +405,8 @@ export class Overlay {
     set.reserve(this.bytes, entries)
     for (const { newest, run, settled } of this.#partitions.values()) {
       for (let i = settled; run !== undefined && i < run.count; i++) {
-        const { bytes } = run.slabs[run.slab[i]]
-        set.putRange(bytes, run.keyStart[i], run.keyEnd[i], run.keyEnd[i], run.valueEnd[i])
+        const { bytes } = run.slab(i)
+        set.putRange(bytes, run.keyStart(i), run.keyEnd(i), run.keyEnd(i), run.valueEnd(i))
       }
       newest.forEach((v) => {
         if (v.valueStart < 0) set.deleteRange(v.slab.bytes, v.keyStart, v.keyEnd)
@@ -450,11 +452,6 @@ function visible(version: OverlayVersion | undefined, before: number): OverlayVe
   let v = version
   while (v !== undefined && v.statement >= before) v = v.older
   return v
-}
-
-function copy(from: Uint8Array, length: number, to: Uint8Array, at: number): void {
-  if (length <= 32) for (let i = 0; i < length; i++) to[at + i] = from[i]
-  else copyBytes(from, 0, length, to, at)
 }
 
 function byCode(a: string, b: string): number {

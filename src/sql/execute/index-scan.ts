@@ -3,7 +3,7 @@
  * by it, unless entries hold all that is asked for (entry-reader.ts). The primary key's entries are the rows themselves, so that ranges of it come in batches of rows.
  */
 import { END, ROW, type Step, WAIT, YIELD } from '../../base/index.ts'
-import { ByteWriter } from '../../encoding/index.ts'
+import { ByteWriter, copyOf } from '../../encoding/index.ts'
 import type { EngineCursor } from '../../storage/index.ts'
 import type { Value } from '../types/type.ts'
 import { EntryReader } from './entry-reader.ts'
@@ -180,7 +180,7 @@ export class IndexScan extends BatchedScan {
         this.#setRowKey(batch.slabs[batch.slab[i]].bytes, batch.valueStart[i], batch.valueEnd[i])
         this.#fetching = true
       }
-      const key = this.#rowKey.bytes
+      const key = this.#rowKey.copy()
       const step = x.tx.get(key)
       if (step === WAIT) return this.#wait(x)
       this.#fetching = false
@@ -231,7 +231,7 @@ export class IndexScan extends BatchedScan {
     const { batch } = this
     const slab = batch.slabs[batch.slab[i]]
     this.decoder!.decode(x.r, slab.bytes, slab.view, batch.valueStart[i])
-    if (this.#pseudo) this.pseudo(x, () => slab.bytes.subarray(batch.keyStart[i], batch.keyEnd[i]), batch.timestamps[i])
+    if (this.#pseudo) this.pseudo(x, () => copyOf(slab.bytes, batch.keyStart[i], batch.keyEnd[i]), batch.timestamps[i])
   }
 
   #wait(x: Execution): Step {
@@ -262,9 +262,7 @@ export class IndexScan extends BatchedScan {
       this.#codec.write(i, value, key)
     }
     // Never used again: the transaction keeps it, among what it relies on, locks and writes.
-    const only = new Uint8Array(key.length)
-    for (let i = 0; i < only.length; i++) only[i] = key.buffer[i]
-    return only
+    return key.copy()
   }
 
   #makeSpans(x: Execution): KeySpan[] {

@@ -97,7 +97,7 @@ export class RowWriter {
   readonly #key = new ByteWriter(64)
   readonly #index = new ByteWriter(64)
   readonly #row = new ByteWriter(256)
-  #packed: Value[] = []
+  readonly #packed: Value[] = []
 
   constructor(options: WriterOptions) {
     this.options = options
@@ -457,7 +457,6 @@ export class RowWriter {
     row.reset()
     const columns = access.descriptor.layouts[access.current.id]
     const packed = this.#packed
-    packed.length = columns.length
     for (let i = 0; i < columns.length; i++) packed[i] = values[columns[i] - 1]
     access.current.write(packed, row)
     return row

@@ -7,6 +7,7 @@
  * Not here: scans of key ranges (index-scan.ts).
  */
 import { END, ROW, type Step, WAIT, YIELD } from '../../base/index.ts'
+import { copyOf } from '../../encoding/index.ts'
 import type { EngineCursor, EntryBatch } from '../../storage/index.ts'
 import { gathered } from '../../transaction/index.ts'
 import type { RelationDescriptor } from '../catalog/descriptors.ts'
@@ -76,14 +77,13 @@ export abstract class TableScan extends Operator {
       this.#key >= 0 || this.#xmin >= 0 || this.#tableoid >= 0 || this.options.registers.has(presenceColumn)
   }
 
-  /** Sets the pseudo columns that the plan asks for. @param key may be a view that changes with the next row. */
+  /** Sets the pseudo columns that the plan asks for. @param key stays as it is: sorted and hashed rows keep theirs. */
   protected pseudo(x: Execution, key: () => Uint8Array, timestamp: number): void {
     const presence = this.options.registers.get(presenceColumn)
     if (presence !== undefined) x.r[presence] = true
     if (this.#xmin >= 0) x.r[this.#xmin] = timestamp % 0x1_0000_0000
     if (this.#tableoid >= 0) x.r[this.#tableoid] = this.options.access.descriptor.oid
-    // A copy: rows that are sorted or hashed are asked for their keys later. Buffers' own `slice` makes none.
-    if (this.#key >= 0) x.r[this.#key] = new Uint8Array(key())
+    if (this.#key >= 0) x.r[this.#key] = key()
   }
 
   protected details(): [string, string][] {
@@ -232,7 +232,7 @@ export class SeqScan extends BatchedScan {
       if (this.gathered !== undefined) return
     }
     this.decoder!.decode(x.r, slab.bytes, slab.view, batch.valueStart[i])
-    if (this.#pseudo) this.pseudo(x, () => slab.bytes.subarray(batch.keyStart[i], batch.keyEnd[i]), batch.timestamps[i])
+    if (this.#pseudo) this.pseudo(x, () => copyOf(slab.bytes, batch.keyStart[i], batch.keyEnd[i]), batch.timestamps[i])
   }
 
   fill(x: Execution): Step {

@@ -16,6 +16,8 @@ import type { PreparedStatement } from './statements.ts'
 /** Characters of a statement that takes so long to bind and to plan that others are served in between. */
 const longStatement = 10_000
 
+const tags = { select: 'SELECT', insert: 'INSERT 0', update: 'UPDATE', delete: 'DELETE', merge: 'MERGE' }
+
 type State = 'new' | 'bound' | 'locking' | 'running' | 'checking' | 'delivering' | 'committing' | 'done'
 
 export class QueryPortal implements Portal {
@@ -145,7 +147,7 @@ export class QueryPortal implements Portal {
     if (this.#state === 'running') {
       const { writes, fields } = this.#plan!
       if (maxRows > 0 && writes && fields !== undefined && this.#rows === 0) this.#kept ??= []
-      const step = this.#kept === undefined ? this.#pull(sink, maxRows) : this.#pull(this.#keeping, 0)
+      const step = this.#kept === undefined ? this.#pull(sink, maxRows) : this.#pull(this.#keeping(), 0)
       if (step !== END) return step
       this.#state = 'checking'
     }
@@ -174,15 +176,17 @@ export class QueryPortal implements Portal {
     return END
   }
 
-  readonly #keeping: RowSink = {
-    row: (r) => {
-      const row: Value[] = []
-      for (const { slot } of this.#fields ?? this.#plan!.fields!) row[slot] = r[slot]
-      this.#kept!.push(row)
-      this.#x!.grow(48 + 16 * row.length)
-      return true
-    },
-    copyOut: () => true,
+  #keeping(): RowSink {
+    return {
+      row: (r) => {
+        const row: Value[] = []
+        for (const { slot } of this.#fields ?? this.#plan!.fields!) row[slot] = r[slot]
+        this.#kept!.push(row)
+        this.#x!.grow(48 + 16 * row.length)
+        return true
+      },
+      copyOut: () => true,
+    }
   }
 
   #begin(): void {
@@ -317,16 +321,7 @@ export class QueryPortal implements Portal {
     const plan = this.#plan!
     this.#session.noteSeen(x.tx.snapshot)
     plan.operator.close(x)
-    switch (plan.command) {
-      case 'select':
-        this.tag = `SELECT ${this.#rows - this.#reported}`
-        break
-      case 'insert':
-        this.tag = `INSERT 0 ${x.affected}`
-        break
-      default:
-        this.tag = `${plan.command.toUpperCase()} ${x.affected}`
-    }
+    this.tag = `${tags[plan.command]} ${plan.command === 'select' ? this.#rows - this.#reported : x.affected}`
   }
 
   #release(): void {

@@ -364,8 +364,10 @@ export class Session implements SqlSession, ExecutionSession {
     this.timeouts.idleInTransaction = this.settings.number('idle_in_transaction_session_timeout')
     this.maxStaleness = this.settings.number('lattice.max_staleness')
     this.planCache = this.settings.on('lattice.plan_cache')
-    const isolation = this.settings.get('default_transaction_isolation') as Isolation | 'read uncommitted'
-    this.#defaultIsolation = isolation === 'read uncommitted' ? 'read committed' : isolation
+    const isolation = this.settings.get('default_transaction_isolation')
+    // Literals are compared by their address, and this is compared several times a statement.
+    this.#defaultIsolation =
+      (['repeatable read', 'serializable'] as const).find((level) => level === isolation) ?? 'read committed'
     this.#defaultReadOnly = this.settings.on('default_transaction_read_only')
   }
 

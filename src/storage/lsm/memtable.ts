@@ -250,8 +250,9 @@ export class Memtable implements Slab {
     }
     if (low === count || words[node + wordsAt + low] > wanted) return low
     let high = count
+    // Of a key with many versions the newest is wanted, the first: each other one looked at is a cache miss.
+    let middle = low
     while (low < high) {
-      const middle = (low + high) >>> 1
       const word = words[node + wordsAt + middle]
       let before: boolean
       if (word !== wanted) before = word < wanted
@@ -268,6 +269,7 @@ export class Memtable implements Slab {
       }
       if (before) low = middle + 1
       else high = middle
+      middle = (low + high) >>> 1
     }
     return low
   }

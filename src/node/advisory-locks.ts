@@ -147,12 +147,12 @@ export class AdvisoryLocks {
     const { advisory } = this.#opened.store
     const owner = this.#owner(`${from}:${session}`)
     if (act === 'unlock') {
-      advisory.releaseOnce(owner, key, mode)
+      advisory.release(owner, key, mode)
       return true
     }
     if (this.#leaderOf(key) !== this.#nodeId)
       throw new DbError('object_not_in_prerequisite_state', 'this node does not lead the place of advisory locks')
-    if (advisory.modesOf(owner, key) & (1 << mode)) return true
+    if (advisory.holds(owner, key, mode)) return true
     if (act === 'again') return advisory.tryAcquire(owner, key, mode)
     this.#noteLead()
     if (this.#othersLed && this.#opened.host.now() - this.#ledSince < graceMicros)
@@ -226,7 +226,7 @@ export class AdvisoryLocks {
       try {
         const request: Request = { act: 'wanted', session: 0, key: '', mode: 0, names }
         const unwanted = new Set((await this.#ask(node, request)) as unknown as string[])
-        for (const { name, key, mode, owner } of list) if (unwanted.has(name)) advisory.releaseOnce(owner, key, mode)
+        for (const { name, key, mode, owner } of list) if (unwanted.has(name)) advisory.release(owner, key, mode)
       } catch (error) {
         if (!(error instanceof DbError)) throw error
       }

@@ -1,6 +1,8 @@
 /**
- * The transactions under way. Each knows its place: joining and leaving, which every statement may do, allocate nothing,
- * while a Set that empties and fills makes its table anew each time.
+ * The transactions under way. Each knows its place: joining and leaving, which every statement may do, allocate nothing.
+ *
+ * A Set would make its table anew again and again, and V8 links the old one to the new one: as soon as one of them has
+ * become old garbage, all that come after it live on, with the transactions in them, until the next full collection.
  */
 export class ActiveTransactions<T extends { place: number }> {
   readonly #list: T[] = []

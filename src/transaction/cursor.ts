@@ -3,11 +3,12 @@
  *
  *   engine   a    c d     f          overlay   b   c'  ✗d          result   a b c' f
  *
- * Scans of untouched storages use the engine's cursor as it is.
+ * Scans of untouched spans use the engine's cursor as it is.
  */
 import { END, ROW, type Step, WAIT } from '../base/index.ts'
-import type { EngineCursor, EntryBatch, Slab } from '../storage/index.ts'
-import type { Overlay } from './overlay.ts'
+import type { EngineCursor, EntryBatch, Slab, Span } from '../storage/index.ts'
+import { type Overlay, storageId } from './overlay.ts'
+import type { KeyWalk } from './sorted-keys.ts'
 
 export const batchCapacity = 1024
 const capacity = batchCapacity
@@ -40,43 +41,41 @@ export class MergedBatch implements EntryBatch {
   }
 }
 
-export class MergedCursor implements EngineCursor {
+/**
+ * The engine's cursor over a span of one storage, with what the transaction has written there.
+ *
+ * @param before statement number: only versions of earlier statements are seen.
+ */
+export function withOwnWrites(
+  cursor: EngineCursor,
+  overlay: Overlay,
+  { start, end }: Span,
+  before: number,
+  reverse: boolean,
+): EngineCursor {
+  const storage = storageId(start)
+  if (!overlay.hasStorage(storage)) return cursor
+  const own = overlay.walk(storage, keyText(start, 0, start.length), end && keyText(end, 0, end.length), reverse)
+  return own === undefined ? cursor : new MergedCursor(cursor, overlay, storage, own, before)
+}
+
+class MergedCursor implements EngineCursor {
   readonly batch = new MergedBatch()
   readonly #engine: EngineCursor
   readonly #overlay: Overlay
   readonly #storage: number
   readonly #before: number
-  readonly #reverse: boolean
-  readonly #keys: readonly string[]
-  /** Next overlay key, and where they end (exclusive; -1 when reverse). */
-  #at: number
-  #stop: number
-  readonly #low: number
-  readonly #high: number
+  readonly #own: KeyWalk
   #engineAt = 0
   #engineKey: string | undefined
   #engineDone = false
 
-  /** @param before statement number: only versions of earlier statements are seen. */
-  constructor(
-    engine: EngineCursor,
-    overlay: Overlay,
-    storage: number,
-    start: string,
-    end: string | undefined,
-    before: number,
-    reverse: boolean,
-  ) {
+  constructor(engine: EngineCursor, overlay: Overlay, storage: number, own: KeyWalk, before: number) {
     this.#engine = engine
     this.#overlay = overlay
     this.#storage = storage
+    this.#own = own
     this.#before = before
-    this.#reverse = reverse
-    this.#keys = overlay.keys(storage)
-    this.#low = lowerBound(this.#keys, start)
-    this.#high = end === undefined ? this.#keys.length : lowerBound(this.#keys, end)
-    this.#at = reverse ? this.#high - 1 : this.#low
-    this.#stop = reverse ? this.#low - 1 : this.#high
   }
 
   next(limit = capacity): Step {
@@ -98,11 +97,11 @@ export class MergedCursor implements EngineCursor {
         }
         if (!this.#engineDone) this.#engineKey = this.#readEngineKey()
       }
-      const own = this.#at === this.#stop ? undefined : this.#keys[this.#at]
+      const own = this.#own.key
       const theirs = this.#engineKey
       if (own === undefined && theirs === undefined) break
-      if (own !== undefined && (theirs === undefined || own === theirs || own < theirs !== this.#reverse)) {
-        this.#at += this.#reverse ? -1 : 1
+      if (own !== undefined && (theirs === undefined || own === theirs || own < theirs !== this.#own.reverse)) {
+        this.#own.advance()
         const version = this.#overlay.version(this.#storage, own, this.#before)
         // Not written before this statement: the engine's version, if any, shows.
         if (version === undefined) continue
@@ -128,9 +127,7 @@ export class MergedCursor implements EngineCursor {
   }
 
   seek(key: Uint8Array): void {
-    const text = keyText(key, 0, key.length)
-    const position = Math.min(Math.max(lowerBound(this.#keys, text), this.#low), this.#high)
-    this.#at = this.#reverse ? position - 1 : position
+    this.#own.seek(keyText(key, 0, key.length))
     this.#engine.seek(key)
     this.#engineAt = 0
     this.#engine.batch.count = 0
@@ -174,15 +171,4 @@ export function keyText(bytes: Uint8Array, start: number, end: number): string {
 /** The key that a text stands for. */
 export function textKey(text: string): Uint8Array {
   return Buffer.from(text, 'latin1')
-}
-
-function lowerBound(keys: readonly string[], key: string): number {
-  let low = 0
-  let high = keys.length
-  while (low < high) {
-    const mid = (low + high) >> 1
-    if (keys[mid] < key) low = mid + 1
-    else high = mid
-  }
-  return low
 }

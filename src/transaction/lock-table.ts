@@ -1,7 +1,7 @@
 /**
  * Lock tables: rows, tables and advisory keys, each with PostgreSQL's modes and conflicts ("Explicit Locking" in its
- * manual). Requests are granted first come, first served; a request that would close a cycle of waits fails at once
- * with deadlock_detected, so a cycle never stands.
+ * manual). Requests that conflict are granted first come, first served, unless that order itself closes a cycle of
+ * waits. A request that closes any other cycle fails at once with deadlock_detected, so a cycle never stands.
  *
  * Locks only schedule: what decides at commit is the transaction's validated set.
  *
@@ -48,39 +48,60 @@ export class LockOwner {
   }
 }
 
-interface Holder {
-  readonly owner: LockOwner
-  /** A bit for each mode held. */
-  modes: number
-  /** How often the owner took the lock; advisory locks count. */
-  count: number
-}
-
 /** Most locks have no queue of their own. */
 const nobody: LockWait[] = []
 
 class Lock {
   readonly key: string
-  readonly holders: Holder[]
+  /** Side by side, not as objects: every transaction that uses a table is among its holders, and looks through them. */
+  readonly holders: LockOwner[]
+  /** A bit for each mode that the holder has. */
+  readonly modes: number[]
   queue = nobody
 
-  constructor(key: string, holder: Holder) {
+  constructor(key: string, holder: LockOwner, modes: number) {
     this.key = key
     this.holders = [holder]
+    this.modes = [modes]
   }
 
-  heldBy(owner: LockOwner): Holder | undefined {
-    const { holders } = this
-    for (let i = 0; i < holders.length; i++) if (holders[i].owner === owner) return holders[i]
-    return undefined
+  modesOf(owner: LockOwner): number {
+    const at = this.holders.indexOf(owner)
+    return at < 0 ? 0 : this.modes[at]
   }
 
-  drop(holder: Holder): void {
-    const { holders } = this
-    const last = holders.pop()!
-    if (last !== holder) holders[holders.indexOf(holder)] = last
+  /** Whether somebody else holds one of the modes. */
+  othersHold(owner: LockOwner, modes: number): boolean {
+    for (let i = 0; i < this.modes.length; i++)
+      if ((this.modes[i] & modes) !== 0 && this.holders[i] !== owner) return true
+    return false
+  }
+
+  add(owner: LockOwner, modes: number): void {
+    const at = this.holders.indexOf(owner)
+    if (at >= 0) this.modes[at] |= modes
+    else {
+      this.holders.push(owner)
+      this.modes.push(modes)
+    }
+  }
+
+  /** False when the owner is no holder. */
+  remove(owner: LockOwner, modes: number): boolean {
+    const at = this.holders.indexOf(owner)
+    if (at < 0) return false
+    this.modes[at] &= ~modes
+    if (this.modes[at] !== 0) return true
+    const last = this.holders.length - 1
+    this.holders[at] = this.holders[last]
+    this.modes[at] = this.modes[last]
+    this.holders.pop()
+    this.modes.pop()
+    return true
   }
 }
+
+const allModes = 0xff
 
 /** Locks that nobody holds stay while there are no more: a table is locked again and again. */
 const keptLocks = 256
@@ -153,55 +174,43 @@ export class LockTable {
       owner.waiting = undefined
       return true
     }
-    const lock = this.#locks.get(key)
-    if (lock === undefined) {
-      this.#locks.set(key, new Lock(key, { owner, modes: 1 << mode, count: 1 }))
-      return true
-    }
-    if (this.#compatible(lock, owner, mode) && (lock.queue.length === 0 || lock.heldBy(owner) !== undefined)) {
-      this.#grant(lock, owner, mode)
-      return true
-    }
+    if (this.#take(owner, key, mode)) return true
+    const lock = this.#locks.get(key)!
     const waiting = new LockWait(owner, mode, lock, this)
     if (lock.queue === nobody) lock.queue = []
-    // An owner that strengthens its lock goes first: those queued wait for it anyway.
-    if (lock.heldBy(owner) !== undefined) lock.queue.unshift(waiting)
-    else lock.queue.push(waiting)
+    lock.queue.splice(this.#placeOf(lock, owner), 0, waiting)
     owner.waiting = waiting
-    if (closesCycle(owner)) {
-      owner.waiting = undefined
-      this.abandon(waiting)
-      throw new DbError('deadlock_detected', 'deadlock detected', {
-        detail: `Process ${owner.id} waits for ${this.#describe(key)}, held by a process that waits for it.`,
-        hint: 'See server log for query details.',
-      })
+    for (let cycle = cycleOf(waiting); cycle !== undefined; cycle = cycleOf(waiting)) {
+      const polite = cycle.find((one) => one.table.#isFree(one))
+      if (polite === undefined) {
+        this.giveUp(owner)
+        throw new DbError('deadlock_detected', 'deadlock detected', {
+          detail: `Process ${owner.id} waits for ${this.#describe(key)}, held by a process that waits for it.`,
+          hint: 'Retry the transaction. Transactions that take their locks in one order do not deadlock.',
+        })
+      }
+      grant(polite)
     }
-    return false
+    if (waiting.granted) owner.waiting = undefined
+    return waiting.granted
   }
 
   /** Like `acquire`, but answers false instead of waiting. */
   tryAcquire(owner: LockOwner, key: string, mode: number): boolean {
-    const lock = this.#locks.get(key)
-    if (lock !== undefined && !this.#compatible(lock, owner, mode)) return false
-    if (lock !== undefined && lock.queue.length > 0 && lock.heldBy(owner) === undefined) return false
-    return this.acquire(owner, key, mode)
+    return this.#take(owner, key, mode) && (owner.waiting === undefined || this.acquire(owner, key, mode))
   }
 
-  /** Gives up everything the owner holds on the key. */
-  release(owner: LockOwner, key: string): void {
+  /** Gives up a mode of the key; without one, all that the owner holds on it. */
+  release(owner: LockOwner, key: string, mode?: number): void {
     const lock = this.#locks.get(key)
-    if (lock === undefined) return
-    const holder = lock.heldBy(owner)
-    if (holder === undefined) return
-    lock.drop(holder)
-    this.#wake(lock)
+    if (lock?.remove(owner, mode === undefined ? allModes : 1 << mode)) this.#wake(lock)
   }
 
   /** What the owner holds: each key once for each mode. */
   heldBy(owner: LockOwner): { key: string; mode: number }[] {
     const out: { key: string; mode: number }[] = []
     for (const lock of this.#locks.values()) {
-      const modes = lock.heldBy(owner)?.modes ?? 0
+      const modes = lock.modesOf(owner)
       for (let mode = 0; modes >>> mode !== 0; mode++) if (modes & (1 << mode)) out.push({ key: lock.key, mode })
     }
     return out
@@ -212,26 +221,14 @@ export class LockTable {
     for (const lock of [...this.#locks.values()]) this.release(owner, lock.key)
   }
 
-  /** Gives up one taking of the key in a mode; false when it is not held so. For advisory locks. */
-  releaseOnce(owner: LockOwner, key: string, mode: number): boolean {
-    const lock = this.#locks.get(key)
-    const holder = lock?.heldBy(owner)
-    if (lock === undefined || holder === undefined || (holder.modes & (1 << mode)) === 0) return false
-    if (--holder.count === 0) {
-      lock.drop(holder)
-      this.#wake(lock)
-    }
-    return true
-  }
-
-  /** Whether the owner holds the key in the mode or a stronger one. */
+  /** Whether the owner holds the key in this very mode: SHARE is "stronger" than ROW EXCLUSIVE, and does not stand for it. */
   holds(owner: LockOwner, key: string, mode: number): boolean {
-    return this.modesOf(owner, key) >> mode !== 0
+    return (this.modesOf(owner, key) & (1 << mode)) !== 0
   }
 
   /** The modes that the owner holds on the key, as a bit set. */
   modesOf(owner: LockOwner, key: string): number {
-    return this.#locks.get(key)?.heldBy(owner)?.modes ?? 0
+    return this.#locks.get(key)?.modesOf(owner) ?? 0
   }
 
   /** Who waits for whom. */
@@ -249,9 +246,9 @@ export class LockTable {
   /** Everything held and waited for, for pg_locks. */
   *held(): Iterable<HeldLock> {
     for (const lock of this.#locks.values()) {
-      for (const { owner, modes } of lock.holders) {
+      for (const [i, owner] of lock.holders.entries()) {
         for (let mode = 0; mode < 8; mode++) {
-          if (modes & (1 << mode)) yield { key: lock.key, mode, owner, granted: true }
+          if (lock.modes[i] & (1 << mode)) yield { key: lock.key, mode, owner, granted: true }
         }
       }
       for (const wait of lock.queue) yield { key: lock.key, mode: wait.mode, owner: wait.owner, granted: false }
@@ -263,7 +260,7 @@ export class LockTable {
     const wait = owner.waiting
     if (wait === undefined) return
     owner.waiting = undefined
-    if (wait.granted) this.release(owner, wait.lock.key)
+    if (wait.granted) this.release(owner, wait.lock.key, wait.mode)
     else if (wait.error === undefined) this.abandon(wait)
   }
 
@@ -277,10 +274,7 @@ export class LockTable {
   /** Owners that a wait waits for: conflicting holders and conflicting waits queued before it. */
   blockers(wait: LockWait): LockOwner[] {
     const { lock, mode, owner } = wait
-    const out: LockOwner[] = []
-    for (const holder of lock.holders) {
-      if (holder.owner !== owner && (holder.modes & this.#conflicts[mode]) !== 0) out.push(holder.owner)
-    }
+    const out = lock.holders.filter((holder, i) => holder !== owner && (lock.modes[i] & this.#conflicts[mode]) !== 0)
     for (const ahead of lock.queue) {
       if (ahead === wait) break
       if (ahead.owner !== owner && (this.#conflicts[mode] & (1 << ahead.mode)) !== 0) out.push(ahead.owner)
@@ -288,50 +282,89 @@ export class LockTable {
     return out
   }
 
-  #compatible(lock: Lock, owner: LockOwner, mode: number): boolean {
-    const conflicts = this.#conflicts[mode]
-    const { holders } = lock
-    for (let i = 0; i < holders.length; i++) {
-      if (holders[i].owner !== owner && (holders[i].modes & conflicts) !== 0) return false
+  /** Grants what conflicts with no holder, and with nobody who would wait before it. */
+  #take(owner: LockOwner, key: string, mode: number): boolean {
+    const lock = this.#locks.get(key)
+    if (lock === undefined) {
+      this.#locks.set(key, new Lock(key, owner, 1 << mode))
+      return true
     }
+    const conflicts = this.#conflicts[mode]
+    if (lock.othersHold(owner, conflicts)) return false
+    for (let i = this.#placeOf(lock, owner) - 1; i >= 0; i--) if (conflicts & (1 << lock.queue[i].mode)) return false
+    lock.add(owner, 1 << mode)
     return true
   }
 
-  #grant(lock: Lock, owner: LockOwner, mode: number): void {
-    const holder = lock.heldBy(owner)
-    if (holder === undefined) lock.holders.push({ owner, modes: 1 << mode, count: 1 })
-    else {
-      holder.modes |= 1 << mode
-      holder.count++
-    }
+  /** Where the owner joins the queue: at its end, but before the first who waits for what it holds already. */
+  #placeOf(lock: Lock, owner: LockOwner): number {
+    const { queue } = lock
+    const held = queue.length === 0 ? 0 : lock.modesOf(owner)
+    if (held !== 0) for (let i = 0; i < queue.length; i++) if (this.#conflicts[queue[i].mode] & held) return i
+    return queue.length
+  }
+
+  /** Whether no holder is in the way of a wait. */
+  #isFree({ lock, owner, mode }: LockWait): boolean {
+    return !lock.othersHold(owner, this.#conflicts[mode])
   }
 
   #wake(lock: Lock): void {
-    while (lock.queue.length > 0) {
-      const next = lock.queue[0]
-      if (!this.#compatible(lock, next.owner, next.mode)) return
-      lock.queue.shift()
-      this.#grant(lock, next.owner, next.mode)
-      next.granted = true
-      next.resolve()
+    let ahead = 0
+    for (let i = 0; i < lock.queue.length; ) {
+      const wait = lock.queue[i]
+      if ((this.#conflicts[wait.mode] & ahead) === 0 && this.#isFree(wait)) grant(wait)
+      else {
+        ahead |= 1 << wait.mode
+        i++
+      }
     }
     if (lock.holders.length === 0 && this.#locks.size > keptLocks) this.#locks.delete(lock.key)
   }
 }
 
-/** Whether following waits from `start` leads back to it. Depth-first over owners. */
-function closesCycle(start: LockOwner): boolean {
-  const seen = new Set<LockOwner>()
-  const stack: LockOwner[] = [start]
-  while (stack.length > 0) {
-    const wait = stack.pop()!.waiting
-    if (wait === undefined || wait.granted) continue
+function grant(wait: LockWait): void {
+  const { lock } = wait
+  lock.queue.splice(lock.queue.indexOf(wait), 1)
+  lock.add(wait.owner, 1 << wait.mode)
+  wait.granted = true
+  wait.resolve()
+}
+
+/** What the owner stands in a queue for. */
+function queuedWait({ waiting }: LockOwner): LockWait | undefined {
+  return waiting === undefined || waiting.granted || waiting.error !== undefined ? undefined : waiting
+}
+
+/** The waits of a shortest cycle through `start`, if there is one. */
+function cycleOf(start: LockWait): LockWait[] | undefined {
+  if (start.granted || !leadsToOwner(start)) return undefined
+  const cameFrom = new Map<LockWait, LockWait | undefined>([[start, undefined]])
+  for (const wait of cameFrom.keys()) {
     for (const blocker of wait.table.blockers(wait)) {
-      if (blocker === start) return true
-      if (!seen.has(blocker)) {
-        seen.add(blocker)
-        stack.push(blocker)
+      const next = queuedWait(blocker)
+      if (next === start) {
+        const cycle: LockWait[] = []
+        for (let one: LockWait | undefined = wait; one !== undefined; one = cameFrom.get(one)) cycle.push(one)
+        return cycle
       }
+      if (next !== undefined && !cameFrom.has(next)) cameFrom.set(next, wait)
+    }
+  }
+  return undefined
+}
+
+/**
+ * Whether there is a way from lock to holder to lock that ends at the newest waiter, as every cycle through it needs. Queues
+ * are not looked at: those in one wait for the same lock, and the edges among a thousand of them are half a million.
+ */
+function leadsToOwner({ lock, owner }: LockWait): boolean {
+  const locks = [lock]
+  for (const { holders } of locks) {
+    for (const holder of holders) {
+      if (holder === owner) return true
+      const next = queuedWait(holder)?.lock
+      if (next !== undefined && !locks.includes(next)) locks.push(next)
     }
   }
   return false

@@ -11,6 +11,7 @@
 import { DbError } from '../base/index.ts'
 import { copyBytes, type WriteSetBuilder } from '../encoding/index.ts'
 import { maxKeyBytes, type Slab } from '../storage/index.ts'
+import { type KeyWalk, SortedKeys } from './sorted-keys.ts'
 
 const arenaBytes = 16 * 1024
 const maxArenaBytes = 1024 * 1024
@@ -169,6 +170,7 @@ class Run {
 /** The versions of one storage id (the first four bytes of their keys), so that a scan meets only its own. */
 class Partition {
   readonly newest = new Map<string, OverlayVersion>()
+  readonly keys = new SortedKeys()
   /** Appended rows; those before `settled` are in `newest` too. */
   run: Run | undefined
   settled = 0
@@ -179,7 +181,7 @@ class Partition {
     if (run === undefined) return
     for (; this.settled < run.count; this.settled++) {
       const key = run.key(this.settled)
-      this.fresh.push(key)
+      this.keys.add(key)
       this.newest.set(key, run.version(this, key, this.settled))
     }
   }
@@ -192,20 +194,9 @@ class Partition {
     run.count = count
   }
 
-  /** Keys in byte order; latin1 strings compare as their bytes do. `fresh` ones are not merged in yet. */
-  sorted: string[] = []
-  fresh: string[] = []
-
-  order(): string[] {
+  order(): SortedKeys {
     this.settle()
-    if (this.fresh.length > 0) {
-      this.fresh.sort(byCode)
-      // A key rolled back and written again stands here twice.
-      this.fresh = this.fresh.filter((key, i, all) => i === 0 || key !== all[i - 1])
-      this.sorted = this.sorted.length === 0 ? this.fresh : mergeSorted(this.sorted, this.fresh)
-      this.fresh = []
-    }
-    return this.sorted
+    return this.keys
   }
 }
 
@@ -261,7 +252,13 @@ export class Overlay {
 
   /** Keys of a storage id in order; a snapshot that later writes do not change. */
   keys(id: number): readonly string[] {
-    return this.#partitions.get(id)?.order() ?? []
+    return this.#partitions.get(id)?.order().all() ?? []
+  }
+
+  /** Those in [start, end), likewise; undefined when there are none. */
+  walk(id: number, start: string, end: string | undefined, reverse: boolean): KeyWalk | undefined {
+    const walk = this.#partitions.get(id)?.order().walk(start, end, reverse)
+    return walk?.key === undefined ? undefined : walk
   }
 
   version(id: number, keyString: string, before: number): OverlayVersion | undefined {
@@ -283,7 +280,7 @@ export class Overlay {
     const partition = this.#partition(storageId(key))
     partition.settle()
     const before = partition.newest.get(keyString)
-    if (before === undefined) partition.fresh.push(keyString)
+    if (before === undefined) partition.keys.add(keyString)
     const valueLength = value === undefined ? 0 : valueEnd - valueStart
     const slab = this.#room(key.length + valueLength)
     const start = this.#at
@@ -452,26 +449,4 @@ function visible(version: OverlayVersion | undefined, before: number): OverlayVe
   let v = version
   while (v !== undefined && v.statement >= before) v = v.older
   return v
-}
-
-function byCode(a: string, b: string): number {
-  return a < b ? -1 : a > b ? 1 : 0
-}
-
-function mergeSorted(a: readonly string[], b: readonly string[]): string[] {
-  const out = new Array<string>(a.length + b.length)
-  let i = 0
-  let j = 0
-  let n = 0
-  while (i < a.length && j < b.length) {
-    if (a[i] < b[j]) out[n++] = a[i++]
-    else if (a[i] === b[j]) {
-      out[n++] = a[i++]
-      j++
-    } else out[n++] = b[j++]
-  }
-  while (i < a.length) out[n++] = a[i++]
-  while (j < b.length) out[n++] = b[j++]
-  out.length = n
-  return out
 }

@@ -41,8 +41,6 @@ export class TransactionStore implements StateMachine {
   readonly advisory = new LockTable(advisoryConflicts, (key) => `advisory lock [${key}]`)
   /** Everything committed at or below this is applied; reads start here. */
   visible: Timestamp = 0
-  /** Committed but not yet applied, oldest first. */
-  readonly inFlight = new Set<Transaction>()
   readonly active = new ActiveTransactions<Transaction>()
   retentionMs = defaultRetentionMs
   /** Transactions that write more go into the log in parts, which are smaller. Bytes. */
@@ -175,12 +173,15 @@ export class TransactionStore implements StateMachine {
     this.#replica!.dropParts(transactionId)
   }
 
+  /** Committed but not yet applied. */
+  inFlight(): Transaction[] {
+    return [...this.active].filter((transaction) => transaction.committing)
+  }
+
   /** Moves the collection threshold: behind every snapshot in use and the retention window. */
   collect(): void {
     let oldest = Math.min(this.visible, this.io.clock.wallMicros() - this.retentionMs * 1000)
-    for (const transaction of this.active) {
-      if (transaction.snapshot > 0 && transaction.snapshot < oldest) oldest = transaction.snapshot
-    }
+    for (const { oldestSnapshot } of this.active) if (oldestSnapshot > 0) oldest = Math.min(oldest, oldestSnapshot)
     if (oldest > this.engine.collectedBefore) this.engine.collectBefore(oldest)
     this.#replica?.reclaim()
   }

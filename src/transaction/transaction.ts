@@ -9,7 +9,7 @@
  */
 import { assert, DbError, END, maxTimestamp, ROW, type Step, type Timestamp, WAIT } from '../base/index.ts'
 import type { EngineCursor, Found, Span } from '../storage/index.ts'
-import { keyText, MergedCursor, textKey } from './cursor.ts'
+import { keyText, textKey, withOwnWrites } from './cursor.ts'
 import { forKeyShare, type LockOwner } from './lock-table.ts'
 import { Overlay, type OverlayVersion, storageId } from './overlay.ts'
 import { addParts } from './parts.ts'
@@ -91,7 +91,8 @@ export class Transaction {
   protected readonly rowModes: number[] = []
   /** Where a row's lock stands in these lists. */
   protected rowPlaces: Map<string, number> = none
-  protected readonly tableLocks: string[] = []
+  readonly #tableLocks: string[] = []
+  readonly #tableModes: number[] = []
   protected reads: ReadSpan[] = []
   /** Spans that were empty when this transaction began to append to them. */
   protected tails: Map<number, ReadSpan> = none
@@ -118,9 +119,20 @@ export class Transaction {
     return this.#second
   }
 
+  /** On its way to the log. */
+  get committing(): boolean {
+    return this.state === 'committing'
+  }
+
   get ended(): boolean {
     return this.state === 'committed' || this.state === 'aborted'
   }
+
+  /** Nothing older will be read; 0 before the first statement. */
+  get oldestSnapshot(): Timestamp {
+    return this.#firstSuspended || this.snapshot
+  }
+  #firstSuspended: Timestamp = 0
 
   /** Begins the next statement: under READ COMMITTED with a fresh snapshot. */
   startStatement(): void {
@@ -134,6 +146,7 @@ export class Transaction {
    */
   suspendStatement(): () => void {
     const { statement, snapshot } = this
+    this.#firstSuspended ||= snapshot
     return () => {
       this.statement = statement
       if (this.isolation === 'read committed') this.snapshot = snapshot
@@ -351,12 +364,13 @@ export class Transaction {
   lockTable(table: string, mode: number, wait = true): Step {
     const tables = this.store.tables
     // A wait that was granted is held already, but not yet ours to release.
-    if (this.owner.waiting === undefined && tables.holds(this.owner, table, mode)) return ROW
+    if (this.owner.waiting?.lock.key !== table && tables.holds(this.owner, table, mode)) return ROW
     if (!wait) {
       if (!tables.tryAcquire(this.owner, table, mode))
         throw new DbError('lock_not_available', 'could not obtain lock on relation')
     } else if (!tables.acquire(this.owner, table, mode)) return this.wait()
-    this.tableLocks.push(table)
+    this.#tableLocks.push(table)
+    this.#tableModes.push(mode)
     return ROW
   }
 
@@ -364,7 +378,7 @@ export class Transaction {
     return {
       overlay: this.overlay.mark,
       rowLocks: this.rowLocks.length,
-      tableLocks: this.tableLocks.length,
+      tableLocks: this.#tableLocks.length,
       statement: this.statement,
       hooks: this.#onCommit.length,
     }
@@ -374,11 +388,14 @@ export class Transaction {
   rollbackTo(savepoint: Savepoint): void {
     this.overlay.rollback(savepoint.overlay)
     while (this.rowLocks.length > savepoint.rowLocks) this.releaseRow(this.#popRowLock())
-    while (this.tableLocks.length > savepoint.tableLocks) {
-      const key = this.tableLocks.pop()!
-      if (!this.tableLocks.includes(key)) this.store.tables.release(this.owner, key)
-    }
+    this.releaseTables(savepoint.tableLocks)
     this.#onCommit.length = savepoint.hooks
+  }
+
+  /** Releases this node's table locks but for the first `kept`. */
+  protected releaseTables(kept: number): void {
+    while (this.#tableLocks.length > kept)
+      this.store.tables.release(this.owner, this.#tableLocks.pop()!, this.#tableModes.pop())
   }
 
   protected releaseRow(key: string): void {
@@ -494,7 +511,6 @@ export class Transaction {
     this.#donePromise = new Promise((resolve) => {
       this.#done = resolve
     })
-    store.inFlight.add(this)
     if (this.tails.size > 0) store.appending++
     const applied = () => {
       this.#land()
@@ -518,7 +534,6 @@ export class Transaction {
   }
 
   #land(): void {
-    this.store.inFlight.delete(this)
     if (this.tails.size > 0) this.store.appending--
   }
 
@@ -556,11 +571,10 @@ export class Transaction {
   }
 
   protected releaseLocks(): void {
-    const { rows, tables } = this.store
+    const { rows } = this.store
     // Taken out one by one: an assignment to `length` is a slow call.
     for (let key = this.rowLocks.pop(); key !== undefined; key = this.rowLocks.pop()) rows.release(this.owner, key)
-    for (let key = this.tableLocks.pop(); key !== undefined; key = this.tableLocks.pop())
-      tables.release(this.owner, key)
+    this.releaseTables(0)
   }
 
   /** The version of a key that this transaction wrote last, in whatever statement. */
@@ -609,19 +623,7 @@ export class Transaction {
 
   protected cursorAt(span: Span, at: Timestamp, before: number, reverse: boolean): EngineCursor {
     const cursor = this.store.engine.cursor(span, at, reverse ? { reverse: true } : undefined)
-    if (this.overlay.empty) return cursor
-    const storage = storageId(span.start)
-    if (!this.overlay.hasStorage(storage)) return cursor
-    const end = span.end === undefined ? undefined : keyText(span.end, 0, span.end.length)
-    return new MergedCursor(
-      cursor,
-      this.overlay,
-      storage,
-      keyText(span.start, 0, span.start.length),
-      end,
-      before,
-      reverse,
-    )
+    return withOwnWrites(cursor, this.overlay, span, before, reverse)
   }
 
   protected noteRead(start: Uint8Array, end: Uint8Array | undefined): void {
@@ -650,9 +652,11 @@ export class Transaction {
     // The locks say so already: many are not looked at again in the last step.
     if (this.#preparing === undefined)
       for (let i = 0; i < this.rowLocks.length; i++) if (!this.#isUnchanged(i)) return WAIT
-    if (this.store.appending > 0) this.#meetAppended()
+    if (this.store.appending === 0 && this.tails.size === 0 && this.isolation !== 'serializable') return ROW
+    const inFlight = this.store.inFlight()
+    this.#meetAppended(inFlight)
     for (const [storage, tail] of this.tails) {
-      const step = this.#tailFree(storage, tail)
+      const step = this.#tailFree(storage, tail, inFlight)
       if (step === WAIT) return WAIT
     }
     if (this.isolation !== 'serializable') return ROW
@@ -661,11 +665,11 @@ export class Transaction {
       new DataView(start.buffer).setUint32(0, storage)
       const end = new Uint8Array(4)
       new DataView(end.buffer).setUint32(0, storage + 1)
-      const step = this.#unchanged({ start, end, at })
+      const step = this.#unchanged({ start, end, at }, inFlight)
       if (step === WAIT) return WAIT
     }
     for (const read of this.reads) {
-      const step = this.#unchanged(read)
+      const step = this.#unchanged(read, inFlight)
       if (step === WAIT) return WAIT
     }
     return ROW
@@ -684,8 +688,8 @@ export class Transaction {
   }
 
   /** Rows that others have added without a lock, and that are not to be seen yet: a conflict when we have locked the key. */
-  #meetAppended(): void {
-    for (const { tails, overlay } of this.store.inFlight) {
+  #meetAppended(inFlight: readonly Transaction[]): void {
+    for (const { tails, overlay } of inFlight) {
       if (tails.size === 0) continue
       for (let i = 0; i < this.rowLocks.length; i++) {
         if (this.rowModes[i] === forKeyShare) continue
@@ -697,7 +701,7 @@ export class Transaction {
   }
 
   /** Rows that others put where we append: a conflict when a key is ours too. */
-  #tailFree(storage: number, tail: ReadSpan): Step {
+  #tailFree(storage: number, tail: ReadSpan, inFlight: readonly Transaction[]): Step {
     let mayConflict = false
     if (this.store.visible > tail.at) {
       const step = this.store.engine.changed(tail, tail.at, maxTimestamp, this.#probe)
@@ -707,14 +711,14 @@ export class Transaction {
       }
       mayConflict = step === ROW
     }
-    for (const other of this.store.inFlight) if (other.overlay.hasStorage(storage)) mayConflict = true
+    for (const other of inFlight) if (other.overlay.hasStorage(storage)) mayConflict = true
     if (!mayConflict) return ROW
     for (const key of this.overlay.keys(storage)) {
       const bytes = textKey(key)
       const newest = this.newest(bytes)
       if (newest < 0) return WAIT
       if (newest > tail.at) throw conflict('a row that it added was added by another transaction too')
-      for (const other of this.store.inFlight) {
+      for (const other of inFlight) {
         if (other.overlay.wrote(bytes, key))
           throw conflict('a row that it adds is being added by another transaction too')
       }
@@ -722,7 +726,7 @@ export class Transaction {
     return ROW
   }
 
-  #unchanged(read: ReadSpan): Step {
+  #unchanged(read: ReadSpan, inFlight: readonly Transaction[]): Step {
     if (this.store.visible > read.at) {
       const step = this.store.engine.changed(read, read.at, maxTimestamp, this.#probe)
       if (step === WAIT) {
@@ -731,15 +735,13 @@ export class Transaction {
       }
       if (step === ROW) throw conflict('what it read was changed by another transaction')
     }
-    if (this.store.inFlight.size > 0) {
+    const storage = storageId(read.start)
+    for (const other of inFlight) {
+      if (!other.overlay.hasStorage(storage)) continue
       const start = keyText(read.start, 0, read.start.length)
       const end = keyText(read.end!, 0, read.end!.length)
-      const storage = storageId(read.start)
-      for (const other of this.store.inFlight) {
-        if (!other.overlay.hasStorage(storage)) continue
-        for (const key of other.overlay.keys(storage)) {
-          if (key >= start && key < end) throw conflict('what it read is being changed by another transaction')
-        }
+      for (const key of other.overlay.keys(storage)) {
+        if (key >= start && key < end) throw conflict('what it read is being changed by another transaction')
       }
     }
     return ROW

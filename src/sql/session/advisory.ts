@@ -13,6 +13,8 @@ interface Held {
   readonly mode: number
 }
 
+const nameOf = (key: string, mode: number) => `${key} ${mode}`
+
 interface Request {
   readonly name: string
   granted: boolean | undefined
@@ -24,6 +26,8 @@ export class SessionAdvisoryLocks {
   readonly #session: Session
   readonly #kept: Held[] = []
   readonly #transactions: Held[] = []
+  /** How often each was taken, by `nameOf`. */
+  readonly #counts = new Map<string, number>()
   #asked: Request | undefined
 
   constructor(session: Session) {
@@ -32,7 +36,7 @@ export class SessionAdvisoryLocks {
 
   /** What is held, each once however often it was taken. */
   held(): Iterable<Held> {
-    return new Map([...this.#kept, ...this.#transactions].map((h) => [`${h.key} ${h.mode}`, h])).values()
+    return new Map([...this.#kept, ...this.#transactions].map((h) => [nameOf(h.key, h.mode), h])).values()
   }
 
   /** Takes a lock, or suspends the running statement until it can be had; false when it is not to wait. */
@@ -50,7 +54,17 @@ export class SessionAdvisoryLocks {
       running!.suspend(WAIT)
     }
     ;(transaction ? this.#transactions : this.#kept).push({ key, mode })
+    this.#count(key, mode, 1)
     return true
+  }
+
+  /** How often the lock is held after the change. */
+  #count(key: string, mode: number, change: number): number {
+    const name = nameOf(key, mode)
+    const count = (this.#counts.get(name) ?? 0) + change
+    if (count === 0) this.#counts.delete(name)
+    else this.#counts.set(name, count)
+    return count
   }
 
   #ask(key: string, mode: number, wait: boolean): boolean {
@@ -116,8 +130,9 @@ export class SessionAdvisoryLocks {
   #letGo(locks: readonly Held[]): void {
     const { cluster, store } = this.#session.database
     for (const { key, mode } of locks) {
-      if (cluster === undefined) store.advisory.releaseOnce(this.#session.owner, key, mode)
-      else cluster.unlockAdvisory(this.#session.processId, key, mode)
+      const left = this.#count(key, mode, -1)
+      if (cluster !== undefined) cluster.unlockAdvisory(this.#session.processId, key, mode)
+      else if (left === 0) store.advisory.release(this.#session.owner, key, mode)
     }
   }
 }

@@ -432,7 +432,7 @@ export class ClusterStore extends TransactionStore {
   override collect(): void {
     const now = this.io.clock.wallMicros()
     let own = Number.POSITIVE_INFINITY
-    for (const { snapshot } of this.active) if (snapshot > 0 && snapshot < own) own = snapshot
+    for (const { oldestSnapshot } of this.active) if (oldestSnapshot > 0) own = Math.min(own, oldestSnapshot)
     // Long before it would be collected.
     const told = now - own > (this.retentionMs * 1000) / 4 ? own : undefined
     const oldest = Math.min(now - this.retentionMs * 1000, own, this.#snapshots(told))

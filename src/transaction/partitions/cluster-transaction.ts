@@ -13,7 +13,7 @@
 import { assert, DbError, END, ROW, type Step, type Timestamp, WAIT } from '../../base/index.ts'
 import { uncertaintyMicros } from '../../replication/index.ts'
 import type { EngineCursor, Span } from '../../storage/index.ts'
-import { keyText, MergedCursor, textKey } from '../cursor.ts'
+import { keyText, textKey, withOwnWrites } from '../cursor.ts'
 import { type LockOwner, rowExclusive } from '../lock-table.ts'
 import { storageId } from '../overlay.ts'
 import {
@@ -469,10 +469,7 @@ export class ClusterTransaction extends Transaction {
     const plain = this.overlay.empty || !this.overlay.hasStorage(storage)
     const source = new Scan(this, latest, plain ? program : undefined)
     const cursor = new ClusterCursor(source, span, reverse)
-    if (plain) return { merged: cursor, source }
-    const end = span.end === undefined ? undefined : keyText(span.end, 0, span.end.length)
-    const start = keyText(span.start, 0, span.start.length)
-    return { merged: new MergedCursor(cursor, this.overlay, storage, start, end, before, reverse), source }
+    return { merged: withOwnWrites(cursor, this.overlay, span, before, reverse), source }
   }
 
   /** For a scan: see ScanSource. */
@@ -714,8 +711,7 @@ export class ClusterTransaction extends Transaction {
 
   protected override releaseLocks(): void {
     const { store } = this
-    for (const key of this.tableLocks) store.tables.release(this.owner, key)
-    this.tableLocks.length = 0
+    this.releaseTables(0)
     this.rowLocks.length = 0
     store.routing.release(new Set([...this.#lockNodes, store.nodeId]), { owner: this.ownerId, keys: undefined })
     store.releaseTables(this.#tableNodes, this.ownerId)

@@ -18,7 +18,7 @@ after(async () => {
 })
 
 /** Sends the input as a query's answer to CopyInResponse; resolves with the error. */
-function copied(statement: string, input: string): Promise<pg.DatabaseError | undefined> {
+function copied(statement: string, input: string | Buffer): Promise<pg.DatabaseError | undefined> {
   return new Promise((done) => {
     client.query({
       submit: (connection: any) => connection.query(statement),
@@ -54,3 +54,26 @@ for (const [options, input, where] of cases) {
     assert.equal(error?.where, `COPY t, ${where}`)
   })
 }
+
+/** One row of texts in the binary format. */
+function binary(...cells: string[]): Buffer {
+  const row = cells.map((cell) => `\0\0\0${String.fromCharCode(cell.length)}${cell}`).join('')
+  return Buffer.from(`PGCOPY\n\xff\r\n${'\0'.repeat(10)}${String.fromCharCode(cells.length)}${row}\xff\xff`, 'latin1')
+}
+
+test('lengths and domains hold for binary values and for NULL', async () => {
+  await client.query("create domain word as text not null check (value <> ''); create table u (a varchar(2), b word)")
+  const refusal = async (options: string, input: string | Buffer) => {
+    const error = await copied(`copy u from stdin ${options}`, input)
+    return error && `${error.code} ${error.where}`
+  }
+  assert.equal(await refusal('binary', binary('ab', 'c')), undefined)
+  assert.equal(await refusal('binary', binary('abc', 'c')), '22001 COPY u, line 1, column a')
+  assert.equal(await refusal('binary', binary('ab', '')), '23514 COPY u, line 1, column b')
+  assert.equal(await refusal('csv', 'a,\n'), '23502 COPY u, line 1, column b: null input')
+})
+
+test('COPY times out', async () => {
+  await client.query('create table slow (a int, b text default pg_sleep(1000)::text)')
+  assert.equal((await copied('set local statement_timeout = 20; copy slow (a) from stdin', '1\n'))?.code, '57014')
+})

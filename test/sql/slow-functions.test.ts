@@ -39,3 +39,39 @@ for (const sql of [
     assert.ok(answers > 5, `${answers} answers meanwhile`)
   })
 }
+
+test("users' functions that do not end by themselves time out, and the session goes on", async () => {
+  await busy.query(`
+    create function spin() returns int language plpgsql as 'begin loop end loop; end';
+    create function counting() returns bigint language sql as 'select count(*) from generate_series(1, 1e15::bigint)';
+    create function twice(n int) returns int language sql as 'select case n when 0 then 0 else twice(n - 1) + twice(n - 1) end';
+    create function again(n int) returns int language plpgsql as
+      'begin return case n when 0 then 0 else again(n - 1) + again(n - 1) end; end';
+    create table checked (n int check (n > spin()))`)
+  for (const sql of [
+    'select spin()',
+    'select counting()',
+    'select twice(50)',
+    'select again(50)',
+    'insert into checked values (1)',
+  ])
+    await assert.rejects(busy.query(`set local statement_timeout = 30; ${sql}`), { code: '57014' }, sql)
+  assert.deepEqual((await busy.query('select twice(2) + again(2) as n')).rows, [{ n: 0 }])
+})
+
+test('checks of foreign keys time out, at the end of a statement and at its commit', async () => {
+  // Without an index each parent costs a scan of the children: a billion rows in all.
+  await busy.query(`create table parent (id int primary key); insert into parent select * from generate_series(0, 10000);
+    create table child (parent int); insert into child select 0 from generate_series(1, 100000);
+    alter table child add foreign key (parent) references parent deferrable not valid`)
+  const deleting = 'delete from parent where id > 0'
+  await assert.rejects(busy.query(`set local statement_timeout = 500; ${deleting}`), { code: '57014' })
+  await busy.query(`begin; set constraints all deferred; ${deleting}`)
+  await assert.rejects(busy.query('set local statement_timeout = 30; commit'), { code: '57014' })
+})
+
+test('a function that waits where nothing can is refused, and no row is passed over in silence', async () => {
+  await busy.query(`create function nap(n int) returns int immutable language plpgsql as 'begin perform pg_sleep(1); return n; end';
+    create table napping (n int); create index on napping (nap(n))`)
+  await assert.rejects(busy.query('insert into napping values (1)'), { code: '0A000' })
+})

@@ -5,15 +5,18 @@
  */
 import { DbError, END, ROW, type Step, WAIT, YIELD } from '../../base/index.ts'
 import { ByteWriter } from '../../encoding/index.ts'
-import { rowExclusive } from '../../transaction/index.ts'
+import type { Timer } from '../../io/index.ts'
+import { rowExclusive, rowShare } from '../../transaction/index.ts'
 import { ParameterTypes } from '../bind/context.ts'
 import { lookUpRelation } from '../bind/from.ts'
 import { insertColumns } from '../bind/modify.ts'
+import type { Catalog } from '../catalog/catalog.ts'
 import type { Column, RelationDescriptor } from '../catalog/descriptors.ts'
 import { leavesOf } from '../catalog/partitions.ts'
-import { bindCondition, contextOf } from '../ddl/context.ts'
+import { bindCondition, contextOf, lockRelation } from '../ddl/context.ts'
+import { runChecks } from '../execute/checks.ts'
 import { type Eval, Execution, suspended } from '../execute/execution.ts'
-import { checkParent } from '../execute/foreign-keys.ts'
+import { checkParentsLater } from '../execute/foreign-keys.ts'
 import { PartitionRouter } from '../execute/partition-router.ts'
 import type { RowWriter } from '../execute/row-writer.ts'
 import { closeTransitions } from '../execute/transition-tables.ts'
@@ -203,7 +206,9 @@ class CopyIn implements Portal {
   #defaults: readonly (Eval | undefined)[] = []
   #where: Eval | undefined
   #running: Generator<Step, boolean, void> | undefined
-  #check: Generator<Step, void, void> | undefined
+  #locking: Generator<Step, void, void> | undefined
+  #checks: Generator<Step, void, void> | undefined
+  #timer: Timer | undefined
   #rows = 0
   #headerDone = false
   #values: Value[] = []
@@ -238,19 +243,30 @@ class CopyIn implements Portal {
       })
   }
 
+  /** Locks what is written, and what that refers to; once more when a wait has let others change it. */
+  *#lockTables(): Generator<Step, void, void> {
+    const session = this.#session
+    let tables: RelationDescriptor[] = []
+    for (let catalog: Catalog | undefined; catalog !== session.catalog; ) {
+      catalog = session.catalog
+      this.#relation = lookUpRelation(contextOf(session), this.#node.relation)
+      tables = [this.#relation, ...leavesOf(catalog, this.#relation)]
+      for (const { oid, constraints } of tables) {
+        yield* lockRelation(session, oid, rowExclusive)
+        for (const { foreign } of constraints) if (foreign) yield* lockRelation(session, foreign.table, rowShare)
+      }
+    }
+    for (const { oid } of tables) session.relyOn(oid)
+  }
+
   #begin(): Step {
     const session = this.#session
     const tx = session.transaction()
     session.requireWritable('COPY FROM', this.#relation)
-    const tables = [this.#relation, ...leavesOf(session.catalog, this.#relation)]
-    for (const { oid } of tables) {
-      if (tx.lockTable(String(oid), rowExclusive) !== WAIT) continue
-      session.blocker = tx.blocker
-      return WAIT
-    }
+    this.#timer ??= session.limitStatement()
+    this.#locking ??= this.#lockTables()
+    if (!this.#locking.next().done) return WAIT
     session.startStatement()
-    for (const { oid } of tables) session.relyOn(oid)
-    this.#relation = lookUpRelation(contextOf(session), this.#node.relation)
     this.#columns = columnsOf(session, this.#relation, this.#node)
     this.#requireRight()
     const builder = session.planBuilder(session.bindContext('', new ParameterTypes([], false)))
@@ -500,13 +516,13 @@ class CopyIn implements Portal {
         continue
       }
       const cell = bytes.toString('latin1', start, end)
-      if (cell === this.#options.null) continue
-      values[c.number - 1] = this.#parseCell(i, c, cell)
+      values[c.number - 1] = this.#parseCell(i, c, cell === this.#options.null ? null : cell)
     }
     return values
   }
 
-  #parseCell(i: number, c: Column, cell: string): Value {
+  #parseCell(i: number, c: Column, cell: string | null): Value {
+    if (cell === null) return this.#types[i].kind === 'd' ? this.#fitted(c, null) : null
     try {
       return this.#types[i].parse(cell, c.typmod, this.#session.types)
     } catch (error) {
@@ -518,9 +534,21 @@ class CopyIn implements Portal {
     const columns = this.#columns
     const values: Value[] = new Array(this.#relation.columns.length).fill(null)
     if (cells.binary !== undefined)
-      for (let i = 0; i < columns.length; i++) values[columns[i].number - 1] = cells.binary[i]
+      for (let i = 0; i < columns.length; i++) values[columns[i].number - 1] = this.#fitted(columns[i], cells.binary[i])
     else this.#parse(cells.values!, values)
     return values
+  }
+
+  /** Binary values and NULLs have passed no input function, which heeds lengths, scales and domains. */
+  #fitted({ type, typmod, name }: Column, value: Value): Value {
+    const { casts } = this.#session
+    try {
+      return casts.assigned(value, casts.baseOf(type), type, typmod)
+    } catch (error) {
+      throw error instanceof DbError
+        ? this.#locate(error, `, column ${name}${this.#binary ? '' : ': null input'}`)
+        : error
+    }
   }
 
   /** Defaults, WHERE, generated columns and constraints. False when WHERE leaves the row out. */
@@ -567,7 +595,6 @@ class CopyIn implements Portal {
       )
     for (let i = 0; i < columns.length; i++) {
       const cell = cells[i]
-      if (cell === null) continue
       const c = columns[i]
       values[c.number - 1] = this.#parseCell(i, c, cell)
     }
@@ -591,7 +618,11 @@ class CopyIn implements Portal {
     if (triggers !== undefined) {
       values = yield* triggers.row(x, 'before', 'insert', undefined, values)
       if (values === undefined) return false
-      this.#complete(values)
+      try {
+        yield* this.#writer.completing(x, values)
+      } catch (error) {
+        throw error instanceof DbError ? this.#locate(error, this.#record()) : error
+      }
     }
     const key = this.#writer.keyOf(x, values)
     try {
@@ -599,13 +630,7 @@ class CopyIn implements Portal {
     } catch (error) {
       throw error instanceof DbError ? this.#locate(error) : error
     }
-    const held = values
-    const { descriptor: table } = this.#writer.options.access
-    for (const c of table.foreignKeysDisabled ? [] : table.constraints) {
-      if (c.type !== 'f') continue
-      if (c.deferrable && this.#session.defer(c, (y) => checkParent(y, table, c, held))) continue
-      x.afterStatement.push((y) => checkParent(y, table, c, held))
-    }
+    checkParentsLater(x, this.#writer.options.access, values, undefined)
     if (this.#begun?.keeps) yield* this.#begun.keep(x, 'insert', undefined, values)
     if (triggers !== undefined) yield* triggers.after(x, 'insert', undefined, values)
     return true
@@ -640,19 +665,10 @@ class CopyIn implements Portal {
       this.#state = 'checking'
     }
     if (this.#state === 'checking') {
-      for (;;) {
-        if (this.#check === undefined) {
-          const next = this.#x.afterStatement.shift()
-          if (next === undefined) break
-          this.#check = next(this.#x)
-        }
-        const result = this.#check.next()
-        if (!result.done) {
-          this.#session.blocker = this.#x.blocker
-          return result.value
-        }
-        this.#check = undefined
-      }
+      this.#checks ??= runChecks(this.#x)
+      const { done, value } = this.#checks.next()
+      if (!done) return value
+      this.#timer?.cancel()
       this.tag = `COPY ${this.#rows}`
       this.#state = 'committing'
     }
@@ -664,6 +680,8 @@ class CopyIn implements Portal {
     return this.#session.ready()
   }
   close(): void {
+    this.#timer?.cancel()
+    this.#checks?.return()
     this.#running?.return(false)
     if (this.#begun?.keeps) closeTransitions(this.#x)
   }

@@ -5,6 +5,7 @@ import { figureName } from '../bind/target.ts'
 import { formatType, nameParts } from '../bind/type-name.ts'
 import type { IndexColumn, IndexInfo, RelationDescriptor } from '../catalog/descriptors.ts'
 import { extensionOf, schemaOfFact } from '../catalog/extensions.ts'
+import { runChecks } from '../execute/checks.ts'
 import { type CompiledExclusion, excludedValues, findExcluding, putExcluded } from '../execute/exclusion.ts'
 import { Execution, suspended } from '../execute/execution.ts'
 import { isInvertedInGist } from '../execute/inverted.ts'
@@ -246,7 +247,7 @@ export function* isEmpty(session: Session, table: RelationDescriptor): Generator
   }
 }
 
-/** Calls `each` with every row of a table, newest versions, own writes included. */
+/** Calls `each` with every row of a table, newest versions, own writes included; once more when it was suspended. */
 export function* forEachRow(
   session: Session,
   access: TableAccess,
@@ -274,8 +275,16 @@ export function* forEachRow(
         )
         rows.push({ key: slab.bytes.slice(b.keyStart[i], b.keyEnd[i]), values })
       }
-      for (const row of rows) {
-        const wait = each(row.key, row.values)
+      for (let i = 0; i < rows.length; i++) {
+        let wait: ReturnType<typeof each>
+        try {
+          wait = each(rows[i].key, rows[i].values)
+        } catch (error) {
+          if (error !== suspended) throw error
+          session.blocker = session.running!.blocker
+          yield session.running!.suspendedStep
+          i--
+        }
         if (wait !== undefined) yield* wait
         // Others have their turn while a large table is read.
         if (session.sliceSpent) yield YIELD
@@ -425,23 +434,8 @@ export function* rewriteTable(
     if (writer.appendable && writer.append(x, values, key)) return undefined
     return relay(session, x, insertRow(writer, x, values, key, primary?.descriptor.name))
   }
-  const copy = (row: Value[]): Generator<Step, void, void> | undefined => {
-    try {
-      return write(convert(row, x))
-    } catch (error) {
-      if (error !== suspended) throw error
-      return later(row)
-    }
-  }
-  /** A row whose expression waits, for the next values of a sequence, say. */
-  function* later(row: Value[]): Generator<Step, void, void> {
-    session.blocker = session.running!.blocker
-    yield session.running!.suspendedStep
-    const written = copy(row)
-    if (written !== undefined) yield* written
-  }
-  yield* forEachRow(session, old, (_key, row) => copy(row))
-  for (const check of x.afterStatement) yield* relay(session, x, check(x))
+  yield* forEachRow(session, old, (_key, row) => write(convert(row, x)))
+  yield* runChecks(x)
 }
 
 /** A check's waits as the command's. */

@@ -2,6 +2,7 @@
 import { DbError, END, ROW, type Step, WAIT, YIELD } from '../../base/index.ts'
 import type { Type, Value } from '../types/type.ts'
 import { type Eval, type Execution, type NodeDescription, Operator } from './execution.ts'
+import { allOf } from './journal.ts'
 import { KeptRows } from './kept-rows.ts'
 
 /** One empty row: a query without FROM. */
@@ -209,6 +210,7 @@ export interface SetComputation {
 
 export class ProjectSet extends OneInput {
   readonly sets: readonly SetComputation[]
+  readonly #iterate: (x: Execution) => Iterable<Value>[]
   #iterators: (Iterator<Value> | undefined)[] | undefined
   /** The row is there; its sets may have to wait. */
   #held = false
@@ -217,6 +219,7 @@ export class ProjectSet extends OneInput {
   constructor(input: Operator, sets: readonly SetComputation[]) {
     super(input)
     this.sets = sets
+    this.#iterate = allOf(sets.map((s) => s.iterate))
   }
   override produces(): readonly number[] {
     return [...this.input.produces(), ...this.sets.map((s) => s.register)]
@@ -239,7 +242,7 @@ export class ProjectSet extends OneInput {
           if (step !== ROW) return step
           this.#held = true
         }
-        this.#iterators = this.sets.map((s) => s.iterate(x)[Symbol.iterator]())
+        this.#iterators = this.#iterate(x).map((set) => set[Symbol.iterator]())
         this.#held = false
       }
       if ((++this.#emitted & 1023) === 0 && x.spent) {
@@ -268,6 +271,7 @@ export class ProjectSet extends OneInput {
 export class Limit extends OneInput {
   readonly count: Eval | undefined
   readonly offset: Eval | undefined
+  readonly #bounds: Bounds
   #left = 0
   #skip = 0
   #started = false
@@ -276,6 +280,7 @@ export class Limit extends OneInput {
     super(input)
     this.count = count
     this.offset = offset
+    this.#bounds = boundsOf(offset, count)
   }
   require(needed: ReadonlySet<number>): void {
     this.input.require(needed)
@@ -286,8 +291,7 @@ export class Limit extends OneInput {
   }
   next(x: Execution): Step {
     if (!this.#started) {
-      this.#left = limitOf(this.count, x, 'LIMIT') ?? Number.POSITIVE_INFINITY
-      this.#skip = limitOf(this.offset, x, 'OFFSET') ?? 0
+      ;[this.#skip, this.#left] = this.#bounds(x)
       this.#started = true
     }
     if (this.#left <= 0) return END
@@ -303,6 +307,16 @@ export class Limit extends OneInput {
   describe(): NodeDescription {
     return { name: 'Limit' }
   }
+}
+
+/** How many rows are skipped, and how many given. */
+type Bounds = (x: Execution) => number[]
+
+function boundsOf(offset: Eval | undefined, count: Eval | undefined): Bounds {
+  return allOf([
+    (x) => limitOf(offset, x, 'OFFSET') ?? 0,
+    (x) => limitOf(count, x, 'LIMIT') ?? Number.POSITIVE_INFINITY,
+  ])
 }
 
 /** The value of a LIMIT or OFFSET expression; undefined for NULL. */
@@ -324,6 +338,7 @@ export class LimitWithTies extends OneInput {
   readonly offset: Eval | undefined
   readonly keys: readonly number[]
   readonly same: (a: readonly Value[], b: readonly Value[]) => boolean
+  readonly #bounds: Bounds
   #left = 0
   #skip = 0
   #started = false
@@ -339,6 +354,7 @@ export class LimitWithTies extends OneInput {
     super(input)
     this.count = count
     this.offset = offset
+    this.#bounds = boundsOf(offset, count)
     this.keys = keys
     this.same = same
   }
@@ -351,8 +367,7 @@ export class LimitWithTies extends OneInput {
   }
   next(x: Execution): Step {
     if (!this.#started) {
-      this.#left = limitOf(this.count, x, 'LIMIT') ?? Number.POSITIVE_INFINITY
-      this.#skip = limitOf(this.offset, x, 'OFFSET') ?? 0
+      ;[this.#skip, this.#left] = this.#bounds(x)
       this.#started = true
       if (this.#left <= 0) return END
     }
@@ -446,6 +461,8 @@ export class ValuesScan extends Operator {
   readonly registers: readonly number[]
   readonly uses: ReadonlySet<number>
   #at = 0
+  /** Where a row goes on after one of its values was suspended. */
+  #column = 0
 
   constructor(
     count: number,
@@ -465,12 +482,15 @@ export class ValuesScan extends Operator {
   require(): void {}
   open(): void {
     this.#at = 0
+    this.#column = 0
   }
   next(x: Execution): Step {
     if (this.#at >= this.count) return END
     if ((this.#at & (x.pace - 1)) === x.pace - 1 && x.spent) return YIELD
     const row = this.row(this.#at)
-    for (let i = 0; i < row.length; i++) if (this.registers[i] >= 0) x.r[this.registers[i]] = row[i](x)
+    for (let i = this.#column; i < row.length; i = ++this.#column)
+      if (this.registers[i] >= 0) x.r[this.registers[i]] = row[i](x)
+    this.#column = 0
     this.#at++
     return ROW
   }

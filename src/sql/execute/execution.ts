@@ -11,6 +11,7 @@
 import { DbError, type Step, WAIT } from '../../base/index.ts'
 import type { Transaction } from '../../transaction/index.ts'
 import type { TypeContext, Value } from '../types/type.ts'
+import type { Check } from './checks.ts'
 import type { ExecutionSession } from './session.ts'
 import type { NamedTransition } from './transition-tables.ts'
 
@@ -72,8 +73,8 @@ export class Execution extends Account {
   transitions: readonly NamedTransition[] | undefined = undefined
   /** Functions of SQL and other nested executions. */
   readonly depth: number
-  /** Checks to run when the statement ends (foreign keys, deferred by the statement). */
-  readonly afterStatement: ((x: Execution) => Generator<Step, void, void>)[] = []
+  /** Checks to run when the statement ends; undefined once they have begun. */
+  readonly afterStatement: (Check | undefined)[] = []
 
   constructor(registers: number, parameters: readonly Value[], tx: Transaction, session: ExecutionSession, depth = 0) {
     super(session)
@@ -127,6 +128,20 @@ export class Execution extends Account {
     this.suspendedStep = step
     throw suspended
   }
+}
+
+/** Values of expressions, each computed once: where one must wait, the caller waits with it. */
+export function* evaluate(x: Execution, evals: readonly (Eval | undefined)[]): Generator<Step, Value[], void> {
+  const out: Value[] = new Array(evals.length)
+  for (let i = 0; i < evals.length; ) {
+    try {
+      for (; i < evals.length; i++) out[i] = evals[i]?.(x) ?? null
+    } catch (error) {
+      if (error !== suspended) throw error
+      yield x.suspendedStep
+    }
+  }
+  return out
 }
 
 /** What is expected of a node. Costs are in PostgreSQL's units: to read a page in order costs 1. */

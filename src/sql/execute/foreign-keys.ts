@@ -4,25 +4,29 @@
  *
  * Checks run when the statement ends, or at commit when deferred. They read newest versions, own writes included.
  */
-import { DbError, ROW, WAIT } from '../../base/index.ts'
+import { DbError, ROW } from '../../base/index.ts'
 import { ByteWriter } from '../../encoding/index.ts'
-import type { EngineCursor } from '../../storage/index.ts'
 import { forKeyShare, forNoKeyUpdate, forUpdate } from '../../transaction/index.ts'
 import type { Catalog } from '../catalog/catalog.ts'
 import type { Constraint, RelationDescriptor } from '../catalog/descriptors.ts'
 import { ancestorsOf, indexOfPart } from '../catalog/partitions.ts'
 import type { Value } from '../types/type.ts'
-import type { Execution } from './execution.ts'
+import { queueCheck } from './checks.ts'
+import { ChildScan } from './child-scan.ts'
+import { type Execution, evaluate } from './execution.ts'
 import { PartitionRouter } from './partition-router.ts'
 import { concurrent, latest, lock, newest } from './row-locks.ts'
 import { equalBytes, type RowWriter, type Writing } from './row-writer.ts'
-import { after, type IndexAccess, storageSpan, type TableAccess } from './tables.ts'
+import type { TableAccess } from './tables.ts'
 import type { TableTriggers } from './triggers.ts'
 
 export interface Reference {
   readonly child: RelationDescriptor
   readonly constraint: Constraint
 }
+
+/** Where keys are put together, each within one step. */
+const keys = new ByteWriter(64)
 
 const refers = (r: RelationDescriptor) => r.constraints.some((c) => c.type === 'f')
 const referencing = new WeakMap<Catalog, Map<number, Reference[]>>()
@@ -64,7 +68,66 @@ function keyValues(columns: readonly number[], values: readonly Value[]): Value[
   return columns.map((c) => values[c - 1] ?? null)
 }
 
+/**
+ * A key of one table's columns in the types of another's, which may differ (bigint and integer, date and timestamp).
+ * Undefined when no values of those types equal it.
+ */
+function keyAs(
+  x: Execution,
+  key: readonly Value[],
+  from: RelationDescriptor,
+  fromColumns: readonly number[],
+  to: RelationDescriptor,
+  toColumns: readonly number[],
+): Value[] | undefined {
+  const { casts } = x.session
+  const out = key.map((v, i) =>
+    casts.equal(v, from.columns[fromColumns[i] - 1].type, to.columns[toColumns[i] - 1].type),
+  )
+  return out.includes(undefined) ? undefined : out
+}
+
+function sameKey(table: TableAccess, columns: readonly number[], a: readonly Value[], b: readonly Value[]): boolean {
+  return columns.every((c) => keyOrNull(table, c, a) === keyOrNull(table, c, b))
+}
+
 // ---- child side
+
+/** Queues the checks of a written row's own foreign keys; of those that have changed, when it was there `before`. */
+export function checkParentsLater(
+  x: Execution,
+  child: TableAccess,
+  values: readonly Value[],
+  before: readonly Value[] | undefined,
+): void {
+  const { descriptor } = child
+  if (descriptor.foreignKeysDisabled) return
+  for (const c of descriptor.constraints) {
+    if (c.type !== 'f' || (before !== undefined && sameKey(child, c.columns, before, values))) continue
+    const key = keyValues(c.columns, values)
+    queueCheck(x, c, (y) => checkRemaining(y, descriptor, c, key))
+  }
+}
+
+/** By now the row may be gone or have another parent, and the constraint may be dropped. */
+function* checkRemaining(x: Execution, child: RelationDescriptor, c: Constraint, key: readonly Value[]): Writing {
+  const now = tableWith(x, child, c)
+  if (now === undefined || (yield* hasParent(x, child, c, key))) return
+  const wanted = keyAs(x, key, child, c.columns, now, c.columns)
+  if (wanted === undefined) return
+  const scan = new ChildScan(x, x.session.tables.access(x.session.catalog, now), c.columns, wanted)
+  try {
+    if ((yield* scan.next()) !== undefined) throw noParent(x, child, c, key)
+  } finally {
+    scan.close()
+  }
+}
+
+/** The table as it is now, if it still has the constraint. */
+function tableWith(x: Execution, table: RelationDescriptor, { oid }: Constraint): RelationDescriptor | undefined {
+  const now = x.session.catalog.relation(table.oid)
+  return now === table || now?.constraints.some((c) => c.oid === oid) ? now : undefined
+}
 
 /** The referenced row of a child's values must be there. */
 export function* checkParent(
@@ -73,36 +136,36 @@ export function* checkParent(
   c: Constraint,
   values: readonly Value[],
 ): Writing {
-  const foreign = c.foreign!
   const key = keyValues(c.columns, values)
-  const nulls = key.filter((v) => v === null).length
-  if (nulls === key.length || (nulls > 0 && foreign.match === 's')) return
-  if (nulls > 0) {
-    throw new DbError(
-      'foreign_key_violation',
-      `insert or update on table "${child.name}" violates foreign key constraint "${c.name}"`,
-      {
-        detail: 'MATCH FULL does not allow mixing of null and nonnull key values.',
-        table: child.name,
-        constraint: c.name,
-      },
-    )
-  }
+  if (!(yield* hasParent(x, child, c, key))) throw noParent(x, child, c, key)
+}
+
+/** Locks the parent; true also when the key needs none. */
+function* hasParent(x: Execution, child: RelationDescriptor, c: Constraint, own: readonly Value[]): Writing<boolean> {
+  const foreign = c.foreign!
+  if (own.includes(null)) return foreign.match === 's' || own.every((v) => v === null)
   x.session.relyOn(foreign.table)
   const { catalog } = x.session
   const named = catalog.relationOf(foreign.table)
+  const key = keyAs(x, own, child, c.columns, named, foreign.columns)
+  if (key === undefined) return false
   // Of a partitioned table one partition can have the row: its unique keys hold the columns that it is divided by.
   const holding = named.partitioning === undefined ? named : partitionWith(x, named, foreign.columns, key)
-  const parent = x.session.tables.access(catalog, holding ?? named)
-  const index = holding === undefined || holding === named ? c.index! : indexOfPart(catalog, holding, c.index!)
-  const found = holding !== undefined && (yield* lockByIndex(x, parent, index, foreign.columns, key))
-  if (found) return
-  throw new DbError(
+  if (holding === undefined) return false
+  const index = holding === named ? c.index! : indexOfPart(catalog, holding, c.index!)
+  return yield* lockByIndex(x, x.session.tables.access(catalog, holding), index, foreign.columns, key)
+}
+
+function noParent(x: Execution, child: RelationDescriptor, c: Constraint, key: readonly Value[]): DbError {
+  const { catalog } = x.session
+  return new DbError(
     'foreign_key_violation',
     `insert or update on table "${child.name}" violates foreign key constraint "${c.name}"`,
     {
-      detail: `Key ${describe(x, child, c.columns, key)} is not present in table "${named.name}".`,
-      schema: x.session.catalog.schema(child.schema)?.name,
+      detail: key.includes(null)
+        ? 'MATCH FULL does not allow mixing of null and nonnull key values.'
+        : `Key ${describe(x, child, c.columns, key)} is not present in table "${catalog.relationOf(c.foreign!.table).name}".`,
+      schema: catalog.schema(child.schema)?.name,
       table: child.name,
       constraint: c.name,
     },
@@ -132,7 +195,7 @@ function* lockByIndex(
 ): Writing<boolean> {
   const index = [table.primary, ...table.indexes].find((i) => i?.descriptor.oid === indexOid)
   if (index === undefined) throw new DbError('internal_error', `index ${indexOid} of a foreign key is gone`)
-  const out = new ByteWriter(64)
+  const out = keys
   index.codec.start(out)
   index.info.columns.forEach((column, i) => {
     index.codec.write(i, key[columns.indexOf(column.column)], out)
@@ -158,7 +221,8 @@ function* lockByIndex(
 
 function tail(table: TableAccess, x: Execution): Uint8Array {
   const { found } = x.tx
-  const out = new ByteWriter(64)
+  const out = keys
+  out.reset()
   out.u32(table.descriptor.storage)
   out.range(found.slab.bytes, found.valueStart, found.valueEnd)
   return out.copy()
@@ -166,8 +230,26 @@ function tail(table: TableAccess, x: Execution): Uint8Array {
 
 // ---- parent side
 
-/** A parent row was deleted (`values` undefined) or its key changed: children must not be left behind. */
-export function* parentChanged(
+/** A row was deleted (`values` undefined) or changed: queues what sees to it that no children are left behind. */
+export function checkChildrenLater(
+  x: Execution,
+  parent: TableAccess,
+  before: readonly Value[],
+  values: readonly Value[] | undefined,
+  writerOf: WriterOf,
+): void {
+  if (parent.descriptor.foreignKeysDisabled) return
+  for (const ref of referencesToRows(x.session.catalog, parent.descriptor)) {
+    const { columns, onDelete, onUpdate } = ref.constraint.foreign!
+    if (values !== undefined && sameKey(parent, columns, before, values)) continue
+    const check = (y: Execution) => parentChanged(y, parent, before, values, ref, writerOf)
+    // Only NO ACTION may be put off to the commit.
+    if ((values === undefined ? onDelete : onUpdate) === 'a') queueCheck(x, ref.constraint, check)
+    else x.afterStatement.push(check)
+  }
+}
+
+function* parentChanged(
   x: Execution,
   parent: TableAccess,
   before: readonly Value[],
@@ -178,15 +260,11 @@ export function* parentChanged(
   const { constraint, child } = ref
   const foreign = constraint.foreign!
   const oldKey = keyValues(foreign.columns, before)
-  if (oldKey.includes(null)) return
-  if (
-    values !== undefined &&
-    foreign.columns.every((c) => parent.types[c - 1].key(before[c - 1]) === keyOrNull(parent, c, values))
-  )
-    return
+  const now = tableWith(x, child, constraint)
+  if (now === undefined || oldKey.includes(null)) return
   const action = values === undefined ? foreign.onDelete : foreign.onUpdate
   x.session.relyOn(child.oid)
-  const table = x.session.tables.access(x.session.catalog, x.session.catalog.relationOf(child.oid))
+  const table = x.session.tables.access(x.session.catalog, now)
   const writer = writerOf(child.oid)
   const triggers = action === 'a' || action === 'r' ? undefined : statementTriggers(x, ref, writerOf)
   if (triggers === undefined) return yield* eachChild(x, parent, values, ref, writerOf, oldKey, table, writer)
@@ -219,19 +297,24 @@ function* eachChild(
 ): Writing {
   const { constraint } = ref
   const action = values === undefined ? constraint.foreign!.onDelete : constraint.foreign!.onUpdate
-  const scan = new ChildScan(x, table, constraint.columns, oldKey)
+  const wanted = keyAs(x, oldKey, parent.descriptor, constraint.foreign!.columns, table.descriptor, constraint.columns)
+  if (wanted === undefined) return
+  const refuses = action === 'a' || action === 'r'
+  const scan = new ChildScan(x, table, constraint.columns, wanted)
   try {
     for (;;) {
       const row = yield* scan.next()
       if (row === undefined) return
-      if (action === 'a' || action === 'r') {
-        // Another parent row with the key may have come in its place.
-        if (action === 'a' && (yield* parentStillThere(x, parent, constraint, oldKey))) return
-        throw stillReferenced(x, parent, ref, oldKey)
-      }
-      yield* lock(x, row.key, action === 'c' && values === undefined ? forUpdate : forNoKeyUpdate)
-      const step = yield* latest(x, row.key)
-      if (step !== ROW) continue
+      // Another parent row with the key may have come in its place.
+      if (action === 'a' && (yield* parentStillThere(x, parent, constraint, oldKey))) return
+      yield* lock(
+        x,
+        row.key,
+        refuses ? forKeyShare : action === 'c' && values === undefined ? forUpdate : forNoKeyUpdate,
+      )
+      // Who was waited for may have deleted the child, or given it another parent.
+      if (!(yield* scan.stillHas(row.key))) continue
+      if (refuses) throw stillReferenced(x, parent, ref, oldKey)
       // What the snapshot does not show is not to be changed behind its back.
       if (x.tx.isolation !== 'read committed' && (yield* newest(x, row.key)) > x.tx.snapshot) throw concurrent('update')
       yield* applyAction(x, table, writer, row.key, ref, action, values, writerOf)
@@ -266,13 +349,12 @@ function* applyAction(
   const before = table.descriptor.columns.map((c) =>
     c.dropped ? null : table.read(c.number, found.slab.bytes, found.slab.view, found.valueStart),
   )
-  const refs = referencesToRows(x.session.catalog, table.descriptor)
   const { triggers } = writer.options
   const keeper = statementTriggers(x, ref, writerOf)
   if (action === 'c' && parentValues === undefined) {
     if (triggers !== undefined && !(yield* triggers.row(x, 'before', 'delete', before, undefined))) return
     writer.delete(x, key, before)
-    for (const r of refs) x.afterStatement.push((y) => parentChanged(y, table, before, undefined, r, writerOf))
+    checkChildrenLater(x, table, before, undefined, writerOf)
     if (keeper?.keeps) yield* keeper.keep(x, 'delete', before, undefined)
     if (triggers !== undefined) yield* triggers.after(x, 'delete', before, undefined)
     return
@@ -280,21 +362,28 @@ function* applyAction(
   let values: Value[] | undefined = [...before]
   const setColumns = parentValues === undefined && foreign.setColumns?.length ? foreign.setColumns : constraint.columns
   for (const [i, column] of constraint.columns.entries()) {
-    if (action === 'c') values[column - 1] = parentValues![foreign.columns[i] - 1]
-    else if (setColumns.includes(column))
-      values[column - 1] = action === 'n' ? null : x.session.defaultValue(x, table, column)
+    if (action === 'c') {
+      const from = x.session.catalog.relationOf(foreign.table).columns[foreign.columns[i] - 1]
+      const to = table.descriptor.columns[column - 1]
+      values[column - 1] = x.session.casts.assigned(
+        parentValues![from.number - 1] ?? null,
+        from.type,
+        to.type,
+        to.typmod,
+      )
+    } else if (setColumns.includes(column))
+      values[column - 1] = action === 'n' ? null : (yield* evaluate(x, [x.session.defaultOf(table, column)]))[0]
   }
   if (triggers !== undefined) values = yield* triggers.row(x, 'before', 'update', before, values, setColumns)
   if (values === undefined) return
-  writer.complete(x, values)
+  yield* writer.completing(x, values)
   yield* writer.update(x, key, before, values)
-  for (const r of refs) x.afterStatement.push((y) => parentChanged(y, table, before, values, r, writerOf))
+  checkParentsLater(x, table, values, before)
+  checkChildrenLater(x, table, before, values, writerOf)
   if (keeper?.keeps) yield* keeper.keep(x, 'update', before, values)
   if (triggers !== undefined) yield* triggers.after(x, 'update', before, values, setColumns)
-  for (const c of table.descriptor.constraints) {
-    if (c.type === 'f' && (c !== constraint || action === 'd') && c.columns.some((n) => constraint.columns.includes(n)))
-      yield* checkParent(x, table.descriptor, c, values)
-  }
+  // The default may be the very key that has gone.
+  if (action === 'd') yield* checkParent(x, table.descriptor, constraint, values)
 }
 
 function stillReferenced(x: Execution, parent: TableAccess, ref: Reference, key: readonly Value[]): DbError {
@@ -318,91 +407,4 @@ function describe(x: Execution, table: RelationDescriptor, columns: readonly num
     key[i] === null ? 'null' : x.types.types.type(table.columns[c - 1].type).format(key[i], x.types),
   )
   return `(${names.join(', ')})=(${cells.join(', ')})`
-}
-
-/** Child rows that have the key: by an index that begins with the columns, else by reading the table. */
-class ChildScan {
-  readonly #x: Execution
-  readonly #table: TableAccess
-  readonly #columns: readonly number[]
-  readonly #key: readonly Value[]
-  readonly #index: IndexAccess | undefined
-  readonly #cursor: EngineCursor
-  #at = 0
-  #count = 0
-
-  constructor(x: Execution, table: TableAccess, columns: readonly number[], key: readonly Value[]) {
-    this.#x = x
-    this.#table = table
-    this.#columns = columns
-    this.#key = key
-    this.#index = [table.primary, ...table.indexes].find((i) => i !== undefined && covers(i, columns))
-    this.#cursor = x.tx.cursorLatest(this.#span())
-  }
-
-  #span(): { start: Uint8Array; end: Uint8Array | undefined } {
-    const index = this.#index
-    if (index === undefined) return storageSpan(this.#table.descriptor.storage)
-    const out = new ByteWriter(64)
-    index.codec.start(out)
-    for (let i = 0; i < this.#columns.length; i++)
-      index.codec.write(i, this.#key[this.#columns.indexOf(index.info.columns[i].column)], out)
-    const start = out.copy()
-    return { start, end: after(start) }
-  }
-
-  *next(): Writing<{ key: Uint8Array } | undefined> {
-    const x = this.#x
-    const table = this.#table
-    for (;;) {
-      if (this.#at >= this.#count) {
-        const step = this.#cursor.next()
-        if (step === WAIT) {
-          x.blocker = this.#cursor
-          yield WAIT
-          continue
-        }
-        if (step !== ROW) return undefined
-        this.#at = 0
-        this.#count = this.#cursor.batch.count
-      }
-      const batch = this.#cursor.batch
-      const i = this.#at++
-      const slab = batch.slabs[batch.slab[i]]
-      if (this.#index !== undefined && this.#index !== table.primary) {
-        const out = new ByteWriter(64)
-        out.u32(table.descriptor.storage)
-        out.range(slab.bytes, batch.valueStart[i], batch.valueEnd[i])
-        const key = out.copy()
-        // The entry may be older than an own write: the row decides.
-        const step = yield* latest(x, key)
-        if (step === ROW && this.#matches(x.tx.found.slab.bytes, x.tx.found.slab.view, x.tx.found.valueStart))
-          return { key }
-        continue
-      }
-      if (this.#matches(slab.bytes, slab.view, batch.valueStart[i]))
-        return { key: slab.bytes.slice(batch.keyStart[i], batch.keyEnd[i]) }
-    }
-  }
-
-  #matches(bytes: Uint8Array, view: DataView, start: number): boolean {
-    return this.#columns.every((c, i) => {
-      const v = this.#table.read(c, bytes, view, start)
-      const type = this.#table.types[c - 1]
-      return v !== null && type.key(v) === type.key(this.#key[i])
-    })
-  }
-
-  close(): void {
-    this.#cursor.close()
-  }
-}
-
-function covers(index: IndexAccess, columns: readonly number[]): boolean {
-  const { info } = index
-  return (
-    info.predicate === undefined &&
-    info.columns.length >= columns.length &&
-    info.columns.slice(0, columns.length).every((c) => columns.includes(c.column))
-  )
 }

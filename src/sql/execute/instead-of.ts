@@ -1,7 +1,7 @@
 /** INSERT, UPDATE and DELETE on a view whose triggers are called instead: nothing is written but what they write. */
 import type { Value } from '../types/type.ts'
-import type { Eval, Execution, NodeDescription } from './execution.ts'
-import { changeOf, evaluate, Modify, type ModifyOptions, show } from './modify.ts'
+import { type Eval, type Execution, evaluate, type NodeDescription } from './execution.ts'
+import { changeOf, Modify, type ModifyOptions, show } from './modify.ts'
 import type { Writing } from './row-writer.ts'
 
 export interface InsteadOfOptions extends ModifyOptions {

@@ -10,12 +10,11 @@ import { DbError } from '../../base/index.ts'
 import { forNoKeyUpdate, forUpdate } from '../../transaction/index.ts'
 import type { RelationDescriptor } from '../catalog/descriptors.ts'
 import type { Value } from '../types/type.ts'
-import type { Eval, Execution, NodeDescription, Operator } from './execution.ts'
+import { type Eval, type Execution, evaluate, type NodeDescription, type Operator } from './execution.ts'
 import { referencesToRows } from './foreign-keys.ts'
 import {
   changeOf,
   type Delete,
-  evaluate,
   type Insert,
   lockFound,
   Modify,

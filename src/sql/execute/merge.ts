@@ -5,16 +5,8 @@
  */
 import { DbError, ROW } from '../../base/index.ts'
 import { rerunStatement } from '../../transaction/index.ts'
-import type { Eval, Execution, NodeDescription } from './execution.ts'
-import {
-  changeOf,
-  evaluate,
-  Modify,
-  type ModifyOptions,
-  type RowRule,
-  requireRules,
-  type WriteOptions,
-} from './modify.ts'
+import { type Eval, type Execution, evaluate, type NodeDescription } from './execution.ts'
+import { changeOf, Modify, type ModifyOptions, type RowRule, requireRules, type WriteOptions } from './modify.ts'
 import { latest } from './row-locks.ts'
 import type { Writing } from './row-writer.ts'
 import { relationOf } from './scan.ts'

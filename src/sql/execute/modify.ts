@@ -7,12 +7,11 @@
  */
 import { DbError, END, ROW, type Step, WAIT, YIELD } from '../../base/index.ts'
 import { forNoKeyUpdate, forUpdate, rerunStatement } from '../../transaction/index.ts'
-import type { Constraint } from '../catalog/descriptors.ts'
 import type { Value } from '../types/type.ts'
 import type { Computation } from './basic.ts'
 import type { RowDecoder } from './decoder.ts'
-import { type Eval, type Execution, type NodeDescription, Operator, suspended } from './execution.ts'
-import { checkParent, parentChanged, referencesToRows, type WriterOf } from './foreign-keys.ts'
+import { type Eval, type Execution, evaluate, type NodeDescription, Operator } from './execution.ts'
+import { checkChildrenLater, checkParentsLater, type WriterOf } from './foreign-keys.ts'
 import { IndexScan } from './index-scan.ts'
 import { rowBytes } from './row-bytes.ts'
 import { concurrent, latest, newest } from './row-locks.ts'
@@ -190,57 +189,16 @@ abstract class Write<Options extends WriteOptions> extends Modify<Options> {
     if (tableoid !== undefined) x.r[tableoid] = writer.options.access.descriptor.oid
   }
 
-  /** Checks of the row's own foreign keys, at the end of the statement or later. */
-  protected checkForeignKeys(x: Execution, values: readonly Value[], before: readonly Value[] | undefined): void {
-    const { descriptor, types } = this.options.writer.options.access
-    if (descriptor.foreignKeysDisabled) return
-    for (const c of descriptor.constraints) {
-      if (c.type !== 'f') continue
-      if (
-        before !== undefined &&
-        c.columns.every((n) => keyOf(types[n - 1], before[n - 1]) === keyOf(types[n - 1], values[n - 1]))
-      )
-        continue
-      const held = [...values]
-      queue(x, c, (y) => checkParent(y, descriptor, c, held))
-    }
+  /** Queues what foreign keys ask of a row that was inserted, changed or deleted. */
+  protected checkForeignKeys(
+    x: Execution,
+    before: readonly Value[] | undefined,
+    values: readonly Value[] | undefined,
+  ): void {
+    const { writer, writerOf } = this.options
+    if (before !== undefined) checkChildrenLater(x, writer.options.access, before, values, writerOf)
+    if (values !== undefined) checkParentsLater(x, writer.options.access, values, before)
   }
-  protected checkReferences(x: Execution, before: readonly Value[], values: readonly Value[] | undefined): void {
-    const { access } = this.options.writer.options
-    const { writerOf } = this.options
-    if (access.descriptor.foreignKeysDisabled) return
-    for (const ref of referencesToRows(x.session.catalog, access.descriptor)) {
-      const { constraint } = ref
-      const action = values === undefined ? constraint.foreign!.onDelete : constraint.foreign!.onUpdate
-      const check = (y: Execution) => parentChanged(y, access, before, values, ref, writerOf)
-      // Only NO ACTION may be put off to the commit.
-      if (action === 'a') queue(x, constraint, check)
-      else x.afterStatement.push(check)
-    }
-  }
-}
-
-function keyOf(type: { key(v: Value): unknown }, v: Value): unknown {
-  return v === null || v === undefined ? null : type.key(v)
-}
-
-function queue(x: Execution, constraint: Constraint, check: (x: Execution) => Writing): void {
-  if (constraint.deferrable && x.session.defer(constraint, check)) return
-  x.afterStatement.push(check)
-}
-
-/** Values of expressions, each computed once: where one must wait, the write waits with it. */
-export function* evaluate(x: Execution, evals: readonly (Eval | undefined)[]): Writing<Value[]> {
-  const out: Value[] = new Array(evals.length)
-  for (let i = 0; i < evals.length; ) {
-    try {
-      for (; i < evals.length; i++) out[i] = evals[i]?.(x) ?? null
-    } catch (error) {
-      if (error !== suspended) throw error
-      yield x.suspendedStep
-    }
-  }
-  return out
 }
 
 /** Raises insufficient_privilege when the row that the registers hold fails one of the tests. */
@@ -309,7 +267,7 @@ export class Insert extends Write<InsertOptions> {
       if (conflict.indexes !== undefined) yield* writer.insert(x, values, key)
       else writer.put(x, values, key)
     }
-    this.checkForeignKeys(x, values, undefined)
+    this.checkForeignKeys(x, undefined, values)
     if (keeper !== undefined) yield* keeper.keep(x, moves ? 'update' : 'insert', undefined, values)
     if (triggers !== undefined) yield* triggers.after(x, 'insert', undefined, values)
     if (checks !== undefined) yield* this.checkViews(x, values)
@@ -323,7 +281,7 @@ export class Insert extends Write<InsertOptions> {
     let values: Value[] | undefined = yield* evaluate(x, this.options.values)
     if (triggers !== undefined) values = yield* triggers.row(x, 'before', 'insert', undefined, values)
     if (values === undefined) return undefined
-    writer.complete(x, values)
+    yield* writer.completing(x, values)
     if (policies !== undefined) yield* this.checkPolicies(x, values, policies)
     return { values, key: writer.keyOf(x, values) }
   }
@@ -397,11 +355,10 @@ export class Insert extends Write<InsertOptions> {
       values = yield* triggers.row(x, 'before', 'update', before, values, conflict.columns)
       if (values === undefined || writer.wrote(x, key, 'updated')) return false
     }
-    writer.complete(x, values)
+    yield* writer.completing(x, values)
     if (conflict.policies !== undefined) yield* this.checkPolicies(x, values, conflict.policies)
     yield* writer.update(x, key, before, values)
-    this.checkForeignKeys(x, values, before)
-    this.checkReferences(x, before, values)
+    this.checkForeignKeys(x, before, values)
     if (keeper !== undefined) yield* keeper.keep(x, 'update', before, values)
     if (triggers !== undefined) yield* triggers.after(x, 'update', before, values, conflict.columns)
     if (checks !== undefined) yield* this.checkViews(x, values)
@@ -510,11 +467,10 @@ export class Update extends Write<ChangeOptions> {
         if (values === undefined || writer.wrote(x, key, 'updated')) return false
       }
     }
-    writer.complete(x, values)
+    yield* writer.completing(x, values)
     if (policies !== undefined) yield* this.checkPolicies(x, values, policies)
     yield* writer.update(x, key, before, values)
-    this.checkForeignKeys(x, values, before)
-    this.checkReferences(x, before, values)
+    this.checkForeignKeys(x, before, values)
     if (keeper !== undefined) yield* keeper.keep(x, 'update', before, values)
     if (triggers !== undefined) yield* triggers.after(x, 'update', before, values, columns)
     if (checks !== undefined) yield* this.checkViews(x, values)
@@ -556,7 +512,7 @@ export class Delete extends Write<ChangeOptions> {
       if (kept === undefined || writer.wrote(x, key, 'deleted')) return false
     }
     writer.delete(x, key, before)
-    this.checkReferences(x, before, undefined)
+    this.checkForeignKeys(x, before, undefined)
     if (keeper !== undefined) yield* keeper.keep(x, moves ? 'update' : 'delete', before, undefined)
     if (triggers !== undefined) yield* triggers.after(x, 'delete', before, undefined)
     return true

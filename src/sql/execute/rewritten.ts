@@ -5,6 +5,7 @@
  * Not here: which they are (bind/rewrite.ts).
  */
 import { END, ROW, type Step } from '../../base/index.ts'
+import { runChecks } from './checks.ts'
 import { Execution, type NodeDescription, Operator, suspended } from './execution.ts'
 
 export interface RewrittenStatement {
@@ -56,11 +57,10 @@ export class RewrittenStatements extends Operator {
           else for (let at = 0; at < s.returned.length; at++) x.r[this.outputs[at]] = inner.r[s.returned[at]]
           yield step
         }
-        for (const check of inner.afterStatement)
-          for (const step of check(inner)) {
-            x.blocker = inner.blocker
-            yield step
-          }
+        for (const step of runChecks(inner)) {
+          x.blocker = inner.blocker
+          yield step
+        }
       } finally {
         s.operator.close(inner)
         s.running(undefined)

@@ -23,7 +23,7 @@ import {
   putExcluded,
   updateExcluded,
 } from './exclusion.ts'
-import type { Eval, Execution } from './execution.ts'
+import { type Eval, type Execution, suspended } from './execution.ts'
 import { entryTokens, type Tokens } from './inverted.ts'
 import { latest, lock } from './row-locks.ts'
 import type { IndexAccess, TableAccess } from './tables.ts'
@@ -129,7 +129,19 @@ export class RowWriter {
     for (let i = 0; i < registers.length; i++) x.r[registers[i]] = values[i] ?? null
   }
 
-  /** Computes generated columns, then tests NOT NULL and CHECK constraints. */
+  /** `complete` as a step of writing: a generator that a suspension passes through is over, and its row lost. */
+  *completing(x: Execution, values: Value[]): Writing {
+    for (;;) {
+      try {
+        return this.complete(x, values)
+      } catch (error) {
+        if (error !== suspended) throw error
+      }
+      yield x.suspendedStep
+    }
+  }
+
+  /** Computes generated columns, then tests NOT NULL and CHECK constraints. May be suspended. */
   complete(x: Execution, values: Value[]): void {
     const { generated, checks, access, belongs } = this.options
     if (generated.length > 0 || checks.length > 0) this.load(x, values)

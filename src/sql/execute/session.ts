@@ -7,15 +7,17 @@ import type { NameScope } from '../catalog/names.ts'
 import type { Rights } from '../catalog/privileges.ts'
 import type { SystemSession } from '../catalog/system-schema.ts'
 import type { LocalSession } from '../local/local-session.ts'
+import type { Casts } from '../session/casts.ts'
 import type { SqlRecord } from '../types/record.ts'
 import type { TypeContext, Value } from '../types/type.ts'
 import type { KnownCells } from './cells.ts'
-import type { Execution } from './execution.ts'
+import type { Eval, Execution } from './execution.ts'
 import type { Writing } from './row-writer.ts'
 import type { Sequences } from './sequences.ts'
 import type { TableAccess, Tables } from './tables.ts'
 import type { NamedTransition } from './transition-tables.ts'
 import type { TriggerCall } from './triggers.ts'
+import type { UserCalls } from './user-calls.ts'
 
 /** A user's function, running. */
 export type Call = Generator<Step, Value, void>
@@ -72,8 +74,9 @@ export interface ExecutionSession extends SystemSession {
   noteSequence(sequence: number, value: number | bigint): void
   /** Records a read-only violation check: raises read_only_sql_transaction. */
   requireWritable(command: string, written: RelationDescriptor | undefined): void
+  readonly casts: Casts
   /** The default of a column, for SET DEFAULT. */
-  defaultValue(x: Execution, table: TableAccess, column: number): Value
+  defaultOf(table: TableAccess, column: number): Eval | undefined
   /** Puts a constraint's check off to the commit; false when the constraint is not deferred now. */
   defer(constraint: Deferrable, check: (x: Execution) => Writing): boolean
   /**
@@ -84,6 +87,7 @@ export interface ExecutionSession extends SystemSession {
   ready(): Promise<void>
   /** Functions in procedural languages. */
   readonly procedures: {
+    readonly calls: UserCalls
     call(f: FunctionDescriptor, args: readonly Value[]): Call
     /** The row that a trigger function returns. */
     trigger(f: FunctionDescriptor, call: TriggerCall): Generator<Step, SqlRecord | null, void>

@@ -5,6 +5,7 @@ import { requireShape, type SqlRecord } from '../types/record.ts'
 import type { Type, Value } from '../types/type.ts'
 import type { Condition } from './basic.ts'
 import { type Execution, type NodeDescription, Operator } from './execution.ts'
+import { allOf } from './journal.ts'
 
 export interface TableFunction {
   /** All rows of one call: values, or arrays of column values for composite results. */
@@ -24,6 +25,7 @@ export class FunctionScan extends Operator {
   readonly name: string
   readonly alias: string
   #iterators: (Iterator<Value> | undefined)[] = []
+  readonly #iterate: (x: Execution) => Iterable<Value>[]
   #ordinal = 0
   /** Types that records have had, and may have. */
   #checked: readonly Type[] | undefined
@@ -31,6 +33,7 @@ export class FunctionScan extends Operator {
   constructor(functions: readonly TableFunction[], ordinality: number, name: string, alias: string) {
     super()
     this.functions = functions
+    this.#iterate = allOf(functions.map((f) => f.iterate))
     this.ordinality = ordinality
     this.name = name
     this.alias = alias
@@ -44,7 +47,7 @@ export class FunctionScan extends Operator {
     this.#ordinal = 0
   }
   next(x: Execution): Step {
-    if (this.#iterators.length === 0) this.#iterators = this.functions.map((f) => f.iterate(x)[Symbol.iterator]())
+    if (this.#iterators.length === 0) this.#iterators = this.#iterate(x).map((rows) => rows[Symbol.iterator]())
     if ((this.#ordinal & (x.pace - 1)) === x.pace - 1 && x.spent) return YIELD
     let any = false
     this.functions.forEach((f, i) => {
@@ -89,7 +92,7 @@ export class SystemScan extends Operator {
   readonly registers: readonly number[]
   readonly name: string
   readonly filter: Condition | undefined
-  #rows: readonly (readonly Value[])[] = []
+  #rows: readonly (readonly Value[])[] | undefined
   #at = 0
   #held = false
   readonly lookup: { readonly column: number; readonly value: (x: Execution) => Value; readonly type: Type } | undefined
@@ -113,14 +116,19 @@ export class SystemScan extends Operator {
     return this.registers
   }
   require(): void {}
-  open(x: Execution): void {
-    const all = systemRows(x, this.relation)
-    this.#rows =
-      this.lookup === undefined ? all : indexed(all, this.lookup.column, this.lookup.type, this.lookup.value(x))
+  open(): void {
+    this.#rows = undefined
     this.#at = 0
     this.#held = false
   }
+  /** Not at the opening: the value that is looked up may have to be waited for. */
+  #find(x: Execution): readonly (readonly Value[])[] {
+    const { lookup } = this
+    const all = systemRows(x, this.relation)
+    return lookup === undefined ? all : indexed(all, lookup.column, lookup.type, lookup.value(x))
+  }
   next(x: Execution): Step {
+    this.#rows ??= this.#find(x)
     for (;;) {
       if (!this.#held) {
         if (this.#at >= this.#rows.length) return END

@@ -171,7 +171,7 @@ export class TableTriggers implements RowKeeper {
 
   finish(x: Execution, event: TriggerEvent): void {
     const { after } = this.#changes(x, event)!
-    const queued = x.afterStatement.indexOf(after)
+    const queued = x.afterStatement.lastIndexOf(after)
     if (queued >= 0) x.afterStatement.splice(queued, 1)
     x.afterStatement.push(after)
   }

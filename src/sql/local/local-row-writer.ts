@@ -174,7 +174,6 @@ export class LocalRowWriter extends RowWriter {
 
   *#inStore(x: Execution, keys: readonly string[]): Writing<string[]> {
     if (keys.length === 0) return []
-    requireLocal(x).checkCall(this.#table, x.depth)
     const table = yield* awaited(x, requireLocal(x).tables.open(this.#store, this.#merging))
     const pages = this.#merging ? mergedByKey(table, keys, undefined) : eventsByKey(table, keys, undefined)
     const found: string[] = []

@@ -9,6 +9,7 @@ import type { KeyCondition } from '../execute/append.ts'
 import { CurrentRowScan } from '../execute/current-row.ts'
 import type { Eval, Operator } from '../execute/execution.ts'
 import { type IndexRange, IndexScan } from '../execute/index-scan.ts'
+import { Journal } from '../execute/journal.ts'
 import { SeqScan } from '../execute/scan.ts'
 import type { IndexAccess, TableAccess } from '../execute/tables.ts'
 import { familiesOf, operatorByOid } from '../functions/registry.ts'
@@ -224,22 +225,21 @@ export function compileAll(conditions: readonly Condition[]): {
   const parts = conditions.map((c) => compile(c.scope, c.expr))
   const uses = new Set<number>()
   for (const p of parts) for (const u of p.uses) uses.add(u)
-  const evals = parts.map((p) => p.eval)
   const suspends = parts.some((p) => p.suspends)
   const text = conjunctionText(conditions.map((c) => exprText(c.scope, c.expr)))
-  if (evals.length === 1) return { eval: evals[0], uses, suspends, text }
-  if (evals.length === 2) {
-    const [a, b] = evals
-    return { eval: (x) => a(x) === true && b(x) === true, uses, suspends, text }
-  }
-  return {
-    eval: (x) => {
-      for (let i = 0; i < evals.length; i++) if (evals[i](x) !== true) return false
-      return true
-    },
-    uses,
-    suspends,
-    text,
+  if (!suspends) return { eval: allTrue(parts.map((p) => p.eval)), uses, suspends, text }
+  const journal = new Journal()
+  const evals = parts.map((p) => (p.suspends || p.volatile ? journal.part(p.eval) : p.eval))
+  return { eval: journal.whole(allTrue(evals)), uses, suspends, text }
+}
+
+function allTrue(evals: readonly Eval[]): Eval {
+  const [a, b] = evals
+  if (evals.length === 1) return a
+  if (evals.length === 2) return (x) => a(x) === true && b(x) === true
+  return (x) => {
+    for (let i = 0; i < evals.length; i++) if (evals[i](x) !== true) return false
+    return true
   }
 }
 

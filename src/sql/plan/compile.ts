@@ -14,6 +14,7 @@ import { formatType } from '../bind/type-name.ts'
 import { missingHint } from '../catalog/extensions.ts'
 import type { Computation } from '../execute/basic.ts'
 import type { Eval, Execution } from '../execute/execution.ts'
+import { Journal } from '../execute/journal.ts'
 import type { CallSite, FunctionCode } from '../functions/function.ts'
 import { castBetween, codeOf, slowCode } from '../functions/registry.ts'
 import type { Case, Const, CurrentRow, Expr, Func } from '../query.ts'
@@ -44,6 +45,14 @@ class Collector {
   readonly uses = new Set<number>()
   suspends = false
   volatile = false
+  journal: Journal | undefined
+
+  /** For what has effects, or may give another value the next time. */
+  once(node: Node): Node {
+    if (node.constant !== undefined) return node
+    this.journal ??= new Journal()
+    return { ...node, eval: this.journal.part(node.eval) }
+  }
 }
 
 export function compile(scope: PlanScope, expr: Expr): Compiled {
@@ -51,7 +60,7 @@ export function compile(scope: PlanScope, expr: Expr): Compiled {
   const node = build(scope, expr, c)
   scope.builder.noteUses(c.uses)
   return {
-    eval: node.eval,
+    eval: c.suspends && c.journal !== undefined ? c.journal.whole(node.eval) : node.eval,
     uses: c.uses,
     constant: node.constant,
     register: node.register,
@@ -246,14 +255,14 @@ function buildKind(scope: PlanScope, expr: Expr, c: Collector, sub: Build): Node
     case 'sublink':
       c.suspends = true
       c.volatile = true
-      return compileSublink(scope, expr, sub, c.uses)
+      return c.once(compileSublink(scope, expr, sub, c.uses))
     case 'sqlvalue':
       return buildSqlValue(scope, expr)
     case 'nextval': {
       const sequence = expr.sequence
       c.volatile = true
       c.suspends = true
-      return { eval: (x) => x.session.sequences.next(x, sequence) }
+      return c.once({ eval: (x) => x.session.sequences.next(x, sequence) })
     }
     case 'current':
       c.suspends = true
@@ -492,14 +501,11 @@ function buildCall(scope: PlanScope, expr: Func, sub: Build, c: Collector): Node
   else if (row.volatility !== 'i') sameCatalog(scope)
   if (!builtIn) {
     c.suspends = true
-    return routineCall(row, code, args)
+    return c.once(routineCall(row, code, args))
   }
-  return callNode(
-    row,
-    code,
-    args,
-    expr.args.map((a) => isFixed(scope, a)),
-  )
+  const fixed = expr.args.map((a) => isFixed(scope, a))
+  const node = callNode(row, code, args, fixed)
+  return row.volatility === 'v' ? c.once(node) : node
 }
 
 function buildRelabel(scope: PlanScope, expr: Expr & { kind: 'relabel' }, sub: Build): Node {

@@ -11,6 +11,7 @@ import type { Rights } from '../catalog/privileges.ts'
 import { systemRelation } from '../catalog/system-schema.ts'
 import { Filter, ValuesScan } from '../execute/basic.ts'
 import type { Eval, Operator } from '../execute/execution.ts'
+import { allOf, Journal } from '../execute/journal.ts'
 import { LateRegisters, Rename } from '../execute/rename.ts'
 import { sampling } from '../execute/sample.ts'
 import { FunctionScan, SystemScan, type TableFunction } from '../execute/sources.ts'
@@ -517,15 +518,13 @@ export function iterator(
   }
   const code = user === undefined ? setCodeOf(row, site, context.types) : setRoutine(scope, user, site.argTypes, record)
   if (code === undefined) throw notSupported(row.name)
-  const evals = args.map((a) => a.eval)
-  return {
-    uses,
-    iterate: (x) => {
-      const values = evals.map((e) => e(x))
-      if (row.strict && values.includes(null)) return []
-      return code(...values, x.types, x)
-    },
-  }
+  const journal = new Journal()
+  const valuesOf = journal.part(allOf(args.map((a) => a.eval)))
+  const rowsOf = journal.part((x) => {
+    const values = valuesOf(x)
+    return row.strict && values.includes(null) ? [] : code(...values, x.types, x)
+  })
+  return { uses, iterate: journal.whole(rowsOf) }
 }
 
 function systemPaths(rel: Rel): Item['paths'] {

@@ -17,6 +17,7 @@ import { partitionTest } from '../execute/partition-router.ts'
 import { type CompiledIndex, type CompiledInverted, RowWriter } from '../execute/row-writer.ts'
 import { type IndexAccess, storageOfKey, type TableAccess } from '../execute/tables.ts'
 import { keeperFromBelow } from '../execute/triggers.ts'
+import { atOneGo } from '../execute/user-calls.ts'
 import { checkLocalChange } from '../local/definition.ts'
 import { LocalRowWriter } from '../local/local-row-writer.ts'
 import { isLocalTable, storeName } from '../local/local-table.ts'
@@ -51,9 +52,14 @@ export function makeWriter(scope: PlanScope, entry: number, access: TableAccess)
   const { descriptor } = access
   const registers = descriptor.columns.map((c) => scope.register(entry, c.number))
   const on = (e: Expr): Compiled => compile(scope, retarget(e, entry))
+  // Entries are made in the middle of a row's writing.
+  const ofIndex = (e: Expr): Eval => {
+    const c = on(e)
+    return c.suspends ? (x) => atOneGo(x, 'an index', c.eval) : c.eval
+  }
   const compiled = (index: IndexAccess): CompiledIndex => {
-    const exprs = index.info.columns.map((c) => (c.column > 0 ? undefined : on(c.expr!).eval))
-    const predicate = index.info.predicate === undefined ? undefined : on(index.info.predicate).eval
+    const exprs = index.info.columns.map((c) => (c.column > 0 ? undefined : ofIndex(c.expr!)))
+    const predicate = index.info.predicate === undefined ? undefined : ofIndex(index.info.predicate)
     return {
       access: index,
       exprs,
@@ -68,8 +74,8 @@ export function makeWriter(scope: PlanScope, entry: number, access: TableAccess)
   // A row may have thousands of entries, or is compared with many centroids.
   if (access.inverted.length + access.neighbours.length > 0) scope.builder.slowDown(16)
   const inverted = access.inverted.map((index): CompiledInverted => {
-    const exprs = index.info.columns.map((c) => (c.column > 0 ? undefined : on(c.expr!).eval))
-    const predicate = index.info.predicate === undefined ? undefined : on(index.info.predicate).eval
+    const exprs = index.info.columns.map((c) => (c.column > 0 ? undefined : ofIndex(c.expr!)))
+    const predicate = index.info.predicate === undefined ? undefined : ofIndex(index.info.predicate)
     const tokens = index.info.columns.map((c) => {
       const type = typeOf(scope, c.type)
       return tokensOf(type, c.opclass, type.element === 0 ? undefined : typeOf(scope, type.element))
@@ -347,6 +353,7 @@ export function recheckOf(scope: PlanScope, entry: number, access: TableAccess):
   const parts = [...scope.policies, ...conjuncts(query.where)]
   const conditions = parts.map((e) => condition(scope, e))
   const single = only && !conditions.some((c) => c.hasSublink)
+  if (!single) scope.builder.reruns = true
   const members = membersOf(scope, entry)
   const tables = members && byStorage(members)
   const decoders = new Map<TableAccess, RowDecoder>()

@@ -4,21 +4,26 @@
  *
  * Not here: functions in PL/pgSQL, and those in SQL that run other commands than queries (plpgsql/procedures.ts).
  */
-import { DbError, END, ROW, type Step, unreachable, WAIT } from '../../base/index.ts'
+import { DbError, END, ROW, type Step, unreachable, WAIT, YIELD } from '../../base/index.ts'
+import { rowExclusive } from '../../transaction/index.ts'
 import { settlePolymorphic } from '../bind/calls.ts'
 import { canCoerce, coerce, isPolymorphic } from '../bind/coerce.ts'
 import { type BindContext, ParameterTypes } from '../bind/context.ts'
 import { bindModifyNode } from '../bind/modify.ts'
 import { bindSelectNode, convertOutputs } from '../bind/select.ts'
 import { formatType } from '../bind/type-name.ts'
+import type { Catalog } from '../catalog/catalog.ts'
 import { type FunctionDescriptor, inputsOf } from '../catalog/descriptors.ts'
 import { splitPath } from '../catalog/names.ts'
 import { Rights } from '../catalog/privileges.ts'
+import { runChecks } from '../execute/checks.ts'
 import { Execution, type Operator, suspended } from '../execute/execution.ts'
 import { type Call, termsOf } from '../execute/session.ts'
+import { atOneGo } from '../execute/user-calls.ts'
 import type { AggregateCode, FunctionCode } from '../functions/function.ts'
 import { type Node, parse } from '../parse/parser.ts'
 import type { EntryColumn, Query, Target } from '../query.ts'
+import { lockList, type Plan } from '../session/plan.ts'
 import { recordOid, unknownOid, voidOid } from '../types/oids.ts'
 import { SqlRecord } from '../types/record.ts'
 import type { Type, Value } from '../types/type.ts'
@@ -42,12 +47,12 @@ interface Statement {
   readonly givesRow: boolean
   /** Changes rows: it is run to its end, however many of them are wanted. */
   readonly writes: { readonly command: Query['command']; readonly relation: number } | undefined
+  readonly locks: Plan['locks']
   /** Looks at tables, and so at what others before it have done. */
   readonly looks: boolean
   readonly types: readonly Type[]
   readonly names: readonly string[]
-  readonly registers: number
-  readonly resets: readonly ((x: Execution) => void)[]
+  readonly builder: PlanBuilder
 }
 
 const bodies = new WeakMap<FunctionDescriptor, readonly Node[]>()
@@ -73,27 +78,63 @@ function isQueryNode(node: Node): boolean {
   )
 }
 
-function planBody(scope: PlanScope, f: FunctionDescriptor, results: readonly OutputType[]): () => Statement[] {
-  let statements: Statement[] | undefined
-  const { builder } = scope
-  return () => {
-    const context = bodyContext(builder.context, f)
-    const last = (i: number, all: readonly unknown[]) => (i === all.length - 1 ? results : undefined)
-    statements ??=
-      f.sqlBody?.statements.map((query, i, all) => planStatement(builder, f, context, query, i, last(i, all))) ??
-      bodyOf(f).map((node, i, all) => planStatement(builder, f, context, bindStatement(context, node), i, last(i, all)))
-    return statements
+/** The statements of a function at one place where it is called. */
+class Body {
+  statements: readonly Statement[] = []
+  readonly #builder: PlanBuilder
+  readonly #f: FunctionDescriptor
+  readonly #results: readonly OutputType[]
+  /** What they were planned by. */
+  #catalog: Catalog | undefined
+  #locks: Plan['locks'] = []
+
+  constructor({ builder }: PlanScope, f: FunctionDescriptor, results: readonly OutputType[]) {
+    this.#builder = builder
+    this.#f = f
+    this.#results = results
+  }
+
+  /** Whether `prepare` has nothing to do. */
+  isReady(x: Execution): boolean {
+    return this.#catalog === x.session.catalog && (this.#locks.length === 0 || x.shared.has(this))
+  }
+
+  /** Plans them and locks their tables, which the caller's plan knows nothing of. */
+  *prepare(x: Execution): Generator<Step, void, void> {
+    const { session, tx } = x
+    while (!this.isReady(x)) {
+      if (this.#catalog !== session.catalog) this.#plan(session.catalog)
+      for (const { key, mode } of this.#locks)
+        while (tx.lockTable(key, mode) === WAIT) {
+          session.blocker = tx.blocker
+          yield WAIT
+        }
+      x.shared.set(this, true)
+    }
+    for (const { key, mode } of this.#locks) if (mode === rowExclusive) session.relyOn(Number(key))
+  }
+
+  #plan(catalog: Catalog): void {
+    const f = this.#f
+    const context = bodyContext(this.#builder.context, catalog, f)
+    const queries = f.sqlBody?.statements ?? bodyOf(f).map((node) => bindStatement(context, node))
+    this.statements = queries.map((query, i) =>
+      planStatement(this.#builder, f, context, query, i, i === queries.length - 1 ? this.#results : undefined),
+    )
+    this.#locks = this.statements.flatMap((s) => s.locks)
+    this.#catalog = catalog
   }
 }
 
-function bodyContext(outer: BindContext, f: FunctionDescriptor): BindContext {
+function bodyContext(outer: BindContext, catalog: Catalog, f: FunctionDescriptor): BindContext {
   const inputs = inputsOf(f)
-  const { catalog, rights, searchPath } = outer.names
+  const { rights, searchPath } = outer.names
   const path = f.settings?.find((s) => s.startsWith('search_path='))
   return {
     ...outer,
     names: {
       ...outer.names,
+      catalog,
       rights: f.securityDefiner ? new Rights(catalog, catalog.role(f.owner)!) : rights,
       searchPath: path === undefined ? searchPath : splitPath(path.slice('search_path='.length)),
     },
@@ -142,16 +183,20 @@ function planStatement(
   const planned = planQuery(builder, query, undefined)
   builder.complete(planned.operator, planned.outputs)
   const targets = query.modify === undefined ? query.targets.filter((t) => !t.junk) : (query.modify.returning ?? [])
+  const { locks } = lockList(query, context.names.catalog)
+  // A query may change rows in WITH.
+  const written = locks.find((l) => l.mode === rowExclusive)
+  const relation = query.modify?.relation ?? (written && Number(written.key))
   return {
     inlined:
       query.entries.length === 0 && query.modify === undefined && !query.targets.some((t) => containsSublink(t.expr)),
     operator: planned.operator,
     outputs: planned.outputs,
     givesRow,
-    writes: query.modify && { command: query.command, relation: query.modify.relation },
-    looks: query.entries.length > 0 || query.targets.some((t) => containsSublink(t.expr)),
-    registers: builder.registers,
-    resets: builder.resets,
+    writes: relation === undefined ? undefined : { command: query.command, relation },
+    locks,
+    looks: locks.length > 0 || query.entries.length > 0 || query.targets.some((t) => containsSublink(t.expr)),
+    builder,
     types: targets.map((t) => context.types.types.type(t.expr.type)),
     names: targets.map((t) => t.name),
   }
@@ -202,13 +247,24 @@ function isRow(scope: PlanScope, f: FunctionDescriptor): boolean {
   return scope.builder.context.types.types.type(f.result).kind === 'c'
 }
 
+/** Whether it sees what was done before it, while its caller goes on seeing what it saw. */
+function isOwnStatement(f: FunctionDescriptor, s: Statement): boolean {
+  return f.volatility === 'v' && s.looks
+}
+
+/** A statement whose first step gave no row yet. */
+interface Begun {
+  readonly inner: Execution
+  readonly step: Step
+}
+
 function begin(x: Execution, f: FunctionDescriptor, s: Statement, args: readonly Value[]): Execution {
   if (x.depth >= maxDepth) throw new DbError('statement_too_complex', 'stack depth limit exceeded')
-  // Each statement sees what those before it have done.
-  if (f.volatility === 'v' && s.looks) x.tx.startStatement()
-  const inner = new Execution(s.registers, args, x.tx, x.session, x.depth + 1)
-  inner.deadline = Number.POSITIVE_INFINITY
-  for (const reset of s.resets) reset(inner)
+  if (isOwnStatement(f, s)) x.tx.startStatement()
+  const inner = new Execution(s.builder.registers, args, x.tx, x.session, x.depth + 1)
+  inner.startSlice()
+  s.builder.running = inner
+  for (const reset of s.builder.resets) reset(inner)
   s.operator.open(inner)
   return inner
 }
@@ -216,25 +272,32 @@ function begin(x: Execution, f: FunctionDescriptor, s: Statement, args: readonly
 /**
  * Runs the body, handing on what its statements wait for; calls `row` for each row of the last until it answers false.
  *
- * @param begun the first statement's execution, when it has begun already and waits.
+ * @param begun the first statement, when it has begun already.
  */
 function* run(
   x: Execution,
   f: FunctionDescriptor,
-  statements: readonly Statement[],
+  body: Body,
   args: readonly Value[],
   row: (s: Statement, inner: Execution) => boolean,
-  begun?: Execution,
+  begun?: Begun,
 ): Generator<Step, void, void> {
+  if (begun === undefined) {
+    // Recursion may take as long as a scan.
+    if (x.depth > 0) yield YIELD
+    yield* body.prepare(x)
+  }
+  const { statements } = body
   for (let i = 0; i < statements.length; i++) {
     const s = statements[i]
     let wanted = i === statements.length - 1
     const waits = i === 0 && begun !== undefined
-    const inner = waits ? begun : begin(x, f, s, args)
+    const resume = x.tx.suspendStatement()
+    const inner = waits ? begun.inner : begin(x, f, s, args)
     try {
       if (s.writes !== undefined)
         x.session.requireWritable(s.writes.command.toUpperCase(), x.session.catalog.relation(s.writes.relation))
-      for (let step: Step = waits ? WAIT : next(s, inner); step !== END; step = next(s, inner)) {
+      for (let step: Step = waits ? begun.step : next(s, inner); step !== END; step = next(s, inner)) {
         if (step === ROW) {
           if (!wanted || row(s, inner)) continue
           if (!s.writes) break
@@ -243,28 +306,24 @@ function* run(
         }
         x.session.blocker = inner.blocker
         yield step
+        inner.startSlice()
       }
-      const { afterStatement } = inner
-      for (let check = afterStatement.shift(); check !== undefined; check = afterStatement.shift()) {
-        for (const step of check(inner)) {
-          x.session.blocker = inner.blocker
-          yield step
-        }
-      }
+      if (s.writes) yield* runChecks(inner)
     } catch (error) {
       if (s.inlined && statements.length === 1) throw error
       throw x.session.procedures.explain(error, `SQL function "${f.name}" statement ${i + 1}`)
     } finally {
       s.operator.close(inner)
+      if (isOwnStatement(f, s)) resume()
     }
   }
 }
 
 function next(s: Statement, inner: Execution): Step {
   const { session } = inner
-  const { local, running } = session
+  const { procedures, running } = session
   session.running = inner
-  if (local !== undefined) local.callsMade++
+  procedures.calls.enter(inner)
   try {
     return s.operator.next(inner)
   } catch (error) {
@@ -272,36 +331,39 @@ function next(s: Statement, inner: Execution): Step {
     return inner.suspendedStep
   } finally {
     session.running = running
-    if (local !== undefined) local.callsMade--
+    procedures.calls.leave()
   }
 }
 
 /**
- * Runs a call to its end. When it must wait it stands still, and goes on when the expression is evaluated again.
+ * Runs a call to its end. When it must wait, or has run for long, it stands still, and goes on when the expression is evaluated again.
  */
 function complete(x: Execution, site: object, begin: () => Call): Value {
   const { session } = x
-  const { procedures, local } = session
+  const { procedures } = session
   const held: Call | undefined = x.shared.get(site)
   if (held !== undefined) {
     x.shared.delete(site)
     procedures.hold(held, false)
   }
   const call = held ?? begin()
-  for (;;) {
-    if (local !== undefined) local.callsMade++
-    let result: ReturnType<typeof call.next>
-    try {
-      result = call.next()
-    } finally {
-      if (local !== undefined) local.callsMade--
+  procedures.calls.enter(x)
+  try {
+    for (;;) {
+      const { done, value } = call.next()
+      if (done) return value
+      if (session.cancelled !== undefined) throw session.cancelled
+      if (value === YIELD && !procedures.calls.overdue(x)) continue
+      x.blocker = session.blocker
+      x.shared.set(site, call)
+      procedures.hold(call, true)
+      x.suspend(value)
     }
-    if (result.done) return result.value
-    if (result.value !== WAIT) continue
-    x.blocker = session.blocker
-    x.shared.set(site, call)
-    procedures.hold(call, true)
-    x.suspend(WAIT)
+  } catch (error) {
+    if (error !== suspended) call.return(null)
+    throw error
+  } finally {
+    procedures.calls.leave()
   }
 }
 
@@ -349,7 +411,7 @@ function scalarCode(scope: PlanScope, f: FunctionDescriptor, columns: readonly O
   if (f.language !== 'sql')
     throw new DbError('feature_not_supported', `functions in language ${f.language} are not supported`)
   const types = columns ?? resultTypes(scope, f)
-  const body = planBody(scope, f, types)
+  const body = new Body(scope, f, types)
   const composite = types.length > 1 || isRow(scope, f)
   const site = {}
   const resultOf = (s: Statement, inner: Execution): Value =>
@@ -358,22 +420,23 @@ function scalarCode(scope: PlanScope, f: FunctionDescriptor, columns: readonly O
       : composite && !s.givesRow
         ? record(s, inner)
         : inner.r[s.outputs[0]]
-  const whole = (x: Execution, args: readonly Value[], begun?: Execution): Value =>
+  const whole = (x: Execution, args: readonly Value[], begun?: Begun): Value =>
     complete(x, site, function* () {
       let result: Value = null
       const row = (s: Statement, inner: Execution) => {
         result = resultOf(s, inner)
         return false
       }
-      yield* run(x, f, body(), args, row, begun)
+      yield* run(x, f, body, args, row, begun)
       return result
     })
   return (...all: any[]) => {
     const x = all[all.length - 1] as Execution
     const args = all.slice(0, -2)
-    const statements = body()
+    if (!body.isReady(x) || x.shared.has(site) || x.session.procedures.calls.overdue(x)) return whole(x, args)
+    const { statements } = body
     const [s] = statements
-    if (statements.length !== 1 || s.writes || x.shared.has(site)) return whole(x, args)
+    if (statements.length !== 1 || s.writes || isOwnStatement(f, s)) return whole(x, args)
     // One query, as most functions are: nothing is kept for it unless it waits.
     const inner = begin(x, f, s, args)
     let step: Step = WAIT
@@ -388,7 +451,7 @@ function scalarCode(scope: PlanScope, f: FunctionDescriptor, columns: readonly O
     } finally {
       if (step === ROW || step === END) s.operator.close(inner)
     }
-    return whole(x, args, inner)
+    return whole(x, args, { inner, step })
   }
 }
 
@@ -425,13 +488,13 @@ function setCode(scope: PlanScope, f: FunctionDescriptor, columns: readonly Outp
   if (f.language !== 'sql')
     throw new DbError('feature_not_supported', `functions in language ${f.language} are not supported`)
   const givesRows = isRow(scope, f)
-  const body = planBody(scope, f, columns ?? resultTypes(scope, f))
+  const body = new Body(scope, f, columns ?? resultTypes(scope, f))
   const site = {}
   return (...args: any[]) => {
     const x = args[args.length - 1] as Execution
     return complete(x, site, function* () {
       const rows: Value[] = []
-      yield* run(x, f, body(), args.slice(0, -2), (s, inner) => {
+      yield* run(x, f, body, args.slice(0, -2), (s, inner) => {
         const composite = s.outputs.length > 1 || columns !== undefined || givesRows
         rows.push(composite && !s.givesRow ? record(s, inner) : inner.r[s.outputs[0]])
         return true
@@ -448,20 +511,22 @@ export function userAggregate(scope: PlanScope, f: FunctionDescriptor): Aggregat
   requireExecute(scope.builder.context.names.rights, f)
   const { types } = scope.builder.context
   const argTypes = f.args.map((p) => p.type)
-  const step = callable(scope, a.step, [a.state, ...argTypes], a.state)
-  const final = a.final === 0 ? undefined : callable(scope, a.final, [a.state], f.result)
+  const part = (func: number, given: readonly number[], result: number) => {
+    const code = callable(scope, func, given, result)
+    return (...args: Value[]) => atOneGo(scope.builder.running!, 'an aggregate', (x) => code(...args, types, x))
+  }
+  const step = part(a.step, [a.state, ...argTypes], a.state)
+  const final = a.final === 0 ? undefined : part(a.final, [a.state], f.result)
   const strictStep = scope.builder.context.names.catalog.function(a.step)?.strict ?? false
   const initial = a.initial === undefined ? null : types.types.type(a.state).parse(a.initial, -1, types)
   return {
     strict: strictStep,
     init: () => ({ value: initial, started: a.initial !== undefined }),
     step: (state, ...args) => {
-      const x = scope.builder.running
       if (strictStep && !state.started) return { value: args[0], started: true }
       if (strictStep && state.value === null) return state
-      return { value: step(state.value, ...args, types, x), started: true }
+      return { value: step(state.value, ...args), started: true }
     },
-    finish: (state) =>
-      final === undefined || state.value === null ? state.value : final(state.value, types, scope.builder.running),
+    finish: (state) => (final === undefined || state.value === null ? state.value : final(state.value)),
   }
 }

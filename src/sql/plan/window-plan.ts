@@ -7,7 +7,7 @@ import type { Eval, Operator } from '../execute/execution.ts'
 import { type WindowFunction, WindowOperator } from '../execute/window.ts'
 import { aggregateOf, windowOf } from '../functions/registry.ts'
 import type { Expr, FrameBound, SortItem, WindowCall } from '../query.ts'
-import { callable, compile, typeOf } from './compile.ts'
+import { callable, compile, computeBelow, typeOf } from './compile.ts'
 import { computeOnce, planSort, sortKeys } from './plan-query.ts'
 import { userAggregate } from './routine.ts'
 import type { PlanScope } from './scope.ts'
@@ -55,7 +55,9 @@ function planWindow(scope: PlanScope, input: Operator, index: number, calls: rea
     const key = window.orderBy[0].expr.type
     return callable(scope, b.inRange, [key, key, b.offset!.type, 16, 16], 16)
   }
-  const functions = calls.map((c) => planFunction(scope, c))
+  const below: Computation[] = []
+  const functions = calls.map((c) => planFunction(scope, c, below))
+  if (below.length > 0) operator = new Project(operator, below)
   const out = new WindowOperator(operator, {
     partition,
     order,
@@ -74,7 +76,7 @@ function planWindow(scope: PlanScope, input: Operator, index: number, calls: rea
   return out
 }
 
-function planFunction(scope: PlanScope, call: WindowCall): WindowFunction {
+function planFunction(scope: PlanScope, call: WindowCall, below: Computation[]): WindowFunction {
   const { context } = scope.builder
   const row = functionRow(context, call.func)!
   const user = context.names.catalog.function(call.func)
@@ -83,17 +85,18 @@ function planFunction(scope: PlanScope, call: WindowCall): WindowFunction {
   if (window === undefined && aggregate === undefined)
     throw new DbError('feature_not_supported', `window function ${row.name} is not supported`)
   const uses = new Set<number>()
-  const evaluate = (e: Expr): Eval => {
-    const c = compile(scope, e)
+  const evaluate = (e: Expr, filter?: Eval): Eval => {
+    const c = computeBelow(scope, e, below, filter)
     for (const u of c.uses) uses.add(u)
     return c.eval
   }
+  const filter = call.filter === undefined ? undefined : evaluate(call.filter)
   return {
     window,
     aggregate,
     site: { argTypes: call.args.map((a) => a.type), resultType: call.type, typmod: call.typmod },
-    args: call.args.map(evaluate),
-    filter: call.filter === undefined ? undefined : evaluate(call.filter),
+    args: call.args.map((a) => evaluate(a, filter)),
+    filter,
     output: scope.builder.allocate(typeOf(scope, call.type)),
     uses,
   }

@@ -4,13 +4,14 @@
  *
  * What a call runs are statements within the one that calls: that goes on as if nothing had happened since.
  */
-import { DbError } from '../../base/index.ts'
+import { DbError, YIELD } from '../../base/index.ts'
 import { outputsOf } from '../bind/call-statement.ts'
 import { formatType } from '../bind/type-name.ts'
 import type { FunctionDescriptor } from '../catalog/descriptors.ts'
 import { type Call, type Terms, termsOf } from '../execute/session.ts'
 import type { NamedTransition } from '../execute/transition-tables.ts'
 import type { TriggerCall } from '../execute/triggers.ts'
+import { UserCalls } from '../execute/user-calls.ts'
 import { parse } from '../parse/parser.ts'
 import { requireExecute } from '../plan/query-rights.ts'
 import type { Session } from '../session/session.ts'
@@ -82,6 +83,7 @@ export class Procedures {
   readonly #explained = new WeakSet<DbError>()
   /** How many triggers are running, one for another. */
   triggerDepth = 0
+  readonly calls = new UserCalls()
 
   constructor(session: Session) {
     this.#session = session
@@ -379,6 +381,8 @@ export class Procedures {
     const resume = this.#session.transaction().suspendStatement()
     this.#depth++
     try {
+      // Recursion may take as long as a loop.
+      if (this.#depth > 1 && this.#session.sliceSpent) yield YIELD
       return yield* running
     } finally {
       this.#depth--

@@ -12,6 +12,7 @@ import { Account } from '../execute/execution.ts'
 import { KeptRows } from '../execute/kept-rows.ts'
 import type { Field, Portal, RowSink } from '../session-api.ts'
 import type { Value } from '../types/type.ts'
+import { Effects } from './effects.ts'
 import { lockedPlan, type Plan } from './plan.ts'
 import { PlanRun } from './run-plan.ts'
 import type { Session } from './session.ts'
@@ -84,6 +85,7 @@ export class Cursor implements Portal {
   #own: () => void
   #other: (() => void) | undefined
   #finishing: Generator<Step, void, void> | undefined
+  #effects: Effects | undefined
   /** An error came out of it. */
   #failed = false
 
@@ -160,6 +162,7 @@ export class Cursor implements Portal {
 
   #advance(): Step {
     if (this.#finishing === undefined) {
+      this.#effects ??= new Effects(this.#session)
       try {
         const step = this.#run.next()
         if (step === ROW) this.#keep()
@@ -170,6 +173,7 @@ export class Cursor implements Portal {
           throw new DbError('serialization_failure', 'could not serialize access due to concurrent update', {
             hint: 'The transaction might succeed if retried.',
           })
+        this.#effects.takeBack()
         this.#run.restart()
         return YIELD
       }

@@ -1,67 +1,87 @@
-/** Constraint checks that wait for the commit (DEFERRABLE INITIALLY DEFERRED, SET CONSTRAINTS). */
-import { END, type Step, WAIT } from '../../base/index.ts'
+/**
+ * Constraint checks that wait for the commit (DEFERRABLE INITIALLY DEFERRED, SET CONSTRAINTS). One that has run stays in
+ * the list: ROLLBACK TO may take back what satisfied it, and then it is due again.
+ */
+import { END, type Step, WAIT, YIELD } from '../../base/index.ts'
 import type { Deferrable } from '../catalog/descriptors.ts'
+import { type Check, runChecks } from '../execute/checks.ts'
 import { Execution } from '../execute/execution.ts'
 import type { Writing } from '../execute/row-writer.ts'
 import type { Session } from './session.ts'
 
-type Check = (x: Execution) => Writing
+interface Entry {
+  readonly constraint: Deferrable
+  readonly check: Check
+  due: boolean
+}
+
+export interface DeferredMark {
+  readonly entries: number
+  readonly done: number
+  readonly modes: ReadonlyMap<number, boolean>
+}
+
+const atStart: DeferredMark = { entries: 0, done: 0, modes: new Map() }
 
 export class DeferredChecks {
-  #queue: Check[] = []
-  #running: Writing | undefined
-  #x: Execution | undefined
+  readonly #entries: Entry[] = []
+  /** Those that are not due, in the order in which they were run. */
+  readonly #done: Entry[] = []
   /** SET CONSTRAINTS in this transaction, by constraint oid; 0 is ALL. */
-  readonly #modes = new Map<number, boolean>()
+  #modes = atStart.modes
+  #committing: Writing | undefined
 
-  get empty(): boolean {
-    return this.#queue.length === 0 && this.#running === undefined
-  }
-  get mark(): number {
-    return this.#queue.length
+  get mark(): DeferredMark {
+    return { entries: this.#entries.length, done: this.#done.length, modes: this.#modes }
   }
 
+  /** False when the constraint is not deferred now. */
   defer(constraint: Deferrable, check: Check): boolean {
-    const deferred = this.#modes.get(constraint.oid) ?? this.#modes.get(0) ?? constraint.deferred
-    if (!deferred) return false
-    this.#queue.push(check)
+    if (!this.#isDeferred(constraint)) return false
+    this.#entries.push({ constraint, check, due: true })
     return true
   }
-  setMode(constraint: number, deferred: boolean): void {
-    if (constraint === 0) this.#modes.clear()
-    this.#modes.set(constraint, deferred)
-  }
-  rollbackTo(mark: number): void {
-    this.#queue.length = Math.min(this.#queue.length, mark)
-  }
-  clear(): void {
-    if (this.#queue.length > 0) this.#queue = []
-    this.#running = undefined
-    this.#x = undefined
-    if (this.#modes.size > 0) this.#modes.clear()
+
+  #isDeferred(constraint: Deferrable): boolean {
+    return this.#modes.get(constraint.oid) ?? this.#modes.get(0) ?? constraint.deferred
   }
 
-  /** Runs all checks: END or WAIT. Raises the violation. Checks may write (cascades) and queue more. */
-  run(session: Session): Step {
-    if (this.#x === undefined) {
-      session.startStatement()
-      this.#x = new Execution(0, [], session.tx!, session)
+  setMode(constraint: number, deferred: boolean): void {
+    this.#modes = new Map(constraint === 0 ? [] : this.#modes).set(constraint, deferred)
+  }
+
+  rollbackTo({ entries, done, modes }: DeferredMark): void {
+    while (this.#done.length > done) this.#done.pop()!.due = true
+    if (this.#entries.length > entries) this.#entries.length = entries
+    this.#modes = modes
+  }
+
+  clear(): void {
+    this.#committing?.return()
+    this.#committing = undefined
+    this.rollbackTo(atStart)
+  }
+
+  /** Runs the checks of constraints that are not deferred any more. Raises the violation. Checks may write, and queue more. */
+  *runImmediate(session: Session): Writing {
+    session.startStatement()
+    const x = new Execution(0, [], session.tx!, session)
+    x.startSlice()
+    for (const entry of this.#entries) {
+      if (!entry.due || (this.#committing === undefined && this.#isDeferred(entry.constraint))) continue
+      entry.due = false
+      this.#done.push(entry)
+      x.afterStatement.push(entry.check)
+      yield* runChecks(x)
     }
-    const x = this.#x
-    for (;;) {
-      if (this.#running === undefined) {
-        const check = this.#queue.shift() ?? x.afterStatement.shift()
-        if (check === undefined) break
-        this.#running = check(x)
-      }
-      const result = this.#running.next()
-      if (!result.done) {
-        session.blocker = x.blocker
-        return WAIT
-      }
-      this.#running = undefined
-    }
-    this.#x = undefined
-    return END
+  }
+
+  /** Runs all that are due, for the commit: END or WAIT. */
+  runAll(session: Session): Step {
+    if (this.#committing === undefined && this.#done.length === this.#entries.length) return END
+    this.#committing ??= this.runImmediate(session)
+    const { done, value } = this.#committing.next()
+    if (value === YIELD) session.blocker = { ready: () => session.database.io.tasks.yield() }
+    return done ? END : WAIT
   }
 }

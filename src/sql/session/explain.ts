@@ -1,15 +1,14 @@
 /** EXPLAIN: the plan as text or JSON; with ANALYZE it is run and counted. */
-import { DbError, END, ROW, type Step } from '../../base/index.ts'
+import { DbError } from '../../base/index.ts'
 import { ParameterTypes, planWays } from '../bind/context.ts'
-import { Execution, suspended } from '../execute/execution.ts'
 import type { Field } from '../session-api.ts'
 import { jsonOid } from '../types/oids.ts'
 import { builtinType } from '../types/registry.ts'
-import type { Value } from '../types/type.ts'
 import { instrument } from './instrument.ts'
-import { lockedPlan, makePlan, type Plan } from './plan.ts'
+import { lockedPlan, makePlan } from './plan.ts'
 import { PlanReport, type ReportOptions } from './plan-report.ts'
 import { executed } from './prepare-commands.ts'
+import { runPlan } from './run-plan.ts'
 import type { Session } from './session.ts'
 import { bindQueryNode, isQuery } from './statements.ts'
 import { textField } from './utility.ts'
@@ -94,7 +93,7 @@ export function* explainCommand(session: Session, node: any, text: string): Comm
   const planned = session.clock.monotonicMicros()
   const roots = [plan.operator, ...plan.builder.subplans.map((s) => s.plan)]
   const measured = options.analyze ? instrument(roots, session.clock) : undefined
-  if (measured !== undefined) yield* runPlan(session, plan, values)
+  if (measured !== undefined) yield* runPlan(session, plan, [], values)
   const done = session.clock.monotonicMicros()
   const report = new PlanReport(plan.operator, plan.builder, measured, options)
   const settings = options.settings ? planSettings(session) : []
@@ -116,27 +115,4 @@ export function* explainCommand(session: Session, node: any, text: string): Comm
 /** What steers the planner, where it is not as usual. */
 function planSettings({ settings }: Session): [string, string][] {
   return planWays.filter((way) => !settings.on(`enable_${way}`)).map((way) => [`enable_${way}`, 'off'])
-}
-
-function* runPlan(session: Session, plan: Plan, values: readonly Value[]): Generator<Step, void, void> {
-  const root = plan.operator
-  const x = new Execution(plan.registers, values, session.transaction(), session)
-  plan.builder.running = x
-  root.open(x)
-  for (;;) {
-    x.startSlice()
-    let step: Step
-    try {
-      step = root.next(x)
-    } catch (error) {
-      if (error !== suspended) throw error
-      step = x.suspendedStep
-    }
-    if (step === END) break
-    if (step === ROW) continue
-    session.blocker = x.blocker
-    yield step
-  }
-  for (let check = x.afterStatement.shift(); check !== undefined; check = x.afterStatement.shift()) yield* check(x)
-  root.close(x)
 }

@@ -65,7 +65,7 @@ export class Notifications {
       else if (channel === undefined) this.end()
       else this.#leave(channel)
     }
-    this.#listens.length = 0
+    if (this.#listens.length > 0) this.#listens.length = 0
     if (this.#sent.size === 0) return
     const messages = [...this.#sent.values()]
     this.#sent.clear()

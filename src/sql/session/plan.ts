@@ -117,7 +117,7 @@ export function fieldsOf(context: BindContext, query: Query, outputs: readonly n
 }
 
 /** Table locks that running the query takes, strongest per table; and whether it reads by views of others than superusers. */
-function lockList(
+export function lockList(
   query: Query,
   catalog: Catalog,
 ): { readonly locks: { key: string; mode: number }[]; readonly guarded: boolean } {

@@ -8,6 +8,7 @@ import { emptyQuery } from '../bind/select.ts'
 import { resolveTypeName } from '../bind/type-name.ts'
 import { dropRelation } from '../ddl/drop.ts'
 import { Execution } from '../execute/execution.ts'
+import { atOneGo } from '../execute/user-calls.ts'
 import type { Node } from '../parse/parser.ts'
 import { compile } from '../plan/compile.ts'
 import { PlanScope } from '../plan/scope.ts'
@@ -78,7 +79,8 @@ export function evaluate(session: Session, expr: Expr): Value {
   const x = new Execution(builder.registers, [], session.transaction(), session)
   x.deadline = Number.POSITIVE_INFINITY
   builder.running = x
-  return compiled.eval(x)
+  session.running ??= x
+  return atOneGo(x, 'the value of a command', compiled.eval)
 }
 
 function* deallocate(session: Session, node: any): Command {

@@ -4,10 +4,12 @@
  * READ COMMITTED starts over with a new snapshot when a join meets a changed row, as long as no row has left.
  */
 import { DbError, END, ROW, type Step, WAIT, YIELD } from '../../base/index.ts'
-import { rerunStatement, type Savepoint } from '../../transaction/index.ts'
+import { rerunStatement } from '../../transaction/index.ts'
+import { runChecks } from '../execute/checks.ts'
 import { Execution, suspended } from '../execute/execution.ts'
 import type { Field, Portal, RowSink } from '../session-api.ts'
 import type { Value } from '../types/type.ts'
+import { Effects } from './effects.ts'
 import { type Plan, relyOnWritten, requireWritable } from './plan.ts'
 import type { Session } from './session.ts'
 import { boundStaleness } from './staleness.ts'
@@ -41,13 +43,14 @@ export class QueryPortal implements Portal {
   #rows = 0
   /** Rows that were sent when the client's last limit was reached. */
   #reported = 0
-  /** Rows of a change that the client asks for some at a time: the change is made as a whole. */
+  /** Rows that leave when all are there: of a change that the client takes some at a time, of a plan that may start over. */
   #kept: Value[][] | undefined
   #lock = 0
   #waited = false
-  #savepoint: Savepoint | undefined
-  #localMark = 0
-  #check: Generator<Step, void, void> | undefined
+  #effects: Effects | undefined
+  /** Gives the transaction this statement's snapshot again. */
+  #resume: (() => void) | undefined
+  #checks: Generator<Step, void, void> | undefined
   #timer: { cancel(): void } | undefined
 
   constructor(session: Session, statement: PreparedStatement, values: readonly Value[], last: boolean, text: string) {
@@ -110,14 +113,29 @@ export class QueryPortal implements Portal {
   run(sink: RowSink, maxRows: number): Step {
     const session = this.#session
     try {
+      if (this.#resume !== undefined) this.#takeUp(this.#resume)
       const step = this.#advance(sink, maxRows)
       if (step === END) this.#release()
+      else if (step === ROW) this.#setAside()
       return step
     } catch (error) {
       this.#release()
       if (session.cancelled !== undefined && error === session.cancelled) session.cancelled = undefined
       throw error
     }
+  }
+
+  /** The client has the rows that it asked for, and may run other statements, or rest, before it asks for more. */
+  #setAside(): void {
+    this.#timer?.cancel()
+    this.#resume = this.#x!.tx.suspendStatement()
+  }
+
+  #takeUp(resume: () => void): void {
+    this.#session.requireLive()
+    this.#resume = undefined
+    this.#timer = this.#session.limitStatement()
+    resume()
   }
 
   #advance(sink: RowSink, maxRows: number): Step {
@@ -145,8 +163,8 @@ export class QueryPortal implements Portal {
       this.#start()
     }
     if (this.#state === 'running') {
-      const { writes, fields } = this.#plan!
-      if (maxRows > 0 && writes && fields !== undefined && this.#rows === 0) this.#kept ??= []
+      const { writes, fields, builder } = this.#plan!
+      if ((maxRows > 0 ? writes : builder.reruns) && fields !== undefined && this.#rows === 0) this.#kept ??= []
       const step = this.#kept === undefined ? this.#pull(sink, maxRows) : this.#pull(this.#keeping(), 0)
       if (step !== END) return step
       this.#state = 'checking'
@@ -227,8 +245,7 @@ export class QueryPortal implements Portal {
     this.startedMicros = x.sliceStarted
     plan.builder.running = x
     session.running = x
-    this.#savepoint = plan.writes ? tx.savepoint() : undefined
-    this.#localMark = session.local?.writes.mark ?? 0
+    this.#effects = new Effects(session)
     for (const reset of plan.resets) reset(x)
     this.#x = x
     this.#rows = 0
@@ -244,14 +261,15 @@ export class QueryPortal implements Portal {
     const started = this.#rows
     for (;;) {
       let step: Step
-      x.tx.rerunnable = this.#rows === 0 && x.tx.isolation === 'read committed'
+      const unseen = this.#rows === 0 || this.#kept !== undefined
+      x.tx.rerunnable = unseen && x.tx.isolation === 'read committed'
       try {
         step = operator.next(x)
         x.tx.rerunnable = false
       } catch (error) {
         x.tx.rerunnable = false
         if (error === suspended) step = x.suspendedStep
-        else if (error === rerunStatement && this.#rows === 0) {
+        else if (error === rerunStatement && unseen) {
           this.#restart()
           return YIELD
         } else if (error === rerunStatement) {
@@ -285,11 +303,10 @@ export class QueryPortal implements Portal {
     const x = this.#x!
     this.#plan!.operator.close(x)
     session.procedures.abandon()
-    if (this.#savepoint !== undefined) tx.overlay.rollback(this.#savepoint.overlay)
-    session.local?.writes.rollbackTo(this.#localMark)
+    this.#effects!.takeBack()
+    if (this.#kept !== undefined) this.#kept = []
+    this.#rows = 0
     tx.refreshSnapshot()
-    x.affected = 0
-    x.afterStatement.length = 0
     const fresh = new Execution(this.#plan!.registers, this.#values, tx, session)
     fresh.startSlice()
     for (const reset of this.#plan!.resets) reset(fresh)
@@ -301,19 +318,9 @@ export class QueryPortal implements Portal {
 
   #afterStatement(): Step {
     const x = this.#x!
-    for (;;) {
-      if (this.#check === undefined) {
-        const next = x.afterStatement.shift()
-        if (next === undefined) return END
-        this.#check = next(x)
-      }
-      const result = this.#check.next()
-      if (!result.done) {
-        this.#session.blocker = x.blocker
-        return result.value
-      }
-      this.#check = undefined
-    }
+    if (x.afterStatement.length === 0) return END
+    this.#checks ??= runChecks(x)
+    return this.#checks.next().value ?? END
   }
 
   #finish(): void {
@@ -327,6 +334,7 @@ export class QueryPortal implements Portal {
   #release(): void {
     this.#timer?.cancel()
     this.#timer = undefined
+    this.#checks?.return()
     if (this.#x !== undefined && this.#rows > 0) this.#session.noteSeen(this.#x.tx.snapshot)
     const plan = this.#plan
     if (plan !== undefined) {
@@ -334,6 +342,8 @@ export class QueryPortal implements Portal {
       plan.busy = false
       plan.builder.running = undefined
     }
+    // From now on it may be another portal's.
+    this.#plan = undefined
     this.#state = 'done'
     this.#x = undefined
   }
@@ -352,6 +362,5 @@ export class QueryPortal implements Portal {
 
   close(): void {
     if (this.#state !== 'done') this.#release()
-    else if (this.#plan !== undefined) this.#plan.busy = false
   }
 }

@@ -8,9 +8,11 @@
  */
 import { END, ROW, type Step } from '../../base/index.ts'
 import { rerunStatement } from '../../transaction/index.ts'
+import { runChecks } from '../execute/checks.ts'
 import { Execution, suspended } from '../execute/execution.ts'
 import type { Field } from '../session-api.ts'
 import type { Value } from '../types/type.ts'
+import { Effects } from './effects.ts'
 import type { Plan } from './plan.ts'
 import type { Session } from './session.ts'
 
@@ -84,16 +86,8 @@ export class PlanRun {
   }
 
   /** What is left to be done at the statement's end. */
-  *finish(): Generator<Step, void, void> {
-    const { x } = this
-    // Checks queue others, and take back some that still wait.
-    for (let check = x.afterStatement.shift(); check !== undefined; check = x.afterStatement.shift()) {
-      const checking = check(x)
-      for (let next = checking.next(); !next.done; next = checking.next()) {
-        this.#session.blocker = x.blocker
-        yield next.value
-      }
-    }
+  finish(): Generator<Step, void, void> {
+    return runChecks(this.x)
   }
 
   /** After `rerunStatement`, once what it has written is taken back. */
@@ -128,8 +122,7 @@ export function* runPlan(
 ): Generator<Step, PlanResult, void> {
   const tx = session.transaction()
   if (looks) tx.startStatement()
-  const { mark } = tx.overlay
-  const localMark = session.local?.writes.mark ?? 0
+  const effects = new Effects(session)
   const run = new PlanRun(session, plan, values)
   try {
     for (;;) {
@@ -139,8 +132,7 @@ export function* runPlan(
       } catch (error) {
         if (error !== rerunStatement || tx.isolation !== 'read committed') throw error
         // Nobody has seen anything of it.
-        tx.overlay.rollback(mark)
-        session.local?.writes.rollbackTo(localMark)
+        effects.takeBack()
         run.restart()
       }
     }

@@ -17,7 +17,7 @@ import { effectivePath, type NameScope, schemaName, splitPath } from '../catalog
 import { Rights } from '../catalog/privileges.ts'
 import { CatalogTypes } from '../catalog/type-lookup.ts'
 import type { KnownCells } from '../execute/cells.ts'
-import type { Execution } from '../execute/execution.ts'
+import type { Eval, Execution } from '../execute/execution.ts'
 import type { Writing } from '../execute/row-writer.ts'
 import type { Sequences } from '../execute/sequences.ts'
 import type { ExecutionSession, Terms } from '../execute/session.ts'
@@ -33,11 +33,11 @@ import type { ConnectOptions, Portal, Prepared, Script, SessionEvents, SqlSessio
 import { isoStyle } from '../types/date-styles.ts'
 import type { Type, TypeContext, Value } from '../types/type.ts'
 import { SessionAdvisoryLocks } from './advisory.ts'
+import { Casts } from './casts.ts'
 import { fenceKey } from './catalog-sync.ts'
 import { currentRow } from './current-row.ts'
 import type { Database } from './database.ts'
 import { DeferredChecks } from './deferred.ts'
-import { domainChecker } from './domain-checks.ts'
 import { Notifications } from './notifications.ts'
 import { endTemporaryTables } from './on-commit.ts'
 import { OwnCatalog } from './own-catalog.ts'
@@ -48,7 +48,6 @@ import { Repetition } from './repetition.ts'
 import { actingAs, maySettleAs, requireSettable, settleRoles } from './roles.ts'
 import { bindSession } from './session-functions.ts'
 import { reportedSettings, Settings } from './settings.ts'
-import type { Sleep } from './sleep.ts'
 import { DiskSpill } from './spill-files.ts'
 import { startupOptions } from './startup-options.ts'
 import { type PreparedStatement, StatementCache } from './statements.ts'
@@ -81,6 +80,7 @@ export class Session implements SqlSession, ExecutionSession {
   readonly deferred: DeferredChecks
   readonly timeouts: SessionTimeouts
   readonly local: LocalSession | undefined
+  readonly casts = new Casts(this)
   readonly reading = new Reading(this)
   readonly repetition = new Repetition(this)
   events: SessionEvents = { notice: () => {}, parameter: () => {}, notification: () => {}, terminate: () => {} }
@@ -269,10 +269,10 @@ export class Session implements SqlSession, ExecutionSession {
     if (this.tx?.readOnly && written?.persistence !== 't')
       throw new DbError('read_only_sql_transaction', `cannot execute ${command} in a read-only transaction`)
   }
-  defaultValue(x: Execution, table: TableAccess, column: number): Value {
+  defaultOf(table: TableAccess, column: number): Eval | undefined {
     const builder = this.planBuilder(this.bindContext('', new ParameterTypes([], false)))
     const { scope } = standaloneWriter(builder, table.descriptor)
-    return compileDefault(scope, table, column)?.(x) ?? null
+    return compileDefault(scope, table, column)
   }
   defer(constraint: Deferrable, check: (x: Execution) => Writing): boolean {
     const deferred = this.deferred.defer(constraint, check)
@@ -344,7 +344,7 @@ export class Session implements SqlSession, ExecutionSession {
       extraFloatDigits: 1,
       byteaOutput: 'hex',
       notice: toldOnce(this),
-      checkDomain: domainChecker(this),
+      checkDomain: (domain, value) => this.casts.checkDomain(domain, value),
       transactionMicros: 0,
       statementMicros: 0,
       clockMicros: () => this.clock.wallMicros() - microsTo2000,
@@ -474,6 +474,7 @@ export class Session implements SqlSession, ExecutionSession {
     const last = this.savepoints.at(-1)
     if (last === undefined) tx.rollback()
     else tx.rollbackTo(last.store)
+    this.advisory.releaseSince(last?.advisory ?? 0)
   }
   /** Begins a statement's time limit, if there is one; the statement cancels it at its end. */
   limitStatement(): Timer | undefined {
@@ -503,6 +504,19 @@ export class Session implements SqlSession, ExecutionSession {
     this.timeouts.busy()
     this.#endWaits(new DbError('query_canceled', 'session closed'))
     for (const [, portal] of this.portals) portal.close()
+    if (this.tx?.committing || (this.tx?.ended && !this.failed)) void this.#leaveAfterCommit()
+    else this.#leave()
+  }
+  /** What follows a commit is owed also when nobody waits for the answer: notifications, dropped storages. */
+  async #leaveAfterCommit(): Promise<void> {
+    try {
+      while (this.commit() === WAIT) await this.ready()
+    } catch (error) {
+      this.database.io.log.info('unattended-commit-failed', { error: String(error) })
+    }
+    if (!this.database.io.dead) this.#leave()
+  }
+  #leave(): void {
     if (this.tx !== undefined && !this.tx.ended) this.abort()
     this.local?.ended()
     this.advisory.releaseAll()
@@ -549,10 +563,7 @@ export class Session implements SqlSession, ExecutionSession {
       this.#ended(true)
       return END
     }
-    if (!this.deferred.empty) {
-      const step = this.deferred.run(this)
-      if (step === WAIT) return WAIT
-    }
+    if (this.deferred.runAll(this) === WAIT) return WAIT
     if (this.temporarySchema !== 0 && endTemporaryTables(this) === WAIT) return WAIT
     let step = this.local?.prepare(tx) ?? END
     if (step === WAIT) return this.#wait(this.local)
@@ -724,8 +735,6 @@ export class Session implements SqlSession, ExecutionSession {
     this.#cachedVersion = changed ? -1 : version
     this.#cachedRole = this.role
   }
-
-  sleeping: Sleep | undefined
 
   // ---- temporary objects
 

@@ -3,11 +3,17 @@ import { DbError, END, type Step, WAIT } from '../../base/index.ts'
 import type { Isolation, Savepoint as StoreSavepoint } from '../../transaction/index.ts'
 import { ParameterTypes } from '../bind/context.ts'
 import { lookUpRelation } from '../bind/from.ts'
-import type { Deferrable } from '../catalog/descriptors.ts'
+import type { Catalog } from '../catalog/catalog.ts'
+import type { Deferrable, RelationDescriptor } from '../catalog/descriptors.ts'
 import { withHeirs } from '../catalog/inheritance.ts'
+import { effectivePath, requireSchema } from '../catalog/names.ts'
+import { leavesOf } from '../catalog/partitions.ts'
+import { Rights } from '../catalog/privileges.ts'
 import { denied } from '../plan/query-rights.ts'
 import { Cursor } from './cursor.ts'
+import type { DeferredMark } from './deferred.ts'
 import type { Notifications } from './notifications.ts'
+import { lockList } from './plan.ts'
 import type { Session } from './session.ts'
 import type { CommandTable } from './utility.ts'
 import type { Command } from './utility-portal.ts'
@@ -19,7 +25,7 @@ export interface Savepoint {
   readonly readOnly: boolean
   readonly changes: number
   readonly settings: number
-  readonly deferred: number
+  readonly deferred: DeferredMark
   readonly local: number
   readonly advisory: number
   readonly notifications: Notifications['mark']
@@ -31,7 +37,8 @@ export interface Savepoint {
 export const transactionCommands: CommandTable = {
   TransactionStmt: { transactional: 'itself', writes: false, run: runTransaction },
   ConstraintsSetStmt: { transactional: 'inside', writes: false, run: setConstraints },
-  LockStmt: { transactional: 'inside', writes: false, run: lockTables },
+  // It takes no snapshot: that of the transaction shall show what the lock has waited for.
+  LockStmt: { transactional: 'itself', writes: false, run: lockTables },
 }
 
 function* runTransaction(session: Session, node: any): Command {
@@ -222,37 +229,76 @@ function* setConstraints(session: Session, node: any): Command {
   const deferred = node.deferred === true
   if (node.constraints === undefined) session.deferred.setMode(0, deferred)
   for (const n of (node.constraints ?? []) as any[]) {
-    const name = n.RangeVar.relname
-    const found: Deferrable[] = [...session.catalog.relations()].flatMap((r) =>
-      r.constraints.filter((c) => c.name === name),
-    )
-    for (const t of session.catalog.triggers())
-      if (t.name === name && t.deferral !== undefined) found.push({ oid: t.oid, ...t.deferral })
-    if (found.length === 0) throw new DbError('undefined_object', `constraint "${name}" does not exist`)
-    for (const c of found) {
-      if (!c.deferrable) throw new DbError('wrong_object_type', `constraint "${name}" is not deferrable`)
+    const { schemaname, relname: name } = n.RangeVar
+    for (const c of constraintsNamed(session, schemaname, name)) {
+      if (deferred && !c.deferrable) throw new DbError('wrong_object_type', `constraint "${name}" is not deferrable`)
       session.deferred.setMode(c.oid, deferred)
     }
   }
-  if (!deferred) {
-    while (session.deferred.run(session) === WAIT) yield WAIT
-  }
+  if (!deferred) yield* session.deferred.runImmediate(session)
   return { tag: 'SET CONSTRAINTS' }
+}
+
+/** Those of the first schema that has any. Raises undefined_object. */
+function constraintsNamed({ catalog, names }: Session, schema: string | undefined, name: string): Deferrable[] {
+  for (const oid of schema === undefined ? effectivePath(names) : [requireSchema(names, schema)]) {
+    const tables = [...catalog.relations()].filter((r) => r.schema === oid)
+    const all = tables.flatMap((r) => [r, ...(r.partitioning === undefined ? [] : leavesOf(catalog, r))])
+    const found: Deferrable[] = all.flatMap((r) => r.constraints.filter((c) => c.name === name))
+    for (const t of catalog.triggers())
+      if (t.name === name && t.deferral !== undefined && all.some((r) => r.oid === t.table))
+        found.push({ oid: t.oid, ...t.deferral })
+    if (found.length > 0) return found
+  }
+  throw new DbError('undefined_object', `constraint "${name}" does not exist`)
 }
 
 function* lockTables(session: Session, node: any): Command {
   if (!session.inBlock)
     throw new DbError('no_active_sql_transaction', 'LOCK TABLE can only be used in transaction blocks')
-  for (const n of node.relations as any[]) {
-    const relation = lookUpRelation(session.bindContext('', new ParameterTypes([], false)), n.RangeVar)
-    // The grammar numbers lock modes from 1: reading takes the first, writing the third.
-    if (!session.rights.mayWith(relation, { 1: 'r', 3: 'awdD' }[node.mode as number] ?? 'wdD')) throw denied(relation)
-    const others = relation.relkind === 'r' && n.RangeVar.inh ? withHeirs(session.catalog, relation).slice(1) : []
-    for (const { oid } of [relation, ...others])
-      while (session.transaction().lockTable(String(oid), node.mode - 1, !node.nowait) === WAIT) {
-        session.blocker = session.tx!.blocker
-        yield WAIT
-      }
+  for (const { RangeVar: name } of node.relations as any[]) {
+    // The name may mean other tables once a lock has been waited for.
+    for (let catalog: Catalog | undefined; catalog !== session.catalog; ) {
+      catalog = session.catalog
+      const relation = lookUpRelation(session.bindContext('', new ParameterTypes([], false)), name)
+      // The grammar numbers lock modes from 1: reading takes the first, writing the third.
+      const right = { 1: 'r', 3: 'awdD' }[node.mode as number] ?? 'wdD'
+      if (!session.rights.mayWith(relation, right)) throw denied(relation)
+      for (const table of [relation, ...lockedWith(catalog, relation, name.inh, right)])
+        yield* lockTable(session, table, node.mode - 1, !node.nowait)
+    }
   }
   return { tag: 'LOCK TABLE' }
+}
+
+function* lockTable(
+  session: Session,
+  table: RelationDescriptor,
+  mode: number,
+  wait: boolean,
+): Generator<Step, void, void> {
+  const tx = session.transaction()
+  try {
+    while (tx.lockTable(String(table.oid), mode, wait) === WAIT) {
+      session.blocker = tx.blocker
+      yield WAIT
+    }
+  } catch (error) {
+    if (wait || !(error instanceof DbError) || error.code !== 'lock_not_available') throw error
+    throw new DbError('lock_not_available', `could not obtain lock on relation "${table.name}"`)
+  }
+}
+
+/** A table's heirs and partitions; what a view reads, as far as its owner might lock that. */
+function lockedWith(
+  catalog: Catalog,
+  relation: RelationDescriptor,
+  heirs: boolean,
+  right: string,
+): RelationDescriptor[] {
+  if (relation.relkind !== 'v')
+    return heirs ? [...withHeirs(catalog, relation).slice(1), ...leavesOf(catalog, relation)] : []
+  const rights = new Rights(catalog, catalog.role(relation.owner)!)
+  const locks = relation.view === undefined ? [] : lockList(relation.view, catalog).locks
+  return locks.map(({ key }) => catalog.relationOf(Number(key))).filter((r) => rights.mayWith(r, right))
 }

@@ -99,7 +99,8 @@ export class UtilityPortal extends PlainPortal {
         this.#running = false
       }
       if (!next.done) {
-        if (session.cancelled !== undefined) {
+        // A commit that has begun is seen through: the client is not told of a failure that is none.
+        if (session.cancelled !== undefined && !('TransactionStmt' in this.node) && !session.tx?.committing) {
           this.#timer?.cancel()
           const error = session.cancelled
           session.cancelled = undefined

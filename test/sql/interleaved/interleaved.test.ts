@@ -1,6 +1,7 @@
 /**
  * Statements of two or three sessions, one after the other in random order: who waits for whom, what is said, and what is
- * left at the end is as on PostgreSQL, whose answers are the files beside.
+ * left at the end is as on PostgreSQL, whose answers are the files beside. Those of meetings.out are chosen: write a title
+ * and the statements there, and let PostgreSQL add the answers.
  *
  *   node --test test/sql/interleaved/interleaved.test.ts                    compares
  *   PGURL=postgres://… UPDATE=1 node --test test/sql/interleaved/…          writes them anew from a PostgreSQL
@@ -92,13 +93,39 @@ class Session {
   }
 }
 
-/** One run: what was said, a line each. */
-async function play(url: string, seed: number, isolation: string): Promise<string> {
+interface Run {
+  /** What each session begins with. */
+  readonly opening: string
+  readonly sessions: number
+  /** Sessions count from 1. */
+  readonly steps: readonly { readonly session: number; readonly sql: string }[]
+}
+
+function drawn(seed: number, isolation: string): Run {
   const draw = new Draw(seed)
+  const sessions = Array.from({ length: 2 + draw.below(2) }, (_, i) => i + 1)
+  const steps = Array.from({ length: 8 + draw.below(8) }, () => ({
+    session: draw.of(sessions),
+    sql: draw.of(statements)((n) => 1 + draw.below(n)),
+  }))
+  for (const session of sessions)
+    steps.splice(steps.length - draw.below(5), 0, { session, sql: draw.chance(0.2) ? 'rollback' : 'commit' })
+  return { opening: `begin isolation level ${isolation}; select from seat`, sessions: sessions.length, steps }
+}
+
+/** The run that lines tell of, with their answers or without. */
+function written(lines: readonly string[]): Run {
+  const said = lines.filter((line) => /^\d/.test(line))
+  const steps = said.map((line) => ({ session: Number(line[0]), sql: line.slice(3).split(' → ')[0] }))
+  return { opening: 'begin', sessions: 3, steps }
+}
+
+/** One run: what was said, a line each. */
+async function play(url: string, run: Run): Promise<string> {
   const watcher = new pg.Client(url)
   await watcher.connect()
   await watcher.query(schema)
-  const sessions = Array.from({ length: 2 + draw.below(2) }, (_, i) => new Session(url, i + 1))
+  const sessions = Array.from({ length: run.sessions }, (_, i) => new Session(url, i + 1))
   const all: Said[] = []
   const running = () => sessions.filter((session) => session.running !== undefined)
   /** Until every session is idle or waits for another one: who ends may be whom others wait for. */
@@ -121,16 +148,10 @@ async function play(url: string, seed: number, isolation: string): Promise<strin
   for (const session of sessions) {
     await session.client.connect()
     session.pid = (await session.client.query('select pg_backend_pid() as pid')).rows[0].pid
-    await session.client.query(`begin isolation level ${isolation}`)
-    await session.client.query('select from seat')
+    await session.client.query(run.opening)
   }
-  const plan = Array.from({ length: 8 + draw.below(8) }, () => ({
-    session: draw.of(sessions),
-    sql: draw.of(statements)((n) => 1 + draw.below(n)),
-  }))
-  for (const session of sessions)
-    plan.splice(plan.length - draw.below(5), 0, { session, sql: draw.chance(0.2) ? 'rollback' : 'commit' })
-  for (const { session, sql } of plan) {
+  for (const { session: number, sql } of run.steps) {
+    const session = sessions[number - 1]
     if (session.running !== undefined) continue
     all.push(session.say(sql))
     await settle()
@@ -146,30 +167,48 @@ async function play(url: string, seed: number, isolation: string): Promise<strin
   return [...lines, `   ${JSON.stringify(left.rows)}`].join('\n')
 }
 
-const expectedIn = (isolation: string) => join(import.meta.dirname, `${isolation.replace(' ', '-')}.out`)
+const fileOf = (name: string) => join(import.meta.dirname, `${name.replace(' ', '-')}.out`)
+const partsOf = (name: string) =>
+  readFileSync(fileOf(name), 'utf8')
+    .split(/\n(?=-- )/)
+    .map((part) => part.trimEnd().split('\n'))
+const isolations = ['read committed', 'repeatable read']
 
-for (const isolation of ['read committed', 'repeatable read'])
-  if (process.env.UPDATE !== undefined)
+if (process.env.UPDATE !== undefined) {
+  for (const isolation of isolations)
     test(`interleaved statements, ${isolation}: written anew`, async () => {
       const server = await startTestServer('interleaved')
       const parts: string[] = []
       for (let seed = 1; parts.length < runs; seed++) {
-        const told = await play(server.url, seed, isolation)
+        const told = await play(server.url, drawn(seed, isolation))
         if (!told.includes('40P01')) parts.push(`-- ${seed}\n${told}\n`)
       }
-      writeFileSync(expectedIn(isolation), parts.join('\n'))
+      writeFileSync(fileOf(isolation), parts.join('\n'))
     })
-  else
-    for (const [where, start] of [
-      ['a node of its own', () => startTestServer('interleaved')],
-      ['the node of a cluster', startMember],
-    ] as const)
-      test(`interleaved statements, ${isolation}, at ${where}`, async (t) => {
-        const server = await start()
-        t.after(() => server.close())
-        for (const part of readFileSync(expectedIn(isolation), 'utf8').split(/\n(?=-- )/)) {
-          const [first, ...lines] = part.trimEnd().split('\n')
-          const told = await play(server.url, Number(first.slice(3)), isolation)
-          assert.equal(told, lines.join('\n'), `run ${first}`)
-        }
-      })
+  test('meetings: written anew', async () => {
+    const server = await startTestServer('interleaved')
+    const parts: string[] = []
+    for (const [title, ...lines] of partsOf('meetings'))
+      parts.push(`${title}\n${await play(server.url, written(lines))}\n`)
+    writeFileSync(fileOf('meetings'), parts.join('\n'))
+  })
+} else
+  for (const [where, start] of [
+    ['a node of its own', () => startTestServer('interleaved')],
+    ['the node of a cluster', startMember],
+  ] as const)
+    test(`interleaved statements at ${where}`, async (t) => {
+      const server = await start()
+      t.after(() => server.close())
+      for (const isolation of isolations)
+        await t.test(isolation, async () => {
+          for (const [title, ...lines] of partsOf(isolation))
+            assert.equal(
+              await play(server.url, drawn(Number(title.slice(3)), isolation)),
+              lines.join('\n'),
+              `run ${title}`,
+            )
+        })
+      for (const [title, ...lines] of partsOf('meetings'))
+        await t.test(title.slice(3), async () => assert.equal(await play(server.url, written(lines)), lines.join('\n')))
+    })

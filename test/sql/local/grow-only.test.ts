@@ -302,12 +302,14 @@ test('COPY, cursors, data-modifying CTEs, functions, EXPLAIN ANALYZE', async () 
     create function more() returns bigint language plpgsql as 'begin return (select count(*) from line); end';
     create function write(int) returns void language plpgsql as 'begin insert into line (n) values ($1); end';
     do 'begin if (select count(*) from line) <> 3001 then raise exception ''lost''; end if; end'`)
-  for (const f of ['lines', 'more']) assert.equal((await db.refusal(`select ${f}()`)).state, '0A000')
+  for (const f of ['lines', 'more']) assert.deepEqual(await db.rows(`select ${f}()::int as n`), [{ n: 3001 }])
   await db.rows('select write(-2)')
   await db.client.script(
-    `create function take(text) returns void language plpgsql as 'begin insert into line (key, n) values ($1, 1); end'`,
+    `create function take(text) returns void language plpgsql as 'begin insert into line (key, n) values ($1, 5); end'`,
   )
-  assert.equal((await db.refusal(`select take('01ARZ3NDEKTSV4RRFFQ69G5FAV')`)).state, '0A000')
+  const take = `select take('01ARZ3NDEKTSV4RRFFQ69G5FAV')`
+  await db.rows(take)
+  assert.equal((await db.refusal(take)).state, '23505')
   assert.deepEqual(
     await db.rows('select n, (select count(*) from line l where l.n < plain.n + 3) as below from plain'),
     [{ n: -1, below: 4 }],

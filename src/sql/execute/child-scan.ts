@@ -1,0 +1,109 @@
+/**
+ * The rows that have given values in the columns of a foreign key, in their newest versions: by an index that begins with
+ * the columns, else by reading the table.
+ *
+ * Not here: what becomes of them (foreign-keys.ts).
+ */
+import { ROW, WAIT, YIELD } from '../../base/index.ts'
+import { ByteWriter, copyOf } from '../../encoding/index.ts'
+import type { EngineCursor } from '../../storage/index.ts'
+import type { Value } from '../types/type.ts'
+import type { Execution } from './execution.ts'
+import { latest } from './row-locks.ts'
+import type { Writing } from './row-writer.ts'
+import { after, type IndexAccess, storageSpan, type TableAccess } from './tables.ts'
+
+/** Where keys are put together, each within one step. */
+const out = new ByteWriter(64)
+
+export class ChildScan {
+  readonly #x: Execution
+  readonly #table: TableAccess
+  readonly #columns: readonly number[]
+  readonly #key: readonly Value[]
+  readonly #index: IndexAccess | undefined
+  readonly #cursor: EngineCursor
+  #at = 0
+  #count = 0
+
+  constructor(x: Execution, table: TableAccess, columns: readonly number[], key: readonly Value[]) {
+    this.#x = x
+    this.#table = table
+    this.#columns = columns
+    this.#key = key
+    this.#index = [table.primary, ...table.indexes].find((i) => i !== undefined && covers(i, columns))
+    this.#cursor = x.tx.cursorLatest(this.#span())
+  }
+
+  #span(): { start: Uint8Array; end: Uint8Array | undefined } {
+    const index = this.#index
+    if (index === undefined) return storageSpan(this.#table.descriptor.storage)
+    index.codec.start(out)
+    for (let i = 0; i < this.#columns.length; i++)
+      index.codec.write(i, this.#key[this.#columns.indexOf(index.info.columns[i].column)], out)
+    const start = out.copy()
+    return { start, end: after(start) }
+  }
+
+  *next(): Writing<{ key: Uint8Array } | undefined> {
+    const x = this.#x
+    const table = this.#table
+    for (;;) {
+      if (this.#at >= this.#count) {
+        if (x.spent) yield YIELD
+        const step = this.#cursor.next()
+        if (step === WAIT) {
+          x.blocker = this.#cursor
+          yield WAIT
+          continue
+        }
+        if (step !== ROW) return undefined
+        this.#at = 0
+        this.#count = this.#cursor.batch.count
+      }
+      const batch = this.#cursor.batch
+      const i = this.#at++
+      const slab = batch.slabs[batch.slab[i]]
+      if (this.#index !== undefined && this.#index !== table.primary) {
+        out.reset()
+        out.u32(table.descriptor.storage)
+        out.range(slab.bytes, batch.valueStart[i], batch.valueEnd[i])
+        const key = out.copy()
+        // The entry may be older than an own write: the row decides.
+        if (yield* this.stillHas(key)) return { key }
+        continue
+      }
+      if (this.#matches(slab.bytes, slab.view, batch.valueStart[i]))
+        return { key: copyOf(slab.bytes, batch.keyStart[i], batch.keyEnd[i]) }
+    }
+  }
+
+  /** Whether the newest version of a row has the values; it is the transaction's `found` then. */
+  *stillHas(key: Uint8Array): Writing<boolean> {
+    if ((yield* latest(this.#x, key)) !== ROW) return false
+    const { slab, valueStart } = this.#x.tx.found
+    return this.#matches(slab.bytes, slab.view, valueStart)
+  }
+
+  #matches(bytes: Uint8Array, view: DataView, start: number): boolean {
+    return this.#columns.every((c, i) => {
+      const v = this.#table.read(c, bytes, view, start)
+      const type = this.#table.types[c - 1]
+      const wanted = this.#key[i]
+      return v === null || wanted === null ? v === wanted : type.key(v) === type.key(wanted)
+    })
+  }
+
+  close(): void {
+    this.#cursor.close()
+  }
+}
+
+function covers(index: IndexAccess, columns: readonly number[]): boolean {
+  const { info } = index
+  return (
+    info.predicate === undefined &&
+    info.columns.length >= columns.length &&
+    info.columns.slice(0, columns.length).every((c) => columns.includes(c.column))
+  )
+}

@@ -1,0 +1,102 @@
+/**
+ * Casts of single values that are no part of a plan: domains within rows and arrays that are read from text or JSON, binary
+ * COPY, keys on their way between the tables of a foreign key. Each is compiled when its first value comes, and again when the
+ * catalog has changed.
+ *
+ * Not here: casts in statements (plan/compile.ts).
+ */
+import { DbError } from '../../base/index.ts'
+import { tryCoerce } from '../bind/coerce.ts'
+import { ParameterTypes } from '../bind/context.ts'
+import { emptyQuery } from '../bind/select.ts'
+import type { Catalog } from '../catalog/catalog.ts'
+import { type Eval, Execution, suspended } from '../execute/execution.ts'
+import { compile } from '../plan/compile.ts'
+import { PlanScope } from '../plan/scope.ts'
+import type { Expr } from '../query.ts'
+import type { Value } from '../types/type.ts'
+import type { Session } from './session.ts'
+
+interface Cast {
+  readonly registers: number
+  readonly value: number
+  readonly eval: Eval
+}
+
+export class Casts {
+  readonly #session: Session
+  #catalog: Catalog | undefined
+  readonly #known = new Map<string, Cast>()
+
+  constructor(session: Session) {
+    this.#session = session
+  }
+
+  /** The type below all domains. */
+  baseOf(oid: number): number {
+    const type = this.#session.types.types.type(oid)
+    return type.kind === 'd' ? this.baseOf(type.base) : oid
+  }
+
+  /** Raises check_violation and not_null_violation for a value that a domain does not take. */
+  checkDomain(domain: number, value: Value): void {
+    const base = this.#session.catalog.type(domain)?.base
+    if (base !== undefined) this.assigned(value, base, domain, -1)
+  }
+
+  /** The value as a column of the type would hold it. Raises what the assignment would. */
+  assigned(value: Value, from: number, to: number, typmod: number): Value {
+    if (from === to && typmod < 0) return value
+    const session = this.#session
+    const cast = this.#castOf(from, to, typmod)
+    const x = new Execution(cast.registers, [], session.transaction(), session)
+    x.deadline = Number.POSITIVE_INFINITY
+    x.r[cast.value] = value
+    try {
+      return cast.eval(x)
+    } catch (error) {
+      // The statement that has asked waits, and asks again.
+      if (error !== suspended || session.running === undefined) throw error
+      session.running.blocker = x.blocker
+      session.running.suspend(x.suspendedStep)
+    }
+  }
+
+  /** The value of another type that equals this one; undefined when it has none, as smallint for 65537 or 1.5. */
+  equal(value: Value, fromType: number, toType: number): Value | undefined {
+    if (fromType === toType || value === null) return value
+    const [from, to] = [this.baseOf(fromType), this.baseOf(toType)]
+    const type = this.#session.types.types.type(from)
+    try {
+      const other = this.assigned(value, from, to, -1)
+      // Texts lose nothing but padding.
+      return type.category === 'S' || type.key(this.assigned(other, to, from, -1)) === type.key(value)
+        ? other
+        : undefined
+    } catch (error) {
+      if (error instanceof DbError && error.sqlstate.startsWith('22')) return undefined
+      throw error
+    }
+  }
+
+  #castOf(from: number, to: number, typmod: number): Cast {
+    const session = this.#session
+    if (this.#catalog !== session.catalog) this.#known.clear()
+    this.#catalog = session.catalog
+    const name = `${from} ${to} ${typmod}`
+    let cast = this.#known.get(name)
+    if (cast === undefined) {
+      const builder = session.planBuilder(session.bindContext('', new ParameterTypes([], false)))
+      const scope = new PlanScope(builder, emptyQuery(), undefined)
+      const value = builder.allocate()
+      scope.caseRegisters.push(value)
+      const arg: Expr = { kind: 'casevalue', type: from, typmod: -1 }
+      // Types that can be compared need not have casts both ways.
+      const viaText: Expr = { kind: 'viatext', arg, type: to, typmod, form: 'implicit' }
+      const compiled = compile(scope, tryCoerce(builder.context, arg, to, typmod, 'assignment') ?? viaText)
+      cast = { registers: builder.registers, value, eval: compiled.eval }
+      this.#known.set(name, cast)
+    }
+    return cast
+  }
+}

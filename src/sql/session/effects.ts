@@ -1,0 +1,29 @@
+/** What a statement does to its transaction, to be taken back when it starts over. Its locks stay. */
+import type { DeferredMark } from './deferred.ts'
+import type { Notifications } from './notifications.ts'
+import type { Session } from './session.ts'
+
+export class Effects {
+  readonly #session: Session
+  readonly #overlay: number
+  readonly #local: number
+  readonly #deferred: DeferredMark
+  readonly #notifications: Notifications['mark']
+
+  /** Before the statement begins. */
+  constructor(session: Session) {
+    this.#session = session
+    this.#overlay = session.transaction().overlay.mark
+    this.#local = session.local?.writes.mark ?? 0
+    this.#deferred = session.deferred.mark
+    this.#notifications = session.notifications.mark
+  }
+
+  takeBack(): void {
+    const session = this.#session
+    session.transaction().overlay.rollback(this.#overlay)
+    session.local?.writes.rollbackTo(this.#local)
+    session.deferred.rollbackTo(this.#deferred)
+    session.notifications.rollbackTo(this.#notifications)
+  }
+}

@@ -141,11 +141,14 @@ export function resolveGrouping(query: Query): Query {
     }
     return mapChildren(e, resolve)
   }
+  const sorted = (items: Query['orderBy']) => items.map((o) => ({ ...o, expr: resolve(o.expr) }))
   return {
     ...query,
     targets: query.targets.map((t) => ({ ...t, expr: resolve(t.expr) })),
     having: query.having === undefined ? undefined : resolve(query.having),
-    orderBy: query.orderBy.map((o) => ({ ...o, expr: resolve(o.expr) })),
+    orderBy: sorted(query.orderBy),
+    distinct: query.distinct?.map(resolve),
+    windows: query.windows.map((w) => ({ ...w, partitionBy: w.partitionBy.map(resolve), orderBy: sorted(w.orderBy) })),
   }
 }
 

@@ -59,8 +59,7 @@ export function planAggregation(scope: PlanScope, rowsIn: Operator, rows: number
   const carried: number[] = []
   for (const v of found.vars) {
     if (groupedKeys.has(exprKey(v))) continue
-    const c = compile(scope, v)
-    if (c.register !== undefined && !carried.includes(c.register)) carried.push(c.register)
+    for (const register of compile(scope, v).uses) if (!carried.includes(register)) carried.push(register)
   }
   const simple = sets.length === 1 && sets[0].keys.length === keys.length && carried.length === 0
   const combinable = calls.every(({ code }) => code.partial !== undefined)

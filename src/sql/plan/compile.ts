@@ -315,6 +315,10 @@ function fieldNames(scope: PlanScope, entry: number): string[] {
 
 function buildVar(scope: PlanScope, expr: Expr & { kind: 'var' }, c: Collector): Node {
   const owner = scope.outer(expr.up)
+  if (owner.substitutions.size > 0 && expr.up > 0) {
+    const known = owner.substitutions.get(exprKey({ ...expr, up: 0 }))
+    if (known !== undefined) return fromRegister(known, c)
+  }
   const source = owner.source(expr.entry)
   if (source.kind === 'inlined') {
     if (expr.column === 0) {
@@ -348,10 +352,6 @@ function buildVar(scope: PlanScope, expr: Expr & { kind: 'var' }, c: Collector):
     const presence = owner.register(expr.entry, rowPresence)
     c.uses.add(presence)
     return { eval: (x) => (x.r[presence] === null ? null : row.eval(x)) }
-  }
-  if (owner.substitutions.size > 0 && expr.up > 0) {
-    const known = owner.substitutions.get(exprKey({ ...expr, up: 0 }))
-    if (known !== undefined) return fromRegister(known, c)
   }
   return fromRegister(owner.register(expr.entry, expr.column), c)
 }

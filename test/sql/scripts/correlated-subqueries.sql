@@ -75,3 +75,14 @@ reset work_mem;
 
 delete from person p where not exists (select from pet t where owner = p.id and not exists (select from visit v where v.pet = t.id));
 select count(*), sum(id) from person;
+
+create table four (id int primary key, a int, b int);
+insert into four values (1, 1, 30), (2, 1, 20), (3, 2, 10), (4, 2, null)
+
+select x, (select sum(id) from four where a = x) from (select a as x from four) q group by rollup (x) order by 1
+
+select to_json(four), count(*) from four group by id order by id
+
+select a, rank() over (partition by grouping(a) order by a) from four group by rollup (a) order by 1
+
+select distinct on (grouping(a)) a from four group by rollup (a) order by grouping(a), a

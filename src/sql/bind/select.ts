@@ -625,7 +625,7 @@ function convertLeaf(scope: QueryScope, leaf: Leaf, columns: readonly EntryColum
   const types = columns.map((x) => x.type)
   if (leaf.kind === 'setop') {
     const inner = new QueryScope(scope.context, scope.parent)
-    inner.entries.push(...scope.entries)
+    moveOperands(leaf, scope, inner)
     return addLeaf(scope, wrapWithTypes(scope.context, finishSetOperation(inner, leaf, {}, true), types))
   }
   const entry = scope.entries[leaf.entry]
@@ -637,6 +637,21 @@ function convertLeaf(scope: QueryScope, leaf: Leaf, columns: readonly EntryColum
     columns: entry.columns.map((x, i) => ({ ...x, type: types[i], typmod: columns[i].typmod })),
   }
   return leaf
+}
+
+/** Operands go a level further in, and keep their numbers: the entries that are not used on either level are empty. */
+function moveOperands(top: SetOperation, from: QueryScope, to: QueryScope): void {
+  const nothing = emptyQuery()
+  for (const entry of from.entries) to.addEntry(entry.kind === 'subquery' ? { ...entry, query: nothing } : entry)
+  const nodes: Leaf[] = [top]
+  for (const node of nodes) {
+    if (node.kind === 'setop') nodes.push(node.left, node.right)
+    else {
+      const entry = from.entries[node.entry] as Entry & { kind: 'subquery' }
+      from.entries[node.entry] = to.entries[node.entry]
+      to.entries[node.entry] = { ...entry, query: raise(entry.query, 1, 1) }
+    }
+  }
 }
 
 /** The query with its output columns converted to the types. */

@@ -9,10 +9,10 @@ import { emptyQuery } from '../bind/select.ts'
 import { systemRelation } from '../catalog/system-schema.ts'
 import { isInverted } from '../execute/inverted.ts'
 import type { Aggregate, Expr, Query } from '../query.ts'
-import type { PlanBuilder } from './scope.ts'
+import { type PlanBuilder, type PlanScope, refersOut } from './scope.ts'
 
 /** The query over one-row sub-queries, undefined when it has another form or no index helps. */
-export function extremeQuery(builder: PlanBuilder, query: Query): Query | undefined {
+export function extremeQuery({ builder, query, parent }: PlanScope): Query | undefined {
   if (
     builder.disabled('indexscan') ||
     !query.hasAggregates ||
@@ -35,7 +35,7 @@ export function extremeQuery(builder: PlanBuilder, query: Query): Query | undefi
   if (entry.kind !== 'relation' || query.entries.length !== 1 || systemRelation(entry.relation) !== undefined)
     return undefined
   // References to outer queries would have to move a level out with the sub-query.
-  if (queryUsesLevel(query, 1)) return undefined
+  if (refersOut(parent, (level) => queryUsesLevel(query, level))) return undefined
   const relation = builder.context.names.catalog.relation(entry.relation)
   if (relation === undefined || relation.relkind !== 'r' || relation.partitioning !== undefined) return undefined
   if (relation.heirs !== undefined && !entry.only) return undefined

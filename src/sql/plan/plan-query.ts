@@ -132,7 +132,7 @@ function constantFilter(input: Operator, conditions: readonly Condition[]): Oper
 }
 
 function planSelect(scope: PlanScope): Planned {
-  const extreme = extremeQuery(scope.builder, scope.query)
+  const extreme = extremeQuery(scope)
   if (extreme !== undefined)
     return planSelect(new PlanScope(scope.builder, extreme, scope.parent, undefined, scope.reader))
   const { query } = scope

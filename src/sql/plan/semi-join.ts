@@ -122,7 +122,8 @@ function prepare(scope: PlanScope, link: SubLink, query: Query, type: 'semi' | '
   const own = all.filter((c) => subset(c.rels, innerRels))
   const joining = all.filter((c) => !subset(c.rels, innerRels))
   const outerRels = new Set<Rel>()
-  for (const c of joining) for (const r of c.rels) if (!innerRels.has(r)) outerRels.add(r)
+  const read = [...joining.map((c) => c.rels), ...problem.items.map((i) => i.needs)]
+  for (const rels of read) for (const r of rels) if (!innerRels.has(r)) outerRels.add(r)
   const keys = joining.map((c) => equiKey(c, outerRels, innerRels)).filter((k): k is EquiKey => k !== undefined)
   const rest = joining.filter((c) => !keys.some((k) => k.condition === c))
   const parameterized = narrowed(inner, within, joinAll(problem.items, [...own, ...joining], outerRels))

@@ -86,3 +86,11 @@ select to_json(four), count(*) from four group by id order by id
 select a, rank() over (partition by grouping(a) order by a) from four group by rollup (a) order by 1
 
 select distinct on (grouping(a)) a from four group by rollup (a) order by grouping(a), a
+
+select id, (select x from (select max(id) as x from four where a = o.id) q) from four o order by 1
+
+select id, array(select id union select 2 union select 2.5 order by 1) from four order by 1
+
+with c as (select 1 as x) select x from c union select 2 union select 2.5 order by 1
+
+select id from four o where exists (select from generate_series(1, o.a) g, four i where g = i.id and i.b = 20) order by 1

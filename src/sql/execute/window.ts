@@ -81,15 +81,12 @@ export class WindowOperator extends Operator {
   }
   require(needed: ReadonlySet<number>): void {
     const { partition, order, functions, offsetUses } = this.options
-    const all = new Set([
-      ...needed,
-      ...offsetUses,
-      ...partition.map((p) => p.register),
-      ...order.map((o) => o.register),
-    ])
+    const keys = [...partition, ...order].map((k) => k.register)
+    const all = new Set([...needed, ...offsetUses, ...keys])
     for (const f of functions) for (const u of f.uses) all.add(u)
     const produced = this.input.produced()
-    this.#registers = [...all].filter((r) => produced.has(r))
+    // A key may be a column of an outer query.
+    this.#registers = [...all].filter((r) => produced.has(r) || keys.includes(r))
     this.#partitionAt = partition.map((p) => this.#registers.indexOf(p.register))
     this.#orderAt = order.map((o) => this.#registers.indexOf(o.register))
     let at = this.#registers.length
@@ -178,8 +175,9 @@ export class WindowOperator extends Operator {
   #take(x: Execution): Value[] {
     const row: Value[] = this.#registers.map((r) => x.r[r])
     for (const f of this.options.functions) {
-      for (const a of f.args) row.push(a(x))
-      if (f.filter !== undefined) row.push(f.filter(x) === true)
+      const counts = f.filter === undefined || f.filter(x) === true
+      for (const a of f.args) row.push(counts ? a(x) : null)
+      if (f.filter !== undefined) row.push(counts)
     }
     return row
   }

@@ -94,3 +94,7 @@ select id, array(select id union select 2 union select 2.5 order by 1) from four
 with c as (select 1 as x) select x from c union select 2 union select 2.5 order by 1
 
 select id from four o where exists (select from generate_series(1, o.a) g, four i where g = i.id and i.b = 20) order by 1
+
+select id, (select count(*) over (partition by o.b order by o.id range 1 preceding) from four limit 1) from four o order by 1
+
+select id, sum(100 / (a - 1)) filter (where a > 1) over () from four order by 1

@@ -167,9 +167,9 @@ export class Sort extends Operator {
   }
   #fill(x: Execution): Step {
     if (!this.#started) {
-      this.#started = true
       const limit = limitOf(this.limit, x, 'LIMIT')
       this.#bound = limit === undefined ? Number.POSITIVE_INFINITY : limit + (limitOf(this.offset, x, 'OFFSET') ?? 0)
+      this.#started = true
     }
     const registers = this.#registers
     if (this.#sorting !== undefined) return this.#finishSorting(x)

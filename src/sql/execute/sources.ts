@@ -89,7 +89,7 @@ export class SystemScan extends Operator {
   readonly registers: readonly number[]
   readonly name: string
   readonly filter: Condition | undefined
-  #rows: readonly (readonly Value[])[] = []
+  #rows: readonly (readonly Value[])[] | undefined
   #at = 0
   #held = false
   readonly lookup: { readonly column: number; readonly value: (x: Execution) => Value; readonly type: Type } | undefined
@@ -113,14 +113,19 @@ export class SystemScan extends Operator {
     return this.registers
   }
   require(): void {}
-  open(x: Execution): void {
-    const all = systemRows(x, this.relation)
-    this.#rows =
-      this.lookup === undefined ? all : indexed(all, this.lookup.column, this.lookup.type, this.lookup.value(x))
+  open(): void {
+    this.#rows = undefined
     this.#at = 0
     this.#held = false
   }
+  /** Not at the opening: the value that is looked up may have to be waited for. */
+  #find(x: Execution): readonly (readonly Value[])[] {
+    const { lookup } = this
+    const all = systemRows(x, this.relation)
+    return lookup === undefined ? all : indexed(all, lookup.column, lookup.type, lookup.value(x))
+  }
   next(x: Execution): Step {
+    this.#rows ??= this.#find(x)
     for (;;) {
       if (!this.#held) {
         if (this.#at >= this.#rows.length) return END

@@ -163,7 +163,7 @@ function planSelect(scope: PlanScope): Planned {
   if (query.distinct !== undefined) return finishDistinct(scope, operator, from.rows)
   let limited = false
   if (keys.length > 0 && !sorted) {
-    const done = planSort(scope, operator, keys, marked || query.withTies ? undefined : limitOf(scope))
+    const done = planSort(scope, operator, keys, marked ? undefined : limitOf(scope))
     operator = done
   }
   if (marked) operator = planRowLocks(scope, operator)
@@ -325,7 +325,9 @@ export function registerTypes(scope: PlanScope): (register: number) => Type | un
 
 function limitOf(scope: PlanScope): { count: Eval | undefined; offset: Eval | undefined } | undefined {
   const { query } = scope
-  if (query.limit === undefined) return undefined
+  if (query.limit === undefined || query.withTies) return undefined
+  // The limit above the sort computes them again, and must come to the same.
+  if ([query.limit, query.offset].some((e) => e !== undefined && scope.isVolatile(e))) return undefined
   return {
     count: compile(scope, query.limit).eval,
     offset: query.offset === undefined ? undefined : compile(scope, query.offset).eval,

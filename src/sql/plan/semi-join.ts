@@ -97,7 +97,7 @@ function make(scope: PlanScope, link: SubLink, type: 'semi' | 'anti'): SemiJoin 
 function unlimited(query: Query): Query {
   const { limit } = query
   const count = limit?.kind === 'func' && limit.args.length === 1 ? limit.args[0] : limit
-  const some = count?.kind === 'const' && count.text !== undefined && Number(count.text) > 0
+  const some = count?.kind === 'const' && count.text !== undefined && Number(count.text) >= 1
   return some ? { ...query, limit: undefined } : query
 }
 

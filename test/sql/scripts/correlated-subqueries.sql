@@ -98,3 +98,12 @@ select id from four o where exists (select from generate_series(1, o.a) g, four 
 select id, (select count(*) over (partition by o.b order by o.id range 1 preceding) from four limit 1) from four o order by 1
 
 select id, sum(100 / (a - 1)) filter (where a > 1) over () from four order by 1
+
+select count(*) from (select distinct a, id from four order by a fetch first 1 row with ties) q
+
+select a from four union all select a from four order by a fetch first 1 row with ties
+
+create sequence drawn;
+select id from four order by b limit 1 offset 3 - nextval('drawn')
+
+select count(*) from four where exists (select from four limit 0.4)

@@ -41,3 +41,9 @@ select t from a where id between (select slow(3)) and (select slow(5)) order by 
 update a set t = 'x' where id = (select max(slow(aid)) from b) returning id, t
 
 delete from a where id = (select null::int)
+
+select n, array(select g from generate_series(1, 5) g order by -g limit case n when 1 then 1 else slow(n) end) from generate_series(1, 3) n
+
+select n, (select typname from pg_type where oid = slow(n)::oid) from generate_series(20, 21) n
+
+select n, typname from generate_series(20, 20) n join pg_type on oid = slow(n)::oid

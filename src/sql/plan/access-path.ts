@@ -403,7 +403,7 @@ function narrowed(_scope: PlanScope, b: Bound, eval_: Eval): Eval {
 }
 
 function isNullTest(rel: Rel, c: Condition, column: number): boolean {
-  return c.expr.kind === 'isnull' && !c.expr.negated && isColumn(rel, c.scope, c.expr.arg, column)
+  return c.expr.kind === 'isnull' && !c.expr.negated && !c.expr.row && isColumn(rel, c.scope, c.expr.arg, column)
 }
 
 /** Whether an expression, read in a scope, is this relation's column. */

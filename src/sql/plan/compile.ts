@@ -7,7 +7,7 @@
  * Not here: sub-queries (sublink.ts) and calls of user functions (routine.ts).
  */
 import { DbError, WAIT } from '../../base/index.ts'
-import { functionRow } from '../bind/calls.ts'
+import { functionRow, operatorCall } from '../bind/calls.ts'
 import { errorAt } from '../bind/context.ts'
 import { exprKey, raise } from '../bind/scope.ts'
 import { formatType } from '../bind/type-name.ts'
@@ -15,7 +15,7 @@ import { missingHint } from '../catalog/extensions.ts'
 import type { Computation } from '../execute/basic.ts'
 import type { Eval, Execution } from '../execute/execution.ts'
 import type { CallSite, FunctionCode } from '../functions/function.ts'
-import { castBetween, codeOf, slowCode } from '../functions/registry.ts'
+import { castBetween, codeOf, operatorByOid, slowCode } from '../functions/registry.ts'
 import type { Case, Const, CurrentRow, Expr, Func } from '../query.ts'
 import { CompositeType } from '../types/record.ts'
 import type { Type, Value } from '../types/type.ts'
@@ -657,7 +657,7 @@ function constantSet(
   const type = typeOf(scope, expr.left.type)
   const element = typeOf(scope, expr.right.type).element
   if (element !== expr.left.type || !type.hashable) return undefined
-  if (functionRow(scope.builder.context, expr.func)?.name.match(/eq$|^texteq$/) == null) return undefined
+  if (operatorByOid(expr.operator)?.name !== '=') return undefined
   const present = array.items.filter((v: Value) => v !== null)
   return { keys: new Set(present.map((v: Value) => type.key(v))), hasNull: present.length < array.items.length }
 }
@@ -683,24 +683,24 @@ export function rowComparison(
     }
   }
   // Row order: the first unequal pair decides; rows equal throughout satisfy <= and >=.
-  const orders = left.map((t, i) => orderBetween(scope, t, right[i]))
+  const equal = left.map((t, i) => equalityBetween(scope, t, right[i]))
   const orEqual = test.endsWith('=')
-  const sign = test.startsWith('<') ? -1 : 1
-  return (l, r) => {
-    for (let i = 0; i < orders.length; i++) {
+  return (l, r, x) => {
+    for (let i = 0; i < codes.length; i++) {
       if (l[i] === null || r[i] === null) return null
-      const d = orders[i](l[i], r[i])
-      if (d !== 0) return d * sign > 0
+      if (!equal[i](l[i], r[i], x.types)) return codes[i](l[i], r[i], x.types)
     }
     return orEqual
   }
 }
 
-/** The order between two types that one btree family holds: numbers of any width compare by value. */
-export function orderBetween(scope: PlanScope, left: number, right: number): (a: Value, b: Value) => number {
+/** Of two types that one btree family holds: their values may count in other units, as those of dates and timestamps do. */
+function equalityBetween(scope: PlanScope, left: number, right: number): FunctionCode {
   const type = typeOf(scope, left)
-  if (left === right) return (a, b) => type.compare(a, b)
-  return (a, b) => (a < b ? -1 : a > b ? 1 : 0)
+  if (left === right) return (a: Value, b: Value) => type.compare(a, b) === 0
+  const [a, b] = [left, right].map((type): Expr => ({ kind: 'casevalue', type, typmod: -1 }))
+  const { func } = operatorCall(scope.builder.context, ['='], a, b, undefined) as Func
+  return callable(scope, func, [left, right], 16)
 }
 
 function buildSqlValue(scope: PlanScope, expr: Expr & { kind: 'sqlvalue' }): Node {

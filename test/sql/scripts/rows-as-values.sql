@@ -28,3 +28,13 @@ select x.id, count(y.*), array_agg(y) from (values (1), (2)) x(id) left join (se
 
 create view vv as select 1 as id; select x.id, count(vv.*), count(vv) from (values (1), (2)) x(id) left join vv using (id) group by 1 order by 1;
 
+
+select (date '2020-01-02', 1) < (timestamp '2020-01-01', 1), (timestamptz '2020-01-01', 2) > (date '2020-01-01', 3), (1::float4, 1) < ('NaN'::float8, 1)
+
+select x ~ any ('{a,b,c,d,e,f,g,h}') from (values ('xa')) v (x)
+
+create type two_ends as (a int, b int);
+create table stretch (ends two_ends unique);
+insert into stretch values (row(null, null)), (null);
+set local enable_seqscan = off;
+select count(*) from stretch where ends is null

@@ -32,6 +32,7 @@ import {
 } from './access-path.ts'
 import { withAutomaticIndex } from './automatic-path.ts'
 import { compile, typeOf } from './compile.ts'
+import { acts, hasVolatile } from './effects.ts'
 import { relationRows, selectivity } from './estimate.ts'
 import { type Item, joinAll, joinWays, nestedLoop } from './join-order.ts'
 import { localPaths } from './local-path.ts'
@@ -47,7 +48,6 @@ import { PlanScope, refersOut } from './scope.ts'
 import { extractSemiJoins, type SemiJoin } from './semi-join.ts'
 import { withoutUnread } from './unread-columns.ts'
 import { viewQuery } from './view.ts'
-import { hasVolatile } from './with-plan.ts'
 
 /** Lists of more rows are long. */
 const manyRows = 1000
@@ -101,29 +101,19 @@ export function addFrom(
 
 function addEntry(problem: Problem, scope: PlanScope, index: number, nullable: boolean, order?: WantedOrdering): void {
   const entry = scope.entry(index)
-  const opens = (owner: PlanScope, query: Query) =>
-    openable(owner, query, nullable) && !(nullable && readsRow(scope.query, index, 0))
-  if (entry.kind === 'subquery') {
-    const query = withoutUnread(scope, index, entry.query)
-    const reader = readerOf(scope, entry)
-    const opened = opens(scope, query)
-    if (!opened) problem.items.push(leaf(scope, index, (rel) => subqueryPaths(rel, query, reader)))
-    else if (!keepsOrder(scope, index, query)) openUp(problem, scope, index, query, nullable, scope, reader)
-    else problem.items.push(leaf(scope, index, (rel) => subqueryPaths(rel, narrowed(scope, index, query))))
-    return
+  const opens = (query: Query) => openable(query, nullable) && !(nullable && readsRow(scope.query, index, 0))
+  const addQuery = (whole: Query, reader: Rights | undefined): void => {
+    const query = withoutUnread(scope, index, whole)
+    if (!opens(query)) problem.items.push(leaf(scope, index, (rel) => subqueryPaths(rel, query, reader)))
+    else if (keepsOrder(scope, index, query) || query.targets.some((t) => acts(scope, t.expr)))
+      problem.items.push(leaf(scope, index, (rel) => subqueryPaths(rel, narrowed(scope, index, query), reader)))
+    else openUp(problem, scope, index, query, nullable, scope, reader)
   }
+  if (entry.kind === 'subquery') return addQuery(entry.query, readerOf(scope, entry))
   if (entry.kind === 'relation') {
-    const whole = viewQuery(scope, entry.relation)
-    if (whole !== undefined) {
-      const view = withoutUnread(scope, index, whole)
-      const reader = viewReader(scope, scope.builder.context.names.catalog.relation(entry.relation))
-      const opened = opens(scope, view)
-      const ordered = opened && keepsOrder(scope, index, view)
-      const query = ordered ? narrowed(scope, index, view) : view
-      if (opened && !ordered) openUp(problem, scope, index, view, nullable, scope, reader)
-      else problem.items.push(leaf(scope, index, (rel) => subqueryPaths(rel, query, reader)))
-      return
-    }
+    const view = viewQuery(scope, entry.relation)
+    if (view !== undefined)
+      return addQuery(view, viewReader(scope, scope.builder.context.names.catalog.relation(entry.relation)))
     // A sequence is read like a system relation: its one row is not in the store.
     if (
       systemRelation(entry.relation) !== undefined ||
@@ -158,7 +148,7 @@ function addEntry(problem: Problem, scope: PlanScope, index: number, nullable: b
     return
   }
   const common = entry.kind === 'cte' ? commonTable(scope, entry.name, entry.up) : undefined
-  if (common?.inline !== undefined && opens(common.owner, common.inline) && !keepsOrder(scope, index, common.inline)) {
+  if (common?.inline !== undefined && opens(common.inline) && !keepsOrder(scope, index, common.inline)) {
     openUp(problem, scope, index, common.inline, nullable, common.owner)
     return
   }
@@ -222,13 +212,15 @@ function keepsOrder({ query }: PlanScope, index: number, inner: Query): boolean 
   return query.orderBy.length === 0 || query.hasAggregates || query.groupBy.length > 0 || query.windows.length > 0
 }
 
-/** The query with what is asked of its rows asked where they are read, too, before they are sorted. */
+/** The query with what is asked of its rows asked where they are read, too, before they are sorted or computed. */
 function narrowed(scope: PlanScope, index: number, query: Query): Query {
   const outputs = query.targets.filter((t) => !t.junk)
   const asked = conjuncts(scope.query.where).flatMap((expr) => {
     let plain = !scope.isVolatile(expr)
     const visit = (e: Expr): void => {
-      if (e.kind === 'sublink' || (e.kind === 'var' && (e.up > 0 || e.entry !== index || e.column <= 0))) plain = false
+      if (e.kind === 'sublink' || e.kind === 'agg') plain = false
+      else if (e.kind === 'var')
+        plain &&= e.up === 0 && e.entry === index && e.column > 0 && !acts(scope, outputs[e.column - 1].expr)
       else forEachChild(e, visit)
     }
     visit(expr)
@@ -255,7 +247,7 @@ function readsRow(query: Query, entry: number, up: number): boolean {
 }
 
 /** A query that selects, joins and renames only: its relations may be joined with the outer ones directly. */
-function openable(scope: PlanScope, query: Query, nullable: boolean): boolean {
+function openable(query: Query, nullable: boolean): boolean {
   if (query.command !== 'select' || query.setOperation !== undefined || query.hasAggregates || query.hasSrf)
     return false
   if (
@@ -271,8 +263,7 @@ function openable(scope: PlanScope, query: Query, nullable: boolean): boolean {
   // Under an outer join a computed column must become NULL with the row: only plain columns may be opened there.
   const isNull = (e: Expr) => e.kind === 'const' && e.text === undefined
   if (nullable && query.targets.some((t) => !t.junk && t.expr.kind !== 'var' && !isNull(t.expr))) return false
-  if (nullable && query.targets.some((t) => t.expr.kind === 'var' && t.expr.up > 0)) return false
-  return !query.targets.some((t) => scope.isVolatile(t.expr))
+  return !(nullable && query.targets.some((t) => t.expr.kind === 'var' && t.expr.up > 0))
 }
 
 function openUp(

@@ -30,6 +30,7 @@ import { built, compileAll, type WantedOrder, type WantedOrdering } from './acce
 import { planAggregation } from './aggregate-plan.ts'
 import { compile, typeOf } from './compile.ts'
 import { distinctRows } from './distinct.ts'
+import { acts } from './effects.ts'
 import { columnOf, rowsAsked, valueCount } from './estimate.ts'
 import { exprText } from './expr-text.ts'
 import { extremeQuery } from './extreme.ts'
@@ -327,7 +328,7 @@ function limitOf(scope: PlanScope): { count: Eval | undefined; offset: Eval | un
   const { query } = scope
   if (query.limit === undefined || query.withTies) return undefined
   // The limit above the sort computes them again, and must come to the same.
-  if ([query.limit, query.offset].some((e) => e !== undefined && scope.isVolatile(e))) return undefined
+  if ([query.limit, query.offset].some((e) => e !== undefined && acts(scope, e))) return undefined
   return {
     count: compile(scope, query.limit).eval,
     offset: query.offset === undefined ? undefined : compile(scope, query.offset).eval,
@@ -369,7 +370,11 @@ function finishDistinct(scope: PlanScope, input: Operator, rows: number): Planne
   const computations: Computation[] = []
   const on = query.distinct!
   const visible = query.targets.filter((t) => !t.junk)
-  const outputs = visible.map((t) => computeOnce(scope, t.expr, computations))
+  // Two calls of a volatile function are two values, unless the rows are sorted by it.
+  const keys = new Set([...on, ...query.orderBy.map((o) => o.expr)].map(exprKey))
+  const outputs = visible.map(({ expr }) =>
+    (keys.has(exprKey(expr)) ? computeOnce : registerOf)(scope, expr, computations),
+  )
   if (on.length === 0) {
     const projected = computations.length === 0 ? input : new Project(input, computations)
     let operator = distinctRows(

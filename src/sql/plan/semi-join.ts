@@ -8,6 +8,7 @@ import { Filter } from '../execute/basic.ts'
 import type { Operator } from '../execute/execution.ts'
 import type { Expr, Query, SubLink } from '../query.ts'
 import { built, compileAll, type Path, rowCost } from './access-path.ts'
+import { acts } from './effects.ts'
 import { columnOf, distinctCount } from './estimate.ts'
 import { addFrom, emptyProblem } from './from-problem.ts'
 import { hashJoin, joinAll, kept, nestedLoop } from './join-order.ts'
@@ -80,6 +81,8 @@ function make(scope: PlanScope, link: SubLink, type: 'semi' | 'anti'): SemiJoin 
   const query = link.link === 'exists' ? unlimited(link.query) : link.query
   if (!simple(query) || query.from.some(hasOuterJoin)) return undefined
   if (link.left?.some(containsSublink) || query.targets.some((t) => containsSublink(t.expr))) return undefined
+  // A join may compute either side again for each row of the other.
+  if (link.link === 'any' && acts(scope, link)) return undefined
   // Sub-queries of the sub-query narrow its rows before they are joined: they must do without the left ones.
   const readsLeft = (c: Expr) => containsSublink(c) && refersOut(scope, (level) => usesLevel(c, level))
   if (conjuncts(query.where).some(readsLeft)) return undefined
@@ -117,7 +120,7 @@ function prepare(scope: PlanScope, link: SubLink, query: Query, type: 'semi' | '
   const all = [
     ...problem.conditions,
     ...where.filter((c) => !nested.includes(c)).map((c) => condition(inner, c)),
-    ...comparisons(scope, inner, link),
+    ...comparisons(inner, link),
   ]
   const own = all.filter((c) => subset(c.rels, innerRels))
   const joining = all.filter((c) => !subset(c.rels, innerRels))
@@ -195,7 +198,7 @@ function narrowed(
 }
 
 /** x IN (SELECT y …) as x = y, read inside the sub-query. */
-function comparisons(scope: PlanScope, inner: PlanScope, link: SubLink): Condition[] {
+function comparisons(inner: PlanScope, link: SubLink): Condition[] {
   if (link.left === undefined) return []
   const targets = link.query.targets.filter((t) => !t.junk)
   return link.left.map((l, i) => {
@@ -207,6 +210,6 @@ function comparisons(scope: PlanScope, inner: PlanScope, link: SubLink): Conditi
       type: 16,
       typmod: -1,
     }
-    return { scope: inner, expr, rels: relsOf(inner, expr), hasSublink: false, volatile: scope.isVolatile(l) }
+    return { scope: inner, expr, rels: relsOf(inner, expr), hasSublink: false, volatile: false }
   })
 }

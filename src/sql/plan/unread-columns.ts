@@ -10,6 +10,7 @@
 import { contains } from '../bind/function-call.ts'
 import { forEachChild, forEachQueryExpr, forEachSubquery } from '../bind/scope.ts'
 import type { Expr, Query } from '../query.ts'
+import { acts } from './effects.ts'
 import type { PlanScope } from './scope.ts'
 
 /** Queries never change. By entry the columns that are read of it; 0 is the whole row. */
@@ -70,22 +71,4 @@ function columnsRead(query: Query): readonly ReadonlySet<number>[] {
     known.set(query, read)
   }
   return read
-}
-
-/** Whether computing it may have effects, in sub-queries too. */
-function acts(scope: PlanScope, expr: Expr): boolean {
-  if (scope.isVolatile(expr)) return true
-  let found = false
-  const inQuery = (q: Query): void => {
-    forEachQueryExpr(q, (e) => {
-      found ||= acts(scope, e)
-    })
-    forEachSubquery(q, inQuery)
-  }
-  const inExpr = (e: Expr): void => {
-    if (e.kind === 'sublink') inQuery(e.query)
-    forEachChild(e, inExpr)
-  }
-  inExpr(expr)
-  return found
 }

@@ -4,6 +4,7 @@ import { forEachChild, forEachQueryExpr, forEachSubquery } from '../bind/scope.t
 import { LateRegisters, Rename } from '../execute/rename.ts'
 import { CteScan, SharedRows, WithTables } from '../execute/shared-rows.ts'
 import type { CommonTable, Entry, Expr, Query } from '../query.ts'
+import { hasVolatile } from './effects.ts'
 import { type Planned, planQuery } from './plan-query.ts'
 import type { PlanScope } from './scope.ts'
 import { planRecursive } from './set-operation-plan.ts'
@@ -105,15 +106,4 @@ function countReferences(query: Query): ReadonlyMap<string, number> {
   }
   inQuery(query, 0)
   return counts
-}
-
-export function hasVolatile(scope: PlanScope, query: Query): boolean {
-  let found = false
-  forEachQueryExpr(query, (e) => {
-    if (scope.isVolatile(e)) found = true
-  })
-  forEachSubquery(query, (q) => {
-    if (hasVolatile(scope, q)) found = true
-  })
-  return found
 }

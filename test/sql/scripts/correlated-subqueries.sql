@@ -107,3 +107,15 @@ create sequence drawn;
 select id from four order by b limit 1 offset 3 - nextval('drawn')
 
 select count(*) from four where exists (select from four limit 0.4)
+
+select x = x from (select (select nextval('drawn') + id) as x from four) q
+
+create view draw as select nextval('drawn') as n;
+with c as (select (select n + id from draw) as x from four) select x = x from c
+
+select setval('drawn', 1);
+select x from (select id, (select nextval('drawn') + id) as x from four) q where id = 3 and x > 0
+
+select count(*) from four where nextval('drawn') % 2 in (select id from four)
+
+select x = y from (select distinct nextval('drawn') as x, nextval('drawn') as y from four) q

@@ -14,6 +14,9 @@ after(() => db.close())
 const many = (n: number, one: (i: number) => string, between: string) =>
   Array.from({ length: n }, (_, i) => one(i)).join(between)
 
+const levels = Array.from({ length: 30 }, (_, i) => i + 1)
+const within = (start: string, one: (inner: string, i: number) => string) => levels.reduce(one, start)
+
 const cases: readonly { name: string; sql: string; answer: object }[] = [
   {
     name: 'UNION ALL of 4,000 queries',
@@ -85,8 +88,6 @@ test('hundreds of joins are planned in an order that conditions and all kinds of
 })
 
 test('joins and sub-queries within each other are planned once each, not twice as often at each level', async () => {
-  const levels = Array.from({ length: 30 }, (_, i) => i + 1)
-  const within = (start: string, one: (inner: string, i: number) => string) => levels.reduce(one, start)
   const outer = within('t t0 join t s on s.id = t0.id', (q, i) => `t t${i} left join (${q}) on t${i}.id = t${i - 1}.id`)
   const mixed = within('t t0', (q, i) => `${q} ${i % 2 === 0 ? 'left ' : ''}join t t${i} on t${i}.id = t${i - 1}.id`)
   const queries = [
@@ -121,4 +122,15 @@ test('what is too deep is refused with a condition, and the next statement answe
     await assert.rejects(db.query(sql), { name: 'DbError', sqlstate: '54001', message: 'stack depth limit exceeded' })
     assert.deepEqual((await db.query('select 1 as n')).rows, [{ n: 1 }])
   }
+})
+
+test('sub-queries that read what others have computed are planned once, and run once a row', async () => {
+  const column = (test: string) =>
+    within(
+      'select a as x from t where id = 3',
+      (q) => `select (select min(id) from t where ${test}) as x from (${q}) q`,
+    )
+  const nested = within('3', (q, i) => `(select min(id) from t t${i} where a = o.a and id + 0 = ${q})`)
+  for (const sql of [column('a = x'), column('a = x or id = x'), `select ${nested} as x from t o where id = 3`])
+    assert.deepEqual((await db.query(sql)).rows, [{ x: 3 }])
 })

@@ -455,6 +455,7 @@ export function callable(
   const { context } = scope.builder
   const row = functionRow(context, func)
   if (row === undefined) throw new DbError('undefined_function', `function with OID ${func} does not exist`)
+  if (row.volatility === 'v') scope.builder.unsteady++
   const user = context.names.catalog.function(func)
   // A constructor of a range type is the system's code.
   if (user !== undefined && user.language !== 'internal') return compileRoutine(scope, user, argTypes, more?.columns)

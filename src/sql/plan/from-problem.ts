@@ -160,6 +160,7 @@ function samplePath({ scope, entry }: Rel, { percent, seed, method }: Sample, pa
   return {
     ...path,
     build: () => {
+      scope.builder.unsteady++
       const key = scope.register(entry, rowKey)
       const given = [percent, ...(seed ? [seed] : [])].map((e) => compile(scope, e))
       const uses = new Set([key, ...given.flatMap((c) => [...c.uses])])
@@ -385,7 +386,9 @@ function ctePaths(rel: Rel, entry: Entry & { kind: 'cte' }): Item['paths'] {
       }),
     ]
   }
-  return entry.self || rel.scope.outer(entry.up).correlated ? paths : withAutomaticIndex(rel, paths, false)
+  if (!entry.self && !rel.scope.outer(entry.up).correlated) return withAutomaticIndex(rel, paths, false)
+  rel.scope.builder.unsteady++
+  return paths
 }
 
 function transitionPaths(rel: Rel, { name, columns }: Entry & { kind: 'transition' }): Item['paths'] {
@@ -495,6 +498,7 @@ export function iterator(
   }
   const { context } = scope.builder
   const row = functionRow(context, call.func)!
+  if (row.volatility === 'v') scope.builder.unsteady++
   const user = context.names.catalog.function(call.func)
   const args = call.args.map((a) => compile(scope, a))
   const uses = new Set(args.flatMap((a) => [...a.uses]))

@@ -10,6 +10,7 @@ import type { PlanScope } from './scope.ts'
 
 /** Must run after the joins are planned but before they are opened: it asks the scans for row keys. */
 export function planRowLocks(scope: PlanScope, input: Operator): Operator {
+  scope.builder.unsteady++
   const locks: RowLock[] = []
   for (const mark of scope.query.marks) {
     for (const entry of mark.entries) addLock(scope, entry, mark, locks)

@@ -8,7 +8,7 @@ import { functionRow } from '../bind/calls.ts'
 import type { BindContext, PlanWay } from '../bind/context.ts'
 import { exprKey, forEachChild, queryUsesLevel, rowKey } from '../bind/scope.ts'
 import type { Rights } from '../catalog/privileges.ts'
-import { type Execution, type Operator, usualPace } from '../execute/execution.ts'
+import { type Eval, type Execution, type Operator, usualPace } from '../execute/execution.ts'
 import type { TableAccess, Tables } from '../execute/tables.ts'
 import type { Entry, Expr, Query } from '../query.ts'
 import { boolOid, byteaOid, oidOid, xidOid } from '../types/oids.ts'
@@ -48,6 +48,8 @@ export class PlanBuilder {
   reuse: Reuse = 'always'
   /** Something that the plan writes to has triggers that ask for transition tables. */
   keepsTransitions = false
+  /** Counts what was planned that may differ while the registers are the same: volatile calls, locks, common tables that start anew. */
+  unsteady = 0
   /** For EXPLAIN. */
   readonly widths: RowWidths | undefined
   /** Tables of at least so many rows are read in batches where their conditions allow it. */
@@ -149,6 +151,11 @@ export type Source =
   | { readonly kind: 'registers'; readonly byColumn: Map<number, number> }
   | { readonly kind: 'inlined'; readonly scope: PlanScope; readonly exprs: readonly Expr[] }
 
+export interface SublinkCode {
+  readonly eval: Eval
+  readonly uses: ReadonlySet<number>
+}
+
 export class PlanScope {
   readonly builder: PlanBuilder
   readonly query: Query
@@ -156,6 +163,8 @@ export class PlanScope {
   readonly sources: (Source | undefined)[]
   /** Expressions that are in a register already (grouped, aggregated, windowed, sorted by), by exprKey. */
   substitutions: Map<string, number> = new Map()
+  /** Sub-queries in its expressions that are planned already. */
+  readonly sublinks = new Map<Expr, SublinkCode>()
   /** How each common table is planned, by its position in the query. */
   readonly commonTables: CommonPlan[] = []
   /** Registers of EXCLUDED and other special entries are set by their operators. */

@@ -2,6 +2,10 @@
  * Sub-queries in expressions. One without outer references runs once per execution and is kept; IN over one becomes a
  * hash set. The others run again for each outer row, in the same registers.
  *
+ * One sub-query may stand in many places of a plan: in each way to read a relation, at each mention of a column that it
+ * computes. Where its value follows from registers alone they share one sub-plan and its last value; else sub-queries within
+ * each other would be planned, and run, several times as often at each level.
+ *
  * A sub-plan that must wait suspends the whole expression; when it is evaluated again the sub-plan goes on where it was.
  * Top-level EXISTS and IN conditions usually never get here: the planner makes semi-joins of them.
  */
@@ -16,7 +20,7 @@ import type { Type, Value } from '../types/type.ts'
 import { type Build, callable, type Node, rowComparison, typeOf } from './compile.ts'
 import { stack } from './compile-composite.ts'
 import { planQuery } from './plan-query.ts'
-import { type PlanScope, refersOut } from './scope.ts'
+import { type PlanBuilder, type PlanScope, refersOut, type SublinkCode } from './scope.ts'
 import { withoutTargets } from './unread-columns.ts'
 
 interface Planned {
@@ -77,18 +81,37 @@ function planSub(scope: PlanScope, expr: SubLink, uses: Set<number>): Planned & 
 }
 
 export function compileSublink(scope: PlanScope, expr: SubLink, sub: Build, uses: Set<number>): Node {
+  const made = scope.sublinks.get(expr) ?? makeSublink(scope, expr, sub)
+  for (const u of made.uses) uses.add(u)
+  return { eval: made.eval }
+}
+
+function makeSublink(scope: PlanScope, expr: SubLink, sub: Build): SublinkCode {
+  const { builder } = scope
+  const { unsteady } = builder
+  const uses = new Set<number>()
   const { outputs, correlated, plan } = planSub(scope, expr, uses)
   const compute = computation(scope, expr, sub, outputs, plan, correlated)
-  if (correlated || expr.left !== undefined) return { eval: compute }
-  const kept = scope.builder.allocate()
-  return {
-    eval: (x) => {
-      const known = x.r[kept]
-      if (known !== undefined) return known
-      const value = compute(x)
-      x.r[kept] = value
-      return value
-    },
+  if (expr.left !== undefined || (correlated && builder.unsteady > unsteady)) return { eval: compute, uses }
+  const made = { eval: remembered(builder, compute, correlated ? [...uses] : []), uses }
+  if (builder.unsteady === unsteady) scope.sublinks.set(expr, made)
+  return made
+}
+
+/** Computes anew only when one of the registers has changed since the last time. */
+function remembered(builder: PlanBuilder, compute: Eval, registers: readonly number[]): Eval {
+  const kept = builder.allocate()
+  const last = builder.allocate()
+  return (x) => {
+    const { r } = x
+    let same = r[kept] !== undefined
+    for (let i = 0; same && i < registers.length; i++) same = Object.is(r[registers[i]], r[last][i])
+    if (same) return r[kept]
+    r[kept] = undefined
+    r[kept] = compute(x)
+    r[last] ??= []
+    for (let i = 0; i < registers.length; i++) r[last][i] = r[registers[i]]
+    return r[kept]
   }
 }
 

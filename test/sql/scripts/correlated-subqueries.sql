@@ -119,3 +119,7 @@ select x from (select id, (select nextval('drawn') + id) as x from four) q where
 select count(*) from four where nextval('drawn') % 2 in (select id from four)
 
 select x = y from (select distinct nextval('drawn') as x, nextval('drawn') as y from four) q
+
+select count(distinct (select nextval('drawn') + a)) from four
+
+select (with c as materialized (select o.b) select (select b from c) + (select b + 1 from c)) from four o order by id

@@ -134,3 +134,13 @@ test('sub-queries that read what others have computed are planned once, and run 
   for (const sql of [column('a = x'), column('a = x or id = x'), `select ${nested} as x from t o where id = 3`])
     assert.deepEqual((await db.query(sql)).rows, [{ x: 3 }])
 })
+
+test('what is short and doubles at each level is refused', async () => {
+  const refused = [
+    [within('select a from t', (q) => `select a + a as a from (${q}) q`), '54001'],
+    [`alter table t add check (${within('a > 0', (e) => `(${e}) between false and true`)})`, '54001'],
+    [within('select a from t', (q) => `select *, * from (${q}) q`), '54011'],
+    [`select from t group by ${many(2, () => `cube (${many(12, (i) => `a + ${i}`, ', ')})`, ', ')}`, '54000'],
+  ]
+  for (const [sql, sqlstate] of refused) await assert.rejects(db.query(sql), { sqlstate })
+})

@@ -12,10 +12,11 @@ import { operatorCall } from './calls.ts'
 import { baseType, coerce, coerceBoolean, commonType, tryCoerce, unify } from './coerce.ts'
 import { bindColumnRef, spread } from './column-ref.ts'
 import { errorAt, notePlace, placeOf, typeOf } from './context.ts'
+import { bounded, isBounded } from './effort.ts'
 import { functionColumns, polymorphicColumn, systemRowColumns } from './from.ts'
 import { bindFunctionCall } from './function-call.ts'
 import { defaultOf } from './modify.ts'
-import { forEachChild as forEach, type QueryScope } from './scope.ts'
+import { forEachChild as forEach, type QueryScope, repeated } from './scope.ts'
 import { bindSubselect, wrapWithTypes } from './select.ts'
 import { subscript } from './subscript.ts'
 import { formatType, nameParts, resolveTypeName } from './type-name.ts'
@@ -23,6 +24,7 @@ import { formatType, nameParts, resolveTypeName } from './type-name.ts'
 export const booleanType = { type: oid.boolOid, typmod: -1 } as const
 
 export function bindExpr(scope: QueryScope, node: Node): Expr {
+  if (!isBounded()) return bounded(scope.context, () => bindExpr(scope, node))
   const kind = Object.keys(node)[0]
   const bind = binders[kind]
   if (bind === undefined) throw new DbError('feature_not_supported', `${kind} is not supported in expressions`)
@@ -418,6 +420,7 @@ function bindIn(scope: QueryScope, node: A_Expr, negated: boolean, at: number): 
     } else others.push(...plain)
   } else others.push(...plain)
   for (const item of others) {
+    repeated(left)
     if (left.kind === 'row' && item.kind === 'row') parts.push(compareRows(scope, op, left.items, item.items, at))
     else parts.push(coerceBoolean(scope.context, operatorCall(scope.context, [op], left, item, at), 'IN', at))
   }
@@ -439,7 +442,7 @@ function containsVar(e: Expr): boolean {
 function bindBetween(scope: QueryScope, node: A_Expr, at: number): Expr {
   const value = bindExpr(scope, node.lexpr!)
   const [low, high] = ((node.rexpr as any).List.items as Node[]).map((n) => bindExpr(scope, n))
-  const op = (symbol: string, a: Expr, b: Expr) => operatorCall(scope.context, [symbol], a, b, at)
+  const op = (symbol: string, a: Expr, b: Expr) => operatorCall(scope.context, [symbol], repeated(a), repeated(b), at)
   const inside = (a: Expr, b: Expr): Expr => ({
     kind: 'and',
     args: [op('>=', value, a), op('<=', value, b)],

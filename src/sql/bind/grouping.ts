@@ -5,6 +5,7 @@ import type { GroupingSet, Node } from '@pgsql/types'
 import { DbError } from '../../base/index.ts'
 import type { Aggregate, Expr, Query, Target, Var } from '../query.ts'
 import { type BindContext, errorAt, placeOf } from './context.ts'
+import { spend } from './effort.ts'
 import { bindExpr, settleUnknown } from './expression.ts'
 import {
   exprKey,
@@ -14,6 +15,7 @@ import {
   forEachSubquery,
   mapChildren,
   type QueryScope,
+  repeated,
   sameExpr,
 } from './scope.ts'
 import { positionOf, requireEquality } from './select.ts'
@@ -53,9 +55,9 @@ export function bindGroupBy(
       continue
     }
     const alternatives = node.GroupingSet ? expand(node.GroupingSet, add) : [oneGroup(node, add)]
-    sets = sets.flatMap((s) => alternatives.map((a) => [...new Set([...s, ...a])]))
-    if (sets.length > maxGroupingSets)
+    if (sets.length * alternatives.length > maxGroupingSets)
       throw new DbError('program_limit_exceeded', `too many grouping sets present (maximum ${maxGroupingSets})`)
+    sets = sets.flatMap((s) => alternatives.map((a) => [...new Set([...s, ...a])]))
   }
   scope.clause = 'select'
   if (distinct) {
@@ -83,6 +85,7 @@ function expand(set: GroupingSet, add: (n: any) => number): number[][] {
     case 'GROUPING_SET_CUBE': {
       const parts = content.map((n) => oneGroup(n, add))
       if (parts.length > 12) throw new DbError('program_limit_exceeded', 'CUBE is limited to 12 elements')
+      spend(5 * parts.flat().length * 2 ** parts.length)
       const out: number[][] = []
       for (let bits = (1 << parts.length) - 1; bits >= 0; bits--)
         out.push(parts.filter((_, i) => bits & (1 << (parts.length - 1 - i))).flat())
@@ -120,7 +123,7 @@ function checkGroupable(expr: Expr): Expr {
     forEachChild(e, visit)
   }
   visit(expr)
-  return expr
+  return repeated(expr)
 }
 
 /** Turns the arguments of GROUPING(…) into positions of the grouped expressions. */

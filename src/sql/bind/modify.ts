@@ -12,6 +12,7 @@ import { tryCoerce } from './coerce.ts'
 import { spread } from './column-ref.ts'
 import { type BindContext, errorAt, placeOf } from './context.ts'
 import { currentOf } from './current-of.ts'
+import { bounded, isBounded } from './effort.ts'
 import { bindExpr, bindOpenRow } from './expression.ts'
 import { bindFrom, lookUpRelation, relationColumns, relationEntry } from './from.ts'
 import { bindMerge } from './merge.ts'
@@ -35,6 +36,7 @@ import { bindWith } from './with.ts'
 
 /** @param parent of a statement in WITH, or of a rule's, which is written down as it is */
 export function bindModifyNode(context: BindContext, parent: QueryScope | undefined, node: Node): Query {
+  if (!isBounded()) return bounded(context, () => bindModifyNode(context, parent, node))
   const query = bindChange(context, parent, node)
   if (parent === undefined) return rewrite(context, query)
   refuseRules(context, query)

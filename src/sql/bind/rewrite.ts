@@ -18,6 +18,7 @@ import type { Entry, Expr, FromNode, Modify, Query, Rewritten, Target } from '..
 import { boolOid } from '../types/oids.ts'
 import { coerce } from './coerce.ts'
 import type { BindContext } from './context.ts'
+import { spend } from './effort.ts'
 import { defaultOf } from './modify.ts'
 import { isQuery, raise } from './scope.ts'
 import { emptyQuery } from './select.ts'
@@ -191,6 +192,7 @@ class Row {
         const items = live.map((c) => column(node.entry, c.number, level))
         return { kind: 'row', items, names: live.map((c) => c.name), type: node.type, typmod: -1 } satisfies Expr
       }
+      spend(10)
       const out: Record<string, unknown> = {}
       for (const key of Object.keys(node)) out[key] = visit(node[key], isQuery(key, node[key]) ? level + 1 : level)
       return out

@@ -5,6 +5,7 @@
 import { DbError } from '../../base/index.ts'
 import type { CommonTable, Entry, Expr, Query, Var } from '../query.ts'
 import { type BindContext, errorAt } from './context.ts'
+import { spend } from './effort.ts'
 
 /** A visible range table entry. */
 export interface NamespaceItem {
@@ -98,6 +99,7 @@ export class QueryScope {
 
 /** A reference to column `column` (from 1) of an entry; join columns resolve to what they merge. */
 export function columnVar(scope: QueryScope, entry: number, column: number, up: number): Expr {
+  spend(10)
   const e = scope.entries[entry]
   if (e.kind === 'join') {
     e.view?.read.push(column)
@@ -115,6 +117,7 @@ export function raise<T>(tree: T, by: number, level = 0): T {
   const levels = [level]
   for (let node = pending.pop(); node !== undefined; node = pending.pop()) {
     const depth = levels.pop()!
+    spend(5)
     if (typeof node.up === 'number' && node.up >= depth) node.up += by
     for (const key of Object.keys(node)) {
       const child = node[key]
@@ -140,6 +143,7 @@ export function mapVars(expr: Expr, map: (v: Var) => Expr): Expr {
 
 /** A copy of the expression with each direct sub-expression mapped; itself when none changed. */
 export function mapChildren(expr: Expr, map: (e: Expr) => Expr): Expr {
+  spend(2)
   let changed = false
   const one = (e: Expr): Expr => {
     const out = map(e)
@@ -233,6 +237,7 @@ export function mapChildren(expr: Expr, map: (e: Expr) => Expr): Expr {
 
 /** Calls `visit` for each direct sub-expression, as `mapChildren` does; sub-queries' own expressions are not entered. */
 export function forEachChild(expr: Expr, visit: (e: Expr) => void): void {
+  spend(1)
   const many = (list: readonly (Expr | undefined)[]): void => {
     // What was stored as JSON has null for a bound that a slice leaves out.
     for (const e of list) if (e !== undefined && e !== null) visit(e)
@@ -283,6 +288,7 @@ export function forEachChild(expr: Expr, visit: (e: Expr) => void): void {
 
 /** Every expression that stands directly in the query, at its own level. */
 export function forEachQueryExpr(query: Query, visit: (e: Expr) => void): void {
+  spend(2 + query.entries.length + query.targets.length)
   for (const t of query.targets) visit(t.expr)
   if (query.where) visit(query.where)
   for (const g of query.groupBy) visit(g)
@@ -328,6 +334,21 @@ export function forEachQueryExpr(query: Query, visit: (e: Expr) => void): void {
 export function forEachSubquery(query: Query, visit: (q: Query) => void): void {
   for (const e of query.entries) if (e.kind === 'subquery') visit(e.query)
   for (const c of query.ctes) visit(c.query)
+}
+
+/** An expression that gets one more place in the tree: it is not copied, but whoever walks or stores the tree pays as if. */
+export function repeated(expr: Expr): Expr {
+  spend(50)
+  if (expr.kind === 'const') spend((expr.text?.length ?? 0) >> 2)
+  if (expr.kind === 'sublink') repeatedQuery(expr.query)
+  forEachChild(expr, repeated)
+  return expr
+}
+
+function repeatedQuery(query: Query): void {
+  for (const { columns } of query.entries) spend(50 + 10 * columns.length)
+  forEachQueryExpr(query, repeated)
+  forEachSubquery(query, repeatedQuery)
 }
 
 /** Whether a variable of exactly `level` levels out (0 = this query) is used anywhere inside. */
@@ -382,6 +403,7 @@ export function exprKey(expr: Expr): string {
   let text = keys.get(expr)
   if (text === undefined) {
     text = JSON.stringify(expr, (key, value) => (key === 'at' || key === 'form' ? undefined : value))
+    spend(text.length >> 2)
     keys.set(expr, text)
   }
   return text

@@ -10,10 +10,11 @@ import * as oid from '../types/oids.ts'
 import { coerce, coerceBoolean, coerceInteger, commonType, commonTypmod } from './coerce.ts'
 import { spread } from './column-ref.ts'
 import { type BindContext, errorAt, placeOf, typeOf } from './context.ts'
+import { bounded, isBounded } from './effort.ts'
 import { bindExpr, bindOpenRow, locationOf, settleUnknown } from './expression.ts'
 import { bindFrom } from './from.ts'
 import { bindGroupBy, checkGrouping, resolveGrouping, separateConstantKeys } from './grouping.ts'
-import { QueryScope, raise, sameExpr } from './scope.ts'
+import { QueryScope, raise, repeated, sameExpr } from './scope.ts'
 import { bindTargets } from './target.ts'
 import { formatType } from './type-name.ts'
 import { bindWindow } from './window.ts'
@@ -42,6 +43,7 @@ export function bindSelect(
   stmt: SelectStmt,
   settle: boolean,
 ): Query {
+  if (!isBounded()) return bounded(context, () => bindSelect(context, parent, stmt, settle))
   const into = stmt.intoClause?.rel
   if (into !== undefined)
     throw errorAt(context, into.location, new DbError('syntax_error', 'SELECT ... INTO is not allowed here'))
@@ -187,7 +189,7 @@ export function outputExpr(
 ): Expr {
   const visible = targets.filter((t) => !t.junk)
   const position = positionOf(scope, node, visible.length, what)
-  if (position !== undefined) return visible[position].expr
+  if (position !== undefined) return repeated(visible[position].expr)
   const fields = node.ColumnRef?.fields
   if (fields?.length === 1 && fields[0].String) {
     const name = fields[0].String.sval
@@ -200,7 +202,7 @@ export function outputExpr(
           new DbError('ambiguous_column', `${what} "${name}" is ambiguous`),
         )
       }
-      return named[0].expr
+      return repeated(named[0].expr)
     }
   }
   const before = scope.clause

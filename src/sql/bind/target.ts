@@ -5,8 +5,11 @@ import type { Expr, Target } from '../query.ts'
 import { variableFields } from './column-ref.ts'
 import { errorAt } from './context.ts'
 import { bindExpr, compositeColumns, settleUnknown } from './expression.ts'
-import { columnVar, findAlias, type QueryScope } from './scope.ts'
+import { columnVar, findAlias, type QueryScope, repeated } from './scope.ts'
 import { formatType } from './type-name.ts'
+
+/** PostgreSQL's. */
+const maxTargets = 1664
 
 export function bindTargets(scope: QueryScope, nodes: readonly Node[], settle: boolean): Target[] {
   const out: Target[] = []
@@ -32,6 +35,8 @@ export function bindTargets(scope: QueryScope, nodes: readonly Node[], settle: b
     const expr = settle ? settleUnknown(scope, bound) : bound
     out.push(target(scope, expr, res.name ?? figureName(value)))
   }
+  if (out.length > maxTargets)
+    throw new DbError('too_many_columns', `target lists can have at most ${maxTargets} entries`)
   return out
 }
 
@@ -85,7 +90,11 @@ function expandComposite(scope: QueryScope, node: any): Target[] {
   if (columns === undefined)
     throw new DbError('wrong_object_type', `type ${formatType(scope.context, arg.type, -1)} is not composite`)
   return columns.map((c, i) =>
-    target(scope, { kind: 'field', arg, field: i, name: c.name, type: c.type, typmod: c.typmod }, c.name),
+    target(
+      scope,
+      { kind: 'field', arg: repeated(arg), field: i, name: c.name, type: c.type, typmod: c.typmod },
+      c.name,
+    ),
   )
 }
 

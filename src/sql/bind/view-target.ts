@@ -15,7 +15,7 @@ import type { Column, RelationDescriptor } from '../catalog/descriptors.ts'
 import type { Entry, Expr, FromNode } from '../query.ts'
 import { boolOid, recordOid } from '../types/oids.ts'
 import { relationColumns } from './from.ts'
-import { isQuery, raise } from './scope.ts'
+import { isQuery, raise, repeated } from './scope.ts'
 
 export type ViewEvent = 'insert' | 'update' | 'delete'
 
@@ -190,9 +190,9 @@ export function substitute<T>(tree: T, entry: number, columns: readonly Expr[], 
     if (node === null || typeof node !== 'object') return node
     if (Array.isArray(node)) return node.map((item) => visit(item, level))
     if (node.kind === 'var' && node.up === level && node.entry === entry) {
-      if (node.column > 0) return raise(columns[node.column - 1], level)
+      if (node.column > 0) return raise(repeated(columns[node.column - 1]), level)
       if (node.column < 0) return node
-      const items = columns.map((c) => raise(c, level))
+      const items = columns.map((c) => raise(repeated(c), level))
       return { kind: 'row', items, type: recordOid, typmod: -1 } satisfies Expr
     }
     const out: Record<string, unknown> = {}

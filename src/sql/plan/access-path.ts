@@ -3,6 +3,7 @@
  * from relations already joined (the inner side of a nested loop).
  */
 
+import { spend } from '../bind/effort.ts'
 import { exprKey } from '../bind/scope.ts'
 import type { KeyPart } from '../catalog/partitions.ts'
 import type { KeyCondition } from '../execute/append.ts'
@@ -431,6 +432,7 @@ export function matchesKey(rel: Rel, scope: PlanScope, expr: Expr, column: numbe
 }
 
 function boundsOf(rel: Rel, c: Condition, column: number, keyExpr: Expr | undefined): Bound[] {
+  spend(1)
   const e = c.expr
   if (c.hasSublink && e.kind !== 'func') return []
   if (e.kind === 'anyall' && e.any && matchesKey(rel, c.scope, e.left, column, keyExpr)) {

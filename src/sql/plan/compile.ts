@@ -9,6 +9,7 @@
 import { DbError, WAIT } from '../../base/index.ts'
 import { functionRow, operatorCall } from '../bind/calls.ts'
 import { errorAt } from '../bind/context.ts'
+import { spend } from '../bind/effort.ts'
 import { exprKey, raise } from '../bind/scope.ts'
 import { formatType } from '../bind/type-name.ts'
 import { missingHint } from '../catalog/extensions.ts'
@@ -94,6 +95,7 @@ export function fromRegister(register: number, c: { uses: Set<number> }): Node {
 }
 
 function build(scope: PlanScope, expr: Expr, c: Collector): Node {
+  spend(20)
   if (scope.substitutions.size > 0 && expr.kind !== 'const' && expr.kind !== 'param') {
     const known = scope.substitutions.get(exprKey(expr))
     if (known !== undefined) return fromRegister(known, c)

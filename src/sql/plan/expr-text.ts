@@ -1,5 +1,6 @@
 /** Expressions as EXPLAIN shows them: columns under their table's alias where several tables are read. */
 
+import { spend } from '../bind/effort.ts'
 import { systemColumnName } from '../bind/scope.ts'
 import { quoteIdentifier } from '../bind/type-name.ts'
 import { deparse } from '../deparse/expression.ts'
@@ -7,7 +8,7 @@ import type { Expr } from '../query.ts'
 import type { PlanScope } from './scope.ts'
 
 export function exprText(scope: PlanScope, e: Expr): string {
-  return deparse(
+  const text = deparse(
     {
       context: scope.builder.context,
       windows: scope.query.windows,
@@ -26,6 +27,8 @@ export function exprText(scope: PlanScope, e: Expr): string {
     },
     e,
   )
+  spend(10 + (text.length >> 4))
+  return text
 }
 
 /** Conditions that must all hold, as PostgreSQL writes them. */

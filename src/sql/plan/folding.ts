@@ -10,6 +10,7 @@
  * Not here: results that are known while planning (compile.ts).
  */
 import { functionRow } from '../bind/calls.ts'
+import { spend } from '../bind/effort.ts'
 import { forEachChild, forEachQueryExpr, mapChildren } from '../bind/scope.ts'
 import type { Execution } from '../execute/execution.ts'
 import type { FunctionCode } from '../functions/function.ts'
@@ -127,6 +128,7 @@ interface Ahead {
 const open: Ahead = { value: () => undefined, known: false, raises: false }
 
 function aheadOf(scope: PlanScope, expr: Expr): Ahead {
+  spend(20)
   if (isFixed(scope, expr)) {
     const { eval: value, constant, uses } = compile(scope, expr)
     // One that is grouped by, say, is in a register that rows fill.

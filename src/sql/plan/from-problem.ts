@@ -5,6 +5,7 @@
 
 import { DbError } from '../../base/index.ts'
 import { functionRow } from '../bind/calls.ts'
+import { spend } from '../bind/effort.ts'
 import { forEachChild, forEachQueryExpr, forEachSubquery, mapVars, queryUsesLevel, rowKey } from '../bind/scope.ts'
 import type { RelationDescriptor } from '../catalog/descriptors.ts'
 import type { Rights } from '../catalog/privileges.ts'
@@ -184,6 +185,7 @@ function secure(problem: Problem, scope: PlanScope, index: number, table: Relati
 type MakePaths = (rel: Rel) => Item['paths']
 
 function leaf(scope: PlanScope, index: number, make: MakePaths): Item {
+  spend(300)
   const rel = new Rel(scope, index, nextRel++)
   setRel(scope, index, rel)
   const entry = scope.entry(index)
@@ -661,6 +663,7 @@ function remembered(rels: ReadonlySet<Rel>, needs: ReadonlySet<Rel>, paths: Item
   return (available, conditions) => {
     if (!subset(needs, available)) return paths(available, conditions)
     const usable = conditions.filter((c) => [...c.rels].every((r) => rels.has(r) || available.has(r)))
+    spend(answers.length)
     const known = answers.find((a) => a.conditions.size === usable.length && usable.every((c) => a.conditions.has(c)))
     if (known !== undefined) return known.paths
     const found = paths(available, usable)

@@ -4,6 +4,7 @@
  * may look its rows up by index.
  */
 
+import { spend } from '../bind/effort.ts'
 import { type Computation, Materialize, Project } from '../execute/basic.ts'
 import type { Operator } from '../execute/execution.ts'
 import { HashJoin } from '../execute/hash-join.ts'
@@ -39,6 +40,7 @@ export function joinAll(items: readonly Item[], conditions: readonly Condition[]
   const all = new Set(outer)
   for (const item of items) for (const r of item.rels) all.add(r)
   const usable = conditions.filter((c) => subset(c.rels, all))
+  spend(50 + all.size + conditions.length)
   if (items.length === 1) return single(items[0], ownConditions(items, usable, outer)[0], outer)
   // Relations without a condition between them are only multiplied: each connected group is ordered by itself.
   const groups = connected(items, usable).map((members) => joinGroup(members, usable, outer))
@@ -284,6 +286,7 @@ function joinPair(
   rightRels: ReadonlySet<Rel>,
   between: readonly Condition[],
 ): Path | undefined {
+  spend(10 + between.length)
   const ways: Path[] = []
   if (rightAlone !== undefined) {
     const rows = Math.max(

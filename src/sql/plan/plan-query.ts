@@ -6,6 +6,7 @@
  * Not here: INSERT, UPDATE, DELETE (plan-modify.ts).
  */
 
+import { bounded, isBounded, spend } from '../bind/effort.ts'
 import { exprKey, forEachChild } from '../bind/scope.ts'
 import type { Rights } from '../catalog/privileges.ts'
 import { Unique } from '../execute/aggregate.ts'
@@ -58,6 +59,8 @@ export interface Planned {
 
 /** @param reader whose rights count, where they are not those of the query around */
 export function planQuery(builder: PlanBuilder, query: Query, parent: PlanScope | undefined, reader?: Rights): Planned {
+  if (!isBounded()) return bounded(builder.context, () => planQuery(builder, query, parent, reader))
+  spend(500)
   const scope = new PlanScope(builder, query, parent, undefined, reader)
   if (query.rewritten !== undefined) return planRewritten(scope, query.rewritten)
   const finish = planCommonTables(scope)

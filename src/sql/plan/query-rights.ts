@@ -11,6 +11,7 @@
  * Not here: functions (compile.ts asks for EXECUTE), sequences (session/session-functions.ts), DDL (ddl/rights.ts).
  */
 import { DbError } from '../../base/index.ts'
+import { spend } from '../bind/effort.ts'
 import { forEachChild, forEachQueryExpr, rowCtid, rowKey } from '../bind/scope.ts'
 import { openView } from '../bind/view-target.ts'
 import type { Catalog } from '../catalog/catalog.ts'
@@ -97,6 +98,7 @@ class Check {
    */
   #query(query: Query, outer: Levels, rights: Rights, locked: boolean, through?: Through): void {
     const { modify, command, entries, ctes, marks } = query
+    spend(100)
     const isLocked = (i: number) => locked || marks.some((m) => m.entries.includes(i))
     const isThroughView = entries.some((e) => e.kind === 'join' && e.view !== undefined)
     const own = entries.map((e, i): Need | undefined => {

@@ -8,6 +8,7 @@ import { DbError, END, ROW, type Step, unreachable, WAIT } from '../../base/inde
 import { settlePolymorphic } from '../bind/calls.ts'
 import { canCoerce, coerce, isPolymorphic } from '../bind/coerce.ts'
 import { type BindContext, ParameterTypes } from '../bind/context.ts'
+import { bounded } from '../bind/effort.ts'
 import { bindModifyNode } from '../bind/modify.ts'
 import { bindSelectNode, convertOutputs } from '../bind/select.ts'
 import { formatType } from '../bind/type-name.ts'
@@ -133,7 +134,7 @@ function planStatement(
     context.types.types.type(f.result).kind === 'c'
   if (results !== undefined && !isVoid && !isOpen && !givesRow) query = returning(context, f, query, results)
   try {
-    if (!context.names.rights.superuser) checkRights(context.names.rights, query)
+    if (!context.names.rights.superuser) bounded(context, () => checkRights(context.names.rights, query))
   } catch (error) {
     ;(error as DbError).where = `SQL function "${f.name}" statement ${at + 1}`
     throw error

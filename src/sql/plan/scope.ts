@@ -6,6 +6,7 @@
 
 import { functionRow } from '../bind/calls.ts'
 import type { BindContext, PlanWay } from '../bind/context.ts'
+import { spend } from '../bind/effort.ts'
 import { exprKey, forEachChild, queryUsesLevel, rowKey } from '../bind/scope.ts'
 import type { Rights } from '../catalog/privileges.ts'
 import { type Eval, type Execution, type Operator, usualPace } from '../execute/execution.ts'
@@ -132,6 +133,7 @@ export class PlanBuilder {
   }
 
   noteUses(uses: ReadonlySet<number>): void {
+    spend(this.#recorders.length * uses.size)
     for (const recorder of this.#recorders) for (const u of uses) recorder.add(u)
   }
 
@@ -184,6 +186,7 @@ export class PlanScope {
     problem?: number,
     reader: Rights = parent?.reader ?? builder.context.names.rights,
   ) {
+    spend(50)
     this.reader = reader
     this.problem = problem ?? builder.nextProblem()
     this.builder = builder

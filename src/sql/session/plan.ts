@@ -3,6 +3,7 @@
 import { type Step, WAIT } from '../../base/index.ts'
 import { accessShare, rowExclusive, rowShare } from '../../transaction/index.ts'
 import type { BindContext } from '../bind/context.ts'
+import { bounded, isBounded } from '../bind/effort.ts'
 import { forEachChild, forEachQueryExpr, forEachSubquery } from '../bind/scope.ts'
 import type { Catalog } from '../catalog/catalog.ts'
 import { withHeirs } from '../catalog/inheritance.ts'
@@ -45,6 +46,7 @@ export function makePlan(
   rows: (oid: number) => number | undefined,
   explained = false,
 ): Plan {
+  if (!isBounded()) return bounded(context, () => makePlan(context, query, tables, rows, explained))
   const { catalog, rights } = context.names
   const { locks, guarded } = lockList(query, catalog)
   if (guarded || !rights.superuser) checkRights(rights, query)

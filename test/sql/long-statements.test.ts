@@ -90,7 +90,10 @@ test('hundreds of joins are planned in an order that conditions and all kinds of
 test('joins and sub-queries within each other are planned once each, not twice as often at each level', async () => {
   const outer = within('t t0 join t s on s.id = t0.id', (q, i) => `t t${i} left join (${q}) on t${i}.id = t${i - 1}.id`)
   const mixed = within('t t0', (q, i) => `${q} ${i % 2 === 0 ? 'left ' : ''}join t t${i} on t${i}.id = t${i - 1}.id`)
+  const star = within('t', (q, i) => `${q} left join t l${i} on l${i}.id = t.id join t t${i} on t${i}.id = t.id`)
   const queries = [
+    `select count(*)::int as n from ${star}`,
+    `select count(${within('a + 1 / 1', (e) => `case ${e} when 1 then 2 when 2 then 1 else 0 end`)})::int as n from t`,
     `select count(t0.id)::int as n from ${outer}`,
     `select count(t30.id)::int as n from ${mixed}`,
     `select count(*)::int as n from t where id in (${within('select id from t', (q) => `select id from t where id in (${q})`)})`,

@@ -126,6 +126,8 @@ interface Ahead {
 }
 
 const open: Ahead = { value: () => undefined, known: false, raises: false }
+/** Operands of CASE, by what stands for them in its tests. */
+const operands = new WeakMap<Expr, Ahead>()
 
 function aheadOf(scope: PlanScope, expr: Expr): Ahead {
   spend(20)
@@ -144,6 +146,8 @@ function aheadOf(scope: PlanScope, expr: Expr): Ahead {
       return untilDecided(scope, expr, (v) => v !== null)
     case 'case':
       return caseAhead(scope, expr)
+    case 'casevalue':
+      return operands.get(expr) ?? open
     default:
       return partsAhead(scope, expr)
   }
@@ -194,8 +198,13 @@ function untilDecided(scope: PlanScope, expr: BoolExpr | Coalesce, decides: (v: 
 
 /** Branches whose conditions are known not to be true are dropped, and what comes after one that is. */
 function caseAhead(scope: PlanScope, { arg, whens, otherwise }: Case): Ahead {
+  // The operand once, not for each WHEN: it may be such a CASE itself.
+  const operand = arg === undefined ? open : aheadOf(scope, arg)
+  let compared: Value | undefined
+  const mark: Expr | undefined = arg && { kind: 'casevalue', type: arg.type, typmod: arg.typmod }
+  if (mark !== undefined) operands.set(mark, { ...operand, value: () => compared })
   const branches = whens.map(({ when, then }) => ({
-    when: aheadOf(scope, arg === undefined ? when : withCaseValue(when, arg)),
+    when: aheadOf(scope, arg === undefined ? when : withCaseValue(when, isFixed(scope, arg) ? arg : mark!)),
     then: aheadOf(scope, then),
   }))
   const last = otherwise === undefined ? open : aheadOf(scope, otherwise)
@@ -203,6 +212,7 @@ function caseAhead(scope: PlanScope, { arg, whens, otherwise }: Case): Ahead {
     raises: last.raises || branches.some((b) => b.when.raises || b.then.raises),
     known: branches[0].when.known,
     value: (x) => {
+      compared = operand.value(x)
       let known = true
       for (const { when, then } of branches) {
         const test = when.value(x)

@@ -52,6 +52,8 @@ import { viewQuery } from './view.ts'
 
 /** Lists of more rows are long. */
 const manyRows = 1000
+/** An outer join is planned in full for so many sets of conditions. */
+const manyAskings = 32
 
 export interface Problem {
   readonly items: Item[]
@@ -605,14 +607,18 @@ function outerJoin(scope: PlanScope, node: FromNode & { kind: 'join' }, nullable
   // A lateral sub-query that was opened up leaves its references to the left side in its conditions: they join.
   const lateral = type === 'full' ? [] : rightProblem.conditions.filter((c) => [...c.rels].some((r) => leftRels.has(r)))
   const rightOwn = rightProblem.conditions.filter((c) => !lateral.includes(c))
+  let asked = 0
   const paths: Item['paths'] = (available, conditions) => {
     // Conditions on the preserved side alone may be applied before the join; the others only above it.
-    const early =
+    const preserved =
       type === 'left'
         ? conditions.filter(
             (c) => subset(c.rels, new Set([...leftRels, ...available])) && [...c.rels].some((r) => leftRels.has(r)),
           )
         : []
+    // Each join around this one asks with its condition and without: in time only one of those is handed further down.
+    const spared = ++asked > manyAskings ? preserved.filter((c) => !subset(c.rels, leftRels)).slice(1) : []
+    const early = preserved.filter((c) => !spared.includes(c))
     const late = conditions.filter((c) => !early.includes(c) && subset(c.rels, new Set([...rels, ...available])))
     const left = joinAll(leftProblem.items, [...leftProblem.conditions, ...early], available)
     const outer = new Set([...available, ...leftRels])

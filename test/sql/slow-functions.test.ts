@@ -39,3 +39,16 @@ for (const sql of [
     assert.ok(answers > 5, `${answers} answers meanwhile`)
   })
 }
+
+test('rows that come from memory let a statement time out', async () => {
+  const levels = Array.from({ length: 20 }, (_, i) => i)
+  const nested = levels.reduce(
+    (q, i) => `(select sum(${q}) from generate_series(g${i + 1}, g${i + 1} + 4) g${i})`,
+    'random()',
+  )
+  for (const sql of [
+    `select ${nested} from generate_series(1, 2) g20`,
+    'select count((select count((select max(proname || a.proname || b.proname) from pg_proc)) from pg_proc b)) from pg_proc a',
+  ])
+    await assert.rejects(busy.query(`set local statement_timeout = 20; ${sql}`), { code: '57014' })
+})

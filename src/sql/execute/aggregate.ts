@@ -6,7 +6,7 @@
  * Grouping sets run side by side, each with its own table; keys that a set leaves out are NULL in its rows. What their
  * tables have no room for is sorted with the number of its set as the first key.
  */
-import { END, ROW, type Step } from '../../base/index.ts'
+import { END, ROW, type Step, YIELD } from '../../base/index.ts'
 import type { AggregateCode, CallSite } from '../functions/function.ts'
 import { plainContext, type Type, type Value } from '../types/type.ts'
 import { type Eval, type Execution, type NodeDescription, Operator } from './execution.ts'
@@ -210,6 +210,7 @@ export class Aggregation extends Operator {
       const groups = this.#tables[this.#set]?.groups
       if (groups === undefined) return END
       if (this.#at < groups.length) {
+        if (x.tick()) return YIELD
         this.#emit(x, groups[this.#at++], this.#set)
         return ROW
       }

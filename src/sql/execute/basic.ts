@@ -212,7 +212,6 @@ export class ProjectSet extends OneInput {
   #iterators: (Iterator<Value> | undefined)[] | undefined
   /** The row is there; its sets may have to wait. */
   #held = false
-  #emitted = 0
 
   constructor(input: Operator, sets: readonly SetComputation[]) {
     super(input)
@@ -242,9 +241,7 @@ export class ProjectSet extends OneInput {
         this.#iterators = this.sets.map((s) => s.iterate(x)[Symbol.iterator]())
         this.#held = false
       }
-      if ((++this.#emitted & 1023) === 0 && x.spent) {
-        return YIELD
-      }
+      if (x.tick()) return YIELD
       let any = false
       this.#iterators.forEach((it, i) => {
         const result = it?.next()
@@ -468,7 +465,7 @@ export class ValuesScan extends Operator {
   }
   next(x: Execution): Step {
     if (this.#at >= this.count) return END
-    if ((this.#at & (x.pace - 1)) === x.pace - 1 && x.spent) return YIELD
+    if (x.tick()) return YIELD
     const row = this.row(this.#at)
     for (let i = 0; i < row.length; i++) if (this.registers[i] >= 0) x.r[this.registers[i]] = row[i](x)
     this.#at++

@@ -67,6 +67,7 @@ export class Execution extends Account {
   pace = firstPace
   /** What the pace grows to. */
   #fullPace = usualPace
+  #rows = 0
   #shared: Map<object, any> | undefined
   /** What the trigger that runs the statement has under the names of REFERENCING. */
   transitions: readonly NamedTransition[] | undefined = undefined
@@ -120,6 +121,16 @@ export class Execution extends Account {
     if (late > sliceMicros) this.pace = Math.max(1, this.pace >> 2)
     else if (late <= 0 && this.pace < this.#fullPace) this.pace *= 2
     return late > 0
+  }
+
+  /**
+   * Counts a row that comes from memory, and is `spent` at the pace. One count for all operators: those of sub-queries within
+   * each other may have few rows each time, and never end.
+   */
+  tick(): boolean {
+    if (++this.#rows < this.pace) return false
+    this.#rows = 0
+    return this.spent
   }
 
   /** Out of an expression, back to the driver. */

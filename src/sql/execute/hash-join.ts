@@ -32,7 +32,6 @@ export class HashJoin extends Join {
   /** After the left side's end: the next row that may have matched nothing, −1 before. */
   #tail = -1
   #bytes = 0
-  #count = 0
   readonly #leftKey: readonly KeyPart[]
   readonly #rightKey: readonly KeyPart[]
 
@@ -145,7 +144,7 @@ export class HashJoin extends Join {
         const row = this.#chain
         if (!this.#held) {
           table.load(row, x.r, registers)
-          if ((++this.#count & 4095) === 0 && x.spent) {
+          if (x.tick()) {
             this.#held = true
             return YIELD
           }
@@ -189,6 +188,7 @@ export class HashJoin extends Join {
   #unmatched(x: Execution): Step {
     const table = this.#table!
     while (this.#tail < table.rows) {
+      if (x.tick()) return YIELD
       const row = this.#tail++
       if (table.isMarked(row)) continue
       this.nullLeft(x)

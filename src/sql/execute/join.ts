@@ -132,7 +132,6 @@ export class NestedLoop extends Join {
   #inRight = false
   #matched = false
   #held = false
-  #count = 0
   readonly #keepsRight: boolean
 
   /** @param rightUses registers that the right side reads, those of the left one among them. */
@@ -176,7 +175,7 @@ export class NestedLoop extends Join {
           return ROW
         }
         if (step !== ROW) return step
-        if ((++this.#count & 4095) === 0 && x.spent) {
+        if (x.tick()) {
           this.#held = true
           return YIELD
         }

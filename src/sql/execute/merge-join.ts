@@ -1,5 +1,5 @@
 /** The merge join: both sides sorted on the keys. Inner and left joins; right rows of equal keys are kept and read again. */
-import { END, ROW, type Step, WAIT } from '../../base/index.ts'
+import { END, ROW, type Step, WAIT, YIELD } from '../../base/index.ts'
 import type { Type, Value } from '../types/type.ts'
 import type { Condition } from './basic.ts'
 import type { Execution, NodeDescription, Operator } from './execution.ts'
@@ -103,6 +103,7 @@ export class MergeJoin extends Join {
         }
         case 'emit': {
           while (this.#at < this.#group.count) {
+            if (x.tick()) return YIELD
             const row = this.#group.find(x, this.#at)
             if (row === undefined) return this.#wait(x)
             for (let i = 0; i < row.length; i++) x.r[this.rightRegisters[i]] = row[i]

@@ -105,7 +105,7 @@ export class CteScan extends Operator {
     this.#at = 0
   }
   next(x: Execution): Step {
-    if ((this.#at & (x.pace - 1)) === x.pace - 1 && x.spent) return YIELD
+    if (x.tick()) return YIELD
     let step = this.rowsOf.produce(x, this.#at)
     if (step === ROW) step = load(x, this.rowsOf.state(x).rows, this.#at, this.registers)
     if (step === ROW) this.#at++
@@ -225,6 +225,7 @@ export class WorkTableScan extends Operator {
   next(x: Execution): Step {
     const { rows } = this.table
     if (this.#at >= rows.count) return END
+    if (x.tick()) return YIELD
     const step = load(x, rows, this.#at, this.registers)
     if (step === ROW) this.#at++
     return step

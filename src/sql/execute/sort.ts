@@ -158,6 +158,7 @@ export class Sort extends Operator {
       const step = this.#fill(x)
       if (step !== END) return step
     }
+    if (x.tick()) return YIELD
     if (this.#merging) return this.#nextMerged(x)
     if (this.#at >= this.#rows.length) return END
     const row = this.#rows[this.#at++]
@@ -286,7 +287,6 @@ export class Sort extends Operator {
     if (row === undefined) return END
     const registers = this.#registers
     for (let i = 0; i < registers.length; i++) x.r[registers[i]] = row[i]
-    if ((++this.#at & 1023) === 0) void x.spent // raises when the statement is cancelled
     return ROW
   }
   close(x: Execution): void {

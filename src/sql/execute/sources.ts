@@ -45,7 +45,7 @@ export class FunctionScan extends Operator {
   }
   next(x: Execution): Step {
     if (this.#iterators.length === 0) this.#iterators = this.functions.map((f) => f.iterate(x)[Symbol.iterator]())
-    if ((this.#ordinal & (x.pace - 1)) === x.pace - 1 && x.spent) return YIELD
+    if (x.tick()) return YIELD
     let any = false
     this.functions.forEach((f, i) => {
       const result = this.#iterators[i]?.next()
@@ -129,6 +129,7 @@ export class SystemScan extends Operator {
     for (;;) {
       if (!this.#held) {
         if (this.#at >= this.#rows.length) return END
+        if (x.tick()) return YIELD
         const row = this.#rows[this.#at++]
         for (let i = 0; i < this.columns.length; i++) {
           const c = this.columns[i]

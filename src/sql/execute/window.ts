@@ -222,6 +222,7 @@ export class WindowOperator extends Operator {
   }
   /** Computes what is left of the row under way, and hands it on. */
   #emit(x: Execution): Step {
+    if (x.tick()) return YIELD
     const { functions } = this.options
     for (; this.#call < functions.length; this.#call++)
       this.#calls[this.#call].result = this.#calls[this.#call].compute(x, this.#at)

@@ -214,7 +214,6 @@ export class ProjectSet extends OneInput {
   #iterators: (Iterator<Value> | undefined)[] | undefined
   /** The row is there; its sets may have to wait. */
   #held = false
-  #emitted = 0
 
   constructor(input: Operator, sets: readonly SetComputation[]) {
     super(input)
@@ -245,9 +244,7 @@ export class ProjectSet extends OneInput {
         this.#iterators = this.#iterate(x).map((set) => set[Symbol.iterator]())
         this.#held = false
       }
-      if ((++this.#emitted & 1023) === 0 && x.spent) {
-        return YIELD
-      }
+      if (x.tick()) return YIELD
       let any = false
       this.#iterators.forEach((it, i) => {
         const result = it?.next()
@@ -486,7 +483,7 @@ export class ValuesScan extends Operator {
   }
   next(x: Execution): Step {
     if (this.#at >= this.count) return END
-    if ((this.#at & (x.pace - 1)) === x.pace - 1 && x.spent) return YIELD
+    if (x.tick()) return YIELD
     const row = this.row(this.#at)
     for (let i = this.#column; i < row.length; i = ++this.#column)
       if (this.registers[i] >= 0) x.r[this.registers[i]] = row[i](x)

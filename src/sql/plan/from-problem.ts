@@ -5,6 +5,7 @@
 
 import { DbError } from '../../base/index.ts'
 import { functionRow } from '../bind/calls.ts'
+import { spend } from '../bind/effort.ts'
 import { forEachChild, forEachQueryExpr, forEachSubquery, mapVars, queryUsesLevel, rowKey } from '../bind/scope.ts'
 import type { RelationDescriptor } from '../catalog/descriptors.ts'
 import type { Rights } from '../catalog/privileges.ts'
@@ -33,6 +34,7 @@ import {
 } from './access-path.ts'
 import { withAutomaticIndex } from './automatic-path.ts'
 import { compile, typeOf } from './compile.ts'
+import { acts, hasVolatile } from './effects.ts'
 import { relationRows, selectivity } from './estimate.ts'
 import { type Item, joinAll, joinWays, nestedLoop } from './join-order.ts'
 import { localPaths } from './local-path.ts'
@@ -48,10 +50,11 @@ import { PlanScope, refersOut } from './scope.ts'
 import { extractSemiJoins, type SemiJoin } from './semi-join.ts'
 import { withoutUnread } from './unread-columns.ts'
 import { viewQuery } from './view.ts'
-import { hasVolatile } from './with-plan.ts'
 
 /** Lists of more rows are long. */
 const manyRows = 1000
+/** An outer join is planned in full for so many sets of conditions. */
+const manyAskings = 32
 
 export interface Problem {
   readonly items: Item[]
@@ -102,29 +105,19 @@ export function addFrom(
 
 function addEntry(problem: Problem, scope: PlanScope, index: number, nullable: boolean, order?: WantedOrdering): void {
   const entry = scope.entry(index)
-  const opens = (owner: PlanScope, query: Query) =>
-    openable(owner, query, nullable) && !(nullable && readsRow(scope.query, index, 0))
-  if (entry.kind === 'subquery') {
-    const query = withoutUnread(scope, index, entry.query)
-    const reader = readerOf(scope, entry)
-    const opened = opens(scope, query)
-    if (!opened) problem.items.push(leaf(scope, index, (rel) => subqueryPaths(rel, query, reader)))
-    else if (!keepsOrder(scope, index, query)) openUp(problem, scope, index, query, nullable, scope, reader)
-    else problem.items.push(leaf(scope, index, (rel) => subqueryPaths(rel, narrowed(scope, index, query))))
-    return
+  const opens = (query: Query) => openable(query, nullable) && !(nullable && readsRow(scope.query, index, 0))
+  const addQuery = (whole: Query, reader: Rights | undefined): void => {
+    const query = withoutUnread(scope, index, whole)
+    if (!opens(query)) problem.items.push(leaf(scope, index, (rel) => subqueryPaths(rel, query, reader)))
+    else if (keepsOrder(scope, index, query) || query.targets.some((t) => acts(scope, t.expr)))
+      problem.items.push(leaf(scope, index, (rel) => subqueryPaths(rel, narrowed(scope, index, query), reader)))
+    else openUp(problem, scope, index, query, nullable, scope, reader)
   }
+  if (entry.kind === 'subquery') return addQuery(entry.query, readerOf(scope, entry))
   if (entry.kind === 'relation') {
-    const whole = viewQuery(scope, entry.relation)
-    if (whole !== undefined) {
-      const view = withoutUnread(scope, index, whole)
-      const reader = viewReader(scope, scope.builder.context.names.catalog.relation(entry.relation))
-      const opened = opens(scope, view)
-      const ordered = opened && keepsOrder(scope, index, view)
-      const query = ordered ? narrowed(scope, index, view) : view
-      if (opened && !ordered) openUp(problem, scope, index, view, nullable, scope, reader)
-      else problem.items.push(leaf(scope, index, (rel) => subqueryPaths(rel, query, reader)))
-      return
-    }
+    const view = viewQuery(scope, entry.relation)
+    if (view !== undefined)
+      return addQuery(view, viewReader(scope, scope.builder.context.names.catalog.relation(entry.relation)))
     // A sequence is read like a system relation: its one row is not in the store.
     if (
       systemRelation(entry.relation) !== undefined ||
@@ -159,7 +152,7 @@ function addEntry(problem: Problem, scope: PlanScope, index: number, nullable: b
     return
   }
   const common = entry.kind === 'cte' ? commonTable(scope, entry.name, entry.up) : undefined
-  if (common?.inline !== undefined && opens(common.owner, common.inline) && !keepsOrder(scope, index, common.inline)) {
+  if (common?.inline !== undefined && opens(common.inline) && !keepsOrder(scope, index, common.inline)) {
     openUp(problem, scope, index, common.inline, nullable, common.owner)
     return
   }
@@ -171,6 +164,7 @@ function samplePath({ scope, entry }: Rel, { percent, seed, method }: Sample, pa
   return {
     ...path,
     build: () => {
+      scope.builder.unsteady++
       const key = scope.register(entry, rowKey)
       const given = [percent, ...(seed ? [seed] : [])].map((e) => compile(scope, e))
       const uses = new Set([key, ...given.flatMap((c) => [...c.uses])])
@@ -194,6 +188,7 @@ function secure(problem: Problem, scope: PlanScope, index: number, table: Relati
 type MakePaths = (rel: Rel) => Item['paths']
 
 function leaf(scope: PlanScope, index: number, make: MakePaths): Item {
+  spend(300)
   const rel = new Rel(scope, index, nextRel++)
   setRel(scope, index, rel)
   const entry = scope.entry(index)
@@ -223,13 +218,15 @@ function keepsOrder({ query }: PlanScope, index: number, inner: Query): boolean 
   return query.orderBy.length === 0 || query.hasAggregates || query.groupBy.length > 0 || query.windows.length > 0
 }
 
-/** The query with what is asked of its rows asked where they are read, too, before they are sorted. */
+/** The query with what is asked of its rows asked where they are read, too, before they are sorted or computed. */
 function narrowed(scope: PlanScope, index: number, query: Query): Query {
   const outputs = query.targets.filter((t) => !t.junk)
   const asked = conjuncts(scope.query.where).flatMap((expr) => {
     let plain = !scope.isVolatile(expr)
     const visit = (e: Expr): void => {
-      if (e.kind === 'sublink' || (e.kind === 'var' && (e.up > 0 || e.entry !== index || e.column <= 0))) plain = false
+      if (e.kind === 'sublink' || e.kind === 'agg') plain = false
+      else if (e.kind === 'var')
+        plain &&= e.up === 0 && e.entry === index && e.column > 0 && !acts(scope, outputs[e.column - 1].expr)
       else forEachChild(e, visit)
     }
     visit(expr)
@@ -256,7 +253,7 @@ function readsRow(query: Query, entry: number, up: number): boolean {
 }
 
 /** A query that selects, joins and renames only: its relations may be joined with the outer ones directly. */
-function openable(scope: PlanScope, query: Query, nullable: boolean): boolean {
+function openable(query: Query, nullable: boolean): boolean {
   if (query.command !== 'select' || query.setOperation !== undefined || query.hasAggregates || query.hasSrf)
     return false
   if (
@@ -272,8 +269,7 @@ function openable(scope: PlanScope, query: Query, nullable: boolean): boolean {
   // Under an outer join a computed column must become NULL with the row: only plain columns may be opened there.
   const isNull = (e: Expr) => e.kind === 'const' && e.text === undefined
   if (nullable && query.targets.some((t) => !t.junk && t.expr.kind !== 'var' && !isNull(t.expr))) return false
-  if (nullable && query.targets.some((t) => t.expr.kind === 'var' && t.expr.up > 0)) return false
-  return !query.targets.some((t) => scope.isVolatile(t.expr))
+  return !(nullable && query.targets.some((t) => t.expr.kind === 'var' && t.expr.up > 0))
 }
 
 function openUp(
@@ -395,7 +391,9 @@ function ctePaths(rel: Rel, entry: Entry & { kind: 'cte' }): Item['paths'] {
       }),
     ]
   }
-  return entry.self || rel.scope.outer(entry.up).correlated ? paths : withAutomaticIndex(rel, paths, false)
+  if (!entry.self && !rel.scope.outer(entry.up).correlated) return withAutomaticIndex(rel, paths, false)
+  rel.scope.builder.unsteady++
+  return paths
 }
 
 function transitionPaths(rel: Rel, { name, columns }: Entry & { kind: 'transition' }): Item['paths'] {
@@ -505,6 +503,7 @@ export function iterator(
   }
   const { context } = scope.builder
   const row = functionRow(context, call.func)!
+  if (row.volatility === 'v') scope.builder.unsteady++
   const user = context.names.catalog.function(call.func)
   const args = call.args.map((a) => compile(scope, a))
   const uses = new Set(args.flatMap((a) => [...a.uses]))
@@ -607,14 +606,18 @@ function outerJoin(scope: PlanScope, node: FromNode & { kind: 'join' }, nullable
   // A lateral sub-query that was opened up leaves its references to the left side in its conditions: they join.
   const lateral = type === 'full' ? [] : rightProblem.conditions.filter((c) => [...c.rels].some((r) => leftRels.has(r)))
   const rightOwn = rightProblem.conditions.filter((c) => !lateral.includes(c))
+  let asked = 0
   const paths: Item['paths'] = (available, conditions) => {
     // Conditions on the preserved side alone may be applied before the join; the others only above it.
-    const early =
+    const preserved =
       type === 'left'
         ? conditions.filter(
             (c) => subset(c.rels, new Set([...leftRels, ...available])) && [...c.rels].some((r) => leftRels.has(r)),
           )
         : []
+    // Each join around this one asks with its condition and without: in time only one of those is handed further down.
+    const spared = ++asked > manyAskings ? preserved.filter((c) => !subset(c.rels, leftRels)).slice(1) : []
+    const early = preserved.filter((c) => !spared.includes(c))
     const late = conditions.filter((c) => !early.includes(c) && subset(c.rels, new Set([...rels, ...available])))
     const left = joinAll(leftProblem.items, [...leftProblem.conditions, ...early], available)
     const outer = new Set([...available, ...leftRels])
@@ -665,6 +668,7 @@ function remembered(rels: ReadonlySet<Rel>, needs: ReadonlySet<Rel>, paths: Item
   return (available, conditions) => {
     if (!subset(needs, available)) return paths(available, conditions)
     const usable = conditions.filter((c) => [...c.rels].every((r) => rels.has(r) || available.has(r)))
+    spend(answers.length)
     const known = answers.find((a) => a.conditions.size === usable.length && usable.every((c) => a.conditions.has(c)))
     if (known !== undefined) return known.paths
     const found = paths(available, usable)

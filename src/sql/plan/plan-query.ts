@@ -6,6 +6,7 @@
  * Not here: INSERT, UPDATE, DELETE (plan-modify.ts).
  */
 
+import { bounded, isBounded, spend } from '../bind/effort.ts'
 import { exprKey, forEachChild } from '../bind/scope.ts'
 import type { Rights } from '../catalog/privileges.ts'
 import { Unique } from '../execute/aggregate.ts'
@@ -30,6 +31,7 @@ import { built, compileAll, type WantedOrder, type WantedOrdering } from './acce
 import { planAggregation } from './aggregate-plan.ts'
 import { compile, typeOf } from './compile.ts'
 import { distinctRows } from './distinct.ts'
+import { acts } from './effects.ts'
 import { columnOf, rowsAsked, valueCount } from './estimate.ts'
 import { exprText } from './expr-text.ts'
 import { extremeQuery } from './extreme.ts'
@@ -57,6 +59,8 @@ export interface Planned {
 
 /** @param reader whose rights count, where they are not those of the query around */
 export function planQuery(builder: PlanBuilder, query: Query, parent: PlanScope | undefined, reader?: Rights): Planned {
+  if (!isBounded()) return bounded(builder.context, () => planQuery(builder, query, parent, reader))
+  spend(500)
   const scope = new PlanScope(builder, query, parent, undefined, reader)
   if (query.rewritten !== undefined) return planRewritten(scope, query.rewritten)
   const finish = planCommonTables(scope)
@@ -132,7 +136,7 @@ function constantFilter(input: Operator, conditions: readonly Condition[]): Oper
 }
 
 function planSelect(scope: PlanScope): Planned {
-  const extreme = extremeQuery(scope.builder, scope.query)
+  const extreme = extremeQuery(scope)
   if (extreme !== undefined)
     return planSelect(new PlanScope(scope.builder, extreme, scope.parent, undefined, scope.reader))
   const { query } = scope
@@ -163,7 +167,7 @@ function planSelect(scope: PlanScope): Planned {
   if (query.distinct !== undefined) return finishDistinct(scope, operator, from.rows)
   let limited = false
   if (keys.length > 0 && !sorted) {
-    const done = planSort(scope, operator, keys, marked || query.withTies ? undefined : limitOf(scope))
+    const done = planSort(scope, operator, keys, marked ? undefined : limitOf(scope))
     operator = done
   }
   if (marked) operator = planRowLocks(scope, operator)
@@ -325,7 +329,9 @@ export function registerTypes(scope: PlanScope): (register: number) => Type | un
 
 function limitOf(scope: PlanScope): { count: Eval | undefined; offset: Eval | undefined } | undefined {
   const { query } = scope
-  if (query.limit === undefined) return undefined
+  if (query.limit === undefined || query.withTies) return undefined
+  // The limit above the sort computes them again, and must come to the same.
+  if ([query.limit, query.offset].some((e) => e !== undefined && acts(scope, e))) return undefined
   return {
     count: compile(scope, query.limit).eval,
     offset: query.offset === undefined ? undefined : compile(scope, query.offset).eval,
@@ -367,7 +373,11 @@ function finishDistinct(scope: PlanScope, input: Operator, rows: number): Planne
   const computations: Computation[] = []
   const on = query.distinct!
   const visible = query.targets.filter((t) => !t.junk)
-  const outputs = visible.map((t) => computeOnce(scope, t.expr, computations))
+  // Two calls of a volatile function are two values, unless the rows are sorted by it.
+  const keys = new Set([...on, ...query.orderBy.map((o) => o.expr)].map(exprKey))
+  const outputs = visible.map(({ expr }) =>
+    (keys.has(exprKey(expr)) ? computeOnce : registerOf)(scope, expr, computations),
+  )
   if (on.length === 0) {
     const projected = computations.length === 0 ? input : new Project(input, computations)
     let operator = distinctRows(

@@ -6,9 +6,10 @@
 
 import { functionRow } from '../bind/calls.ts'
 import type { BindContext, PlanWay } from '../bind/context.ts'
+import { spend } from '../bind/effort.ts'
 import { exprKey, forEachChild, queryUsesLevel, rowKey } from '../bind/scope.ts'
 import type { Rights } from '../catalog/privileges.ts'
-import { type Execution, type Operator, usualPace } from '../execute/execution.ts'
+import { type Eval, type Execution, type Operator, usualPace } from '../execute/execution.ts'
 import type { TableAccess, Tables } from '../execute/tables.ts'
 import type { Entry, Expr, Query } from '../query.ts'
 import { boolOid, byteaOid, oidOid, xidOid } from '../types/oids.ts'
@@ -50,6 +51,8 @@ export class PlanBuilder {
   reruns = false
   /** Something that the plan writes to has triggers that ask for transition tables. */
   keepsTransitions = false
+  /** Counts what was planned that may differ while the registers are the same: volatile calls, locks, common tables that start anew. */
+  unsteady = 0
   /** For EXPLAIN. */
   readonly widths: RowWidths | undefined
   /** Tables of at least so many rows are read in batches where their conditions allow it. */
@@ -132,6 +135,7 @@ export class PlanBuilder {
   }
 
   noteUses(uses: ReadonlySet<number>): void {
+    spend(this.#recorders.length * uses.size)
     for (const recorder of this.#recorders) for (const u of uses) recorder.add(u)
   }
 
@@ -151,6 +155,11 @@ export type Source =
   | { readonly kind: 'registers'; readonly byColumn: Map<number, number> }
   | { readonly kind: 'inlined'; readonly scope: PlanScope; readonly exprs: readonly Expr[] }
 
+export interface SublinkCode {
+  readonly eval: Eval
+  readonly uses: ReadonlySet<number>
+}
+
 export class PlanScope {
   readonly builder: PlanBuilder
   readonly query: Query
@@ -158,6 +167,8 @@ export class PlanScope {
   readonly sources: (Source | undefined)[]
   /** Expressions that are in a register already (grouped, aggregated, windowed, sorted by), by exprKey. */
   substitutions: Map<string, number> = new Map()
+  /** Sub-queries in its expressions that are planned already. */
+  readonly sublinks = new Map<Expr, SublinkCode>()
   /** How each common table is planned, by its position in the query. */
   readonly commonTables: CommonPlan[] = []
   /** Registers of EXCLUDED and other special entries are set by their operators. */
@@ -177,6 +188,7 @@ export class PlanScope {
     problem?: number,
     reader: Rights = parent?.reader ?? builder.context.names.rights,
   ) {
+    spend(50)
     this.reader = reader
     this.problem = problem ?? builder.nextProblem()
     this.builder = builder

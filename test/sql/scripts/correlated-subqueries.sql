@@ -75,3 +75,51 @@ reset work_mem;
 
 delete from person p where not exists (select from pet t where owner = p.id and not exists (select from visit v where v.pet = t.id));
 select count(*), sum(id) from person;
+
+create table four (id int primary key, a int, b int);
+insert into four values (1, 1, 30), (2, 1, 20), (3, 2, 10), (4, 2, null)
+
+select x, (select sum(id) from four where a = x) from (select a as x from four) q group by rollup (x) order by 1
+
+select to_json(four), count(*) from four group by id order by id
+
+select a, rank() over (partition by grouping(a) order by a) from four group by rollup (a) order by 1
+
+select distinct on (grouping(a)) a from four group by rollup (a) order by grouping(a), a
+
+select id, (select x from (select max(id) as x from four where a = o.id) q) from four o order by 1
+
+select id, array(select id union select 2 union select 2.5 order by 1) from four order by 1
+
+with c as (select 1 as x) select x from c union select 2 union select 2.5 order by 1
+
+select id from four o where exists (select from generate_series(1, o.a) g, four i where g = i.id and i.b = 20) order by 1
+
+select id, (select count(*) over (partition by o.b order by o.id range 1 preceding) from four limit 1) from four o order by 1
+
+select id, sum(100 / (a - 1)) filter (where a > 1) over () from four order by 1
+
+select count(*) from (select distinct a, id from four order by a fetch first 1 row with ties) q
+
+select a from four union all select a from four order by a fetch first 1 row with ties
+
+create sequence drawn;
+select id from four order by b limit 1 offset 3 - nextval('drawn')
+
+select count(*) from four where exists (select from four limit 0.4)
+
+select x = x from (select (select nextval('drawn') + id) as x from four) q
+
+create view draw as select nextval('drawn') as n;
+with c as (select (select n + id from draw) as x from four) select x = x from c
+
+select setval('drawn', 1);
+select x from (select id, (select nextval('drawn') + id) as x from four) q where id = 3 and x > 0
+
+select count(*) from four where nextval('drawn') % 2 in (select id from four)
+
+select x = y from (select distinct nextval('drawn') as x, nextval('drawn') as y from four) q
+
+select count(distinct (select nextval('drawn') + a)) from four
+
+select (with c as materialized (select o.b) select (select b from c) + (select b + 1 from c)) from four o order by id

@@ -27,6 +27,11 @@ export function descriptorKey(database: number, kind: Kind, oid: number, sub: nu
   return out.copy()
 }
 
+/** What is locked to take a name. It never has a value. */
+export function nameKey(database: number, kind: Kind, name: string): Uint8Array {
+  return Buffer.concat([descriptorKey(database, kind, 0, 0), Buffer.from(name)])
+}
+
 export function encodeDescriptor(descriptor: Descriptor): Uint8Array {
   return Buffer.from(JSON.stringify(descriptor))
 }

@@ -84,6 +84,15 @@ export class Catalog {
     return new Catalog(this.databaseOid, this.version + 1, tables)
   }
 
+  /** What makes this snapshot of an earlier one. */
+  *changesSince(earlier: Catalog): Iterable<Change> {
+    for (const kind of kinds)
+      for (const id of this.#tables[kind].differences(earlier.#tables[kind])) {
+        const [oid, sub = 0] = String(id).split('.').map(Number)
+        yield { kind, oid, sub, descriptor: this.#tables[kind].get(id) }
+      }
+  }
+
   /** Whether the other snapshot has the same user functions and extensions, and the same enums and domains. */
   sameRoutines(other: Catalog): boolean {
     const { function: functions, extension } = other.#tables
@@ -158,6 +167,9 @@ export class Catalog {
     return this.#tables.trigger.values() as Iterable<TriggerDescriptor>
   }
 
+  descriptor(kind: Kind, oid: number, sub: number): Descriptor | undefined {
+    return this.#tables[kind].get(identity(kind, oid, sub))
+  }
   relation(oid: number): RelationDescriptor | undefined {
     return this.#tables.relation.get(oid) as RelationDescriptor | undefined
   }

@@ -25,7 +25,7 @@ export type Test = (d: Descriptor) => boolean
 const mostChanges = 128
 
 /** What an object is found by: its name within its schema, where it has one. Extensions are no part of theirs. */
-function nameOf(d: Descriptor): string {
+export function nameOf(d: Descriptor): string {
   const { schema, name } = d as { schema?: number; name: string }
   return schema === undefined || d.kind === 'extension' ? name : `${schema}.${name}`
 }
@@ -97,6 +97,14 @@ export class Layer {
     const id = base.names.get(name)
     // One that was dropped or renamed since is not what the name means.
     return id === undefined || this.#changed.has(id) ? undefined : base.map.get(id)
+  }
+
+  /** What is not as in an earlier layer: added, replaced or dropped. */
+  differences(earlier: Layer): Identity[] {
+    if (earlier === this) return []
+    const maps = [this.#changed, earlier.#changed]
+    if (earlier.#base !== this.#base) maps.push(this.#base.map, earlier.#base.map)
+    return [...new Set(maps.flatMap((map) => [...map.keys()]))].filter((id) => this.get(id) !== earlier.get(id))
   }
 
   /** The next layer; undefined drops. */

@@ -26,12 +26,26 @@ export function contextOf(session: Session, text = ''): BindContext {
   return session.bindContext(text, new ParameterTypes([], false))
 }
 
-export function* lockRelation(session: Session, oid: number, mode = accessExclusive): Generator<Step, void, void> {
-  const tx = session.transaction()
-  while (tx.lockTable(String(oid), mode) === WAIT) {
-    session.blocker = tx.blocker
+/** What a command has read of the catalog holds no more: `withClaims` runs it again. */
+export class Outdated extends DbError {
+  constructor() {
+    super('serialization_failure', 'could not serialize access due to a concurrent change of a definition')
+  }
+}
+
+/** Asks the transaction for a lock until it has it. */
+export function* granted(session: Session, ask: () => Step): Generator<Step, void, void> {
+  while (ask() === WAIT) {
+    session.blocker = session.transaction().blocker
     yield WAIT
   }
+}
+
+/** Raises `Outdated` when the relation has changed or gone while the lock was waited for. */
+export function* lockRelation(session: Session, oid: number, mode = accessExclusive): Generator<Step, void, void> {
+  const before = session.catalog.relation(oid)
+  yield* granted(session, () => session.transaction().lockTable(String(oid), mode))
+  if (session.catalog.relation(oid) !== before) throw new Outdated()
 }
 
 /**
@@ -50,8 +64,7 @@ export function* openRelation(
   if (right === 'owner') requireRelationOwner(session, relation)
   else if (right !== '') requireRight(session, relation, right)
   yield* lockRelation(session, relation.oid, mode)
-  // It may have changed or gone while the lock was waited for.
-  return lookUpRelation(contextOf(session), node)
+  return relation
 }
 
 export function requireUser(relation: RelationDescriptor): void {

@@ -37,6 +37,8 @@ export class CatalogSync {
   readonly #fences = new Map<number, Timestamp>()
   /** Everything committed to the stored catalog up to this is known here. */
   #readAt: Timestamp = 0
+  /** And these later commits. */
+  readonly #heard = new Set<Timestamp>()
   #refreshing: Promise<void> | undefined
   /** Until the catalogs are built there is nothing to lay changes over. */
   #loaded = false
@@ -78,7 +80,7 @@ export class CatalogSync {
     return read.entries.map((e) => e.change)
   }
 
-  /** Tells the others what a committed transaction has changed. */
+  /** Lays what a transaction has committed over the catalog, here first and then at the others. */
   async publish(
     database: number,
     changes: readonly Change[],
@@ -86,7 +88,7 @@ export class CatalogSync {
     at: Timestamp,
   ): Promise<void> {
     const last = lastOf(changes)
-    for (const change of last) this.#note(database, change, at)
+    this.#install(database, last, at)
     await this.#cluster.broadcast(topic, { database, changes: last, dropped, at } satisfies Message)
   }
 
@@ -95,16 +97,25 @@ export class CatalogSync {
       this.#missed = true
       return
     }
-    // What was read since holds for objects that are forgotten, too.
-    const news = at <= this.#readAt ? [] : changes.filter((change) => this.#note(database, change, at))
-    this.#install(database, news)
+    this.#install(database, changes, at)
     this.#database.reclaim(dropped)
   }
 
-  #install(database: number, changes: readonly Change[]): void {
-    if (changes.length === 0) return
-    if (!this.#database.knows(database)) this.refreshSoon()
-    else this.#database.install(database, changes)
+  #install(database: number, changes: readonly Change[], at: Timestamp): void {
+    // What was read since holds for objects that are forgotten, too.
+    if (at <= this.#readAt) return
+    if (!this.#database.knows(database)) {
+      this.refreshSoon()
+      return
+    }
+    const news = changes.filter((change) => this.#note(database, change, at))
+    this.#database.install(database, news)
+    this.#heard.add(at)
+  }
+
+  /** Whether the catalog here has what was committed to it at a timestamp. */
+  knows(at: Timestamp): boolean {
+    return at <= this.#readAt || this.#heard.has(at)
   }
 
   /** Whether it is news. */
@@ -164,6 +175,7 @@ export class CatalogSync {
     for (const [database, changes] of byDatabase)
       if (database !== 0 && this.#database.knows(database)) this.#database.install(database, changes)
     this.#readAt = read.at
+    for (const at of this.#heard) if (at <= read.at) this.#heard.delete(at)
     for (const [name, { at, change }] of this.versions) {
       if (change.descriptor !== undefined || at > read.at) continue
       this.versions.delete(name)

@@ -9,6 +9,7 @@ import type {
   RelationDescriptor,
   StatisticsDescriptor,
 } from '../catalog/descriptors.ts'
+import { withClaims } from '../ddl/claims.ts'
 import { contextOf, lockRelation } from '../ddl/context.ts'
 import { fillIndex } from '../ddl/indexes.ts'
 import { requireRelationOwner } from '../ddl/rights.ts'
@@ -26,7 +27,7 @@ import type { Command } from './utility-portal.ts'
 export const maintenanceCommands: CommandTable = {
   VacuumStmt: { transactional: 'inside', writes: false, run: vacuum },
   CheckPointStmt: { transactional: 'inside', writes: false, run: checkpoint },
-  ReindexStmt: { transactional: 'inside', writes: false, run: reindex },
+  ReindexStmt: { transactional: 'inside', writes: false, run: (s, node) => withClaims(s, () => reindex(s, node)) },
 }
 
 /** How many rows statistics are made from: 300 per histogram bucket, as PostgreSQL samples. */

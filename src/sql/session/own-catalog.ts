@@ -6,7 +6,7 @@
  *
  * What others commit meanwhile counts: a table that is written by a definition that is over loses the rows.
  *
- * Not here: writing the changes to the store (session.ts), who may change what (table locks).
+ * Not here: writing the changes to the store (session.ts), who may change what (ddl/claims.ts).
  */
 import type { Catalog, Change } from '../catalog/catalog.ts'
 

@@ -190,6 +190,9 @@ export class Session implements SqlSession, ExecutionSession {
   get catalog(): Catalog {
     return this.#own.current
   }
+  get changes(): readonly Change[] {
+    return this.#own.changes
+  }
   get names(): NameScope {
     const { catalog } = this
     if (this.#names?.catalog !== catalog || this.#names.rights.role.oid !== this.role) {
@@ -583,8 +586,10 @@ export class Session implements SqlSession, ExecutionSession {
     this.#hooked = true
     const all = [[this.databaseOid, this.#own.changes] as const, ...this.#elsewhere]
     const { sync } = this.database
-    for (const [database, changes] of all) tx.onCommit(() => this.database.install(database, changes))
-    if (sync === undefined) return
+    if (sync === undefined) {
+      for (const [database, changes] of all) tx.onCommit(() => this.database.install(database, changes))
+      return
+    }
     const dropped = this.#droppedStorages
     tx.onPublish(async (at) => {
       for (const [database, changes] of all) await sync.publish(database, changes, dropped, at)

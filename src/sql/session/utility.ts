@@ -4,6 +4,7 @@
  */
 import { DbError } from '../../base/index.ts'
 import { copyPortal } from '../copy/copy-portal.ts'
+import { withClaims } from '../ddl/claims.ts'
 import { ddlCommands } from '../ddl/commands.ts'
 import type { Node } from '../parse/parser.ts'
 import type { Field, Portal } from '../session-api.ts'
@@ -21,7 +22,7 @@ import { type Command, type Transactional, UtilityPortal } from './utility-porta
 
 export interface CommandEntry {
   readonly transactional: Transactional
-  /** Whether it changes data or objects: refused in a read-only transaction. */
+  /** Whether it changes data or objects: refused in a read-only transaction, and may be taken back and run again. */
   readonly writes: boolean
   run(session: Session, node: any, text: string): Command
   fields?(session: Session, node: any): readonly Field[] | undefined
@@ -52,7 +53,8 @@ export function utilityPortal(session: Session, node: Node, text: string, last: 
     if (entry.writes && session.transaction().readOnly) {
       throw new DbError('read_only_sql_transaction', `cannot execute ${describe(kind)} in a read-only transaction`)
     }
-    return entry.run(session, inner, whole)
+    const run = () => entry.run(session, inner, whole)
+    return entry.writes ? withClaims(session, run) : run()
   })
 }
 

@@ -124,7 +124,12 @@ function* locks(s: Session): Iterable<Cells> {
   for (const { key, mode, owner, granted } of store.tables.held()) {
     const other = sessions.get(owner.id)
     if (other?.owner !== owner) continue
-    yield { ...of(other, granted), locktype: 'relation', relation: Number(key), mode: tableModes[mode] }
+    // DDL locks other objects in the same way (ddl/claims.ts).
+    const oid = Number.parseInt(key, 10)
+    const all = s.database.catalog(other.databaseOid)
+    const object = all.schema(oid) ?? all.type(oid) ?? all.function(oid) ?? all.role(oid) ?? all.extension(oid)
+    const what = object === undefined ? { locktype: 'relation', relation: oid } : { locktype: 'object', objid: oid }
+    yield { ...of(other, granted), ...what, mode: tableModes[mode] }
   }
 }
 

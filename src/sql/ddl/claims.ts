@@ -1,0 +1,151 @@
+/**
+ * DDL beside DDL. A command works on the catalog as it finds it; then what its changes lay claim to is locked until the
+ * transaction ends. If others have committed something meanwhile that it would have had to see, it is taken back and
+ * runs again, with the locks that it has.
+ *
+ *   written   descriptors that it replaces or drops, names that it takes    row locks, on keys of the catalog
+ *   used      objects that its descriptors name                             table locks by their ids, ACCESS SHARE
+ *   dropped   objects that others may name                                  the same, ACCESS EXCLUSIVE
+ *
+ * Not here: keeping readers and writers of rows away, which each command does (context.ts); why (docs/decisions/ddl-claims.md).
+ */
+import { type Step, WAIT, YIELD } from '../../base/index.ts'
+import { accessExclusive, accessShare, forUpdate, keyText, textKey } from '../../transaction/index.ts'
+import type { Catalog, Change } from '../catalog/catalog.ts'
+import { descriptorKey, nameKey } from '../catalog/catalog-store.ts'
+import { type Descriptor, inputsOf } from '../catalog/descriptors.ts'
+import { extensionOf } from '../catalog/extensions.ts'
+import { nameOf } from '../catalog/layer.ts'
+import { parseAcl } from '../catalog/privileges.ts'
+import { usesOf } from '../catalog/system/dependencies.ts'
+import { awaited } from '../local/waiting.ts'
+import { firstUserOid } from '../types/oids.ts'
+import { type Command, granted, Outdated, type Session } from './context.ts'
+
+/** Runs a command that changes the catalog, as if it came after all that have committed. */
+export function* withClaims(session: Session, run: () => Command): Command {
+  const tx = session.transaction()
+  const committed = () => session.database.catalog(session.databaseOid)
+  // Kept aside: when the command fails, it is the client's last savepoint that counts.
+  session.savepoint('')
+  const start = session.savepoints.pop()!
+  for (;;) {
+    const found = committed()
+    try {
+      const result = yield* run()
+      const ours = new Claims(found, session.changes.slice(start.changes))
+      yield* lockWritten(session, ours)
+      for (const key of ours.used) yield* granted(session, () => tx.lockTable(key, accessShare))
+      for (const key of ours.dropped)
+        if (!tx.store.tables.holds(session.owner, key, accessExclusive))
+          yield* granted(session, () => tx.lockTable(key, accessExclusive))
+      if (!ours.overtakenBy(new Claims(found, committed().changesSince(found)))) return result
+    } catch (error) {
+      if (!(error instanceof Outdated)) throw error
+    }
+    session.savepoints.push({ ...start, store: { ...tx.savepoint(), overlay: start.store.overlay } })
+    session.rollbackTo('')
+    session.savepoints.pop()
+    yield YIELD
+    session.startStatement()
+  }
+}
+
+/** Afterwards this node's catalog has the last change of each. */
+function* lockWritten(session: Session, { written, names }: Claims): Generator<Step, void, void> {
+  const tx = session.transaction()
+  const { sync } = session.database
+  for (const text of [...written].sort()) {
+    const key = textKey(text)
+    yield* granted(session, () => tx.lockRow(key, forUpdate))
+    if (sync === undefined) continue
+    // Nothing is stored under a name, but a deletion has a timestamp, too: it tells a node that has missed this commit.
+    if (names.has(text)) tx.delete(key)
+    let at = tx.newest(key)
+    for (; at < 0; at = tx.newest(key)) {
+      session.blocker = tx.blocker
+      yield WAIT
+    }
+    while (!sync.knows(at)) yield* awaited(session, sync.refresh())
+  }
+}
+
+class Claims {
+  /** Keys of the store, as texts; `names` are among `written`. */
+  readonly written = new Set<string>()
+  readonly names = new Set<string>()
+  /** Keys of table locks. */
+  readonly used = new Set<string>()
+  readonly dropped = new Set<string>()
+  readonly #changed = new Set<string>()
+
+  /** What the catalog does not have is known to one transaction only, and needs no lock but on its name. */
+  constructor(catalog: Catalog, changes: Iterable<Change>) {
+    const text = (key: Uint8Array) => keyText(key, 0, key.length)
+    for (const { kind, oid, sub, descriptor } of changes) {
+      // Of statistics any will do, and nobody is to wait for them.
+      if (kind === 'statistics') continue
+      const before = catalog.descriptor(kind, oid, sub)
+      if (before !== undefined || kind === 'setting')
+        this.written.add(text(descriptorKey(catalog.databaseOid, kind, oid, sub)))
+      const lock = before !== undefined && 'name' in before ? lockOf(catalog, oid) : undefined
+      if (lock !== undefined) this.#changed.add(lock)
+      if (descriptor === undefined) {
+        if (lock !== undefined) this.dropped.add(lock)
+        continue
+      }
+      const name = uniqueName(descriptor)
+      if (name !== undefined && name !== (before && uniqueName(before))) {
+        const key = text(nameKey(catalog.databaseOid, kind, name))
+        this.written.add(key)
+        this.names.add(key)
+      }
+      for (const other of namedBy(catalog, descriptor)) {
+        const key = other === undefined ? undefined : lockOf(catalog, other)
+        if (key !== undefined) this.used.add(key)
+      }
+    }
+  }
+
+  overtakenBy(theirs: Claims): boolean {
+    const meet = (a: Set<string>, b: Set<string>) => [...a].some((key) => b.has(key))
+    return meet(this.written, theirs.written) || meet(this.used, theirs.#changed) || meet(this.dropped, theirs.used)
+  }
+}
+
+/** What no two objects of a kind have in common. Names of triggers are their table's matter. */
+function uniqueName(d: Descriptor): string | undefined {
+  if (!('name' in d) || d.kind === 'trigger') return undefined
+  return d.kind === 'function' ? `${nameOf(d)}(${inputsOf(d).map((a) => a.type)})` : nameOf(d)
+}
+
+/** The table lock that stands for an object, or for what it is a part of; none for those of the system. */
+function lockOf(catalog: Catalog, oid: number): string | undefined {
+  // The schema public has the same id in all databases.
+  if (catalog.schema(oid) !== undefined) return `${oid} of database ${catalog.databaseOid}`
+  if (oid < firstUserOid) {
+    const extension = catalog.extensionNamed(extensionOf(oid) ?? '')
+    return extension && String(extension.oid)
+  }
+  const [relation, type] = [catalog.relation(oid), catalog.type(oid)]
+  const whole = relation?.index?.table ?? type?.relation ?? type?.element
+  if (whole !== undefined) return lockOf(catalog, whole)
+  const object = relation ?? type ?? catalog.function(oid) ?? catalog.role(oid) ?? catalog.extension(oid)
+  return object && String(oid)
+}
+
+/** Ids of what a descriptor cannot do without. Foreign keys and inheritance write the descriptors of both tables. */
+function* namedBy(catalog: Catalog, d: Descriptor): Iterable<number | undefined> {
+  const { relations, functions, operators, types } = usesOf(d, undefined)
+  yield* [...relations.keys(), ...functions, ...operators, ...types]
+  yield 'owner' in d ? d.owner : d.oid
+  if ('schema' in d) yield d.schema
+  if ('acl' in d) for (const { grantee } of parseAcl(catalog, d.acl ?? [])) yield grantee
+  if (d.kind === 'role') yield* d.memberOf
+  if (d.kind === 'type') yield* [d.base, d.subtype]
+  if (d.kind === 'function') yield* [d.result, d.aggregate?.step, d.aggregate?.final, d.aggregate?.state]
+  if (d.kind !== 'relation') return
+  yield* [d.ofType, d.sequence?.ownedTable]
+  for (const { roles } of d.policies ?? []) yield* roles
+  for (const { opclass } of d.index?.columns ?? []) yield opclass
+}

@@ -1,0 +1,89 @@
+/** DDL of two sessions at once ends as if the one had come after the other: in one node, and at two of a cluster. */
+import assert from 'node:assert/strict'
+import { after, describe, test } from 'node:test'
+import { setImmediate } from 'node:timers/promises'
+import { open, type Queryable } from '../../src/client/index.ts'
+import { simCluster } from '../../src/testing/index.ts'
+
+const schema = `drop schema if exists public, s cascade; create schema public; create schema s;
+  create table t (id int primary key, v int); insert into t values (1, 1);
+  create type e as enum ('a'); create function f() returns int return 1`
+
+/** A transaction's statement, another that is sent before it commits, and that one's error, or a query that is true afterwards. */
+const meetings: readonly (readonly [first: string, second: string, outcome: string])[] = [
+  ['create table n (a int)', 'create table n (b int)', 'duplicate_table'],
+  [
+    'create table n (a serial); insert into n values (1)',
+    'create table if not exists n (a serial)',
+    'select count(*) = 1 from n',
+  ],
+  ['alter table t rename to n', 'create sequence n', 'duplicate_table'],
+  ['create schema n', 'create schema n', 'duplicate_schema'],
+  ['create role n', 'create role n', 'duplicate_object'],
+  ['create table n ()', 'create type n as enum ()', 'duplicate_object'],
+  ['create function n() returns int return 1', 'create or replace function n() returns int return 2', 'select n() = 2'],
+  ["alter type e add value 'b'", "alter type e add value 'c'", "select enum_range(null::e)::text = '{a,b,c}'"],
+  ['alter table t alter v type text', 'grant select on t to public', "select v || '' = '1' from t"],
+  ['grant select on t to public', 'truncate t', "select relacl is not null from pg_class where relname = 't'"],
+  ['drop table t', 'grant select on t to public', 'undefined_table'],
+  ['drop table t', 'drop table if exists t', "select to_regclass('t') is null"],
+  ['drop table t', "comment on table t is 'gone'", 'undefined_table'],
+  ['drop schema s', 'create table s.n ()', 'invalid_schema_name'],
+  ['create table s.n ()', 'drop schema s', 'dependent_objects_still_exist'],
+  ['drop type e', 'create table n (a e[])', 'undefined_object'],
+  ['create table n (a e)', 'drop type e', 'dependent_objects_still_exist'],
+  ['alter table t alter v set default f()', 'drop function f', 'dependent_objects_still_exist'],
+  ['grant select on t to n', 'drop role n', 'dependent_objects_still_exist'],
+  ['create view n as select v from t', 'alter table t drop v', 'dependent_objects_still_exist'],
+  ['alter table t drop v', 'create view n as select v from t', 'undefined_column'],
+]
+
+const value = async (db: Queryable, text: string) => (await db.query(text, [], { arrays: true })).rows[0]?.[0]
+
+for (const where of ['alone', 'in a cluster'])
+  describe(where, async () => {
+    const cluster = where === 'alone' ? undefined : await simCluster({ nodes: 3, seed: 1, callTimeout: '90s' })
+    const here = cluster?.connect(2) ?? (await open(':memory:'))
+    const there = cluster?.connect(3) ?? here
+    after(() => (cluster ?? here)[Symbol.asyncDispose]())
+    /** What was sent has come as far as it can. */
+    const stalled = () => cluster?.advance('100ms') ?? setImmediate()
+
+    for (const [first, second, outcome] of meetings)
+      test(`${first} │ ${second}`, async () => {
+        await here.script(schema)
+        await using tx = await here.begin()
+        await tx.script(first)
+        const error = there.query(second).then(
+          () => undefined,
+          (e) => e.code,
+        )
+        await stalled()
+        await tx.commit()
+        if (!outcome.startsWith('select')) return assert.equal(await error, outcome)
+        assert.equal(await error, undefined)
+        for (const db of [here, there]) assert.equal(await value(db, outcome), true)
+      })
+
+    test('nobody waits for DDL of other objects, or for what was rolled back', async () => {
+      await here.script(schema)
+      await using tx = await here.begin()
+      await tx.script('create table s.a (x e default null); savepoint p; create table s.b (); rollback to p')
+      await there.script('create table s.b (x e); grant usage on schema s to public; drop table t')
+      await tx.commit()
+    })
+
+    if (cluster === undefined) return
+
+    test('a node that was not told of a name does not give it again', async () => {
+      await here.script(schema)
+      await cluster.transferLeader('t', 1)
+      const cut = cluster.partition([2], [3])
+      await using tx = await here.begin()
+      await tx.query('create table n (a int)')
+      const refused = assert.rejects(there.query('create table n (b int)'), { code: 'duplicate_table' })
+      await tx.commit()
+      await refused
+      cut.heal()
+    })
+  })

@@ -36,6 +36,12 @@ const meetings: readonly (readonly [first: string, second: string, outcome: stri
   ['grant select on t to n', 'drop role n', 'dependent_objects_still_exist'],
   ['create view n as select v from t', 'alter table t drop v', 'dependent_objects_still_exist'],
   ['alter table t drop v', 'create view n as select v from t', 'undefined_column'],
+  ['insert into t values (2, 1)', 'create unique index concurrently on t (v)', 'unique_violation'],
+  [
+    'create index on t (v)',
+    'create index on t (v)',
+    "select count(distinct indexname) = 3 from pg_indexes where tablename = 't'",
+  ],
 ]
 
 const value = async (db: Queryable, text: string) => (await db.query(text, [], { arrays: true })).rows[0]?.[0]

@@ -1,5 +1,6 @@
 /** Indexes: CREATE INDEX, and the filling of a new index from the rows that are there. */
 import { DbError, END, ROW, type Step, WAIT, YIELD } from '../../base/index.ts'
+import { shareRowExclusive } from '../../transaction/index.ts'
 import { bindExpr, collationNamed } from '../bind/expression.ts'
 import { figureName } from '../bind/target.ts'
 import { formatType, nameParts } from '../bind/type-name.ts'
@@ -482,7 +483,8 @@ export function* insertRow(
 }
 
 function* create(session: Session, node: any): Command {
-  const table = yield* openRelation(session, node.relation, node.concurrent ? 3 : 4)
+  // CONCURRENTLY too: rows written meanwhile would have no entries. And one at a time: each writes the table's descriptor.
+  const table = yield* openRelation(session, node.relation, shareRowExclusive)
   requireCreate(session, session.catalog.schema(table.schema)!)
   if (table.relkind !== 'r' && table.relkind !== 'm')
     throw new DbError('wrong_object_type', `cannot create index on relation "${table.name}"`)

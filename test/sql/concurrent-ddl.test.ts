@@ -42,6 +42,7 @@ const meetings: readonly (readonly [first: string, second: string, outcome: stri
     'create index on t (v)',
     "select count(distinct indexname) = 3 from pg_indexes where tablename = 't'",
   ],
+  ['truncate t; insert into t values (2, 2)', 'create table n as table t', 'select v = 2 from n'],
 ]
 
 const value = async (db: Queryable, text: string) => (await db.query(text, [], { arrays: true })).rows[0]?.[0]

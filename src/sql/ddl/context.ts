@@ -41,11 +41,15 @@ export function* granted(session: Session, ask: () => Step): Generator<Step, voi
   }
 }
 
-/** Raises `Outdated` when the relation has changed or gone while the lock was waited for. */
-export function* lockRelation(session: Session, oid: number, mode = accessExclusive): Generator<Step, void, void> {
-  const before = session.catalog.relation(oid)
+/** Raises `Outdated` when the relation is not as in the catalog that was `read`, once it is locked. */
+export function* lockRelation(
+  session: Session,
+  oid: number,
+  mode = accessExclusive,
+  read = session.catalog,
+): Generator<Step, void, void> {
   yield* granted(session, () => session.transaction().lockTable(String(oid), mode))
-  if (session.catalog.relation(oid) !== before) throw new Outdated()
+  if (session.catalog.relation(oid) !== read.relation(oid)) throw new Outdated()
 }
 
 /**

@@ -13,7 +13,7 @@ import { awaited, requireLocal } from '../local/waiting.ts'
 import type { Node } from '../parse/parser.ts'
 import type { Variables } from '../plpgsql/context.ts'
 import type { Query, Target } from '../query.ts'
-import { makePlan } from '../session/plan.ts'
+import { makePlan, relyOnWritten } from '../session/plan.ts'
 import { executed } from '../session/prepare-commands.ts'
 import { textOid, unknownOid } from '../types/oids.ts'
 import type { Value } from '../types/type.ts'
@@ -260,7 +260,11 @@ function* fill(
     const context = session.bindContext(text, parameters)
     return makePlan(context, query, session.tables, session.tableRows)
   })
+  const planned = session.catalog
+  for (const { key, mode } of plan.locks) yield* lockRelation(session, Number(key), mode, planned)
+  relyOnWritten(session, plan)
   const tx = session.transaction()
+  if (tx.isolation === 'read committed') tx.refreshSnapshot()
   const x = new Execution(plan.registers, values, tx, session)
   x.transitions = session.procedures.transitions
   plan.builder.running = x
@@ -295,6 +299,8 @@ function* fill(
     rows++
     if (session.sliceSpent) yield YIELD
   }
+  for (let check = x.afterStatement.shift(); check !== undefined; check = x.afterStatement.shift())
+    yield* relay(session, x, check(x))
   plan.operator.close(x)
   return rows
 }

@@ -78,17 +78,19 @@ export function* alterType(session: Session, table: RelationDescriptor, cmd: any
     defaultExpr = stripped(session, converted)
   }
   const type = session.types.types.type(target.type)
+  const rowsStay = !def.raw_default && unchangedBytes(session, column, { ...column, ...target })
   const changed: Column = {
     ...column,
     type: target.type,
     typmod: target.typmod,
     default: defaultExpr,
     collation: type.category === 'S' ? column.collation || 100 : 0,
-    missing: undefined,
+    // Rows that stay as they are may be older than the column.
+    missing: rowsStay ? column.missing : undefined,
   }
   const retyped = retypeDependents(session, table, changed)
   forgetStatisticsOf(session, table, column.number)
-  if (unchangedBytes(session, column, changed) && !def.raw_default) return void saved(session, retyped)
+  if (rowsStay) return void saved(session, retyped)
   requireNoHolders(session, table)
   if (yield* isEmpty(session, table)) return void saved(session, retyped)
   const value = rowExpression(session, table, stripped(session, expr))

@@ -11,7 +11,7 @@ import { standaloneWriter } from '../plan/plan-modify.ts'
 import type { Expr } from '../query.ts'
 import { evaluate } from '../session/prepare-commands.ts'
 import { plainContext, type StorageKind } from '../types/type.ts'
-import { alterType, readsColumn } from './column-type.ts'
+import { alterType, checkForeignKeys, readsColumn } from './column-type.ts'
 import { bindDefault, bindGenerated, defineColumn, identityColumn, refuseNestedGeneration } from './columns.ts'
 import { addConstraint, adoptable, ConstraintNames, saved, type WrittenConstraint } from './constraints.ts'
 import {
@@ -26,7 +26,7 @@ import {
 import { describeRelation, dropIndex, dropRelation, requireCascade, viewsReading } from './drop.ts'
 import { bodiesUsing } from './function-users.ts'
 import { renewHolders, viewsOfField, withoutField } from './held-rows.ts'
-import { forEachRow, isEmpty, rewriteTable } from './indexes.ts'
+import { containsNull, forEachRow, isEmpty, rewriteTable } from './indexes.ts'
 import { addParent, changeHeirs, dropParent, refuseInherited } from './inheritance.ts'
 import { giveRelation } from './ownership.ts'
 import { alignParts, attachPartition, detachPartition, partCommand, requireOutsideKey } from './partitions.ts'
@@ -64,6 +64,9 @@ function* alter(session: Session, node: any): Command {
   const relation = yield* openRelation(session, node.relation)
   const only = node.relation.inh !== true
   for (const n of node.cmds as any[]) yield* actionWithOthers(session, relation.oid, n.AlterTableCmd, only)
+  // Only now: both ends of a foreign key may have changed.
+  for (const { AlterTableCmd: cmd } of node.cmds as any[])
+    if (cmd.subtype === 'AT_AlterColumnType') yield* checkForeignKeys(session, relation, cmd.name)
   return { tag }
 }
 
@@ -329,6 +332,7 @@ function* addColumn(
   if (!empty && value !== undefined) {
     const constant = isConstant(session, value) ? evaluate(session, value) : undefined
     if (constant !== undefined) {
+      if (constant === null && column.notNull) throw containsNull(table, column.name)
       // Rows that are there get the value when they are read: nothing is rewritten.
       if (constant !== null) {
         const missing = session.types.types.type(column.type).format(constant, plainContext(session.types))
@@ -344,13 +348,6 @@ function* addColumn(
       yield* addAndCheck(session, session.catalog.relationOf(table.oid), w, names)
     }
   }
-}
-
-function containsNull(table: RelationDescriptor, column: string): DbError {
-  return new DbError('not_null_violation', `column "${column}" of relation "${table.name}" contains null values`, {
-    table: table.name,
-    column,
-  })
 }
 
 /** Whether every row gets the same value: no columns, nothing volatile. now() counts, as in PostgreSQL. */

@@ -11,12 +11,13 @@ import { formatType, resolveTypeName } from '../bind/type-name.ts'
 import type { Column, RelationDescriptor, TriggerDescriptor } from '../catalog/descriptors.ts'
 import { deparserOver } from '../deparse/definitions.ts'
 import { deparse } from '../deparse/expression.ts'
+import { referencesTo } from '../execute/foreign-keys.ts'
 import { operatorClasses } from '../functions/registry.ts'
 import { type Node, parse } from '../parse/parser.ts'
 import type { Expr } from '../query.ts'
 import { stripped } from './columns.ts'
 import { saved } from './constraints.ts'
-import { bindCondition, bindOver, columnNamed, contextOf, type Session, tableScope } from './context.ts'
+import { bindCondition, bindOver, columnNamed, contextOf, lockRelation, type Session, tableScope } from './context.ts'
 import { describeRelation, viewsReading } from './drop.ts'
 import { bodiesUsing } from './function-users.ts'
 import { requireNoHolders, viewsOfField } from './held-rows.ts'
@@ -103,6 +104,24 @@ export function* alterType(session: Session, table: RelationDescriptor, cmd: any
   const now = session.catalog.relationOf(table.oid)
   for (const c of now.constraints)
     if (c.check && columnsOf(c.check).includes(column.number)) yield* checkRows(session, now, c)
+}
+
+/** Foreign keys from and to a column must hold of its new values, if the table was written anew. */
+export function* checkForeignKeys(
+  session: Session,
+  before: RelationDescriptor,
+  name: string,
+): Generator<Step, void, void> {
+  const table = session.catalog.relationOf(before.oid)
+  const column = table.columns.find((c) => c.name === name)
+  if (column === undefined || table.storage === before.storage) return
+  for (const c of table.constraints)
+    if (c.type === 'f' && c.validated && c.columns.includes(column.number)) yield* checkRows(session, table, c)
+  for (const { child, constraint } of referencesTo(session.catalog, table.oid)) {
+    if (!constraint.validated || !constraint.foreign!.columns.includes(column.number)) continue
+    yield* lockRelation(session, child.oid)
+    yield* checkRows(session, session.catalog.relationOf(child.oid), constraint)
+  }
 }
 
 /** A composite type has no rows of its own; tables that have columns of it stand in the way. */

@@ -411,16 +411,9 @@ export function* rewriteTable(
   const { writer, x } = writerFor(session, next)
   session.dropStorage(before.storage)
   const primary = writer.options.access.primary
+  const required = next.columns.filter((c) => c.notNull || writer.options.access.keyColumns.includes(c.number))
   const write = (values: Value[]) => {
-    if (primary !== undefined) {
-      for (const c of writer.options.access.keyColumns) {
-        if (values[c - 1] === null)
-          throw new DbError(
-            'not_null_violation',
-            `column "${next.columns[c - 1].name}" of relation "${next.name}" contains null values`,
-          )
-      }
-    }
+    for (const c of required) if (values[c.number - 1] === null) throw containsNull(next, c.name)
     const key = writer.keyOf(x, values)
     // The new storage is ours alone: rows in key order need no look-ups.
     if (writer.appendable && writer.append(x, values, key)) return undefined
@@ -443,6 +436,13 @@ export function* rewriteTable(
   }
   yield* forEachRow(session, old, (_key, row) => copy(row))
   for (const check of x.afterStatement) yield* relay(session, x, check(x))
+}
+
+export function containsNull(table: RelationDescriptor, column: string): DbError {
+  return new DbError('not_null_violation', `column "${column}" of relation "${table.name}" contains null values`, {
+    table: table.name,
+    column,
+  })
 }
 
 /** A check's waits as the command's. */

@@ -10,3 +10,17 @@ alter table widened alter state type text
 
 select * from widened
 
+alter table widened alter id type bigint using null
+
+alter table widened add a int not null default nullif(1, 1)
+
+alter table widened add b int not null generated always as (nullif(id, 1)) stored
+
+insert into parent values (1); insert into child values (1)
+
+alter table child alter id type bigint using 2
+
+alter table parent alter id type bigint using 2
+
+alter table parent alter id type bigint; alter table child alter id type bigint
+

@@ -48,6 +48,8 @@ function identity(kind: Kind, oid: number, sub: number): Identity {
   return kind === 'comment' || kind === 'setting' ? `${oid}.${sub}` : oid
 }
 
+const isEnum: Test = (d) => d.kind === 'type' && d.form === 'enum'
+
 export class Catalog {
   /** Grows with every change; equal versions mean equal catalogs. */
   readonly version: number
@@ -150,6 +152,9 @@ export class Catalog {
   }
   types(): Iterable<TypeDescriptor> {
     return this.#tables.type.values() as Iterable<TypeDescriptor>
+  }
+  enums(): readonly TypeDescriptor[] {
+    return this.#tables.type.where(isEnum) as readonly TypeDescriptor[]
   }
   functions(): Iterable<FunctionDescriptor> {
     return this.#tables.function.values() as Iterable<FunctionDescriptor>

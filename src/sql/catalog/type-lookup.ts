@@ -14,7 +14,7 @@ import type { Type, TypeLookup } from '../types/type.ts'
 import type { Catalog } from './catalog.ts'
 import type { TypeDescriptor } from './descriptors.ts'
 
-const made = new WeakMap<TypeDescriptor, Type>()
+const made = new WeakMap<TypeDescriptor, { readonly type: Type; readonly innermost: TypeDescriptor }>()
 
 export class CatalogTypes implements TypeLookup {
   readonly #catalog: () => Catalog
@@ -28,19 +28,19 @@ export class CatalogTypes implements TypeLookup {
     if (builtin !== undefined) return builtin
     const descriptor = this.#catalog().type(oid)
     if (descriptor === undefined) throw new DbError('undefined_object', `type with OID ${oid} does not exist`)
-    let type = made.get(descriptor)
-    if (type === undefined) {
-      type = this.#make(descriptor)
-      if (this.#isLasting(descriptor)) made.set(descriptor, type)
-    }
+    const innermost = this.#innermost(descriptor)
+    const known = made.get(descriptor)
+    if (known?.innermost === innermost) return known.type
+    const type = this.#make(descriptor)
+    // A composite type's columns are its relation's, which changes apart from the type and from those made of it.
+    if (innermost.form !== 'composite') made.set(descriptor, { type, innermost })
     return type
   }
 
-  /** A composite type's columns are its relation's, which changes apart from the type and from those made of it. */
-  #isLasting({ form, element, base }: TypeDescriptor): boolean {
-    if (form === 'composite') return false
-    const inner = this.#catalog().type(element ?? base ?? 0)
-    return inner === undefined || this.#isLasting(inner)
+  /** What arrays and domains are made of: an enum gets labels while their descriptors stay. */
+  #innermost(d: TypeDescriptor): TypeDescriptor {
+    const inner = this.#catalog().type(d.element ?? d.base ?? 0)
+    return inner === undefined ? d : this.#innermost(inner)
   }
 
   #make(d: TypeDescriptor): Type {

@@ -158,7 +158,9 @@ export function keyColumn(column: IndexColumn, lookup: TypeLookup): KeyColumn {
 
 /** Table accesses of one catalog snapshot and its successors, by descriptor identity. */
 export class Tables {
-  readonly #made = new WeakMap<RelationDescriptor, TableAccess>()
+  #made = new WeakMap<RelationDescriptor, TableAccess>()
+  /** What was made knows the labels that these have. */
+  #enums: readonly unknown[] = []
   readonly #lookup: () => TypeLookup
   readonly #parse: (type: Type, text: string) => Value
 
@@ -168,6 +170,9 @@ export class Tables {
   }
 
   access(catalog: Catalog, descriptor: RelationDescriptor): TableAccess {
+    const enums = catalog.enums()
+    if (enums !== this.#enums && enums.some((e, i) => e !== this.#enums[i])) this.#made = new WeakMap()
+    this.#enums = enums
     const made = this.#made.get(descriptor)
     if (made !== undefined && sameIndexes(catalog, made)) return made
     const access = new TableAccess(catalog, descriptor, this.#lookup(), { parse: this.#parse })

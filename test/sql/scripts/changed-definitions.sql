@@ -24,3 +24,11 @@ alter table parent alter id type bigint using 2
 
 alter table parent alter id type bigint; alter table child alter id type bigint
 
+create type size as enum ('s', 'l'); create table shirt (size size primary key, others size[]); insert into shirt values ('l', '{s}')
+
+alter type size add value 'm' before 'l'
+
+insert into shirt values ('m', '{m}')
+
+select * from shirt order by size
+

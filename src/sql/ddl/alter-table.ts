@@ -473,7 +473,7 @@ const storedAs: Record<StorageKind, number> = {
   bytes: 25,
 }
 
-function removeConstraint(session: Session, table: number, constraint: number): void {
+export function removeConstraint(session: Session, table: number, constraint: number): void {
   const now = session.catalog.relationOf(table)
   const found = now.constraints.find((c) => c.oid === constraint)
   saved(session, { ...now, constraints: now.constraints.filter((c) => c.oid !== constraint) })

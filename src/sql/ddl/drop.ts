@@ -9,11 +9,11 @@ import type { RelationDescriptor, TypeDescriptor } from '../catalog/descriptors.
 import { extensionOf } from '../catalog/extensions.ts'
 import { findRelation, requireSchema, schemaName, schemaNamed } from '../catalog/names.ts'
 import { usesOf } from '../catalog/system/dependencies.ts'
-import { referencesToRows } from '../execute/foreign-keys.ts'
+import { referencesTo, referencesToRows } from '../execute/foreign-keys.ts'
 import { isLocalTable, storeName } from '../local/local-table.ts'
 import { relationWords } from '../plan/query-rights.ts'
 import type { Expr, Query } from '../query.ts'
-import { dropColumn } from './alter-table.ts'
+import { dropColumn, removeConstraint } from './alter-table.ts'
 import { saved } from './constraints.ts'
 import {
   type Command,
@@ -28,6 +28,7 @@ import { dropExtension } from './extensions.ts'
 import {
   bodiesUsing,
   dropFunctions,
+  dropTypeUsers,
   functionsOf,
   functionWords,
   isConstructor,
@@ -278,7 +279,7 @@ export function* dropRelation(
   going: ReadonlySet<number> = new Set(),
 ): Generator<Step, void, void> {
   const { catalog } = session
-  if (relation.relkind === 'i') return dropIndex(session, relation)
+  if (relation.relkind === 'i') return yield* dropIndexWithKeys(session, relation, cascade)
   if (isLocalTable(relation))
     session.notice(`the events of "${relation.name}" stay in the event database "${storeName(catalog, relation)}"`)
   const views = viewsOver(session, relation.oid).filter((v) => v.oid !== relation.oid)
@@ -323,6 +324,8 @@ export function* dropRelation(
     if (session.catalog.relation(part) !== undefined)
       yield* dropRelation(session, session.catalog.relationOf(part), cascade, told)
   }
+  const rowType = session.catalog.type(relation.rowType)
+  if (rowType !== undefined) yield* dropTypeUsers(session, rowType, what, cascade, told)
   removeRelation(session, session.catalog.relation(relation.oid) ?? relation)
   // Views may read each other in a circle: this one is gone before those that read it are looked at.
   for (const v of views)
@@ -402,6 +405,26 @@ export function removeDefault(session: Session, table: number, column: number): 
     ...relation,
     columns: relation.columns.map((c) => (c.number === column ? { ...c, default: undefined } : c)),
   })
+}
+
+/** Foreign keys look their parents up in it. */
+function* dropIndexWithKeys(
+  session: Session,
+  index: RelationDescriptor,
+  cascade: boolean,
+): Generator<Step, void, void> {
+  const what = describeRelation(session, index)
+  dropIndex(session, index)
+  const keys = referencesTo(session.catalog, index.index!.table).filter((r) => r.constraint.index === index.oid)
+  const dependents = keys.map((k) => ({
+    name: `constraint ${k.constraint.name} on ${describeRelation(session, k.child)}`,
+    needs: what,
+  }))
+  requireCascade(session, what, dependents, cascade)
+  for (const { child, constraint } of keys) {
+    yield* lockRelation(session, child.oid)
+    removeConstraint(session, child.oid, constraint.oid)
+  }
 }
 
 export function dropIndex(session: Session, index: RelationDescriptor, byConstraint = false): void {
@@ -485,7 +508,7 @@ function* dropSchema(
   requireCascade(session, what, [...inside.map((name) => ({ name, needs: what })), ...outside], cascade)
   for (const u of outside) yield* u.drop()
   for (const s of statistics) removeStatistics(session, s)
-  const going = new Set([...relations, ...functions].map((o) => o.oid))
+  const going = new Set([...relations, ...functions, ...types].map((o) => o.oid))
   for (const r of relations) {
     const now = session.catalog.relation(r.oid)
     if (now === undefined) continue
@@ -495,6 +518,7 @@ function* dropSchema(
   }
   for (const e of extensions) yield* dropExtension(session, e.name, false, true)
   for (const f of functions) session.change('function', f.oid, undefined)
+  for (const t of types) yield* dropTypeUsers(session, t, what, true, going)
   for (const t of types) forgetType(session, session.catalog.type(t.oid))
   session.change('schema', schema.oid, undefined)
 }
@@ -584,6 +608,7 @@ export function* dropTypeWithUsers(
     yield* lockRelation(session, oid)
     if (session.catalog.relation(oid) !== undefined) yield* dropRelation(session, session.catalog.relationOf(oid), true)
   }
+  yield* dropTypeUsers(session, descriptor, what, cascade, going)
   if (descriptor.relation !== undefined && session.catalog.relation(descriptor.relation)?.relkind === 'c')
     session.change('relation', descriptor.relation, undefined)
   forgetType(session, descriptor)

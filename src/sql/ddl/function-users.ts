@@ -5,14 +5,20 @@
  * Not here: bodies that are texts: what they call may come and go. Users' types (drop.ts).
  */
 import type { Step } from '../../base/index.ts'
-import type { ExtensionDescriptor, FunctionDescriptor, IndexInfo, RelationDescriptor } from '../catalog/descriptors.ts'
+import type {
+  ExtensionDescriptor,
+  FunctionDescriptor,
+  IndexInfo,
+  RelationDescriptor,
+  TypeDescriptor,
+} from '../catalog/descriptors.ts'
 import { extensionOf } from '../catalog/extensions.ts'
 import { type Uses, usesOf } from '../catalog/system/dependencies.ts'
 import { operatorClassByOid } from '../functions/registry.ts'
 import { isTrueArray } from '../types/array.ts'
 import { dropColumn } from './alter-table.ts'
 import { saved } from './constraints.ts'
-import type { Session } from './context.ts'
+import { lockRelation, type Session } from './context.ts'
 import {
   type Dependent,
   describeRelation,
@@ -35,6 +41,8 @@ export interface User extends Dependent {
 
 /** What goes, as errors call it; undefined: none of it is used. */
 interface Going {
+  /** Objects that go anyway. */
+  readonly along?: ReadonlySet<number>
   /** Whether columns of a type go, and with them what is made of them. */
   column(type: number): boolean
   func(oid: number): string | undefined
@@ -152,6 +160,31 @@ export function* dropExtensionUsers(session: Session, { name }: ExtensionDescrip
   yield* dropUsers(session, `extension ${name}`, users, cascade)
 }
 
+/**
+ * What is made of a type, or of its arrays, goes before the type does: a table cannot be read without its columns' types.
+ *
+ * @param along objects that the same command drops
+ */
+export function* dropTypeUsers(
+  session: Session,
+  type: TypeDescriptor,
+  what: string,
+  cascade: boolean,
+  along: ReadonlySet<number>,
+): Dropping {
+  const isPart = (oid: number) => oid === type.oid || oid === type.array
+  const words = (oid: number) => `type ${session.types.names.display('regtype', oid)}`
+  const going: Going = {
+    along,
+    column: isPart,
+    func: () => undefined,
+    in: (tree) => ([...usesOf(tree, undefined).types].some(isPart) ? words(type.oid) : undefined),
+  }
+  // Tables are dropped too often to search all expressions for their rows.
+  const expressions = type.relation === undefined ? usersOf(session, going, new Set(along)) : []
+  yield* dropUsers(session, what, [...usersOfTypes(session, going, words), ...expressions], cascade)
+}
+
 function* dropUsers(session: Session, what: string, found: readonly User[], cascade: boolean): Dropping {
   const users = found.filter((u, i) => found.findIndex((other) => other.name === u.name) === i)
   requireCascade(session, what, users, cascade)
@@ -164,12 +197,13 @@ function* usersOfTypes(session: Session, going: Going, typeWords: (type: number)
   const { catalog } = session
   const isPart = going.column
   const columns = [...catalog.relations()]
-    .filter((r) => r.relkind !== 'i' && r.view === undefined)
+    .filter((r) => r.relkind !== 'i' && r.view === undefined && !going.along?.has(r.oid))
     .flatMap((r) => r.columns.filter((c) => !c.dropped && isPart(c.type)).map((c) => ({ r, c })))
   const isArray = (type: number) => Number(isTrueArray(session.types.types.type(type)))
   for (const { r, c } of columns.sort((a, b) => isArray(b.c.type) - isArray(a.c.type))) {
     const name = `column ${c.name} of ${r.relkind === 'c' ? 'composite ' : ''}${describeRelation(session, r)}`
     const drop = function* (): Dropping {
+      yield* lockRelation(session, r.oid)
       const now = session.catalog.relation(r.oid)
       if (now !== undefined) yield* dropColumn(session, now, c.name, true)
     }
@@ -178,6 +212,7 @@ function* usersOfTypes(session: Session, going: Going, typeWords: (type: number)
       if (going.in(v.view) === name) yield* withReaders(session, going, v, name)
   }
   for (const f of catalog.functions()) {
+    if (isConstructor(f) || going.along?.has(f.oid)) continue
     const type = [...f.args.map((a) => a.type), f.result].find(isPart)
     const drop = function* (): Dropping {
       const now = session.catalog.function(f.oid)
@@ -185,9 +220,11 @@ function* usersOfTypes(session: Session, going: Going, typeWords: (type: number)
     }
     if (type !== undefined) yield { name: functionWords(session, f), needs: typeWords(type), drop }
   }
-  for (const t of catalog.types())
-    if (t.form === 'domain' && isPart(t.base!))
-      yield { name: typeWords(t.oid), needs: typeWords(t.base!), drop: () => dropTypeWithUsers(session, t, true) }
+  for (const t of catalog.types()) {
+    const inner = t.base ?? t.subtype
+    if (inner !== undefined && isPart(inner) && !going.along?.has(t.oid))
+      yield { name: typeWords(t.oid), needs: typeWords(inner), drop: () => dropTypeWithUsers(session, t, true) }
+  }
 }
 
 function* usersOf(session: Session, going: Going, seen = new Set<number>()): Iterable<User> {

@@ -32,3 +32,25 @@ insert into shirt values ('m', '{m}')
 
 select * from shirt order by size
 
+set client_min_messages = warning; create schema kinds; create type kinds.e as enum ('a'); create type kinds.pair as (a int); create table item (a int)
+
+create table holder (id int, e kinds.e, p kinds.pair, i item); insert into holder values (1, 'a', '(1)', '(1)')
+
+drop table item
+
+drop table item cascade; drop schema kinds cascade; select * from holder
+
+create type word as enum ('a'); create table checked (a text check (a::word = 'a'))
+
+drop type word
+
+create type words as range (subtype = word); alter table checked add w words
+
+drop type word cascade; insert into checked values ('b') returning *
+
+create unique index by_id on holder (id); create table referring (id int references holder (id))
+
+drop index by_id
+
+drop index by_id cascade; insert into referring values (2)
+

@@ -203,6 +203,8 @@ export interface Rule {
 export interface SequenceInfo {
   readonly type: number
   readonly start: string
+  /** What its present storage begins with, after a RESTART. */
+  readonly restart?: string
   readonly increment: string
   readonly min: string
   readonly max: string

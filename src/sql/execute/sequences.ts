@@ -88,16 +88,6 @@ export class Sequences {
     this.#write(relation.storage, value, called)
   }
 
-  /** Gives fresh storage its first value. */
-  begin(tx: Transaction, storage: number, value: bigint): void {
-    if (this.#cluster !== undefined) {
-      tx.put(sequenceKey(storage), encode(value, false))
-      return
-    }
-    this.#states.set(storage, { last: value, called: false, reserved: value })
-    this.#write(storage, value, false)
-  }
-
   /** Gives fresh storage what another has come to: a sequence's value, or a table's row ids. */
   *copy(
     session: { blocker: unknown; transaction(): Transaction },
@@ -170,7 +160,7 @@ export class Sequences {
     let state = this.#states.get(relation.storage)
     if (state === undefined) {
       const stored = this.#stored.get(relation.storage)
-      const start = BigInt(relation.sequence!.start)
+      const start = BigInt(relation.sequence!.restart ?? relation.sequence!.start)
       state =
         stored === undefined
           ? { last: start, called: false, reserved: start }
@@ -255,7 +245,7 @@ export class Sequences {
       const unused = own?.called && stored?.called && own.reserved === stored.value
       const first =
         stored === undefined
-          ? BigInt(info.start)
+          ? BigInt(info.restart ?? info.start)
           : stored.called
             ? advance(relation.name, info, unused ? own.last : stored.value)
             : stored.value

@@ -54,3 +54,11 @@ drop index by_id
 
 drop index by_id cascade; insert into referring values (2)
 
+create table counted (id serial primary key)
+
+truncate counted restart identity; insert into counted default values
+
+insert into counted select from generate_series(1, 40)
+
+alter sequence counted_id_seq restart 500; select nextval('counted_id_seq')
+

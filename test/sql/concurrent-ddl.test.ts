@@ -82,6 +82,11 @@ for (const where of ['alone', 'in a cluster'])
 
     if (cluster === undefined) return
 
+    test('a sequence is dumped with what other nodes have given', async () => {
+      await here.script("create sequence q; select nextval('q'), nextval('q')")
+      assert.equal(await value(there, 'select is_called and last_value >= 2 from q'), true)
+    })
+
     test('a node that was not told of a name does not give it again', async () => {
       await here.script(schema)
       await cluster.transferLeader('t', 1)

@@ -119,7 +119,24 @@ export class Sequences {
     }
   }
 
-  /** last_value and is_called, as SELECT … FROM the sequence shows them. */
+  /**
+   * last_value and is_called, as SELECT … FROM the sequence shows them and dumps write them: no node has given a later value.
+   * May suspend the statement.
+   */
+  reached(x: Execution, relation: RelationDescriptor): { last: number | bigint; called: boolean } {
+    if (this.#cluster === undefined) return this.current(relation)
+    const step = x.tx.getLatest(sequenceKey(relation.storage))
+    if (step === WAIT) {
+      x.blocker = x.tx.blocker
+      x.suspend(WAIT)
+    }
+    if (step !== ROW) return this.current(relation)
+    const { value, called } = foundBy(x.tx)
+    const own = this.#states.get(relation.storage)
+    return { last: safe(called && own?.reserved === value ? own.last : value), called }
+  }
+
+  /** The same, as far as this node knows. */
   current(relation: RelationDescriptor): { last: number | bigint; called: boolean } {
     const state = this.#state(relation)
     return { last: safe(state.last), called: state.called }
@@ -280,10 +297,7 @@ export class Sequences {
           await tx.blocker!.ready()
           read = tx.getLatest(key)
         }
-        const { slab, valueStart, valueEnd } = tx.found
-        const stored =
-          read === ROW ? decode(Buffer.from(slab.bytes.subarray(valueStart, valueEnd)).toString()) : undefined
-        const { value, called } = next(stored)
+        const { value, called } = next(read === ROW ? foundBy(tx) : undefined)
         tx.put(key, encode(value, called))
         while (tx.commit() === WAIT) await tx.blocker!.ready()
         return
@@ -310,8 +324,8 @@ function encode(value: bigint, called: boolean): Uint8Array {
   return Buffer.from(`${value} ${called ? 't' : 'f'}`)
 }
 
-function decode(text: string): Stored {
-  const [value, called] = text.split(' ')
+function foundBy({ found: { slab, valueStart, valueEnd } }: Transaction): Stored {
+  const [value, called] = Buffer.from(slab.bytes.subarray(valueStart, valueEnd)).toString().split(' ')
   return { value: BigInt(value), called: called === 't' }
 }
 

@@ -114,13 +114,21 @@ export class SystemScan extends Operator {
   }
   require(): void {}
   open(x: Execution): void {
+    // A sequence's row may have to be waited for, which only `next` can.
+    this.#unread = x.session.catalog.relation(this.relation)?.sequence !== undefined
+    if (!this.#unread) this.#read(x)
+  }
+  #unread = false
+  #read(x: Execution): void {
     const all = systemRows(x, this.relation)
     this.#rows =
       this.lookup === undefined ? all : indexed(all, this.lookup.column, this.lookup.type, this.lookup.value(x))
     this.#at = 0
     this.#held = false
+    this.#unread = false
   }
   next(x: Execution): Step {
+    if (this.#unread) this.#read(x)
     for (;;) {
       if (!this.#held) {
         if (this.#at >= this.#rows.length) return END
@@ -156,7 +164,7 @@ function systemRows(x: Execution, oid: number): readonly (readonly Value[])[] {
   const relation = systemRelation(oid)
   const sequence = relation === undefined ? x.session.catalog.relation(oid) : undefined
   if (sequence?.sequence !== undefined) {
-    const { last, called } = x.session.sequences.current(sequence)
+    const { last, called } = x.session.sequences.reached(x, sequence)
     return [[last, 0, called]]
   }
   if (relation?.rows === undefined) throw new DbError('undefined_table', `relation with OID ${oid} does not exist`)

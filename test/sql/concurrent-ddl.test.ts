@@ -80,6 +80,16 @@ for (const where of ['alone', 'in a cluster'])
       await tx.commit()
     })
 
+    test('what was built after a snapshot does not seem empty to it', async () => {
+      for (const ddl of ['create unique index on t (v)', 'alter table t drop constraint t_pkey']) {
+        await here.script(`${schema}; create table other ()`)
+        await using tx = await here.begin({ isolation: 'repeatable read' })
+        await tx.script('set local enable_seqscan = off; table other')
+        await there.query(ddl)
+        await assert.rejects(tx.query('select * from t where v = 1'), { code: 'serialization_failure' })
+      }
+    })
+
     if (cluster === undefined) return
 
     test('a sequence is dumped with what other nodes have given', async () => {

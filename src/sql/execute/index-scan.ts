@@ -82,6 +82,7 @@ export class IndexScan extends BatchedScan {
   }
 
   open(x: Execution): void {
+    x.session.requireFilled((this.options.index ?? this.options.access).descriptor)
     this.prepare()
     this.close()
     this.#pseudo = this.wantsPseudo

@@ -86,6 +86,7 @@ export class NeighbourScan extends TableScan {
   }
 
   open(x: Execution): void {
+    x.session.requireFilled(this.options.index.descriptor)
     this.prepare()
     this.close(x)
     this.#query = undefined

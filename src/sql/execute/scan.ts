@@ -195,6 +195,7 @@ export class SeqScan extends BatchedScan {
     this.prepare()
     this.#pseudo = this.wantsPseudo
     const { access, remote } = this.options
+    x.session.requireFilled(access.descriptor)
     this.#gathers = remote?.gathers === true
     this.gathered = undefined
     const program = remote === undefined || remote.empty ? undefined : () => remote.program(x)

@@ -67,6 +67,8 @@ export interface ExecutionSession extends SystemSession {
   readonly workMemory: number
   /** The transaction commits only if the table's definition is still the one that is known now. */
   relyOn(table: number): void
+  /** Raises serialization_failure for a table or an index that was built after the transaction's snapshot. */
+  requireFilled(relation: RelationDescriptor): void
   notice(message: string, severity?: string): void
   /** Registered after `currval`/`lastval` need them. */
   noteSequence(sequence: number, value: number | bigint): void

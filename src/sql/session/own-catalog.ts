@@ -8,7 +8,9 @@
  *
  * Not here: writing the changes to the store (session.ts), who may change what (ddl/claims.ts).
  */
+import { DbError } from '../../base/index.ts'
 import type { Catalog, Change } from '../catalog/catalog.ts'
+import type { RelationDescriptor } from '../catalog/descriptors.ts'
 
 export class OwnCatalog {
   readonly #everybodys: () => Catalog
@@ -16,6 +18,8 @@ export class OwnCatalog {
   /** `#laid` is this with the changes over it. */
   #base: Catalog | undefined
   #laid: Catalog | undefined
+  /** Everybody's when the transaction took a snapshot that lasts. */
+  #atSnapshot: Catalog | undefined
 
   constructor(everybodys: () => Catalog) {
     this.#everybodys = everybodys
@@ -49,7 +53,24 @@ export class OwnCatalog {
     this.#laid = undefined
   }
 
+  noteSnapshot(): void {
+    this.#atSnapshot ??= this.#everybodys()
+  }
+
+  /** Raises serialization_failure for an index or a table that others have filled after the snapshot: it would seem empty. */
+  requireFilled({ oid, name, storage, index }: RelationDescriptor): void {
+    const then = this.#atSnapshot
+    if (then === undefined || then.relation(oid)?.storage === storage) return
+    // A new table did have no rows then; what we have filled ourselves we see.
+    if (then.relation(index?.table ?? oid) === undefined || this.#everybodys().relation(oid)?.storage !== storage)
+      return
+    throw new DbError('serialization_failure', `could not serialize access due to concurrent rebuilding of "${name}"`, {
+      hint: 'The transaction might succeed if retried.',
+    })
+  }
+
   clear(): void {
+    this.#atSnapshot = undefined
     if (this.#changes.length > 0) this.#changes = []
     this.#base = undefined
     this.#laid = undefined

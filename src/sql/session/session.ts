@@ -530,6 +530,7 @@ export class Session implements SqlSession, ExecutionSession {
   startStatement(): void {
     const tx = this.transaction()
     tx.startStatement()
+    if (tx.isolation !== 'read committed') this.#own.noteSnapshot()
     // A transaction of one statement began with it.
     const micros = this.block === 'none' && tx.statement === 1 ? tx.startMicros : this.clock.wallMicros()
     ;(this.types as { statementMicros: number }).statementMicros = micros - microsTo2000
@@ -601,6 +602,10 @@ export class Session implements SqlSession, ExecutionSession {
     const { sync } = this.database
     const storage = !sync || this.#own.changes.some((c) => c.oid === table) ? 0 : this.catalog.relation(table)?.storage
     if (storage) this.tx!.require(fenceKey(storage), sync!.fenceOf(table))
+  }
+
+  requireFilled(relation: RelationDescriptor): void {
+    this.#own.requireFilled(relation)
   }
 
   /** Work that others have planned on the former definition of the table must not commit; nor ours, if it is not that. */

@@ -108,4 +108,12 @@ for (const where of ['alone', 'in a cluster'])
       await refused
       cut.heal()
     })
+
+    test('temporary tables of a node that has crashed leave nothing that is in the way', async () => {
+      await here.script(`${schema}; create function g() returns trigger language plpgsql as 'begin end';
+        create temp table x (a int); create trigger g after insert on x execute function g()`)
+      await cluster.crash(2)
+      await cluster.restart(2)
+      await here.script('alter table t drop v; drop function g')
+    })
   })

@@ -238,19 +238,32 @@ export class Database implements SqlDatabase {
 
   /** Temporary relations of sessions that are gone: their node stopped before it could drop them. */
   async #dropLeftovers(stored: readonly StoredChange[]): Promise<void> {
-    const temporary = stored.filter((s) => s.descriptor?.kind === 'schema' && this.#isOwnTemporary(s.descriptor.name))
-    const schemas = new Set(temporary.map((s) => s.oid))
-    const left = stored.filter(
-      ({ descriptor: d }) => d?.kind === 'relation' && d.persistence === 't' && schemas.has(d.schema),
+    for (const { database, oid, descriptor } of stored)
+      if (descriptor?.kind === 'schema' && this.#isOwnTemporary(descriptor.name))
+        await new Promise<void>((done) => this.dropTemporary(database, oid, done))
+  }
+
+  /** Drops a session's schema with all that is in it or hangs on that. Nobody else uses it: there is no transaction. */
+  dropTemporary(database: number, schema: number, done = () => {}): void {
+    const catalog = this.#catalogs.get(database) ?? Catalog.empty(database)
+    const inside = [...catalog.relations(), ...catalog.types(), ...catalog.functions()].filter(
+      (d) => d.schema === schema,
     )
-    if (left.length + temporary.length === 0) return
-    const gone = [...left, ...temporary].map((s) => ({ ...s, descriptor: undefined }))
-    await this.#writeNow(gone)
-    for (const database of new Set(gone.map((g) => g.database)))
-      this.install(
-        database,
-        gone.filter((g) => g.database === database),
-      )
+    const relations = inside.filter((d) => d.kind === 'relation')
+    const parts = relations.flatMap((r) => [...catalog.triggersOf(r.oid), catalog.statistics(r.oid) ?? []].flat())
+    const oids = new Set([...inside, ...parts].map((d) => d.oid))
+    const comments = [...catalog.comments()].filter((c) => oids.has(c.oid))
+    const changes = [...inside, ...parts, ...comments, { kind: 'schema', oid: schema } as const].map(
+      (d): Change => ({ kind: d.kind, oid: d.oid, sub: 'sub' in d ? d.sub : 0, descriptor: undefined }),
+    )
+    const set = this.store.builder()
+    for (const change of changes) set.delete(keyOf({ ...change, database }))
+    this.store.commit(set, 0, () => {
+      this.install(database, changes)
+      this.reclaim(relations.map((r) => r.storage).filter((storage) => storage !== 0))
+      this.sync?.refreshSoon()
+      done()
+    })
   }
 
   /** Other nodes' sessions may live. */
@@ -258,16 +271,6 @@ export class Database implements SqlDatabase {
     const process = Number(/^pg_temp_(\d+)$/.exec(schema)?.[1] ?? -1)
     const first = this.cluster === undefined ? 0 : this.cluster.nodeId * processesPerNode
     return process >= first && (this.cluster === undefined || process < first + processesPerNode)
-  }
-
-  #writeNow(changes: readonly StoredChange[]): Promise<void> {
-    const set = this.store.builder()
-    for (const c of changes) {
-      const key = keyOf(c)
-      if (c.descriptor === undefined) set.delete(key)
-      else set.put(key, encodeDescriptor(c.descriptor))
-    }
-    return new Promise((resolve) => this.store.commit(set, 0, resolve))
   }
 
   knows(database: number): boolean {

@@ -739,32 +739,8 @@ export class Session implements SqlSession, ExecutionSession {
 
   dropTemporary(): void {
     if (this.temporarySchema === 0) return
-    const { catalog } = this
-    const changes: Change[] = []
-    const storages: number[] = []
-    const set = this.database.store.builder()
-    for (const f of catalog.functions())
-      if (f.schema === this.temporarySchema)
-        changes.push({ kind: 'function', oid: f.oid, sub: 0, descriptor: undefined })
-    for (const r of catalog.relations()) {
-      if (r.schema !== this.temporarySchema) continue
-      changes.push({ kind: 'relation', oid: r.oid, sub: 0, descriptor: undefined })
-      if (r.rowType !== 0) {
-        changes.push({ kind: 'type', oid: r.rowType, sub: 0, descriptor: undefined })
-        const array = catalog.type(r.rowType)?.array
-        if (array) changes.push({ kind: 'type', oid: array, sub: 0, descriptor: undefined })
-      }
-      if (r.storage !== 0) storages.push(r.storage)
-    }
-    changes.push({ kind: 'schema', oid: this.temporarySchema, sub: 0, descriptor: undefined })
-    for (const c of changes) set.delete(descriptorKey(this.databaseOid, c.kind, c.oid, c.sub))
+    this.database.dropTemporary(this.databaseOid, this.temporarySchema)
     this.temporarySchema = 0
-    const { databaseOid, database } = this
-    database.store.commit(set, 0, () => {
-      database.install(databaseOid, changes)
-      database.reclaim(storages)
-      database.sync?.refreshSoon()
-    })
   }
 }
 

@@ -89,8 +89,10 @@ export class EmbeddedChannel implements Channel {
   readonly #session: SqlSession
   readonly #prepared = new TextCache<Prepared>(200, 500_000)
   broken = false
-  /** Why the session has ended itself. */
+  /** Why the session is over. */
   #reason: DbError | undefined
+  /** What a statement has waited for last. */
+  #wait: Promise<void> | undefined
   onMessage: (message: Message) => void = () => {}
   onBroken: (error: Error) => void = () => {}
 
@@ -111,7 +113,7 @@ export class EmbeddedChannel implements Channel {
         this.broken = true
         this.#reason = error
         // Perhaps a statement of its own asks for that.
-        void io.tasks.yield().then(() => this.#session.close())
+        void io.tasks.yield().then(() => this.#end())
         this.onBroken(error)
       },
     }
@@ -123,8 +125,10 @@ export class EmbeddedChannel implements Channel {
 
   /** Awaits what a step says. */
   async #settle(step: Step, ready: () => Promise<void>): Promise<void> {
-    if (step === WAIT) await ready()
-    else if (step !== END && step !== ROW) await this.#io.tasks.yield()
+    if (step === WAIT) {
+      this.#wait = ready()
+      await this.#wait
+    } else if (step !== END && step !== ROW) await this.#io.tasks.yield()
     this.#requireLive()
   }
 
@@ -135,6 +139,7 @@ export class EmbeddedChannel implements Channel {
 
   /** Runs a portal to its end, or to its row limit. */
   async #run(portal: Portal, sink: RowSink, maxRows: number): Promise<Step> {
+    this.#requireLive()
     for (;;) {
       const step = portal.run(sink, maxRows)
       if (step === END || step === ROW) return step
@@ -192,6 +197,7 @@ export class EmbeddedChannel implements Channel {
   }
 
   #bind(text: string, values: readonly unknown[]): Portal {
+    this.#requireLive()
     const prepared = this.#prepare(text)
     const types = prepared.parameterTypes
     if (values.length !== types.length) {
@@ -326,6 +332,7 @@ export class EmbeddedChannel implements Channel {
     let over = false
     const guarded = async <T>(body: () => Promise<T>): Promise<T> => {
       try {
+        this.#requireLive()
         return await body()
       } catch (error) {
         over = true
@@ -387,6 +394,14 @@ export class EmbeddedChannel implements Channel {
   async close(): Promise<void> {
     if (this.broken) return
     this.broken = true
+    this.#reason = new DbError('connection_does_not_exist', 'the session is over')
+    await this.#end()
+  }
+
+  /** A commit on its way to the log cannot be taken back, and is waited for; other waits are cancelled. */
+  async #end(): Promise<void> {
+    this.#session.cancel()
+    await this.#wait?.catch(() => {})
     this.#session.close()
   }
 }

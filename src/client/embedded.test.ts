@@ -8,6 +8,7 @@ import { nodeIo } from '../io/node/index.ts'
 import { openDatabase } from '../node/index.ts'
 import { PgServer } from '../wire/index.ts'
 import { clientConformance } from './client.conformance.ts'
+import { EmbeddedChannel } from './embedded-channel.ts'
 import { open } from './open.ts'
 
 const directory = mkdtempSync(join(tmpdir(), 'lattice-embedded-'))
@@ -41,4 +42,26 @@ test('a directory keeps what was committed, and serves one process at a time', a
   }
   await using again = await open(path)
   assert.deepEqual((await again.query('select a from t order by a')).rows, [{ a: 1 }, { a: 2 }])
+})
+
+test('a script is there whole or not at all, whenever its session is closed', async () => {
+  const io = nodeIo({ logLevel: 'warn' })
+  const opened = await openDatabase({ io, directory: join(directory, 'closed') })
+  cleanups.push(() => opened.close().then(() => io.stop()))
+  const connect = () => new EmbeddedChannel(io, opened.database, 'lattice', 'lattice', '')
+  const other = connect()
+  await other.script('create table t (a int)')
+  for (let turns = 0; turns < 20; turns++) {
+    const session = connect()
+    const work = `insert into t values (1); create table n as values (1); insert into t values (-1)`
+    const running = session.script(work).catch(() => {})
+    for (let i = 0; i < turns; i++) await undefined
+    await session.close()
+    await running
+    await other.script('create table if not exists n as values (1); insert into n values (2)')
+    const [{ rows }] = await other.script(
+      'select coalesce(sum(a), 0) as sum, (select count(*) from n) from t; drop table n',
+    )
+    assert.deepEqual(rows, [{ sum: 0, count: 2 }])
+  }
 })

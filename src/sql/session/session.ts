@@ -620,6 +620,8 @@ export class Session implements SqlSession, ExecutionSession {
 
   #ended(committed: boolean): void {
     const [made, dropped] = [this.#madeStorages, this.#droppedStorages]
+    // It may be in the log though its statement was given up.
+    const kept = (this.tx?.commitTimestamp ?? 0) > 0
     this.local?.ended()
     if (committed && this.tx !== undefined) this.noteSeen(Math.max(this.tx.snapshot, this.tx.commitTimestamp))
     this.tx = undefined
@@ -644,7 +646,7 @@ export class Session implements SqlSession, ExecutionSession {
     } else {
       this.settings.rollback()
       this.notifications.rollbackTo({ listens: 0, sent: 0 })
-      if (made.length > 0) this.database.sequences.drop(made)
+      if (made.length > 0 && !kept) this.database.sequences.drop(made)
     }
     this.portals.end(committed)
     this.advisory.releaseSince(0)

@@ -7,6 +7,7 @@
  *
  * Not here: pooling, transactions, parameter syntax.
  */
+import { DbError } from '../base/index.ts'
 import type { FieldInfo, Message } from './client.ts'
 
 /** A finished statement. Rows are what the row maker made. */
@@ -57,4 +58,11 @@ export interface Channel {
   /** Asks for the running statement to fail with query_canceled. Never throws. */
   cancel(): void
   close(): Promise<void>
+}
+
+/** Errors after which a prepared statement is made anew and tried once more. */
+export function isStale(error: unknown): boolean {
+  if (!(error instanceof DbError)) return false
+  if (error.code === 'invalid_sql_statement_name') return true
+  return error.code === 'feature_not_supported' && error.message.includes('cached plan')
 }

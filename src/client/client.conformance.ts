@@ -315,6 +315,14 @@ function suites(open: () => Promise<Client>): void {
     await db.query('delete from conformance')
   })
 
+  test('a query goes on working when its table has got a column', async () => {
+    const columns = async () => (await db.query('select * from conformance where id = $1', [1])).fields.length
+    assert.equal(await columns(), 4)
+    await db.query('alter table conformance add more int')
+    assert.equal(await columns(), 5)
+    await db.query('alter table conformance drop more')
+  })
+
   test('LISTEN as an async iterator', async () => {
     await using news = await db.listen('Some news')
     await db.query(`notify "Some news", 'first'`)

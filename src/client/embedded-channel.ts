@@ -8,7 +8,7 @@ import { asDbError, DbError, END, ROW, type Step, TextCache, WAIT } from '../bas
 import type { Io } from '../io/index.ts'
 import type { Field, Portal, Prepared, RowSink, SqlDatabase, SqlSession } from '../sql/session-api.ts'
 import type { Type, Value } from '../sql/types/type.ts'
-import type { Channel, ChannelCopyIn, ChannelCursor, StatementResult } from './channel.ts'
+import { type Channel, type ChannelCopyIn, type ChannelCursor, isStale, type StatementResult } from './channel.ts'
 import type { FieldInfo, Message } from './client.ts'
 import { RowMaker } from './rows.ts'
 import { formatValue, parserOf } from './values.ts'
@@ -198,7 +198,16 @@ export class EmbeddedChannel implements Channel {
 
   #bind(text: string, values: readonly unknown[]): Portal {
     this.#requireLive()
-    const prepared = this.#prepare(text)
+    try {
+      return this.#bindTo(this.#prepare(text), values)
+    } catch (error) {
+      // Its columns have changed, and nobody was told of the old ones.
+      if (!isStale(error) || !this.#prepared.delete(text)) throw error
+      return this.#bindTo(this.#prepare(text), values)
+    }
+  }
+
+  #bindTo(prepared: Prepared, values: readonly unknown[]): Portal {
     const types = prepared.parameterTypes
     if (values.length !== types.length) {
       throw new DbError(

@@ -13,7 +13,7 @@ import { DbError, TextCache } from '../base/index.ts'
 import { ByteWriter } from '../encoding/index.ts'
 import type { Io, Socket } from '../io/index.ts'
 import * as wire from '../wire/index.ts'
-import type { Channel, ChannelCopyIn, ChannelCursor, StatementResult } from './channel.ts'
+import { type Channel, type ChannelCopyIn, type ChannelCursor, isStale, type StatementResult } from './channel.ts'
 import type { FieldInfo, Message } from './client.ts'
 import type { RemoteAddress } from './connection-string.ts'
 import { Exchange } from './exchange.ts'
@@ -34,13 +34,6 @@ const piecesAhead = 256
 interface PreparedStatement {
   readonly name: string
   readonly parameterTypes: readonly number[]
-}
-
-/** Errors after which a prepared statement is made anew and tried once more. */
-function isStale(error: unknown): boolean {
-  if (!(error instanceof DbError)) return false
-  if (error.code === 'invalid_sql_statement_name') return true
-  return error.code === 'feature_not_supported' && error.message.includes('cached plan')
 }
 
 export class RemoteChannel implements Channel {

@@ -40,6 +40,9 @@ export async function copyRows(
   let count = 0
   let bytes = 0
   const send = async () => {
+    // A cancel that comes while rows are being made finds no statement at work.
+    if (options.signal?.aborted)
+      throw new DbError('query_canceled', 'canceled between rows', { cause: options.signal.reason })
     bytes += out.length
     await copy.write(out.copy())
     out.reset()

@@ -323,6 +323,29 @@ function suites(open: () => Promise<Client>): void {
     await db.query('alter table conformance drop more')
   })
 
+  test('a cursor says when its commit fails', async () => {
+    await db.query('alter table conformance add constraint late unique (name) initially deferred')
+    const rows = db.cursor("insert into conformance values (1, 'a'), (2, 'a') returning id")
+    await assert.rejects(
+      async () => {
+        for await (const _ of rows);
+      },
+      { code: 'unique_violation' },
+    )
+    await db.query('alter table conformance drop constraint late')
+  })
+
+  test('bulkInsert heeds a signal that comes while it waits for rows', async () => {
+    const controller = new AbortController()
+    function* rows() {
+      controller.abort()
+      yield { id: 1 }
+    }
+    await assert.rejects(db.bulkInsert('conformance', rows(), { signal: controller.signal }), {
+      code: 'query_canceled',
+    })
+  })
+
   test('LISTEN as an async iterator', async () => {
     await using news = await db.listen('Some news')
     await db.query(`notify "Some news", 'first'`)

@@ -95,7 +95,8 @@ export interface Queryable {
 
   /**
    * Inserts many rows by COPY: all of them or, when one fails, none. `table` is a name as it stands in the catalog,
-   * with a schema in front of a dot if need be. Answers the number of rows.
+   * with a schema in front of a dot if need be. Answers the number of rows. In a transaction `rows` must not come from
+   * that transaction, which does one thing at a time and would wait for itself.
    */
   bulkInsert(
     table: string,

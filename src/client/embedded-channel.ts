@@ -305,7 +305,7 @@ export class EmbeddedChannel implements Channel {
       },
       close: async () => {
         portal?.close()
-        await this.#sync()
+        await this.#sync().catch(fail)
       },
     }
   }

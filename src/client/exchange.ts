@@ -64,9 +64,11 @@ export class Exchange {
     this.mark('error')
   }
 
-  lost(error: Error): void {
+  lost(error: DbError): void {
     this.ended = true
-    this.#lost = this.error ?? error
+    // For those, too, who are not waiting now: a COPY that is cut off has not come to its end.
+    this.error ??= error
+    this.#lost = this.error
     const waiting = this.#waiting
     this.#waiting = undefined
     waiting?.reject(this.#lost)

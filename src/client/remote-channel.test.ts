@@ -1,15 +1,19 @@
 /** What only a remote client has: TLS modes, passwords, several hosts, lost connections. Statements are canned. */
 import assert from 'node:assert/strict'
+import { once } from 'node:events'
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { type AddressInfo, createServer, type Socket } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { after, before, test } from 'node:test'
+import { after, before, type TestContext, test } from 'node:test'
 import { nodeIo } from '../io/node/index.ts'
 import { issueAuthority, issueCertificate, makeVerifier } from '../security/index.ts'
 import { PgServer } from '../wire/index.ts'
 import { FakeDatabase } from '../wire/pg/fake-database.fixture.ts'
+import { parseConnectionString } from './connection-string.ts'
 import { openRemote } from './open-remote.ts'
 import { RawSession } from './raw-session.ts'
+import { RemoteChannel } from './remote-channel.ts'
 
 const quiet = { debug() {}, info() {}, warn() {}, error() {}, child: () => quiet }
 const io = nodeIo({ log: quiet })
@@ -107,4 +111,44 @@ test('a raw session shows text and notices', async () => {
   assert.deepEqual(notices, ['NOTICE hear, hear'])
   assert.equal(session.setting('server_version'), '15.0')
   await session.close()
+})
+
+/** A channel whose server answers its start, and then says what the test makes it say. */
+async function scripted(t: TestContext) {
+  const server = createServer().listen(0, '127.0.0.1')
+  await once(server, 'listening')
+  const { port } = server.address() as AddressInfo
+  const connecting = RemoteChannel.connect(
+    io,
+    parseConnectionString(`postgres://ada@127.0.0.1:${port}/d?sslmode=disable`),
+  )
+  const [socket] = (await once(server, 'connection')) as [Socket]
+  server.close()
+  t.after(() => socket.destroy())
+  const say = (type: string, body: string) =>
+    socket.write(`${type}\0\0\0${String.fromCharCode(4 + body.length)}${body}`)
+  await once(socket, 'data')
+  say('Z', 'I')
+  return { channel: await connecting, socket, say }
+}
+
+test('a COPY that is cut off while nobody waits for it has not come to its end', async (t) => {
+  const { channel, socket, say } = await scripted(t)
+  const begun = channel.copyOut('copy')
+  say('H', '\0\0\0')
+  const copy = await begun
+  socket.end()
+  await new Promise((resolve) => (channel.onBroken = resolve))
+  await assert.rejects(copy.next(0), { code: 'connection_failure' })
+})
+
+test('a script that asks for COPY data is refused without a Sync, whose answer would be one too many', async (t) => {
+  const { channel, socket, say } = await scripted(t)
+  const script = channel.script('copy')
+  await once(socket, 'data')
+  say('G', '\0\0\0')
+  const [sent] = await once(socket, 'data')
+  say('Z', 'I')
+  await script
+  assert.ok(String(sent).endsWith('STDIN\0'))
 })

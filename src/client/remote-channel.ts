@@ -264,13 +264,14 @@ export class RemoteChannel implements Channel {
   }
 
   /** Runs an exchange to its end. A statement that turns out to be a COPY is refused: it has its own methods. */
-  async #through(exchange: Exchange): Promise<void> {
+  async #through(exchange: Exchange, simple = false): Promise<void> {
     for (let mark = await exchange.next(); mark !== 'ready'; mark = await exchange.next()) {
       exchange.copied.length = 0
       this.#resume()
       if (mark === 'copyIn') {
         wire.writeCopyFail(this.#out, 'use copyIn for COPY FROM STDIN')
-        wire.writeBare(this.#out, frontend.sync)
+        // A simple query ends by itself: a second ReadyForQuery would be taken for the next statement's.
+        if (!simple) wire.writeBare(this.#out, frontend.sync)
         this.#flush()
       }
     }
@@ -300,7 +301,7 @@ export class RemoteChannel implements Channel {
   async script(text: string, manner: RowManner = 'objects'): Promise<StatementResult[]> {
     wire.writeQuery(this.#out, text)
     const exchange = this.#begin(manner)
-    await this.#through(exchange)
+    await this.#through(exchange, true)
     return exchange.results
   }
 
@@ -349,7 +350,8 @@ export class RemoteChannel implements Channel {
         wire.writeBare(out, frontend.sync)
         if (exchange === undefined) exchange = this.#begin()
         else this.#flush()
-        while ((await exchange.next()) !== 'ready') {}
+        // Sync commits, which may fail.
+        await exchange.toEnd()
       },
     }
   }

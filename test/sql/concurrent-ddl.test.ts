@@ -97,6 +97,11 @@ for (const where of ['alone', 'in a cluster'])
       assert.equal(await value(there, 'select is_called and last_value >= 2 from q'), true)
     })
 
+    test('nodes that alter a table at the same moment take turns', async () => {
+      await here.script(schema)
+      await Promise.all(cluster.nodes.map((n) => cluster.connect(n).script(`alter table t add c${n} int`)))
+    })
+
     test('a node that was not told of a name does not give it again', async () => {
       await here.script(schema)
       await cluster.transferLeader('t', 1)

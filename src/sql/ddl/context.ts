@@ -1,6 +1,6 @@
 /** What DDL commands share: names, locks, new objects' ids, and expressions bound over a table's columns. */
 import { DbError, type Step, WAIT } from '../../base/index.ts'
-import { accessExclusive } from '../../transaction/index.ts'
+import { accessExclusive, forUpdate, share } from '../../transaction/index.ts'
 import { functionRow } from '../bind/calls.ts'
 import { coerceBoolean } from '../bind/coerce.ts'
 import { type BindContext, ParameterTypes } from '../bind/context.ts'
@@ -8,6 +8,7 @@ import { bindExpr } from '../bind/expression.ts'
 import { lookUpRelation, relationEntry } from '../bind/from.ts'
 import type { Clause } from '../bind/scope.ts'
 import { forEachChild, QueryScope } from '../bind/scope.ts'
+import { nameKey } from '../catalog/catalog-store.ts'
 import type { RelationDescriptor, SchemaDescriptor, TypeDescriptor } from '../catalog/descriptors.ts'
 import { creationSchema, requireSchema, typeIn } from '../catalog/names.ts'
 import type { Node } from '../parse/parser.ts'
@@ -48,7 +49,14 @@ export function* lockRelation(
   mode = accessExclusive,
   read = session.catalog,
 ): Generator<Step, void, void> {
-  yield* granted(session, () => session.transaction().lockTable(String(oid), mode))
+  const tx = session.transaction()
+  // Each node locks its own table first, and would then wait for the other's: they take turns at one place before. Not who
+  // has a lock already, for which the one whose turn it is may be waiting.
+  if (tx.asksOthers && mode > share && tx.store.tables.modesOf(session.owner, String(oid)) === 0) {
+    const turn = nameKey(session.databaseOid, 'relation', String(oid))
+    yield* granted(session, () => tx.lockRow(turn, forUpdate))
+  }
+  yield* granted(session, () => tx.lockTable(String(oid), mode))
   if (session.catalog.relation(oid) !== read.relation(oid)) throw new Outdated()
 }
 

@@ -19,6 +19,7 @@ import { nameOf } from '../catalog/layer.ts'
 import { parseAcl } from '../catalog/privileges.ts'
 import { usesOf } from '../catalog/system/dependencies.ts'
 import { awaited } from '../local/waiting.ts'
+import { lastOf } from '../session/catalog-sync.ts'
 import { firstUserOid } from '../types/oids.ts'
 import { type Command, granted, Outdated, type Session } from './context.ts'
 
@@ -33,7 +34,7 @@ export function* withClaims(session: Session, run: () => Command): Command {
     const found = committed()
     try {
       const result = yield* run()
-      const ours = new Claims(found, session.changes.slice(start.changes))
+      const ours = new Claims(found, lastOf(session.changes.slice(start.changes)))
       yield* lockWritten(session, ours)
       for (const key of ours.used) yield* granted(session, () => tx.lockTable(key, accessShare))
       for (const key of ours.dropped)
@@ -55,8 +56,12 @@ export function* withClaims(session: Session, run: () => Command): Command {
 function* lockWritten(session: Session, { written, names }: Claims): Generator<Step, void, void> {
   const tx = session.transaction()
   const { sync } = session.database
-  for (const text of [...written].sort()) {
+  const texts = [...written].sort()
+  for (const [i, text] of texts.entries()) {
     const key = textKey(text)
+    // The first has decided between commands that are alike; the others take one request.
+    if (i === 1 && tx.locksElsewhere(key))
+      yield* granted(session, () => tx.lockAhead(texts.map(textKey), forUpdate, false))
     yield* granted(session, () => tx.lockRow(key, forUpdate))
     if (sync === undefined) continue
     // Nothing is stored under a name, but a deletion has a timestamp, too: it tells a node that has missed this commit.

@@ -196,7 +196,7 @@ export class CatalogSync {
 }
 
 /** A transaction may change an object several times: what it comes to. */
-function lastOf(changes: readonly Change[]): Change[] {
+export function lastOf(changes: readonly Change[]): Change[] {
   const last = new Map<string, Change>()
   for (const change of changes) last.set(`${change.kind} ${change.oid} ${change.sub}`, change)
   return [...last.values()]

@@ -15,7 +15,7 @@ const meetings: readonly (readonly [first: string, second: string, outcome: stri
   [
     'create table n (a serial); insert into n values (1)',
     'create table if not exists n (a serial)',
-    'select count(*) = 1 from n',
+    "select count(*) = 1 from n, pg_class where relname = 'n'",
   ],
   ['alter table t rename to n', 'create sequence n', 'duplicate_table'],
   ['create schema n', 'create schema n', 'duplicate_schema'],
@@ -23,8 +23,16 @@ const meetings: readonly (readonly [first: string, second: string, outcome: stri
   ['create table n ()', 'create type n as enum ()', 'duplicate_object'],
   ['create function n() returns int return 1', 'create or replace function n() returns int return 2', 'select n() = 2'],
   ["alter type e add value 'b'", "alter type e add value 'c'", "select enum_range(null::e)::text = '{a,b,c}'"],
-  ['alter table t alter v type text', 'grant select on t to public', "select v || '' = '1' from t"],
-  ['grant select on t to public', 'truncate t', "select relacl is not null from pg_class where relname = 't'"],
+  [
+    'alter table t alter v type text',
+    'grant select on t to public',
+    "select v like '1' and relacl is not null from t, pg_class where relname = 't'",
+  ],
+  [
+    'grant select on t to public',
+    'truncate t',
+    "select relacl is not null and not exists (table t) from pg_class where relname = 't'",
+  ],
   ['drop table t', 'grant select on t to public', 'undefined_table'],
   ['drop table t', 'drop table if exists t', "select to_regclass('t') is null"],
   ['drop table t', "comment on table t is 'gone'", 'undefined_table'],
@@ -53,8 +61,13 @@ for (const where of ['alone', 'in a cluster'])
     const here = cluster?.connect(2) ?? (await open(':memory:'))
     const there = cluster?.connect(3) ?? here
     after(() => (cluster ?? here)[Symbol.asyncDispose]())
-    /** What was sent has come as far as it can. */
-    const stalled = () => cluster?.advance('100ms') ?? setImmediate()
+    /** Until a statement has ended, or waits for a lock. */
+    async function stalled(statement: Promise<unknown>): Promise<void> {
+      if (cluster !== undefined) return cluster.advance('100ms')
+      const ended = statement.then(() => true)
+      while (!(await value(here, 'select true from pg_locks where not granted')))
+        if (await Promise.race([ended, setImmediate(false)])) return
+    }
 
     for (const [first, second, outcome] of meetings)
       test(`${first} │ ${second}`, async () => {
@@ -65,7 +78,7 @@ for (const where of ['alone', 'in a cluster'])
           () => undefined,
           (e) => e.code,
         )
-        await stalled()
+        await stalled(error)
         await tx.commit()
         if (!outcome.startsWith('select')) return assert.equal(await error, outcome)
         assert.equal(await error, undefined)

@@ -61,7 +61,11 @@ for (const [kind, start] of [
     const original = await connect('original')
     await original.query(schema)
     await original.query('create temp table passing as select * from heap')
-    await admin.query('create database copy template original')
+    await original.query("begin; truncate heap; insert into heap values ('x'), ('y')")
+    const copied = admin.query('create database copy template original')
+    while ((await rows(original, 'select 1 from pg_locks where not granted')).length === 0) {}
+    await original.query('commit')
+    await copied
     await original.query('drop table passing')
     const copy = await connect('copy')
     for (const picture of pictures) {

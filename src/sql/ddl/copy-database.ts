@@ -64,6 +64,8 @@ export function* copyDatabase(session: Session, source: number, target: number):
       )
   // As others leave them: their definitions stay while they are locked.
   for (const r of catalog.relations()) if (r.relkind === 'r') yield* lockRelation(session, r.oid, share)
+  // With the rows of those that were waited for.
+  session.startStatement()
   const objects = [...objectsOf(session.database.catalog(source))]
   const old = { oid: new Set<number>(), storage: new Set<number>() }
   for (const { descriptor } of objects)

@@ -121,6 +121,8 @@ test('a row in another partition than the table begins in', async () => {
   await cluster.connect(here).query('alter table items add primary key (id)')
   await cluster.splitAt('items', 150)
   await cluster.transferLeader('items', leader)
+  // Nothing is left to look for: once the cut is noticed, the lock would come by a detour.
+  await count(cluster, here, 'items')
   cluster.partition([here], [there])
   await using tx = await cluster.connect(here).begin()
   await tx.query('create index items_v on items (v)')

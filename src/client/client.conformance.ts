@@ -315,6 +315,37 @@ function suites(open: () => Promise<Client>): void {
     await db.query('delete from conformance')
   })
 
+  test('a query goes on working when its table has got a column', async () => {
+    const columns = async () => (await db.query('select * from conformance where id = $1', [1])).fields.length
+    assert.equal(await columns(), 4)
+    await db.query('alter table conformance add more int')
+    assert.equal(await columns(), 5)
+    await db.query('alter table conformance drop more')
+  })
+
+  test('a cursor says when its commit fails', async () => {
+    await db.query('alter table conformance add constraint late unique (name) initially deferred')
+    const rows = db.cursor("insert into conformance values (1, 'a'), (2, 'a') returning id")
+    await assert.rejects(
+      async () => {
+        for await (const _ of rows);
+      },
+      { code: 'unique_violation' },
+    )
+    await db.query('alter table conformance drop constraint late')
+  })
+
+  test('bulkInsert heeds a signal that comes while it waits for rows', async () => {
+    const controller = new AbortController()
+    function* rows() {
+      controller.abort()
+      yield { id: 1 }
+    }
+    await assert.rejects(db.bulkInsert('conformance', rows(), { signal: controller.signal }), {
+      code: 'query_canceled',
+    })
+  })
+
   test('LISTEN as an async iterator', async () => {
     await using news = await db.listen('Some news')
     await db.query(`notify "Some news", 'first'`)

@@ -48,6 +48,8 @@ function identity(kind: Kind, oid: number, sub: number): Identity {
   return kind === 'comment' || kind === 'setting' ? `${oid}.${sub}` : oid
 }
 
+const isEnum: Test = (d) => d.kind === 'type' && d.form === 'enum'
+
 export class Catalog {
   /** Grows with every change; equal versions mean equal catalogs. */
   readonly version: number
@@ -82,6 +84,15 @@ export class Catalog {
     const tables: Record<Kind, Layer> = { ...this.#tables }
     for (const [kind, list] of byKind) tables[kind] = tables[kind].with(list)
     return new Catalog(this.databaseOid, this.version + 1, tables)
+  }
+
+  /** What makes this snapshot of an earlier one. */
+  *changesSince(earlier: Catalog): Iterable<Change> {
+    for (const kind of kinds)
+      for (const id of this.#tables[kind].differences(earlier.#tables[kind])) {
+        const [oid, sub = 0] = String(id).split('.').map(Number)
+        yield { kind, oid, sub, descriptor: this.#tables[kind].get(id) }
+      }
   }
 
   /** Whether the other snapshot has the same user functions and extensions, and the same enums and domains. */
@@ -142,6 +153,9 @@ export class Catalog {
   types(): Iterable<TypeDescriptor> {
     return this.#tables.type.values() as Iterable<TypeDescriptor>
   }
+  enums(): readonly TypeDescriptor[] {
+    return this.#tables.type.where(isEnum) as readonly TypeDescriptor[]
+  }
   functions(): Iterable<FunctionDescriptor> {
     return this.#tables.function.values() as Iterable<FunctionDescriptor>
   }
@@ -158,6 +172,9 @@ export class Catalog {
     return this.#tables.trigger.values() as Iterable<TriggerDescriptor>
   }
 
+  descriptor(kind: Kind, oid: number, sub: number): Descriptor | undefined {
+    return this.#tables[kind].get(identity(kind, oid, sub))
+  }
   relation(oid: number): RelationDescriptor | undefined {
     return this.#tables.relation.get(oid) as RelationDescriptor | undefined
   }

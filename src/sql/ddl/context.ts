@@ -1,6 +1,6 @@
 /** What DDL commands share: names, locks, new objects' ids, and expressions bound over a table's columns. */
 import { DbError, type Step, WAIT } from '../../base/index.ts'
-import { accessExclusive } from '../../transaction/index.ts'
+import { accessExclusive, forUpdate, share } from '../../transaction/index.ts'
 import { functionRow } from '../bind/calls.ts'
 import { coerceBoolean } from '../bind/coerce.ts'
 import { type BindContext, ParameterTypes } from '../bind/context.ts'
@@ -8,6 +8,7 @@ import { bindExpr } from '../bind/expression.ts'
 import { lookUpRelation, relationEntry } from '../bind/from.ts'
 import type { Clause } from '../bind/scope.ts'
 import { forEachChild, QueryScope } from '../bind/scope.ts'
+import { nameKey } from '../catalog/catalog-store.ts'
 import type { RelationDescriptor, SchemaDescriptor, TypeDescriptor } from '../catalog/descriptors.ts'
 import { creationSchema, requireSchema, typeIn } from '../catalog/names.ts'
 import type { Node } from '../parse/parser.ts'
@@ -26,12 +27,37 @@ export function contextOf(session: Session, text = ''): BindContext {
   return session.bindContext(text, new ParameterTypes([], false))
 }
 
-export function* lockRelation(session: Session, oid: number, mode = accessExclusive): Generator<Step, void, void> {
-  const tx = session.transaction()
-  while (tx.lockTable(String(oid), mode) === WAIT) {
-    session.blocker = tx.blocker
+/** What a command has read of the catalog holds no more: `withClaims` runs it again. */
+export class Outdated extends DbError {
+  constructor() {
+    super('serialization_failure', 'could not serialize access due to a concurrent change of a definition')
+  }
+}
+
+/** Asks the transaction for a lock until it has it. */
+export function* granted(session: Session, ask: () => Step): Generator<Step, void, void> {
+  while (ask() === WAIT) {
+    session.blocker = session.transaction().blocker
     yield WAIT
   }
+}
+
+/** Raises `Outdated` when the relation is not as in the catalog that was `read`, once it is locked. */
+export function* lockRelation(
+  session: Session,
+  oid: number,
+  mode = accessExclusive,
+  read = session.catalog,
+): Generator<Step, void, void> {
+  const tx = session.transaction()
+  // Each node locks its own table first, and would then wait for the other's: they take turns at one place before. Not who
+  // has a lock already, for which the one whose turn it is may be waiting.
+  if (tx.asksOthers && mode > share && tx.store.tables.modesOf(session.owner, String(oid)) === 0) {
+    const turn = nameKey(session.databaseOid, 'relation', String(oid))
+    yield* granted(session, () => tx.lockRow(turn, forUpdate))
+  }
+  yield* granted(session, () => tx.lockTable(String(oid), mode))
+  if (session.catalog.relation(oid) !== read.relation(oid)) throw new Outdated()
 }
 
 /**
@@ -50,8 +76,7 @@ export function* openRelation(
   if (right === 'owner') requireRelationOwner(session, relation)
   else if (right !== '') requireRight(session, relation, right)
   yield* lockRelation(session, relation.oid, mode)
-  // It may have changed or gone while the lock was waited for.
-  return lookUpRelation(contextOf(session), node)
+  return relation
 }
 
 export function requireUser(relation: RelationDescriptor): void {

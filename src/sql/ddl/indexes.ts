@@ -1,5 +1,6 @@
 /** Indexes: CREATE INDEX, and the filling of a new index from the rows that are there. */
 import { DbError, END, ROW, type Step, WAIT, YIELD } from '../../base/index.ts'
+import { shareRowExclusive } from '../../transaction/index.ts'
 import { bindExpr, collationNamed } from '../bind/expression.ts'
 import { figureName } from '../bind/target.ts'
 import { formatType, nameParts } from '../bind/type-name.ts'
@@ -419,16 +420,9 @@ export function* rewriteTable(
   const { writer, x } = writerFor(session, next)
   session.dropStorage(before.storage)
   const primary = writer.options.access.primary
+  const required = next.columns.filter((c) => c.notNull || writer.options.access.keyColumns.includes(c.number))
   const write = (values: Value[]) => {
-    if (primary !== undefined) {
-      for (const c of writer.options.access.keyColumns) {
-        if (values[c - 1] === null)
-          throw new DbError(
-            'not_null_violation',
-            `column "${next.columns[c - 1].name}" of relation "${next.name}" contains null values`,
-          )
-      }
-    }
+    for (const c of required) if (values[c.number - 1] === null) throw containsNull(next, c.name)
     const key = writer.keyOf(x, values)
     // The new storage is ours alone: rows in key order need no look-ups.
     if (writer.appendable && writer.append(x, values, key)) return undefined
@@ -436,6 +430,13 @@ export function* rewriteTable(
   }
   yield* forEachRow(session, old, (_key, row) => write(convert(row, x)))
   yield* runChecks(x)
+}
+
+export function containsNull(table: RelationDescriptor, column: string): DbError {
+  return new DbError('not_null_violation', `column "${column}" of relation "${table.name}" contains null values`, {
+    table: table.name,
+    column,
+  })
 }
 
 /** A check's waits as the command's. */
@@ -476,7 +477,8 @@ export function* insertRow(
 }
 
 function* create(session: Session, node: any): Command {
-  const table = yield* openRelation(session, node.relation, node.concurrent ? 3 : 4)
+  // CONCURRENTLY too: rows written meanwhile would have no entries. And one at a time: each writes the table's descriptor.
+  const table = yield* openRelation(session, node.relation, shareRowExclusive)
   requireCreate(session, session.catalog.schema(table.schema)!)
   if (table.relkind !== 'r' && table.relkind !== 'm')
     throw new DbError('wrong_object_type', `cannot create index on relation "${table.name}"`)

@@ -5,6 +5,7 @@ import { bindSelectNode } from '../bind/select.ts'
 import { formatType } from '../bind/type-name.ts'
 import { checkOption, obstacle } from '../bind/view-target.ts'
 import type { Column, RelationDescriptor } from '../catalog/descriptors.ts'
+import { runChecks } from '../execute/checks.ts'
 import { Execution, suspended } from '../execute/execution.ts'
 import { checkBridged } from '../local/bridge.ts'
 import { replicationOf } from '../local/definition.ts'
@@ -13,7 +14,7 @@ import { awaited, requireLocal } from '../local/waiting.ts'
 import type { Node } from '../parse/parser.ts'
 import type { Variables } from '../plpgsql/context.ts'
 import type { Query, Target } from '../query.ts'
-import { makePlan } from '../session/plan.ts'
+import { makePlan, relyOnWritten } from '../session/plan.ts'
 import { executed } from '../session/prepare-commands.ts'
 import { textOid, unknownOid } from '../types/oids.ts'
 import type { Value } from '../types/type.ts'
@@ -260,7 +261,11 @@ function* fill(
     const context = session.bindContext(text, parameters)
     return makePlan(context, query, session.tables, session.tableRows)
   })
+  const planned = session.catalog
+  for (const { key, mode } of plan.locks) yield* lockRelation(session, Number(key), mode, planned)
+  relyOnWritten(session, plan)
   const tx = session.transaction()
+  if (tx.isolation === 'read committed') tx.refreshSnapshot()
   const x = new Execution(plan.registers, values, tx, session)
   x.transitions = session.procedures.transitions
   plan.builder.running = x
@@ -295,6 +300,7 @@ function* fill(
     rows++
     if (session.sliceSpent) yield YIELD
   }
+  yield* runChecks(x)
   plan.operator.close(x)
   return rows
 }

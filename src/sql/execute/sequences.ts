@@ -88,16 +88,6 @@ export class Sequences {
     this.#write(relation.storage, value, called)
   }
 
-  /** Gives fresh storage its first value. */
-  begin(tx: Transaction, storage: number, value: bigint): void {
-    if (this.#cluster !== undefined) {
-      tx.put(sequenceKey(storage), encode(value, false))
-      return
-    }
-    this.#states.set(storage, { last: value, called: false, reserved: value })
-    this.#write(storage, value, false)
-  }
-
   /** Gives fresh storage what another has come to: a sequence's value, or a table's row ids. */
   *copy(
     session: { blocker: unknown; transaction(): Transaction },
@@ -129,7 +119,24 @@ export class Sequences {
     }
   }
 
-  /** last_value and is_called, as SELECT … FROM the sequence shows them. */
+  /**
+   * last_value and is_called, as SELECT … FROM the sequence shows them and dumps write them: no node has given a later value.
+   * May suspend the statement.
+   */
+  reached(x: Execution, relation: RelationDescriptor): { last: number | bigint; called: boolean } {
+    if (this.#cluster === undefined) return this.current(relation)
+    const step = x.tx.getLatest(sequenceKey(relation.storage))
+    if (step === WAIT) {
+      x.blocker = x.tx.blocker
+      x.suspend(WAIT)
+    }
+    if (step !== ROW) return this.current(relation)
+    const { value, called } = foundBy(x.tx)
+    const own = this.#states.get(relation.storage)
+    return { last: safe(called && own?.reserved === value ? own.last : value), called }
+  }
+
+  /** The same, as far as this node knows. */
   current(relation: RelationDescriptor): { last: number | bigint; called: boolean } {
     const state = this.#state(relation)
     return { last: safe(state.last), called: state.called }
@@ -170,7 +177,7 @@ export class Sequences {
     let state = this.#states.get(relation.storage)
     if (state === undefined) {
       const stored = this.#stored.get(relation.storage)
-      const start = BigInt(relation.sequence!.start)
+      const start = BigInt(relation.sequence!.restart ?? relation.sequence!.start)
       state =
         stored === undefined
           ? { last: start, called: false, reserved: start }
@@ -255,7 +262,7 @@ export class Sequences {
       const unused = own?.called && stored?.called && own.reserved === stored.value
       const first =
         stored === undefined
-          ? BigInt(info.start)
+          ? BigInt(info.restart ?? info.start)
           : stored.called
             ? advance(relation.name, info, unused ? own.last : stored.value)
             : stored.value
@@ -290,10 +297,7 @@ export class Sequences {
           await tx.blocker!.ready()
           read = tx.getLatest(key)
         }
-        const { slab, valueStart, valueEnd } = tx.found
-        const stored =
-          read === ROW ? decode(Buffer.from(slab.bytes.subarray(valueStart, valueEnd)).toString()) : undefined
-        const { value, called } = next(stored)
+        const { value, called } = next(read === ROW ? foundBy(tx) : undefined)
         tx.put(key, encode(value, called))
         while (tx.commit() === WAIT) await tx.blocker!.ready()
         return
@@ -320,8 +324,8 @@ function encode(value: bigint, called: boolean): Uint8Array {
   return Buffer.from(`${value} ${called ? 't' : 'f'}`)
 }
 
-function decode(text: string): Stored {
-  const [value, called] = text.split(' ')
+function foundBy({ found: { slab, valueStart, valueEnd } }: Transaction): Stored {
+  const [value, called] = Buffer.from(slab.bytes.subarray(valueStart, valueEnd)).toString().split(' ')
   return { value: BigInt(value), called: called === 't' }
 }
 

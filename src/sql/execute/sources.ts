@@ -165,7 +165,7 @@ function systemRows(x: Execution, oid: number): readonly (readonly Value[])[] {
   const relation = systemRelation(oid)
   const sequence = relation === undefined ? x.session.catalog.relation(oid) : undefined
   if (sequence?.sequence !== undefined) {
-    const { last, called } = x.session.sequences.current(sequence)
+    const { last, called } = x.session.sequences.reached(x, sequence)
     return [[last, 0, called]]
   }
   if (relation?.rows === undefined) throw new DbError('undefined_table', `relation with OID ${oid} does not exist`)

@@ -184,7 +184,7 @@ function planStatement(
   const planned = planQuery(builder, query, undefined)
   builder.complete(planned.operator, planned.outputs)
   const targets = query.modify === undefined ? query.targets.filter((t) => !t.junk) : (query.modify.returning ?? [])
-  const { locks } = lockList(query, context.names.catalog)
+  const { locks } = bounded(context, () => lockList(query, context.names.catalog))
   // A query may change rows in WITH.
   const written = locks.find((l) => l.mode === rowExclusive)
   const relation = query.modify?.relation ?? (written && Number(written.key))

@@ -190,6 +190,9 @@ export class Session implements SqlSession, ExecutionSession {
   get catalog(): Catalog {
     return this.#own.current
   }
+  get changes(): readonly Change[] {
+    return this.#own.changes
+  }
   get names(): NameScope {
     const { catalog } = this
     if (this.#names?.catalog !== catalog || this.#names.rights.role.oid !== this.role) {
@@ -543,6 +546,7 @@ export class Session implements SqlSession, ExecutionSession {
   startStatement(): void {
     const tx = this.transaction()
     tx.startStatement()
+    if (tx.isolation !== 'read committed') this.#own.noteSnapshot()
     // A transaction of one statement began with it.
     const micros = this.block === 'none' && tx.statement === 1 ? tx.startMicros : this.clock.wallMicros()
     ;(this.types as { statementMicros: number }).statementMicros = micros - microsTo2000
@@ -596,8 +600,10 @@ export class Session implements SqlSession, ExecutionSession {
     this.#hooked = true
     const all = [[this.databaseOid, this.#own.changes] as const, ...this.#elsewhere]
     const { sync } = this.database
-    for (const [database, changes] of all) tx.onCommit(() => this.database.install(database, changes))
-    if (sync === undefined) return
+    if (sync === undefined) {
+      for (const [database, changes] of all) tx.onCommit(() => this.database.install(database, changes))
+      return
+    }
     const dropped = this.#droppedStorages
     tx.onPublish(async (at) => {
       for (const [database, changes] of all) await sync.publish(database, changes, dropped, at)
@@ -609,6 +615,10 @@ export class Session implements SqlSession, ExecutionSession {
     const { sync } = this.database
     const storage = !sync || this.#own.changes.some((c) => c.oid === table) ? 0 : this.catalog.relation(table)?.storage
     if (storage) this.tx!.require(fenceKey(storage), sync!.fenceOf(table))
+  }
+
+  requireFilled(relation: RelationDescriptor): void {
+    this.#own.requireFilled(relation)
   }
 
   /** Work that others have planned on the former definition of the table must not commit; nor ours, if it is not that. */
@@ -623,6 +633,8 @@ export class Session implements SqlSession, ExecutionSession {
 
   #ended(committed: boolean): void {
     const [made, dropped] = [this.#madeStorages, this.#droppedStorages]
+    // It may be in the log though its statement was given up.
+    const kept = (this.tx?.commitTimestamp ?? 0) > 0
     this.local?.ended()
     if (committed && this.tx !== undefined) this.noteSeen(Math.max(this.tx.snapshot, this.tx.commitTimestamp))
     this.tx = undefined
@@ -647,7 +659,7 @@ export class Session implements SqlSession, ExecutionSession {
     } else {
       this.settings.rollback()
       this.notifications.rollbackTo({ listens: 0, sent: 0 })
-      if (made.length > 0) this.database.sequences.drop(made)
+      if (made.length > 0 && !kept) this.database.sequences.drop(made)
     }
     this.portals.end(committed)
     this.advisory.releaseSince(0)
@@ -740,32 +752,8 @@ export class Session implements SqlSession, ExecutionSession {
 
   dropTemporary(): void {
     if (this.temporarySchema === 0) return
-    const { catalog } = this
-    const changes: Change[] = []
-    const storages: number[] = []
-    const set = this.database.store.builder()
-    for (const f of catalog.functions())
-      if (f.schema === this.temporarySchema)
-        changes.push({ kind: 'function', oid: f.oid, sub: 0, descriptor: undefined })
-    for (const r of catalog.relations()) {
-      if (r.schema !== this.temporarySchema) continue
-      changes.push({ kind: 'relation', oid: r.oid, sub: 0, descriptor: undefined })
-      if (r.rowType !== 0) {
-        changes.push({ kind: 'type', oid: r.rowType, sub: 0, descriptor: undefined })
-        const array = catalog.type(r.rowType)?.array
-        if (array) changes.push({ kind: 'type', oid: array, sub: 0, descriptor: undefined })
-      }
-      if (r.storage !== 0) storages.push(r.storage)
-    }
-    changes.push({ kind: 'schema', oid: this.temporarySchema, sub: 0, descriptor: undefined })
-    for (const c of changes) set.delete(descriptorKey(this.databaseOid, c.kind, c.oid, c.sub))
+    this.database.dropTemporary(this.databaseOid, this.temporarySchema)
     this.temporarySchema = 0
-    const { databaseOid, database } = this
-    database.store.commit(set, 0, () => {
-      database.install(databaseOid, changes)
-      database.reclaim(storages)
-      database.sync?.refreshSoon()
-    })
   }
 }
 

@@ -9,6 +9,7 @@ import { withHeirs } from '../catalog/inheritance.ts'
 import { effectivePath, requireSchema } from '../catalog/names.ts'
 import { leavesOf } from '../catalog/partitions.ts'
 import { Rights } from '../catalog/privileges.ts'
+import { granted } from '../ddl/context.ts'
 import { denied } from '../plan/query-rights.ts'
 import { Cursor } from './cursor.ts'
 import type { DeferredMark } from './deferred.ts'
@@ -277,12 +278,8 @@ function* lockTable(
   mode: number,
   wait: boolean,
 ): Generator<Step, void, void> {
-  const tx = session.transaction()
   try {
-    while (tx.lockTable(String(table.oid), mode, wait) === WAIT) {
-      session.blocker = tx.blocker
-      yield WAIT
-    }
+    yield* granted(session, () => session.transaction().lockTable(String(table.oid), mode, wait))
   } catch (error) {
     if (wait || !(error instanceof DbError) || error.code !== 'lock_not_available') throw error
     throw new DbError('lock_not_available', `could not obtain lock on relation "${table.name}"`)

@@ -58,6 +58,7 @@ test('only the first rows are kept', () => {
     const x = {
       r: [],
       spent: false,
+      tick: () => false,
       session: { workMemory: 1 << 22 },
       grow(bytes: number) {
         held += bytes

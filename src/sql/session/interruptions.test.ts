@@ -4,7 +4,7 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { type TestContext, test } from 'node:test'
-import { END, type Step, WAIT } from '../../base/index.ts'
+import { END, ROW, type Step, WAIT } from '../../base/index.ts'
 import { nodeIo } from '../../io/node/index.ts'
 import { openDatabase } from '../../node/index.ts'
 import type { Portal, SqlSession } from '../session-api.ts'
@@ -28,10 +28,14 @@ function step(portal: Portal, rows: unknown[] = [], maxRows = 0): Step {
   return portal.run({ row: (r) => rows.push(r[slot!]) > 0, copyOut: () => true }, maxRows)
 }
 
-async function finish(portal: Portal): Promise<unknown[]> {
+/** To the portal's end, or to so many rows. */
+async function finish(portal: Portal, maxRows = 0): Promise<unknown[]> {
   const rows: unknown[] = []
-  for (let at = step(portal, rows); at !== END; at = step(portal, rows)) if (at === WAIT) await portal.ready()
-  return rows
+  for (;;) {
+    const at = step(portal, rows, maxRows)
+    if (at === END || at === ROW) return rows
+    if (at === WAIT) await portal.ready()
+  }
 }
 
 async function run(session: SqlSession, text: string): Promise<void> {
@@ -68,7 +72,7 @@ test('closing a portal that is through leaves its plan to who runs it by then', 
   const first = session.bind(statement, [])
   await finish(first)
   const second = session.bind(statement, [])
-  step(second, [], 1)
+  await finish(second, 1)
   first.close()
   await finish(session.bind(statement, []))
   assert.deepEqual(await finish(second), [2, 3])
@@ -82,7 +86,7 @@ test('a portal that gives some rows at a time keeps its snapshot, and the versio
     session.prepare('select (select v from t where id = i) from generate_series(1, 3) i', []),
     [],
   )
-  step(portal, [], 1)
+  await finish(portal, 1)
   const { snapshot, store } = session.tx!
   await run(other, 'update t set v = 1 where id = 2')
   await run(session, 'update t set v = 1 where id = 3; select 1')

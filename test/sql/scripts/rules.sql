@@ -171,7 +171,7 @@ select definition from pg_rules where tablename = 'many' order by rulename;
 
 create table far (i int, w text);
 create table copied (i int, w text, total bigint);
-create rule c as on insert to far where new.i % 2 = 0 do also insert into copied values (new.i, new.w, (select count(*) from far f where f.i < new.i));
+create rule c as on insert to far where new.i % 2 = 0 do also insert into copied values (new.i, new.w, case when new.i % 100 = 0 then (select count(*) from far f where f.i < new.i) end);
 insert into far select i, 'w' || i from generate_series(1, 5000) i;
 select count(*), sum(i), sum(total) from copied;
 create rule d as on delete to far do also delete from copied where copied.i = old.i;

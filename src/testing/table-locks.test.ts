@@ -275,3 +275,15 @@ test('what is not undone by rolling back is not done twice; the error that a fun
   const { rows } = await cluster.connect(there).query<{ n: number }>('select last_value::int as n from calls')
   assert.equal(rows[0].n, 1)
 })
+
+test('LOCK TABLE at all nodes at once: they take turns, and each sees what the one before has done', async () => {
+  await using cluster = await simCluster({ nodes: 3, seed: 1 })
+  await cluster.connect(1).query('create table turns (n int)')
+  const turn = 'begin isolation level repeatable read; lock turns; insert into turns select count(*) from turns; commit'
+  await Promise.all([1, 2, 3].map((node) => cluster.connect(node).script(turn)))
+  assert.deepEqual((await cluster.connect(1).query('select n from turns order by n')).rows, [
+    { n: 0 },
+    { n: 1 },
+    { n: 2 },
+  ])
+})

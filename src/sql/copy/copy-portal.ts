@@ -13,7 +13,7 @@ import { insertColumns } from '../bind/modify.ts'
 import type { Catalog } from '../catalog/catalog.ts'
 import type { Column, RelationDescriptor } from '../catalog/descriptors.ts'
 import { leavesOf } from '../catalog/partitions.ts'
-import { bindCondition, contextOf, granted } from '../ddl/context.ts'
+import { bindCondition, contextOf, lockTable } from '../ddl/context.ts'
 import { runChecks } from '../execute/checks.ts'
 import { type Eval, Execution, suspended } from '../execute/execution.ts'
 import { checkParentsLater } from '../execute/foreign-keys.ts'
@@ -246,16 +246,14 @@ class CopyIn implements Portal {
   /** Locks what is written, and what that refers to; once more when a wait has let others change it. */
   *#lockTables(): Generator<Step, void, void> {
     const session = this.#session
-    const lock = (oid: number, mode: number) =>
-      granted(session, () => session.transaction().lockTable(String(oid), mode))
     let tables: RelationDescriptor[] = []
     for (let catalog: Catalog | undefined; catalog !== session.catalog; ) {
       catalog = session.catalog
       this.#relation = lookUpRelation(contextOf(session), this.#node.relation)
       tables = [this.#relation, ...leavesOf(catalog, this.#relation)]
       for (const { oid, constraints } of tables) {
-        yield* lock(oid, rowExclusive)
-        for (const { foreign } of constraints) if (foreign) yield* lock(foreign.table, rowShare)
+        yield* lockTable(session, oid, rowExclusive)
+        for (const { foreign } of constraints) if (foreign) yield* lockTable(session, foreign.table, rowShare)
       }
     }
     for (const { oid } of tables) session.relyOn(oid)

@@ -49,15 +49,20 @@ export function* lockRelation(
   mode = accessExclusive,
   read = session.catalog,
 ): Generator<Step, void, void> {
+  yield* lockTable(session, oid, mode)
+  if (session.catalog.relation(oid) !== read.relation(oid)) throw new Outdated()
+}
+
+/** Locks a table, whatever becomes of it meanwhile. Raises lock_not_available when it is not to `wait`. */
+export function* lockTable(session: Session, oid: number, mode: number, wait = true): Generator<Step, void, void> {
   const tx = session.transaction()
   // Each node locks its own table first, and would then wait for the other's: they take turns at one place before. Not who
   // has a lock already, for which the one whose turn it is may be waiting.
-  if (tx.asksOthers && mode > share && tx.store.tables.modesOf(session.owner, String(oid)) === 0) {
+  if (wait && tx.asksOthers && mode > share && tx.store.tables.modesOf(session.owner, String(oid)) === 0) {
     const turn = nameKey(session.databaseOid, 'relation', String(oid))
     yield* granted(session, () => tx.lockRow(turn, forUpdate))
   }
-  yield* granted(session, () => tx.lockTable(String(oid), mode))
-  if (session.catalog.relation(oid) !== read.relation(oid)) throw new Outdated()
+  yield* granted(session, () => tx.lockTable(String(oid), mode, wait))
 }
 
 /**

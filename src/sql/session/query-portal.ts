@@ -133,6 +133,7 @@ export class QueryPortal implements Portal {
 
   #takeUp(resume: () => void): void {
     this.#session.requireLive()
+    this.#session.timeouts.busy()
     this.#resume = undefined
     this.#timer = this.#session.limitStatement()
     resume()

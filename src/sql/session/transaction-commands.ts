@@ -9,7 +9,7 @@ import { withHeirs } from '../catalog/inheritance.ts'
 import { effectivePath, requireSchema } from '../catalog/names.ts'
 import { leavesOf } from '../catalog/partitions.ts'
 import { Rights } from '../catalog/privileges.ts'
-import { granted } from '../ddl/context.ts'
+import { lockTable } from '../ddl/context.ts'
 import { denied } from '../plan/query-rights.ts'
 import { Cursor } from './cursor.ts'
 import type { DeferredMark } from './deferred.ts'
@@ -266,20 +266,20 @@ function* lockTables(session: Session, node: any): Command {
       const right = { 1: 'r', 3: 'awdD' }[node.mode as number] ?? 'wdD'
       if (!session.rights.mayWith(relation, right)) throw denied(relation)
       for (const table of [relation, ...lockedWith(catalog, relation, name.inh, right)])
-        yield* lockTable(session, table, node.mode - 1, !node.nowait)
+        yield* lockNamed(session, table, node.mode - 1, !node.nowait)
     }
   }
   return { tag: 'LOCK TABLE' }
 }
 
-function* lockTable(
+function* lockNamed(
   session: Session,
   table: RelationDescriptor,
   mode: number,
   wait: boolean,
 ): Generator<Step, void, void> {
   try {
-    yield* granted(session, () => session.transaction().lockTable(String(table.oid), mode, wait))
+    yield* lockTable(session, table.oid, mode, wait)
   } catch (error) {
     if (wait || !(error instanceof DbError) || error.code !== 'lock_not_available') throw error
     throw new DbError('lock_not_available', `could not obtain lock on relation "${table.name}"`)

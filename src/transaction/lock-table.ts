@@ -152,6 +152,8 @@ export interface HeldLock {
 
 export class LockTable {
   readonly #locks = new Map<string, Lock>()
+  /** Keys that ACCESS EXCLUSIVE was asked of, and perhaps still is. */
+  readonly #closed = new Set<string>()
   readonly #conflicts: readonly number[]
   readonly #describe: (key: string) => string
 
@@ -231,6 +233,18 @@ export class LockTable {
     return this.#locks.get(key)?.modesOf(owner) ?? 0
   }
 
+  /** Keys that others hold in ACCESS EXCLUSIVE mode, or wait for in it. */
+  closedTo(owner: LockOwner): string[] {
+    const out: string[] = []
+    for (const key of this.#closed) {
+      const lock = this.#locks.get(key)
+      if (lock?.othersHold(owner, 1 << accessExclusive) || lock?.queue.some((wait) => wait.mode === accessExclusive))
+        out.push(key)
+      else if (!this.holds(owner, key, accessExclusive)) this.#closed.delete(key)
+    }
+    return out
+  }
+
   /** Who waits for whom. */
   *waits(): Iterable<readonly [waiter: LockOwner, holder: LockOwner]> {
     for (const lock of this.#locks.values())
@@ -284,6 +298,7 @@ export class LockTable {
 
   /** Grants what conflicts with no holder, and with nobody who would wait before it. */
   #take(owner: LockOwner, key: string, mode: number): boolean {
+    if (mode === accessExclusive) this.#closed.add(key)
     const lock = this.#locks.get(key)
     if (lock === undefined) {
       this.#locks.set(key, new Lock(key, owner, 1 << mode))
@@ -319,7 +334,9 @@ export class LockTable {
         i++
       }
     }
-    if (lock.holders.length === 0 && this.#locks.size > keptLocks) this.#locks.delete(lock.key)
+    if (lock.holders.length > 0) return
+    if (this.#closed.size > 0) this.#closed.delete(lock.key)
+    if (this.#locks.size > keptLocks) this.#locks.delete(lock.key)
   }
 }
 

@@ -38,6 +38,7 @@ import { fenceKey } from './catalog-sync.ts'
 import { currentRow } from './current-row.ts'
 import type { Database } from './database.ts'
 import { DeferredChecks } from './deferred.ts'
+import { EarlyLocks } from './early-locks.ts'
 import { Notifications } from './notifications.ts'
 import { endTemporaryTables } from './on-commit.ts'
 import { OwnCatalog } from './own-catalog.ts'
@@ -82,6 +83,7 @@ export class Session implements SqlSession, ExecutionSession {
   readonly local: LocalSession | undefined
   readonly casts = new Casts(this)
   readonly reading = new Reading(this)
+  readonly #earlyLocks = new EarlyLocks(this)
   readonly repetition = new Repetition(this)
   events: SessionEvents = { notice: () => {}, parameter: () => {}, notification: () => {}, terminate: () => {} }
   tx: Transaction | undefined
@@ -405,7 +407,11 @@ export class Session implements SqlSession, ExecutionSession {
   get status(): 'I' | 'T' | 'E' {
     return this.block === 'none' ? 'I' : this.failed ? 'E' : 'T'
   }
-  readonly parse = (text: string): Step => this.reading.advance(this.reading.written(text))
+  parse(text: string): Step {
+    const read = this.reading.written(text)
+    const step = this.#earlyLocks.advance(read)
+    return step === END ? this.reading.advance(read) : step
+  }
   script(text: string): Script {
     this.#called()
     this.noteText(text)

@@ -1,0 +1,74 @@
+/**
+ * Portals lock their tables when they run, after the client was told of their columns. Behind ALTER TABLE that is too late:
+ * `SELECT *` would wait, and then have other columns than were announced. So a query that mentions a table which somebody
+ * has, or wants, for themselves waits before it is bound, as all queries do in PostgreSQL.
+ *
+ * Not here: statements that were prepared before, which are refused as in PostgreSQL (statements.ts).
+ */
+import { DbError, END, type Step } from '../../base/index.ts'
+import { ParameterTypes } from '../bind/context.ts'
+import { bounded } from '../bind/effort.ts'
+import { lockTable } from '../ddl/context.ts'
+import { parse } from '../parse/parser.ts'
+import { checkRights } from '../plan/query-rights.ts'
+import { lockList, type Plan } from './plan.ts'
+import type { Session } from './session.ts'
+import { bindQueryNode, isQuery } from './statements.ts'
+
+/** Longer texts are not read a second time for this. */
+const mostCharacters = 50_000
+
+export class EarlyLocks {
+  readonly #session: Session
+  #taking: Generator<Step, void, void> | undefined
+
+  constructor(session: Session) {
+    this.#session = session
+  }
+
+  /** END, or WAIT and then again with the same text. Raises what a wait for a lock does. */
+  advance(text: string): Step {
+    if (this.#taking === undefined && !this.#mayWait(text)) return END
+    this.#taking ??= this.#take(text)
+    return this.#taking.next().value ?? END
+  }
+
+  #mayWait(text: string): boolean {
+    const { database, owner, failed } = this.#session
+    const keys = database.store.tables.closedTo(owner)
+    if (keys.length === 0 || failed || text.length > mostCharacters) return false
+    const lower = text.toLowerCase()
+    const { catalog } = this.#session
+    return keys.flatMap((key) => catalog.relation(Number(key)) ?? []).some((r) => lower.includes(r.name.toLowerCase()))
+  }
+
+  *#take(text: string): Generator<Step, void, void> {
+    const session = this.#session
+    session.timeouts.busy()
+    session.noteText(text)
+    const timer = session.limitStatement()
+    try {
+      for (const { key, mode } of locksOf(session, text)) yield* lockTable(session, Number(key), mode)
+    } finally {
+      timer?.cancel()
+      this.#taking = undefined
+    }
+  }
+}
+
+/** Those of the first statement; none when it is no query, or will be refused. */
+function locksOf(session: Session, text: string): Plan['locks'] {
+  try {
+    const [first] = parse(text)
+    if (first === undefined || !isQuery(Object.keys(first.node)[0])) return []
+    const context = { ...session.bindContext(text, new ParameterTypes([])), notice: () => {} }
+    return bounded(context, () => {
+      const query = bindQueryNode(context, first.node)
+      checkRights(session.rights, query)
+      return lockList(query, session.catalog).locks
+    })
+  } catch (error) {
+    if (error instanceof DbError) return []
+    throw error
+  }
+}

@@ -366,10 +366,12 @@ function bindLocking(scope: QueryScope, nodes: readonly Node[] | undefined, _fro
   })
 }
 
-function checkLocking(query: Query): void {
+/** Raises feature_not_supported where the rows that are to be locked are not those of tables. */
+export function checkLocking(query: Query): void {
   if (query.marks.length === 0) return
   const name = strengthNames[query.marks[0].strength]
   const refuse = (what: string) => new DbError('feature_not_supported', `${name} is not allowed with ${what}`)
+  if (query.setOperation !== undefined) throw refuse('UNION/INTERSECT/EXCEPT')
   if (query.distinct !== undefined) throw refuse('DISTINCT clause')
   if (query.groupBy.length > 0 || query.groupingSets) throw refuse('GROUP BY clause')
   if (query.having) throw refuse('HAVING clause')

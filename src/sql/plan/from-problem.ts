@@ -45,6 +45,7 @@ import { ownerRights } from './query-rights.ts'
 import { commonSize, type QuerySize, querySize } from './query-size.ts'
 import { type Condition, condition, conjuncts, queryRels, Rel, relsOf, setRel, subset } from './rel.ts'
 import { setRoutine } from './routine.ts'
+import { withLocks } from './row-locks.ts'
 import { rowConditions, viewReader } from './row-security.ts'
 import { PlanScope, refersOut } from './scope.ts'
 import { extractSemiJoins, type SemiJoin } from './semi-join.ts'
@@ -107,11 +108,14 @@ function addEntry(problem: Problem, scope: PlanScope, index: number, nullable: b
   const entry = scope.entry(index)
   const opens = (query: Query) => openable(query, nullable) && !(nullable && readsRow(scope.query, index, 0))
   const addQuery = (whole: Query, reader: Rights | undefined): void => {
-    const query = withoutUnread(scope, index, whole)
-    if (!opens(query)) problem.items.push(leaf(scope, index, (rel) => subqueryPaths(rel, query, reader)))
-    else if (keepsOrder(scope, index, query) || query.targets.some((t) => acts(scope, t.expr)))
-      problem.items.push(leaf(scope, index, (rel) => subqueryPaths(rel, narrowed(scope, index, query), reader)))
-    else openUp(problem, scope, index, query, nullable, scope, reader)
+    const read = withoutUnread(scope, index, whole)
+    const query = withLocks(scope, index, read)
+    const plain = opens(read)
+    if (plain && !keepsOrder(scope, index, query) && !query.targets.some((t) => acts(scope, t.expr)))
+      return openUp(problem, scope, index, query, nullable, scope, reader)
+    // Rows that nobody has asked for are not to be locked.
+    const narrows = plain || (query.marks.length > 0 && !nullable && opens({ ...query, ctes: [], marks: [] }))
+    problem.items.push(leaf(scope, index, (rel) => subqueryPaths(rel, narrows ? narrowed(rel, query) : query, reader)))
   }
   if (entry.kind === 'subquery') return addQuery(entry.query, readerOf(scope, entry))
   if (entry.kind === 'relation') {
@@ -219,7 +223,8 @@ function keepsOrder({ query }: PlanScope, index: number, inner: Query): boolean 
 }
 
 /** The query with what is asked of its rows asked where they are read, too, before they are sorted or computed. */
-function narrowed(scope: PlanScope, index: number, query: Query): Query {
+function narrowed(rel: Rel, query: Query): Query {
+  const { scope, entry: index } = rel
   const outputs = query.targets.filter((t) => !t.junk)
   const asked = conjuncts(scope.query.where).flatMap((expr) => {
     let plain = !scope.isVolatile(expr)

@@ -1,12 +1,27 @@
 /** FOR UPDATE and the weaker forms: which rows of which entries are locked as they pass. */
 
 import { rowKey } from '../bind/scope.ts'
+import { checkLocking } from '../bind/select.ts'
 import { systemRelation } from '../catalog/system-schema.ts'
 import type { Operator } from '../execute/execution.ts'
 import { LockRows, type RowLock } from '../execute/modify.ts'
 import { refuseLocal } from '../local/definition.ts'
+import type { Query } from '../query.ts'
 import { recheckOf } from './plan-modify.ts'
 import type { PlanScope } from './scope.ts'
+import { viewQuery } from './view.ts'
+
+/** The query of an entry, with the locks that the query around asks for as its own. */
+export function withLocks(scope: PlanScope, index: number, query: Query): Query {
+  const asked = scope.query.marks.filter((m) => m.entries.includes(index))
+  if (asked.length === 0) return query
+  const entries = query.entries.flatMap((e, i) => (e.kind === 'relation' || e.kind === 'subquery' ? [i] : []))
+  // PostgreSQL passes over a view without tables in its own FROM, where it refuses such a sub-query.
+  if (scope.entry(index).kind === 'relation' && (entries.length === 0 || query.setOperation !== undefined)) return query
+  const locked = { ...query, marks: [...asked.map((m) => ({ ...m, entries })), ...query.marks] }
+  checkLocking(locked)
+  return locked
+}
 
 /** Must run after the joins are planned but before they are opened: it asks the scans for row keys. */
 export function planRowLocks(scope: PlanScope, input: Operator): Operator {
@@ -34,6 +49,8 @@ function addLock(
     return
   }
   if (entry.kind !== 'relation' || systemRelation(entry.relation) !== undefined) return
+  // A view that was not opened up locks for itself.
+  if (viewQuery(scope, entry.relation) !== undefined) return
   const access = scope.builder.tableAccess(entry.relation)
   refuseLocal(access.descriptor, 'SELECT … FOR UPDATE', 'Its rows are not locked: changes merge.')
   // After its lock was waited for, every column the plan reads must be fresh.

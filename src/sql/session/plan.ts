@@ -161,11 +161,14 @@ export function lockList(
     for (const c of modify!.merge?.map((m) => m.command) ?? [command]) if (c !== 'nothing') addForeign(table, c)
     if (modify!.conflict?.action === 'update') addForeign(table, 'update')
   }
+  /** Sub-queries and views whose rows a query around them locks. */
+  const lockedWhole = new Set<Query>()
   const visitQuery = (q: Query): void => {
     q.entries.forEach((e: Entry, i) => {
       if (e.kind === 'join' && e.view !== undefined) guard(e.view.relation)
+      const locked = lockedWhole.has(q) || q.marks.some((m) => m.entries.includes(i))
+      if (locked && e.kind === 'subquery') lockedWhole.add(e.query)
       if (e.kind !== 'relation' || systemRelation(e.relation) !== undefined) return
-      const locked = q.marks.some((m) => m.entries.includes(i))
       add(e.relation, q.modify?.target === i ? rowExclusive : locked ? rowShare : accessShare)
       const relation = catalog.relation(e.relation)
       if (relation?.heirs !== undefined && !e.only)
@@ -181,6 +184,7 @@ export function lockList(
       }
       if (relation?.view === undefined) return
       if (catalog.role(relation.owner)?.superuser !== true) guarded = true
+      if (locked) lockedWhole.add(relation.view)
       visitQuery(relation.view)
     })
     if (q.modify !== undefined) foreignKeysOf(q, q.modify.relation)

@@ -115,3 +115,16 @@ drop view three, one cascade;
 create view one as select i from ground; create view two as select i from one; create or replace view one as select i from two;
 
 drop table ground cascade; drop view two cascade; select count(*) from pg_class where relname in ('ground', 'one', 'two', 'three');
+
+create table locked (id int primary key); insert into locked values (1), (2);
+create view locked_first as select * from locked order by id limit 1;
+create view locked_count as select count(*) from locked;
+create view locked_twice as select * from locked union select * from locked
+
+select * from locked_first, locked_twice, (values (1)) v order by 2 for update
+
+select * from locked_count for share
+
+select * from (select distinct id from locked) s for update
+
+select * from (select * from locked union select * from locked) s for update

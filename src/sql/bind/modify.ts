@@ -661,6 +661,7 @@ export function bindUpdate(context: BindContext, parent: QueryScope | undefined,
     conflict: undefined,
     returning: bindReturning(scope, (stmt as any).returningClause),
     checks: checksOf(view),
+    barriers: view?.barriers,
   }
   const targets = assigned.values.map((expr, i) =>
     makeTarget(scope, expr, relation.columns[assigned.columns[i] - 1].name),
@@ -692,6 +693,7 @@ export function bindDelete(context: BindContext, parent: QueryScope | undefined,
     overriding: undefined,
     conflict: undefined,
     returning: bindReturning(scope, (stmt as any).returningClause),
+    barriers: view?.barriers,
   }
   return {
     ...emptyQuery(),

@@ -36,6 +36,8 @@ export interface OpenedView {
   readonly columns: readonly Expr[]
   /** What the view leaves out, and those below it. */
   readonly conditions: readonly Expr[]
+  /** As those of `Modify`. */
+  readonly barriers: readonly number[]
   /** WITH CHECK OPTION, innermost first. */
   readonly checks: readonly ViewCheck[]
 }
@@ -133,19 +135,30 @@ export function openView(catalog: Catalog, view: RelationDescriptor, cascaded = 
           nearest: view,
           columns: tableColumns(below),
           conditions: [],
+          barriers: [],
           checks: [],
         }
   const over = <T>(tree: T): T => substitute(tree, from.entry, inner.columns, 0)
   const conditions = q.where === undefined ? [] : [over(q.where)]
+  const shown = [...inner.conditions, ...conditions]
   const checked = all || option !== 'NONE'
   return {
     table: inner.table,
     only: inner.only,
     nearest: inner.nearest,
     columns: q.targets.filter((t) => !t.junk).map((t) => over(t.expr)),
-    conditions: [...inner.conditions, ...conditions],
+    conditions: shown,
+    barriers: isBarrier(view) ? [...inner.barriers, conjunctCount(shown)] : inner.barriers,
     checks: [...inner.checks, ...(checked ? conditions.map((test) => ({ view: view.name, test })) : [])],
   }
+}
+
+function conjunctCount(parts: readonly Expr[]): number {
+  return parts.reduce((n, e) => n + (e.kind === 'and' ? conjunctCount(e.args) : 1), 0)
+}
+
+export function isBarrier(view: RelationDescriptor): boolean {
+  return view.options?.some((o) => /^security_barrier=(t|y|on|1)/i.test(o)) ?? false
 }
 
 export function checkOption(view: RelationDescriptor): 'NONE' | 'LOCAL' | 'CASCADED' {

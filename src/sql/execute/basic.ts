@@ -29,14 +29,15 @@ export class OneRow extends Operator {
 
 /** No rows at all: a condition that is never true. */
 export class NoRows extends Operator {
-  readonly #registers: readonly number[]
+  /** What it stands for, which may get more registers while the plan is made. */
+  readonly #unread: Operator
 
-  constructor(registers: readonly number[]) {
+  constructor(unread: Operator) {
     super()
-    this.#registers = registers
+    this.#unread = unread
   }
   produces(): readonly number[] {
-    return this.#registers
+    return this.#unread.produces()
   }
   require(): void {}
   open(): void {}

@@ -7,6 +7,7 @@ import { DbError } from '../../base/index.ts'
 import { functionRow } from '../bind/calls.ts'
 import { spend } from '../bind/effort.ts'
 import { forEachChild, forEachQueryExpr, forEachSubquery, mapVars, queryUsesLevel, rowKey } from '../bind/scope.ts'
+import { isBarrier } from '../bind/view-target.ts'
 import type { RelationDescriptor } from '../catalog/descriptors.ts'
 import type { Rights } from '../catalog/privileges.ts'
 import { systemRelation } from '../catalog/system-schema.ts'
@@ -33,6 +34,7 @@ import {
   type WantedOrdering,
 } from './access-path.ts'
 import { withAutomaticIndex } from './automatic-path.ts'
+import { addBarrier, isDiscreet } from './barrier.ts'
 import { compile, typeOf } from './compile.ts'
 import { acts, hasVolatile } from './effects.ts'
 import { relationRows, selectivity } from './estimate.ts'
@@ -62,8 +64,6 @@ export interface Problem {
   readonly conditions: Condition[]
   /** Conditions that become joins of what the items give; undefined where none can follow: they are tested row by row. */
   readonly semi: SemiJoin[] | undefined
-  /** Policies hide rows of some item: conditions that could tell of them come later. */
-  secured: boolean
   /** Rows that an item gives are tested once more: nobody knows how many are needed. */
   testsLater: boolean
 }
@@ -71,7 +71,7 @@ export interface Problem {
 let nextRel = 0
 
 export function emptyProblem(semi?: SemiJoin[]): Problem {
-  return { items: [], conditions: [], semi, secured: false, testsLater: false }
+  return { items: [], conditions: [], semi, testsLater: false }
 }
 
 /** Adds a query's WHERE clause to the problem. */
@@ -107,21 +107,27 @@ export function addFrom(
 function addEntry(problem: Problem, scope: PlanScope, index: number, nullable: boolean, order?: WantedOrdering): void {
   const entry = scope.entry(index)
   const opens = (query: Query) => openable(query, nullable) && !(nullable && readsRow(scope.query, index, 0))
-  const addQuery = (whole: Query, reader: Rights | undefined): void => {
+  const addQuery = (whole: Query, reader: Rights | undefined, barrier = false): void => {
     const read = withoutUnread(scope, index, whole)
     const query = withLocks(scope, index, read)
     const plain = opens(read)
-    if (plain && !keepsOrder(scope, index, query) && !query.targets.some((t) => acts(scope, t.expr)))
-      return openUp(problem, scope, index, query, nullable, scope, reader)
+    if (plain && !keepsOrder(scope, index, query) && !query.targets.some((t) => acts(scope, t.expr))) {
+      const open = (into: Problem) => openUp(into, scope, index, query, nullable, scope, reader)
+      return barrier ? addBarrier(problem, open) : open(problem)
+    }
     // Rows that nobody has asked for are not to be locked.
     const narrows = plain || (query.marks.length > 0 && !nullable && opens({ ...query, ctes: [], marks: [] }))
-    problem.items.push(leaf(scope, index, (rel) => subqueryPaths(rel, narrows ? narrowed(rel, query) : query, reader)))
+    problem.items.push(
+      leaf(scope, index, (rel) => subqueryPaths(rel, narrows ? narrowed(rel, query, barrier) : query, reader)),
+    )
   }
   if (entry.kind === 'subquery') return addQuery(entry.query, readerOf(scope, entry))
   if (entry.kind === 'relation') {
     const view = viewQuery(scope, entry.relation)
-    if (view !== undefined)
-      return addQuery(view, viewReader(scope, scope.builder.context.names.catalog.relation(entry.relation)))
+    if (view !== undefined) {
+      const descriptor = scope.builder.context.names.catalog.relation(entry.relation)
+      return addQuery(view, viewReader(scope, descriptor), descriptor !== undefined && isBarrier(descriptor))
+    }
     // A sequence is read like a system relation: its one row is not in the store.
     if (
       systemRelation(entry.relation) !== undefined ||
@@ -137,23 +143,7 @@ function addEntry(problem: Problem, scope: PlanScope, index: number, nullable: b
         `materialized view "${table.name}" has not been populated`,
         { hint: 'Use the REFRESH MATERIALIZED VIEW command.' },
       )
-    const members = membersOf(scope, index)
-    const make: MakePaths = (rel) => (available, conditions) => {
-      const counts = order?.nearest === undefined || !(problem.testsLater || entry.sample)
-      if (members !== undefined) return memberPaths(rel, table, members, conditions, available)
-      if (isLocal(table)) return localPaths(rel, conditions, available)
-      return relationPaths(rel, conditions, available, counts ? order : undefined, scope.builder.tableAccess(table.oid))
-    }
-    problem.items.push(
-      leaf(scope, index, (rel) => {
-        const paths = make(rel)
-        const { sample } = entry
-        if (sample === undefined) return withAutomaticIndex(rel, paths, true)
-        return (available, conditions) => paths(available, conditions).map((p) => samplePath(rel, sample, p))
-      }),
-    )
-    secure(problem, scope, index, table)
-    return
+    return addTable(problem, scope, index, table, hidingConditions(scope, index, table), order)
   }
   const common = entry.kind === 'cte' ? commonTable(scope, entry.name, entry.up) : undefined
   if (common?.inline !== undefined && opens(common.inline) && !keepsOrder(scope, index, common.inline)) {
@@ -161,6 +151,37 @@ function addEntry(problem: Problem, scope: PlanScope, index: number, nullable: b
     return
   }
   problem.items.push(leaf(scope, index, (rel) => entryPaths(rel, entry)))
+}
+
+/** @param hiding conditions that each are behind a barrier, the innermost first */
+function addTable(
+  problem: Problem,
+  scope: PlanScope,
+  index: number,
+  table: RelationDescriptor,
+  hiding: readonly Expr[][],
+  order: WantedOrdering | undefined,
+): void {
+  if (hiding.length > 0)
+    return addBarrier(problem, (inner) => {
+      addTable(inner, scope, index, table, hiding.slice(0, -1), order)
+      for (const test of hiding.at(-1)!) addWhere(inner, scope, test)
+    })
+  const { sample } = scope.entry(index) as Entry & { kind: 'relation' }
+  const members = membersOf(scope, index)
+  const make: MakePaths = (rel) => (available, conditions) => {
+    const counts = order?.nearest === undefined || !(problem.testsLater || sample)
+    if (members !== undefined) return memberPaths(rel, table, members, conditions, available)
+    if (isLocal(table)) return localPaths(rel, conditions, available)
+    return relationPaths(rel, conditions, available, counts ? order : undefined, scope.builder.tableAccess(table.oid))
+  }
+  problem.items.push(
+    leaf(scope, index, (rel) => {
+      const paths = make(rel)
+      if (sample === undefined) return withAutomaticIndex(rel, paths, true)
+      return (available, conditions) => paths(available, conditions).map((p) => samplePath(rel, sample, p))
+    }),
+  )
 }
 
 /** What is chosen of a table's rows does not depend on conditions: they may be tested first. */
@@ -179,14 +200,14 @@ function samplePath({ scope, entry }: Rel, { percent, seed, method }: Sample, pa
   }
 }
 
-/** What policies ask of the table's rows, before any condition of the query. */
-function secure(problem: Problem, scope: PlanScope, index: number, table: RelationDescriptor): void {
-  if (table.rowSecurity !== true) return
-  for (const test of rowConditions(scope, index, table).flatMap(conjuncts)) {
-    scope.policies.push(test)
-    addWhere(problem, scope, test)
-    problem.secured = true
-  }
+/** What policies ask of the table's rows, then each `security_barrier` view that it is changed through. */
+function hidingConditions(scope: PlanScope, index: number, table: RelationDescriptor): Expr[][] {
+  const policies = table.rowSecurity === true ? rowConditions(scope, index, table).flatMap(conjuncts) : []
+  scope.policies.push(...policies)
+  const { modify, where } = scope.query
+  const ends = modify?.target === index ? (modify.barriers ?? []) : []
+  const views = ends.map((end, i) => conjuncts(where).slice(ends[i - 1], end))
+  return [policies, ...views].filter((tests) => tests.length > 0)
 }
 
 type MakePaths = (rel: Rel) => Item['paths']
@@ -223,7 +244,7 @@ function keepsOrder({ query }: PlanScope, index: number, inner: Query): boolean 
 }
 
 /** The query with what is asked of its rows asked where they are read, too, before they are sorted or computed. */
-function narrowed(rel: Rel, query: Query): Query {
+function narrowed(rel: Rel, query: Query, barrier: boolean): Query {
   const { scope, entry: index } = rel
   const outputs = query.targets.filter((t) => !t.junk)
   const asked = conjuncts(scope.query.where).flatMap((expr) => {
@@ -235,6 +256,7 @@ function narrowed(rel: Rel, query: Query): Query {
       else forEachChild(e, visit)
     }
     visit(expr)
+    if (barrier) plain &&= isDiscreet(scope, expr, new Set([rel]))
     return plain ? [mapVars(expr, (v) => outputs[v.column - 1].expr)] : []
   })
   if (asked.length === 0) return query
@@ -668,7 +690,7 @@ function outerJoin(scope: PlanScope, node: FromNode & { kind: 'join' }, nullable
  * Each way to join asks its sides anew, and outer joins within outer joins would be planned twice as often at each level. What
  * they answer depends on the conditions that can be tested there, not on what else is known.
  */
-function remembered(rels: ReadonlySet<Rel>, needs: ReadonlySet<Rel>, paths: Item['paths']): Item['paths'] {
+export function remembered(rels: ReadonlySet<Rel>, needs: ReadonlySet<Rel>, paths: Item['paths']): Item['paths'] {
   const answers: { readonly conditions: ReadonlySet<Condition>; readonly paths: Path[] }[] = []
   return (available, conditions) => {
     if (!subset(needs, available)) return paths(available, conditions)

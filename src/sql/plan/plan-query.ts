@@ -10,24 +10,14 @@ import { bounded, isBounded, spend } from '../bind/effort.ts'
 import { exprKey, forEachChild } from '../bind/scope.ts'
 import type { Rights } from '../catalog/privileges.ts'
 import { Unique } from '../execute/aggregate.ts'
-import {
-  type Computation,
-  Limit,
-  LimitWithTies,
-  NoRows,
-  OneRow,
-  OneTimeFilter,
-  Project,
-  ProjectSet,
-  type SetComputation,
-} from '../execute/basic.ts'
+import { type Computation, Limit, LimitWithTies, Project, ProjectSet, type SetComputation } from '../execute/basic.ts'
 import type { Eval, Operator } from '../execute/execution.ts'
 import { rowOrder, Sort, type SortKey } from '../execute/sort.ts'
 import { WithTransitions } from '../execute/transition-tables.ts'
 import { familiesOf } from '../functions/registry.ts'
 import type { Expr, FromNode, Query, SortItem, Target } from '../query.ts'
 import type { Type } from '../types/type.ts'
-import { built, compileAll, type WantedOrder, type WantedOrdering } from './access-path.ts'
+import type { WantedOrder, WantedOrdering } from './access-path.ts'
 import { planAggregation } from './aggregate-plan.ts'
 import { compile, typeOf } from './compile.ts'
 import { distinctRows } from './distinct.ts'
@@ -36,16 +26,14 @@ import { columnOf, rowsAsked, valueCount } from './estimate.ts'
 import { exprText } from './expr-text.ts'
 import { extremeQuery } from './extreme.ts'
 import { foldQuery } from './folding.ts'
-import { addFrom, addWhere, emptyProblem, functionRows, iterator, type Problem } from './from-problem.ts'
-import { joinAll } from './join-order.ts'
+import { addFrom, addWhere, emptyProblem, functionRows, iterator } from './from-problem.ts'
 import { filtered, groupedInto, limited, severalEach } from './plan-estimates.ts'
 import { planModify } from './plan-modify.ts'
 import { planRewritten } from './plan-rewritten.ts'
-import { type Condition, containsSublink, relsOf } from './rel.ts'
+import { problemPath } from './problem-path.ts'
+import { type Condition, conjuncts } from './rel.ts'
 import { planRowLocks } from './row-locks.ts'
-import { isDiscreet } from './row-security.ts'
 import { type PlanBuilder, PlanScope } from './scope.ts'
-import { joinedBy } from './semi-join.ts'
 import { planSetOperation } from './set-operation-plan.ts'
 import { planWindows } from './window-plan.ts'
 import { planCommonTables } from './with-plan.ts'
@@ -84,55 +72,10 @@ export function planFrom(
   const { query } = scope
   const problem = emptyProblem([])
   for (const node of query.from) addFrom(problem, scope, node, false, query.from.length === 1 ? order : undefined)
-  addWhere(problem, scope, query.where)
-  return joinProblem(problem)
-}
-
-function joinProblem(problem: Problem): { operator: Operator; rows: number; ordered: boolean } {
-  const isConstant = (c: Condition) => c.rels.size === 0 && !c.volatile
-  const once = problem.conditions.filter(isConstant)
-  // Sub-plans are costly and volatile conditions run once a row: both after the joins.
-  const tells = (c: Condition) => problem.secured && !c.scope.policies.includes(c.expr) && !isDiscreet(c.expr)
-  const late = problem.conditions.filter(
-    (c) => !isConstant(c) && (c.volatile || (c.hasSublink && !isLookup(c)) || tells(c)),
-  )
-  const early = problem.conditions.filter((c) => !isConstant(c) && !late.includes(c))
-  problem.testsLater = late.length + (problem.semi?.length ?? 0) > 0
-  let operator: Operator
-  let rows = 1
-  let ordered = true
-  if (problem.items.length === 0) operator = new OneRow()
-  else {
-    const joined = joinAll(problem.items, early, new Set())
-    operator = built(joined)
-    rows = joined.rows
-    ordered = joined.ordered
-  }
-  for (const s of problem.semi ?? []) {
-    const way = s.plan(rows)
-    operator = joinedBy(way, operator)
-    rows = way.rows
-  }
-  if (late.length > 0) operator = filtered(operator, late)
-  if (once.length > 0) operator = constantFilter(operator, once)
-  return { operator, rows, ordered }
-}
-
-/** A column compared with a sub-query's one value: it is computed once, and an index may serve. */
-function isLookup({ scope, expr, rels }: Condition): boolean {
-  if (rels.size !== 1 || expr.kind !== 'func' || expr.operator === undefined || expr.args.length !== 2) return false
-  if (!familiesOf(expr.operator).some((f) => f.method === 403)) return false
-  return [0, 1].some((i) => {
-    const [value, column] = [expr.args[i], expr.args[1 - i]]
-    return !containsSublink(column) && relsOf(scope, value).size === 0
-  })
-}
-
-function constantFilter(input: Operator, conditions: readonly Condition[]): Operator {
-  const compiled = conditions.map((c) => compile(c.scope, c.expr))
-  if (compiled.some((c) => c.constant !== undefined && c.constant.value !== true)) return new NoRows(input.produces())
-  if (compiled.every((c) => c.constant !== undefined)) return input
-  return new OneTimeFilter(input, compileAll(conditions))
+  // Those before have come with the table that is changed.
+  for (const c of conjuncts(query.where).slice(query.modify?.barriers?.at(-1))) addWhere(problem, scope, c)
+  const path = problemPath(problem, [], new Set())
+  return { operator: path.build(), rows: path.rows, ordered: path.ordered }
 }
 
 function planSelect(scope: PlanScope): Planned {

@@ -5,9 +5,9 @@
  *                                             permissive ones: any of them       restrictive ones: all
  *
  * They hold for whoever does not own the table, has no BYPASSRLS and is no superuser. Within a view its owner counts, as with
- * other rights. A condition that could tell of rows that nobody may see, by an error or a notice, is tested after them.
+ * other rights.
  *
- * Not here: CREATE POLICY (ddl/policies.ts).
+ * Not here: CREATE POLICY (ddl/policies.ts), keeping hidden rows from the query's conditions (barrier.ts).
  */
 import { DbError } from '../../base/index.ts'
 import { forEachChild, forEachQueryExpr, forEachSubquery } from '../bind/scope.ts'
@@ -15,7 +15,6 @@ import { openView, substitute } from '../bind/view-target.ts'
 import type { Policy, RelationDescriptor } from '../catalog/descriptors.ts'
 import { Rights } from '../catalog/privileges.ts'
 import type { RowRule } from '../execute/modify.ts'
-import { familiesOf } from '../functions/registry.ts'
 import type { Expr, Query } from '../query.ts'
 import { boolOid } from '../types/oids.ts'
 import { compile } from './compile.ts'
@@ -186,39 +185,4 @@ export function rowRules(
     test: compile(scope, over(table, target, test)).eval,
     message: `${state === 'merge' ? 'target' : 'new'} row violates row-level security policy ${policy === undefined ? '' : `"${policy}" `}${state === 'new' ? '' : '(USING expression) '}for table "${table.name}"`,
   }))
-}
-
-const quiet = new Set([
-  'var',
-  'const',
-  'param',
-  'and',
-  'or',
-  'not',
-  'isnull',
-  'booltest',
-  'distinct',
-  'anyall',
-  'relabel',
-  'array',
-])
-
-/** Whether testing a row can say nothing of it but that it passes: PostgreSQL's LEAKPROOF, of what reads the row. */
-export function isDiscreet(e: Expr): boolean {
-  const compares = e.kind === 'func' && e.operator !== undefined && familiesOf(e.operator).some((f) => f.method === 403)
-  if (!compares && !quiet.has(e.kind)) return !readsRow(e)
-  let discreet = true
-  forEachChild(e, (x) => {
-    if (discreet && !isDiscreet(x)) discreet = false
-  })
-  return discreet
-}
-
-function readsRow(e: Expr): boolean {
-  if (e.kind === 'var' || e.kind === 'sublink') return true
-  let found = false
-  forEachChild(e, (x) => {
-    if (!found && readsRow(x)) found = true
-  })
-  return found
 }

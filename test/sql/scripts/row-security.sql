@@ -84,3 +84,42 @@ create table part (id int, who name) partition by list (id); create table part_1
 insert into part values (5, 'policy_bob');
 
 reset role; alter table note disable row level security; set role policy_bob; select count(*) from note; reset role; drop table note cascade; drop table part, tree; drop role policy_ann, policy_bob, policy_group, policy_all;
+
+-- Nothing that could tell of a hidden row gets to see it.
+create role policy_spy;
+create table hidden (id int primary key, word text); insert into hidden values (1, 'a'), (2, '(');
+create table listed as select 1 as id; create table unlisted as select 2 as id;
+alter table hidden enable row level security; create policy p on hidden using (id not in (select id from unlisted));
+create view barred with (security_barrier) as select * from hidden where id in (select id from listed);
+create view barred_sorted with (security_barrier) as select * from hidden where id in (select id from listed) order by word;
+create function told(word text) returns bool stable cost 0.001 language plpgsql as $$ begin assert word = 'a', word; return true; end $$;
+create view spying with (security_barrier) as select * from barred where told(word);
+grant all on hidden, listed, unlisted, barred, barred_sorted, spying to public; set role policy_spy
+
+select id from hidden where told(word);
+select id from (select id, told(word) as t from hidden) s where t;
+select g, id from generate_series(1, 2) g left join hidden on id = g and told(word) order by 1;
+select id from hidden left join listed using (id) where told(word);
+select id from hidden, told(word);
+select id from hidden x where exists (select from listed where told(x.word));
+select id from hidden where 'a' ~ any (array[word]);
+select g from generate_series(1, 2) g where exists (select from hidden where id = g and told(word));
+update hidden set word = word where told(word);
+delete from hidden where not told(word)
+
+select id from barred where told(word);
+select id from (select id, told(word) as t from barred) s where t;
+select g, id from generate_series(1, 2) g left join barred on id = g and told(word) order by 1;
+select id from barred left join listed using (id) where told(word);
+select id from barred, told(word);
+select id from barred x where exists (select from listed where told(x.word));
+select id from barred where 'a' ~ any (array[word]);
+select g from generate_series(1, 2) g where exists (select from barred where id = g and told(word));
+update barred set word = word where told(word);
+delete from barred where not told(word)
+
+select id from barred_sorted where told(word); select id from spying; update spying set word = word
+
+reset role; drop policy p on hidden; set role policy_spy; select id, word is null from listed left join hidden using (id)
+
+reset role; drop owned by policy_spy; drop role policy_spy

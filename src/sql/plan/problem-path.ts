@@ -1,0 +1,60 @@
+/**
+ * The rows of a join problem, with each of its conditions in its place:
+ *
+ *   those without columns, once → joins → semi-joins → sub-plans and volatile ones
+ *
+ * Not here: the order of the joins (join-order.ts).
+ */
+import { NoRows, OneRow, OneTimeFilter } from '../execute/basic.ts'
+import type { Operator } from '../execute/execution.ts'
+import { familiesOf } from '../functions/registry.ts'
+import { built, compileAll, type Path } from './access-path.ts'
+import { compile } from './compile.ts'
+import type { Problem } from './from-problem.ts'
+import { joinAll } from './join-order.ts'
+import { filtered } from './plan-estimates.ts'
+import { type Condition, containsSublink, type Rel, relsOf } from './rel.ts'
+import { joinedBy } from './semi-join.ts'
+
+/** @param asked conditions from outside, which may read the `available` relations */
+export function problemPath(problem: Problem, asked: readonly Condition[], available: ReadonlySet<Rel>): Path {
+  const isConstant = (c: Condition) => c.rels.size === 0 && !c.volatile
+  const once = problem.conditions.filter(isConstant)
+  // Sub-plans are costly and volatile conditions run once a row: both after the joins.
+  const late = problem.conditions.filter((c) => !isConstant(c) && (c.volatile || (c.hasSublink && !isLookup(c))))
+  const early = problem.conditions.filter((c) => !isConstant(c) && !late.includes(c))
+  problem.testsLater ||= late.length + (problem.semi?.length ?? 0) > 0
+  const joined = problem.items.length === 0 ? undefined : joinAll(problem.items, [...early, ...asked], available)
+  let { rows, cost, startup, ordered } = joined ?? { rows: 1, cost: 0, startup: 0, ordered: true }
+  const ways = (problem.semi ?? []).map((s) => {
+    const way = s.plan(rows)
+    rows = way.rows
+    cost += way.cost
+    startup += way.startup
+    return way
+  })
+  const build = (): Operator => {
+    let operator = joined === undefined ? new OneRow() : built(joined)
+    for (const way of ways) operator = joinedBy(way, operator)
+    if (late.length > 0) operator = filtered(operator, late)
+    return once.length === 0 ? operator : constantFilter(operator, once)
+  }
+  return { rows, cost, startup, ordered, build }
+}
+
+/** A column compared with a sub-query's one value: it is computed once, and an index may serve. */
+function isLookup({ scope, expr, rels }: Condition): boolean {
+  if (rels.size !== 1 || expr.kind !== 'func' || expr.operator === undefined || expr.args.length !== 2) return false
+  if (!familiesOf(expr.operator).some((f) => f.method === 403)) return false
+  return [0, 1].some((i) => {
+    const [value, column] = [expr.args[i], expr.args[1 - i]]
+    return !containsSublink(column) && relsOf(scope, value).size === 0
+  })
+}
+
+function constantFilter(input: Operator, conditions: readonly Condition[]): Operator {
+  const compiled = conditions.map((c) => compile(c.scope, c.expr))
+  if (compiled.some((c) => c.constant !== undefined && c.constant.value !== true)) return new NoRows(input)
+  if (compiled.every((c) => c.constant !== undefined)) return input
+  return new OneTimeFilter(input, compileAll(conditions))
+}

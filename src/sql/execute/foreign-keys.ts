@@ -365,12 +365,8 @@ function* applyAction(
     if (action === 'c') {
       const from = x.session.catalog.relationOf(foreign.table).columns[foreign.columns[i] - 1]
       const to = table.descriptor.columns[column - 1]
-      values[column - 1] = x.session.casts.assigned(
-        parentValues![from.number - 1] ?? null,
-        from.type,
-        to.type,
-        to.typmod,
-      )
+      const cast = () => x.session.casts.assigned(parentValues![from.number - 1] ?? null, from.type, to.type, to.typmod)
+      values[column - 1] = (yield* evaluate(x, [cast]))[0]
     } else if (setColumns.includes(column))
       values[column - 1] = action === 'n' ? null : (yield* evaluate(x, [x.session.defaultOf(table, column)]))[0]
   }

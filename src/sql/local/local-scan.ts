@@ -60,6 +60,7 @@ export class LocalScan extends Operator {
   #error: { readonly value: unknown } | undefined
   /** After a suspended condition: the same row is tested again. */
   #held = false
+  #started = false
   #count = 0
   readonly #values: Value[] = []
 
@@ -75,7 +76,12 @@ export class LocalScan extends Operator {
   }
   require(): void {}
 
-  open(x: Execution): void {
+  open(): void {
+    this.#started = false
+  }
+
+  /** Not at the opening: the keys may have to be waited for, and then this is called again. */
+  #start(x: Execution): void {
     const { table, store, keys, key } = this.options
     const local = requireLocal(x)
     local.checkReading(x.tx, table.name)
@@ -83,6 +89,7 @@ export class LocalScan extends Operator {
     const plain = plainContext(x.types)
     const wanted = keys?.values(x).filter((v) => v !== null)
     const texts = wanted && [...new Set(wanted.map((v) => key!.type.format(v, plain)))]
+    this.#started = true
     this.#own.clear()
     if (texts === undefined) for (const w of local.writes.rows(store, x.tx.statement)) this.#own.set(w.key, w.values)
     else {
@@ -131,6 +138,7 @@ export class LocalScan extends Operator {
   }
 
   next(x: Execution): Step {
+    if (!this.#started) this.#start(x)
     const { filter } = this.options
     for (;;) {
       if (!this.#held) {

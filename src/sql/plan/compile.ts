@@ -247,6 +247,8 @@ function buildKind(scope: PlanScope, expr: Expr, c: Collector, sub: Build): Node
     case 'relabel':
       return buildRelabel(scope, expr, sub)
     case 'viatext':
+      // Domains within a user's type are checked as it is read.
+      if (scope.builder.context.names.catalog.type(expr.type) !== undefined) c.suspends = true
       return buildViaText(scope, expr, sub)
     case 'arraycoerce':
       return buildArrayCoerce(scope, expr, c, sub)
@@ -497,7 +499,8 @@ function buildCall(scope: PlanScope, expr: Func, sub: Build, c: Collector): Node
   const code: FunctionCode = row.source === 'i2toi4' && oidLike.has(expr.type) ? (v: number) => v >>> 0 : plain
   if (row.volatility === 'v') c.volatile = true
   // Waits inside the expression.
-  if (/^(pg_(try_)?advisory|pg_crypt|pg_sleep|nextval|setval)/.test(row.source)) c.suspends = true
+  if (/^(pg_(try_)?advisory|pg_crypt|pg_sleep|nextval|setval|jsonb?_populate_record)/.test(row.source))
+    c.suspends = true
   const builtIn = context.names.catalog.function(expr.func) === undefined
   // What the body of a user's function has planned stays with the call.
   if (row.volatility !== 'i' && !builtIn) scope.builder.reuse = 'never'

@@ -317,3 +317,10 @@ test('COPY, cursors, data-modifying CTEs, functions, EXPLAIN ANALYZE', async () 
   const plan = await db.rows('explain analyze select count(*) from line where n > 5')
   assert.match(String(plan[1]['QUERY PLAN']), /Local Scan on line.*actual.*rows=2994/)
 })
+
+test('a key that has to be waited for is looked up', async () => {
+  await db.client.script(`create table awaited (n int) with (replication = 'local');
+    create function late(t text) returns text stable language plpgsql as 'begin perform pg_sleep(0.0001); return t; end'`)
+  const [{ key }] = await db.rows('insert into awaited values (1) returning key')
+  assert.deepEqual(await db.rows('select n from awaited where key = late($1)', [key]), [{ n: 1 }])
+})

@@ -78,3 +78,9 @@ test('functions of users are planned for each run', async () => {
   await db.query('create table counted (a int, b text)')
   assert.equal(Number(await first('select how_many()')), 0)
 })
+
+test('a plan for an empty table is good for the rows that are to come', async () => {
+  await db.query('create table seeded (id int primary key, code int unique)')
+  for (const sql of ['select max(id) from seeded', 'select * from seeded where code = 1'])
+    assert.doesNotMatch(JSON.stringify((await db.query(`explain ${sql}`)).rows), /Seq Scan/)
+})

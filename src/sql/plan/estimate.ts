@@ -19,14 +19,18 @@ const matchGuess = 0.005
 const distinctGuess = 200
 /** Different values of an expression: mostly a part of a date, or a range. */
 const computedGuess = 20
+/** Taken for a table that may be about to be filled, while its plans are kept: enough for its indexes to pay. */
+const youngRows = 20
 
 /** Rows of a relation, before conditions. */
 export function relationRows(scope: PlanScope, oid: number): number {
   const { catalog } = scope.builder.context.names
   if (oid < 16384) return systemRelation(oid) === undefined ? 100 : 400
   const known = scope.builder.tableRows(oid)
-  if (known !== undefined) return Math.max(1, known)
-  return catalog.statistics(oid)?.rows ?? 1000
+  const analyzed = catalog.statistics(oid)?.rows
+  if (known === undefined) return analyzed ?? 1000
+  const young = (known === 0 || analyzed === undefined) && catalog.relationOf(oid).indexes.length > 0
+  return Math.max(young ? youngRows : 1, known)
 }
 
 interface ColumnRef {

@@ -10,6 +10,7 @@ import { END, ROW, type Step, YIELD } from '../../base/index.ts'
 import type { AggregateCode, CallSite } from '../functions/function.ts'
 import { plainContext, type Type, type Value } from '../types/type.ts'
 import { type Eval, type Execution, type NodeDescription, Operator } from './execution.ts'
+import { GradualSort } from './gradual-sort.ts'
 import { overflow } from './hash-overflow.ts'
 import { rowBytes } from './row-bytes.ts'
 import type { GatheredRow, SeqScan } from './scan.ts'
@@ -152,6 +153,8 @@ export class Aggregation extends Operator {
   #done = false
   /** Groups that had no room, one at a time. */
   #rest: Operator | undefined
+  /** A group whose kept rows are being sorted and stepped. */
+  #finishing: Generator<Step, Step, void> | undefined
   readonly #orders: readonly (RowOrder | undefined)[]
   readonly #keeps: boolean
 
@@ -189,9 +192,11 @@ export class Aggregation extends Operator {
     this.#filled = false
     this.#current = undefined
     this.#done = false
+    this.#finishing = undefined
     this.input.open(x)
   }
   next(x: Execution): Step {
+    if (this.#finishing !== undefined) return this.#finishing.next().value
     if (this.options.sorted) return this.#nextSorted(x)
     if (!this.#filled) {
       const step = this.#rest === undefined ? this.#fill(x) : END
@@ -211,8 +216,7 @@ export class Aggregation extends Operator {
       if (groups === undefined) return END
       if (this.#at < groups.length) {
         if (x.tick()) return YIELD
-        this.#emit(x, groups[this.#at++], this.#set)
-        return ROW
+        return this.#emit(x, groups[this.#at++], this.#set)
       }
       this.#set++
       this.#at = 0
@@ -418,33 +422,41 @@ export class Aggregation extends Operator {
     this.#bytes += bytes
     x.grow(bytes)
   }
-  #finish(x: Execution, group: Group, i: number): Value {
-    const call = this.options.calls[i]
-    const kept = group.kept[i]
-    let state = group.states[i]
-    if (kept === undefined) return call.code.finish(state, x.types)
-    kept.sort(this.#orders[i])
-    if (call.direct === undefined) {
-      for (const row of kept) state = call.code.step(state, ...row.slice(0, call.args.length))
-      return call.code.finish(state, x.types)
-    }
-    const direct = group.direct[i] ?? call.args.map((a) => a(x))
-    if (call.hypothetical) {
+  *#finishKept(x: Execution, group: Group): Generator<Step, Step, void> {
+    for (const [i, call] of this.options.calls.entries()) {
+      const kept = group.kept[i]
+      if (kept === undefined) continue
+      const { code } = call
       const order = this.#orders[i]!
+      const sort = new GradualSort(kept, order)
+      while (sort.step(x) === YIELD) yield YIELD
+      const direct = call.direct === undefined ? [] : (group.direct[i] ?? call.args.map((a) => a(x)))
+      let state = group.states[i]
       let before: Value[] | undefined
-      for (const row of kept) {
-        state = call.code.step(state, order(row, direct), before === undefined || order(before, row) !== 0)
+      for (const row of sort.rows) {
+        if (call.direct === undefined) state = code.step(state, ...row.slice(0, call.args.length))
+        else if (call.hypothetical)
+          state = code.step(state, order(row, direct), before === undefined || order(before, row) !== 0)
+        else if (!call.strict || row[0] !== null) state = code.step(state, ...row)
         before = row
+        if (x.tick()) yield YIELD
       }
-    } else for (const row of kept) if (!call.strict || row[0] !== null) state = call.code.step(state, ...row)
-    return call.code.finish(state, x.types, ...direct)
+      x.r[call.output] = code.finish(state, x.types, ...direct)
+    }
+    this.#finishing = undefined
+    return ROW
   }
-  #emit(x: Execution, group: Group, set: number): void {
+  /** ROW, or YIELD when `next` has to go on with it. */
+  #emit(x: Execution, group: Group, set: number): Step {
     const { calls, groupingRegisters, sets, carried } = this.options
     this.#showKeys(x, group)
     for (let i = 0; i < carried.length; i++) x.r[carried[i]] = group.carried[i]
     for (let i = 0; i < groupingRegisters.length; i++) x.r[groupingRegisters[i]] = sets[set].grouping[i]
-    for (let i = 0; i < calls.length; i++) x.r[calls[i].output] = this.#finish(x, group, i)
+    for (let i = 0; i < calls.length; i++)
+      if (group.kept[i] === undefined) x.r[calls[i].output] = calls[i].code.finish(group.states[i], x.types)
+    if (group.kept.length === 0) return ROW
+    this.#finishing = this.#finishKept(x, group)
+    return this.#finishing.next().value
   }
   #showKeys(x: Execution, group: Group): void {
     const { keys } = this.options
@@ -473,8 +485,7 @@ export class Aggregation extends Operator {
           if (keys.length > 0) return END
           this.#current = this.#newGroup(x, [])
         }
-        this.#emit(x, this.#current, this.#setOf(this.#current))
-        return ROW
+        return this.#emit(x, this.#current, this.#setOf(this.#current))
       }
       const values = keys.map((k) => k.input(x))
       const group = this.#current
@@ -484,8 +495,7 @@ export class Aggregation extends Operator {
         this.#bytes = 0
         this.#current = this.#newGroup(x, values)
         this.#step(x, this.#current)
-        this.#emit(x, group, this.#setOf(group))
-        return ROW
+        return this.#emit(x, group, this.#setOf(group))
       }
       this.#step(x, this.#current!)
     }
@@ -494,6 +504,7 @@ export class Aggregation extends Operator {
     if (this.#rest !== undefined) this.#rest.close(x)
     else if (!this.#filled) this.input.close(x)
     this.#rest = undefined
+    this.#finishing = undefined
     this.#tables = []
     this.#current = undefined
     x.shrink(this.#bytes)

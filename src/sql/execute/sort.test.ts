@@ -1,12 +1,16 @@
 /** A sort with a limit reads each row once and holds little more than the rows that it will show. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { END, ROW } from '../../base/index.ts'
+import { END, ROW, YIELD } from '../../base/index.ts'
 import { SimRandom } from '../../testing/index.ts'
+import { orderedSetCode } from '../functions/aggregates-ordered.ts'
 import { float8Oid } from '../types/oids.ts'
 import { builtinType } from '../types/registry.ts'
+import { Aggregation } from './aggregate.ts'
 import { type Execution, Operator } from './execution.ts'
 import { Sort } from './sort.ts'
+
+const embedding = new Float32Array(1536)
 
 /** Register 0 is the key, register 1 an embedding. */
 class Rows extends Operator {
@@ -27,7 +31,7 @@ class Rows extends Operator {
   next(x: Execution) {
     if (this.read === this.keys.length) return END
     x.r[0] = this.keys[this.read++]
-    x.r[1] = new Float32Array(1536)
+    x.r[1] = embedding
     return ROW
   }
   close() {}
@@ -58,6 +62,7 @@ test('only the first rows are kept', () => {
     const x = {
       r: [],
       spent: false,
+      tick: () => false,
       session: { workMemory: 1 << 22 },
       grow(bytes: number) {
         held += bytes
@@ -76,5 +81,44 @@ test('only the first rows are kept', () => {
     assert.ok(most < 2 * (limit + offset) * 6300 + (1 << 21), `${most} bytes for ${limit} rows`)
     sort.close(x)
     assert.equal(held, 0)
+  }
+})
+
+test('a large limit and an ordered aggregate sort in slices', () => {
+  const keys = Array.from({ length: 40_000 }, (_, i) => (i * 7919) % 40_000)
+  let compared = 0
+  const compare = (a: number, b: number) => {
+    compared++
+    return a - b
+  }
+  const order = [{ register: 0, type: { compare } as never, descending: false, nullsFirst: false, text: 'd' }]
+  const least = {
+    code: orderedSetCode['percentile_disc(float8,anyelement)'],
+    site: { argTypes: [] },
+    args: [() => 0],
+    direct: 1,
+    order,
+    orderArgs: [(x: Execution) => x.r[0]],
+    output: 0,
+    uses: [],
+  }
+  const grouping = { keys: [], calls: [least], sets: [{ keys: [] }], groupingRegisters: [], carried: [] }
+  for (const operator of [
+    new Sort(
+      new Rows(keys),
+      order,
+      () => undefined,
+      () => 19_000,
+    ),
+    new Aggregation(new Rows(keys), grouping as never),
+  ]) {
+    const x = { r: [], spent: true, session: {}, tick: () => false, grow() {}, shrink() {} } as unknown as Execution
+    operator.require(new Set([0]))
+    operator.open(x)
+    for (let more = true; more; compared = 0) {
+      more = operator.next(x) === YIELD
+      assert.ok(compared < 150_000, `${compared} comparisons at one go`)
+    }
+    assert.equal(x.r[0], 0)
   }
 })

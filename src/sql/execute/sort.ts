@@ -90,6 +90,9 @@ export class Sort extends Operator {
   #bound = Number.POSITIVE_INFINITY
   /** The last of the first `#bound` rows so far: a limit will never show what does not come before it. */
   #last: Value[] | undefined
+  /** There are enough rows beyond the limit to drop them. */
+  #overfull = false
+  #dropping = false
   #seen = 0
   #started = false
   #runs: Run[] = []
@@ -148,6 +151,7 @@ export class Sort extends Operator {
     this.#merging = false
     this.#merge = undefined
     this.#last = undefined
+    this.#overfull = this.#dropping = false
     this.#seen = 0
     this.input.open(x)
   }
@@ -173,9 +177,10 @@ export class Sort extends Operator {
       this.#started = true
     }
     const registers = this.#registers
-    if (this.#sorting !== undefined) return this.#finishSorting(x)
+    if (this.#sorting !== undefined && !this.#overfull) return this.#finishSorting(x)
     let row: Value[] | undefined
     for (;;) {
+      if (this.#overfull && this.#cut(x) === YIELD) return YIELD
       const step = this.#filled ? END : this.input.next(x)
       if (step === END) break
       if (step !== ROW) return step
@@ -206,15 +211,19 @@ export class Sort extends Operator {
     this.#bytes += bytes
     x.grow(bytes)
     const { length } = this.#rows
-    if (length >= 2 * this.#bound + 1024 || (length >= 2 * this.#bound && this.#bytes >= mostSlack)) this.#cut(x)
+    this.#overfull = length >= 2 * this.#bound + 1024 || (length >= 2 * this.#bound && this.#bytes >= mostSlack)
   }
-  /** Sorts the rows in memory: all that are left are then read or merged, too many written out. */
-  #finishSorting(x: Execution): Step {
+  #sort(x: Execution): Step {
     this.#sorting ??= new GradualSort(this.#rows, this.#order!)
     const step = this.#sorting.step(x)
     if (step !== END) return step
     this.#rows = this.#sorting.rows
     this.#sorting = undefined
+    return END
+  }
+  /** Sorts the rows in memory: all that are left are then read or merged, too many written out. */
+  #finishSorting(x: Execution): Step {
+    if (this.#sort(x) === YIELD) return YIELD
     if (!this.#filled) {
       this.#spill(x)
       return this.#wait(x)
@@ -236,14 +245,18 @@ export class Sort extends Operator {
     return { method, space: 'Memory', bytes: this.#bytes }
   }
   /** Drops what a limit will never show. */
-  #cut(x: Execution): void {
-    this.#rows.sort(this.#order)
-    let bytes = 0
-    for (let i = this.#bound; i < this.#rows.length; i++) bytes += rowBytes(this.#rows[i])
-    this.#rows.length = this.#bound
+  #cut(x: Execution): Step {
+    if (!this.#dropping && this.#sort(x) === YIELD) return YIELD
+    this.#dropping = true
+    while (this.#rows.length > this.#bound) {
+      const bytes = rowBytes(this.#rows.pop()!)
+      this.#bytes -= bytes
+      x.shrink(bytes)
+      if (x.tick()) return YIELD
+    }
+    this.#overfull = this.#dropping = false
     this.#last = this.#rows.at(-1)
-    this.#bytes -= bytes
-    x.shrink(bytes)
+    return END
   }
   #canSpill(x: Execution): boolean {
     return x.session.spill.available && this.#registers.every((r) => this.typeOfRegister(r) !== undefined)

@@ -8,6 +8,7 @@ import { findType, formatType, nameParts, resolveTypeName } from '../bind/type-n
 import type { RelationDescriptor, TypeDescriptor } from '../catalog/descriptors.ts'
 import { extensionOf } from '../catalog/extensions.ts'
 import { findRelation, requireSchema, schemaName, schemaNamed } from '../catalog/names.ts'
+import { ancestorsOf } from '../catalog/partitions.ts'
 import { usesOf } from '../catalog/system/dependencies.ts'
 import { referencesTo, referencesToRows } from '../execute/foreign-keys.ts'
 import { isLocalTable, storeName } from '../local/local-table.ts'
@@ -32,6 +33,7 @@ import {
   functionsOf,
   functionWords,
   isConstructor,
+  type User,
   usersOfFunction,
 } from './function-users.ts'
 import { leaveParent } from './inheritance.ts'
@@ -284,7 +286,7 @@ export function* dropRelation(
     session.notice(`the events of "${relation.name}" stay in the event database "${storeName(catalog, relation)}"`)
   const views = viewsOver(session, relation.oid).filter((v) => v.oid !== relation.oid)
   const foreign = referencesToRows(catalog, relation).filter((r) => r.child.oid !== relation.oid)
-  const users = relation.relkind === 'S' ? defaultsUsing(session, relation) : []
+  requireNoIdentity(session, relation)
   const policies = policiesReading(session, relation.oid)
   const rules = rulesUsing(session, relation.oid).filter((r) => !views.some((v) => v.oid === r.relation.oid))
   const above = relationsAbove(session, relation)
@@ -295,9 +297,6 @@ export function* dropRelation(
       .map((f) => `constraint ${f.constraint.name} on ${describeRelation(session, f.child)}`),
     ...policies.filter((p) => !going.has(p.table.oid)).map((p) => policyWords(session, p)),
     ...rules.filter((r) => !going.has(r.relation.oid)).map((r) => ruleWords(session, r)),
-    ...users
-      .filter((u) => !going.has(u.table.oid))
-      .map((u) => `default value for column ${u.column} of ${describeRelation(session, u.table)}`),
   ]
   const what = describeRelation(session, relation)
   const seen = new Set(going)
@@ -306,10 +305,20 @@ export function* dropRelation(
   ])
   const rows = new Set([relation.rowType, catalog.type(relation.rowType)?.array ?? 0].filter((t) => t !== 0))
   const callers = [...functionsOf(session, rows, `type ${relation.name}`, seen)]
-  const dependents = [...relations, ...blocking.map((name) => ({ name, needs: what })), ...bodies, ...callers]
+  const sequences = relation.relkind === 'S' ? [relation] : sequencesOf(session, relation.oid)
+  const goes = (r: RelationDescriptor) =>
+    [r, ...ancestorsOf(catalog, r)].some(({ oid }) => oid === relation.oid || going.has(oid) || above.has(oid))
+  const defaults = [...defaultsUsing(session, sequences, goes)]
+  const dependents = [
+    ...relations,
+    ...blocking.map((name) => ({ name, needs: what })),
+    ...defaults,
+    ...bodies,
+    ...callers,
+  ]
   requireCascade(session, what, dependents, cascade)
   const told = above.size === 0 ? going : new Set([...going, ...above.keys()])
-  for (const b of [...bodies, ...callers]) yield* b.drop()
+  for (const b of [...defaults, ...bodies, ...callers]) yield* b.drop()
   for (const f of foreign) {
     const child = session.catalog.relation(f.child.oid)
     if (child === undefined) continue
@@ -318,7 +327,6 @@ export function* dropRelation(
   }
   for (const { table, policy } of policies) removePolicy(session, table, policy)
   for (const r of rules) removeRule(session, r)
-  for (const u of users) removeDefault(session, u.table.oid, u.number)
   for (const part of [...(relation.heirs ?? []), ...(relation.partitioning?.parts ?? [])]) {
     yield* lockRelation(session, part)
     if (session.catalog.relation(part) !== undefined)
@@ -340,11 +348,9 @@ function removeRelation(session: Session, relation: RelationDescriptor): void {
     if (index.storage !== relation.storage) session.dropStorage(index.storage)
     forget(session, index)
   }
-  for (const r of session.catalog.relations()) {
-    if (r.sequence?.ownedTable === relation.oid) {
-      session.dropStorage(r.storage)
-      forget(session, r)
-    }
+  for (const r of sequencesOf(session, relation.oid)) {
+    session.dropStorage(r.storage)
+    forget(session, r)
   }
   const parent = relation.partitionOf && session.catalog.relation(relation.partitionOf.parent)
   if (parent !== undefined) leavePartitioning(session, parent, relation.oid)
@@ -375,27 +381,41 @@ function forgetType(session: Session, type: TypeDescriptor | undefined): void {
   session.change('type', type.oid, undefined)
 }
 
-function defaultsUsing(
-  session: Session,
-  sequence: RelationDescriptor,
-): { table: RelationDescriptor; column: string; number: number }[] {
-  const out: { table: RelationDescriptor; column: string; number: number }[] = []
-  for (const table of session.catalog.relations()) {
-    for (const c of table.columns) {
-      if (c.identitySequence === sequence.oid && sequence.sequence?.identity) {
-        throw new DbError(
-          'dependent_objects_still_exist',
-          `cannot drop sequence ${sequence.name} because column ${c.name} of table ${table.name} requires it`,
-          {
-            hint: `You can drop column ${c.name} of table ${table.name} instead.`,
-          },
-        )
-      }
-      if (c.default !== undefined && usesRelation(c.default, sequence.oid))
-        out.push({ table, column: c.name, number: c.number })
-    }
+function sequencesOf({ catalog }: Session, table: number): RelationDescriptor[] {
+  return [...catalog.relations()].filter((r) => r.sequence?.ownedTable === table)
+}
+
+function requireNoIdentity({ catalog }: Session, { oid, name, sequence }: RelationDescriptor): void {
+  if (!sequence?.identity) return
+  for (const table of catalog.relations()) {
+    const c = table.columns.find((c) => c.identitySequence === oid)
+    if (c !== undefined)
+      throw new DbError(
+        'dependent_objects_still_exist',
+        `cannot drop sequence ${name} because column ${c.name} of table ${table.name} requires it`,
+        { hint: `You can drop column ${c.name} of table ${table.name} instead.` },
+      )
   }
-  return out
+}
+
+/** @param goes whether a table is dropped anyway */
+function* defaultsUsing(
+  session: Session,
+  sequences: readonly RelationDescriptor[],
+  goes: (table: RelationDescriptor) => boolean,
+): Iterable<User> {
+  for (const sequence of sequences)
+    for (const table of session.catalog.relations())
+      for (const c of table.columns) {
+        if (!usesRelation(c.default, sequence.oid) || goes(table)) continue
+        yield {
+          name: `default value for column ${c.name} of ${describeRelation(session, table)}`,
+          needs: describeRelation(session, sequence),
+          drop: function* () {
+            removeDefault(session, table.oid, c.number)
+          },
+        }
+      }
 }
 
 export function removeDefault(session: Session, table: number, column: number): void {

@@ -1,6 +1,6 @@
 /**
  * Functions and extensions are dropped with what uses them, or not at all: columns, defaults, checks, indexes, views,
- * domains, triggers, aggregates and functions whose bodies are SQL. These in turn hold on to tables and types.
+ * domains, policies, triggers, aggregates and functions whose bodies are SQL. These in turn hold on to tables and types.
  *
  * Not here: bodies that are texts: what they call may come and go. Users' types (drop.ts).
  */
@@ -30,6 +30,7 @@ import {
   viewsOver,
   viewsReading,
 } from './drop.ts'
+import { policyWords, removePolicy } from './policies.ts'
 import { removeRule, ruleWords } from './rules.ts'
 import { removeTrigger } from './triggers.ts'
 
@@ -253,6 +254,16 @@ function* usersOf(session: Session, going: Going, seen = new Set<number>()): Ite
       yield { name: ruleWords(session, dependent), needs, drop }
     }
     if (r.relkind !== 'r') continue
+    for (const policy of r.policies ?? []) {
+      const needs = going.along?.has(r.oid) ? undefined : going.in([policy.using, policy.check])
+      if (needs === undefined) continue
+      const drop = function* (): Dropping {
+        yield* lockRelation(session, r.oid)
+        const now = session.catalog.relation(r.oid)
+        if (now?.policies !== undefined) removePolicy(session, now, policy)
+      }
+      yield { name: policyWords(session, { table: r, policy }), needs, drop }
+    }
     const divided = going.in(r.partitioning?.exprs)
     if (divided !== undefined) {
       const drop = function* (): Dropping {
@@ -280,6 +291,19 @@ function* usersOf(session: Session, going: Going, seen = new Set<number>()): Ite
         saved(session, { ...now, constraints: now.constraints.filter((o) => o.oid !== c.oid) })
       }
       yield { name: `constraint ${c.name} on ${name}`, needs, drop }
+    }
+  }
+  for (const t of catalog.types()) {
+    if (t.form !== 'domain' || going.along?.has(t.oid) || going.column(t.base!)) continue
+    for (const c of t.checks ?? []) {
+      const needs = going.in(c.check)
+      if (needs === undefined) continue
+      const drop = function* () {
+        const now = session.catalog.type(t.oid)
+        if (now !== undefined)
+          session.change('type', t.oid, { ...now, checks: now.checks!.filter((o) => o.oid !== c.oid) })
+      }
+      yield { name: `constraint ${c.name}`, needs, drop }
     }
   }
   for (const t of catalog.triggers()) {

@@ -23,3 +23,15 @@ create function add_up(a int, b int) returns int language sql as 'select a + b';
 drop function add_up;
 
 drop function add_up cascade; select count(*) from pg_proc where proname = 'total';
+
+create function fine(n int) returns bool language sql as 'select n > 0'; create table guarded (id serial); create policy p on guarded using (fine(id)); create domain good as int check (fine(value)); create table alike (like guarded including defaults);
+
+drop function fine;
+
+drop function fine cascade; select 0::good, count(*) from pg_policy;
+
+drop table guarded;
+
+drop table guarded cascade; select count(*) from pg_attrdef where adrelid = 'alike'::regclass;
+
+create table whole (id serial) partition by list (id); create table piece partition of whole default; create table twin (like whole including defaults); drop table whole, twin;

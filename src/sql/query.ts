@@ -227,6 +227,8 @@ export interface SubLink extends Typed {
   readonly funcs?: readonly number[]
   readonly operators?: readonly number[]
   readonly test?: RowCompare['test']
+  /** One column of SET (a, b) = (SELECT …): what it has in common with the others, and which targets they are. */
+  readonly assigned?: { readonly source: number; readonly targets: readonly number[] }
 }
 export interface Aggregate extends Typed {
   readonly kind: 'agg'
@@ -239,6 +241,8 @@ export interface Aggregate extends Typed {
   /** WITHIN GROUP: direct arguments come first in `args`, this many of them; `orderBy` holds the aggregated ones. */
   readonly direct: number | undefined
   readonly variadic?: boolean
+  /** Tells it from equal ones before it, where its arguments are volatile. */
+  readonly repetition?: number
   /** Levels out that the aggregate belongs to. */
   readonly up: number
 }

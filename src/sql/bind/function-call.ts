@@ -9,11 +9,11 @@ import type { FunctionRow } from '../functions/function.ts'
 import { aggregateRow } from '../functions/registry.ts'
 import type { Aggregate, Expr, Query, SortItem, WindowCall } from '../query.ts'
 import * as oid from '../types/oids.ts'
-import { candidatesNamed, chooseFunction, isWritten, type Resolution, signature } from './calls.ts'
+import { candidatesNamed, chooseFunction, functionRow, isWritten, type Resolution, signature } from './calls.ts'
 import { coerce, coerceBoolean, tryCoerce, unify } from './coerce.ts'
 import { type BindContext, errorAt, placeOf, typeOf } from './context.ts'
 import { bindExpr, locationOf, settleUnknown } from './expression.ts'
-import { forEachChild, forEachQueryExpr, forEachSubquery, type QueryScope } from './scope.ts'
+import { forEachChild, forEachQueryExpr, forEachSubquery, type QueryScope, sameExpr } from './scope.ts'
 import { sortItem } from './select.ts'
 import { findType, formatType, nameParts } from './type-name.ts'
 import { windowIndex } from './window.ts'
@@ -333,7 +333,19 @@ function aggregateCall(
     typmod: -1,
   }
   for (const e of [...all, ...orderBy.map((o) => o.expr), ...(filter ? [filter] : [])]) rejectNested(c, e, level, at)
-  return out
+  // In ORDER BY and DISTINCT ON it means the target that it is like.
+  if ((owner.clause !== 'select' && owner.clause !== 'having') || !callsVolatile(c, out)) return out
+  const repetition = owner.volatileAggregates.filter((a) => sameExpr(a, out)).length
+  owner.volatileAggregates.push(out)
+  return repetition === 0 ? out : { ...out, repetition }
+}
+
+function callsVolatile(c: BindContext, e: Expr): boolean {
+  let found = e.kind === 'func' && functionRow(c, e.func)?.volatility === 'v'
+  forEachChild(e, (child) => {
+    found ||= callsVolatile(c, child)
+  })
+  return found
 }
 
 function withoutStar(c: BindContext, name: string, at: number): DbError {

@@ -619,10 +619,12 @@ function bindMultiSource(scope: QueryScope, source: any, count: number): Expr[] 
   const bound = bindSelect(scope.context, scope, source.SubLink.subselect.SelectStmt, true)
   const outputs = bound.targets.filter((t) => !t.junk)
   if (outputs.length !== count) throw new DbError('syntax_error', 'number of columns does not match number of values')
+  const assigned = { source: source.SubLink.location, targets: outputs.map((t) => bound.targets.indexOf(t)) }
   return outputs.map(
     (t): Expr => ({
       kind: 'sublink',
       link: 'scalar',
+      assigned,
       type: t.expr.type,
       typmod: t.expr.typmod,
       query: { ...bound, targets: bound.targets.map((x) => (x === t || x.junk ? x : { ...x, junk: true })) },

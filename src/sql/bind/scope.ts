@@ -69,6 +69,8 @@ export class QueryScope {
   readonly cteBindings: CteBinding[] = []
   clause: Clause = 'select'
   hasAggregates = false
+  /** Its aggregates so far whose arguments are volatile. */
+  readonly volatileAggregates: Expr[] = []
   hasSrf = false
   hasWindows = false
   /** Inside an aggregate's or a window function's arguments. */

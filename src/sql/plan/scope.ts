@@ -169,6 +169,8 @@ export class PlanScope {
   substitutions: Map<string, number> = new Map()
   /** Sub-queries in its expressions that are planned already. */
   readonly sublinks = new Map<Expr, SublinkCode>()
+  /** Those that several columns are assigned from, by their source: the code of each column. */
+  readonly assignments = new Map<number, readonly SublinkCode[]>()
   /** How each common table is planned, by its position in the query. */
   readonly commonTables: CommonPlan[] = []
   /** Registers of EXCLUDED and other special entries are set by their operators. */

@@ -19,6 +19,7 @@ import { arrayOf, isTrueArray } from '../types/array.ts'
 import type { Type, Value } from '../types/type.ts'
 import { type Build, callable, type Node, rowComparison, typeOf } from './compile.ts'
 import { stack } from './compile-composite.ts'
+import { hasVolatile } from './effects.ts'
 import { planQuery } from './plan-query.ts'
 import { type PlanBuilder, type PlanScope, refersOut, type SublinkCode } from './scope.ts'
 import { withoutTargets } from './unread-columns.ts'
@@ -87,6 +88,7 @@ export function compileSublink(scope: PlanScope, expr: SubLink, sub: Build, uses
 }
 
 function makeSublink(scope: PlanScope, expr: SubLink, sub: Build): SublinkCode {
+  if (expr.assigned !== undefined && hasVolatile(scope, expr.query)) return assignedColumn(scope, expr)
   const { builder } = scope
   const { unsteady } = builder
   const uses = new Set<number>()
@@ -96,6 +98,31 @@ function makeSublink(scope: PlanScope, expr: SubLink, sub: Build): SublinkCode {
   const made = { eval: remembered(builder, compute, correlated ? [...uses] : []), uses }
   if (builder.unsteady === unsteady) scope.sublinks.set(expr, made)
   return made
+}
+
+/** Columns that are assigned from one volatile sub-query get their values from one run of it. */
+function assignedColumn(scope: PlanScope, expr: SubLink): SublinkCode {
+  const { source, targets } = expr.assigned!
+  let columns = scope.assignments.get(source)
+  if (columns === undefined) {
+    const query = { ...expr.query, targets: expr.query.targets.map((t, i) => ({ ...t, junk: !targets.includes(i) })) }
+    const uses = new Set<number>()
+    const { outputs, correlated, plan } = planSub(scope, { ...expr, query }, uses)
+    const run = scalar(plan, (x) => outputs.map((o) => x.r[o]))
+    const row = scope.builder.allocate()
+    columns = outputs.map((_, i) => ({
+      uses,
+      eval: (x) => {
+        // Each value is taken once: a column that asks again does so for the next row.
+        if (x.r[row]?.[i] === undefined) x.r[row] = run(x) ?? outputs.map(() => null)
+        const value = x.r[row][i]
+        if (correlated) x.r[row][i] = undefined
+        return value
+      },
+    }))
+    scope.assignments.set(source, columns)
+  }
+  return columns[targets.findIndex((i) => !expr.query.targets[i].junk)]
 }
 
 /** Computes anew only when one of the registers has changed since the last time. */
@@ -138,7 +165,7 @@ function computation(
         return found
       }
     case 'scalar':
-      return scalar(plan, outputs[0])
+      return scalar(plan, (x) => x.r[outputs[0]])
     case 'array':
       return array(scope, expr, plan, outputs[0])
     case 'row':
@@ -148,7 +175,7 @@ function computation(
   }
 }
 
-function scalar(plan: SubPlan, output: number): Eval {
+function scalar(plan: SubPlan, value: Eval): Eval {
   return (x) => {
     plan.run(
       x,
@@ -157,7 +184,7 @@ function scalar(plan: SubPlan, output: number): Eval {
       },
       () => {
         if (plan.partial !== undefined) throw tooManyRows(x, plan)
-        plan.partial = x.r[output]
+        plan.partial = value(x)
         return true
       },
     )

@@ -71,3 +71,13 @@ select orphan()
 create table seen (id int primary key); insert into seen values (1);
 create function see(n int) returns int language sql as $$ insert into seen values (n) returning id $$;
 select see(i), (select count(*) from seen where id <= i) from generate_series(2, 3) i
+
+create table pair (id int, a int, b int); insert into pair values (1), (1), (2); select calls() > 0
+
+update pair set (a, b) = (select n, -n from nextval('calls') n where counted(id) = 1) returning a + b; select calls() > 0
+
+update pair set (a, b) = (select n, -n from counted(id) n) returning *; select calls()
+
+update pair set (a, b) = (select n, -n from counted(5) n) returning *; select calls()
+
+select distinct sum(counted(id)), sum(counted(id)) from pair having sum(counted(id)) > 0 order by sum(counted(id)), 2; select calls()

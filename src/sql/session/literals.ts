@@ -6,7 +6,7 @@
  *
  * Only statements on one table take part: a plan of a join may rightly depend on the values.
  */
-import { forEachChild, mapChildren } from '../bind/scope.ts'
+import { forEachChild, mapChildren, sameExpr } from '../bind/scope.ts'
 import { likeOperator, likeRange } from '../plan/like-prefix.ts'
 import type { Const, Expr, Query } from '../query.ts'
 import type { Type, TypeLookup } from '../types/type.ts'
@@ -155,7 +155,10 @@ export function liftLiterals(query: Query, literals: Literals, text: string, typ
   const out: Query = {
     ...query,
     where: query.where === undefined ? undefined : lift(query.where),
-    targets: query.targets.map((t) => ({ ...t, expr: lift(t.expr) })),
+    // ORDER BY 1 has the target's literals, too: they stay part of what must match.
+    targets: query.targets.map((t) =>
+      query.orderBy.some((o) => sameExpr(o.expr, t.expr)) ? t : { ...t, expr: lift(t.expr) },
+    ),
     limit: query.limit === undefined ? undefined : lift(query.limit),
     offset: query.offset === undefined ? undefined : lift(query.offset),
   }

@@ -35,3 +35,9 @@ select count(*) from (select id, random() r from score order by points) s where 
 select * from (select id from score order by points for update) s;
 
 select (select array_agg(x) from (select s.id + g as x from generate_series(1, 3) g order by g desc) q) from score s where id < 3 order by id;
+
+create table near as select generate_series(1, 3) as n
+
+select n, abs(n - 1) as distance from near order by distance
+
+select n, abs(n - 3) as distance from near order by distance

@@ -63,3 +63,8 @@ test('a node that has not heard of the new label writes no row with the old one'
   for (const node of [1, 2, 3])
     assert.deepEqual((await cluster.connect(node).query('select * from people')).rows, [{ id: 2, m: 'sad' }])
 })
+
+test('a label that would be equal to its neighbour is refused', async () => {
+  const added = Array.from({ length: 60 }, (_, i) => `alter type mood add value '${i}' before 'good'`)
+  await assert.rejects(db.script(added.join(';')), code('program_limit_exceeded'))
+})

@@ -115,6 +115,11 @@ function* alterEnum(session: Session, node: any): Command {
     const here = labels[at].order
     const next = node.newValIsAfter ? labels[at + 1]?.order : labels[at - 1]?.order
     order = next === undefined ? here + (node.newValIsAfter ? 1 : -1) : (here + next) / 2
+    // Keys hold the numbers, so labels cannot be numbered anew as in PostgreSQL.
+    if (order === here || order === next)
+      throw new DbError('program_limit_exceeded', `no room for another enum label beside "${node.newValNeighbor}"`, {
+        hint: 'Add it at another place, or make a new type.',
+      })
   }
   session.change('type', type.oid, {
     ...type,

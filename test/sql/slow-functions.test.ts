@@ -74,6 +74,8 @@ test('a function that waits where nothing can is refused, and no row is passed o
   await busy.query(`create function nap(n int) returns int immutable language plpgsql as 'begin perform pg_sleep(1); return n; end';
     create table napping (n int); create index on napping (nap(n))`)
   await assert.rejects(busy.query('insert into napping values (1)'), { code: '0A000' })
+  await busy.query('create domain napped as int check (nap(value) > 0)')
+  await assert.rejects(busy.query('do $$ declare n napped; begin select 1 into n; end $$'), { code: '0A000' })
 })
 
 test('rows that come from memory let a statement time out', async () => {

@@ -45,15 +45,16 @@ export function atOneGo<T>(x: Execution, where: string, compute: (x: Execution) 
   try {
     return compute(x)
   } catch (error) {
-    if (error !== suspended) throw error
-    throw new DbError(
-      'feature_not_supported',
-      `a function in ${where} cannot wait for a lock, the disk or another node`,
-      {
-        hint: 'Let it compute from its arguments alone.',
-      },
-    )
+    throw error === suspended ? cannotWait(where) : error
   } finally {
     calls.pinned--
   }
+}
+
+export function cannotWait(where: string): DbError {
+  return new DbError(
+    'feature_not_supported',
+    `a function in ${where} cannot wait for a lock, the disk or another node`,
+    { hint: 'Let it compute from its arguments alone.' },
+  )
 }

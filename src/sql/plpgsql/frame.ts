@@ -4,7 +4,10 @@
  * Values keep the form of their variable's type: what is assigned is converted, as PostgreSQL converts it, by way of its
  * text where the types differ.
  */
+
 import { DbError } from '../../base/index.ts'
+import { suspended } from '../execute/execution.ts'
+import { cannotWait } from '../execute/user-calls.ts'
 import { recordOid } from '../types/oids.ts'
 import { CompositeType, SqlRecord } from '../types/record.ts'
 import type { Type, TypeContext, Value } from '../types/type.ts'
@@ -126,8 +129,13 @@ export class Frame {
       throw new DbError('datatype_mismatch', 'cannot assign non-composite value to a record variable')
     }
     if (value instanceof SqlRecord && to instanceof CompositeType) return this.#shaped(value, to)
-    const same = from.oid === to.oid ? value : to.parse(from.format(value, this.#context), -1, this.#context)
-    return typmod < 0 ? same : to.coerce(same, typmod, false)
+    try {
+      const same = from.oid === to.oid ? value : to.parse(from.format(value, this.#context), -1, this.#context)
+      return typmod < 0 ? same : to.coerce(same, typmod, false)
+    } catch (error) {
+      // It would end the interpreter's generators, and with them the function.
+      throw error === suspended ? cannotWait('the domain of a variable') : error
+    }
   }
 
   /** A row as one of the type: fields go by place; missing ones are NULL. */

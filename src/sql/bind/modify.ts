@@ -619,10 +619,12 @@ function bindMultiSource(scope: QueryScope, source: any, count: number): Expr[] 
   const bound = bindSelect(scope.context, scope, source.SubLink.subselect.SelectStmt, true)
   const outputs = bound.targets.filter((t) => !t.junk)
   if (outputs.length !== count) throw new DbError('syntax_error', 'number of columns does not match number of values')
+  const assigned = { source: source.SubLink.location, targets: outputs.map((t) => bound.targets.indexOf(t)) }
   return outputs.map(
     (t): Expr => ({
       kind: 'sublink',
       link: 'scalar',
+      assigned,
       type: t.expr.type,
       typmod: t.expr.typmod,
       query: { ...bound, targets: bound.targets.map((x) => (x === t || x.junk ? x : { ...x, junk: true })) },
@@ -661,6 +663,7 @@ export function bindUpdate(context: BindContext, parent: QueryScope | undefined,
     conflict: undefined,
     returning: bindReturning(scope, (stmt as any).returningClause),
     checks: checksOf(view),
+    barriers: view?.barriers,
   }
   const targets = assigned.values.map((expr, i) =>
     makeTarget(scope, expr, relation.columns[assigned.columns[i] - 1].name),
@@ -692,6 +695,7 @@ export function bindDelete(context: BindContext, parent: QueryScope | undefined,
     overriding: undefined,
     conflict: undefined,
     returning: bindReturning(scope, (stmt as any).returningClause),
+    barriers: view?.barriers,
   }
   return {
     ...emptyQuery(),

@@ -323,6 +323,16 @@ function suites(open: () => Promise<Client>): void {
     await db.query('alter table conformance drop more')
   })
 
+  test('also when it has waited for that', async () => {
+    await using tx = await db.begin()
+    await tx.query('alter table conformance add more int')
+    const waiting = db.query('table conformance')
+    while ((await tx.query('select from pg_locks where not granted')).rowCount === 0);
+    await tx.commit()
+    assert.equal((await waiting).fields.length, 5)
+    await db.query('alter table conformance drop more')
+  })
+
   test('a cursor says when its commit fails', async () => {
     await db.query('alter table conformance add constraint late unique (name) initially deferred')
     const rows = db.cursor("insert into conformance values (1, 'a'), (2, 'a') returning id")

@@ -179,13 +179,21 @@ export class EmbeddedChannel implements Channel {
     }
   }
 
-  #isLong(text: string): boolean {
-    return text.length > shortText && this.#prepared.get(text) === undefined
+  /** Whether `#parsed` must be awaited before `#bind`. A long text is not parsed again for that. */
+  #waitsToBind(text: string): boolean {
+    if (text.length > shortText && this.#prepared.get(text) !== undefined) return false
+    return this.#waits(text)
   }
 
-  /** Long texts are parsed beside the loop. */
+  /** Long texts are parsed beside the loop, and queries wait for DDL on their tables. */
+  #waits(text: string): boolean {
+    this.#requireLive()
+    return this.#session.parse(text) !== END
+  }
+
   async #parsed(text: string): Promise<void> {
-    while (this.#session.parse(text) !== END) await this.#settle(WAIT, () => this.#session.ready())
+    do await this.#settle(WAIT, () => this.#session.ready())
+    while (this.#waits(text))
   }
 
   #prepare(text: string): Prepared {
@@ -234,7 +242,7 @@ export class EmbeddedChannel implements Channel {
 
   query(text: string, values: readonly unknown[], arrays: boolean): Promise<StatementResult> {
     const run = async () => {
-      if (this.#isLong(text)) await this.#parsed(text)
+      if (this.#waitsToBind(text)) await this.#parsed(text)
       const portal = this.#bind(text, values)
       try {
         return await this.#collect(portal, arrays)
@@ -256,7 +264,7 @@ export class EmbeddedChannel implements Channel {
 
   script(text: string): Promise<StatementResult[]> {
     return this.#guarded(async () => {
-      if (text.length > shortText) await this.#parsed(text)
+      if (this.#waits(text)) await this.#parsed(text)
       const script = this.#session.script(text)
       const results: StatementResult[] = []
       for (let portal = script.next(); portal !== undefined; portal = script.next()) {
@@ -272,7 +280,7 @@ export class EmbeddedChannel implements Channel {
 
   describe(text: string): Promise<FieldInfo[]> {
     return this.#guarded(async () => {
-      if (text.length > shortText) await this.#parsed(text)
+      if (this.#waits(text)) await this.#parsed(text)
       return (this.#session.prepare(text, []).fields ?? []).map(fieldInfo)
     })
   }
@@ -292,7 +300,7 @@ export class EmbeddedChannel implements Channel {
       next: async (count) => {
         if (over) return []
         try {
-          if (portal === undefined && this.#isLong(text)) await this.#parsed(text)
+          if (portal === undefined && this.#waitsToBind(text)) await this.#parsed(text)
           portal ??= this.#bind(text, values)
           collector ??= this.#collector(portal, arrays)
           if ((await this.#run(portal, collector, count)) === END) over = true

@@ -3,7 +3,7 @@
  * `SELECT *` would wait, and then have other columns than were announced. So a query that mentions a table which somebody
  * has, or wants, for themselves waits before it is bound, as all queries do in PostgreSQL.
  *
- * Not here: statements that were prepared before, which are refused as in PostgreSQL (statements.ts).
+ * Not here: texts so long that a worker parses them; statements that were prepared before, which are refused as in PostgreSQL (statements.ts).
  */
 import { DbError, END, type Step } from '../../base/index.ts'
 import { ParameterTypes } from '../bind/context.ts'
@@ -12,11 +12,9 @@ import { lockTable } from '../ddl/context.ts'
 import { parse } from '../parse/parser.ts'
 import { checkRights } from '../plan/query-rights.ts'
 import { lockList, type Plan } from './plan.ts'
+import { shortText } from './reading.ts'
 import type { Session } from './session.ts'
 import { bindQueryNode, isQuery } from './statements.ts'
-
-/** Longer texts are not read a second time for this. */
-const mostCharacters = 50_000
 
 export class EarlyLocks {
   readonly #session: Session
@@ -36,7 +34,7 @@ export class EarlyLocks {
   #mayWait(text: string): boolean {
     const { database, owner, failed } = this.#session
     const keys = database.store.tables.closedTo(owner)
-    if (keys.length === 0 || failed || text.length > mostCharacters) return false
+    if (keys.length === 0 || failed || text.length > shortText) return false
     const lower = text.toLowerCase()
     const { catalog } = this.#session
     return keys.flatMap((key) => catalog.relation(Number(key)) ?? []).some((r) => lower.includes(r.name.toLowerCase()))

@@ -20,7 +20,7 @@ import type { Session } from './session.ts'
 /** Texts above this many characters are parsed by a worker. */
 const longText = 64 * 1024
 /** Shorter ones cannot nest deeper than the loop's stack allows; a worker's holds more. */
-const shortText = 10_000
+export const shortText = 10_000
 
 /** A text on its way through the worker. */
 class Parse {

@@ -1,10 +1,11 @@
 import { strict as assert } from 'node:assert'
 import { test } from 'node:test'
+import { queryObjects } from 'node:v8'
 import { SimRandom } from '../../testing/index.ts'
 import { BlockBuilder, openBlock } from './block.ts'
 import { BlockCache } from './block-cache.ts'
 import { addToFilter, filterBytes, filterHas, hashKey } from './hash.ts'
-import { type Run, sameKeyBit } from './run.ts'
+import { Run, sameKeyBit } from './run.ts'
 
 function blockOf(entries: number): Run {
   const builder = new BlockBuilder()
@@ -32,6 +33,18 @@ test('the cache stays within its budget, keeps what is used, and forgets dropped
   const others: (Run | undefined)[] = new Array(30).fill(undefined)
   for (let i = 0; i < 30; i++) cache.add(blockOf(50), others, i)
   assert.equal(others.filter((block) => block !== undefined).length, 10)
+})
+
+test('blocks of dropped tables are let go by a cache that never reaches its budget', () => {
+  const cache = new BlockCache(1 << 30)
+  cache.add(blockOf(50), [undefined], 0)
+  for (let i = 0; i < 500; i++) {
+    const slots = [undefined]
+    cache.add(blockOf(5), slots, 0)
+    cache.drop(slots)
+  }
+  assert.ok(queryObjects(Run, { format: 'count' }) < 100)
+  assert.ok(cache.bytes > 0)
 })
 
 test('a block larger than the budget is served all the same', () => {

@@ -25,7 +25,9 @@ export class BlockCache {
   bytes = 0
   hits = 0
   misses = 0
-  readonly #ring: CachedBlock[] = []
+  #ring: CachedBlock[] = []
+  /** Bytes of dropped blocks that the ring may still hold on to. */
+  #dropped = 0
   #hand = 0
 
   constructor(budgetBytes: number) {
@@ -45,8 +47,13 @@ export class BlockCache {
       const run = slots[slot]
       if (run === undefined) continue
       this.bytes -= sizeOf(run)
+      this.#dropped += sizeOf(run)
       slots[slot] = undefined
     }
+    // The hand would find them, but stands still while the cache is within its budget.
+    if (this.#dropped * 8 <= this.bytes) return
+    this.#ring = this.#ring.filter((block) => block.slots[block.slot] === block.run)
+    this.#dropped = 0
   }
 
   #evict(kept: Run): void {

@@ -79,7 +79,8 @@ export class Background {
         return
       }
       this.#io.log.warn('disk-full', { during: this.#name })
-      this.#timer = this.#io.tasks.after(retryMs, () => {
+      // An attempt that was kicked meanwhile must not begin a second series of retries.
+      this.#timer ??= this.#io.tasks.after(retryMs, () => {
         this.#timer = undefined
         this.kick()
         this.#resumeIdle()

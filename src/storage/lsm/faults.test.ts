@@ -1,9 +1,11 @@
 /** What the engine does when its disk fails: nothing acknowledged by a flush is lost, corruption is named, never skipped. */
+
 import { strict as assert } from 'node:assert'
 import { test } from 'node:test'
-import { DbError } from '../../base/index.ts'
+import { DbError, WAIT } from '../../base/index.ts'
 import { type SimSolo, simIo } from '../../testing/index.ts'
-import { get, scan, span, write } from '../engine.conformance.ts'
+import { bytes, drain, get, scan, span, write } from '../engine.conformance.ts'
+import { Background } from './background.ts'
 import { openEngine } from './lsm-engine.ts'
 
 const small = { directory: '/data', memtableBytes: 60_000, tableBytes: 4000, blockBytes: 600, baseBytes: 1 << 20 }
@@ -172,5 +174,47 @@ test('corruption in the middle of the manifest is told from a torn end', async (
     const path = other.disk.paths().find((name) => name.includes('MANIFEST'))!
     other.disk.flipBit(path, 100, 1)
     await assert.rejects(openEngine({ io: other.io, ...small }), corrupted('MANIFEST'))
+  })
+})
+
+test('tables without a manifest are refused, not removed', async () => {
+  const sim = simIo(7)
+  await sim.run(async () => {
+    await (await fill(sim)).close()
+    await sim.io.disk.remove(sim.disk.paths().find((name) => name.includes('MANIFEST'))!)
+    await assert.rejects(openEngine({ io: sim.io, ...small }), corrupted('/data/store'))
+    assert.ok(tables(sim).length > 0)
+  })
+})
+
+test('a full disk is tried once a second, however often work was asked for', async () => {
+  const sim = simIo(8)
+  await sim.run(async () => {
+    let attempts = 0
+    const work = async () => {
+      attempts++
+      throw new DbError('disk_full', 'full')
+    }
+    const background = new Background(sim.io, 'work', work, assert.ifError)
+    for (let i = 0; i < 10; i++) {
+      background.kick()
+      await new Promise<void>((done) => sim.io.tasks.after(10, done))
+    }
+    await new Promise<void>((done) => sim.io.tasks.after(3500, done))
+    assert.equal(attempts, 13)
+    await background.stop()
+  })
+})
+
+test('a cursor that seeks after it has waited does not take the block that it waited for', async () => {
+  const sim = simIo(9)
+  await sim.run(async () => {
+    const engine = await fill(sim)
+    const cursor = engine.cursor(span(''), 9999)
+    assert.equal(cursor.next(), WAIT)
+    await cursor.ready()
+    cursor.seek(bytes(keyOf(100)))
+    assert.equal((await drain(cursor)).length, 200)
+    await engine.close()
   })
 })

@@ -130,7 +130,9 @@ export async function readManifest(
     if (edits.length > 0) return { number, path, edits }
     // A manifest counts once its first record is durable; only then does its predecessor go, or a first table come.
   }
-  if (numbers.length === 0 || !names.some((name) => tableNumberOf(name) !== undefined)) return undefined
+  if (!names.some((name) => tableNumberOf(name) !== undefined)) return undefined
+  // Taken for a new store, it would lose its tables as leftovers.
+  if (numbers.length === 0) throw corrupt(directory, 0, 'there are tables and no manifest')
   throw corrupt(`${directory}/${manifestName(numbers.at(-1)!)}`, 0, 'no manifest has a sound first record')
 }
 

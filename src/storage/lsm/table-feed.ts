@@ -170,6 +170,8 @@ export class TableFeed implements Feed {
     if (pending === takeBefore && this.#block > 0 && file.compareFirst(this.#block, key, keyStart, keyLength) >= 0) {
       this.#block--
     }
+    // What was loaded for the place before a seek is another block.
+    this.#loaded = undefined
     this.#pending = pending
     this.#key = key
     this.#keyStart = keyStart

@@ -302,6 +302,62 @@ test('a record larger than a segment and one larger than a read are stored whole
   })
 })
 
+test('a record larger than a segment waits for room on a full disk', async () => {
+  const sim = simIo(14)
+  await sim.run(async () => {
+    const log = await open(sim.io)
+    sim.disk.capacityBytes = sim.disk.usedBytes() + 50_000
+    append(log, 1, 1, 'L'.repeat(100_000))
+    await new Promise<void>((done) => sim.io.tasks.after(500, done))
+    assert.throws(() => append(log, 1, 2, 'refused'), { code: 'disk_full' })
+    sim.disk.capacityBytes = Number.POSITIVE_INFINITY
+    await log.sync()
+    assert.deepEqual(await contents(log, 1), ['L'.repeat(100_000)])
+    await log.close()
+  })
+  assert.equal(sim.io.fatalReason, undefined)
+})
+
+test('nothing is copied forward into room that a full disk does not have', async () => {
+  const sim = simIo(15)
+  await sim.run(async () => {
+    const log = await open(sim.io, { budgetBytes: 16 * 1024 })
+    sim.disk.capacityBytes = sim.disk.usedBytes() + 20 * 1024
+    append(log, 2, 1, 'i'.repeat(3500))
+    for (let i = 1; log.leavesRoom(500); i++) {
+      append(log, 1, i, 'w'.repeat(500))
+      await new Promise<void>((done) => sim.io.tasks.after(20, done))
+    }
+    log.release(1, 1)
+    await new Promise<void>((done) => sim.io.tasks.after(100, done))
+    await log.close()
+  })
+  assert.equal(sim.io.fatalReason, undefined)
+})
+
+test('a record that becomes durable while those before it are read comes back', async () => {
+  const sim = simIo(16)
+  await sim.run(async () => {
+    // Reads are quicker than the write, and are answered after it.
+    let log: CommitLog | undefined
+    let reading: Promise<number> | undefined
+    const openFile = sim.io.disk.open.bind(sim.io.disk)
+    sim.io.disk.open = async (...how) => {
+      const file = await openFile(...how)
+      const [read, write] = [file.read.bind(file), file.write.bind(file)]
+      file.read = (...what) => (reading = read(...what)).finally(() => log?.sync())
+      file.write = (...what) => Promise.resolve(reading).then(() => write(...what))
+      return file
+    }
+    log = await open(sim.io)
+    append(log, 1, 1, 'durable')
+    await log.sync()
+    append(log, 1, 2, 'on its way')
+    assert.deepEqual(await contents(log, 1), ['durable', 'on its way'])
+    await log.close()
+  })
+})
+
 test('an older, newer or unknown format is refused with both versions named', async () => {
   const sim = simIo(9)
   const refused = (how: RegExp) => (e: unknown) =>

@@ -55,8 +55,8 @@ export async function readEntries(
     let available = number === chunkSegment && offset >= chunkStart ? chunkEnd - offset : 0
     const whole = available >= 8 ? alignRecord(view!.getUint32(offset - chunkStart + 4, true)) : entryHeaderBytes
     if (available < whole) {
-      // The length in the record is not trusted before its checksum is: the file bounds it.
-      const want = Math.min(Math.max(chunkBytes, available >= 8 ? whole : 0), segment.bytes - offset)
+      // The length in the record is not trusted before its checksum is: what is written bounds it.
+      const want = Math.min(Math.max(chunkBytes, available >= 8 ? whole : 0), segment.written - offset)
       if (chunk === undefined || chunk.length < want) {
         chunk = Buffer.allocUnsafeSlow(Math.max(chunkBytes, want))
         view = viewOf(chunk)
@@ -67,7 +67,7 @@ export async function readEntries(
       chunkStart = offset
       chunkEnd = offset + count
       available = count
-      if (available >= 8 && alignRecord(view!.getUint32(4, true)) > available && available < segment.bytes - offset) {
+      if (available >= 8 && alignRecord(view!.getUint32(4, true)) > available && available < segment.written - offset) {
         index-- // a record larger than a chunk: now its length is known
         continue
       }

@@ -69,7 +69,7 @@ export async function openCommitLog(options: CommitLogOptions): Promise<CommitLo
     if (name.startsWith('spare-')) await segments.adoptSpare(`${directory}/${name}`)
   }
   for (const { path } of found.unused) await io.disk.remove(path)
-  for (const segment of found.segments) await segments.adopt(segment.number, segment.fileBytes)
+  for (const segment of found.segments) await segments.adopt(segment.number, segment.fileBytes, segment.end)
   const tail = found.segments.at(-1)
   // What was read may have been in the page cache only, and will now be acted upon.
   if (tail !== undefined) await segments.at(tail.number).file.sync()
@@ -307,13 +307,16 @@ class SegmentedCommitLog implements CommitLog {
     if (!this.#writing) this.#kick()
   }
 
+  /** Nothing may wait on a segment that a full disk denies: nobody could be told. */
+  get #denied(): boolean {
+    return this.#segments.full && this.#segment > this.#segments.newest
+  }
+
   /** The group that takes the next `bytes`; rotates when the segment has no room for them. */
   #room(bytes: number): Group {
     assert(!this.#closed, 'a closed log is not appended to')
     const capacity = this.#segments.capacity(this.#segment)
-    // Nothing may wait on a segment that a full disk denies: nobody could be told.
-    const denied = this.#segments.full && this.#segment > this.#segments.newest
-    if (denied) throw diskFull()
+    if (this.#denied) throw diskFull()
     let group = this.#filling
     if (group !== undefined) {
       const fits = group.offset + group.length + bytes <= capacity
@@ -376,12 +379,18 @@ class SegmentedCommitLog implements CommitLog {
   async #writeGroup(group: Group): Promise<void> {
     group.seal(this.#segments.identity, ++this.#lastSealed, this.#lastDurable)
     const segment = this.#segments.inUse(group.segment) ?? (await this.#segments.take(group.segment))
-    await segment.file.write(group.bytes, 0, group.length, group.offset)
+    const end = group.offset + group.length
+    if (end <= segment.bytes) {
+      await segment.file.write(group.bytes, 0, group.length, group.offset)
+    } else {
+      // A record that is larger than a segment needs room that nobody has prepared.
+      await this.#segments.whenRoom(() => segment.file.write(group.bytes, 0, group.length, group.offset))
+    }
     if (this.#io.dead) return
     this.#lastDurable = this.#lastSealed
     this.#groups++
     this.#records += group.records
-    const end = group.offset + group.length
+    segment.written = end
     if (end > segment.bytes) segment.bytes = end
     if (end * 2 > this.#segments.capacity(group.segment)) this.#segments.prepare(group.segment + 1)
     this.#queue.shift()
@@ -482,7 +491,7 @@ class SegmentedCommitLog implements CommitLog {
         if (error instanceof DbError && error.code === 'object_not_in_prerequisite_state') continue
         throw error
       }
-      if (bytes > budget || this.#closed || this.#io.dead) return
+      if (bytes > budget || this.#denied || !this.leavesRoom(bytes) || this.#closed || this.#io.dead) return
       if (state.first !== first || state.changes !== changes) continue
       budget -= bytes
       // One group for all: the first copy cancels the originals, so no crash may come between them.

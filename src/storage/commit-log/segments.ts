@@ -23,6 +23,8 @@ export interface Segment {
   readonly path: string
   readonly file: File
   bytes: number
+  /** The end of its last durable group: what is read behind it may be about to change. */
+  written: number
   /** Reads in flight: the file is not recycled under them. */
   readers: number
 }
@@ -62,9 +64,16 @@ export class Segments {
   }
 
   /** Takes over a segment that recovery found. */
-  async adopt(number: number, bytes: number): Promise<void> {
+  async adopt(number: number, bytes: number, written: number): Promise<void> {
     const path = `${this.#directory}/${segmentName(number)}`
-    this.used.push({ number, path, file: await this.#io.disk.open(path, { durable: true }), bytes, readers: 0 })
+    this.used.push({
+      number,
+      path,
+      file: await this.#io.disk.open(path, { durable: true }),
+      bytes,
+      written,
+      readers: 0,
+    })
   }
 
   /** Number of the newest segment in use; 0 when there is none. */
@@ -138,12 +147,17 @@ export class Segments {
   }
 
   async #prepareUntilDone(number: number): Promise<Segment> {
+    this.#prepared = await this.whenRoom(() => this.#prepareOnce(number))
+    return this.#prepared
+  }
+
+  /** Repeats what makes a segment, or makes it longer, until the disk has room for it; other errors end the node. */
+  async whenRoom<T>(work: () => Promise<T>): Promise<T> {
     for (;;) {
       try {
-        const segment = await this.#prepareOnce(number)
+        const result = await work()
         this.full = false
-        this.#prepared = segment
-        return segment
+        return result
       } catch (error) {
         if (this.#io.dead) throw error
         if (!(error instanceof DbError) || error.code !== 'disk_full') {
@@ -172,7 +186,7 @@ export class Segments {
       await file.close()
       throw error
     }
-    return { number, path, file, bytes, readers: 0 }
+    return { number, path, file, bytes, written: segmentHeaderBytes, readers: 0 }
   }
 
   /** Makes a file of zeros, synced once: as many syncs as writes would each wait for the journal of the file system. */

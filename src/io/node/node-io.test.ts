@@ -1,12 +1,12 @@
 import { strict as assert } from 'node:assert'
 import { spawn } from 'node:child_process'
-import { mkdirSync, mkdtempSync, readdirSync, rmSync, statSync } from 'node:fs'
+import { closeSync, mkdirSync, mkdtempSync, openSync, readdirSync, rmSync, statSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, test } from 'node:test'
 import { DbError } from '../../base/index.ts'
 import type { CpuJob, Socket } from '../ports.ts'
-import { nodeIo } from './index.ts'
+import { nodeIo, nodeLog } from './index.ts'
 import { WorkerPool } from './worker-pool.ts'
 
 const home = mkdtempSync(join(tmpdir(), 'lattice-io-'))
@@ -162,4 +162,11 @@ test('a timer fires once, a cancelled one never, and fatal ends the node', async
   assert.deepEqual(statuses, [70])
   assert.equal(mortal.dead, true)
   await mortal.stop()
+})
+
+test('a log that cannot be written raises nothing', () => {
+  const readOnly = openSync(import.meta.filename, 'r')
+  const log = nodeLog('info', readOnly)
+  for (let i = 0; i < 2; i++) assert.doesNotThrow(() => log.warn('disk-full'))
+  closeSync(readOnly)
 })

@@ -13,7 +13,16 @@ export type LogLevel = 'debug' | 'info' | 'warn' | 'error' | 'silent'
 export function nodeLog(level: LogLevel, fd = 2): Log {
   const { pino } = createRequire(import.meta.url)('pino') as { pino: typeof Pino }
   const options = { level, base: undefined, messageKey: 'event', timestamp: pino.stdTimeFunctions.isoTime }
-  return new PinoLog(pino(options, pino.destination({ fd, sync: true })))
+  let destination = pino.destination({ fd, sync: true })
+  const write = (line: string) => {
+    try {
+      destination.write(line)
+    } catch {
+      // On a full disk the line is lost, not the node. The old destination would keep every line in memory.
+      destination = pino.destination({ fd, sync: true })
+    }
+  }
+  return new PinoLog(pino(options, { write }))
 }
 
 class PinoLog implements Log {

@@ -62,6 +62,20 @@ test('replayed from the log, read from tables, and both', async () => {
   await opened.close()
 })
 
+test('time does not go back below what was collected, when the newest commits have left no trace', async () => {
+  const directory = join(root, 'ahead')
+  let opened = await openStore({ io, directory })
+  opened.store.clock.observe(io.clock.wallMicros() + 3_600_000_000)
+  await put(opened, 'a', 'dropped')
+  opened.engine.collectBefore(opened.store.visible)
+  await opened.engine.discard([{ start: Buffer.from('a'), end: undefined }])
+  await opened.close()
+  opened = await openStore({ io, directory })
+  await put(opened, 'b', 'later')
+  await opened.close()
+  assert.ok(opened.store.visible > opened.engine.collectedBefore)
+})
+
 test('a directory has one holder, and is free after a failed start', async () => {
   const directory = join(root, 'held')
   const opened = await openStore({ io, directory })

@@ -83,10 +83,10 @@ async function openDurable({ io, cacheBytes, failpoints }: StoreOptions, directo
       progress: (done, total) => io.log.info('replaying-log', { done, total }),
     })
     store.attach(replica)
-    // With nothing left to replay, only the tables tell how far time had come.
-    const { newestInTables } = engine
-    store.clock.observe(newestInTables)
-    store.visible = Math.max(store.visible, newestInTables)
+    // With nothing left to replay, only the tables tell how far time had come, or the threshold that took their newest.
+    const reached = Math.max(engine.newestInTables, engine.collectedBefore)
+    store.clock.observe(reached)
+    store.visible = Math.max(store.visible, reached)
     opened.push(() => replica.close())
     const stopHousekeeping = keepHouse(io, store, engine, holdFlush ? undefined : log)
     const close = async () => {

@@ -150,6 +150,17 @@ export class TransactionStore implements StateMachine {
     return timestamp
   }
 
+  /** As `commit`, for tidying up, of whose failure nobody could be told: false when a full disk has refused it. */
+  commitIfRoom(builder: WriteSetBuilder, transactionId: number, applied: () => void): boolean {
+    try {
+      this.commit(builder, transactionId, applied)
+      return true
+    } catch (error) {
+      if (error instanceof DbError && error.code === 'disk_full') return false
+      throw error
+    }
+  }
+
   /** Puts a part of a large transaction into the log; resolves when it is durable. Raises disk_full. */
   addPart(part: Uint8Array, transactionId: number): Promise<void> {
     const replica = this.#replica!

@@ -61,10 +61,10 @@ export class Sequences {
     if (this.#cluster !== undefined) return this.#nextShared(x, relation)
     const state = this.#state(relation)
     const value = state.called ? advance(relation.name, info, state.last) : state.last
-    state.last = value
-    state.called = true
     const ahead = BigInt(info.increment) > 0n ? value > state.reserved : value < state.reserved
     if (ahead || state.reserved === value) this.#reserve(relation.storage, info, state, value)
+    state.last = value
+    state.called = true
     const out = safe(value)
     x.session.noteSequence(sequence, out)
     return out
@@ -84,8 +84,8 @@ export class Sequences {
       this.#wait(x, relation.storage, 'set', () => this.#setShared(relation.storage, value, called))
       return
     }
-    this.#states.set(relation.storage, { last: value, called, reserved: value })
     this.#write(relation.storage, value, called)
+    this.#states.set(relation.storage, { last: value, called, reserved: value })
   }
 
   /** Gives fresh storage what another has come to: a sequence's value, or a table's row ids. */
@@ -152,8 +152,8 @@ export class Sequences {
       this.#rowIds.set(storage, range)
     }
     if (range.next > range.limit) {
+      this.#write(storage, BigInt(range.next + rowIdStep), true)
       range.limit = range.next + rowIdStep
-      this.#write(storage, BigInt(range.limit), true)
     }
     return range.next++
   }
@@ -170,7 +170,7 @@ export class Sequences {
     if (known.length === 0 || this.#cluster !== undefined) return
     const set = this.#store.builder()
     for (const storage of known) set.delete(sequenceKey(storage))
-    this.#store.commit(set, 0, () => {})
+    this.#store.commitIfRoom(set, 0, () => {})
   }
 
   #state(relation: RelationDescriptor): State {
@@ -193,10 +193,11 @@ export class Sequences {
     if (increment > 0n && reserved > BigInt(info.max)) reserved = BigInt(info.max)
     if (increment < 0n && reserved < BigInt(info.min)) reserved = BigInt(info.min)
     if (info.cycle && (reserved === BigInt(info.max) || reserved === BigInt(info.min))) reserved = value
-    state.reserved = reserved
     this.#write(storage, reserved, true)
+    state.reserved = reserved
   }
 
+  /** Raises disk_full: nothing counts as reserved before this has returned. */
   #write(storage: number, value: bigint, called: boolean): void {
     const set = this.#store.builder()
     set.put(sequenceKey(storage), encode(value, called))

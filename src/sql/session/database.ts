@@ -118,6 +118,7 @@ export class Database implements SqlDatabase {
   #nextProcess: number
   maxConnections = 1000
   readonly #dead: number[] = []
+  #closed = false
   #reclaiming: { cancel(): void } | undefined
   #analyze: AutoAnalyze | undefined
 
@@ -245,6 +246,8 @@ export class Database implements SqlDatabase {
 
   /** Drops a session's schema with all that is in it or hangs on that. Nobody else uses it: there is no transaction. */
   dropTemporary(database: number, schema: number, done = () => {}): void {
+    // A session may outlast the node's stop by its commit.
+    if (this.#closed) return
     const catalog = this.#catalogs.get(database) ?? Catalog.empty(database)
     const inside = [...catalog.relations(), ...catalog.types(), ...catalog.functions()].filter(
       (d) => d.schema === schema,
@@ -258,12 +261,16 @@ export class Database implements SqlDatabase {
     )
     const set = this.store.builder()
     for (const change of changes) set.delete(keyOf({ ...change, database }))
-    this.store.commit(set, 0, () => {
+    const taken = this.store.commitIfRoom(set, 0, () => {
       this.install(database, changes)
       this.reclaim(relations.map((r) => r.storage).filter((storage) => storage !== 0))
       this.sync?.refreshSoon()
       done()
     })
+    if (taken) return
+    // The next start drops what is stored. Until then a session of the same number must not find it.
+    this.install(database, changes)
+    done()
   }
 
   /** Other nodes' sessions may live. */
@@ -336,10 +343,11 @@ export class Database implements SqlDatabase {
   newOid(): number {
     if (this.cluster !== undefined) return this.cluster.newObjectId()
     if (this.#nextOid >= this.#oidLimit) {
-      this.#oidLimit = this.#nextOid + oidStep
+      const limit = this.#nextOid + oidStep
       const set = this.store.builder()
-      set.put(sequenceKey(oidCounter), Buffer.from(`${this.#oidLimit} t`))
+      set.put(sequenceKey(oidCounter), Buffer.from(`${limit} t`))
       this.store.commit(set, 0, () => {})
+      this.#oidLimit = limit
     }
     return this.#nextOid++
   }
@@ -352,21 +360,26 @@ export class Database implements SqlDatabase {
       this.#analyze?.forget(storage)
       this.#dead.push(storage)
     }
-    if (this.#reclaiming !== undefined || this.#dead.length === 0) return
+    if (this.#reclaiming !== undefined || this.#dead.length === 0 || this.#closed) return
     this.#reclaiming = this.io.tasks.after(reclaimMs, () => {
-      const spans = this.#dead.splice(0).map(storageSpan)
-      this.store.engine.discard(spans).then(
-        () => {
-          this.#reclaiming = undefined
-          if (this.#dead.length > 0) this.reclaim([])
+      const dead = this.#dead.splice(0)
+      const goOn = (left: readonly number[]) => {
+        this.#reclaiming = undefined
+        this.reclaim(left)
+      }
+      this.store.engine.discard(dead.map(storageSpan)).then(
+        () => goOn([]),
+        (error) => {
+          if (error instanceof DbError && error.code === 'disk_full') goOn(dead)
+          else if (!this.#closed) this.io.fatal('giving back the space of dropped tables failed', error)
         },
-        (error) => this.io.fatal('giving back the space of dropped tables failed', error),
       )
     })
   }
 
   /** Stops background work; sessions end with their connections. */
   async close(): Promise<void> {
+    this.#closed = true
     await this.#analyze?.stop()
     this.sync?.stop()
     this.#reclaiming?.cancel()

@@ -1,10 +1,14 @@
 /** What sessions make and end leaves nothing behind in a node that runs for months. */
+
 import assert from 'node:assert/strict'
 import { after, test } from 'node:test'
 import { queryObjects } from 'node:v8'
+import { DbError } from '../../base/index.ts'
 import { EmbeddedChannel } from '../../client/embedded-channel.ts'
 import { nodeIo } from '../../io/node/index.ts'
 import { openDatabase } from '../../node/index.ts'
+import { diskFull } from '../../storage/index.ts'
+import { type SimSolo, simIo } from '../../testing/index.ts'
 import { readAll } from '../catalog/catalog-store.ts'
 import type { SqlCluster } from '../cluster-port.ts'
 import { sequenceStorage } from '../execute/sequences.ts'
@@ -154,4 +158,60 @@ test('what a trigger function was compiled to for tables that were dropped', asy
   for (let i = 0; i < 10; i++) await session.script(use)
   assert.equal(queryObjects(Code, { format: 'count' }), before)
   await session.close()
+})
+
+/** A node with a session; `room(n)`: its log takes so many more records. */
+async function onDisk({ io }: SimSolo) {
+  let room = Number.POSITIVE_INFINITY
+  const node = await openDatabase({ io, directory: '/data' })
+  node.opened.log!.leavesRoom = () => room-- > 0
+  const session = new EmbeddedChannel(io, node.database, 'lattice', 'lattice', '')
+  return { ...node, session, room: (records: number) => (room = records) }
+}
+
+test('numbers that a full disk did not let be reserved are not given twice', async () => {
+  const sim = simIo(1)
+  await sim.run(async () => {
+    let node = await onDisk(sim)
+    await node.session.script('create table heap (v int); create table ids (v bigint primary key); create sequence s')
+    for (const life of [1, 2]) {
+      await node.close()
+      node = await onDisk(sim)
+      const uses = ['insert into heap values (1)', "insert into ids values (nextval('s'))", `create table t${life} ()`]
+      for (const use of uses) {
+        node.room(0)
+        await assert.rejects(node.session.script(use), { code: 'disk_full' })
+        node.room(100)
+        await node.session.script(use)
+      }
+    }
+    assert.equal((await node.session.query('table heap', [], false)).rows.length, 2)
+    await node.session.script('table t1; table t2')
+    await node.close()
+  })
+})
+
+test('tidying up after dropped tables does not end a node whose disk is full, or that stops', async () => {
+  const sim = simIo(2)
+  const later = () => new Promise<void>((done) => sim.io.tasks.after(6000, done))
+  await sim.run(async () => {
+    const node = await onDisk(sim)
+    const { engine } = node.opened
+    for (const room of [0, 1]) {
+      const session = new EmbeddedChannel(sim.io, node.database, 'lattice', 'lattice', '')
+      node.room(100)
+      await session.script('create temp table t as select 1')
+      node.room(room)
+      await session.close()
+    }
+    const discards: PromiseWithResolvers<void>[] = []
+    engine.discard = () => discards[discards.push(Promise.withResolvers()) - 1].promise
+    await later()
+    discards[0].reject(diskFull())
+    await later()
+    await node.close()
+    discards[1].reject(new DbError('admin_shutdown', 'the storage engine is being closed'))
+    await later()
+  })
+  assert.equal(sim.io.fatalReason, undefined)
 })

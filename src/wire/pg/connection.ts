@@ -38,6 +38,8 @@ export interface ConnectionContext {
   /** True when a client that has authenticated is one too many. */
   full(): boolean
   closed(connection: Connection): void
+  /** Its socket is closed too, which a client can put off. */
+  left(connection: Connection): void
 }
 
 type Phase = 'first' | 'upgrading' | 'authenticating' | 'session' | 'closed'
@@ -61,6 +63,7 @@ export class Connection {
   #secure = false
   /** Nothing has come in yet. */
   #fresh = true
+  #firstMessages = 0
   #startup: StartupMessage | undefined
   #exchange: SaslExchange | undefined
   #session: SqlSession | undefined
@@ -118,6 +121,7 @@ export class Connection {
       this.answer()
       this.#gone()
       this.#timer?.cancel()
+      this.#context.left(this)
     })
   }
 
@@ -219,6 +223,8 @@ export class Connection {
   }
 
   #firstMessage(): void {
+    // GSS, TLS, startup. Answers to more would pile up for a client that does not read.
+    if (++this.#firstMessages > 3) throw new DbError('protocol_violation', 'too many requests for encryption')
     const first = readFirstMessage(this.#frames)
     const out = this.#outbox.writer
     switch (first.kind) {

@@ -1,10 +1,13 @@
 /** A client that is told to go and stays, with its half of the connection open. */
+
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
 import { connect } from 'node:net'
 import { test } from 'node:test'
 import { ByteWriter } from '../../encoding/index.ts'
+import type { Socket } from '../../io/index.ts'
 import { nodeIo } from '../../io/node/index.ts'
+import { simIo } from '../../testing/index.ts'
 import { writeStartup } from './client-messages.ts'
 import { FakeDatabase } from './fake-database.fixture.ts'
 import { PgServer } from './pg-server.ts'
@@ -37,4 +40,32 @@ test('who does not close after the last words is cut off', async () => {
   await gone
   await server.stop(0)
   await real.stop()
+})
+
+test('those who stay are few, and do not hold up a stop', async () => {
+  const sim = simIo(1)
+  await sim.run(async () => {
+    let open = 0
+    let accept!: (socket: Socket) => void
+    const none = Promise.withResolvers<void>()
+    sim.io.network.listen = async (_host, port, handler) => {
+      accept = handler
+      return { port, close: () => none.promise }
+    }
+    const server = await PgServer.start({ io: sim.io, host: '127.0.0.1', port: 1 })
+    for (let i = 0; i < 300; i++) {
+      let receive!: (chunk: Uint8Array) => void
+      open++
+      accept({
+        ...{ remoteAddress: '', write: () => true, onDrain() {}, onClose() {}, pause() {}, resume() {}, end() {} },
+        onData: (handler) => (receive = handler),
+        destroy: () => --open === 0 && none.resolve(),
+      })
+      receive(Buffer.from('nonsense'))
+    }
+    assert.equal(open, 101)
+    const began = sim.io.clock.monotonicMicros()
+    await server.stop(10_000)
+    assert.ok(sim.io.clock.monotonicMicros() - began < 2_000_000)
+  })
 })

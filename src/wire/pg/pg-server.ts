@@ -62,6 +62,8 @@ const pendingConnections = 100
 export class PgServer {
   readonly #options: PgServerOptions
   readonly #connections = new Set<Connection>()
+  /** Ended, and not yet closed by their clients; the oldest first. */
+  readonly #leaving = new Set<Connection>()
   readonly #listeners: readonly Listener[]
   #database: SqlDatabase | undefined
   #accepted = 0
@@ -94,12 +96,15 @@ export class PgServer {
       mockSecret: options.io.random.bytes(32),
       full: () => server!.#connections.size > maxConnections,
       closed: (connection) => server!.#closed(connection),
+      left: (connection) => server!.#leaving.delete(connection),
     }
     const accept = (socket: Socket) => {
       if (server === undefined || server.#stopping || server.#connections.size >= maxConnections + pendingConnections) {
         socket.destroy()
         return
       }
+      // Who is refused and stays must not use up the descriptors that storage needs.
+      server.#cutOff(pendingConnections)
       server.#accepted++
       server.#connections.add(new Connection(context, socket))
     }
@@ -159,11 +164,23 @@ export class PgServer {
     }
     cancel.cancel()
     destroy.cancel()
+    // An idle client does not look at its socket, and the listeners wait for every one.
+    const cut = tasks.after(1000, () => this.#cutOff(0))
     await closed
+    cut.cancel()
+  }
+
+  #cutOff(spared: number): void {
+    for (const connection of this.#leaving) {
+      if (this.#leaving.size <= spared) return
+      this.#leaving.delete(connection)
+      connection.destroy()
+    }
   }
 
   #closed(connection: Connection): void {
     if (!this.#connections.delete(connection)) return
+    this.#leaving.add(connection)
     this.#finishedStatements += connection.statements
     if (this.#connections.size === 0) this.#empty?.()
   }

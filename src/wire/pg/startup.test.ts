@@ -110,6 +110,16 @@ test('GSS encryption and TLS are declined when not to be had', async () => {
   client.close()
 })
 
+test('encryption is not asked for without end', async () => {
+  const socket = await io.network.connect('127.0.0.1', open.port)
+  const out = new ByteWriter(100)
+  for (let i = 0; i < 10; i++) writeTlsRequest(out)
+  socket.write(out.copy())
+  const answer = await new Promise<Uint8Array>((done) => socket.onData(done))
+  socket.destroy()
+  assert.match(Buffer.from(answer).toString(), /^NNNE.*08P01/s)
+})
+
 test('connections are limited', async () => {
   const clients: RawClient[] = []
   for (let i = 0; i < 3; i++) clients.push(await RawClient.open(io.network, open.port))

@@ -4,9 +4,11 @@
  *
  * Not here: values' meaning (values.ts), opening the database (open.ts).
  */
+
 import { asDbError, DbError, END, ROW, type Step, TextCache, WAIT } from '../base/index.ts'
 import type { Io } from '../io/index.ts'
 import type { Field, Portal, Prepared, RowSink, SqlDatabase, SqlSession } from '../sql/session-api.ts'
+import { nulInText } from '../sql/types/client-text.ts'
 import type { Type, Value } from '../sql/types/type.ts'
 import { type Channel, type ChannelCopyIn, type ChannelCursor, isStale, type StatementResult } from './channel.ts'
 import type { FieldInfo, Message } from './client.ts'
@@ -224,8 +226,9 @@ export class EmbeddedChannel implements Channel {
   #value(value: unknown, type: Type): Value {
     const formatted = formatValue(value, type.oid)
     if (formatted === null) return null
-    if (typeof formatted === 'string') return type.parse(formatted, -1, this.#session.types)
-    return type.decode(formatted, 0, formatted.length)
+    if (typeof formatted !== 'string') return type.decode(formatted, 0, formatted.length, this.#session.types)
+    if (formatted.includes('\0')) throw nulInText()
+    return type.parse(formatted, -1, this.#session.types)
   }
 
   #collector(portal: Portal, arrays: boolean): RowCollector {

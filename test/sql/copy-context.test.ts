@@ -73,6 +73,57 @@ test('lengths and domains hold for binary values and for NULL', async () => {
   assert.equal(await refusal('csv', 'a,\n'), '23502 COPY u, line 1, column b: null input')
 })
 
+test('no format lets NUL into a text, and U+FEFF stays in it', async () => {
+  await client.query('create table z (a text primary key)')
+  const inputs = [
+    ['', 'a\0b\n'],
+    ['', 'a\\000b\n'],
+    ['csv', 'a\0b\n'],
+    ['binary', binary('a\0b')],
+  ] as const
+  for (const [options, input] of inputs)
+    assert.equal((await copied(`copy z from stdin ${options}`, input))?.code, '22021')
+  await copied('copy z from stdin', '\ufeffa\n')
+  assert.deepEqual((await client.query('table z')).rows, [{ a: '\ufeffa' }])
+})
+
+test('binary parameters are checked as text is', async () => {
+  await client.query(`create domain positive as int check (value > 0); create type mood as enum ('sad');
+    create type short as (a varchar(1)); create type span as range (subtype = text); create extension hstore`)
+  const values = [
+    ['text', '610062', '22021'],
+    ['text', 'ff', '22021'],
+    ['json', '7b', '22P02'],
+    ['jsonb', '01 22ff22', '22021'],
+    ['jsonpath', '01 22ff22', '22021'],
+    ['hstore', '00000001 00000001 00 ffffffff', '22021'],
+    ['positive', '00000000', '23514'],
+    ['mood', '736164', 'sad'],
+    ['text[]', '00000001 00000000 00000019 00000001 00000001 00000001 00', '22021'],
+    ['text[]', '00000002 00000000 00000019 ffffffff 00000001 ffffffff 00000001 00000000', '54000'],
+    ['short', '00000001 00000413 00000002 6162', '22001'],
+    ['short', '00000000', '42804'],
+    ['span_multirange', '00000001 00000006 12 00000001 00', '22021'],
+    ['cidr', '02080104 0a000001', '22P03'],
+    ['numeric', '0000 0000 0000 ffff', '22P03'],
+    ['timetz', '7fffffffffffffff 00000000', '22008'],
+    ['timetz', '0000000000000000 7fffffff', '22009'],
+  ]
+  const answers = []
+  for (const [type, hex] of values) {
+    const asked = client.query(`select $1::${type} as v`, [Buffer.from(hex.replaceAll(' ', ''), 'hex')])
+    answers.push([
+      type,
+      hex,
+      await asked.then(
+        ({ rows }) => rows[0].v,
+        ({ code }) => code,
+      ),
+    ])
+  }
+  assert.deepEqual(answers, values)
+})
+
 test('COPY times out', async () => {
   await client.query('create table slow (a int, b text default pg_sleep(1000)::text)')
   assert.equal((await copied('set local statement_timeout = 20; copy slow (a) from stdin', '1\n'))?.code, '57014')

@@ -55,3 +55,8 @@ test('keys, indexes, constraints and rows that are there see texts', async () =>
   await assert.rejects(copy('w', [[6, 'again']]), { sqlstate: '23505' })
   assert.deepEqual(await rows('select note from w order by id'), [['five'], ['six'], ['seven']])
 })
+
+test('a parameter with NUL is refused in this process as it is over the wire', async () => {
+  for (const text of ['a\0b', Buffer.from('a\0b')])
+    await assert.rejects(db.query('select $1::text', [text]), { sqlstate: '22021' })
+})

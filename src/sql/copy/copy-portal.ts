@@ -426,7 +426,7 @@ class CopyIn implements Portal {
 
   #nextCells(): Cells | undefined {
     if (this.#binary !== undefined) {
-      const binary = this.#binary.next()
+      const binary = this.#binary.next(this.#decodeCell)
       return binary === undefined ? undefined : { values: undefined, binary }
     }
     const values = this.#cellsOfText()
@@ -529,6 +529,14 @@ class CopyIn implements Portal {
       return this.#types[i].parse(cell, c.typmod, this.#session.types)
     } catch (error) {
       throw error instanceof DbError ? this.#locate(error, `, column ${c.name}${quoted(cell)}`) : error
+    }
+  }
+
+  readonly #decodeCell = (i: number, bytes: Buffer, start: number, end: number): Value => {
+    try {
+      return this.#types[i].decode(bytes, start, end, this.#session.types)
+    } catch (error) {
+      throw error instanceof DbError ? this.#locate(error, `, column ${this.#columns[i].name}`) : error
     }
   }
 
@@ -734,7 +742,7 @@ class BinaryReader {
       this.#at >= this.#buffer.length ? Buffer.from(bytes) : Buffer.concat([this.#buffer.subarray(this.#at), bytes])
     this.#at = 0
   }
-  next(): (Value | null)[] | undefined {
+  next(decode: (i: number, bytes: Buffer, start: number, end: number) => Value): (Value | null)[] | undefined {
     const b = this.#buffer
     if (this.#finished) return undefined
     if (!this.#started) {
@@ -767,7 +775,7 @@ class BinaryReader {
         continue
       }
       if (b.length < at + length) return this.#again()
-      out.push(this.#types[i].decode(b, at, at + length))
+      out.push(decode(i, b, at, at + length))
       at += length
     }
     this.#at = at

@@ -1,8 +1,10 @@
 /** COPY's options and row formats: text, CSV, binary (PostgreSQL manual, COPY "File Formats"). */
+
 import { isAscii } from 'node:buffer'
 import { DbError } from '../../base/index.ts'
 import type { ByteWriter } from '../../encoding/index.ts'
 import { characterPosition } from '../parse/parser.ts'
+import { nulInText } from '../types/client-text.ts'
 import type { Type, TypeContext, Value } from '../types/type.ts'
 
 export interface CopyOptions {
@@ -390,11 +392,12 @@ function oddBackslashes(b: Buffer, start: number, end: number): boolean {
 }
 
 function joined(rest: Buffer, at: number, bytes: Uint8Array): Buffer {
-  if (at >= rest.length) return Buffer.from(bytes)
-  return Buffer.concat([rest.subarray(at), bytes])
+  const all = at >= rest.length ? Buffer.from(bytes) : Buffer.concat([rest.subarray(at), bytes])
+  if (all.includes(0, all.length - bytes.length)) throw nulInText()
+  return all
 }
 
-const utf8 = new TextDecoder('utf-8', { fatal: true })
+const utf8 = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true })
 
 export function decode(b: Buffer, start: number, end: number): string {
   for (let i = start; i < end; i++) {
@@ -416,6 +419,7 @@ function unescaped(raw: string): string {
   // A number names a byte: characters outside ASCII may be written as several of them.
   let bytes = false
   const byte = (value: number): string => {
+    if (value === 0) throw nulInText()
     if (value > 127) bytes = true
     return String.fromCharCode(value)
   }

@@ -149,8 +149,8 @@ export class ArrayType extends BaseType {
     encodeArray(value, this.elementType, out)
   }
 
-  decode(bytes: Uint8Array, start: number, end: number): SqlArray {
-    return decodeArray(bytes, start, end, this.elementType)
+  decode(bytes: Uint8Array, start: number, end: number, client?: TypeContext): SqlArray {
+    return decodeArray(bytes, start, end, this.elementType, client)
   }
 
   override coerce(value: SqlArray, typmod: number, explicit: boolean): SqlArray {
@@ -213,7 +213,7 @@ function shortData(): DbError {
   return new DbError('protocol_violation', 'insufficient data left in message')
 }
 
-function decodeArray(bytes: Uint8Array, start: number, end: number, element: Type): SqlArray {
+function decodeArray(bytes: Uint8Array, start: number, end: number, element: Type, client?: TypeContext): SqlArray {
   if (end - start < 12) throw shortData()
   const depth = readI32(bytes, start)
   if (depth < 0 || depth > maxDimensions) {
@@ -233,6 +233,8 @@ function decodeArray(bytes: Uint8Array, start: number, end: number, element: Typ
   for (let i = 0; i < depth; i++) {
     dimensions.push(readI32(bytes, at))
     lowerBounds.push(readI32(bytes, at + 4))
+    if (client && (dimensions[i] < 0 || lowerBounds[i] + dimensions[i] > 0x7fffffff))
+      throw new DbError('program_limit_exceeded', 'array size exceeds the maximum allowed')
     count *= dimensions[i]
     at += 8
   }
@@ -248,7 +250,7 @@ function decodeArray(bytes: Uint8Array, start: number, end: number, element: Typ
       continue
     }
     if (end - at < length) throw shortData()
-    items.push(element.decode(bytes, at, at + length))
+    items.push(element.decode(bytes, at, at + length, client))
     at += length
   }
   return count === 0 ? new SqlArray(element.oid, [], [], []) : new SqlArray(element.oid, dimensions, lowerBounds, items)

@@ -63,7 +63,7 @@ export abstract class BaseType implements Type {
   abstract parse(text: string, typmod: number, context: TypeContext): Value
   abstract format(value: Value, context: TypeContext): string
   abstract encode(value: Value, out: ByteWriter): void
-  abstract decode(bytes: Uint8Array, start: number, end: number): Value
+  abstract decode(bytes: Uint8Array, start: number, end: number, client?: TypeContext): Value
 
   writeText(value: Value, out: ByteWriter, context: TypeContext): void {
     out.utf8(this.format(value, context))

@@ -355,9 +355,14 @@ export class TimeTzType extends BaseType {
     out.u32(value.zone)
   }
 
-  decode(bytes: Uint8Array, start: number, end: number): TimeTz {
+  decode(bytes: Uint8Array, start: number, end: number, client?: TypeContext): TimeTz {
     expectLength(start, end, 12)
-    return new TimeTz(readI64(bytes, start) as number, readI32(bytes, start + 8))
+    const micros = readI64(bytes, start)
+    const zone = readI32(bytes, start + 8)
+    if (client && (micros < 0 || micros > dayMicros)) throw new DbError('datetime_field_overflow', 'time out of range')
+    if (client && Math.abs(zone) >= 16 * 3600)
+      throw new DbError('invalid_time_zone_displacement_value', 'time zone displacement out of range')
+    return new TimeTz(micros as number, zone)
   }
 
   override coerce(value: TimeTz, typmod: number): TimeTz {

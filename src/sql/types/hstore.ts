@@ -7,11 +7,14 @@
  *
  * Not here: its functions and operators (functions/hstore.ts).
  */
+
 import { DbError } from '../../base/index.ts'
 import { ByteWriter } from '../../encoding/index.ts'
 import { BaseType, readI32, type TypeFacts } from './base-type.ts'
+import { decodeText } from './client-text.ts'
 import { compareText, decodeUtf8, utf8Length } from './code-points.ts'
 import { keyText, skipKeyText } from './key-encoding.ts'
+import type { TypeContext } from './type.ts'
 
 export class Hstore {
   readonly keys: readonly string[]
@@ -168,7 +171,7 @@ export class HstoreType extends BaseType {
     }
   }
 
-  decode(bytes: Uint8Array, start: number, end: number): Hstore {
+  decode(bytes: Uint8Array, start: number, end: number, client?: TypeContext): Hstore {
     let at = start
     const number = (): number => {
       if (end - at < 4) throw new DbError('protocol_violation', 'insufficient data left in message')
@@ -178,7 +181,7 @@ export class HstoreType extends BaseType {
     const text = (length: number): string => {
       if (length < 0 || length > end - at) throw new DbError('protocol_violation', 'insufficient data left in message')
       at += length
-      return decodeUtf8(bytes, at - length, at)
+      return (client ? decodeText : decodeUtf8)(bytes, at - length, at)
     }
     const count = number()
     const keys: string[] = []

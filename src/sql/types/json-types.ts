@@ -4,13 +4,16 @@
  * A jsonb is stored and sent as a version byte (1) and its text.
  * Not here: operators and functions (functions/json*.ts).
  */
+
 import { DbError } from '../../base/index.ts'
 import type { ByteWriter } from '../../encoding/index.ts'
 import { BaseType, type TypeFacts } from './base-type.ts'
+import { decodeText } from './client-text.ts'
 import { decodeUtf8 } from './code-points.ts'
 import { checkJson, parseJson } from './json-parser.ts'
 import { compareJsonb, encodeJsonbKey, formatJsonb, type Jsonb, jsonbKey, skipJsonbKey } from './jsonb.ts'
 import { TextType } from './text.ts'
+import type { TypeContext } from './type.ts'
 
 export class JsonType extends TextType {
   override get ordered(): boolean {
@@ -45,11 +48,11 @@ export class JsonbType extends BaseType {
     out.utf8(formatJsonb(value))
   }
 
-  decode(bytes: Uint8Array, start: number, end: number): Jsonb {
+  decode(bytes: Uint8Array, start: number, end: number, client?: TypeContext): Jsonb {
     if (bytes[start] !== 1) {
       throw new DbError('internal_error', `unsupported jsonb version number ${bytes[start]}`)
     }
-    return parseJson(decodeUtf8(bytes, start + 1, end))
+    return parseJson((client ? decodeText : decodeUtf8)(bytes, start + 1, end))
   }
 
   override compare(a: Jsonb, b: Jsonb): number {

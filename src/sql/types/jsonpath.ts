@@ -8,12 +8,15 @@
  * Source: SQL:2016 part 2, 9.39; PostgreSQL manual 9.16.2. Not here: reading (jsonpath-parser.ts), running
  * (functions/jsonpath.ts).
  */
+
 import type { ByteWriter } from '../../encoding/index.ts'
 import { BaseType, type TypeFacts } from './base-type.ts'
+import { decodeText } from './client-text.ts'
 import { decodeUtf8 } from './code-points.ts'
 import { quoteJson } from './jsonb.ts'
 import { parseJsonPath } from './jsonpath-parser.ts'
 import { formatNumeric, type Numeric } from './numeric.ts'
+import type { TypeContext } from './type.ts'
 
 export type ArithmeticOperator = '+' | '-' | '*' | '/' | '%'
 export type ComparisonOperator = '==' | '<>' | '<' | '<=' | '>' | '>='
@@ -190,7 +193,7 @@ export class JsonPathType extends BaseType {
     out.utf8(formatJsonPath(value))
   }
 
-  decode(bytes: Uint8Array, start: number, end: number): JsonPath {
-    return parseJsonPath(decodeUtf8(bytes, start + 1, end))
+  decode(bytes: Uint8Array, start: number, end: number, client?: TypeContext): JsonPath {
+    return parseJsonPath((client ? decodeText : decodeUtf8)(bytes, start + 1, end))
   }
 }

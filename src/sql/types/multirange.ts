@@ -106,7 +106,7 @@ export class MultirangeType extends BaseType {
     }
   }
 
-  decode(bytes: Uint8Array, start: number, end: number): SqlMultirange {
+  decode(bytes: Uint8Array, start: number, end: number, client?: TypeContext): SqlMultirange {
     const short = () => new DbError('protocol_violation', 'insufficient data left in message')
     if (end - start < 4) throw short()
     const ranges: SqlRange[] = []
@@ -115,7 +115,7 @@ export class MultirangeType extends BaseType {
       const length = end - at < 4 ? -1 : readI32(bytes, at)
       at += 4
       if (length < 0 || end - at < length) throw short()
-      ranges.push(this.range.decode(bytes, at, at + length))
+      ranges.push(this.range.decode(bytes, at, at + length, client))
       at += length
     }
     return this.make(ranges)

@@ -7,10 +7,12 @@
  *
  * Not here: operators and functions (functions/network.ts).
  */
+
 import { DbError } from '../../base/index.ts'
 import type { ByteWriter } from '../../encoding/index.ts'
 import { BaseType, invalidSyntax, type TypeFacts } from './base-type.ts'
 import { compareBytes } from './bytea.ts'
+import type { TypeContext } from './type.ts'
 
 /** An address taken apart: 4 or 16 bytes and how many bits are the network. */
 export interface Address {
@@ -154,12 +156,15 @@ export class InetType extends BaseType {
     out.raw(bytes)
   }
 
-  decode(bytes: Uint8Array, start: number, end: number): string {
+  decode(bytes: Uint8Array, start: number, end: number, client?: TypeContext): string {
     const size = bytes[start + 3]
     if (end - start !== 4 + size || (size !== 4 && size !== 16) || bytes[start + 1] > size * 8) {
       throw new DbError('invalid_binary_representation', `invalid length in external "${this.name}" value`)
     }
-    return formatAddress({ bytes: bytes.slice(start + 4, end), bits: bytes[start + 1] }, this.#cidr)
+    const address = { bytes: bytes.slice(start + 4, end), bits: bytes[start + 1] }
+    if (client && this.#cidr && compareBytes(maskedBytes(address.bytes, address.bits), address.bytes) !== 0)
+      throw new DbError('invalid_binary_representation', 'invalid external "cidr" value')
+    return formatAddress(address, this.#cidr)
   }
 
   override compare(a: string, b: string): number {

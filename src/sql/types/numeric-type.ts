@@ -11,6 +11,7 @@
  *
  * Not here: arithmetic (numeric.ts, numeric-math.ts).
  */
+
 import { DbError } from '../../base/index.ts'
 import type { ByteWriter } from '../../encoding/index.ts'
 import { BaseType, invalidBinary, invalidSyntax, type TypeFacts, writeInteger } from './base-type.ts'
@@ -20,6 +21,7 @@ import {
   digitsOf,
   formatNumeric,
   isFiniteNumeric,
+  maxScale,
   Numeric,
   numericInfinity,
   numericMinusInfinity,
@@ -30,6 +32,7 @@ import {
   round,
   trimScale,
 } from './numeric.ts'
+import type { TypeContext } from './type.ts'
 
 /** Precision and scale of a type modifier. */
 export function numericTypmod(typmod: number): { precision: number; scale: number } {
@@ -117,7 +120,7 @@ export class NumericType extends BaseType {
     for (let i = start; i < end; i += 4) out.u16(Number(aligned.slice(i, i + 4)))
   }
 
-  decode(bytes: Uint8Array, start: number, end: number): Numeric {
+  decode(bytes: Uint8Array, start: number, end: number, client?: TypeContext): Numeric {
     if (end - start < 8) throw invalidBinary('numeric')
     const groups = u16(bytes, start)
     const weight = (u16(bytes, start + 2) << 16) >> 16
@@ -127,6 +130,7 @@ export class NumericType extends BaseType {
     if (sign === infinityWord) return numericInfinity
     if (sign === minusInfinityWord) return numericMinusInfinity
     if ((sign !== 0 && sign !== 0x4000) || end - start !== 8 + groups * 2) throw invalidBinary('numeric')
+    if (client && scale > maxScale) throw invalidBinary('numeric')
     let quick = 0
     for (let i = 0; i < groups; i++) {
       const group = u16(bytes, start + 8 + i * 2)

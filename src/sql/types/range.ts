@@ -182,7 +182,7 @@ export class RangeType extends BaseType {
     }
   }
 
-  decode(bytes: Uint8Array, start: number, end: number): SqlRange {
+  decode(bytes: Uint8Array, start: number, end: number, client?: TypeContext): SqlRange {
     const short = () => new DbError('protocol_violation', 'insufficient data left in message')
     if (end <= start) throw short()
     const flag = bytes[start]
@@ -194,7 +194,7 @@ export class RangeType extends BaseType {
       at += 4
       if (length < 0 || end - at < length) throw short()
       at += length
-      return this.subtype.decode(bytes, at - length, at)
+      return this.subtype.decode(bytes, at - length, at, client)
     }
     const lower = lowerBound(bound(flags.noLower), (flag & flags.lowerInclusive) !== 0)
     const upper = upperBound(bound(flags.noUpper), (flag & flags.upperInclusive) !== 0)

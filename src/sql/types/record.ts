@@ -203,12 +203,12 @@ export class CompositeType extends RecordType {
     )
   }
 
-  override decode(bytes: Uint8Array, start: number, end: number): SqlRecord {
+  override decode(bytes: Uint8Array, start: number, end: number, client?: TypeContext): SqlRecord {
     const fields = this.fields
     if (end - start < 4) throw new DbError('protocol_violation', 'insufficient data left in message')
     const count = readI32(bytes, start)
     // A table may have got columns since its row was stored in another one.
-    if (count > fields.length) {
+    if (count > fields.length || (client && count < fields.length)) {
       throw new DbError('datatype_mismatch', `wrong number of columns: ${count}, expected ${fields.length}`)
     }
     let at = start + 4
@@ -222,10 +222,14 @@ export class CompositeType extends RecordType {
       }
       const length = readI32(bytes, at + 4)
       at += 8
-      if (length < 0) return null
+      if (length < 0) {
+        if (field.type.kind === 'd') client?.checkDomain?.(field.type.oid, null)
+        return null
+      }
       if (end - at < length) throw new DbError('protocol_violation', 'insufficient data left in message')
       at += length
-      return field.type.decode(bytes, at - length, at)
+      const value = field.type.decode(bytes, at - length, at, client)
+      return client ? field.type.coerce(value, field.typmod, false) : value
     })
     return this.row(values)
   }

@@ -5,11 +5,14 @@
  * A char(n) is kept padded with blanks, which neither comparison nor length count.
  * Not here: functions of text (functions/text*.ts).
  */
+
 import { DbError } from '../../base/index.ts'
 import type { ByteWriter } from '../../encoding/index.ts'
 import { BaseType, type TypeFacts } from './base-type.ts'
+import { decodeText } from './client-text.ts'
 import { codePointLength, compareText, decodeUtf8, slicePoints, utf8Length } from './code-points.ts'
 import { keyText, skipKeyText } from './key-encoding.ts'
+import type { TypeContext } from './type.ts'
 
 /**
  * ASCII text where it lies, for loads that only pass it on to rows: no string is made of it. It takes the place of a value
@@ -47,8 +50,8 @@ export class TextType extends BaseType {
     else out.range(value.bytes, value.start, value.end)
   }
 
-  decode(bytes: Uint8Array, start: number, end: number): string {
-    return decodeUtf8(bytes, start, end)
+  decode(bytes: Uint8Array, start: number, end: number, client?: TypeContext): string {
+    return client === undefined ? decodeUtf8(bytes, start, end) : this.parse(decodeText(bytes, start, end), -1)
   }
 
   override coerce(value: string, _typmod: number, _explicit: boolean): string {

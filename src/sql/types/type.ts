@@ -124,8 +124,11 @@ export interface Type {
   writeText(value: Value, out: ByteWriter, context: TypeContext): void
   /** The binary send format, also what a row tuple stores for kind 'bytes'. No length prefix. */
   encode(value: Value, out: ByteWriter): void
-  /** The binary receive format. Raises invalid_binary_representation. */
-  decode(bytes: Uint8Array, start: number, end: number): Value
+  /**
+   * The binary receive format. Raises invalid_binary_representation.
+   * @param client given when the bytes are a client's, not what `encode` wrote: they are checked as `parse` checks text.
+   */
+  decode(bytes: Uint8Array, start: number, end: number, client?: TypeContext): Value
   /** Applies a type modifier to a value that has none: varchar(n), numeric(p,s), timestamp(p); `explicit` casts truncate. */
   coerce(value: Value, typmod: number, explicit: boolean): Value
 

@@ -106,8 +106,11 @@ export class DomainType extends BaseType {
     this.baseType.encode(value, out)
   }
 
-  decode(bytes: Uint8Array, start: number, end: number): Value {
-    return this.baseType.decode(bytes, start, end)
+  decode(bytes: Uint8Array, start: number, end: number, client?: TypeContext): Value {
+    if (client === undefined) return this.baseType.decode(bytes, start, end)
+    const value = this.coerce(this.baseType.decode(bytes, start, end, client), -1, false)
+    client.checkDomain?.(this.oid, value)
+    return value
   }
 
   override coerce(value: Value, _typmod: number, explicit: boolean): Value {

@@ -5,8 +5,8 @@
  * Not here: framing (frames.ts).
  */
 import { DbError } from '../../base/index.ts'
+import { decodeText } from '../../sql/types/client-text.ts'
 import type { FrameReader } from './frames.ts'
-import { decodeText } from './text.ts'
 
 /** Longer names are not kept. */
 const keptNameBytes = 64

@@ -9,10 +9,10 @@
  */
 import { DbError } from '../../base/index.ts'
 import type { Prepared } from '../../sql/session-api.ts'
+import { decodeText } from '../../sql/types/client-text.ts'
 import type { Type, TypeContext, Value } from '../../sql/types/type.ts'
 import type { BodyReader } from './body.ts'
 import { binaryFormat } from './protocol.ts'
-import { decodeText } from './text.ts'
 
 const noFormats: readonly number[] = []
 const allBinary: readonly number[] = [1]
@@ -68,21 +68,26 @@ export function readParameters(
     const format = formats.length === 0 ? 0 : formats.length === 1 ? formats[0] : formats[i]
     values[i] =
       format === binaryFormat
-        ? readBinary(body, types[i], start, start + length, i)
+        ? readBinary(body, types[i], start, start + length, i, context)
         : readText(body.buffer, types[i], start, start + length, context)
   }
   return values
 }
 
-/** pg_type says 64 bytes of it, but it is sent as text. */
-const nameOid = 19
-
-function readBinary(body: BodyReader, type: Type, start: number, end: number, index: number): Value {
-  if (type.length > 0 && type.length !== end - start && type.oid !== nameOid) {
+function readBinary(
+  body: BodyReader,
+  type: Type,
+  start: number,
+  end: number,
+  index: number,
+  context: TypeContext,
+): Value {
+  // pg_type gives names and enums a length, but they are sent as text.
+  if (type.length > 0 && type.length !== end - start && type.category !== 'S' && type.category !== 'E') {
     throw new DbError('invalid_binary_representation', `incorrect binary data format in bind parameter ${index + 1}`)
   }
   try {
-    return type.decode(body.buffer, start, end)
+    return type.decode(body.buffer, start, end, context)
   } catch (error) {
     // A decoder that runs off the end of a too short value.
     if (!(error instanceof RangeError)) throw error

@@ -9,13 +9,18 @@
 import { DbError } from '../../base/index.ts'
 
 /** The text in bytes[start, end). Raises character_not_in_repertoire for malformed UTF-8 and for NUL. */
-export function decodeText(bytes: Buffer, start: number, end: number): string {
-  const text = bytes.toString('utf8', start, end)
+export function decodeText(bytes: Uint8Array, start: number, end: number): string {
+  const text: string = Buffer.prototype.utf8Slice.call(bytes, start, end)
   if (text.includes('\ufffd') || text.includes('\0')) checkText(bytes, start, end)
   return text
 }
 
-function checkText(bytes: Buffer, start: number, end: number): void {
+/** In a key NUL ends a text: what follows would be taken for the next column. */
+export function nulInText(): DbError {
+  return new DbError('character_not_in_repertoire', 'invalid byte sequence for encoding "UTF8": 0x00')
+}
+
+function checkText(bytes: Uint8Array, start: number, end: number): void {
   let at = start
   while (at < end) {
     const width = wellFormed(bytes, at, end)
@@ -36,7 +41,7 @@ function claimedWidth(first: number): number {
 }
 
 /** The width of the character at `at`, 0 when it is malformed. */
-function wellFormed(b: Buffer, at: number, end: number): number {
+function wellFormed(b: Uint8Array, at: number, end: number): number {
   const first = b[at]
   if (first < 0x80) return first === 0 ? 0 : 1
   const width = claimedWidth(first)

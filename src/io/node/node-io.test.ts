@@ -1,5 +1,5 @@
 import { strict as assert } from 'node:assert'
-import { spawn } from 'node:child_process'
+import { execFileSync, spawn } from 'node:child_process'
 import { closeSync, mkdirSync, mkdtempSync, openSync, readdirSync, rmSync, statSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -169,4 +169,10 @@ test('a log that cannot be written raises nothing', () => {
   const log = nodeLog('info', readOnly)
   for (let i = 0; i < 2; i++) assert.doesNotThrow(() => log.warn('disk-full'))
   closeSync(readOnly)
+})
+
+test('a program that was given as text has workers too', () => {
+  const program = `import { WorkerPool } from ${JSON.stringify(import.meta.resolve('./worker-pool.ts'))}
+    console.log(await new WorkerPool(1).run('node:path', 'extname', 'a.b', []))`
+  assert.equal(execFileSync(process.execPath, ['--input-type=module', '-e', program], { encoding: 'utf8' }), '.b\n')
 })

@@ -97,7 +97,9 @@ export class WorkerPool {
   #start(): Slot {
     // Beside us lies cpu-worker.ts in a checkout and cpu-worker.js in the package.
     const extension = import.meta.url.slice(import.meta.url.lastIndexOf('.'))
-    const worker = new Worker(new URL(`./cpu-worker${extension}`, import.meta.url), { resourceLimits: { stackSizeMb } })
+    const body = new URL(`./cpu-worker${extension}`, import.meta.url)
+    // Workers inherit --input-type from a program that was given as text, and then refuse to begin with a file.
+    const worker = new Worker(`import(${JSON.stringify(body)})`, { eval: true, resourceLimits: { stackSizeMb } })
     const slot: Slot = { worker, job: undefined, timer: undefined }
     worker.on('message', (answer: JobAnswer) => {
       const job = slot.job!

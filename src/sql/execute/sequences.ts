@@ -62,7 +62,8 @@ export class Sequences {
     const state = this.#state(relation)
     const value = state.called ? advance(relation.name, info, state.last) : state.last
     const ahead = BigInt(info.increment) > 0n ? value > state.reserved : value < state.reserved
-    if (ahead || state.reserved === value) this.#reserve(relation.storage, info, state, value)
+    const wrapped = info.cycle && value !== state.last + BigInt(info.increment)
+    if (ahead || wrapped || state.reserved === value) this.#reserve(relation.storage, info, state, value)
     state.last = value
     state.called = true
     const out = safe(value)

@@ -191,6 +191,18 @@ test('numbers that a full disk did not let be reserved are not given twice', asy
   })
 })
 
+test('a sequence that has cycled does not begin its round again after a restart', async () => {
+  const sim = simIo(3)
+  await sim.run(async () => {
+    const first = await onDisk(sim)
+    await first.session.script("create sequence s maxvalue 100 cycle; select nextval('s') from generate_series(1, 110)")
+    await first.close()
+    const second = await onDisk(sim)
+    assert.ok((await second.session.query("select nextval('s')", [], false)).rows[0].nextval > 10)
+    await second.close()
+  })
+})
+
 test('tidying up after dropped tables does not end a node whose disk is full, or that stops', async () => {
   const sim = simIo(2)
   const later = () => new Promise<void>((done) => sim.io.tasks.after(6000, done))

@@ -40,6 +40,9 @@ export class Sequences {
   /** What was found in the store at start. */
   readonly #stored = new Map<number, { value: bigint; called: boolean }>()
 
+  /** Resolves when the last record is durable, and with it all before. */
+  #written: Promise<void> | undefined
+
   readonly #cluster: SqlCluster | undefined
 
   constructor(store: TransactionStore, cluster: SqlCluster | undefined) {
@@ -66,6 +69,7 @@ export class Sequences {
     if (ahead || wrapped || state.reserved === value) this.#reserve(relation.storage, info, state, value)
     state.last = value
     state.called = true
+    x.session.sequenceRecord = this.#written
     const out = safe(value)
     x.session.noteSequence(sequence, out)
     return out
@@ -86,6 +90,7 @@ export class Sequences {
       return
     }
     this.#write(relation.storage, value, called)
+    x.session.sequenceRecord = this.#written
     this.#states.set(relation.storage, { last: value, called, reserved: value })
   }
 
@@ -202,7 +207,9 @@ export class Sequences {
   #write(storage: number, value: bigint, called: boolean): void {
     const set = this.#store.builder()
     set.put(sequenceKey(storage), encode(value, called))
-    this.#store.commit(set, 0, () => {})
+    const { promise, resolve } = Promise.withResolvers<void>()
+    this.#store.commit(set, 0, resolve)
+    this.#written = promise
   }
 
   // ---- in a cluster: values are reserved by a transaction of their own, for this node alone

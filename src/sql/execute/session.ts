@@ -72,6 +72,8 @@ export interface ExecutionSession extends SystemSession {
   /** Raises serialization_failure for a table or an index that was built after the transaction's snapshot. */
   requireFilled(relation: RelationDescriptor): void
   notice(message: string, severity?: string): void
+  /** Resolves when what the transaction has done to sequences is durable: it is not acknowledged before. */
+  sequenceRecord: Promise<void> | undefined
   /** Registered after `currval`/`lastval` need them. */
   noteSequence(sequence: number, value: number | bigint): void
   /** Records a read-only violation check: raises read_only_sql_transaction. */

@@ -95,3 +95,14 @@ test('a portal that gives some rows at a time keeps its snapshot, and the versio
   assert.ok(store.engine.collectedBefore <= snapshot)
   assert.deepEqual(await finish(portal), [0, 0])
 })
+
+test('nextval and setval are answered when their record is durable, though nothing else is written', async (t) => {
+  const [session] = await twoSessions(t)
+  const { store } = session.database
+  await run(session, 'create sequence s')
+  for (const call of ["nextval('s')", "setval('s', 99, false)"]) {
+    const { visible } = store
+    await run(session, `select ${call}`)
+    assert.ok(store.visible > visible, call)
+  }
+})

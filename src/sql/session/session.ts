@@ -130,6 +130,7 @@ export class Session implements SqlSession, ExecutionSession {
   running: Execution | undefined
   readonly currentValues = new Map<number, number | bigint>()
   lastSequence: number | undefined
+  sequenceRecord: Promise<void> | undefined
   readonly advisory = new SessionAdvisoryLocks(this)
 
   constructor(database: Database, processId: number, databaseOid: number, role: number, options: ConnectOptions) {
@@ -575,6 +576,10 @@ export class Session implements SqlSession, ExecutionSession {
     }
     if (this.deferred.runAll(this) === WAIT) return WAIT
     if (this.temporarySchema !== 0 && endTemporaryTables(this) === WAIT) return WAIT
+    const record = this.sequenceRecord
+    this.sequenceRecord = undefined
+    // A commit with writes comes behind it in the log anyway.
+    if (record !== undefined && tx.overlay.empty) return this.#wait({ blocker: { ready: () => record } })
     let step = this.local?.prepare(tx) ?? END
     if (step === WAIT) return this.#wait(this.local)
     try {

@@ -15,12 +15,9 @@ const root = resolve(import.meta.dirname, '..')
 /** In the order in which they start: long files first, so that no core is idle at the end. */
 const groups: Record<string, readonly string[]> = {
   tidy: ['test/tidy/*.test.ts'],
-  suites: [
-    'test/{torture,sim,golden,conformance,sql,clients,bad-input,events}/**/*.test.ts',
-    'test/cluster/{kill,start}.test.ts',
-  ],
+  suites: ['test/{torture,sim,golden,conformance,sql,clients,bad-input,events}/**/*.test.ts'],
   unit: ['src/**/*.test.ts'],
-  cluster: ['test/cluster/!(kill|start).test.ts'],
+  cluster: ['test/cluster/*.test.ts'],
   pack: ['test/pack/pack.test.ts'],
 }
 

@@ -7,7 +7,7 @@
 import assert from 'node:assert/strict'
 import { spawnSync } from 'node:child_process'
 import { existsSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
-import { join } from 'node:path'
+import { dirname, join } from 'node:path'
 import { after, before, test } from 'node:test'
 import { type Installed, install } from './installed.ts'
 
@@ -85,3 +85,9 @@ for (const runner of Object.keys(commands)) {
     assert.match(out, /Expected|expected/)
   })
 }
+
+for (const { name, path } of versions)
+  test(`the command line on ${name}`, { skip: absent ?? (existsSync(path) ? undefined : name) }, () => {
+    const launcher = join(here.package, 'bin/lattice')
+    assert.match(here.run('env', `PATH=${dirname(path)}:${process.env.PATH}`, launcher, '--version'), /\d+\.\d+\.\d+/)
+  })

@@ -7,7 +7,15 @@
 
 import { asDbError, DbError, END, ROW, type Step, TextCache, WAIT } from '../base/index.ts'
 import type { Io } from '../io/index.ts'
-import type { Field, Portal, Prepared, RowSink, SqlDatabase, SqlSession } from '../sql/session-api.ts'
+import {
+  type Field,
+  type Portal,
+  type Prepared,
+  type RowSink,
+  type SqlDatabase,
+  type SqlSession,
+  shortText,
+} from '../sql/session-api.ts'
 import { nulInText } from '../sql/types/client-text.ts'
 import type { Type, Value } from '../sql/types/type.ts'
 import { type Channel, type ChannelCopyIn, type ChannelCursor, isStale, type StatementResult } from './channel.ts'
@@ -17,9 +25,6 @@ import { formatValue, parserOf } from './values.ts'
 
 /** COPY output collected before it is handed out; bytes. */
 const copyBytes = 64 * 1024
-
-/** Texts up to this length never wait to be parsed. */
-const shortText = 10_000
 
 const nothing = new Uint8Array(0)
 
@@ -233,7 +238,10 @@ export class EmbeddedChannel implements Channel {
 
   #value(value: unknown, type: Type): Value {
     const formatted = formatValue(value, type.oid)
-    if (formatted === null) return null
+    if (formatted === null) {
+      if (type.kind === 'd') this.#session.types.checkDomain?.(type.oid, null)
+      return null
+    }
     if (typeof formatted !== 'string') return type.decode(formatted, 0, formatted.length, this.#session.types)
     if (formatted.includes('\0')) throw nulInText()
     return type.parse(formatted, -1, this.#session.types)

@@ -12,6 +12,9 @@
 import { DbError, type Step } from '../base/index.ts'
 import type { Type, TypeContext, Value } from './types/type.ts'
 
+/** Texts of up to so many characters never wait for a worker: they cannot nest deeper than the loop's stack allows. */
+export const shortText = 10_000
+
 /** The SQL side of a node: what a connection is opened on. */
 export interface SqlDatabase {
   /** Raises invalid_catalog_name, invalid_authorization_specification, too_many_connections. */

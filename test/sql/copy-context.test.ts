@@ -128,3 +128,18 @@ test('COPY times out', async () => {
   await client.query('create table slow (a int, b text default pg_sleep(1000)::text)')
   assert.equal((await copied('set local statement_timeout = 20; copy slow (a) from stdin', '1\n'))?.code, '57014')
 })
+
+test('COPY waits for functions in domains, indexes and its condition', async () => {
+  await client.query(`create function nap(n int) returns int immutable language plpgsql as 'begin perform pg_sleep(0.001); return n; end';
+    create domain napped as int check (nap(value) > 0); create table napping (a napped, b napped); create index on napping (nap(a))`)
+  assert.equal(await copied('copy napping from stdin where nap(a) <> 3', '1\t2\n3\t4\n5\t6\n'), undefined)
+  assert.equal((await copied('copy napping from stdin', '1\t0\n'))?.code, '23514')
+  assert.deepEqual((await client.query('select sum(a * b)::int from napping')).rows, [{ sum: 32 }])
+})
+
+test('COPY shows texts to partition keys and exclusion constraints', async () => {
+  await client.query(`create table named (name text) partition by list (name); create table named_a partition of named for values in ('a');
+    create table apart (name text, exclude (name with =))`)
+  assert.equal(await copied('copy named_a from stdin', 'a\n'), undefined)
+  assert.equal((await copied('copy apart from stdin', 'a\na\n'))?.code, '23P01')
+})

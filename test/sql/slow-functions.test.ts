@@ -47,13 +47,35 @@ test("users' functions that do not end by themselves time out, and the session g
     create function twice(n int) returns int language sql as 'select case n when 0 then 0 else twice(n - 1) + twice(n - 1) end';
     create function again(n int) returns int language plpgsql as
       'begin return case n when 0 then 0 else again(n - 1) + again(n - 1) end; end';
-    create table checked (n int check (n > spin()))`)
+    create table checked (n int check (n > spin()));
+    create function stuck(n int) returns int immutable language plpgsql as 'begin loop end loop; end';
+    create function stuck(a int, b int) returns int language plpgsql as 'begin loop end loop; end';
+    create aggregate stepping(int) (sfunc = stuck, stype = int);
+    create aggregate finishing(int) (sfunc = int4pl, stype = int, finalfunc = stuck);
+    create table indexed (n int); create index on indexed (stuck(n));
+    create table divided (n int) partition by list (stuck(n));
+    create domain stuck_int as int check (stuck(value) > 0); create type holder as (n stuck_int);
+    prepare echo (int) as select $1`)
   for (const sql of [
     'select spin()',
     'select counting()',
     'select twice(50)',
     'select again(50)',
     'insert into checked values (1)',
+    'insert into indexed values (1)',
+    'insert into divided values (1)',
+    'select stepping(1)',
+    'select stepping(1) over ()',
+    'select finishing(1)',
+    'create index on page (stuck(id))',
+    'alter table page add check (stuck(id) > 0)',
+    'alter table page add n int default stuck(1)',
+    'alter table page alter id type int using stuck(id)',
+    'create table part partition of divided for values in (stuck(1))',
+    'execute echo (stuck(1))',
+    "select '(1)'::holder",
+    `select json_populate_record(null::holder, '{"n": 1}')`,
+    'do $$ declare n stuck_int; begin select 1 into n; end $$',
   ])
     await assert.rejects(busy.query(`set local statement_timeout = 30; ${sql}`), { code: '57014' }, sql)
   assert.deepEqual((await busy.query('select twice(2) + again(2) as n')).rows, [{ n: 0 }])
@@ -70,12 +92,14 @@ test('checks of foreign keys time out, at the end of a statement and at its comm
   await assert.rejects(busy.query('set local statement_timeout = 30; commit'), { code: '57014' })
 })
 
-test('a function that waits where nothing can is refused, and no row is passed over in silence', async () => {
-  await busy.query(`create function nap(n int) returns int immutable language plpgsql as 'begin perform pg_sleep(1); return n; end';
-    create table napping (n int); create index on napping (nap(n))`)
-  await assert.rejects(busy.query('insert into napping values (1)'), { code: '0A000' })
-  await busy.query('create domain napped as int check (nap(value) > 0)')
-  await assert.rejects(busy.query('do $$ declare n napped; begin select 1 into n; end $$'), { code: '0A000' })
+test("parameters pass their domain's checks: those that wait, and NOT NULL", async () => {
+  await busy.query(`create function nap(n int) returns int language plpgsql as 'begin perform pg_sleep(0.001); return n; end';
+    create domain napped as int check (nap(value) > 0); create domain given as int not null;
+    create table napping (n napped, g given)`)
+  const insert = 'insert into napping values ($1, $2) returning *'
+  assert.deepEqual((await busy.query(insert, [1, 2])).rows, [{ n: 1, g: 2 }])
+  await assert.rejects(busy.query(insert, [0, 2]), { code: '23514' })
+  await assert.rejects(busy.query(insert, [1, null]), { code: '23502' })
 })
 
 test('rows that come from memory let a statement time out', async () => {

@@ -14,6 +14,7 @@ import * as oid from '../types/oids.ts'
 import { RangeType } from '../types/range.ts'
 import type { Type } from '../types/type.ts'
 import { type BindContext, errorAt, placeOf, typeOf } from './context.ts'
+import { inputSuspends } from './domain-calls.ts'
 import { formatType } from './type-name.ts'
 
 export type CastContext = 'implicit' | 'assignment' | 'explicit'
@@ -160,7 +161,9 @@ export function tryCoerce(
 ): Expr | undefined {
   const form = cast === 'explicit' ? 'cast' : 'implicit'
   const to = typeOf(context, target)
-  if (expr.kind === 'param' && expr.type === oid.unknownOid) {
+  // Parameters and literals are read where nothing can wait: such checks are left to the statement.
+  const checkedLater = expr.type === oid.unknownOid && inputSuspends(context, target)
+  if (expr.kind === 'param' && expr.type === oid.unknownOid && !checkedLater) {
     const settled = context.parameters.oids[expr.number - 1]
     if (settled === oid.unknownOid) {
       const base = isPolymorphic(target) ? oid.unknownOid : target
@@ -181,6 +184,8 @@ export function tryCoerce(
   }
   const element = isTrueArray(to) ? typeOf(context, to.element) : undefined
   if (element?.kind === 'd') return coerceElements(context, expr, to, element, cast)
+  const text = checkedLater ? tryCoerce(context, expr, oid.textOid, -1, cast) : undefined
+  if (text !== undefined) return { kind: 'viatext', arg: text, type: target, typmod, form }
   if (expr.kind === 'const' && expr.type === oid.unknownOid) {
     // Interval qualifiers and the like need the modifier in the input function; the planner passes it.
     const literal: Const = { ...expr, type: target, typmod: target === oid.intervalOid ? typmod : -1 }

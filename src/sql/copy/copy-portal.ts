@@ -8,6 +8,7 @@ import { ByteWriter } from '../../encoding/index.ts'
 import type { Timer } from '../../io/index.ts'
 import { rowExclusive, rowShare } from '../../transaction/index.ts'
 import { ParameterTypes } from '../bind/context.ts'
+import { inputSuspends } from '../bind/domain-calls.ts'
 import { lookUpRelation } from '../bind/from.ts'
 import { insertColumns } from '../bind/modify.ts'
 import type { Catalog } from '../catalog/catalog.ts'
@@ -17,10 +18,12 @@ import { bindCondition, contextOf, lockTable } from '../ddl/context.ts'
 import { runChecks } from '../execute/checks.ts'
 import { type Eval, Execution, suspended } from '../execute/execution.ts'
 import { checkParentsLater } from '../execute/foreign-keys.ts'
+import { oncePerRow, type RowEval } from '../execute/journal.ts'
 import { PartitionRouter } from '../execute/partition-router.ts'
 import type { RowWriter } from '../execute/row-writer.ts'
 import { closeTransitions } from '../execute/transition-tables.ts'
 import type { TableTriggers } from '../execute/triggers.ts'
+import { checkedInput } from '../execute/user-calls.ts'
 import type { Node } from '../parse/parser.ts'
 import { compile } from '../plan/compile.ts'
 import { keyCompiler } from '../plan/partition-key.ts'
@@ -204,7 +207,8 @@ class CopyIn implements Portal {
   #begun: TableTriggers | undefined
   #types: readonly Type[] = []
   #defaults: readonly (Eval | undefined)[] = []
-  #where: Eval | undefined
+  #where: RowEval | undefined
+  #inputSuspends = false
   #running: Generator<Step, boolean, void> | undefined
   #locking: Generator<Step, void, void> | undefined
   #checks: Generator<Step, void, void> | undefined
@@ -277,10 +281,10 @@ class CopyIn implements Portal {
       given.has(c.number) ? undefined : compileDefault(scope, access, c.number),
     )
     if (this.#node.whereClause)
-      this.#where = compile(
-        scope,
-        bindCondition(contextOf(session), this.#relation, this.#node.whereClause, 'copy', 'WHERE'),
-      ).eval
+      this.#where = oncePerRow(
+        compile(scope, bindCondition(contextOf(session), this.#relation, this.#node.whereClause, 'copy', 'WHERE')),
+      )
+    this.#inputSuspends = this.#columns.some((c) => inputSuspends(builder.context, c.type))
     this.#types = this.#columns.map((c) => session.types.types.type(c.type))
     this.#writer = writer
     this.#integers = this.#columns.map((c) => c.type === 23 || c.type === 20)
@@ -315,9 +319,11 @@ class CopyIn implements Portal {
 
   /** Texts that nobody looks at on their way into the row need not become strings. */
   #passedOn(): (TextSlice | undefined)[] {
-    const { generated, checks, indexes, inverted, neighbours, triggers, access } = this.#writer.options
+    const { generated, checks, indexes, inverted, neighbours, exclusions, belongs, triggers, access } =
+      this.#writer.options
     const seen =
-      [generated, checks, indexes, inverted, neighbours].some((list) => list.length > 0) ||
+      [generated, checks, indexes, inverted, neighbours, exclusions].some((list) => list.length > 0) ||
+      belongs !== undefined ||
       triggers !== undefined ||
       this.#where
     // Any other text for NULL could stand among plain ones.
@@ -372,10 +378,10 @@ class CopyIn implements Portal {
     x.startSlice()
     for (;;) {
       if (this.#running === undefined) {
-        this.#unfinished ??= this.#take()
-        if (this.#unfinished === undefined) return END
         let kept: boolean
         try {
+          this.#unfinished ??= this.#inputSuspends ? this.#takeChecked() : this.#take()
+          if (this.#unfinished === undefined) return END
           kept = this.#finishRow(this.#unfinished)
         } catch (error) {
           if (error !== suspended) throw error
@@ -417,6 +423,13 @@ class CopyIn implements Portal {
     if (this.#plain?.scan()) return this.#readPlain(this.#plain)
     const cells = this.#nextCells()
     return cells === undefined ? undefined : this.#convert(cells)
+  }
+  #takeChecked(): Value[] | undefined {
+    try {
+      return checkedInput(this.#x, this, () => this.#take())
+    } catch (error) {
+      throw error instanceof DbError && !error.where?.startsWith('COPY') ? this.#locate(error, this.#record()) : error
+    }
   }
   /** A row with a default or a condition that waits, for the next values of a sequence, say; and how many defaults it has. */
   #unfinished: Value[] | undefined
@@ -570,7 +583,7 @@ class CopyIn implements Portal {
     this.#values = values
     if (this.#where !== undefined) {
       this.#writer.load(x, values)
-      if (this.#where(x) !== true) return false
+      if (this.#where(x, values) !== true) return false
     }
     if (this.#parts !== undefined) {
       this.#settle(values)

@@ -37,7 +37,7 @@ import { roleOf } from './roles.ts'
 import { enableRule, removeRule, rulesUsing, ruleWords } from './rules.ts'
 import { alterSequence } from './sequences.ts'
 import { withoutStatisticsOf } from './statistics.ts'
-import { checkParameters, kindOf } from './storage-parameters.ts'
+import { checkParameters, kindOf, optionsOf } from './storage-parameters.ts'
 import { bridge } from './tables.ts'
 import { enableTriggers, removeTrigger } from './triggers.ts'
 import { addType, refuseTyped, removeType, tablesChangedWith } from './typed-tables.ts'
@@ -330,7 +330,7 @@ function* addColumn(
   let next: RelationDescriptor = { ...table, columns, layouts }
   refuseNestedGeneration(next)
   if (!empty && value !== undefined) {
-    const constant = isConstant(session, value) ? evaluate(session, value) : undefined
+    const constant = isConstant(session, value) ? yield* evaluate(session, value) : undefined
     if (constant !== undefined) {
       if (constant === null && column.notNull) throw containsNull(table, column.name)
       // Rows that are there get the value when they are read: nothing is rewritten.
@@ -550,15 +550,9 @@ function dropIdentity(session: Session, table: RelationDescriptor, cmd: any): vo
 }
 
 function* setOptions(session: Session, table: RelationDescriptor, cmd: any): Generator<Step, void, void> {
-  const given = (cmd.def.List.items as any[]).map((o) => o.DefElem)
-  const kept = (table.options ?? []).filter((o) => !given.some((g) => o.startsWith(`${g.defname}=`)))
-  const added =
-    cmd.subtype === 'AT_SetRelOptions'
-      ? given.map(
-          (g) =>
-            `${g.defnamespace ? `${g.defnamespace}.` : ''}${g.defname}=${g.arg?.String?.sval ?? g.arg?.Integer?.ival ?? g.arg?.Float?.fval ?? 'true'}`,
-        )
-      : []
+  const given = optionsOf({ options: cmd.def.List.items })
+  const kept = (table.options ?? []).filter((o) => !given.some((g) => g.split('=')[0] === o.split('=')[0]))
+  const added = cmd.subtype === 'AT_SetRelOptions' ? given : []
   const options = [...kept, ...added]
   if (added.length > 0) checkParameters(options, kindOf(table))
   const next = saved(session, { ...table, options: options.length > 0 ? options : undefined })

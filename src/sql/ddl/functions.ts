@@ -19,6 +19,7 @@ import { requireOwner } from './rights.ts'
 import { ownRoutine, type RoutineKind, wordOf } from './routines.ts'
 import { requireSettled, requireUsableTypes } from './signatures.ts'
 import { bindBody } from './sql-body.ts'
+import { optionText } from './storage-parameters.ts'
 import { placeOf } from './types.ts'
 
 export const functionCommands: CommandTable = {
@@ -238,7 +239,12 @@ function* define(session: Session, node: any): Command {
     body: 'aggregate_dummy',
     securityDefiner: false,
     parallel: 'unsafe',
-    aggregate: { step, state, final, initial: options.get('initcond')?.String?.sval },
+    aggregate: {
+      step,
+      state,
+      final,
+      initial: options.has('initcond') ? optionText(options.get('initcond')) : undefined,
+    },
   })
   return { tag: 'CREATE AGGREGATE' }
 }

@@ -8,7 +8,7 @@ import type { IndexColumn, IndexInfo, RelationDescriptor } from '../catalog/desc
 import { extensionOf, schemaOfFact } from '../catalog/extensions.ts'
 import { runChecks } from '../execute/checks.ts'
 import { type CompiledExclusion, excludedValues, findExcluding, putExcluded } from '../execute/exclusion.ts'
-import { Execution, suspended } from '../execute/execution.ts'
+import { Execution, patiently, suspended } from '../execute/execution.ts'
 import { isInvertedInGist } from '../execute/inverted.ts'
 import type { RowWriter } from '../execute/row-writer.ts'
 import { type IndexAccess, storageSpan, type TableAccess } from '../execute/tables.ts'
@@ -302,6 +302,7 @@ export function writerFor(session: Session, relation: RelationDescriptor): { wri
   const { writer } = standaloneWriter(builder, relation)
   const x = new Execution(builder.registers, [], session.transaction(), session)
   x.deadline = Number.POSITIVE_INFINITY
+  session.running = x
   return { writer, x }
 }
 
@@ -359,7 +360,7 @@ function* fillExclusion(
   exclusion: CompiledExclusion,
 ): Generator<Step, void, void> {
   const add = function* (key: Uint8Array, row: readonly Value[]): Generator<Step, void, void> {
-    const values = excludedValues(x, writer, exclusion, row)
+    const values = yield* patiently(x, () => excludedValues(x, writer, exclusion, row))
     const there = values && (yield* findExcluding(x, writer, exclusion, values, undefined))
     if (there !== undefined) throw cannotExclude(writer, x, exclusion.access, row, there.values)
     putExcluded(x, writer, exclusion, row, key)
@@ -401,8 +402,9 @@ function* duplicated(
   const values = access.descriptor.columns.map((c) =>
     c.dropped ? null : access.read(c.number, found.slab.bytes, found.slab.view, found.valueStart),
   )
+  const key = yield* patiently(x, () => writer.describeKey(x, index, values))
   throw new DbError('unique_violation', `could not create unique index "${index.descriptor.name}"`, {
-    detail: `Key ${writer.describeKey(x, index, values)} is duplicated.`,
+    detail: `Key ${key} is duplicated.`,
     table: access.descriptor.name,
     constraint: index.descriptor.name,
   })

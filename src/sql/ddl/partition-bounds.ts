@@ -2,7 +2,7 @@
  * FOR VALUES …: which rows a partition takes, and whether another one takes them already. Values are kept as text in plain
  * settings.
  */
-import { DbError } from '../../base/index.ts'
+import { DbError, type Step } from '../../base/index.ts'
 import { tryCoerce } from '../bind/coerce.ts'
 import { errorAt, placeOf } from '../bind/context.ts'
 import { QueryScope } from '../bind/scope.ts'
@@ -21,7 +21,12 @@ const invalid = (message: string, detail?: string) => new DbError('invalid_objec
 const unfit = (message: string) => new DbError('invalid_table_definition', message)
 
 /** The text of a value for the part `i` of the key. */
-function valueText(session: Session, parent: RelationDescriptor, i: number, node: any): string | null {
+function* valueText(
+  session: Session,
+  parent: RelationDescriptor,
+  i: number,
+  node: any,
+): Generator<Step, string | null, void> {
   const { column, expr: part } = partitionKeyOf(parent)[i]
   const context = contextOf(session, session.currentText)
   const scope = new QueryScope(context, undefined)
@@ -34,14 +39,18 @@ function valueText(session: Session, parent: RelationDescriptor, i: number, node
     throw errorAt(context, placeOf(written), new DbError('datatype_mismatch', message))
   }
   try {
-    const value = evaluate(session, expr)
+    const value = yield* evaluate(session, expr)
     return value === null ? null : session.types.types.type(part.type).format(value, plainContext(session.types))
   } catch (error) {
     throw error instanceof DbError ? errorAt(context, placeOf(written), error) : error
   }
 }
 
-export function boundOf(session: Session, parent: RelationDescriptor, spec: any): PartitionBound {
+export function* boundOf(
+  session: Session,
+  parent: RelationDescriptor,
+  spec: any,
+): Generator<Step, PartitionBound, void> {
   const { strategy, columns } = parent.partitioning!
   if (spec.is_default) {
     if (strategy === 'hash') throw unfit('a hash-partitioned table may not have a default partition')
@@ -54,8 +63,9 @@ export function boundOf(session: Session, parent: RelationDescriptor, spec: any)
       unfit(`invalid bound specification for a ${strategy} partition`),
     )
   if (strategy === 'list') {
-    const values = (spec.listdatums as any[]).map((node) => valueText(session, parent, 0, node))
-    return { kind: 'list', values: [...new Set(values)] }
+    const values = new Set<string | null>()
+    for (const node of spec.listdatums) values.add(yield* valueText(session, parent, 0, node))
+    return { kind: 'list', values: [...values] }
   }
   if (strategy === 'hash') {
     const { modulus = 0, remainder = 0 } = spec
@@ -63,15 +73,15 @@ export function boundOf(session: Session, parent: RelationDescriptor, spec: any)
     if (remainder >= modulus) throw unfit('remainder for hash partition must be less than modulus')
     return { kind: 'hash', modulus, remainder }
   }
-  const ends = (nodes: readonly any[], word: string): RangeEnd[] => {
+  const ends = function* (nodes: readonly any[], word: string): Generator<Step, RangeEnd[], void> {
     if (nodes.length !== columns.length) throw unfit(`${word} must specify exactly one value per partitioning column`)
-    const out = nodes.map((node, i): RangeEnd => {
+    const out: RangeEnd[] = []
+    for (const [i, node] of nodes.entries()) {
       const name = node.ColumnRef?.fields[0].String?.sval
-      if (name === 'minvalue' || name === 'maxvalue') return name === 'minvalue' ? -1 : 1
-      const text = valueText(session, parent, i, node)
-      if (text === null) throw invalid('cannot specify NULL in range bound')
-      return text
-    })
+      const end = name === 'minvalue' ? -1 : name === 'maxvalue' ? 1 : yield* valueText(session, parent, i, node)
+      if (end === null) throw invalid('cannot specify NULL in range bound')
+      out.push(end)
+    }
     out.forEach((end, i) => {
       const before = out[i - 1]
       if (typeof before !== 'number' || end === before) return
@@ -82,7 +92,7 @@ export function boundOf(session: Session, parent: RelationDescriptor, spec: any)
     })
     return out
   }
-  return { kind: 'range', from: ends(spec.lowerdatums, 'FROM'), to: ends(spec.upperdatums, 'TO') }
+  return { kind: 'range', from: yield* ends(spec.lowerdatums, 'FROM'), to: yield* ends(spec.upperdatums, 'TO') }
 }
 
 /** Raises invalid_object_definition for a bound that takes rows of another partition. */

@@ -161,7 +161,7 @@ export function* createPartition(
   const parent = yield* openRelation(session, node.inhRelations[0].RangeVar)
   if (parent.partitioning === undefined) throw new DbError('wrong_object_type', `"${parent.name}" is not partitioned`)
   const name: string = node.relation.relname
-  const bound = boundOf(session, parent, node.partbound)
+  const bound = yield* boundOf(session, parent, node.partbound)
   requireRoom(session, parent, name, bound, node.partbound)
   const written: WrittenConstraint[] = []
   const columns = parent.columns.map((c): Column => {
@@ -212,6 +212,7 @@ function* requireRows(session: Session, part: RelationDescriptor, message: strin
     const belongs = partitionTest(session.catalog, leaf, session.types, keyCompiler(builder))!
     const x = new Execution(builder.registers, [], session.transaction(), session)
     builder.running = x
+    session.running = x
     yield* forEachRow(session, session.tables.access(session.catalog, leaf), (_key, values) => {
       if (!belongs(x, values)) throw new DbError('check_violation', message, { table: part.name })
       return undefined
@@ -237,7 +238,7 @@ export function* attachPartition(session: Session, parent: RelationDescriptor, c
   const detail = 'ROW triggers with transition tables are not supported on partitions.'
   refuseRowTransitions(session, part, 'a partition', detail)
   requireColumns(session, parent, part)
-  const bound = boundOf(session, parent, command.bound)
+  const bound = yield* boundOf(session, parent, command.bound)
   requireRoom(session, parent, part.name, bound, command.bound)
   for (const c of parent.constraints)
     if (c.type === 'c' && !part.constraints.some((own) => sameConstraint(session, c, own)))

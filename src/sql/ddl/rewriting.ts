@@ -59,7 +59,6 @@ export function rowExpression(
   const { writer, scope } = standaloneWriter(builder, { ...bare })
   const compiled: Eval = compile(scope, retarget(expr, 0)).eval
   const x = new Execution(builder.registers + 64, [], session.transaction(), session)
-  x.deadline = Number.POSITIVE_INFINITY
   builder.running = x
   return (values) => {
     session.running = x

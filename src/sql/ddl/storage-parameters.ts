@@ -65,18 +65,19 @@ const ours: Partial<Record<Parametrised, string>> = {
   'materialized view': 'Of LatticeDB there is continuous.',
 }
 
+/** What stands behind the `=` of an option. */
+export function optionText(arg: any): string {
+  // The parser leaves a 0 out, and an empty text.
+  if (arg?.Integer) return String(arg.Integer.ival ?? 0)
+  if (arg?.String) return arg.String.sval ?? ''
+  return arg?.Float?.fval ?? arg?.TypeName?.names?.at(-1)?.String?.sval ?? 'true'
+}
+
 /** WITH (…), as the catalog keeps it. */
 export function optionsOf(node: any): string[] {
   return ((node.options ?? []) as any[]).map((o) => {
     const { defnamespace, defname, arg } = o.DefElem
-    const value =
-      arg?.String?.sval ??
-      // The parser leaves a 0 out.
-      (arg?.Integer && (arg.Integer.ival ?? 0)) ??
-      arg?.Float?.fval ??
-      arg?.TypeName?.names?.at(-1)?.String?.sval ??
-      'true'
-    return `${defnamespace ? `${defnamespace}.` : ''}${defname}=${value}`
+    return `${defnamespace ? `${defnamespace}.` : ''}${defname}=${optionText(arg)}`
   })
 }
 

@@ -71,8 +71,8 @@ function sent(node: Node, text: string, variables = none): Source {
 }
 
 /** The query that CREATE TABLE AS EXECUTE names. */
-function prepared(session: Session, execute: unknown): Source {
-  const { statement, values } = executed(session, execute)
+function* prepared(session: Session, execute: unknown): Generator<Step, Source, void> {
+  const { statement, values } = yield* executed(session, execute)
   const { node, text, parameterTypes } = statement
   if (node === undefined || !('SelectStmt' in node))
     throw new DbError('wrong_object_type', 'prepared statement is not a SELECT')
@@ -213,7 +213,7 @@ function* createTableAs(session: Session, node: any, text: string): Command {
   const source =
     execute === undefined
       ? sent(node.query, text, materialized ? none : session.procedures.variables)
-      : prepared(session, execute)
+      : yield* prepared(session, execute)
   const query = bindQuery(session, source, materialized ? undefined : session.procedures.transitions)
   const columns = columnsOf(
     session,
@@ -266,13 +266,13 @@ function* fill(
   relyOnWritten(session, plan)
   const tx = session.transaction()
   if (tx.isolation === 'read committed') tx.refreshSnapshot()
+  const { writer, x: writing } = writerFor(session, table)
   const x = new Execution(plan.registers, values, tx, session)
   x.transitions = session.procedures.transitions
   plan.builder.running = x
   session.running = x
   session.refreshCache()
   for (const reset of plan.resets) reset(x)
-  const { writer, x: writing } = writerFor(session, table)
   plan.operator.open(x)
   let rows = 0
   for (;;) {

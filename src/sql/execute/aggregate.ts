@@ -9,7 +9,7 @@
 import { END, ROW, type Step, YIELD } from '../../base/index.ts'
 import type { AggregateCode, CallSite } from '../functions/function.ts'
 import { plainContext, type Type, type Value } from '../types/type.ts'
-import { type Eval, type Execution, type NodeDescription, Operator } from './execution.ts'
+import { type Eval, type Execution, type NodeDescription, Operator, patiently } from './execution.ts'
 import { GradualSort } from './gradual-sort.ts'
 import { overflow } from './hash-overflow.ts'
 import { rowBytes } from './row-bytes.ts'
@@ -153,16 +153,20 @@ export class Aggregation extends Operator {
   #done = false
   /** Groups that had no room, one at a time. */
   #rest: Operator | undefined
-  /** A group whose kept rows are being sorted and stepped. */
+  /** A group whose results take several steps: kept rows are sorted, users' functions run. */
   #finishing: Generator<Step, Step, void> | undefined
   readonly #orders: readonly (RowOrder | undefined)[]
   readonly #keeps: boolean
+  readonly #suspends: boolean
+  /** The last row's steps that may be suspended: they are taken apart from the others, which must not be taken twice. */
+  #due: { readonly group: Group; readonly call: number; readonly values: readonly Value[] }[] = []
 
   constructor(input: Operator, options: AggregateOptions) {
     super()
     this.input = input
     this.options = options
     this.#keeps = options.calls.some((c) => c.distinct || c.order.length > 0 || c.direct !== undefined)
+    this.#suspends = options.calls.some((c) => c.code.suspends)
     this.#orders = options.calls.map((c) =>
       c.order.length === 0 || c.presorted
         ? undefined
@@ -193,6 +197,7 @@ export class Aggregation extends Operator {
     this.#current = undefined
     this.#done = false
     this.#finishing = undefined
+    this.#due = []
     this.input.open(x)
   }
   next(x: Execution): Step {
@@ -222,6 +227,14 @@ export class Aggregation extends Operator {
       this.#at = 0
     }
   }
+  /** The input's next row, once the last one is through. */
+  #read(x: Execution): Step {
+    for (const due = this.#due; due.length > 0; due.shift()) {
+      const [{ group, call, values }] = due
+      group.states[call] = this.options.calls[call].code.step(group.states[call], ...values)
+    }
+    return this.input.next(x)
+  }
   #fill(x: Execution): Step {
     const { keys, sets } = this.options
     const plain = sets.length === 1 && sets[0].keys.length === keys.length
@@ -231,7 +244,7 @@ export class Aggregation extends Operator {
     const spills = keys.length > 0 && this.options.gathering === undefined
     let limit = spills ? x.session.workMemory : Number.POSITIVE_INFINITY
     for (;;) {
-      const step = this.input.next(x)
+      const step = this.#read(x)
       if (step !== ROW) return step
       const gathered = this.options.gathering?.gathered
       if (gathered !== undefined) {
@@ -284,6 +297,7 @@ export class Aggregation extends Operator {
     for (const c of calls) for (const u of c.uses) needed.add(u)
     const sorted = overflow(x, {
       input: this.input,
+      read: (x) => this.#read(x),
       keys: keys.map((k) => ({ register: k.output, type: k.type })),
       needed,
       typeOfRegister,
@@ -363,7 +377,7 @@ export class Aggregation extends Operator {
       const call = calls[i]
       if (call.filter !== undefined && call.filter(x) !== true) continue
       const { args, code } = call
-      if (group.kept[i] !== undefined || call.distinct || code.collects) {
+      if (group.kept[i] !== undefined || call.distinct || code.collects || code.suspends) {
         this.#keepRow(x, group, i)
         continue
       }
@@ -411,7 +425,8 @@ export class Aggregation extends Operator {
     const kept = group.kept[i]
     if (kept === undefined) {
       if (call.code.collects) this.#count(x, rowBytes(values))
-      group.states[i] = call.code.step(group.states[i], ...values)
+      if (call.code.suspends) this.#due.push({ group, call: i, values })
+      else group.states[i] = call.code.step(group.states[i], ...values)
     } else this.#push(x, kept, [...values, ...call.orderArgs.map((o) => o(x))])
   }
   #push(x: Execution, kept: Value[][], row: Value[]): void {
@@ -422,11 +437,14 @@ export class Aggregation extends Operator {
     this.#bytes += bytes
     x.grow(bytes)
   }
-  *#finishKept(x: Execution, group: Group): Generator<Step, Step, void> {
+  *#finish(x: Execution, group: Group): Generator<Step, Step, void> {
     for (const [i, call] of this.options.calls.entries()) {
       const kept = group.kept[i]
-      if (kept === undefined) continue
       const { code } = call
+      if (kept === undefined) {
+        x.r[call.output] = yield* patiently(x, () => code.finish(group.states[i], x.types))
+        continue
+      }
       const order = this.#orders[i]!
       const sort = new GradualSort(kept, order)
       while (sort.step(x) === YIELD) yield YIELD
@@ -434,29 +452,31 @@ export class Aggregation extends Operator {
       let state = group.states[i]
       let before: Value[] | undefined
       for (const row of sort.rows) {
-        if (call.direct === undefined) state = code.step(state, ...row.slice(0, call.args.length))
+        if (code.suspends) state = yield* patiently(x, () => code.step(state, ...row.slice(0, call.args.length)))
+        else if (call.direct === undefined) state = code.step(state, ...row.slice(0, call.args.length))
         else if (call.hypothetical)
           state = code.step(state, order(row, direct), before === undefined || order(before, row) !== 0)
         else if (!call.strict || row[0] !== null) state = code.step(state, ...row)
         before = row
         if (x.tick()) yield YIELD
       }
-      x.r[call.output] = code.finish(state, x.types, ...direct)
+      x.r[call.output] = yield* patiently(x, () => code.finish(state, x.types, ...direct))
     }
     this.#finishing = undefined
     return ROW
   }
-  /** ROW, or YIELD when `next` has to go on with it. */
+  /** ROW, or another step when `next` has to go on with it. */
   #emit(x: Execution, group: Group, set: number): Step {
     const { calls, groupingRegisters, sets, carried } = this.options
     this.#showKeys(x, group)
     for (let i = 0; i < carried.length; i++) x.r[carried[i]] = group.carried[i]
     for (let i = 0; i < groupingRegisters.length; i++) x.r[groupingRegisters[i]] = sets[set].grouping[i]
-    for (let i = 0; i < calls.length; i++)
-      if (group.kept[i] === undefined) x.r[calls[i].output] = calls[i].code.finish(group.states[i], x.types)
-    if (group.kept.length === 0) return ROW
-    this.#finishing = this.#finishKept(x, group)
-    return this.#finishing.next().value
+    if (group.kept.length > 0 || this.#suspends) {
+      this.#finishing = this.#finish(x, group)
+      return this.#finishing.next().value
+    }
+    for (let i = 0; i < calls.length; i++) x.r[calls[i].output] = calls[i].code.finish(group.states[i], x.types)
+    return ROW
   }
   #showKeys(x: Execution, group: Group): void {
     const { keys } = this.options
@@ -477,7 +497,7 @@ export class Aggregation extends Operator {
     const { keys } = this.options
     if (this.#done) return END
     for (;;) {
-      const step = this.input.next(x)
+      const step = this.#read(x)
       if (step !== ROW && step !== END) return step
       if (step === END) {
         this.#done = true

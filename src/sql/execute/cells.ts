@@ -269,9 +269,9 @@ export function indexedVector(
   row: readonly Value[],
 ): Vector | undefined {
   if (needsRegisters) writer.load(x, row)
-  if (predicate !== undefined && predicate(x) !== true) return undefined
+  if (predicate !== undefined && predicate(x, row) !== true) return undefined
   const { info } = access
-  const v: Vector | null = exprs[0] === undefined ? row[info.columns[0].column - 1] : exprs[0](x)
+  const v: Vector | null = exprs[0] === undefined ? row[info.columns[0].column - 1] : exprs[0](x, row)
   return v && Number.isFinite(scaleOf(metricOf(info), v)) ? v : undefined
 }
 

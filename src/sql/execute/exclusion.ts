@@ -52,10 +52,10 @@ export function excludedValues(
   row: readonly Value[],
 ): Value[] | undefined {
   if (e.needsRegisters) writer.load(x, row)
-  if (e.predicate !== undefined && e.predicate(x) !== true) return undefined
+  if (e.predicate !== undefined && e.predicate(x, row) !== true) return undefined
   const values = e.access.info.columns.map((c, i) => {
     const compute = e.exprs[i]
-    return compute === undefined ? row[c.column - 1] : compute(x)
+    return compute === undefined ? row[c.column - 1] : compute(x, row)
   })
   return values.some((v) => v === null || v === undefined) ? undefined : values
 }

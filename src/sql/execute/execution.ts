@@ -141,6 +141,24 @@ export class Execution extends Account {
   }
 }
 
+/** What may be suspended as a step of a generator, which would be over if the suspension passed through it. */
+export function* patiently<T>(x: Execution, compute: (x: Execution) => T): Generator<Step, T, void> {
+  const { session } = x
+  for (;;) {
+    const { running } = session
+    session.running = x
+    try {
+      return compute(x)
+    } catch (error) {
+      if (error !== suspended) throw error
+    } finally {
+      session.running = running
+    }
+    session.blocker = x.blocker
+    yield x.suspendedStep
+  }
+}
+
 /** Values of expressions, each computed once: where one must wait, the caller waits with it. */
 export function* evaluate(x: Execution, evals: readonly (Eval | undefined)[]): Generator<Step, Value[], void> {
   const out: Value[] = new Array(evals.length)

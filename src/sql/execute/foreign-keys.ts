@@ -13,12 +13,13 @@ import { ancestorsOf, indexOfPart } from '../catalog/partitions.ts'
 import type { Value } from '../types/type.ts'
 import { queueCheck } from './checks.ts'
 import { ChildScan } from './child-scan.ts'
-import { type Execution, evaluate } from './execution.ts'
+import { type Execution, evaluate, patiently } from './execution.ts'
 import { PartitionRouter } from './partition-router.ts'
 import { concurrent, latest, lock, newest } from './row-locks.ts'
 import { equalBytes, type RowWriter, type Writing } from './row-writer.ts'
 import type { TableAccess } from './tables.ts'
 import type { TableTriggers } from './triggers.ts'
+import { checkedInput } from './user-calls.ts'
 
 export interface Reference {
   readonly child: RelationDescriptor
@@ -353,7 +354,7 @@ function* applyAction(
   const keeper = statementTriggers(x, ref, writerOf)
   if (action === 'c' && parentValues === undefined) {
     if (triggers !== undefined && !(yield* triggers.row(x, 'before', 'delete', before, undefined))) return
-    writer.delete(x, key, before)
+    yield* writer.delete(x, key, before)
     checkChildrenLater(x, table, before, undefined, writerOf)
     if (keeper?.keeps) yield* keeper.keep(x, 'delete', before, undefined)
     if (triggers !== undefined) yield* triggers.after(x, 'delete', before, undefined)
@@ -366,7 +367,7 @@ function* applyAction(
       const from = x.session.catalog.relationOf(foreign.table).columns[foreign.columns[i] - 1]
       const to = table.descriptor.columns[column - 1]
       const cast = () => x.session.casts.assigned(parentValues![from.number - 1] ?? null, from.type, to.type, to.typmod)
-      values[column - 1] = (yield* evaluate(x, [cast]))[0]
+      values[column - 1] = yield* patiently(x, () => checkedInput(x, cast, cast))
     } else if (setColumns.includes(column))
       values[column - 1] = action === 'n' ? null : (yield* evaluate(x, [x.session.defaultOf(table, column)]))[0]
   }

@@ -15,6 +15,7 @@ import { Sort } from './sort.ts'
 /** The rows of an input that is open already and that the table does not take. */
 class Unmatched extends Operator {
   readonly input: Operator
+  readonly read: (x: Execution) => Step
   readonly keys: readonly number[]
   readonly tables: number
   readonly take: (x: Execution, table: number) => boolean
@@ -22,15 +23,11 @@ class Unmatched extends Operator {
   #arrived = false
   #table = 0
 
-  constructor(
-    input: Operator,
-    keys: readonly number[],
-    tables: number,
-    take: (x: Execution, table: number) => boolean,
-  ) {
+  constructor({ input, read = (x) => input.next(x), keys, tables = 1, take }: OverflowOptions) {
     super()
     this.input = input
-    this.keys = keys
+    this.read = read
+    this.keys = keys.map((k) => k.register)
     this.tables = tables
     this.take = take
   }
@@ -46,7 +43,7 @@ class Unmatched extends Operator {
   next(x: Execution): Step {
     for (;;) {
       if (!this.#arrived) {
-        const step = this.input.next(x)
+        const step = this.read(x)
         if (step !== ROW) return step
         this.#arrived = true
         this.#table = 0
@@ -69,6 +66,8 @@ class Unmatched extends Operator {
 
 export interface OverflowOptions {
   readonly input: Operator
+  /** In place of the input's `next`. */
+  readonly read?: (x: Execution) => Step
   /** Where the keys stand once `take` has returned false. */
   readonly keys: readonly { readonly register: number; readonly type: Type }[]
   /** Registers read of the rows that come back. */
@@ -82,13 +81,8 @@ export interface OverflowOptions {
 
 /** The rows not taken, sorted by their keys; undefined where rows cannot be put on disk. */
 export function overflow(x: Execution, options: OverflowOptions): Operator | undefined {
-  const { input, keys, typeOfRegister } = options
-  const rest = new Unmatched(
-    input,
-    keys.map((k) => k.register),
-    options.tables ?? 1,
-    options.take,
-  )
+  const { keys, typeOfRegister } = options
+  const rest = new Unmatched(options)
   const needed = new Set([...options.needed, ...keys.map((k) => k.register)])
   const produced = rest.produces()
   const known = produced.every((r) => !needed.has(r) || typeOfRegister(r) !== undefined)

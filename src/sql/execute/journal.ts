@@ -36,6 +36,11 @@ export class Journal {
     }
   }
 
+  /** A part is computed for each item of an array: it may be through for some. */
+  repeats(): void {
+    this.#size++
+  }
+
   /** What evaluates the parts, once all of them are known. */
   whole(compute: Eval): Eval {
     if (this.#size < 2) return compute
@@ -59,4 +64,17 @@ export function allOf(evals: readonly Eval[]): (x: Execution) => Value[] {
   const journal = new Journal()
   const parts = evals.map((e) => journal.part(e))
   return journal.whole((x) => parts.map((e) => e(x)))
+}
+
+/** An expression over a row that is on its way into a table, or out of it. It reads registers; `row` tells which one they hold. */
+export type RowEval = (x: Execution, row: readonly Value[]) => Value
+
+/** Once it has given a row's value, it gives that again at once: so it can be asked where nothing may be suspended. */
+export function oncePerRow(compiled: { readonly eval: Eval; readonly suspends: boolean }): RowEval {
+  if (!compiled.suspends) return compiled.eval
+  const known = new WeakMap<readonly Value[], Value>()
+  return (x, row) => {
+    if (!known.has(row)) known.set(row, compiled.eval(x))
+    return known.get(row)
+  }
 }

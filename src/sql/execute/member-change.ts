@@ -10,7 +10,7 @@ import { DbError } from '../../base/index.ts'
 import { forNoKeyUpdate, forUpdate } from '../../transaction/index.ts'
 import type { RelationDescriptor } from '../catalog/descriptors.ts'
 import type { Value } from '../types/type.ts'
-import { type Eval, type Execution, evaluate, type NodeDescription, type Operator } from './execution.ts'
+import { type Eval, type Execution, evaluate, type NodeDescription, type Operator, patiently } from './execution.ts'
 import { referencesToRows } from './foreign-keys.ts'
 import {
   changeOf,
@@ -60,7 +60,8 @@ export class PartitionInsert extends MemberModify<PartitionInsertOptions> {
     const { router, inserts, given } = this.options
     const values = yield* evaluate(x, this.options.values)
     show(x, given, values)
-    return yield* inserts.get(router.leafOf(x, values).oid)!.write(x)
+    const leaf = yield* patiently(x, () => router.leafOf(x, values))
+    return yield* inserts.get(leaf.oid)!.write(x)
   }
 }
 
@@ -114,7 +115,7 @@ export class MemberChange extends MemberModify<MemberChangeOptions> {
       values = yield* triggers.row(x, 'before', 'update', before, values, moving.columns)
       if (values === undefined || writer.wrote(x, key, 'updated')) return false
     }
-    const target = moving.router.leafOf(x, values)
+    const target = yield* patiently(x, () => moving.router.leafOf(x, values))
     if (target.oid === part.table.oid) return yield* part.update!.write(x, values)
     if (referencesToRows(x.session.catalog, part.table).length > 0)
       throw new DbError('feature_not_supported', 'moving a row that foreign keys may refer to is not supported', {

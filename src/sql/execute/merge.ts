@@ -5,7 +5,7 @@
  */
 import { DbError, ROW } from '../../base/index.ts'
 import { rerunStatement } from '../../transaction/index.ts'
-import { type Eval, type Execution, evaluate, type NodeDescription } from './execution.ts'
+import { type Eval, type Execution, type NodeDescription, patiently } from './execution.ts'
 import { changeOf, Modify, type ModifyOptions, type RowRule, requireRules, type WriteOptions } from './modify.ts'
 import { latest } from './row-locks.ts'
 import type { Writing } from './row-writer.ts'
@@ -34,7 +34,7 @@ export class Merge extends Modify<MergeOptions> {
     const key: Uint8Array | null = x.r[register] ?? null
     for (const { matched, condition, found, writer: operator } of actions) {
       if (matched !== (key !== null)) continue
-      if (condition !== undefined && (yield* evaluate(x, [condition]))[0] !== true) continue
+      if (condition !== undefined && (yield* patiently(x, condition)) !== true) continue
       if (operator === undefined) return false
       if (found !== undefined) yield* requireRules(x, found)
       if (key !== null && writer.wrote(x, key, 'updated'))

@@ -10,7 +10,7 @@ import { forNoKeyUpdate, forUpdate, rerunStatement } from '../../transaction/ind
 import type { Value } from '../types/type.ts'
 import type { Computation } from './basic.ts'
 import type { RowDecoder } from './decoder.ts'
-import { type Eval, type Execution, evaluate, type NodeDescription, Operator } from './execution.ts'
+import { type Eval, type Execution, evaluate, type NodeDescription, Operator, patiently } from './execution.ts'
 import { checkChildrenLater, checkParentsLater, type WriterOf } from './foreign-keys.ts'
 import { IndexScan } from './index-scan.ts'
 import { rowBytes } from './row-bytes.ts'
@@ -296,7 +296,8 @@ export class Insert extends Write<InsertOptions> {
       free: true,
       *take(x) {
         const proposal = (yield* propose(x))!
-        return { ...proposal, claims: writer.claimsOf(x, proposal.values, proposal.key, conflict?.indexes) }
+        const claims = yield* patiently(x, () => writer.claimsOf(x, proposal.values, proposal.key, conflict?.indexes))
+        return { ...proposal, claims }
       },
       keysOf: (row) => row.claims,
       bytesOf: (row) => rowBytes(row.values),
@@ -346,7 +347,7 @@ export class Insert extends Write<InsertOptions> {
     )
     show(x, rowRegisters, before)
     show(x, conflict.excluded, proposed)
-    if (conflict.where !== undefined && (yield* evaluate(x, [conflict.where]))[0] !== true) return false
+    if (conflict.where !== undefined && (yield* patiently(x, conflict.where)) !== true) return false
     if (conflict.found !== undefined) yield* this.checkPolicies(x, before, conflict.found)
     let values: Value[] | undefined = [...before]
     const written = yield* evaluate(x, conflict.values)
@@ -415,7 +416,7 @@ export function* lockFound(
   if (!recheck.single) throw rerunStatement
   const { found } = x.tx
   recheck.decoder(key).decode(x.r, found.slab.bytes, found.slab.view, found.valueStart)
-  return recheck.condition === undefined || (yield* evaluate(x, [recheck.condition]))[0] === true
+  return recheck.condition === undefined || (yield* patiently(x, recheck.condition)) === true
 }
 
 export interface ChangeOptions extends WriteOptions {
@@ -511,7 +512,7 @@ export class Delete extends Write<ChangeOptions> {
       const kept = yield* triggers.row(x, 'before', 'delete', before, undefined)
       if (kept === undefined || writer.wrote(x, key, 'deleted')) return false
     }
-    writer.delete(x, key, before)
+    yield* writer.delete(x, key, before)
     this.checkForeignKeys(x, before, undefined)
     if (keeper !== undefined) yield* keeper.keep(x, moves ? 'update' : 'delete', before, undefined)
     if (triggers !== undefined) yield* triggers.after(x, 'delete', before, undefined)

@@ -37,7 +37,7 @@ export interface End {
   readonly value: Value
 }
 
-/** An expression of a partition key over a row's values, by attribute number − 1. */
+/** An expression of a partition key over a row's values, by attribute number − 1. May be suspended. */
 export interface ComputedKey {
   value(x: Execution, values: readonly Value[]): Value
   /** As error details show it. */
@@ -171,7 +171,7 @@ export class PartitionRouter {
     return part?.below === undefined ? part?.table : part.below.find(values)
   }
 
-  /** The table that a row goes into. Raises check_violation when there is none. */
+  /** The table that a row goes into. Raises check_violation when there is none. May be suspended. */
   leafOf(x: Execution, values: readonly Value[]): RelationDescriptor {
     const key = this.keyOf(x, values)
     const part = this.partOf(key)

@@ -23,8 +23,9 @@ import {
   putExcluded,
   updateExcluded,
 } from './exclusion.ts'
-import { type Eval, type Execution, suspended } from './execution.ts'
+import { type Execution, patiently } from './execution.ts'
 import { entryTokens, type Tokens } from './inverted.ts'
+import type { RowEval } from './journal.ts'
 import { latest, lock } from './row-locks.ts'
 import type { IndexAccess, TableAccess } from './tables.ts'
 import type { TableTriggers } from './triggers.ts'
@@ -34,21 +35,23 @@ export type Writing<T = void> = Generator<Step, T, void>
 export interface CompiledIndex {
   readonly access: IndexAccess
   /** One per key column; undefined for plain columns. */
-  readonly exprs: readonly (Eval | undefined)[]
+  readonly exprs: readonly (RowEval | undefined)[]
   /** The expressions as error details show them. */
   readonly text: (column: number) => string
-  readonly predicate: Eval | undefined
+  readonly predicate: RowEval | undefined
   readonly needsRegisters: boolean
+  /** An expression or the predicate may be suspended, the first time that it is asked about a row. */
+  readonly suspends: boolean
 }
 
-export interface CompiledInverted extends Pick<CompiledIndex, 'access' | 'exprs' | 'predicate' | 'needsRegisters'> {
+export interface CompiledInverted extends CompiledIndex {
   /** What the values of each column are looked up by. */
   readonly tokens: readonly Tokens[]
 }
 
 export interface CompiledCheck {
   readonly name: string
-  readonly test: Eval
+  readonly test: RowEval
 }
 
 export interface WriterOptions {
@@ -61,7 +64,7 @@ export interface WriterOptions {
   readonly exclusions: readonly CompiledExclusion[]
   readonly checks: readonly CompiledCheck[]
   /** Generated columns by attribute number. */
-  readonly generated: readonly { readonly column: number; readonly value: Eval }[]
+  readonly generated: readonly { readonly column: number; readonly value: RowEval }[]
   readonly triggers: TableTriggers | undefined
   /** Of a partition: whether a row belongs in it. */
   readonly belongs: ((x: Execution, values: readonly Value[]) => boolean) | undefined
@@ -98,9 +101,12 @@ export class RowWriter {
   readonly #index = new ByteWriter(64)
   readonly #row = new ByteWriter(256)
   readonly #packed: Value[] = []
+  readonly #suspending: readonly CompiledIndex[]
 
   constructor(options: WriterOptions) {
     this.options = options
+    const { indexes, inverted, neighbours, exclusions } = options
+    this.#suspending = [...indexes, ...inverted, ...neighbours, ...exclusions].filter((i) => i.suspends)
   }
 
   /** Rows are locked before they are changed. */
@@ -129,16 +135,18 @@ export class RowWriter {
     for (let i = 0; i < registers.length; i++) x.r[registers[i]] = values[i] ?? null
   }
 
-  /** `complete` as a step of writing: a generator that a suspension passes through is over, and its row lost. */
-  *completing(x: Execution, values: Value[]): Writing {
-    for (;;) {
-      try {
-        return this.complete(x, values)
-      } catch (error) {
-        if (error !== suspended) throw error
-      }
-      yield x.suspendedStep
-    }
+  /** `complete` as a step of writing. */
+  completing(x: Execution, values: Value[]): Writing {
+    return patiently(x, () => this.complete(x, values))
+  }
+
+  /** Lets users' functions compute what indexes have of a row, beforehand: the writing of its entries cannot be suspended. */
+  #indexing(x: Execution, values: readonly Value[]): Writing {
+    return patiently(x, () => {
+      this.load(x, values)
+      for (const { predicate, exprs } of this.#suspending)
+        if (predicate === undefined || predicate(x, values) === true) for (const e of exprs) e?.(x, values)
+    })
   }
 
   /** Computes generated columns, then tests NOT NULL and CHECK constraints. May be suspended. */
@@ -146,7 +154,7 @@ export class RowWriter {
     const { generated, checks, access, belongs } = this.options
     if (generated.length > 0 || checks.length > 0) this.load(x, values)
     for (const g of generated) {
-      values[g.column - 1] = g.value(x)
+      values[g.column - 1] = g.value(x, values)
       x.r[this.options.registers[g.column - 1]] = values[g.column - 1]
     }
     const { columns } = access.descriptor
@@ -155,7 +163,7 @@ export class RowWriter {
         throw this.#nullValue(x, values, columns[i].name)
     }
     for (const check of checks) {
-      if (check.test(x) === false) {
+      if (check.test(x, values) === false) {
         throw new DbError(
           'check_violation',
           `new row for relation "${access.descriptor.name}" violates check constraint "${check.name}"`,
@@ -200,6 +208,7 @@ export class RowWriter {
     toChange = false,
   ): Writing<ConflictingRow | undefined> {
     const { access, indexes } = this.options
+    if (this.#suspending.length > 0) yield* this.#indexing(x, values)
     const locks = x.tx.lockCount
     again: for (;;) {
       const primary = access.primary !== undefined && (only === undefined || only.has(access.primary.descriptor.oid))
@@ -210,7 +219,7 @@ export class RowWriter {
       }
       for (const index of indexes) {
         if (!index.access.info.unique || (only !== undefined && !only.has(index.access.descriptor.oid))) continue
-        const entry = this.#entry(x, index, values, key)
+        const entry = this.indexEntry(x, index, values, key)
         if (entry === undefined || !entry.unique || claimNow(x, entry.key)) continue
         const there = yield* this.#claimEntry(x, entry.key, toChange, locks)
         if (there === 'free') continue
@@ -231,7 +240,7 @@ export class RowWriter {
     }
   }
 
-  /** Unique keys that a new row claims; `only` as for `findConflict`. */
+  /** Unique keys that a new row claims; `only` as for `findConflict`. May be suspended. */
   claimsOf(
     x: Execution,
     values: readonly Value[],
@@ -243,7 +252,7 @@ export class RowWriter {
     const out = access.primary !== undefined && wanted(access.primary) ? [key] : []
     for (const index of indexes) {
       if (!index.access.info.unique || !wanted(index.access)) continue
-      const entry = this.#entry(x, index, values, key)
+      const entry = this.indexEntry(x, index, values, key)
       if (entry?.unique) out.push(entry.key)
     }
     return out
@@ -328,7 +337,10 @@ export class RowWriter {
   /** Whether `append` may be used at all. */
   get appendable(): boolean {
     const { exclusions, neighbours, indexes } = this.options
-    return exclusions.length + neighbours.length === 0 && indexes.every((i) => !i.access.info.unique)
+    return (
+      exclusions.length + neighbours.length + this.#suspending.length === 0 &&
+      indexes.every((i) => !i.access.info.unique)
+    )
   }
 
   /** The row's key as a view that the next call overwrites. */
@@ -343,7 +355,7 @@ export class RowWriter {
     return key.bytes
   }
 
-  /** Writes the row and its index entries, unchecked. */
+  /** Writes the row and its index entries, unchecked: after `findConflict`, unless the table is `appendable`. */
   put(x: Execution, values: readonly Value[], key: Uint8Array): void {
     this.#putRow(x, values, key)
     this.#putEntries(x, values, key)
@@ -351,7 +363,7 @@ export class RowWriter {
 
   #putEntries(x: Execution, values: readonly Value[], key: Uint8Array): void {
     for (const index of this.options.indexes) {
-      const entry = this.#entry(x, index, values, key)
+      const entry = this.indexEntry(x, index, values, key)
       if (entry !== undefined) this.#putEntry(x, index, entry, values, key)
     }
     for (const index of this.options.inverted)
@@ -363,11 +375,11 @@ export class RowWriter {
   /** The keys of a row's entries in an inverted index. */
   invertedKeys(x: Execution, index: CompiledInverted, values: readonly Value[], key: Uint8Array): Uint8Array[] {
     if (index.needsRegisters) this.load(x, values)
-    if (index.predicate !== undefined && index.predicate(x) !== true) return []
+    if (index.predicate !== undefined && index.predicate(x, values) !== true) return []
     const { codec, info } = index.access
     const out: Uint8Array[] = []
     info.columns.forEach(({ column }, i) => {
-      const value = index.exprs[i] === undefined ? values[column - 1] : index.exprs[i](x)
+      const value = index.exprs[i] === undefined ? values[column - 1] : index.exprs[i](x, values)
       if (value === null || value === undefined) return
       for (const token of entryTokens(index.tokens[i](value), i)) {
         codec.start(this.#index)
@@ -402,6 +414,7 @@ export class RowWriter {
 
   *update(x: Execution, oldKey: Uint8Array, oldValues: readonly Value[], values: readonly Value[]): Writing {
     const { access, indexes } = this.options
+    if (this.#suspending.length > 0) for (const row of [oldValues, values]) yield* this.#indexing(x, row)
     const keyChanged = access.keyColumns.some(
       (c) => access.types[c - 1].key(oldValues[c - 1]) !== access.types[c - 1].key(values[c - 1]),
     )
@@ -415,8 +428,8 @@ export class RowWriter {
       if (claim === 'taken') throw this.duplicate(x, values, access.primary)
     }
     for (const index of indexes) {
-      const before = this.#entry(x, index, oldValues, oldKey)
-      const after = this.#entry(x, index, values, key)
+      const before = this.indexEntry(x, index, oldValues, oldKey)
+      const after = this.indexEntry(x, index, values, key)
       const moved = before === undefined || after === undefined ? before !== after : !equalBytes(before.key, after.key)
       if (moved && index.access.info.unique) yield* lock(x, oldKey, forUpdate)
       if (moved && after?.unique) {
@@ -442,20 +455,16 @@ export class RowWriter {
     this.#putRow(x, values, key)
   }
 
-  delete(x: Execution, key: Uint8Array, values: readonly Value[]): void {
+  *delete(x: Execution, key: Uint8Array, values: readonly Value[]): Writing {
+    if (this.#suspending.length > 0) yield* this.#indexing(x, values)
     for (const index of this.options.indexes) {
-      const entry = this.#entry(x, index, values, key)
+      const entry = this.indexEntry(x, index, values, key)
       if (entry !== undefined) x.tx.delete(entry.key)
     }
     for (const index of this.options.inverted)
       for (const entry of this.invertedKeys(x, index, values, key)) x.tx.delete(entry)
     for (const e of this.options.exclusions) deleteExcluded(x, this, e, values, key)
     x.tx.delete(key)
-  }
-
-  /** The entry of a row in an index, undefined when its predicate leaves the row out. */
-  indexEntry(x: Execution, index: CompiledIndex, values: readonly Value[], key: Uint8Array): IndexEntry | undefined {
-    return this.#entry(x, index, values, key)
   }
 
   #putRow(x: Execution, values: readonly Value[], key: Uint8Array): void {
@@ -474,16 +483,17 @@ export class RowWriter {
     return row
   }
 
-  #entry(x: Execution, index: CompiledIndex, values: readonly Value[], key: Uint8Array): IndexEntry | undefined {
+  /** The entry of a row in an index, undefined when its predicate leaves the row out. */
+  indexEntry(x: Execution, index: CompiledIndex, values: readonly Value[], key: Uint8Array): IndexEntry | undefined {
     if (index.needsRegisters) this.load(x, values)
-    if (index.predicate !== undefined && index.predicate(x) !== true) return undefined
+    if (index.predicate !== undefined && index.predicate(x, values) !== true) return undefined
     const { codec, info } = index.access
     const out = this.#index
     codec.start(out)
     let hasNull = false
     for (let i = 0; i < info.columns.length; i++) {
       const e = index.exprs[i]
-      const value = e === undefined ? values[info.columns[i].column - 1] : e(x)
+      const value = e === undefined ? values[info.columns[i].column - 1] : e(x, values)
       if (codec.write(i, value, out)) hasNull = true
     }
     const compared = !hasNull || info.nullsNotDistinct
@@ -534,7 +544,7 @@ export class RowWriter {
     const names: string[] = []
     const cells: string[] = []
     index.info.columns.forEach((c, i) => {
-      const own = c.column > 0 ? values[c.column - 1] : compiled?.exprs[i]?.(x)
+      const own = c.column > 0 ? values[c.column - 1] : compiled?.exprs[i]?.(x, values)
       const value = indexed === undefined ? own : indexed[i]
       names.push(
         c.column > 0 ? quoteIdentifier(access.descriptor.columns[c.column - 1].name) : (compiled?.text(i) ?? ''),

@@ -10,7 +10,7 @@ import type { Step } from '../../base/index.ts'
 import type { Deferrable, RelationDescriptor, TriggerDescriptor } from '../catalog/descriptors.ts'
 import type { CompositeType, SqlRecord } from '../types/record.ts'
 import type { Value } from '../types/type.ts'
-import { type Eval, type Execution, suspended } from './execution.ts'
+import { type Eval, type Execution, patiently } from './execution.ts'
 import type { Writing } from './row-writer.ts'
 import { systemTriggers } from './system-triggers.ts'
 import { type NamedTransition, TransitionTable } from './transition-tables.ts'
@@ -213,20 +213,15 @@ export class TableTriggers implements RowKeeper {
   *#applies(x: Execution, { when }: CompiledTrigger, old: Row, values: Row): Writing<boolean> {
     if (when === undefined) return true
     const { oldRegisters, newRegisters } = this.#options
-    for (;;) {
+    return yield* patiently(x, () => {
       oldRegisters.forEach((r, i) => {
         x.r[r] = old?.[i] ?? null
       })
       newRegisters.forEach((r, i) => {
         x.r[r] = values?.[i] ?? null
       })
-      try {
-        return when(x) === true
-      } catch (error) {
-        if (error !== suspended) throw error
-        yield x.suspendedStep
-      }
-    }
+      return when(x) === true
+    })
   }
 }
 

@@ -1,16 +1,18 @@
 /**
  * Calls of users' functions from expressions, and the turns of the loop. One that takes long suspends its expression as
- * if it waited, so that others are served and a cancel is seen. Where an expression cannot be taken up again (the key of an
- * index, the step of an aggregate) a call runs at one go, for a bounded time.
+ * if it waited, so that others are served and a cancel is seen. Where nothing can be taken up again (a domain
+ * that the client has declared a parameter to be of) a call runs at one go, for a bounded time.
  *
  * Not here: what is run (plan/routine.ts, plpgsql/).
  */
-import { DbError, tooMuchForOneCall } from '../../base/index.ts'
+import { DbError, tooMuchForOneCall, YIELD } from '../../base/index.ts'
+import type { Value } from '../types/type.ts'
 import { type Execution, suspended } from './execution.ts'
+import type { Call } from './session.ts'
 
 /** A call is not suspended before: an exception and a second evaluation would cost more than most calls. */
 const longMicros = 10_000
-const mostAtOneGoMicros = 5_000_000
+const mostAtOneGoMicros = 1_000_000
 
 export class UserCalls {
   /** How many are running, one within the other. */
@@ -32,29 +34,70 @@ export class UserCalls {
   overdue(x: Execution): boolean {
     if (this.depth === 0) return false
     const micros = x.session.clock.monotonicMicros() - this.#sinceMicros
-    if (this.pinned === 0 && x.deadline !== Number.POSITIVE_INFINITY) return micros >= longMicros
+    if (this.pinned === 0) return micros >= longMicros
     if (micros > mostAtOneGoMicros) throw tooMuchForOneCall()
     return false
   }
 }
 
 /** Computes what cannot be taken up again. Raises feature_not_supported when it has to wait. */
-export function atOneGo<T>(x: Execution, where: string, compute: (x: Execution) => T): T {
-  const { calls } = x.session.procedures
+export function atOneGo<T>(x: Execution, compute: (x: Execution) => T): T {
+  const {
+    running,
+    procedures: { calls },
+  } = x.session
+  x.session.running = x
   calls.pinned++
   try {
     return compute(x)
   } catch (error) {
-    throw error === suspended ? cannotWait(where) : error
+    if (error !== suspended) throw error
+    throw new DbError(
+      'feature_not_supported',
+      "a domain's function cannot wait for a lock, the disk or another node here",
+      {
+        hint: 'Give the value as text, and cast it in the statement.',
+      },
+    )
   } finally {
     calls.pinned--
+    x.session.running = running
   }
 }
 
-export function cannotWait(where: string): DbError {
-  return new DbError(
-    'feature_not_supported',
-    `a function in ${where} cannot wait for a lock, the disk or another node`,
-    { hint: 'Let it compute from its arguments alone.' },
-  )
+/**
+ * Runs a call to its end. When it must wait, or has run for long, it stands still, and goes on when the expression is evaluated again.
+ */
+export function complete(x: Execution, site: object, begin: () => Call): Value {
+  const { session } = x
+  const { procedures } = session
+  const held: Call | undefined = x.shared.get(site)
+  if (held !== undefined) {
+    x.shared.delete(site)
+    procedures.hold(held, false)
+  }
+  const call = held ?? begin()
+  procedures.calls.enter(x)
+  try {
+    for (;;) {
+      const { done, value } = call.next()
+      if (done) return value
+      if (session.cancelled !== undefined) throw session.cancelled
+      if (value === YIELD && !procedures.calls.overdue(x)) continue
+      x.blocker = session.blocker
+      x.shared.set(site, call)
+      procedures.hold(call, true)
+      x.suspend(value)
+    }
+  } catch (error) {
+    if (error !== suspended) call.return(null)
+    throw error
+  } finally {
+    procedures.calls.leave()
+  }
+}
+
+/** Input of values as a part of an expression, with the checks of their domains. `site`: the same until it is through. */
+export function checkedInput(x: Execution, site: object, read: () => Value): Value {
+  return complete(x, site, () => x.session.casts.checking(read))
 }

@@ -65,7 +65,6 @@ export class WindowOperator extends Operator {
   #whole = false
   #at = 0
   #call = 0
-  #work = 0
   #inputEnded = false
 
   constructor(input: Operator, options: WindowOptions) {
@@ -218,7 +217,7 @@ export class WindowOperator extends Operator {
     this.#frames = frames
   }
   #working(x: Execution): void {
-    if (++this.#work % look === 0 && x.spent) throw turn
+    if (x.tick()) throw turn
   }
   /** Computes what is left of the row under way, and hands it on. */
   #emit(x: Execution): Step {
@@ -353,8 +352,9 @@ class MovingAggregate implements Call {
       this.#finished = false
     }
     if (this.#finished) return this.result
+    const result = code.finish(this.#state, x.types)
     this.#finished = true
-    return code.finish(this.#state, x.types)
+    return result
   }
   /** Begins a row: decides whether its frame goes on from the last one's. */
   #enter(x: Execution, row: number): void {

@@ -71,6 +71,8 @@ export interface AggregateCode<S = any> {
   readonly strict: boolean
   /** The state holds all that it was stepped with: it counts as memory. */
   readonly collects?: true
+  /** `step` and `finish` may be suspended, as expressions are, and go on when they are called again. */
+  readonly suspends?: true
   /** How parts of a group that were gathered apart come together; absent when the result could depend on the parts. */
   readonly partial?: PartialAggregate<S>
 }

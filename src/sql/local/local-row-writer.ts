@@ -118,7 +118,7 @@ export class LocalRowWriter extends RowWriter {
     this.#write(x, text, values, this.#updated(x, before, values))
   }
 
-  override delete(x: Execution, key: Uint8Array, _values: readonly Value[]): void {
+  override *delete(x: Execution, key: Uint8Array): Writing {
     this.#write(x, decoder.decode(key), undefined, { kind: 'delete' })
   }
 

@@ -3,6 +3,10 @@
  *
  * Not here: which code it is that is called (compile.ts).
  */
+
+import type { BindContext } from '../bind/context.ts'
+import { inputSuspends } from '../bind/domain-calls.ts'
+import { checkedInput } from '../execute/user-calls.ts'
 import type { FunctionCode, FunctionRow } from '../functions/function.ts'
 import type { Chain } from '../query.ts'
 import type { Value } from '../types/type.ts'
@@ -109,6 +113,20 @@ export function routineCall(row: FunctionRow, code: FunctionCode, args: readonly
       return strict && values.includes(null) ? null : code(...values, x.types, x)
     },
   }
+}
+
+/** json_populate_record and its like as code for `routineCall`; undefined where they have no users' functions to wait for. */
+export function checkingDomains(
+  context: BindContext,
+  row: FunctionRow,
+  type: number,
+  columns: readonly { readonly type: number }[] | undefined,
+  code: FunctionCode,
+): FunctionCode | undefined {
+  if (!/(populate|to)_record/.test(row.name)) return undefined
+  if (!(columns ?? [{ type }]).some((c) => inputSuspends(context, c.type))) return undefined
+  const read = (args: Value[]) => (row.returnsSet ? [...code(...args)] : code(...args))
+  return (...args: Value[]) => checkedInput(args.pop(), read, () => read(args))
 }
 
 /** Two arguments, with registers and constants read without a call. */

@@ -9,6 +9,7 @@
 import { DbError, WAIT } from '../../base/index.ts'
 import { functionRow, operatorCall } from '../bind/calls.ts'
 import { errorAt } from '../bind/context.ts'
+import { inputSuspends } from '../bind/domain-calls.ts'
 import { spend } from '../bind/effort.ts'
 import { exprKey, raise } from '../bind/scope.ts'
 import { formatType } from '../bind/type-name.ts'
@@ -16,12 +17,13 @@ import { missingHint } from '../catalog/extensions.ts'
 import type { Computation } from '../execute/basic.ts'
 import type { Eval, Execution } from '../execute/execution.ts'
 import { Journal } from '../execute/journal.ts'
+import { checkedInput } from '../execute/user-calls.ts'
 import type { CallSite, FunctionCode } from '../functions/function.ts'
 import { castBetween, codeOf, operatorByOid, slowCode } from '../functions/registry.ts'
 import type { Case, Const, CurrentRow, Expr, Func } from '../query.ts'
 import { CompositeType } from '../types/record.ts'
 import type { Type, Value } from '../types/type.ts'
-import { callNode, compileChain, routineCall } from './compile-call.ts'
+import { callNode, checkingDomains, compileChain, routineCall } from './compile-call.ts'
 import { compileArray, compileField, compileRow, compileSubscript } from './compile-composite.ts'
 import { isFixed, isImmutable, withCaseValue } from './folding.ts'
 import { compileRoutine } from './routine.ts'
@@ -249,7 +251,7 @@ function buildKind(scope: PlanScope, expr: Expr, c: Collector, sub: Build): Node
     case 'viatext':
       // Domains within a user's type are checked as it is read.
       if (scope.builder.context.names.catalog.type(expr.type) !== undefined) c.suspends = true
-      return buildViaText(scope, expr, sub)
+      return buildViaText(scope, expr, c, sub)
     case 'arraycoerce':
       return buildArrayCoerce(scope, expr, c, sub)
     case 'domain':
@@ -499,15 +501,15 @@ function buildCall(scope: PlanScope, expr: Func, sub: Build, c: Collector): Node
   const code: FunctionCode = row.source === 'i2toi4' && oidLike.has(expr.type) ? (v: number) => v >>> 0 : plain
   if (row.volatility === 'v') c.volatile = true
   // Waits inside the expression.
-  if (/^(pg_(try_)?advisory|pg_crypt|pg_sleep|nextval|setval|jsonb?_populate_record)/.test(row.source))
-    c.suspends = true
+  if (/^(pg_(try_)?advisory|pg_crypt|pg_sleep|nextval|setval)/.test(row.source)) c.suspends = true
   const builtIn = context.names.catalog.function(expr.func) === undefined
   // What the body of a user's function has planned stays with the call.
   if (row.volatility !== 'i' && !builtIn) scope.builder.reuse = 'never'
   else if (row.volatility !== 'i') sameCatalog(scope)
-  if (!builtIn) {
+  const routine = builtIn ? checkingDomains(context, row, expr.type, expr.columns, code) : code
+  if (routine !== undefined) {
     c.suspends = true
-    return c.once(routineCall(row, code, args))
+    return c.once(routineCall(row, routine, args))
   }
   const fixed = expr.args.map((a) => isFixed(scope, a))
   const node = callNode(row, code, args, fixed)
@@ -554,17 +556,20 @@ function mapped(arg: Node, map: (v: Value, x: Execution) => Value): Node {
   }
 }
 
-function buildViaText(scope: PlanScope, expr: Expr & { kind: 'viatext' }, sub: Build): Node {
+function buildViaText(scope: PlanScope, expr: Expr & { kind: 'viatext' }, c: Collector, sub: Build): Node {
   const arg = sub(expr.arg)
   const from = typeOf(scope, expr.arg.type)
   const to = typeOf(scope, expr.type)
   const { typmod } = expr
   const toText = to.category === 'S' && typmod < 0 && to.oid !== 1042 && to.oid !== 18 && to.oid !== 19
   if (toText) return mapped(arg, (v, x) => from.format(v, x.types))
-  return mapped(arg, (v, x) => {
+  const read = (v: Value, x: Execution) => {
     const parsedValue = to.parse(from.format(v, x.types), -1, x.types)
     return typmod < 0 ? parsedValue : to.coerce(parsedValue, typmod, expr.form === 'cast')
-  })
+  }
+  if (!inputSuspends(scope.builder.context, to.oid)) return mapped(arg, read)
+  c.suspends = true
+  return c.once(mapped(arg, (v, x) => checkedInput(x, read, () => read(v, x))))
 }
 
 function buildArrayCoerce(scope: PlanScope, expr: Expr & { kind: 'arraycoerce' }, c: Collector, sub: Build): Node {
@@ -573,10 +578,10 @@ function buildArrayCoerce(scope: PlanScope, expr: Expr & { kind: 'arraycoerce' }
   scope.caseRegisters.push(register)
   const each = build(scope, expr.each, c).eval
   scope.caseRegisters.pop()
+  c.journal?.repeats()
   const element = typeOf(scope, expr.type).element
   return mapped(arg, (v, x) => {
     const items = v.items.map((item: Value) => {
-      if (item === null) return null
       x.r[register] = item
       return each(x)
     })

@@ -7,13 +7,13 @@ import { deparse } from '../deparse/expression.ts'
 import type { Expr } from '../query.ts'
 import type { PlanScope } from './scope.ts'
 
-export function exprText(scope: PlanScope, e: Expr): string {
+export function exprText(scope: PlanScope, e: Expr, pretty = false): string {
   const text = deparse(
     {
       context: scope.builder.context,
       windows: scope.query.windows,
       groups: scope.query.groupBy,
-      pretty: false,
+      pretty,
       query: () => 'SubPlan',
       column: (v) => {
         const owner = scope.outer(v.up)

@@ -36,6 +36,7 @@ import {
 import { withAutomaticIndex } from './automatic-path.ts'
 import { addBarrier, isDiscreet } from './barrier.ts'
 import { compile, typeOf } from './compile.ts'
+import { checkingDomains } from './compile-call.ts'
 import { acts, hasVolatile } from './effects.ts'
 import { relationRows, selectivity } from './estimate.ts'
 import { type Item, joinAll, joinWays, nestedLoop } from './join-order.ts'
@@ -544,11 +545,12 @@ export function iterator(
   }
   const code = user === undefined ? setCodeOf(row, site, context.types) : setRoutine(scope, user, site.argTypes, record)
   if (code === undefined) throw notSupported(row.name)
+  const checking = user === undefined ? checkingDomains(context, row, call.type, record, code) : undefined
   const journal = new Journal()
   const valuesOf = journal.part(allOf(args.map((a) => a.eval)))
   const rowsOf = journal.part((x) => {
     const values = valuesOf(x)
-    return row.strict && values.includes(null) ? [] : code(...values, x.types, x)
+    return row.strict && values.includes(null) ? [] : (checking ?? code)(...values, x.types, x)
   })
   return { uses, iterate: journal.whole(rowsOf) }
 }

@@ -4,8 +4,8 @@
  */
 import { relationEntry } from '../bind/from.ts'
 import { emptyQuery } from '../bind/select.ts'
+import { oncePerRow } from '../execute/journal.ts'
 import { type KeyCompiler, readByKey } from '../execute/partition-router.ts'
-import { atOneGo } from '../execute/user-calls.ts'
 import { compile } from './compile.ts'
 import { exprText } from './expr-text.ts'
 import { type PlanBuilder, PlanScope } from './scope.ts'
@@ -14,11 +14,11 @@ export function keyCompiler(builder: PlanBuilder): KeyCompiler {
   return (table, expr) => {
     const scope = new PlanScope(builder, { ...emptyQuery(), entries: [relationEntry(table, undefined)] }, undefined)
     const read = readByKey(table).map((column) => ({ at: column - 1, register: scope.register(0, column) }))
-    const { eval: compute, suspends } = compile(scope, expr)
+    const compute = oncePerRow(compile(scope, expr))
     return {
       value: (x, values) => {
         for (const { at, register } of read) x.r[register] = values[at] ?? null
-        return suspends ? atOneGo(x, 'a partition key', compute) : compute(x)
+        return compute(x, values)
       },
       text: () => exprText(scope, expr),
     }

@@ -12,18 +12,18 @@ import type { Computation } from '../execute/basic.ts'
 import { RowDecoder } from '../execute/decoder.ts'
 import type { Eval } from '../execute/execution.ts'
 import { tokensOf } from '../execute/inverted.ts'
+import { oncePerRow, type RowEval } from '../execute/journal.ts'
 import { type ChangeOptions, type ConflictAction, Delete, Insert, type Recheck, Update } from '../execute/modify.ts'
 import { partitionTest } from '../execute/partition-router.ts'
 import { type CompiledIndex, type CompiledInverted, RowWriter } from '../execute/row-writer.ts'
 import { type IndexAccess, storageOfKey, type TableAccess } from '../execute/tables.ts'
 import { keeperFromBelow } from '../execute/triggers.ts'
-import { atOneGo } from '../execute/user-calls.ts'
 import { checkLocalChange } from '../local/definition.ts'
 import { LocalRowWriter } from '../local/local-row-writer.ts'
 import { isLocalTable, storeName } from '../local/local-table.ts'
 import type { Expr, Modify, Query, Target } from '../query.ts'
 import { compileAll } from './access-path.ts'
-import { type Compiled, compile, typeOf } from './compile.ts'
+import { compile, typeOf } from './compile.ts'
 import { compileExclusion } from './exclusion-plan.ts'
 import { exprText } from './expr-text.ts'
 import { type InsertInto, memberChange, partitionInsert } from './member-change-plan.ts'
@@ -51,21 +51,23 @@ export function planModify(scope: PlanScope): Planned {
 export function makeWriter(scope: PlanScope, entry: number, access: TableAccess): RowWriter {
   const { descriptor } = access
   const registers = descriptor.columns.map((c) => scope.register(entry, c.number))
-  const on = (e: Expr): Compiled => compile(scope, retarget(e, entry))
-  // Entries are made in the middle of a row's writing.
-  const ofIndex = (e: Expr): Eval => {
-    const c = on(e)
-    return c.suspends ? (x) => atOneGo(x, 'an index', c.eval) : c.eval
+  let suspending = 0
+  const on = (e: Expr): RowEval => {
+    const c = compile(scope, retarget(e, entry))
+    if (c.suspends) suspending++
+    return oncePerRow(c)
   }
   const compiled = (index: IndexAccess): CompiledIndex => {
-    const exprs = index.info.columns.map((c) => (c.column > 0 ? undefined : ofIndex(c.expr!)))
-    const predicate = index.info.predicate === undefined ? undefined : ofIndex(index.info.predicate)
+    const before = suspending
+    const exprs = index.info.columns.map((c) => (c.column > 0 ? undefined : on(c.expr!)))
+    const predicate = index.info.predicate === undefined ? undefined : on(index.info.predicate)
     return {
       access: index,
       exprs,
-      text: (i) => exprText(scope, retarget(index.info.columns[i].expr!, entry)),
+      text: (i) => exprText(scope, retarget(index.info.columns[i].expr!, entry), true),
       predicate,
       needsRegisters: predicate !== undefined || exprs.some((e) => e !== undefined),
+      suspends: suspending > before,
     }
   }
   const indexes = access.indexes.map(compiled)
@@ -74,26 +76,16 @@ export function makeWriter(scope: PlanScope, entry: number, access: TableAccess)
   // A row may have thousands of entries, or is compared with many centroids.
   if (access.inverted.length + access.neighbours.length > 0) scope.builder.slowDown(16)
   const inverted = access.inverted.map((index): CompiledInverted => {
-    const exprs = index.info.columns.map((c) => (c.column > 0 ? undefined : ofIndex(c.expr!)))
-    const predicate = index.info.predicate === undefined ? undefined : ofIndex(index.info.predicate)
     const tokens = index.info.columns.map((c) => {
       const type = typeOf(scope, c.type)
       return tokensOf(type, c.opclass, type.element === 0 ? undefined : typeOf(scope, type.element))
     })
-    return {
-      access: index,
-      exprs,
-      predicate,
-      tokens,
-      needsRegisters: predicate !== undefined || exprs.some((e) => e !== undefined),
-    }
+    return { ...compiled(index), tokens }
   })
-  const checks = descriptor.constraints
-    .filter((c) => c.type === 'c')
-    .map((c) => ({ name: c.name, test: on(c.check!).eval }))
+  const checks = descriptor.constraints.filter((c) => c.type === 'c').map((c) => ({ name: c.name, test: on(c.check!) }))
   const generated = descriptor.columns
     .filter((c) => !c.dropped && c.generated !== undefined)
-    .map((c) => ({ column: c.number, value: on(converted(scope, c.generated!, c.type, c.typmod)).eval }))
+    .map((c) => ({ column: c.number, value: on(converted(scope, c.generated!, c.type, c.typmod)) }))
   const triggers = compileTriggers(scope.builder, descriptor)
   const { context } = scope.builder
   const belongs = partitionTest(context.names.catalog, descriptor, context.types, keyCompiler(scope.builder))

@@ -6,7 +6,7 @@
  */
 import { DbError, END, ROW, type Step, unreachable, WAIT, YIELD } from '../../base/index.ts'
 import { rowExclusive } from '../../transaction/index.ts'
-import { settlePolymorphic } from '../bind/calls.ts'
+import { functionRow, settlePolymorphic } from '../bind/calls.ts'
 import { canCoerce, coerce, isPolymorphic } from '../bind/coerce.ts'
 import { type BindContext, ParameterTypes } from '../bind/context.ts'
 import { bounded } from '../bind/effort.ts'
@@ -19,8 +19,8 @@ import { splitPath } from '../catalog/names.ts'
 import { Rights } from '../catalog/privileges.ts'
 import { runChecks } from '../execute/checks.ts'
 import { Execution, type Operator, suspended } from '../execute/execution.ts'
-import { type Call, termsOf } from '../execute/session.ts'
-import { atOneGo } from '../execute/user-calls.ts'
+import { termsOf } from '../execute/session.ts'
+import { complete } from '../execute/user-calls.ts'
 import type { AggregateCode, FunctionCode } from '../functions/function.ts'
 import { type Node, parse } from '../parse/parser.ts'
 import type { EntryColumn, Query, Target } from '../query.ts'
@@ -336,38 +336,6 @@ function next(s: Statement, inner: Execution): Step {
   }
 }
 
-/**
- * Runs a call to its end. When it must wait, or has run for long, it stands still, and goes on when the expression is evaluated again.
- */
-function complete(x: Execution, site: object, begin: () => Call): Value {
-  const { session } = x
-  const { procedures } = session
-  const held: Call | undefined = x.shared.get(site)
-  if (held !== undefined) {
-    x.shared.delete(site)
-    procedures.hold(held, false)
-  }
-  const call = held ?? begin()
-  procedures.calls.enter(x)
-  try {
-    for (;;) {
-      const { done, value } = call.next()
-      if (done) return value
-      if (session.cancelled !== undefined) throw session.cancelled
-      if (value === YIELD && !procedures.calls.overdue(x)) continue
-      x.blocker = session.blocker
-      x.shared.set(site, call)
-      procedures.hold(call, true)
-      x.suspend(value)
-    }
-  } catch (error) {
-    if (error !== suspended) call.return(null)
-    throw error
-  } finally {
-    procedures.calls.leave()
-  }
-}
-
 /** A function's own terms hold for as long as it runs, and not while it waits. */
 function onTerms(f: FunctionDescriptor, code: FunctionCode): FunctionCode {
   const terms = termsOf(f)
@@ -514,20 +482,24 @@ export function userAggregate(scope: PlanScope, f: FunctionDescriptor): Aggregat
   const argTypes = f.args.map((p) => p.type)
   const part = (func: number, given: readonly number[], result: number) => {
     const code = callable(scope, func, given, result)
-    return (...args: Value[]) => atOneGo(scope.builder.running!, 'an aggregate', (x) => code(...args, types, x))
+    return (...args: Value[]) => code(...args, types, scope.builder.running)
   }
   const step = part(a.step, [a.state, ...argTypes], a.state)
   const final = a.final === 0 ? undefined : part(a.final, [a.state], f.result)
-  const strictStep = scope.builder.context.names.catalog.function(a.step)?.strict ?? false
+  const [strictStep, strictFinal] = [a.step, a.final].map(
+    (part) => functionRow(scope.builder.context, part)?.strict ?? false,
+  )
   const initial = a.initial === undefined ? null : types.types.type(a.state).parse(a.initial, -1, types)
   return {
     strict: strictStep,
+    suspends: true,
     init: () => ({ value: initial, started: a.initial !== undefined }),
     step: (state, ...args) => {
       if (strictStep && !state.started) return { value: args[0], started: true }
       if (strictStep && state.value === null) return state
       return { value: step(state.value, ...args), started: true }
     },
-    finish: (state) => (final === undefined || state.value === null ? state.value : final(state.value)),
+    finish: (state) =>
+      final === undefined || (strictFinal && state.value === null) ? state.value : final(state.value),
   }
 }

@@ -6,8 +6,6 @@
  */
 
 import { DbError } from '../../base/index.ts'
-import { suspended } from '../execute/execution.ts'
-import { cannotWait } from '../execute/user-calls.ts'
 import { recordOid } from '../types/oids.ts'
 import { CompositeType, SqlRecord } from '../types/record.ts'
 import type { Type, TypeContext, Value } from '../types/type.ts'
@@ -123,19 +121,17 @@ export class Frame {
   }
 
   converted(value: Value, from: Type, to: Type, typmod: number): Value {
-    if (value === null) return null
+    if (value === null) {
+      if (to.kind === 'd' && from.oid !== to.oid) this.#context.checkDomain?.(to.oid, null)
+      return null
+    }
     if (to.oid === recordOid) {
       if (value instanceof SqlRecord) return value
       throw new DbError('datatype_mismatch', 'cannot assign non-composite value to a record variable')
     }
     if (value instanceof SqlRecord && to instanceof CompositeType) return this.#shaped(value, to)
-    try {
-      const same = from.oid === to.oid ? value : to.parse(from.format(value, this.#context), -1, this.#context)
-      return typmod < 0 ? same : to.coerce(same, typmod, false)
-    } catch (error) {
-      // It would end the interpreter's generators, and with them the function.
-      throw error === suspended ? cannotWait('the domain of a variable') : error
-    }
+    const same = from.oid === to.oid ? value : to.parse(from.format(value, this.#context), -1, this.#context)
+    return typmod < 0 ? same : to.coerce(same, typmod, false)
   }
 
   /** A row as one of the type: fields go by place; missing ones are NULL. */

@@ -18,7 +18,7 @@ import type { Cursor } from '../session/cursor.ts'
 import type { Session } from '../session/session.ts'
 import { endWithin } from '../session/transaction-commands.ts'
 import { SqlArray } from '../types/array.ts'
-import { boolOid, int4Oid, recordOid, textOid, voidOid } from '../types/oids.ts'
+import { boolOid, firstUserOid, int4Oid, recordOid, textOid, voidOid } from '../types/oids.ts'
 import { CompositeType, SqlRecord } from '../types/record.ts'
 import type { Type, Value } from '../types/type.ts'
 import type { Part, Target } from './clauses.ts'
@@ -124,7 +124,8 @@ export class Interpreter {
       const first = v.value === undefined ? undefined : yield* this.#typed(v.value, type)
       const at = frame.declare(v.name, type, typmod, null)
       frame.scope = v
-      if (first !== undefined) frame.set(at, first.value, first.type)
+      if (first !== undefined) yield* this.#set(at, first.value, first.type)
+      else if (frame.typeOf(type).kind === 'd') yield* this.#set(at, null, frame.typeOf(textOid))
       if (v.notNull) frame.limit(at, 'not null')
       if (v.constant) frame.limit(at, 'constant')
       if (s.label !== undefined) frame.alias(`${s.label}.${v.name}`, at)
@@ -192,12 +193,12 @@ export class Interpreter {
       case 'null':
         return
       case 'sql':
-        return this.#done(s, yield* this.#queries.statement(s.text))
+        return yield* this.#done(s, yield* this.#queries.statement(s.text))
       case 'execute':
-        return this.#done({ ...s, perform: true }, yield* this.#dynamic(s.expr, s.using), true)
+        return yield* this.#done({ ...s, perform: true }, yield* this.#dynamic(s.expr, s.using), true)
       case 'call': {
         const { targets, rows, types } = yield* this.#queries.statement(s.text)
-        for (const [i, at] of targets!.entries()) this.#frame.set(at, rows[0][i], types[i])
+        for (const [i, at] of targets!.entries()) yield* this.#set(at, rows[0][i], types[i])
         return
       }
       case 'open':
@@ -305,18 +306,18 @@ export class Interpreter {
     const { cursor, row, count } = yield* this.#cursors.read(s.cursor, direction, wanted)
     if (s.into !== undefined) {
       const fields = cursor.fields!
-      this.#spread(s.into, row, { types: fields.map((f) => f.type), names: fields.map((f) => f.name) })
+      yield* this.#spread(s.into, row, { types: fields.map((f) => f.type), names: fields.map((f) => f.name) })
     }
     this.#rowCount = count
     this.#frame.values[this.#found] = count > 0
   }
 
   /** Counts what a statement has done, and gives its row to the variables. */
-  #done(
+  *#done(
     s: { into: readonly Target[] | undefined; strict: boolean; perform: boolean },
     answer: Answer,
     dynamic = false,
-  ): void {
+  ): Running {
     const { rows, count, command, names } = answer
     this.#rowCount = count
     if (!dynamic && command !== 'utility') this.#frame.values[this.#found] = count > 0
@@ -334,11 +335,11 @@ export class Interpreter {
       throw new DbError('too_many_rows', 'query returned more than one row', {
         hint: 'Make sure the query returns a single row, or use LIMIT 1.',
       })
-    this.#spread(s.into, rows[0], answer)
+    yield* this.#spread(s.into, rows[0], answer)
   }
 
   /** Gives a row's columns to variables, or all of them to one that holds rows. */
-  #spread(to: readonly Target[], row: readonly Value[] | undefined, { types, names }: Columns): void {
+  *#spread(to: readonly Target[], row: readonly Value[] | undefined, { types, names }: Columns): Running {
     const frame = this.#frame
     const targets = to.map((target) => frame.labelled(target))
     const [first] = targets
@@ -347,15 +348,23 @@ export class Interpreter {
       const type = frame.typeOf(frame.types[at])
       if (type.oid === recordOid || type instanceof CompositeType) {
         const values = row ?? names.map(() => null)
-        return frame.set(at, new SqlRecord(types, values, names), frame.typeOf(recordOid))
+        return yield* this.#set(at, new SqlRecord(types, values, names), frame.typeOf(recordOid))
       }
     }
-    targets.forEach((target, i) => {
+    for (const [i, target] of targets.entries()) {
       const value = row?.[i] ?? null
       const type = types[i] ?? frame.typeOf(textOid)
-      if (target.path.length === 0) frame.set(frame.at(target.name), value, type)
-      else this.#place(target, target.path, [], value, type)
-    })
+      if (target.path.length === 0) yield* this.#set(frame.at(target.name), value, type)
+      else yield* this.#place(target, target.path, [], value, type)
+    }
+  }
+
+  /** Assigns what may be of another type. A value that a domain refuses leaves the variable as it was. */
+  *#set(at: number, value: Value, from: Type): Running {
+    const frame = this.#frame
+    if (frame.types[at] < firstUserOid) return frame.set(at, value, from)
+    const to = frame.typeOf(frame.types[at])
+    frame.set(at, yield* this.#session.casts.checking(() => frame.converted(value, from, to, -1)), to)
   }
 
   /** An expression's value with its type, which is the wanted one where there is an assignment cast to it. */
@@ -368,7 +377,9 @@ export class Interpreter {
 
   *#value(expr: string, wanted: number): Running<Value> {
     const { value, type } = yield* this.#typed(expr, wanted)
-    return type.oid === wanted ? value : this.#frame.converted(value, type, this.#frame.typeOf(wanted), -1)
+    return type.oid === wanted
+      ? value
+      : yield* this.#session.casts.checking(() => this.#frame.converted(value, type, this.#frame.typeOf(wanted), -1))
   }
 
   *#assign(to: Target, expr: string, text: string): Running {
@@ -377,7 +388,7 @@ export class Interpreter {
     if (target.path.length === 0) {
       const at = frame.at(target.name)
       const { value, type } = yield* this.#typed(expr, frame.types[at], text)
-      return frame.set(at, value, type)
+      return type.oid === frame.types[at] ? frame.set(at, value, type) : yield* this.#set(at, value, type)
     }
     const { value, type } = yield* this.#typed(expr, undefined, text)
     this.#level.sql = () => `PL/pgSQL assignment "${text}"`
@@ -387,14 +398,14 @@ export class Interpreter {
 
   *#store(to: Target, value: Value, type: Type): Running {
     const target = this.#frame.labelled(to)
-    if (target.path.length === 0) return this.#frame.set(this.#frame.at(target.name), value, type)
+    if (target.path.length === 0) return yield* this.#set(this.#frame.at(target.name), value, type)
     const indexes: Value[] = []
     for (const part of target.path) if ('index' in part) indexes.push(yield* this.#value(part.index, int4Oid))
-    this.#place(target, target.path, indexes, value, type)
+    yield* this.#place(target, target.path, indexes, value, type)
   }
 
   /** Puts a value into a part of a variable. */
-  #place(target: Target, path: readonly Part[], indexes: readonly Value[], value: Value, type: Type): void {
+  *#place(target: Target, path: readonly Part[], indexes: readonly Value[], value: Value, type: Type): Running {
     const frame = this.#frame
     const at = frame.at(target.name)
     const left = [...indexes]
@@ -410,7 +421,7 @@ export class Interpreter {
       return setElement(of.element, whole, places, put(old ?? null, element, parts.slice(places.length)))
     }
     const of = frame.typeOf(frame.types[at])
-    frame.set(at, put(frame.values[at], of, path), of)
+    frame.set(at, yield* this.#session.casts.checking(() => put(frame.values[at], of, path)), of)
   }
 
   #withField(name: string, whole: Value, of: Type, field: string, change: (v: Value, t: Type) => Value): SqlRecord {
@@ -522,9 +533,9 @@ export class Interpreter {
       s.source.kind === 'sql'
         ? yield* this.#queries.statement(s.source.text)
         : yield* this.#dynamic(s.source.expr, s.source.using)
-    if (answer.rows.length === 0) this.#spread(s.targets, undefined, answer)
+    if (answer.rows.length === 0) yield* this.#spread(s.targets, undefined, answer)
     for (const row of answer.rows) {
-      this.#spread(s.targets, row, answer)
+      yield* this.#spread(s.targets, row, answer)
       if (!(yield* this.#once(s))) break
     }
     return answer.rows.length > 0
@@ -571,7 +582,7 @@ export class Interpreter {
     for (let i = 0; i < value.items.length; i += size) {
       const item = value.items[i]
       if (s.slice === 0 && s.targets.length > 1 && item instanceof SqlRecord)
-        this.#spread(s.targets, item.values, { types: item.types, names: item.names ?? [] })
+        yield* this.#spread(s.targets, item.values, { types: item.types, names: item.names ?? [] })
       else if (s.slice === 0) yield* this.#store(s.targets[0], item, element)
       else {
         const bounds = value.lowerBounds.slice(value.dimensions.length - s.slice)
@@ -621,7 +632,9 @@ export class Interpreter {
     for (const row of rows) {
       const values = fits
         ? row
-        : row.map((v, i) => (differs[i] ? this.#frame.converted(v, types[i], wanted[i], -1) : v))
+        : yield* this.#session.casts.checking(() =>
+            row.map((v, i) => (differs[i] ? this.#frame.converted(v, types[i], wanted[i], -1) : v)),
+          )
       this.rows.push(composite ? new SqlRecord(wanted, values, names) : values[0])
     }
     this.#level.sql = undefined

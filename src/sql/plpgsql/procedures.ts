@@ -289,7 +289,8 @@ export class Procedures {
       throw new DbError('function_executed_no_return_statement', 'control reached end of function without RETURN')
     level.doing = "while casting return value to function's return type"
     const { value, type } = interpreter.result ?? { value: null, type: frame.typeOf(textOid) }
-    return type.oid === f.result ? value : frame.converted(value, type, frame.typeOf(f.result), -1)
+    if (type.oid === f.result) return value
+    return yield* this.#session.casts.checking(() => frame.converted(value, type, frame.typeOf(f.result), -1))
   }
 
   /** Calls a trigger function: the row that it returns, with the table's columns, or null. */

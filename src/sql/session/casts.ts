@@ -5,12 +5,13 @@
  *
  * Not here: casts in statements (plan/compile.ts).
  */
-import { DbError } from '../../base/index.ts'
+import { DbError, type Step, YIELD } from '../../base/index.ts'
 import { tryCoerce } from '../bind/coerce.ts'
 import { ParameterTypes } from '../bind/context.ts'
 import { emptyQuery } from '../bind/select.ts'
 import type { Catalog } from '../catalog/catalog.ts'
-import { type Eval, Execution, suspended } from '../execute/execution.ts'
+import { type Eval, Execution, patiently } from '../execute/execution.ts'
+import { atOneGo } from '../execute/user-calls.ts'
 import { compile } from '../plan/compile.ts'
 import { PlanScope } from '../plan/scope.ts'
 import type { Expr } from '../query.ts'
@@ -21,12 +22,15 @@ interface Cast {
   readonly registers: number
   readonly value: number
   readonly eval: Eval
+  readonly suspends: boolean
 }
 
 export class Casts {
   readonly #session: Session
   #catalog: Catalog | undefined
   readonly #known = new Map<string, Cast>()
+  /** While `checking` reads: checks that may be suspended. */
+  #due: { readonly cast: Cast; readonly value: Value }[] | undefined
 
   constructor(session: Session) {
     this.#session = session
@@ -41,25 +45,46 @@ export class Casts {
   /** Raises check_violation and not_null_violation for a value that a domain does not take. */
   checkDomain(domain: number, value: Value): void {
     const base = this.#session.catalog.type(domain)?.base
-    if (base !== undefined) this.assigned(value, base, domain, -1)
+    if (base === undefined) return
+    const cast = this.#castOf(base, domain, -1)
+    if (cast.suspends && this.#due !== undefined) this.#due.push({ cast, value })
+    else atOneGo(this.#executionOf(cast, value), cast.eval)
+  }
+
+  /** What `read` gives, which cannot be suspended: domains that call users' functions are checked after it. */
+  *checking<T>(read: () => T): Generator<Step, T, void> {
+    const session = this.#session
+    const outer = this.#due
+    const due: typeof outer = []
+    let result: T
+    this.#due = due
+    try {
+      result = read()
+    } finally {
+      this.#due = outer
+    }
+    for (const { cast, value } of due) {
+      yield* patiently(this.#executionOf(cast, value), cast.eval)
+      if (session.sliceSpent) yield YIELD
+    }
+    return result
   }
 
   /** The value as a column of the type would hold it. Raises what the assignment would. */
   assigned(value: Value, from: number, to: number, typmod: number): Value {
     if (from === to && typmod < 0) return value
-    const session = this.#session
     const cast = this.#castOf(from, to, typmod)
-    const x = new Execution(cast.registers, [], session.transaction(), session)
-    x.deadline = Number.POSITIVE_INFINITY
+    const domain = cast.suspends ? this.#session.catalog.type(to) : undefined
+    if (domain?.form !== 'domain') return atOneGo(this.#executionOf(cast, value), cast.eval)
+    const fitted = this.assigned(value, from, domain.base!, domain.typmod ?? -1)
+    this.checkDomain(to, fitted)
+    return fitted
+  }
+
+  #executionOf(cast: Cast, value: Value): Execution {
+    const x = new Execution(cast.registers, [], this.#session.transaction(), this.#session)
     x.r[cast.value] = value
-    try {
-      return cast.eval(x)
-    } catch (error) {
-      // The statement that has asked waits, and asks again.
-      if (error !== suspended || session.running === undefined) throw error
-      session.running.blocker = x.blocker
-      session.running.suspend(x.suspendedStep)
-    }
+    return x
   }
 
   /** The value of another type that equals this one; undefined when it has none, as smallint for 65537 or 1.5. */
@@ -94,7 +119,7 @@ export class Casts {
       // Types that can be compared need not have casts both ways.
       const viaText: Expr = { kind: 'viatext', arg, type: to, typmod, form: 'implicit' }
       const compiled = compile(scope, tryCoerce(builder.context, arg, to, typmod, 'assignment') ?? viaText)
-      cast = { registers: builder.registers, value, eval: compiled.eval }
+      cast = { registers: builder.registers, value, eval: compiled.eval, suspends: compiled.suspends }
       this.#known.set(name, cast)
     }
     return cast

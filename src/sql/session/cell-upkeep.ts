@@ -31,7 +31,7 @@ import {
   type Vector,
   type WornCells,
 } from '../execute/cells.ts'
-import type { Execution } from '../execute/execution.ts'
+import { type Execution, patiently } from '../execute/execution.ts'
 import { latest, lock } from '../execute/row-locks.ts'
 import type { CompiledIndex, RowWriter, Writing } from '../execute/row-writer.ts'
 import { prefixSpan } from '../execute/tables.ts'
@@ -219,6 +219,6 @@ class CellUpkeep {
     const values = access.descriptor.columns.map((c) =>
       c.dropped ? null : access.read(c.number, slab.bytes, slab.view, valueStart),
     )
-    return sameVector(vector, indexedVector(x, writer, index, values))
+    return sameVector(vector, yield* patiently(x, () => indexedVector(x, writer, index, values)))
   }
 }

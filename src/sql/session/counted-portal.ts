@@ -9,7 +9,7 @@ import type { Portal, RowSink } from '../session-api.ts'
 import { QueryPortal } from './query-portal.ts'
 import type { Session } from './session.ts'
 import { commandText, queryText } from './statement-text.ts'
-import { DelegatePortal } from './utility-portal.ts'
+import { ExecutePortal } from './utility-portal.ts'
 
 /** They run other statements, which are counted, or none. */
 const uncounted = /^\s*(prepare|deallocate)\b/i
@@ -19,7 +19,7 @@ const counting = /^(?:SELECT|INSERT 0|UPDATE|DELETE|MERGE|COPY|FETCH) (\d+)$/
 /** @param text the statement's own */
 export function counted(session: Session, portal: Portal, text: string): Portal {
   const { settings } = session
-  if (settings.get('pg_stat_statements.track') === 'none' || portal instanceof DelegatePortal) return portal
+  if (settings.get('pg_stat_statements.track') === 'none' || portal instanceof ExecutePortal) return portal
   const isQuery = portal instanceof QueryPortal
   if (!isQuery && (!settings.on('pg_stat_statements.track_utility') || uncounted.test(text))) return portal
   return new CountedPortal(session, portal, text)

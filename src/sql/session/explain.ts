@@ -73,7 +73,9 @@ export function* explainCommand(session: Session, node: any, text: string): Comm
   const execute = node.query.ExecuteStmt
   const { variables } = session.procedures
   const { statement, values } =
-    execute === undefined ? { statement: undefined, values: variables?.values ?? [] } : executed(session, execute)
+    execute === undefined
+      ? { statement: undefined, values: variables?.values ?? [] }
+      : yield* executed(session, execute)
   // CREATE TABLE AS is shown as its query; ANALYZE would make the table.
   const created = options.analyze ? undefined : node.query.CreateTableAsStmt?.query
   const query = statement?.node ?? created ?? node.query

@@ -7,8 +7,7 @@ import { QueryScope } from '../bind/scope.ts'
 import { emptyQuery } from '../bind/select.ts'
 import { resolveTypeName } from '../bind/type-name.ts'
 import { dropRelation } from '../ddl/drop.ts'
-import { Execution } from '../execute/execution.ts'
-import { atOneGo } from '../execute/user-calls.ts'
+import { Execution, patiently } from '../execute/execution.ts'
 import type { Node } from '../parse/parser.ts'
 import { compile } from '../plan/compile.ts'
 import { PlanScope } from '../plan/scope.ts'
@@ -20,7 +19,7 @@ import type { Session } from './session.ts'
 import type { PreparedStatement } from './statements.ts'
 import { committed } from './transaction-commands.ts'
 import type { CommandTable } from './utility.ts'
-import { type Command, DelegatePortal } from './utility-portal.ts'
+import { type Command, ExecutePortal, UtilityPortal } from './utility-portal.ts'
 
 export const prepareCommands: CommandTable = {
   PrepareStmt: { transactional: 'inside', writes: false, run: prepare },
@@ -41,8 +40,7 @@ function* prepare(session: Session, node: any, text: string): Command {
   return { tag: 'PREPARE' }
 }
 
-/** The statement that EXECUTE names, and the values that it gives. */
-export function executed(session: Session, node: any): { statement: PreparedStatement; values: Value[] } {
+function named(session: Session, node: any): PreparedStatement {
   const statement = session.statements.get(node.name) as PreparedStatement | undefined
   if (statement === undefined)
     throw new DbError('invalid_sql_statement_name', `prepared statement "${node.name}" does not exist`)
@@ -52,35 +50,44 @@ export function executed(session: Session, node: any): { statement: PreparedStat
       detail: `Expected ${statement.parameterTypes.length} parameters but got ${params.length}.`,
     })
   }
-  const types = statement.parameterTypes.map((t) => t.oid)
-  return { statement, values: evaluateList(session, params, types) }
+  return statement
 }
 
-export function executePortal(session: Session, node: any, last: boolean): Portal {
-  session.startStatement()
-  const { statement, values } = executed(session, node)
-  const { statementCache } = session
-  const portal = statementCache.counted(statementCache.bind(statement, values, false), statement.text)
-  return new DelegatePortal(session, portal, 0, last, () => portal.tag)
-}
-
-/** Evaluates expressions without columns, converted to the types. */
-export function evaluateList(session: Session, nodes: readonly Node[], types: readonly number[]): Value[] {
+/** The statement that EXECUTE names, and the values that it gives. */
+export function* executed(
+  session: Session,
+  node: any,
+  values: Value[] = [],
+): Generator<Step, { statement: PreparedStatement; values: Value[] }, void> {
+  const statement = named(session, node)
   const context = session.bindContext('', new ParameterTypes([], false))
   const scope = new QueryScope(context, undefined)
   scope.clause = 'execute'
-  return nodes.map((n, i) => evaluate(session, coerce(context, bindExpr(scope, n), types[i], -1, 'assignment')))
+  for (const [i, { oid }] of statement.parameterTypes.entries())
+    values.push(yield* evaluate(session, coerce(context, bindExpr(scope, node.params[i]), oid, -1, 'assignment')))
+  return { statement, values }
+}
+
+export function executePortal(session: Session, node: any, text: string, last: boolean): Portal {
+  const { statementCache } = session
+  const statement = named(session, node)
+  // The client may ask for the columns before anything is computed.
+  const values: Value[] = []
+  const portal = statementCache.counted(statementCache.bind(statement, values, false), statement.text)
+  const parameters = new UtilityPortal(session, { ExecuteStmt: node }, text, false, 'inside', undefined, function* () {
+    yield* executed(session, node, values)
+    return { tag: '' }
+  })
+  return new ExecutePortal(session, parameters, portal, last)
 }
 
 /** The value of a bound expression without columns. */
-export function evaluate(session: Session, expr: Expr): Value {
+export function evaluate(session: Session, expr: Expr): Generator<Step, Value, void> {
   const builder = session.planBuilder(session.bindContext('', new ParameterTypes([], false)))
   const compiled = compile(new PlanScope(builder, emptyQuery(), undefined), expr)
   const x = new Execution(builder.registers, [], session.transaction(), session)
-  x.deadline = Number.POSITIVE_INFINITY
   builder.running = x
-  session.running ??= x
-  return atOneGo(x, 'the value of a command', compiled.eval)
+  return patiently(x, compiled.eval)
 }
 
 function* deallocate(session: Session, node: any): Command {

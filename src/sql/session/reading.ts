@@ -15,12 +15,11 @@ import { withEscapes } from '../parse/backslashes.ts'
 import { parseJob, statementsOf } from '../parse/parse-job.ts'
 import { parse as parseText, type RawStatement } from '../parse/parser.ts'
 import { tooManyTerms } from '../parse/tree-pieces.ts'
+import { shortText } from '../session-api.ts'
 import type { Session } from './session.ts'
 
 /** Texts above this many characters are parsed by a worker. */
 const longText = 64 * 1024
-/** Shorter ones cannot nest deeper than the loop's stack allows; a worker's holds more. */
-export const shortText = 10_000
 
 /** A text on its way through the worker. */
 class Parse {

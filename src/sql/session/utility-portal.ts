@@ -134,55 +134,35 @@ export class UtilityPortal extends PlainPortal {
   }
 }
 
-/** EXECUTE and FETCH: runs another portal. */
-export class DelegatePortal extends PlainPortal {
+/** EXECUTE: one portal computes the parameters, then the statement's runs. */
+export class ExecutePortal extends PlainPortal {
   override readonly fields: readonly Field[] | undefined
-  readonly #inner: Portal
-  readonly #limit: number
-  readonly #finish: (rows: number, complete: boolean) => string
-  #rows = 0
-  #session: Session
+  readonly #session: Session
+  /** Those that have not ended. */
+  readonly #portals: Portal[]
   readonly #last: boolean
-  #done = false
 
-  constructor(
-    session: Session,
-    inner: Portal,
-    limit: number,
-    last: boolean,
-    finish: (rows: number, complete: boolean) => string,
-  ) {
+  constructor(session: Session, parameters: Portal, statement: Portal, last: boolean) {
     super()
     this.#session = session
-    this.#inner = inner
-    this.fields = inner.fields
-    this.#limit = limit
+    this.#portals = [parameters, statement]
+    this.fields = statement.fields
     this.#last = last
-    this.#finish = finish
   }
 
   run(sink: RowSink, maxRows: number): Step {
-    if (!this.#done) {
-      const counting: RowSink = {
-        row: (r) => {
-          this.#rows++
-          return sink.row(r)
-        },
-        copyOut: (b) => sink.copyOut(b),
-      }
-      const left = this.#limit === 0 ? 0 : this.#limit - this.#rows
-      const most = maxRows > 0 && (left === 0 || maxRows < left) ? maxRows : left
-      const step = this.#inner.run(counting, most)
-      if (step === ROW && !(this.#limit > 0 && this.#rows >= this.#limit)) return ROW
-      if (step !== END && step !== ROW) return step
-      this.tag = this.#finish(this.#rows, step === END)
-      this.#done = true
+    while (this.#portals.length > 0) {
+      const step = this.#portals[0].run(sink, maxRows)
+      if (step !== END) return step
+      this.tag = this.#portals.shift()!.tag
     }
-    if (this.#last && this.#session.finishImplicit() === WAIT) return WAIT
-    return END
+    return this.#last && this.#session.finishImplicit() === WAIT ? WAIT : END
   }
 
   override ready(): Promise<void> {
     return this.#session.ready()
+  }
+  override close(): void {
+    for (const portal of this.#portals) portal.close()
   }
 }

@@ -44,7 +44,7 @@ const commands: CommandTable = {
 export function utilityPortal(session: Session, node: Node, text: string, last: boolean, whole: string): Portal {
   const kind = Object.keys(node)[0]
   const inner = (node as any)[kind]
-  if (kind === 'ExecuteStmt') return executePortal(session, inner, last)
+  if (kind === 'ExecuteStmt') return executePortal(session, inner, text, last)
   if (kind === 'FetchStmt') return fetchPortal(session, inner, last)
   if (kind === 'CopyStmt') return copyPortal(session, inner, whole, last)
   const entry = commands[kind]

@@ -61,6 +61,7 @@ export function readParameters(
   for (let i = 0; i < count; i++) {
     const length = body.i32()
     if (length < 0) {
+      if (types[i].kind === 'd') context.checkDomain?.(types[i].oid, null)
       values[i] = null
       continue
     }

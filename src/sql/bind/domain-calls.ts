@@ -1,0 +1,26 @@
+/** Types whose input may take long, or wait: those with a domain in them whose CHECK calls a user's function. */
+import type { Expr } from '../query.ts'
+import { isTrueArray } from '../types/array.ts'
+import { firstUserOid } from '../types/oids.ts'
+import { CompositeType } from '../types/record.ts'
+import { type BindContext, typeOf } from './context.ts'
+import { spend } from './effort.ts'
+import { forEachChild } from './scope.ts'
+
+export function inputSuspends(context: BindContext, oid: number): boolean {
+  if (oid < firstUserOid) return false
+  spend(1)
+  const type = typeOf(context, oid)
+  if (type instanceof CompositeType) return type.fields.some((f) => inputSuspends(context, f.type.oid))
+  if (type.kind !== 'd') return isTrueArray(type) && inputSuspends(context, type.element)
+  const checks = context.names.catalog.type(oid)?.checks ?? []
+  return checks.some((c) => callsUser(c.check)) || inputSuspends(context, type.base)
+}
+
+function callsUser(expr: Expr): boolean {
+  let found = expr.kind === 'func' && expr.func >= firstUserOid
+  forEachChild(expr, (child) => {
+    found ||= callsUser(child)
+  })
+  return found
+}

@@ -143,3 +143,8 @@ test('COPY shows texts to partition keys and exclusion constraints', async () =>
   assert.equal(await copied('copy named_a from stdin', 'a\n'), undefined)
   assert.equal((await copied('copy apart from stdin', 'a\na\n'))?.code, '23P01')
 })
+
+test('COPY TO leaves out the rows of tables that inherit, which a dump would have twice', async () => {
+  await client.query('create table above (a int); create table below () inherits (above); insert into below values (1)')
+  assert.equal((await client.query('copy above to stdout')).rowCount, 0)
+})

@@ -10,7 +10,7 @@ import type { Column } from '../catalog/descriptors.ts'
 import type { Expr } from '../query.ts'
 import { tryCoerce } from './coerce.ts'
 import { errorAt, typeOf } from './context.ts'
-import { compositeColumns, selectField } from './expression.ts'
+import { compositeColumns, selectField } from './fields.ts'
 import type { QueryScope } from './scope.ts'
 import { subscript } from './subscript.ts'
 import { formatType } from './type-name.ts'
@@ -26,14 +26,14 @@ export function assignPart(scope: QueryScope, whole: Expr, steps: readonly Node[
   }
   const rest = steps.slice(indexes.length)
   const old = subscript(scope, whole, indexes, undefined)
-  if (rest.length > 0) return subscript(scope, whole, indexes, assignPart(scope, old, rest, value, column))
-  const wanted = old.kind === 'subscript' && old.slice ? whole.type : old.type
+  if (rest.length > 0)
+    return subscript(scope, whole, indexes, completed(scope, old, assignPart(scope, old, rest, value, column)))
   const fitting = `subscripted assignment to "${column.name}" requires type`
-  return subscript(scope, whole, indexes, converted(scope, value, wanted, -1, fitting))
+  return subscript(scope, whole, indexes, converted(scope, value, old.type, old.typmod, fitting))
 }
 
-/** A column's value once all its parts are assigned: a domain's is tested then. */
-export function completed({ context }: QueryScope, { type }: Column, value: Expr): Expr {
+/** A value once all its parts are assigned: a domain's is tested then. */
+export function completed({ context }: QueryScope, { type }: Pick<Column, 'type'>, value: Expr): Expr {
   if (typeOf(context, type).kind !== 'd') return value
   return { kind: 'domain', arg: value, type, typmod: -1, form: 'implicit' }
 }
@@ -82,7 +82,8 @@ function assignField(
     )
   const items = fields.map((f, i) => {
     if (i !== at) return selectField(scope, whole, f.name)
-    if (rest.length > 0) return assignPart(scope, selectField(scope, whole, name), rest, value, column)
+    if (rest.length > 0)
+      return completed(scope, f, assignPart(scope, selectField(scope, whole, name), rest, value, column))
     return converted(scope, value, f.type, f.typmod, `subfield "${name}" is of type`)
   })
   return { kind: 'row', items, names: fields.map((f) => f.name), type: whole.type, typmod: -1 }

@@ -22,10 +22,10 @@ export function bindCallNode(context: BindContext, node: any): Query {
   scope.clause = 'call'
   const parts = nameParts(call.funcname)
   const at = call.location ?? 0
-  const args = bindArguments(scope, call, parts, true)
+  const { args, only } = bindArguments(scope, call, parts, true)
   const types = args.map((a) => a.type)
   const shown = signature(context, parts, types)
-  const chosen = chooseFunction(context, parts, types, call.func_variadic === true, true)
+  const chosen = chooseFunction(context, parts, types, call.func_variadic === true, true, only)
   if (chosen === undefined)
     throw errorAt(
       context,

@@ -3,7 +3,7 @@
  * arguments, an exact match if there is one, else those reachable by implicit casts, narrowed by exact matches,
  * preferred types and type categories; then polymorphic types are settled.
  *
- * Not here: what functions do (functions/), aggregates' and windows' clauses (bind/aggregate-call.ts).
+ * Not here: what functions do (functions/), aggregates' and windows' clauses (function-call.ts).
  */
 import { DbError } from '../../base/index.ts'
 import type { FunctionDescriptor } from '../catalog/descriptors.ts'
@@ -118,35 +118,43 @@ function elementOf(context: BindContext, array: number): number {
   return array === oid.anycompatiblearrayOid ? oid.anycompatibleOid : typeOf(context, array).element
 }
 
-/** Chooses a function; undefined when no candidate fits (the caller knows what else the name can be). */
+/**
+ * Chooses a function; undefined when no candidate fits (the caller knows what else the name can be).
+ *
+ * @param only the one that the names of the arguments mean
+ */
 export function chooseFunction(
   context: BindContext,
   parts: readonly string[],
   types: readonly number[],
   explicitVariadic: boolean,
   called = false,
+  only?: number,
 ): Resolution | undefined {
   const candidates: Candidate[] = []
   for (const row of candidatesNamed(context, parts, called)) {
+    if (only !== undefined && row.oid !== only) continue
     const n = row.args.length
     if (row.variadic !== 0 && !explicitVariadic && types.length >= n) {
       const element = row.variadic
       const expanded = [...row.args.slice(0, -1), ...Array<number>(types.length - n + 1).fill(element)]
       candidates.push({ row, types: expanded, expandVariadic: true })
-      if (element !== oid.anyOid && types.length === n) candidates.push({ row, types: row.args, expandVariadic: false })
     } else if (types.length <= n && types.length >= n - row.defaults) {
       candidates.push({ row, types: row.args.slice(0, types.length), expandVariadic: false })
     }
   }
   if (!called && meansCast(context, parts, candidates, types)) return undefined
   const chosen = choose(context, candidates, types)
-  if (chosen === 'ambiguous' || (chosen !== undefined && candidates.some((c) => isAsGood(context, c, chosen)))) {
-    throw new DbError('ambiguous_function', `function ${signature(context, parts, types)} is not unique`, {
-      hint: 'Could not choose a best candidate function. You might need to add explicit type casts.',
-    })
-  }
+  if (chosen === 'ambiguous' || (chosen !== undefined && candidates.some((c) => isAsGood(context, c, chosen))))
+    throw notUnique(signature(context, parts, types))
   if (chosen === undefined) return undefined
   return settle(context, chosen, types)
+}
+
+export function notUnique(call: string): DbError {
+  return new DbError('ambiguous_function', `function ${call} is not unique`, {
+    hint: 'Could not choose a best candidate function. You might need to add explicit type casts.',
+  })
 }
 
 /** Whether another function of the same schema, by its defaults, takes the same call. */
@@ -181,7 +189,7 @@ export function signature(context: BindContext, parts: readonly string[], types:
   return `${parts.join('.')}(${types.map((t) => formatType(context, t, -1)).join(', ')})`
 }
 
-function choose<C extends { types: readonly number[]; expandVariadic?: boolean }>(
+export function choose<C extends { types: readonly number[]; expandVariadic?: boolean }>(
   context: BindContext,
   candidates: C[],
   types: readonly number[],
@@ -198,7 +206,6 @@ function choose<C extends { types: readonly number[]; expandVariadic?: boolean }
   return narrow(context, left, types)
 }
 
-/** Drops variadic and repeated forms where a plain one takes the same types: earlier schemas win. */
 /** Whether the actual types fit each other where the declared ones are polymorphic: text[] is no element of text[]. */
 function consistent(context: BindContext, declared: readonly number[], actual: readonly number[]): boolean {
   const compatible = declared.flatMap((t, i) => {
@@ -234,6 +241,7 @@ function rangeTypeOf(context: BindContext, type: number): RangeType | undefined 
   return t instanceof MultirangeType ? t.range : t instanceof RangeType ? t : undefined
 }
 
+/** Drops variadic and repeated forms where a plain one takes the same types: earlier schemas win. */
 function preferPlain<C extends { types: readonly number[]; expandVariadic?: boolean }>(candidates: C[]): C[] {
   const seen = new Map<string, C>()
   for (const c of candidates) {
@@ -340,8 +348,21 @@ function mostOf<C>(candidates: C[], score: (c: C) => number): C[] {
   return out
 }
 
+/** Those of a user's function that take their defaults. Built-in code has its own. */
+export function omittedArguments({ names }: BindContext, row: FunctionRow, given: number): FunctionDescriptor['args'] {
+  const optional = names.catalog.function(row.oid)?.args.filter((a) => a.default !== undefined) ?? []
+  return given < row.args.length ? optional.slice(given - row.args.length) : []
+}
+
 function settle(context: BindContext, chosen: Candidate, actual: readonly number[]): Resolution | undefined {
-  const settled = settlePolymorphic(context, chosen.types, actual, chosen.row.result)
+  const omitted = omittedArguments(context, chosen.row, actual.length)
+  const declared = [...chosen.types, ...omitted.map((a) => a.type)]
+  const settled = settlePolymorphic(
+    context,
+    declared,
+    [...actual, ...omitted.map((a) => a.default!.type)],
+    chosen.row.result,
+  )
   if (settled === undefined) return undefined
   return { row: chosen.row, argTypes: settled.args, result: settled.result, expandVariadic: chosen.expandVariadic }
 }
@@ -358,6 +379,7 @@ export function settlePolymorphic(
   let array = 0
   const compatible: number[] = []
   let range: RangeType | undefined
+  let compatibleRange: RangeType | undefined
   for (let i = 0; i < declared.length; i++) {
     const a = actual[i] === oid.unknownOid ? 0 : baseType(context, actual[i])
     if (a === 0) continue
@@ -384,6 +406,12 @@ export function settlePolymorphic(
       case oid.anymultirangeOid:
         range = rangeTypeOf(context, a)
         break
+      case oid.anycompatiblerangeOid:
+      case oid.anycompatiblemultirangeOid:
+        if (compatibleRange !== undefined && compatibleRange !== rangeTypeOf(context, a)) return undefined
+        compatibleRange = rangeTypeOf(context, a)
+        compatible.push(compatibleRange!.subtype.oid)
+        break
     }
   }
   const asked = declared.find((t) => t === oid.anyrangeOid || t === oid.anymultirangeOid)
@@ -408,6 +436,7 @@ export function settlePolymorphic(
     return undefined
   const common = compatible.length > 0 ? commonType(context, compatible, undefined) : undefined
   if (compatible.length > 0 && common === undefined) return undefined
+  if (compatibleRange !== undefined && compatibleRange.subtype.oid !== common) return undefined
   const needsElement = declared.some(
     (t) => t === oid.anyelementOid || t === oid.anyarrayOid || t === oid.anynonarrayOid || t === oid.anyenumOid,
   )
@@ -431,6 +460,10 @@ export function settlePolymorphic(
         return range?.oid ?? t
       case oid.anymultirangeOid:
         return range?.multirange ?? t
+      case oid.anycompatiblerangeOid:
+        return compatibleRange?.oid ?? t
+      case oid.anycompatiblemultirangeOid:
+        return compatibleRange?.multirange ?? t
       default:
         return t
     }

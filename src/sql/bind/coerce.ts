@@ -266,6 +266,9 @@ function applyPath(
   }
 }
 
+/** Literals in ROW(…) that have become texts for want of a type, as they were: the row may yet get one. */
+export const untyped = new WeakMap<Expr, Expr>()
+
 function coerceRecord(context: BindContext, expr: Expr, target: number, cast: CastContext): Expr {
   if (expr.kind !== 'row') return { kind: 'relabel', arg: expr, type: target, typmod: -1, form: 'cast' }
   const { relation: oid } = typeOf(context, target)
@@ -276,7 +279,9 @@ function coerceRecord(context: BindContext, expr: Expr, target: number, cast: Ca
       detail: expr.items.length < columns.length ? 'Input has too few columns.' : 'Input has too many columns.',
     })
   }
-  const items = expr.items.map((item, i) => coerce(context, item, columns[i].type, columns[i].typmod, cast))
+  const items = expr.items.map((item, i) =>
+    coerce(context, untyped.get(item) ?? item, columns[i].type, columns[i].typmod, cast),
+  )
   return { ...expr, items, type: target, names: columns.map((c) => c.name) }
 }
 

@@ -3,9 +3,10 @@
  */
 import type { Node } from '@pgsql/types'
 import { DbError } from '../../base/index.ts'
-import type { Entry, Expr } from '../query.ts'
+import type { Expr } from '../query.ts'
 import { errorAt } from './context.ts'
-import { bindExpr, compositeColumns, selectField } from './expression.ts'
+import { bindExpr } from './expression.ts'
+import { compositeColumns, selectField } from './fields.ts'
 import { columnNumber, columnVar, findAlias, findColumn, type QueryScope, systemColumn } from './scope.ts'
 
 export function bindColumnRef(scope: QueryScope, node: any): Expr {
@@ -43,7 +44,7 @@ function resolve(scope: QueryScope, names: string[], at: number): Expr | undefin
   if (table !== undefined) {
     const column = ofAlias(table, names[1])
     if (column !== undefined) return names.slice(2).reduce((e, n) => selectField(scope, e, n), column)
-    if (names.length === 2) return computed(scope, table.scope.entries[table.item.entry], names, at)
+    if (names.length === 2) return computed(scope, wholeRow(table.scope, table.item.entry, table.up), names, at)
   }
   if (names.length === 2 && table === undefined) {
     const column = findColumn(scope, names[0], at)
@@ -56,10 +57,8 @@ function resolve(scope: QueryScope, names: string[], at: number): Expr | undefin
 }
 
 /** row.name where a function of that name takes the table's row: the two ways to write a call of it are the same. */
-function computed(scope: QueryScope, entry: Entry, [alias, name]: string[], location: number): Expr | undefined {
-  const { catalog } = scope.context.names
-  const rowType = entry.kind === 'relation' ? catalog.relation(entry.relation)?.rowType : undefined
-  if (!catalog.functionsNamed(name).some(({ args }) => args.length > 0 && args[0].type === rowType)) return undefined
+function computed(scope: QueryScope, { type }: Expr, [alias, name]: string[], location: number): Expr | undefined {
+  if (!scope.context.names.catalog.functionsNamed(name).some(({ args }) => args[0]?.type === type)) return undefined
   const row = { ColumnRef: { fields: [{ String: { sval: alias } }], location } }
   return bindExpr(scope, { FuncCall: { funcname: [{ String: { sval: name } }], args: [row], location } } as Node)
 }
@@ -107,6 +106,7 @@ export function wholeRow(scope: QueryScope, entry: number, up: number): Expr {
   }
   let type = 2249
   if (e.kind === 'relation') type = scope.context.names.catalog.relation(e.relation)?.rowType || 2249
+  if (e.kind === 'function' && e.functions.length === 1 && !e.ordinality) type = e.functions[0].call.type
   return { kind: 'var', up, entry, column: 0, type, typmod: -1 }
 }
 
@@ -150,22 +150,6 @@ export function variableFields(scope: QueryScope, name: string): Expr[] | undefi
     type: f.type,
     typmod: f.typmod,
   }))
-}
-
-/** A list of values in which t.* stands for the columns of t. */
-export function spread(scope: QueryScope, nodes: readonly any[] | undefined): any[] {
-  return (nodes ?? []).flatMap((node) => {
-    const fields: any[] | undefined = node.ColumnRef?.fields
-    if (fields?.length !== 2 || fields[1].A_Star === undefined) return [node]
-    const { sval } = fields[0].String
-    const table = findAlias(scope, undefined, sval)
-    const names = table?.scope.entries[table.item.entry].columns
-      .filter((c) => !c.dropped && !c.hidden)
-      .map((c) => c.name)
-    const all = names ?? variableFields(scope, sval)?.map((e) => (e as { name: string }).name)
-    if (all === undefined) return [node]
-    return all.map((name) => ({ ColumnRef: { ...node.ColumnRef, fields: [fields[0], { String: { sval: name } }] } }))
-  })
 }
 
 function unresolved(scope: QueryScope, names: string[], at: number): DbError {

@@ -3,22 +3,22 @@
  *
  * Not here: calls with their clauses (function-call.ts), subscripts (subscript.ts), sub-queries' insides (select.ts).
  */
-import type { A_Expr, Node, SubLink as RawSubLink, TypeCast } from '@pgsql/types'
+import type { A_Expr, Node, SubLink as RawSubLink, RowExpr, TypeCast } from '@pgsql/types'
 import { DbError } from '../../base/index.ts'
-import type { Expr, RowCompare, SubLink } from '../query.ts'
+import type { Expr, Query, RowCompare, SubLink } from '../query.ts'
 import { isTrueArray } from '../types/array.ts'
 import * as oid from '../types/oids.ts'
 import { operatorCall } from './calls.ts'
-import { baseType, coerce, coerceBoolean, commonType, tryCoerce, unify } from './coerce.ts'
-import { bindColumnRef, spread } from './column-ref.ts'
+import { baseType, coerce, coerceBoolean, commonType, tryCoerce, unify, untyped } from './coerce.ts'
+import { bindColumnRef } from './column-ref.ts'
 import { errorAt, notePlace, placeOf, typeOf } from './context.ts'
 import { bounded, isBounded } from './effort.ts'
-import { functionColumns, polymorphicColumn, systemRowColumns } from './from.ts'
-import { bindFunctionCall } from './function-call.ts'
-import { defaultOf } from './modify.ts'
+import { selectField } from './fields.ts'
+import { bindFunctionCall, bindGrouping, refuseSets } from './function-call.ts'
 import { forEachChild as forEach, type QueryScope, repeated } from './scope.ts'
 import { bindSubselect, wrapWithTypes } from './select.ts'
 import { subscript } from './subscript.ts'
+import { spread } from './target.ts'
 import { formatType, nameParts, resolveTypeName } from './type-name.ts'
 
 export const booleanType = { type: oid.boolOid, typmod: -1 } as const
@@ -94,6 +94,10 @@ export function bindList(scope: QueryScope, nodes: readonly Node[] | undefined):
   return (nodes ?? []).map((n) => bindExpr(scope, n))
 }
 
+function rowItems(scope: QueryScope, { args }: RowExpr): Expr[] {
+  return bindList(scope, spread(scope, args))
+}
+
 export function textConst(text: string | undefined, type: number, at?: number): Expr {
   return { kind: 'const', text, type, typmod: -1, at }
 }
@@ -122,7 +126,10 @@ const binders: Record<string, (scope: QueryScope, node: any) => Expr> = {
   },
   NullTest: (scope, node) => {
     const arg = bindExpr(scope, node.arg)
-    const row = arg.kind === 'row' || typeOf(scope.context, arg.type).kind === 'c' || arg.type === oid.recordOid
+    const row =
+      arg.kind === 'row' ||
+      typeOf(scope.context, baseType(scope.context, arg.type)).kind === 'c' ||
+      arg.type === oid.recordOid
     return {
       kind: 'isnull',
       arg: settleUnknown(scope, arg),
@@ -141,6 +148,7 @@ const binders: Record<string, (scope: QueryScope, node: any) => Expr> = {
   CaseExpr: bindCase,
   CoalesceExpr: (scope, node) => {
     const { exprs, type, typmod } = unify(scope.context, bindList(scope, node.args), 'COALESCE', node.location)
+    refuseSets(scope, exprs, 'COALESCE')
     return { kind: 'coalesce', args: exprs, type, typmod }
   },
   MinMaxExpr: (scope, node) => {
@@ -151,12 +159,21 @@ const binders: Record<string, (scope: QueryScope, node: any) => Expr> = {
       greatest ? 'GREATEST' : 'LEAST',
       node.location,
     )
+    if (!typeOf(scope.context, type).ordered)
+      throw new DbError(
+        'undefined_function',
+        `could not identify a comparison function for type ${formatType(scope.context, type, -1)}`,
+      )
     return { kind: 'minmax', greatest, args: exprs, type, typmod }
   },
   A_ArrayExpr: (scope, node) => bindArray(scope, node, undefined),
   RowExpr: (scope, node) => ({
     kind: 'row',
-    items: bindList(scope, spread(scope, node.args)).map((e) => settleUnknown(scope, e)),
+    items: rowItems(scope, node).map((e) => {
+      const settled = settleUnknown(scope, e)
+      if (e.kind === 'const') untyped.set(settled, e)
+      return settled
+    }),
     type: oid.recordOid,
     typmod: -1,
   }),
@@ -188,12 +205,9 @@ const binders: Record<string, (scope: QueryScope, node: any) => Expr> = {
     }
     return { kind: 'collate', arg, collation, type: arg.type, typmod: arg.typmod }
   },
-  GroupingFunc: (scope, node) => {
-    const args = bindList(scope, node.args)
-    return { kind: 'grouping', groups: args as any, type: oid.int4Oid, typmod: -1, up: 0 } as any
-  },
-  // DEFAULT in a list of several VALUES rows, put in by modify.ts.
-  BoundDefault: (scope, node) => defaultOf(scope.context, node),
+  GroupingFunc: bindGrouping,
+  // No node of the parser: what `t.*` or DEFAULT stands for in a list.
+  Bound: (_scope, { expr }) => expr,
   SetToDefault: () => {
     throw new DbError('syntax_error', 'DEFAULT is not allowed in this context')
   },
@@ -229,6 +243,8 @@ function bindConst(_scope: QueryScope, node: any): Expr {
   if (node.sval !== undefined) return textConst(node.sval.sval ?? '', oid.unknownOid, at)
   if (node.fval !== undefined) {
     const text: string = node.fval.fval
+    // Its digits are too many for an integer, before the parser has seen the sign.
+    if (text === '-2147483648') return textConst(text, oid.int4Oid, at)
     if (/^-?\d+$/.test(text) && BigInt.asIntN(64, BigInt(text)) === BigInt(text))
       return textConst(text, oid.int8Oid, at)
     if (/^0[xob]/i.test(text))
@@ -310,20 +326,23 @@ function bindPlainOperator(scope: QueryScope, node: A_Expr, name: string[], at: 
     return compareRows(
       scope,
       name[name.length - 1],
-      bindList(scope, rawLeft.RowExpr.args),
-      bindList(scope, rawRight.RowExpr.args),
+      rowItems(scope, rawLeft.RowExpr),
+      rowItems(scope, rawRight.RowExpr),
       at,
     )
   }
   const left = node.lexpr === undefined ? undefined : bindExpr(scope, node.lexpr)
   const right = bindExpr(scope, node.rexpr!)
-  if (left?.kind === 'row' && right.kind === 'row')
-    return compareRows(scope, name[name.length - 1], left.items, right.items, at)
   return operatorCall(scope.context, name, left, right, at)
 }
 
 function isNullConst(e: Expr): boolean {
   return e.kind === 'const' && e.text === undefined
+}
+
+function requireAsLong(scope: QueryScope, left: readonly Expr[], right: readonly Expr[], at?: number): void {
+  if (left.length !== right.length)
+    throw errorAt(scope.context, at, new DbError('syntax_error', 'unequal number of entries in row expressions'))
 }
 
 export function compareRows(
@@ -333,8 +352,7 @@ export function compareRows(
   right: readonly Expr[],
   at?: number,
 ): Expr {
-  if (left.length !== right.length)
-    throw errorAt(scope.context, at, new DbError('syntax_error', 'unequal number of entries in row expressions'))
+  requireAsLong(scope, left, right, at)
   if (left.length === 0)
     throw errorAt(scope.context, at, new DbError('feature_not_supported', 'cannot compare rows of zero length'))
   if (!['=', '<>', '<', '<=', '>', '>='].includes(test)) {
@@ -366,7 +384,12 @@ export function compareRows(
 export function bindOpenRow(scope: QueryScope, node: Node): Expr {
   const row = (node as any).RowExpr
   return row
-    ? { kind: 'row', items: (row.args ?? []).map((a: Node) => bindOpenRow(scope, a)), type: oid.recordOid, typmod: -1 }
+    ? {
+        kind: 'row',
+        items: spread(scope, row.args).map((a: Node) => bindOpenRow(scope, a)),
+        type: oid.recordOid,
+        typmod: -1,
+      }
     : bindExpr(scope, node)
 }
 
@@ -379,7 +402,8 @@ function bindDistinct(scope: QueryScope, node: A_Expr, at: number): Expr {
     return { kind: 'isnull', arg: settleUnknown(scope, left), negated: !negated, row: false, ...booleanType }
   if (isNullConst(left))
     return { kind: 'isnull', arg: settleUnknown(scope, right), negated: !negated, row: false, ...booleanType }
-  if (left.kind === 'row' && right.kind === 'row' && left.items.length === right.items.length) {
+  if (left.kind === 'row' && right.kind === 'row') {
+    requireAsLong(scope, left.items, right.items, at)
     const parts = left.items.map((l, i) => distinctOf(scope, l, right.items[i], negated, at))
     return { kind: negated ? 'and' : 'or', args: parts, ...booleanType }
   }
@@ -440,9 +464,13 @@ function containsVar(e: Expr): boolean {
 }
 
 function bindBetween(scope: QueryScope, node: A_Expr, at: number): Expr {
-  const value = bindExpr(scope, node.lexpr!)
-  const [low, high] = ((node.rexpr as any).List.items as Node[]).map((n) => bindExpr(scope, n))
-  const op = (symbol: string, a: Expr, b: Expr) => operatorCall(scope.context, [symbol], repeated(a), repeated(b), at)
+  const written: Node[] = [node.lexpr!, ...(node.rexpr as any).List.items]
+  const rows = written.every((n) => 'RowExpr' in n)
+  const [value, low, high] = written.map((n) => (rows ? bindOpenRow : bindExpr)(scope, n))
+  const op = (symbol: string, a: Expr, b: Expr) =>
+    rows && a.kind === 'row' && b.kind === 'row'
+      ? compareRows(scope, symbol, a.items.map(repeated), b.items.map(repeated), at)
+      : operatorCall(scope.context, [symbol], repeated(a), repeated(b), at)
   const inside = (a: Expr, b: Expr): Expr => ({
     kind: 'and',
     args: [op('>=', value, a), op('<=', value, b)],
@@ -510,6 +538,7 @@ function bindCase(scope: QueryScope, node: any): Expr {
   // ELSE leads when the common type is sought, as in PostgreSQL.
   const results = [otherwise ?? textConst(undefined, oid.unknownOid), ...whens.map((w: any) => w.then)]
   const { exprs, type, typmod } = unify(c, results, 'CASE', node.location)
+  refuseSets(scope, [...(arg ? [arg] : []), ...whens.map((w: any) => w.when), ...exprs], 'CASE')
   return {
     kind: 'case',
     arg,
@@ -528,8 +557,7 @@ function bindArray(scope: QueryScope, node: any, target: number | undefined): Ex
     const inner = (e as any).A_ArrayExpr
     return inner ? bindArray(scope, inner, target) : bindExpr(scope, e)
   })
-  const nested =
-    elements.some((e) => (e as any).A_ArrayExpr) || (items.length > 0 && items.every((i) => isArray(scope, i.type)))
+  const nested = elements.some((e) => (e as any).A_ArrayExpr) || items.some((i) => isArray(scope, i.type))
   if (items.length === 0 && target === undefined) {
     throw errorAt(
       c,
@@ -564,7 +592,8 @@ function bindArray(scope: QueryScope, node: any, target: number | undefined): Ex
 }
 
 function isArray(scope: QueryScope, type: number): boolean {
-  return isTrueArray(typeOf(scope.context, type))
+  const t = typeOf(scope.context, type)
+  return t.kind !== 'd' && isTrueArray(t)
 }
 
 function bindCast(scope: QueryScope, node: TypeCast): Expr {
@@ -597,75 +626,6 @@ function bindIndirection(scope: QueryScope, node: any): Expr {
   }
   flush()
   return out
-}
-
-export function selectField(scope: QueryScope, arg: Expr, name: string): Expr {
-  const c = scope.context
-  // A field of a table's whole row is the table's column.
-  if (arg.kind === 'var' && arg.column === 0) {
-    const entry = scope.outer(arg.up).entries[arg.entry]
-    const column = entry.kind === 'relation' ? entry.columns.findIndex((x) => !x.dropped && x.name === name) : -1
-    if (column >= 0)
-      return { ...arg, column: column + 1, type: entry.columns[column].type, typmod: entry.columns[column].typmod }
-  }
-  const composite = compositeColumns(scope, arg)
-  const at = composite?.findIndex((f) => f.name === name) ?? -1
-  if (composite === undefined || at < 0) {
-    if (composite !== undefined && arg.type === oid.recordOid)
-      throw errorAt(
-        c,
-        placeOf(arg),
-        new DbError('undefined_column', `could not identify column "${name}" in record data type`),
-      )
-    throw errorAt(
-      c,
-      placeOf(arg),
-      composite === undefined
-        ? new DbError(
-            'wrong_object_type',
-            `column notation .${name} applied to type ${formatType(c, arg.type, -1)}, which is not a composite type`,
-          )
-        : new DbError(
-            'undefined_column',
-            arg.kind === 'var' && arg.column === 0
-              ? `column ${scope.outer(arg.up).entries[arg.entry].alias}.${name} does not exist`
-              : `column "${name}" not found in data type ${formatType(c, arg.type, -1)}`,
-          ),
-    )
-  }
-  return { kind: 'field', arg, field: at, name, type: composite[at].type, typmod: composite[at].typmod }
-}
-
-export interface FieldType {
-  readonly name: string
-  readonly type: number
-  readonly typmod: number
-}
-
-/** The columns of a composite value, undefined when it is none or they are not known. */
-export function compositeColumns(scope: QueryScope, arg: Expr): readonly FieldType[] | undefined {
-  const c = scope.context
-  if (arg.kind === 'var' && arg.column === 0) {
-    const entry = scope.outer(arg.up).entries[arg.entry]
-    return entry.columns.filter((x) => !x.dropped)
-  }
-  // A record out of a sub-query has the columns of the expression that makes it there.
-  if (arg.kind === 'var' && arg.type === oid.recordOid) {
-    const entry = scope.outer(arg.up).entries[arg.entry]
-    const made =
-      entry.kind === 'subquery' ? entry.query.targets.filter((t) => !t.junk)[arg.column - 1]?.expr : undefined
-    if (made !== undefined && made.kind !== 'var') return compositeColumns(scope, made)
-  }
-  if (arg.kind === 'param' && arg.type === oid.recordOid) return c.parameters.fields?.(arg.number)
-  if (arg.kind === 'row')
-    return arg.items.map((e, i) => ({ name: arg.names?.[i] ?? `f${i + 1}`, type: e.type, typmod: e.typmod }))
-  if ((arg.kind === 'func' || arg.kind === 'srf') && arg.type === oid.recordOid) {
-    const columns = functionColumns(scope, arg.func)
-    if (columns !== undefined) return columns.map((x) => polymorphicColumn(scope, x, arg))
-  }
-  const t = typeOf(c, baseType(c, arg.type))
-  if (t.kind !== 'c') return undefined
-  return c.names.catalog.relation(t.relation)?.columns.filter((x) => !x.dropped) ?? systemRowColumns(t.relation)
 }
 
 function bindSqlValue(_scope: QueryScope, node: any): Expr {
@@ -704,7 +664,7 @@ function bindSubLink(scope: QueryScope, node: RawSubLink): Expr {
     return { kind: 'sublink', link: 'array', query, type: array, typmod: -1 }
   }
   const raw = node.testexpr as any
-  const left = raw.RowExpr ? bindList(scope, raw.RowExpr.args) : [bindExpr(scope, node.testexpr!)]
+  const left = raw.RowExpr ? rowItems(scope, raw.RowExpr) : [bindExpr(scope, node.testexpr!)]
   if (left.length !== visible.length) {
     throw errorAt(
       scope.context,
@@ -739,11 +699,7 @@ function bindSubLink(scope: QueryScope, node: RawSubLink): Expr {
   }
 }
 
-function convertTargets(
-  scope: QueryScope,
-  query: import('../query.ts').Query,
-  types: number[],
-): import('../query.ts').Query {
+function convertTargets(scope: QueryScope, query: Query, types: number[]): Query {
   const visible = query.targets.filter((t) => !t.junk)
   if (visible.every((t, i) => t.expr.type === types[i])) return query
   return wrapWithTypes(scope.context, query, types)

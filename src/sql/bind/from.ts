@@ -12,11 +12,13 @@ import * as oid from '../types/oids.ts'
 import { functionRow, operatorCall, settlePolymorphic } from './calls.ts'
 import { baseType, coerce, coerceBoolean, commonType, isPolymorphic } from './coerce.ts'
 import { type BindContext, errorAt, placeOf, type TransitionName, typeOf } from './context.ts'
-import { bindExpr, booleanType, type FieldType, locationOf, settleUnknown } from './expression.ts'
+import { bindExpr, booleanType, locationOf, settleUnknown } from './expression.ts'
+import type { FieldType } from './fields.ts'
 import { contains } from './function-call.ts'
 import { sampled } from './sample.ts'
 import { columnVar, forEachChild, type NamespaceItem, type QueryScope } from './scope.ts'
 import { bindSubselect } from './select.ts'
+import { figureName } from './target.ts'
 import { resolveTypeName } from './type-name.ts'
 
 /** Binds the FROM list and opens the scope's namespace. */
@@ -279,7 +281,7 @@ function bindRangeFunction(scope: QueryScope, node: RangeFunction): Entry {
       const message = 'set-returning functions must appear at top level of FROM'
       throw errorAt(scope.context, placeOf(e), new DbError('feature_not_supported', message))
     })
-    const fallback = callName(call)
+    const fallback = figureName(call)
     if (name === '') name = fallback
     const defs = (definitions?.List?.items as any[]) ?? (node.coldeflist as any[]) ?? []
     functions.push(fromFunction(inner, bound, fallback, defs, raw.length === 1 ? node.alias : undefined))
@@ -307,17 +309,6 @@ function sideBySide(items: any[]): any[][] {
   const name = call?.funcname.at(-1).String.sval
   if (name !== 'unnest' || (call.args?.length ?? 0) < 2) return [items]
   return call.args.map((arg: Node) => [{ FuncCall: { ...call, args: [arg] } }])
-}
-
-function callName(call: any): string {
-  if (call.FuncCall) return call.FuncCall.funcname.at(-1).String.sval
-  if (call.SQLValueFunction)
-    return String(call.SQLValueFunction.op)
-      .replace(/^SVFOP_/, '')
-      .replace(/_N$/, '')
-      .toLowerCase()
-  if (call.CoalesceExpr) return 'coalesce'
-  return call.TypeCast ? (call.TypeCast.typeName.names.at(-1).String.sval as string) : 'function'
 }
 
 function fromFunction(scope: QueryScope, call: Expr, name: string, definitions: any[], alias: any): FromFunction {
@@ -459,7 +450,9 @@ function bindJoin(scope: QueryScope, node: JoinExpr): Item {
       explicitAlias: true,
       columns: merged.columns.slice(0, using.length),
     })
-    children.push({ entry: only, byAlias: true, byColumn: false, lateralOnly: false, usable: true })
+    const item = { entry: only, byAlias: true, byColumn: false, lateralOnly: false, usable: true }
+    checkConflicts(scope, children, [item])
+    children.push(item)
   }
   return { tree, items: [...children, self] }
 }
@@ -512,6 +505,8 @@ function mergeColumns(
   const merged: Visible[] = []
   const tests: Expr[] = []
   for (const name of using) {
+    if (merged.some((c) => c.name === name))
+      throw new DbError('duplicate_column', `column name "${name}" appears more than once in USING clause`)
     const l = only(leftColumns, name, 'left')
     const r = only(rightColumns, name, 'right')
     tests.push(operatorCall(scope.context, ['='], l, r, locationOf(node as any)))

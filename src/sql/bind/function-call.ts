@@ -3,18 +3,29 @@
  *
  * An aggregate belongs to the innermost level of the variables in it; where it may stand is checked here.
  */
-import type { FuncCall, Node } from '@pgsql/types'
+import type { FuncCall, GroupingFunc, Node } from '@pgsql/types'
 import { DbError } from '../../base/index.ts'
 import type { FunctionRow } from '../functions/function.ts'
 import { aggregateRow } from '../functions/registry.ts'
 import type { Aggregate, Expr, Query, SortItem, WindowCall } from '../query.ts'
 import * as oid from '../types/oids.ts'
-import { candidatesNamed, chooseFunction, functionRow, isWritten, type Resolution, signature } from './calls.ts'
-import { coerce, coerceBoolean, tryCoerce, unify } from './coerce.ts'
+import {
+  candidatesNamed,
+  choose,
+  chooseFunction,
+  functionRow,
+  isWritten,
+  notUnique,
+  omittedArguments,
+  type Resolution,
+  signature,
+} from './calls.ts'
+import { acceptsPolymorphic, coerce, coerceBoolean, tryCoerce, unify } from './coerce.ts'
 import { type BindContext, errorAt, placeOf, typeOf } from './context.ts'
-import { bindExpr, locationOf, settleUnknown } from './expression.ts'
+import { bindExpr, bindList, locationOf, settleUnknown } from './expression.ts'
+import { compositeColumns, selectField } from './fields.ts'
 import { forEachChild, forEachQueryExpr, forEachSubquery, type QueryScope, sameExpr } from './scope.ts'
-import { sortItem } from './select.ts'
+import { requireEquality, sortItem } from './select.ts'
 import { findType, formatType, nameParts } from './type-name.ts'
 import { windowIndex } from './window.ts'
 
@@ -25,20 +36,20 @@ export function bindFunctionCall(scope: QueryScope, node: FuncCall): Expr {
   const aggregateLike =
     node.agg_star || node.agg_distinct || node.agg_filter || node.agg_order || node.agg_within_group || node.over
   const inner = aggregateLike || mayBeAggregate(c, parts)
-  const wasIn = scope.inAggregate
-  const args = bindArguments(scope, node, parts)
+  const { args, only } = bindArguments(scope, node, parts)
   const withinGroup = node.agg_within_group
     ? (node.agg_order ?? []).map((n: any) =>
         sortItem(scope, settleUnknown(scope, bindExpr(scope, n.SortBy.node)), n.SortBy),
       )
     : []
-  scope.inAggregate = wasIn
   const all = [...args, ...withinGroup.map((s) => s.expr)]
   const chosen = chooseFunction(
     c,
     parts,
     all.map((a) => a.type),
     node.func_variadic === true,
+    false,
+    only,
   )
   if (chosen === undefined) return castLike(scope, parts, args, node, at)
   if (chosen.row.kind !== 'p' && (inner || chosen.row.kind !== 'f'))
@@ -59,24 +70,33 @@ function mayBeAggregate(c: BindContext, parts: readonly string[]): boolean {
   return candidatesNamed(c, parts).some((f) => f.kind !== 'f' && f.kind !== 'p')
 }
 
-export function bindArguments(scope: QueryScope, node: FuncCall, parts: readonly string[], called = false): Expr[] {
+interface Arguments {
+  readonly args: Expr[]
+  /** Where they have names: the function whose order they are in. */
+  readonly only?: number
+}
+
+export function bindArguments(scope: QueryScope, node: FuncCall, parts: readonly string[], called = false): Arguments {
   const raw = node.args ?? []
-  if (!raw.some((a: any) => a.NamedArgExpr)) return raw.map((a) => bindExpr(scope, a))
+  if (!raw.some((a: any) => a.NamedArgExpr)) return { args: bindList(scope, raw) }
   return namedArguments(scope, raw, parts, called)
 }
 
 /** name => value notation: put in the declared order; gaps before the last one given take their defaults. */
-function namedArguments(scope: QueryScope, raw: readonly Node[], parts: readonly string[], called: boolean): Expr[] {
+function namedArguments(scope: QueryScope, raw: readonly Node[], parts: readonly string[], called: boolean): Arguments {
   const c = scope.context
   const positional = raw.filter((a: any) => !a.NamedArgExpr).map((a) => bindExpr(scope, a))
   const named = new Map<string, Expr>()
   for (const a of raw as any[]) {
     const n = a.NamedArgExpr
+    if (n === undefined && named.size > 0)
+      throw errorAt(c, locationOf(a), new DbError('syntax_error', 'positional argument cannot follow named argument'))
     if (n === undefined) continue
     if (named.has(n.name))
       throw errorAt(c, n.location, new DbError('syntax_error', `argument name "${n.name}" used more than once`))
     named.set(n.name, bindExpr(scope, n.arg))
   }
+  const fitting: (Arguments & { types: number[] })[] = []
   for (const row of candidatesNamed(c, parts, called)) {
     const inputs = namedInputs(c, row, called)
     if (inputs === undefined) continue
@@ -85,13 +105,25 @@ function namedArguments(scope: QueryScope, raw: readonly Node[], parts: readonly
     const rest = inputs.slice(positional.length, Math.max(...places) + 1)
     if (!rest.every((i) => named.has(i.name) || i.fallback !== undefined)) continue
     if (inputs.slice(positional.length + rest.length).some((i) => i.fallback === undefined)) continue
-    return [...positional, ...rest.map((i) => named.get(i.name) ?? i.fallback!)]
+    fitting.push({
+      args: [...positional, ...rest.map((i) => named.get(i.name) ?? i.fallback!)],
+      only: row.oid,
+      types: [...positional.keys(), ...places].map((p) => row.args[p]),
+    })
   }
+  const chosen = choose(
+    c,
+    fitting,
+    [...positional, ...named.values()].map((e) => e.type),
+  )
+  if (typeof chosen === 'object') return chosen
   const shown = [
     ...positional.map((e) => formatType(c, e.type, -1)),
     ...[...named].map(([name, e]) => `${name} => ${formatType(c, e.type, -1)}`),
   ]
-  throw new DbError('undefined_function', `function ${parts.join('.')}(${shown.join(', ')}) does not exist`, {
+  const call = `${parts.join('.')}(${shown.join(', ')})`
+  if (chosen === 'ambiguous') throw notUnique(call)
+  throw new DbError('undefined_function', `function ${call} does not exist`, {
     hint: 'No function matches the given name and argument types. You might need to add explicit type casts.',
   })
 }
@@ -111,7 +143,7 @@ function namedInputs(
   })
 }
 
-/** Something(x) where no such function is: a cast written as a call, else the error. */
+/** Something(x) where no such function is: a field or a cast written as a call, else the error. */
 function castLike(
   scope: QueryScope,
   parts: readonly string[],
@@ -121,6 +153,8 @@ function castLike(
 ): Expr {
   const c = scope.context
   if (args.length === 1 && !node.agg_star && !node.over && !node.func_variadic) {
+    if (parts.length === 1 && compositeColumns(scope, args[0])?.some((f) => f.name === parts[0]))
+      return selectField(scope, args[0], parts[0])
     const type = findType(c, parts)
     if (type !== undefined) {
       const cast = tryCoerce(c, args[0], type, -1, 'explicit')
@@ -157,7 +191,8 @@ function convertArguments(scope: QueryScope, chosen: Resolution, args: readonly 
   const fixed = chosen.expandVariadic ? chosen.row.args.length - 1 : args.length
   return args.map((a, i) => {
     const type = i < fixed ? chosen.argTypes[i] : chosen.argTypes[Math.min(i, chosen.argTypes.length - 1)]
-    if (type === oid.anyOid) return settleUnknown(scope, a)
+    if (type === oid.anyOid)
+      return chosen.row.source === 'pg_typeof' && a.kind === 'const' ? a : settleUnknown(scope, a)
     return coerce(scope.context, a, type, -1, 'implicit', at)
   })
 }
@@ -180,18 +215,20 @@ function plainCall(scope: QueryScope, chosen: Resolution, args: readonly Expr[],
       ),
     )
   }
+  if (node.func_variadic && row.variadic === oid.anyOid && !acceptsPolymorphic(c, args.at(-1)!.type, oid.anyarrayOid))
+    throw errorAt(c, placeOf(args.at(-1)), new DbError('datatype_mismatch', 'VARIADIC argument must be an array'))
+  const defaults = omittedArguments(c, row, args.length).map((a) => a.default!)
   const common = {
     func: row.oid,
-    args: takenArguments(scope, chosen, args, at),
+    args: takenArguments(scope, chosen, [...args, ...defaults], at),
     type: chosen.result,
     typmod: -1,
     variadic: collects(chosen) || undefined,
     at,
   }
-  const spread = chosen.expandVariadic
+  const complete = chosen.expandVariadic
     ? common
-    : { ...common, variadic: node.func_variadic && row.variadic === oid.anyOid ? false : undefined }
-  const complete = withDefaults(c, row, spread)
+    : { ...common, variadic: node.func_variadic && row.variadic !== 0 ? row.variadic !== oid.anyOid : undefined }
   if (row.returnsSet) {
     checkSrfPlace(scope, at)
     scope.hasSrf = true
@@ -199,15 +236,6 @@ function plainCall(scope: QueryScope, chosen: Resolution, args: readonly Expr[],
   }
   const form = node.funcformat === 'COERCE_SQL_SYNTAX' ? { form: 'sql' as const } : undefined
   return { kind: 'func', ...complete, ...form }
-}
-
-/** Fills a user function's omitted arguments in. Built-in code has its own defaults. */
-function withDefaults<T extends { args: Expr[] }>(c: BindContext, row: FunctionRow, call: T): T {
-  const user = c.names.catalog.function(row.oid)
-  if (user === undefined || call.args.length >= row.args.length) return call
-  const inputs = user.args.filter((a) => a.mode !== 'o' && a.mode !== 't')
-  const missing = inputs.slice(call.args.length).map((a) => a.default!)
-  return { ...call, args: [...call.args, ...missing] }
 }
 
 /** Clauses as errors call them; others by their keyword. */
@@ -316,7 +344,7 @@ function aggregateCall(
         )
   const level = Math.max(0, lowestLevel([...all, ...orderBy.map((o) => o.expr), ...(filter ? [filter] : [])]))
   const owner = scope.outer(level)
-  checkAggregatePlace(owner, scope, at)
+  checkAggregatePlace(owner, 'aggregate functions', at)
   owner.hasAggregates = true
   const out: Aggregate = {
     kind: 'agg',
@@ -324,7 +352,7 @@ function aggregateCall(
     args: direct !== undefined ? all.slice(0, direct) : all,
     star: node.agg_star === true,
     distinct: node.agg_distinct === true,
-    orderBy,
+    orderBy: node.agg_distinct ? distinctOrder(c, args, all, orderBy) : orderBy,
     filter,
     direct,
     variadic: chosen.expandVariadic || undefined,
@@ -338,6 +366,35 @@ function aggregateCall(
   const repetition = owner.volatileAggregates.filter((a) => sameExpr(a, out)).length
   owner.volatileAggregates.push(out)
   return repetition === 0 ? out : { ...out, repetition }
+}
+
+/** With DISTINCT only arguments can be sorted by: as they are `written`, or as the aggregate takes them. */
+function distinctOrder(
+  c: BindContext,
+  written: readonly Expr[],
+  taken: readonly Expr[],
+  orderBy: readonly SortItem[],
+): SortItem[] {
+  for (const { type } of taken) requireEquality(c, type)
+  return orderBy.map((o) => {
+    const expr = taken.find((a, i) => sameExpr(a, o.expr) || sameExpr(written[i], o.expr))
+    if (expr !== undefined) return { ...o, expr }
+    const message = 'in an aggregate with DISTINCT, ORDER BY expressions must appear in argument list'
+    throw errorAt(c, placeOf(o.expr), new DbError('invalid_column_reference', message))
+  })
+}
+
+/** GROUPING(…), with expressions in place of their positions until GROUP BY is bound (grouping.ts). */
+export function bindGrouping(scope: QueryScope, { args, location }: GroupingFunc): Expr {
+  const groups = bindList(scope, args)
+  if (lowestLevel(groups) > 0)
+    throw errorAt(
+      scope.context,
+      location,
+      new DbError('feature_not_supported', "GROUPING of an outer query's columns is not supported"),
+    )
+  checkAggregatePlace(scope, 'grouping operations', location)
+  return { kind: 'grouping', groups: groups as any, type: oid.int4Oid, typmod: -1, up: 0 }
 }
 
 function callsVolatile(c: BindContext, e: Expr): boolean {
@@ -383,7 +440,7 @@ function aggregates(query: Query, level: number): boolean {
 }
 
 function rejectNested(c: BindContext, e: Expr, level: number, at: number): void {
-  if (e.kind === 'agg' && e.up === level) throw nested(c, placeOf(e) ?? at)
+  if ((e.kind === 'agg' || e.kind === 'grouping') && e.up === level) throw nested(c, placeOf(e) ?? at)
   if (e.kind === 'sublink' && aggregates(e.query, level + 1)) throw nested(c, at)
   if (e.kind === 'window')
     throw errorAt(c, at, new DbError('grouping_error', 'aggregate function calls cannot contain window function calls'))
@@ -409,10 +466,10 @@ function lowestLevel(exprs: readonly Expr[]): number {
 
 const aggregatePlaces = new Set(['select', 'having', 'order by', 'distinct on', 'window'])
 
-function checkAggregatePlace(owner: QueryScope, scope: QueryScope, at: number): void {
+function checkAggregatePlace(owner: QueryScope, what: string, at: number | undefined): void {
   if (aggregatePlaces.has(owner.clause)) return
-  const message = `aggregate functions are not allowed in ${clauseWords(owner.clause)}`
-  throw errorAt(scope.context, at, new DbError('grouping_error', message))
+  const message = `${what} are not allowed in ${clauseWords(owner.clause)}`
+  throw errorAt(owner.context, at, new DbError('grouping_error', message))
 }
 
 const windowPlaces = new Set(['select', 'order by', 'distinct on'])
@@ -467,10 +524,18 @@ function windowCall(
   return out
 }
 
+const moveSet = { hint: 'You might be able to move the set-returning function into a LATERAL FROM item.' }
+
 function withSet(what: string): DbError {
-  return new DbError('feature_not_supported', `${what} cannot contain set-returning function calls`, {
-    hint: 'You might be able to move the set-returning function into a LATERAL FROM item.',
-  })
+  return new DbError('feature_not_supported', `${what} cannot contain set-returning function calls`, moveSet)
+}
+
+/** Sets are made before the expression that they stand in, which could not leave them out. */
+export function refuseSets(scope: QueryScope, parts: readonly Expr[], where: string): void {
+  const set = scope.hasSrf ? parts.find((e) => contains(e, 'srf')) : undefined
+  if (set === undefined) return
+  const error = new DbError('feature_not_supported', `set-returning functions are not allowed in ${where}`, moveSet)
+  throw errorAt(scope.context, placeOf(set), error)
 }
 
 export function containsWindow(e: Expr): boolean {

@@ -18,7 +18,7 @@ import {
   repeated,
   sameExpr,
 } from './scope.ts'
-import { positionOf, requireEquality } from './select.ts'
+import { outputExpr, positionOf, requireEquality } from './select.ts'
 
 interface Grouping {
   readonly exprs: Expr[]
@@ -107,17 +107,14 @@ function groupExpr(scope: QueryScope, node: any, targets: readonly Target[]): Ex
   if (fields?.length === 1 && fields[0].String) {
     const name = fields[0].String.sval
     const own = findColumn(scope, name)
-    if (own === undefined || own.up > 0) {
-      const named = visible.find((t) => t.name === name)
-      if (named !== undefined) return checkGroupable(named.expr)
-    }
+    if (own === undefined || own.up > 0) return checkGroupable(outputExpr(scope, node, targets, 'group by', 'GROUP BY'))
   }
   return settleUnknown(scope, bindExpr(scope, node))
 }
 
 function checkGroupable(expr: Expr): Expr {
   const visit = (e: Expr): void => {
-    if (e.kind === 'agg' && e.up === 0)
+    if ((e.kind === 'agg' || e.kind === 'grouping') && e.up === 0)
       throw new DbError('grouping_error', 'aggregate functions are not allowed in GROUP BY')
     if (e.kind === 'window') throw new DbError('windowing_error', 'window functions are not allowed in GROUP BY')
     forEachChild(e, visit)

@@ -7,13 +7,13 @@ import { DbError } from '../../base/index.ts'
 import type { RelationDescriptor } from '../catalog/descriptors.ts'
 import { refuseLocal } from '../local/definition.ts'
 import type { Expr, FromNode, MergeClause, Query } from '../query.ts'
-import { spread } from './column-ref.ts'
 import type { BindContext } from './context.ts'
 import { bindExpr } from './expression.ts'
 import { bindFrom, relationEntry } from './from.ts'
 import { assign, bindAssignments, checkAssignable, insertColumns, targetRelation } from './modify.ts'
 import { type NamespaceItem, QueryScope } from './scope.ts'
 import { bindWhere, emptyQuery } from './select.ts'
+import { spread } from './target.ts'
 import { bindWith } from './with.ts'
 
 export function bindMerge(context: BindContext, parent: QueryScope | undefined, stmt: MergeStmt): Query {
@@ -33,6 +33,10 @@ export function bindMerge(context: BindContext, parent: QueryScope | undefined, 
     })
   refuseLocal(relation, 'MERGE', 'Use INSERT … ON CONFLICT DO NOTHING, then UPDATE.')
   const clauses = ((stmt.mergeWhenClauses ?? []) as any[]).map((c): MergeWhenClause => c.MergeWhenClause)
+  // The grammar is that of a later PostgreSQL.
+  if (stmt.returningClause) throw new DbError('feature_not_supported', 'MERGE with RETURNING is not supported')
+  if (clauses.some((c) => c.matchKind === 'MERGE_WHEN_NOT_MATCHED_BY_SOURCE'))
+    throw new DbError('feature_not_supported', 'WHEN NOT MATCHED BY SOURCE is not supported')
   checkReachable(clauses)
   const { alias: named, inh } = stmt.relation!
   const target = scope.addEntry(relationEntry(relation, named?.aliasname, [], inh !== true))
@@ -137,7 +141,7 @@ function bindInserted(
     const column = named[i]
     if (node.SetToDefault) return
     checkAssignable(column, overriding)
-    if (column.identity === 'a' && overriding === 'user') return
+    if (column.identity !== undefined && overriding === 'user') return
     columns.push(column.number)
     values.push(assign(scope.context, column, bindExpr(scope, node)))
   })

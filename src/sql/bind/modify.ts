@@ -9,7 +9,6 @@ import type { Conflict, Expr, FromNode, Modify, Query, Target } from '../query.t
 import * as oid from '../types/oids.ts'
 import { assignPart, completed, noDefault, partOf } from './assign-part.ts'
 import { tryCoerce } from './coerce.ts'
-import { spread } from './column-ref.ts'
 import { type BindContext, errorAt, placeOf } from './context.ts'
 import { currentOf } from './current-of.ts'
 import { bounded, isBounded } from './effort.ts'
@@ -17,9 +16,9 @@ import { bindExpr, bindOpenRow } from './expression.ts'
 import { bindFrom, lookUpRelation, relationColumns, relationEntry } from './from.ts'
 import { bindMerge } from './merge.ts'
 import { hasInsteadRule, refuseRules, rewrite, rulesFor } from './rewrite.ts'
-import { exprKey, mapVars, QueryScope } from './scope.ts'
+import { conjuncts, exprKey, mapVars, QueryScope } from './scope.ts'
 import { bindAssignedValues, bindSelect, bindWhere, emptyQuery } from './select.ts'
-import { bindTargets, target as makeTarget } from './target.ts'
+import { bindTargets, target as makeTarget, spread } from './target.ts'
 import { formatType } from './type-name.ts'
 import {
   conjunction,
@@ -124,7 +123,7 @@ function openTarget(context: BindContext, view: RelationDescriptor, event: ViewE
       'feature_not_supported',
       `DO ALSO rules of view "${view.name}" need a DO INSTEAD rule beside them`,
     )
-  return openView(catalog, view)
+  return openView(catalog, view, event)
 }
 
 /** The table's column that a column of what is named is. Raises feature_not_supported. */
@@ -162,7 +161,7 @@ export function bindInsert(context: BindContext, parent: QueryScope | undefined,
     const bound =
       source.valuesLists?.length === 1 && plainValues(source)
         ? singleRow(scope, source)
-        : sourceQuery(scope, source, columns, (value, i) =>
+        : sourceQuery(scope, withDefaults(context, source, into, columns), columns, (value, i) =>
             i >= columns.length
               ? value
               : parts[i] === undefined
@@ -194,7 +193,9 @@ export function bindInsert(context: BindContext, parent: QueryScope | undefined,
     checkAssignable(column, overriding)
     if (column.identity !== undefined && overriding === 'user') return
     const before = used.indexOf(column.number)
-    const base = before < 0 ? noValue(column.type) : targets[before].expr
+    if (before >= 0 && parts[i] === undefined)
+      throw new DbError('syntax_error', `multiple assignments to same column "${column.name}"`)
+    const base = before < 0 ? { ...noValue(column.type), typmod: column.typmod } : targets[before].expr
     const steps = parts[i]
     const expr =
       steps === undefined
@@ -208,11 +209,10 @@ export function bindInsert(context: BindContext, parent: QueryScope | undefined,
       targets[i] = { ...targets[i], expr: completed(scope, relation.columns[number - 1], targets[i].expr) }
   })
   // A view's own defaults come before the table's.
-  for (const c of view === undefined ? [] : into.named.columns) {
-    const column = c.default === undefined ? undefined : tableColumn(view!, c)
-    if (column === undefined || used.includes(column.number)) continue
+  for (const [column, value] of view?.defaults ?? []) {
+    if (used.includes(column.number)) continue
     used.push(column.number)
-    targets.push({ expr: assign(context, column, c.default!), name: column.name, junk: false })
+    targets.push({ expr: assign(context, column, value), name: column.name, junk: false })
   }
   showTarget(scope, into)
   const conflict = stmt.onConflictClause ? bindConflict(scope, into, stmt.onConflictClause) : undefined
@@ -306,7 +306,7 @@ function sourceQuery(
 ): Source {
   const query =
     stmt.valuesLists && plainValues(stmt)
-      ? bindAssignedValues(scope, withDefaults(stmt, columns), assigned)
+      ? bindAssignedValues(scope, stmt, assigned)
       : bindSelect(scope.context, scope, stmt, false)
   const [first] = query.entries
   const outputs = query.targets.filter((t) => !t.junk)
@@ -358,15 +358,24 @@ function retype(
 }
 
 /** Replaces DEFAULT in a list of several rows by the column's default expression. */
-function withDefaults(stmt: SelectStmt, columns: readonly Column[]): SelectStmt {
-  const hasDefault = stmt.valuesLists!.some((row: any) => row.List.items.some((n: any) => n.SetToDefault))
-  if (!hasDefault) return stmt
+function withDefaults(context: BindContext, stmt: SelectStmt, into: Written, columns: readonly Column[]): SelectStmt {
+  if (!plainValues(stmt) || !stmt.valuesLists?.some((row: any) => row.List.items.some((n: any) => n.SetToDefault)))
+    return stmt
+  // One too many is refused with the other values.
+  const of = (c: Column | undefined) =>
+    c === undefined ? noValue(oid.textOid) : defaultWritten(context, into, columnWritten(into, c, 'insert'))
   return {
     ...stmt,
-    valuesLists: stmt.valuesLists!.map((row: any) => ({
-      List: { items: row.List.items.map((n: any, i: number) => (n.SetToDefault ? { BoundDefault: columns[i] } : n)) },
-    })) as any,
+    valuesLists: stmt.valuesLists.map((row: any) => ({
+      List: {
+        items: row.List.items.map((n: any, i: number) => (n.SetToDefault ? { Bound: { expr: of(columns[i]) } } : n)),
+      },
+    })),
   }
+}
+
+function defaultWritten(context: BindContext, { view }: Written, column: Column): Expr {
+  return view?.defaults.get(column) ?? defaultOf(context, column)
 }
 
 /** What a column without a value gets. */
@@ -417,6 +426,7 @@ export function assign(context: BindContext, column: Column, value: Expr, at = p
 }
 
 function bindReturning(scope: QueryScope, nodes: any): Target[] | undefined {
+  if (nodes?.options) throw new DbError('feature_not_supported', 'RETURNING WITH is not supported')
   const list = nodes?.exprs
   if (list === undefined || list.length === 0) return undefined
   scope.clause = 'returning'
@@ -456,7 +466,7 @@ function bindConflict(scope: QueryScope, written: Written, clause: OnConflictCla
           ),
           view: { relation: named.oid, read: [] },
         })
-  scope.namespace = [...visible, { entry: shown, byAlias: true, byColumn: false, lateralOnly: false, usable: true }]
+  scope.namespace = [...visible, { entry: shown, byAlias: true, byColumn: true, lateralOnly: false, usable: true }]
   const assigned = bindAssignments(scope, written, clause.targetList as Node[])
   const where = bindWhere(scope, clause.whereClause)
   scope.namespace = visible
@@ -478,26 +488,24 @@ function inferIndexes(
       throw new DbError('wrong_object_type', 'constraint in ON CONFLICT clause has no associated index')
     if (constraint.type === 'x' && action === 'ONCONFLICT_UPDATE')
       throw new DbError('wrong_object_type', 'ON CONFLICT DO UPDATE not supported with exclusion constraints')
+    if (constraint.deferrable && constraint.type !== 'p') throw deferrableArbiter()
     return [constraint.index]
   }
   const wanted = (infer.indexElems ?? []).map((n: any) => {
     const elem = n.IndexElem
+    if (elem.ordering !== 'SORTBY_DEFAULT')
+      throw new DbError('invalid_column_reference', 'ASC/DESC is not allowed in ON CONFLICT clause')
     return elem.name
       ? bindExpr(scope, { ColumnRef: { fields: [{ String: { sval: elem.name } }] } } as Node)
       : bindExpr(scope, elem.expr)
   })
-  const where = infer.whereClause ? bindWhere(scope, infer.whereClause) : undefined
+  const known = new Set(conjuncts(bindWhere(scope, infer.whereClause)).map(exprKey))
   const keys = new Set(wanted.map(exprKey))
   const out = relation.indexes.filter((id) => {
     const index = catalog.relationOf(id).index!
-    if (
-      !(index.unique || index.deferrable) ||
-      (index.predicate !== undefined && (where === undefined || exprKey(onEntry(index.predicate)) !== exprKey(where)))
-    )
+    if (!(index.unique || index.deferrable) || !conjuncts(index.predicate).every((c) => known.has(exprKey(c))))
       return false
-    const own = new Set(
-      index.columns.map((c) => exprKey(c.column > 0 ? columnExpr(relation, c.column) : onEntry(c.expr!))),
-    )
+    const own = new Set(index.columns.map((c) => exprKey(c.column > 0 ? columnExpr(relation, c.column) : c.expr!)))
     return own.size === keys.size && [...own].every((k) => keys.has(k))
   })
   if (out.length === 0)
@@ -505,22 +513,18 @@ function inferIndexes(
       'invalid_column_reference',
       'there is no unique or exclusion constraint matching the ON CONFLICT specification',
     )
-  if (out.some((id) => catalog.relationOf(id).index!.deferrable))
-    throw new DbError(
-      'object_not_in_prerequisite_state',
-      'ON CONFLICT does not support deferrable unique constraints/exclusion constraints as arbiters',
-    )
+  if (out.some((id) => catalog.relationOf(id).index!.deferrable)) throw deferrableArbiter()
   return out
+}
+
+function deferrableArbiter(): DbError {
+  const message = 'ON CONFLICT does not support deferrable unique constraints/exclusion constraints as arbiters'
+  return new DbError('object_not_in_prerequisite_state', message)
 }
 
 function columnExpr(relation: RelationDescriptor, number: number): Expr {
   const c = relation.columns[number - 1]
   return { kind: 'var', up: 0, entry: 0, column: number, type: c.type, typmod: c.typmod }
-}
-
-/** Stored table expressions refer to entry 0, as the target is. */
-function onEntry(expr: Expr): Expr {
-  return mapVars(expr, (v) => v)
 }
 
 // ---- UPDATE and DELETE
@@ -554,7 +558,7 @@ export function bindAssignments(scope: QueryScope, written: Written, nodes: read
       if (res.indirection) throw noDefault(scope, { ResTarget: res } as Node)
       if (column.generated !== undefined) return
       columns.push(column.number)
-      values.push(defaultOf(scope.context, column))
+      values.push(defaultWritten(scope.context, written, column))
       return
     }
     if (res.indirection) {

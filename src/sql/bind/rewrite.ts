@@ -261,7 +261,7 @@ class Row {
       throw new DbError('feature_not_supported', 'RETURNING by way of a rule can read the changed relation only')
     let at = 0
     const columns = this.#relation.columns.map((c) => (c.dropped ? this.#default(c) : given[at++].expr))
-    return substitute(asked, this.#query.modify.target, columns, 0)
+    return substitute(asked, this.#query.modify.target, columns, this.#relation)
   }
 }
 

@@ -73,8 +73,7 @@ export class QueryScope {
   readonly volatileAggregates: Expr[] = []
   hasSrf = false
   hasWindows = false
-  /** Inside an aggregate's or a window function's arguments. */
-  inAggregate = false
+  /** Inside a window's definition. */
   inWindow = false
   windowNames: { name: string | undefined; window: import('../query.ts').Window; refname: string | undefined }[] = []
   groupBy: Expr[] = []
@@ -530,4 +529,10 @@ export function systemColumnName(column: number): string {
   if (column === rowKey) return 'ctid'
   for (const name in systemColumns) if (systemColumns[name].number === column) return name
   return '*'
+}
+
+/** The parts of a condition that must all hold. */
+export function conjuncts(expr: Expr | undefined): Expr[] {
+  if (expr === undefined) return []
+  return expr.kind === 'and' ? expr.args.flatMap(conjuncts) : [expr]
 }

@@ -5,17 +5,16 @@
  */
 import type { LockingClause, Node, SelectStmt, SortBy } from '@pgsql/types'
 import { DbError } from '../../base/index.ts'
-import type { Entry, EntryColumn, Expr, FromNode, Query, RowMark, SetOperation, SortItem, Target } from '../query.ts'
+import type { Entry, EntryColumn, Expr, Query, RowMark, SetOperation, SortItem, Target } from '../query.ts'
 import * as oid from '../types/oids.ts'
 import { coerce, coerceBoolean, coerceInteger, commonType, commonTypmod } from './coerce.ts'
-import { spread } from './column-ref.ts'
 import { type BindContext, errorAt, placeOf, typeOf } from './context.ts'
 import { bounded, isBounded } from './effort.ts'
 import { bindExpr, bindOpenRow, locationOf, settleUnknown } from './expression.ts'
 import { bindFrom } from './from.ts'
 import { bindGroupBy, checkGrouping, resolveGrouping, separateConstantKeys } from './grouping.ts'
-import { QueryScope, raise, repeated, sameExpr } from './scope.ts'
-import { bindTargets } from './target.ts'
+import { QueryScope, raise, repeated, sameExpr, usesLevel } from './scope.ts'
+import { bindTargets, spread } from './target.ts'
 import { formatType } from './type-name.ts'
 import { bindWindow } from './window.ts'
 import { bindWith } from './with.ts'
@@ -95,7 +94,7 @@ function bindPlainSelect(scope: QueryScope, stmt: SelectStmt, settle: boolean): 
   const having = bindCondition(scope, stmt.havingClause, 'having', 'HAVING')
   const orderBy = bindOrderBy(scope, stmt.sortClause, targets)
   const grouping = bindGroupBy(scope, stmt.groupClause, targets, stmt.groupDistinct === true)
-  const distinct = bindDistinctClause(scope, stmt.distinctClause, targets, orderBy, settle)
+  const distinct = bindDistinctClause(scope, stmt.distinctClause, targets, orderBy)
   const limits = bindLimits(scope, stmt)
   const query: Query = {
     ...emptyQuery(),
@@ -111,7 +110,7 @@ function bindPlainSelect(scope: QueryScope, stmt: SelectStmt, settle: boolean): 
     distinct,
     ...limits,
     windows: scope.windowNames.map((w) => w.window),
-    marks: bindLocking(scope, stmt.lockingClause, from),
+    marks: bindLocking(scope, stmt.lockingClause),
     hasAggregates: scope.hasAggregates || having !== undefined,
     hasSrf: scope.hasSrf,
   }
@@ -235,7 +234,6 @@ function bindDistinctClause(
   nodes: readonly Node[] | undefined,
   targets: readonly Target[],
   orderBy: readonly SortItem[],
-  _settle: boolean,
 ): Expr[] | undefined {
   if (nodes === undefined) return undefined
   const on = nodes.filter((n) => Object.keys(n).length > 0)
@@ -250,6 +248,7 @@ function bindDistinctClause(
     return []
   }
   const exprs = on.map((n) => outputExpr(scope, n, targets, 'distinct on', 'SELECT DISTINCT ON'))
+  for (const e of exprs) requireEquality(scope.context, settleUnknown(scope, e).type)
   const rest = exprs.filter((e) => !orderBy.some((o) => sameExpr(o.expr, e)))
   for (let i = 0; i < orderBy.length; i++) {
     const inOn = exprs.some((e) => sameExpr(e, orderBy[i].expr))
@@ -287,24 +286,11 @@ function bindLimits(
   const bind = (node: Node | undefined, clause: 'limit' | 'offset'): Expr | undefined => {
     if (node === undefined || (node as any).A_Const?.isnull) return undefined
     scope.clause = clause
-    // Columns of this level are not visible in LIMIT.
-    const hidden = scope.namespace
-    scope.namespace = []
-    let out: Expr
-    try {
-      out = coerceInteger(scope.context, bindExpr(scope, node), clause.toUpperCase())
-    } catch (error) {
-      if (error instanceof DbError && error.code === 'undefined_column')
-        throw new DbError(
-          'invalid_column_reference',
-          `argument of ${clause.toUpperCase()} must not contain variables`,
-          {
-            position: error.position,
-          },
-        )
-      throw error
+    const out = coerceInteger(scope.context, bindExpr(scope, node), clause.toUpperCase())
+    if (usesLevel(out, 0)) {
+      const message = `argument of ${clause.toUpperCase()} must not contain variables`
+      throw errorAt(scope.context, locationOf(node), new DbError('invalid_column_reference', message))
     }
-    scope.namespace = hidden
     scope.clause = 'select'
     return out
   }
@@ -325,7 +311,7 @@ const strengths: Record<string, number> = {
 const unlockable: Partial<Record<Entry['kind'], string>> = { cte: 'WITH query', transition: 'named tuplestore' }
 const strengthNames = ['FOR KEY SHARE', 'FOR SHARE', 'FOR NO KEY UPDATE', 'FOR UPDATE']
 
-function bindLocking(scope: QueryScope, nodes: readonly Node[] | undefined, _from: readonly FromNode[]): RowMark[] {
+function bindLocking(scope: QueryScope, nodes: readonly Node[] | undefined): RowMark[] {
   return (nodes ?? []).map((n: any): RowMark => {
     const clause = n.LockingClause as LockingClause
     const strength = strengths[clause.strength as string]
@@ -456,6 +442,7 @@ function bindValues(scope: QueryScope, stmt: SelectStmt, settle: boolean, assign
     from: [{ kind: 'entry', entry }],
     targets,
     orderBy,
+    hasSrf: scope.hasSrf,
     ...bindLimits(scope, stmt),
   }
 }
@@ -484,7 +471,7 @@ export function finishSetOperation(scope: QueryScope, top: SetOperation, stmt: S
       junk: false,
     }),
   )
-  if (!top.all) for (const x of columns) if (x.type !== oid.unknownOid) requireEquality(c, x.type)
+  if (!top.all || top.op !== 'union') for (const x of columns) if (x.type !== oid.unknownOid) requireEquality(c, x.type)
   const orderBy = bindSetOrder(scope, stmt, targets)
   return {
     ...emptyQuery(),

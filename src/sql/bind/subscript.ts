@@ -1,11 +1,12 @@
 /**
  * Elements and slices: a[2], a[1:3], document['key'] and pairs['key'], read or assigned to.
  *
- * Not here: fields of rows (expression.ts), what is assigned where (assign-part.ts).
+ * Not here: fields of rows (fields.ts), what is assigned where (assign-part.ts).
  */
 import type { Node } from '@pgsql/types'
 import { DbError } from '../../base/index.ts'
 import type { Expr } from '../query.ts'
+import { requireDimensions } from '../types/array.ts'
 import * as oid from '../types/oids.ts'
 import { baseType, coerce, tryCoerce } from './coerce.ts'
 import { errorAt, placeOf, typeOf } from './context.ts'
@@ -45,6 +46,7 @@ export function subscript(scope: QueryScope, arg: Expr, steps: readonly any[], a
         `cannot subscript type ${formatType(c, arg.type, -1)} because it does not support subscripting`,
       ),
     )
+  requireDimensions(steps.length)
   const slice = steps.some((s) => s.is_slice)
   const index = (n: Node | undefined) =>
     n === undefined ? undefined : coerce(c, bindExpr(scope, n), oid.int4Oid, -1, 'assignment')
@@ -59,8 +61,8 @@ export function subscript(scope: QueryScope, arg: Expr, steps: readonly any[], a
     upper,
     lower,
     assign,
-    type: slice || assign !== undefined ? arg.type : t.element,
-    typmod: slice ? -1 : arg.typmod,
+    type: assign !== undefined ? arg.type : slice ? container : t.element,
+    typmod: c.names.catalog.type(arg.type)?.typmod ?? arg.typmod,
   }
 }
 

@@ -4,9 +4,10 @@ import { DbError } from '../../base/index.ts'
 import type { Expr, Target } from '../query.ts'
 import { variableFields } from './column-ref.ts'
 import { errorAt } from './context.ts'
-import { bindExpr, compositeColumns, settleUnknown } from './expression.ts'
+import { bindExpr, settleUnknown } from './expression.ts'
+import { compositeColumns } from './fields.ts'
 import { columnVar, findAlias, type QueryScope, repeated } from './scope.ts'
-import { formatType } from './type-name.ts'
+import { formatType, nameParts } from './type-name.ts'
 
 /** PostgreSQL's. */
 const maxTargets = 1664
@@ -16,28 +17,30 @@ export function bindTargets(scope: QueryScope, nodes: readonly Node[], settle: b
   for (const node of nodes) {
     const res = (node as any).ResTarget as ResTarget
     const value = res.val as any
-    const fields = value?.ColumnRef?.fields
-    if (fields?.at(-1)?.A_Star !== undefined) {
-      out.push(
-        ...expandStar(
-          scope,
-          fields.slice(0, -1).map((f: any) => f.String.sval),
-          value.ColumnRef.location,
-        ),
-      )
-      continue
-    }
-    if (value?.A_Indirection?.indirection.at(-1).A_Star !== undefined) {
-      out.push(...expandComposite(scope, value.A_Indirection))
+    const all = expanded(scope, value)
+    if (all !== undefined) {
+      out.push(...all)
       continue
     }
     const bound = bindExpr(scope, res.val!)
     const expr = settle ? settleUnknown(scope, bound) : bound
-    out.push(target(scope, expr, res.name ?? figureName(value)))
+    const inner = value.SubLink && expr.kind === 'sublink' && expr.link === 'scalar' ? expr.query.targets[0] : undefined
+    out.push(target(scope, expr, res.name ?? inner?.name ?? figureName(value)))
   }
   if (out.length > maxTargets)
     throw new DbError('too_many_columns', `target lists can have at most ${maxTargets} entries`)
   return out
+}
+
+/** What `t.*` and `(value).*` stand for; undefined for anything else. */
+function expanded(scope: QueryScope, { ColumnRef: column, A_Indirection: part }: any): Target[] | undefined {
+  if (column?.fields.at(-1).A_Star) return expandStar(scope, nameParts(column.fields.slice(0, -1)), column.location)
+  return part?.indirection.at(-1).A_Star ? expandComposite(scope, part) : undefined
+}
+
+/** A list of values with its stars expanded. */
+export function spread(scope: QueryScope, nodes: readonly any[] | undefined): any[] {
+  return (nodes ?? []).flatMap((node) => expanded(scope, node)?.map(({ expr }) => ({ Bound: { expr } })) ?? [node])
 }
 
 export function target(scope: QueryScope, expr: Expr, name: string): Target {

@@ -18,6 +18,7 @@ import {
 import { maxDimensions } from '../types/float-vector.ts'
 import * as oid from '../types/oids.ts'
 import { type BindContext, errorAt, typeOf } from './context.ts'
+import { lookUpRelation } from './from.ts'
 
 export interface ResolvedType {
   readonly type: number
@@ -33,11 +34,12 @@ export function nameParts(names: readonly any[] | undefined): string[] {
   return (names ?? []).map((n) => n.String?.sval ?? '')
 }
 
-/** Raises undefined_object, invalid_parameter_value. `setof` and %TYPE are the caller's business. */
+/** Raises undefined_object, invalid_parameter_value. `setof` is the caller's business. */
 export function resolveTypeName(context: BindContext, name: TypeName): ResolvedType {
   // A definition that was made here says which type it means.
   if (name.typeOid) return { type: name.typeOid, typmod: name.typemod ?? -1 }
   const parts = nameParts(name.names)
+  if (name.pct_type) return columnType(context, parts, name.location)
   let type = findType(context, parts)
   if (type === undefined) {
     throw errorAt(
@@ -54,6 +56,20 @@ export function resolveTypeName(context: BindContext, name: TypeName): ResolvedT
     type = array
   }
   return { type, typmod }
+}
+
+/** table.column%TYPE */
+function columnType(context: BindContext, parts: readonly string[], location: number | undefined): ResolvedType {
+  const [name, relname, schemaname, catalogname] = parts.toReversed()
+  const column = lookUpRelation(context, { relname, schemaname, catalogname, location }).columns.find(
+    (c) => c.name === name,
+  )
+  if (column !== undefined && !column.dropped) return { type: column.type, typmod: -1 }
+  throw errorAt(
+    context,
+    location,
+    new DbError('undefined_column', `column "${name}" of relation "${relname}" does not exist`),
+  )
 }
 
 export function findType(context: BindContext, parts: readonly string[]): number | undefined {

@@ -7,13 +7,13 @@
  * Such a view reads one table, or one such view, row by row. The names that a statement uses are looked up in an entry of
  * the kind that joins have: its columns are expressions over the table, which stays entry 0.
  *
- * Not here: INSTEAD OF triggers (plan/plan-instead.ts).
+ * Not here: INSTEAD OF triggers (plan/plan-instead-of.ts).
  */
 import { DbError } from '../../base/index.ts'
 import type { Catalog } from '../catalog/catalog.ts'
 import type { Column, RelationDescriptor } from '../catalog/descriptors.ts'
 import type { Entry, Expr, FromNode } from '../query.ts'
-import { boolOid, recordOid } from '../types/oids.ts'
+import { boolOid } from '../types/oids.ts'
 import { relationColumns } from './from.ts'
 import { isQuery, raise, repeated } from './scope.ts'
 
@@ -26,7 +26,7 @@ export interface ViewCheck {
 }
 
 export interface OpenedView {
-  /** The table that is written. */
+  /** The table that is written, or a view below whose triggers do it. */
   readonly table: RelationDescriptor
   /** The view reads ONLY the table. */
   readonly only: boolean
@@ -34,6 +34,8 @@ export interface OpenedView {
   readonly nearest: RelationDescriptor
   /** The view's columns over the table. */
   readonly columns: readonly Expr[]
+  /** Those that the view has, or one below it, for columns of the table. */
+  readonly defaults: ReadonlyMap<Column, Expr>
   /** What the view leaves out, and those below it. */
   readonly conditions: readonly Expr[]
   /** As those of `Modify`. */
@@ -85,7 +87,7 @@ export function obstacle(catalog: Catalog, view: RelationDescriptor, event: View
     return 'Views that do not select from a single table or view are not automatically updatable.'
   if (event !== 'delete' && !q.targets.some((t) => !t.junk && t.expr.kind === 'var' && t.expr.column > 0))
     return 'Views that have no updatable columns are not automatically updatable.'
-  return below.relkind === 'v' ? obstacle(catalog, below, event) : undefined
+  return below.relkind === 'v' && !hasInstead(catalog, below, event) ? obstacle(catalog, below, event) : undefined
 }
 
 /** What pg_relation_is_updatable answers: a bit for each command that a relation takes. */
@@ -115,11 +117,11 @@ export function takesValues(
   if ((changesTo(catalog, relation, withTriggers) & both) !== both) return false
   if (relation.relkind === 'r' || (withTriggers && hasInstead(catalog, relation, 'update'))) return true
   if (hasUnconditional(relation, 'update')) return true
-  return tableColumn(openView(catalog, relation), column) !== undefined
+  return tableColumn(openView(catalog, relation, 'update'), column) !== undefined
 }
 
 /** For a view without an obstacle. @param cascaded whether a view above checks for those below it, too. */
-export function openView(catalog: Catalog, view: RelationDescriptor, cascaded = false): OpenedView {
+export function openView(catalog: Catalog, view: RelationDescriptor, event: ViewEvent, cascaded = false): OpenedView {
   const q = view.view!
   const from = q.from[0] as FromNode & { kind: 'entry' }
   const entry = q.entries[from.entry] as Entry & { kind: 'relation' }
@@ -127,23 +129,26 @@ export function openView(catalog: Catalog, view: RelationDescriptor, cascaded = 
   const option = checkOption(view)
   const all = cascaded || option === 'CASCADED'
   const inner: OpenedView =
-    below.relkind === 'v'
-      ? openView(catalog, below, all)
+    below.relkind === 'v' && !hasInstead(catalog, below, event)
+      ? openView(catalog, below, event, all)
       : {
           table: below,
           only: entry.only === true,
           nearest: view,
           columns: tableColumns(below),
+          defaults: new Map(),
           conditions: [],
           barriers: [],
           checks: [],
         }
-  const over = <T>(tree: T): T => substitute(tree, from.entry, inner.columns, 0)
+  const over = <T>(tree: T): T => substitute(tree, from.entry, inner.columns, below)
   const conditions = q.where === undefined ? [] : [over(q.where)]
   const shown = [...inner.conditions, ...conditions]
   const checked = all || option !== 'NONE'
-  return {
+  const defaults = new Map(inner.defaults)
+  const opened: OpenedView = {
     table: inner.table,
+    defaults,
     only: inner.only,
     nearest: inner.nearest,
     columns: q.targets.filter((t) => !t.junk).map((t) => over(t.expr)),
@@ -151,6 +156,11 @@ export function openView(catalog: Catalog, view: RelationDescriptor, cascaded = 
     barriers: isBarrier(view) ? [...inner.barriers, conjunctCount(shown)] : inner.barriers,
     checks: [...inner.checks, ...(checked ? conditions.map((test) => ({ view: view.name, test })) : [])],
   }
+  for (const c of view.columns) {
+    const column = c.default && tableColumn(opened, c)
+    if (column !== undefined) defaults.set(column, c.default!)
+  }
+  return opened
 }
 
 function conjunctCount(parts: readonly Expr[]): number {
@@ -198,19 +208,20 @@ export function conjunction(parts: readonly Expr[]): Expr | undefined {
 }
 
 /** A tree of expressions with an entry's columns replaced by others, sub-queries included. */
-export function substitute<T>(tree: T, entry: number, columns: readonly Expr[], depth: number): T {
+export function substitute<T>(tree: T, entry: number, columns: readonly Expr[], of: RelationDescriptor): T {
   const visit = (node: any, level: number): any => {
     if (node === null || typeof node !== 'object') return node
     if (Array.isArray(node)) return node.map((item) => visit(item, level))
     if (node.kind === 'var' && node.up === level && node.entry === entry) {
       if (node.column > 0) return raise(repeated(columns[node.column - 1]), level)
       if (node.column < 0) return node
-      const items = columns.map((c) => raise(repeated(c), level))
-      return { kind: 'row', items, type: recordOid, typmod: -1 } satisfies Expr
+      const live = of.columns.filter((c) => !c.dropped)
+      const items = live.map((c) => raise(repeated(columns[c.number - 1]), level))
+      return { kind: 'row', items, names: live.map((c) => c.name), type: node.type, typmod: -1 } satisfies Expr
     }
     const out: Record<string, unknown> = {}
     for (const key of Object.keys(node)) out[key] = visit(node[key], isQuery(key, node[key]) ? level + 1 : level)
     return out
   }
-  return visit(tree, depth)
+  return visit(tree, 0)
 }

@@ -4,11 +4,11 @@ import { DbError } from '../../base/index.ts'
 import { inRangeFunction } from '../functions/registry.ts'
 import type { Frame, FrameBound, SortItem, Window } from '../query.ts'
 import * as oid from '../types/oids.ts'
-import { coerce, tryCoerce } from './coerce.ts'
+import { baseType, coerce, tryCoerce } from './coerce.ts'
 import { errorAt, placeOf } from './context.ts'
 import { bindExpr, settleUnknown } from './expression.ts'
 import { exprKey, type QueryScope, usesLevel } from './scope.ts'
-import { bindSortExpr, sortItem } from './select.ts'
+import { bindSortExpr, requireEquality, sortItem } from './select.ts'
 import { formatType } from './type-name.ts'
 
 // FRAMEOPTION_ bits of PostgreSQL's parse nodes.
@@ -54,6 +54,7 @@ export function bindWindow(scope: QueryScope, def: WindowDef, name: string | und
   scope.inWindow = true
   const base = def.refname === undefined ? undefined : referenced(scope, def)
   const partition = (def.partitionClause ?? []).map((n) => settleUnknown(scope, bindSortExpr(scope, n)))
+  for (const { type } of partition) requireEquality(scope.context, type)
   const order = (def.orderClause ?? []).map((n: any) =>
     sortItem(scope, settleUnknown(scope, bindSortExpr(scope, n.SortBy.node)), n.SortBy),
   )
@@ -154,7 +155,7 @@ function bound(
       new DbError('windowing_error', 'RANGE with offset PRECEDING/FOLLOWING requires exactly one ORDER BY column'),
     )
   }
-  const key = orderBy[0].expr.type
+  const key = baseType(c, orderBy[0].expr.type)
   for (const offsetType of offsetTypes(key, raw.type)) {
     const func = inRangeFunction(key, offsetType)
     const offset = func === undefined ? undefined : tryCoerce(c, raw, offsetType, -1, 'implicit')
@@ -192,5 +193,5 @@ function offsetTypes(key: number, given: number): number[] {
     key === oid.timetzOid
   )
     return [oid.intervalOid]
-  return [key]
+  return [key === oid.float4Oid ? oid.float8Oid : key]
 }

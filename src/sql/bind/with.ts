@@ -1,12 +1,14 @@
 /** WITH: common tables, recursive ones included, and data-modifying statements in them. */
 import type { CommonTableExpr, Node, WithClause } from '@pgsql/types'
 import { DbError } from '../../base/index.ts'
-import type { CommonTable, EntryColumn, Query } from '../query.ts'
-import { errorAt } from './context.ts'
+import type { CommonTable, EntryColumn, Query, Target } from '../query.ts'
+import { commonType } from './coerce.ts'
+import { type BindContext, errorAt } from './context.ts'
 import { locationOf } from './expression.ts'
 import { bindModifyNode } from './modify.ts'
 import { QueryScope } from './scope.ts'
 import { addLeaf, bindSelectNode, combine, finishSetOperation, leafColumns, wrapWithTypes } from './select.ts'
+import { formatType } from './type-name.ts'
 import { type Added, addedColumns, bindWalk, checkTerms } from './walk.ts'
 
 export function bindWith(scope: QueryScope, clause: WithClause): void {
@@ -161,7 +163,7 @@ function bindRecursive(
   const visible = second.targets.filter((t) => !t.junk)
   if (visible.length !== types.length)
     throw new DbError('syntax_error', 'each UNION query must have the same number of columns')
-  checkTypes(second, columns, name)
+  checkTypes(outer.context, visible, columns, name)
   if (visible.some((t, i) => t.expr.type !== types[i])) second = wrapWithTypes(outer.context, second, types)
   if (added !== undefined) checkTerms(outer, node, second)
   const right = addLeaf(scope, second)
@@ -190,33 +192,21 @@ function checkOuterJoins(query: Query, node: Query['from'][number], name: string
   checkOuterJoins(query, node.right, name, nullable || node.join === 'left' || node.join === 'full')
 }
 
-function checkTypes(query: Query, columns: readonly EntryColumn[], name: string): void {
-  query.targets
-    .filter((t) => !t.junk)
-    .forEach((t, i) => {
-      const type = t.expr.type
-      if (type === columns[i].type || type === 705) return
-      // A wider type in the recursive term cannot be narrowed silently.
-      const order = [21, 23, 20, 1700, 700, 701]
-      if (order.includes(type) && order.indexOf(type) > order.indexOf(columns[i].type)) {
-        throw new DbError(
-          'datatype_mismatch',
-          `recursive query "${name}" column ${i + 1} has type ${typeLabel(columns[i].type)} in non-recursive term but type ${typeLabel(type)} overall`,
-          {
-            hint: 'Cast the output of the non-recursive term to the correct type.',
-          },
-        )
-      }
-    })
-}
-
-function typeLabel(type: number): string {
-  return (
-    (
-      { 21: 'smallint', 23: 'integer', 20: 'bigint', 1700: 'numeric', 700: 'real', 701: 'double precision' } as Record<
-        number,
-        string
-      >
-    )[type] ?? String(type)
-  )
+/** A wider type in the recursive term cannot be narrowed silently. */
+function checkTypes(
+  context: BindContext,
+  second: readonly Target[],
+  columns: readonly EntryColumn[],
+  name: string,
+): void {
+  columns.forEach(({ type, typmod }, i) => {
+    const { expr } = second[i]
+    const overall = commonType(context, [type, expr.type], 'UNION')!
+    if (overall === type && (typmod < 0 || (expr.type === type && expr.typmod === typmod))) return
+    throw new DbError(
+      'datatype_mismatch',
+      `recursive query "${name}" column ${i + 1} has type ${formatType(context, type, typmod)} in non-recursive term but type ${formatType(context, overall, -1)} overall`,
+      { hint: 'Cast the output of the non-recursive term to the correct type.' },
+    )
+  })
 }

@@ -349,7 +349,7 @@ export interface SqlBody {
 }
 
 /** The arguments that a call gives values for, CALL's OUT ones apart: they are $1, $2, … */
-export function inputsOf({ args }: FunctionDescriptor): FunctionDescriptor['args'] {
+export function inputsOf({ args }: Pick<FunctionDescriptor, 'args'>): FunctionDescriptor['args'] {
   return args.filter((a) => a.mode !== 'o' && a.mode !== 't')
 }
 

@@ -258,3 +258,9 @@ export class Rights {
     return [...letters].some((letter) => held.includes(letter))
   }
 }
+
+/** Whether policies decide what the role sees and writes of the table. */
+export function isSecured({ superuser, role, roles }: Rights, table: RelationDescriptor): boolean {
+  if (table.rowSecurity !== true || superuser || role.bypassRls) return false
+  return table.forceRowSecurity === true || !roles.has(table.owner)
+}

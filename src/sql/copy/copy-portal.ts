@@ -14,6 +14,7 @@ import { insertColumns } from '../bind/modify.ts'
 import type { Catalog } from '../catalog/catalog.ts'
 import type { Column, RelationDescriptor } from '../catalog/descriptors.ts'
 import { leavesOf } from '../catalog/partitions.ts'
+import { isSecured } from '../catalog/privileges.ts'
 import { bindCondition, contextOf, lockTable } from '../ddl/context.ts'
 import { runChecks } from '../execute/checks.ts'
 import { type Eval, Execution, suspended } from '../execute/execution.ts'
@@ -29,7 +30,6 @@ import { compile } from '../plan/compile.ts'
 import { keyCompiler } from '../plan/partition-key.ts'
 import { compileDefault, standaloneWriter } from '../plan/plan-modify.ts'
 import { denied } from '../plan/query-rights.ts'
-import { isSecured } from '../plan/row-security.ts'
 import type { Session } from '../session/session.ts'
 import type { Portal, RowSink } from '../session-api.ts'
 import { bpcharOid, textOid, varcharOid } from '../types/oids.ts'
@@ -82,6 +82,8 @@ class CopyOut implements Portal {
     const query: Node = node.query ?? selectOf(session, node)
     const raw = { node: query, start: 0, length: text.length, startByte: 0 }
     const statement = session.statementCache.prepare(text, raw, [])
+    if (statement.fields === undefined)
+      throw new DbError('feature_not_supported', 'COPY query must have a RETURNING clause')
     this.#inner = session.statementCache.bind(statement, [], false)
     const fields = this.#inner.fields ?? []
     this.#names = fields.map((f) => f.name)
@@ -150,7 +152,7 @@ class CopyOut implements Portal {
   }
 }
 
-/** COPY table (columns) TO as a query. */
+/** COPY table (columns) TO as a query: without the rows of tables that inherit from it, which a dump has by themselves. */
 function selectOf(session: Session, node: any): Node {
   const relation = lookUpRelation(contextOf(session), node.relation)
   if (relation.relkind === 'v')
@@ -158,14 +160,12 @@ function selectOf(session: Session, node: any): Node {
       hint: 'Try the COPY (SELECT ...) TO variant.',
     })
   if (relation.relkind === 'S') throw new DbError('wrong_object_type', `cannot copy from sequence "${relation.name}"`)
-  const columns = insertColumns(contextOf(session), relation, node.attlist)
-  const visible = node.attlist === undefined ? columns.filter((c) => c.generated === undefined) : columns
   return {
     SelectStmt: {
-      targetList: visible.map((c) => ({
+      targetList: columnsOf(session, relation, node).map((c) => ({
         ResTarget: { val: { ColumnRef: { fields: [{ String: { sval: c.name } }] } } },
       })),
-      fromClause: [{ RangeVar: node.relation }],
+      fromClause: [{ RangeVar: { ...node.relation, inh: relation.partitioning !== undefined } }],
       limitOption: 'LIMIT_OPTION_DEFAULT',
       op: 'SETOP_NONE',
     },

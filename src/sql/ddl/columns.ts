@@ -8,6 +8,7 @@ import type { Column, RelationDescriptor, SequenceInfo } from '../catalog/descri
 import type { Node } from '../parse/parser.ts'
 import type { Expr } from '../query.ts'
 import * as oid from '../types/oids.ts'
+import { RangeType } from '../types/range.ts'
 import { plainContext, type Type, type TypeLookup } from '../types/type.ts'
 import { bindOver, contextOf, freeName, refuseSubqueries, requireImmutable, type Session } from './context.ts'
 import { createSequence, sequenceOptions } from './sequences.ts'
@@ -139,14 +140,16 @@ export function stripped<T extends Expr>(session: Session, expr: T): T {
       if (value?.kind !== 'const' || typeof value.text !== 'string' || !isTime(session.types.types, value.type))
         return value
       const type = session.types.types.type(value.type)
-      return { ...value, text: type.format(type.parse(value.text, -1, session.types), plain) }
+      return { ...value, text: type.format(type.parse(value.text, value.typmod, session.types), plain) }
     }),
   )
 }
 
-/** Times and spans of time, and arrays of them. */
+/** Times and spans of time, and arrays and ranges of them. */
 function isTime(types: TypeLookup, oid: number): boolean {
-  const { category, element } = types.type(oid)
+  const type = types.type(oid)
+  if (type instanceof RangeType) return isTime(types, type.subtype.oid)
+  const { category, element } = type
   return /[DT]/.test(category) || (category === 'A' && element !== 0 && isTime(types, element))
 }
 

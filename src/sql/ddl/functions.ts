@@ -1,16 +1,19 @@
 /** CREATE FUNCTION in SQL and PL/pgSQL, CREATE AGGREGATE, CREATE LANGUAGE (a formality), ALTER FUNCTION, DO. */
 import { DbError } from '../../base/index.ts'
-import { coerce } from '../bind/coerce.ts'
+import { candidatesNamed, settlePolymorphic, signature } from '../bind/calls.ts'
+import { baseType, coerce, isPolymorphic } from '../bind/coerce.ts'
+import type { BindContext } from '../bind/context.ts'
 import { bindExpr } from '../bind/expression.ts'
 import { QueryScope } from '../bind/scope.ts'
 import { formatType, nameParts, resolveTypeName } from '../bind/type-name.ts'
-import type { FunctionDescriptor } from '../catalog/descriptors.ts'
+import { type FunctionDescriptor, inputsOf } from '../catalog/descriptors.ts'
 import { factSpaces } from '../catalog/extensions.ts'
 import { pgCatalog } from '../catalog/names.ts'
+import type { FunctionRow } from '../functions/function.ts'
 import { functionsByName } from '../functions/registry.ts'
 import { parse } from '../parse/parser.ts'
 import { parseBlock } from '../plpgsql/parser.ts'
-import { triggerOid } from '../types/oids.ts'
+import { recordOid, triggerOid } from '../types/oids.ts'
 import { stripped } from './columns.ts'
 import { type Command, type CommandTable, contextOf, objectTitle, type Session } from './context.ts'
 import { settingsWith } from './default-settings.ts'
@@ -83,28 +86,11 @@ function* create(session: Session, node: any, text: string): Command {
   const inputs = args.filter((a) => a.mode !== 'o' && a.mode !== 't')
   const inputTypes = inputs.map((a) => a.type)
   for (const type of [result, ...outs.map((a) => a.type)]) requireSettled(session, type, inputTypes)
-  const before = session.catalog.functionsNamed(name).find((f) => {
-    const own = f.args.filter((a) => a.mode !== 'o' && a.mode !== 't')
-    return f.schema === schema && own.length === inputs.length && own.every((a, i) => a.type === inputs[i].type)
-  })
   const prokind = node.is_procedure ? 'p' : 'f'
-  if (before !== undefined && node.replace && before.prokind !== prokind)
-    throw new DbError('wrong_object_type', 'cannot change routine kind', {
-      detail: `"${name}" is a${{ f: ' function', p: ' procedure', a: 'n aggregate function' }[before.prokind]}.`,
-    })
-  const types = String(inputTypes)
-  const isPart = factSpaces(session.catalog, schema).some(
-    (space) => space !== pgCatalog && functionsByName(name, space).some((f) => String(f.args) === types),
-  )
-  if (isPart || (before !== undefined && !node.replace))
-    throw new DbError('duplicate_function', `function "${name}" already exists with same argument types`)
-  if (before !== undefined && before.result !== (isTable && outs.length > 1 ? 2249 : result)) {
-    throw new DbError('invalid_function_definition', 'cannot change return type of existing function', {
-      hint: `Use DROP FUNCTION ${name} first.`,
-    })
-  }
-  if (before !== undefined) requireOwner(session, before.owner, `function ${name}`)
+  const before = replaced(session, { schema, name, prokind, args, result }, node.replace)
   requireUsableTypes(session, languageName, args, result)
+  if (before !== undefined && before.returnsSet !== (node.returnType?.setof === true || isTable))
+    throw new DbError('invalid_function_definition', 'cannot change return type of existing function')
   const oid = before?.oid ?? session.newOid()
   const volatility = options.get('volatility')?.String?.sval
   const descriptor: FunctionDescriptor = {
@@ -117,7 +103,7 @@ function* create(session: Session, node: any, text: string): Command {
     prokind,
     language: languageName,
     args,
-    result: isTable && outs.length > 1 ? 2249 : result,
+    result,
     returnsSet: node.returnType?.setof === true || isTable,
     strict: options.get('strict')?.Boolean?.boolval === true,
     volatility: volatility === 'immutable' ? 'i' : volatility === 'stable' ? 's' : 'v',
@@ -133,6 +119,46 @@ function* create(session: Session, node: any, text: string): Command {
   const sqlBody = node.sql_body && bindBody(session, descriptor, node.sql_body, text)
   session.change('function', oid, { ...descriptor, sqlBody })
   return { tag }
+}
+
+/** The function that a new one takes the place of. Raises duplicate_function, and where its callers would not fit the new one. */
+function replaced(
+  session: Session,
+  f: Pick<FunctionDescriptor, 'schema' | 'name' | 'prokind' | 'args' | 'result'>,
+  replace: boolean | undefined,
+): FunctionDescriptor | undefined {
+  const { schema, name } = f
+  const typesOf = (of: typeof f) => String(inputsOf(of).map((a) => a.type))
+  const before = session.catalog.functionsNamed(name).find((b) => b.schema === schema && typesOf(b) === typesOf(f))
+  const isPart = factSpaces(session.catalog, schema).some(
+    (space) => space !== pgCatalog && functionsByName(name, space).some((b) => String(b.args) === typesOf(f)),
+  )
+  if (isPart || (before !== undefined && !replace))
+    throw new DbError('duplicate_function', `function "${name}" already exists with same argument types`)
+  if (before === undefined) return undefined
+  requireOwner(session, before.owner, `function ${name}`)
+  if (before.prokind !== f.prokind)
+    throw new DbError('wrong_object_type', 'cannot change routine kind', {
+      detail: `"${name}" is a${{ f: ' function', p: ' procedure', a: 'n aggregate function' }[before.prokind]}.`,
+    })
+  const shown = inputsOf(f).map((a) => formatType(contextOf(session), a.type, -1))
+  const word = { f: 'FUNCTION', p: 'PROCEDURE', a: 'AGGREGATE' }[f.prokind]
+  const refused = (what: string, detail?: string) =>
+    new DbError('invalid_function_definition', `cannot ${what}`, {
+      detail,
+      hint: `Use DROP ${word} ${name}(${shown}) first.`,
+    })
+  const rowOf = ({ args }: typeof f) =>
+    String(args.filter((a) => a.mode !== 'i' && a.mode !== 'v').map((a) => [a.name, a.type]))
+  if (before.result !== f.result) throw refused('change return type of existing function')
+  if (f.result === recordOid && rowOf(before) !== rowOf(f))
+    throw refused('change return type of existing function', 'Row type defined by OUT parameters is different.')
+  inputsOf(before).forEach((old, i) => {
+    const now = inputsOf(f)[i]
+    if (old.name !== '' && old.name !== now.name) throw refused(`change name of input parameter "${old.name}"`)
+    if (old.default && !now.default) throw refused('remove parameter defaults from existing function')
+  })
+  return before
 }
 
 /** A function's own settings after the SET and RESET clauses among its options. */
@@ -154,6 +180,11 @@ function checkArguments(args: FunctionDescriptor['args'], isProcedure: boolean):
     const isWritten = a.mode !== 't' && (a.mode !== 'o' || isProcedure)
     if (isWritten && args.slice(0, i).some((b) => b.mode === 'v'))
       throw new DbError('invalid_function_definition', 'VARIADIC parameter must be the last parameter')
+    const isInput = (b: typeof a) => b.mode !== 'o' && b.mode !== 't'
+    if (a.name !== '' && args.slice(0, i).some((b) => b.name === a.name && isInput(b) === isInput(a)))
+      throw new DbError('invalid_function_definition', `parameter name "${a.name}" used more than once`)
+    if (a.default !== undefined && !isInput(a))
+      throw new DbError('invalid_function_definition', 'only input parameters can have default values')
     if (a.default !== undefined) optional = true
     else if (optional && isWritten)
       throw new DbError(
@@ -190,44 +221,37 @@ function* define(session: Session, node: any): Command {
   const options = new Map(
     ((node.definition ?? []) as any[]).map((o) => [String(o.DefElem.defname).toLowerCase(), o.DefElem.arg]),
   )
-  const typeOption = (key: string) =>
-    options.get(key)?.TypeName === undefined ? undefined : resolveTypeName(context, options.get(key).TypeName).type
+  // A name may be written as a text.
+  const nameOption = (key: string) =>
+    options.get(key)?.TypeName ?? { names: [{ String: { sval: optionText(options.get(key)) } }] }
+  const typeOption = (key: string) => (options.has(key) ? resolveTypeName(context, nameOption(key)).type : undefined)
   const state = typeOption('stype')
   if (state === undefined || !options.has('sfunc'))
     throw new DbError('invalid_function_definition', 'aggregate sfunc and stype must be specified')
+  if ((node.args && node.args[1].Integer.ival !== -1) || options.has('finalfunc_extra'))
+    throw new DbError('feature_not_supported', 'ordered-set aggregates and FINALFUNC_EXTRA are not supported')
+  if (options.has('basetype') && optionText(options.get('basetype')).toLowerCase() !== 'any')
+    args.push({ name: '', type: typeOption('basetype')!, mode: 'i' })
   const inputTypes = args.map((a) => a.type)
-  const functionNamed = (key: string, types: readonly number[]): number => {
-    const parts = nameParts(options.get(key).TypeName?.names ?? options.get(key).List?.items)
-    const wanted = parts[parts.length - 1]
-    const user = session.catalog
-      .functionsNamed(wanted)
-      .find((f) => f.args.length === types.length && f.args.every((a, i) => a.type === types[i]))
-    const builtin = functionsByName(wanted).find(
-      (f) => f.args.length === types.length && f.args.every((a, i) => a === types[i]),
-    )
-    const found = user?.oid ?? builtin?.oid
-    if (found === undefined) {
-      const shown = types.map((t) => formatType(context, t, -1)).join(', ')
-      throw new DbError('undefined_function', `function ${parts.join('.')}(${shown}) does not exist`)
-    }
-    return found
-  }
+  const functionNamed = (key: string, types: readonly number[]) =>
+    aggregatePart(context, nameParts(nameOption(key).names), types)
   requireSettled(session, state, inputTypes, 'transition')
   const step = functionNamed('sfunc', [state, ...inputTypes])
-  const final = options.has('finalfunc') ? functionNamed('finalfunc', [state]) : 0
-  const result =
-    final === 0
-      ? state
-      : (session.catalog.function(final)?.result ??
-        functionsByName(nameParts(options.get('finalfunc').TypeName.names).at(-1)!).find((f) => f.oid === final)!
-          .result)
-  const oid = session.newOid()
+  if (step.result !== state)
+    throw new DbError(
+      'datatype_mismatch',
+      `return type of transition function ${step.name} is not ${formatType(context, state, -1)}`,
+    )
+  const final = options.has('finalfunc') ? functionNamed('finalfunc', [state]) : undefined
+  const result = final?.result ?? state
+  const before = replaced(session, { schema, name, prokind: 'a', args, result }, node.replace)
+  const oid = before?.oid ?? session.newOid()
   session.change('function', oid, {
     kind: 'function',
     oid,
     name,
-    owner: session.role,
-    acl: initialAcl(session, schema, 'function'),
+    owner: before?.owner ?? session.role,
+    acl: before === undefined ? initialAcl(session, schema, 'function') : before.acl,
     schema,
     prokind: 'a',
     language: 'internal',
@@ -240,20 +264,33 @@ function* define(session: Session, node: any): Command {
     securityDefiner: false,
     parallel: 'unsafe',
     aggregate: {
-      step,
+      step: step.oid,
       state,
-      final,
+      final: final?.oid ?? 0,
       initial: options.has('initcond') ? optionText(options.get('initcond')) : undefined,
     },
   })
   return { tag: 'CREATE AGGREGATE' }
 }
 
-function* language(session: Session, node: any): Command {
+/** A function that takes the types as they are: nothing is converted between an aggregate's steps. */
+function aggregatePart(context: BindContext, parts: readonly string[], types: readonly number[]): FunctionRow {
+  const plain = candidatesNamed(context, parts).filter(
+    (f) => f.kind === 'f' && !f.returnsSet && f.args.length === types.length,
+  )
+  const exact = plain.find((f) => f.args.every((a, i) => a === types[i] || a === baseType(context, types[i])))
+  if (exact !== undefined) return exact
+  for (const f of plain) {
+    const settled = types.some(isPolymorphic) ? undefined : settlePolymorphic(context, f.args, types, f.result)
+    if (settled?.args.every((a, i) => a === types[i])) return { ...f, result: settled.result }
+  }
+  throw new DbError('undefined_function', `function ${signature(context, parts, types)} does not exist`)
+}
+
+function* language(_session: Session, node: any): Command {
   if (node.plname !== 'plpgsql')
     throw new DbError('feature_not_supported', `language "${node.plname}" is not available`)
   if (!node.replace) throw new DbError('duplicate_object', 'language "plpgsql" already exists')
-  void session
   return { tag: 'CREATE LANGUAGE' }
 }
 

@@ -96,7 +96,7 @@ export function deparse(d: Deparser, e: Expr, implicit = false): string {
     case 'array':
       return `ARRAY[${list(d, e.items)}]${e.items.length === 0 ? `::${typeName(d, e.type, -1)}` : ''}`
     case 'row':
-      return `ROW(${list(d, e.items)})${e.type !== oid.recordOid ? `::${typeName(d, e.type, -1)}` : ''}`
+      return `ROW(${e.items.map((item) => valueText(d, item)).join(', ')})${e.type !== oid.recordOid ? `::${typeName(d, e.type, -1)}` : ''}`
     case 'rowcompare':
       return `(ROW(${list(d, e.left)}) ${e.test} ROW(${list(d, e.right)}))`
     case 'subscript':
@@ -114,7 +114,7 @@ export function deparse(d: Deparser, e: Expr, implicit = false): string {
     case 'anyall':
       return around(
         d,
-        `${nested(d, e.left, e, true)} ${operatorName(d, e.operator)} ${e.any ? 'ANY' : 'ALL'} (${nested(d, e.right, e, true)})`,
+        `${nested(d, e.left, e, true)} ${operatorName(d, e.operator)} ${e.any ? 'ANY' : 'ALL'} (${arrayText(d, e)})`,
       )
     case 'sublink':
       return sublink(d, e)
@@ -127,7 +127,7 @@ export function deparse(d: Deparser, e: Expr, implicit = false): string {
     case 'sqlvalue':
       return `${e.name.toUpperCase()}${e.typmod >= 0 ? `(${e.typmod})` : ''}`
     case 'srf':
-      return `${functionName(d, e.func)}(${list(d, e.args)})`
+      return plain(d, e)
     case 'current':
       return `CURRENT OF ${quoteIdentifier(e.cursor)}`
     case 'nextval':
@@ -161,6 +161,18 @@ function bracketed(d: Deparser, e: Expr): string {
 
 export function list(d: Deparser, items: readonly Expr[]): string {
   return items.map((e) => deparse(d, e, true)).join(', ')
+}
+
+/** A whole row alone would be read as all its columns; its type keeps it one. */
+export function valueText(d: Deparser, e: Expr, implicit = true): string {
+  const text = deparse(d, e, implicit)
+  return e.kind === 'var' && e.column === 0 ? `${text}::${typeName(d, e.type, -1)}` : text
+}
+
+/** The array of ANY and ALL: a sub-query alone would stand for its rows. */
+function arrayText(d: Deparser, e: Expr & { kind: 'anyall' }): string {
+  const text = nested(d, e.right, e, true)
+  return e.right.kind === 'sublink' && e.right.link === 'scalar' ? `${text}::${typeName(d, e.right.type, -1)}` : text
 }
 
 export function typeName(d: Deparser, type: number, typmod: number): string {
@@ -230,9 +242,9 @@ function call(d: Deparser, e: Expr & { kind: 'func' }, implicit: boolean): strin
   return plain(d, e)
 }
 
-function plain(d: Deparser, e: Expr & { kind: 'func' }): string {
+function plain(d: Deparser, e: Expr & { kind: 'func' | 'srf' }): string {
   const args = e.args.map((a) => deparse(d, a, true))
-  if (e.variadic === true && args.length > 0) args[args.length - 1] = `VARIADIC ${args[args.length - 1]}`
+  if (e.variadic !== undefined && args.length > 0) args[args.length - 1] = `VARIADIC ${args[args.length - 1]}`
   return `${functionName(d, e.func)}(${args.join(', ')})`
 }
 
@@ -282,7 +294,7 @@ export function functionName(d: { readonly context: Pick<BindContext, 'names' | 
   const { names } = d.context
   const schema = schemaOfFunction(names.catalog, func)
   const name = quoteIdentifier(row.name)
-  if (schema === pgCatalog || effectivePath(names).includes(schema)) return name
+  if (schema === pgCatalog || (schema !== names.temporarySchema && effectivePath(names).includes(schema))) return name
   return `${quoteIdentifier(schemaName(names, schema))}.${name}`
 }
 

@@ -12,7 +12,7 @@
  *
  * Data-modifying statements are written likewise, for functions whose bodies are SQL. Not here: expressions (expression.ts).
  */
-import { rowCtid, systemColumnName } from '../bind/scope.ts'
+import { conjuncts, forEachChild, rowCtid, systemColumnName } from '../bind/scope.ts'
 import { quoteIdentifier } from '../bind/type-name.ts'
 import type { Rule } from '../catalog/descriptors.ts'
 import { relationVisible, schemaName } from '../catalog/names.ts'
@@ -22,6 +22,7 @@ import type {
   Conflict,
   Entry,
   Expr,
+  FromFunction,
   FromNode,
   MergeClause,
   Modify,
@@ -37,6 +38,7 @@ import {
   sortText,
   type TextContext,
   typeName,
+  valueText,
   windowText,
 } from './expression.ts'
 
@@ -81,7 +83,7 @@ export function ruleText(context: TextContext, { query, instead }: Rule, pretty:
 function uniqueAliases({ names }: TextContext, query: Query, outer: readonly Level[]): string[] {
   const taken = new Set(outer.flatMap((l) => l.aliases))
   return query.entries.map((e) => {
-    if (e.alias === '' || (e.kind === 'join' && !e.explicitAlias)) return ''
+    if (e.alias === '' || e.kind === 'join') return ''
     const table = e.kind === 'relation' && !e.explicitAlias ? names.catalog.relation(e.relation) : undefined
     const own = table?.name ?? e.alias
     let name = own
@@ -129,7 +131,7 @@ class QueryWriter {
     const owner = levels[v.up]
     const entry = owner?.query.entries[v.entry]
     if (entry === undefined) return '?'
-    if (entry.kind === 'join' && !entry.explicitAlias && v.column > 0) {
+    if (entry.kind === 'join' && v.column > 0) {
       const inner = entry.vars[v.column - 1]
       return deparse({ ...this.#d, column: (x) => this.#column(levels, { ...x, up: x.up + v.up }) }, inner)
     }
@@ -140,7 +142,7 @@ class QueryWriter {
     return `${alias}${quoteIdentifier(this.#columnName(entry, v.column))}`
   }
 
-  /** A table's column by its present name: what the query was bound with may have been renamed since. */
+  /** A table's column by its present name: what the query was bound with may have been renamed since. Namesakes are numbered. */
   #columnName(entry: Entry, column: number): string {
     if (entry.kind === 'relation' && (entry.columnAliases?.length ?? 0) < column) {
       const relation =
@@ -148,7 +150,9 @@ class QueryWriter {
       const present = relation?.columns[column - 1]
       if (present !== undefined && !present.dropped) return present.name
     }
-    return entry.columns[column - 1].name
+    const { name } = entry.columns[column - 1]
+    const same = entry.columns.slice(0, column - 1).filter((c) => c.name === name).length
+    return same === 0 ? name : `${name}_${same}`
   }
 
   write(): string {
@@ -264,7 +268,7 @@ class QueryWriter {
   /** @param values undefined: the column's default */
   #insertedValues(values: readonly (Expr | undefined)[], plus: number): string {
     if (values.length === 0) return ' DEFAULT VALUES'
-    const texts = values.map((e) => (e === undefined ? 'DEFAULT' : this.#valueText(e, false)))
+    const texts = values.map((e) => (e === undefined ? 'DEFAULT' : valueText(this.#d, e, false)))
     return this.#line(` VALUES (${texts.join(', ')})`, plus)
   }
 
@@ -320,7 +324,7 @@ class QueryWriter {
     let out = ''
     targets.forEach((t, i) => {
       const shown = t.expr.kind === 'func' && t.expr.func === rowCtid ? t.expr.args[0] : t.expr
-      const text = this.#valueText(shown)
+      const text = valueText(this.#d, shown)
       const name = this.#style.names?.[i] ?? t.name
       const own = shown.kind === 'var' ? this.#ownName(shown) : this.#style.unnamed ? '?column?' : undefined
       const target = own === name ? text : `${text} AS ${quoteIdentifier(name)}`
@@ -330,12 +334,6 @@ class QueryWriter {
       out += target
     })
     return out
-  }
-
-  /** A whole row alone would be read as all its columns; its type keeps it one. */
-  #valueText(e: Expr, implicit = true): string {
-    const text = deparse(this.#d, e, implicit)
-    return e.kind === 'var' && e.column === 0 ? `${text}::${typeName(this.#d, e.type, -1)}` : text
   }
 
   #ownName(v: Expr & { kind: 'var' }): string | undefined {
@@ -357,44 +355,45 @@ class QueryWriter {
 
   #fromItem(node: FromNode): string {
     if (node.kind === 'entry') return this.#entry(this.#query.entries[node.entry], this.#levels[0].aliases[node.entry])
-    const join = this.#query.entries[node.entry]
-    const bare = this.#style.pretty && !join.explicitAlias
     const word = { inner: ' JOIN ', left: ' LEFT JOIN ', right: ' RIGHT JOIN ', full: ' FULL JOIN ' }[node.join]
     const cross = node.join === 'inner' && node.on === undefined && node.using === undefined
-    const wrapRight =
-      this.#style.pretty && node.right.kind === 'join' && !this.#query.entries[node.right.entry].explicitAlias
+    const wrapRight = this.#style.pretty && node.right.kind === 'join'
     const right = this.#fromItem(node.right)
     let out = `${this.#fromItem(node.left)}${this.#line(cross ? ' CROSS JOIN ' : word, 4)}${wrapRight ? `(${right})` : right}`
-    if (node.using !== undefined && node.using.length > 0)
+    if (node.using?.every((name, i) => this.#allNamed(conjuncts(node.on)[i], name)))
       out += ` USING (${node.using.map(quoteIdentifier).join(', ')})`
     else if (node.on !== undefined)
       out += this.#style.pretty ? ` ON ${deparse(this.#d, node.on)}` : ` ON (${deparse(this.#d, node.on)})`
     else if (!cross) out += ' ON TRUE'
-    if (!bare) out = `(${out})`
-    if (!join.explicitAlias) return out
-    const aliases = join.columnAliases === undefined ? '' : `(${join.columnAliases.map(quoteIdentifier).join(', ')})`
-    return `${out} ${quoteIdentifier(join.alias)}${aliases}`
+    // A join's alias is left out: it would hide the tables, by which its columns are written.
+    return this.#style.pretty ? out : `(${out})`
+  }
+
+  /** Whether all columns of the expression have the name, as USING needs. */
+  #allNamed(e: Expr, name: string): boolean {
+    let all = e.kind !== 'var' || this.#columnName(this.#query.entries[e.entry], e.column) === name
+    forEachChild(e, (child) => {
+      all &&= this.#allNamed(child, name)
+    })
+    return all
   }
 
   #entry(entry: Entry, unique: string): string {
     const alias = quoteIdentifier(unique)
-    const aliases =
-      entry.columnAliases === undefined
-        ? ''
-        : `(${entry.columns
-            .filter((c) => !c.dropped)
-            .map((c) => quoteIdentifier(c.name))
-            .join(', ')})`
+    const table = entry.kind === 'relation' ? this.#context.names.catalog.relation(entry.relation) : undefined
+    const live = entry.columns.flatMap((c, i) => (c.dropped || c.hidden || table?.columns[i].dropped ? [] : [i + 1]))
+    const columns = `(${live.map((n) => quoteIdentifier(this.#columnName(entry, n))).join(', ')})`
+    const apart = new Set(live.map((n) => entry.columns[n - 1].name)).size === live.length
+    const aliases = entry.columnAliases === undefined && apart ? '' : columns
     switch (entry.kind) {
       case 'relation': {
         const name = `${entry.only ? 'ONLY ' : ''}${this.#relation(entry.relation)}`
-        const own =
-          this.#context.names.catalog.relation(entry.relation)?.name ?? systemRelation(entry.relation)?.descriptor.name
-        const table = own === unique && aliases === '' ? name : `${name} ${alias}${aliases}`
-        if (entry.sample === undefined) return table
+        const own = table?.name ?? systemRelation(entry.relation)?.descriptor.name
+        const named = own === unique && aliases === '' ? name : `${name} ${alias}${aliases}`
+        if (entry.sample === undefined) return named
         const { method, percent, seed } = entry.sample
         const again = seed ? ` REPEATABLE (${deparse(this.#d, seed)})` : ''
-        return `${table} TABLESAMPLE ${method} (${deparse(this.#d, percent)})${again}`
+        return `${named} TABLESAMPLE ${method} (${deparse(this.#d, percent)})${again}`
       }
       case 'subquery': {
         const inner = queryText(this.#context, entry.query, {
@@ -405,9 +404,9 @@ class QueryWriter {
         return `${entry.lateral ? 'LATERAL ' : ''}(${inner}) ${alias}${aliases}`
       }
       case 'function':
-        return this.#functionEntry(entry, alias)
+        return this.#functionEntry(entry, alias, columns)
       case 'values':
-        return `(${this.#values(entry)}) ${alias}(${entry.columns.map((c) => quoteIdentifier(c.name)).join(', ')})`
+        return `(${this.#values(entry)}) ${alias}${columns}`
       case 'cte':
         return unique === entry.name && aliases === ''
           ? quoteIdentifier(entry.name)
@@ -417,15 +416,27 @@ class QueryWriter {
     }
   }
 
-  #functionEntry(entry: Entry & { kind: 'function' }, alias: string): string {
-    const calls = entry.functions.map((f) => deparse(this.#d, f.call, true))
-    const text = calls.length === 1 ? calls[0] : `ROWS FROM(${calls.join(', ')})`
-    const [first] = entry.functions
-    const record = entry.functions.length === 1 && first.composite && first.call.type === 2249
-    const columns = record
-      ? `(${entry.columns.map((c) => `${quoteIdentifier(c.name)} ${typeName(this.#d, c.type, c.typmod)}`).join(', ')})`
-      : `(${entry.columns.map((c) => quoteIdentifier(c.name)).join(', ')})`
-    return `${this.#needsLateral(entry) ? 'LATERAL ' : ''}${text}${entry.ordinality ? ' WITH ORDINALITY' : ''} ${alias}${columns}`
+  #functionEntry(entry: Entry & { kind: 'function' }, alias: string, columns: string): string {
+    const { functions, ordinality } = entry
+    const [first] = functions
+    const lateral = this.#needsLateral(entry) ? 'LATERAL ' : ''
+    const defined = (f: FromFunction) =>
+      `(${f.columns.map((c) => `${quoteIdentifier(c.name)} ${typeName(this.#d, c.type, c.typmod)}`).join(', ')})`
+    if (functions.length === 1 && first.defined && !ordinality && entry.columnAliases === undefined)
+      return `${lateral}${this.#call(first)} ${alias}${defined(first)}`
+    const calls = functions.map((f) => (f.defined ? `${this.#call(f)} AS ${defined(f)}` : this.#call(f)))
+    const text = calls.length === 1 && !first.defined ? calls[0] : `ROWS FROM(${calls.join(', ')})`
+    return `${lateral}${text}${ordinality ? ' WITH ORDINALITY' : ''} ${alias}${columns}`
+  }
+
+  /** FROM takes what looks like a call. */
+  #call({ call }: FromFunction): string {
+    const text = deparse(this.#d, call, true)
+    const isCall =
+      call.kind === 'func'
+        ? call.operator === undefined && call.form !== 'cast'
+        : ['srf', 'coalesce', 'minmax', 'nullif', 'sqlvalue'].includes(call.kind)
+    return isCall ? text : `CAST(${text} AS ${typeName(this.#d, call.type, call.typmod)})`
   }
 
   /** Whether a function reads its neighbours in FROM. */
@@ -456,7 +467,7 @@ class QueryWriter {
   }
 
   #values(entry: Entry & { kind: 'values' }): string {
-    return ` VALUES ${entry.rows.map((row) => `(${row.map((e) => deparse(this.#d, e)).join(',')})`).join(', ')}`
+    return ` VALUES ${entry.rows.map((row) => `(${row.map((e) => valueText(this.#d, e, false)).join(',')})`).join(', ')}`
   }
 
   #setOperation(op: SetOperation | { kind: 'query'; entry: number }, indent: number, unnamed: boolean): string {
@@ -497,7 +508,7 @@ class QueryWriter {
     if (q.offset !== undefined) out += this.#line(` OFFSET ${deparse(this.#d, q.offset)}`, 0)
     if (q.limit !== undefined) {
       out += q.withTies
-        ? this.#line(` FETCH FIRST ${deparse(this.#d, q.limit)} ROWS WITH TIES`, 0)
+        ? this.#line(` FETCH FIRST (${deparse(this.#d, q.limit)}) ROWS WITH TIES`, 0)
         : this.#line(` LIMIT ${deparse(this.#d, q.limit)}`, 0)
     }
     for (const m of q.marks) {

@@ -16,6 +16,8 @@ export class HashJoin extends Join {
   readonly condition: Condition | undefined
   readonly keyText: string
   readonly typeOfRegister: (register: number) => Type | undefined
+  /** Left rows keep their order only as long as nothing goes to disk. */
+  spills: boolean
   /** How often the rows have been divided already. */
   readonly level: number
   #needed: ReadonlySet<number> = new Set()
@@ -50,6 +52,7 @@ export class HashJoin extends Join {
     this.condition = condition
     this.keyText = keyText
     this.typeOfRegister = typeOfRegister
+    this.spills = keys.length > 0
     this.level = level
     this.#leftKey = keys.map((k) => k.left)
     this.#rightKey = keys.map((k) => k.right)
@@ -67,7 +70,7 @@ export class HashJoin extends Join {
     this.#held = false
     this.#tail = -1
     // Without keys all rows are equal: nothing would divide them.
-    this.#limit = this.keys.length === 0 ? Number.POSITIVE_INFINITY : x.session.workMemory
+    this.#limit = this.spills ? x.session.workMemory : Number.POSITIVE_INFINITY
     this.right.open(x)
   }
   /** Right rows that match nothing are part of the result. */

@@ -5,7 +5,7 @@
  * Not here: statistics (aggregates-statistics.ts), ordered sets (aggregates-ordered.ts), JSON (aggregates-json.ts).
  */
 import { DbError } from '../../base/index.ts'
-import { arrayOf, maxDimensions, SqlArray } from '../types/array.ts'
+import { arrayOf, requireDimensions, SqlArray } from '../types/array.ts'
 import { addIntervals, type Interval, negateInterval } from '../types/interval.ts'
 import { add, divide, fromInteger, Numeric, numericOf } from '../types/numeric.ts'
 import { builtinType } from '../types/registry.ts'
@@ -347,10 +347,7 @@ const arrayOfArrays: AggregateCode<{ arrays: SqlArray[] }> = {
   step(state, value: SqlArray | null) {
     if (value === null) throw new DbError('null_value_not_allowed', 'cannot accumulate null arrays')
     if (value.dimensions.length === 0) throw new DbError('array_subscript_error', 'cannot accumulate empty arrays')
-    if (value.dimensions.length >= maxDimensions) {
-      const message = `number of array dimensions (${value.dimensions.length + 1}) exceeds the maximum allowed (${maxDimensions})`
-      throw new DbError('program_limit_exceeded', message)
-    }
+    requireDimensions(value.dimensions.length + 1)
     const first = state.arrays[0]
     if (first !== undefined && String(first.dimensions) !== String(value.dimensions)) {
       throw new DbError('array_subscript_error', 'cannot accumulate arrays of different dimensionality')

@@ -5,7 +5,7 @@
  * (comparisons.ts).
  */
 import { DbError } from '../../base/index.ts'
-import { arrayOf, maxArrayItems, maxDimensions, SqlArray } from '../types/array.ts'
+import { arrayOf, filledItems, maxArrayItems, requireDimensions, SqlArray, tooLarge } from '../types/array.ts'
 import { textOid } from '../types/oids.ts'
 import type { Type, TypeContext, Value } from '../types/type.ts'
 import type { CallSite, FunctionCode, FunctionMaker } from './function.ts'
@@ -14,13 +14,6 @@ import { int4Range } from './integer.ts'
 /** The type of the items of the array argument at `position`. */
 function elementType(site: CallSite, context: TypeContext, position: number): Type {
   return context.types.type(context.types.type(site.argTypes[position]).element)
-}
-
-/** JavaScript keeps longer new arrays as dictionaries, which take minutes to fill. */
-const mostFilled = 33554431
-
-function tooLarge(most: number): DbError {
-  return new DbError('program_limit_exceeded', `array size exceeds the maximum allowed (${most})`)
 }
 
 function append(array: SqlArray | null, item: Value, element: number): SqlArray {
@@ -153,10 +146,7 @@ function fill(value: Value, sizes: SqlArray | null, bounds: SqlArray | null | un
   }
   if (sizes.items.includes(null) || bounds?.items.includes(null))
     throw new DbError('null_value_not_allowed', 'dimension values cannot be null')
-  if (sizes.items.length > maxDimensions) {
-    const message = `number of array dimensions (${sizes.items.length}) exceeds the maximum allowed (${maxDimensions})`
-    throw new DbError('program_limit_exceeded', message)
-  }
+  requireDimensions(sizes.items.length)
   if (bounds !== undefined && bounds.items.length !== sizes.items.length) {
     throw new DbError('array_subscript_error', 'wrong number of array subscripts', {
       detail: 'Low bound array has different size than dimensions array.',
@@ -166,9 +156,8 @@ function fill(value: Value, sizes: SqlArray | null, bounds: SqlArray | null | un
   const count = dimensions.reduce((product, size) => product * size, dimensions.length === 0 ? 0 : 1)
   if (count === 0) return arrayOf(element, [])
   if (count < 0 || count > maxArrayItems) throw tooLarge(maxArrayItems)
-  if (count > mostFilled) throw tooLarge(mostFilled)
   const lower = bounds === undefined ? dimensions.map(() => 1) : (bounds.items as number[])
-  return new SqlArray(element, dimensions, lower, Array(count).fill(value))
+  return new SqlArray(element, dimensions, lower, filledItems(count, value))
 }
 
 function trimEnd(array: SqlArray, count: number): SqlArray {

@@ -5,6 +5,9 @@
  * catalog or the session (currval, pg_get_viewdef, current_user, …) the session layer adds with `registerCode`.
  * Not here: the catalogs' rows (catalog-rows.ts), the functions themselves (builtin-code.ts names their files).
  */
+
+import { ByteWriter } from '../../encoding/index.ts'
+import { byteaOid } from '../types/oids.ts'
 import type { TypeContext } from '../types/type.ts'
 import { aggregateKey } from './aggregates.ts'
 import { builtinAggregates, builtinCode, builtinMakers, builtinSetMakers, builtinWindows } from './builtin-code.ts'
@@ -30,9 +33,23 @@ export function registerSetCode(source: string, maker: FunctionMaker): void {
   setMakers.set(source, maker)
 }
 
+/** int8send, uuid_send and their like give the binary form that the protocol has. */
+const send: FunctionMaker = ({ argTypes }, { types }) => {
+  const type = types.type(argTypes[0])
+  return (value) => {
+    const out = new ByteWriter(16)
+    type.encode(value, out)
+    return out.copy()
+  }
+}
+
+function makerOf({ source, result }: FunctionRow): FunctionMaker | undefined {
+  return makers.get(source) ?? (result === byteaOid && source.endsWith('send') ? send : undefined)
+}
+
 /** The code for one call site, or undefined when the function is not implemented. */
 export function codeOf(row: FunctionRow, site: CallSite, context: TypeContext): FunctionCode | undefined {
-  const maker = makers.get(row.source)
+  const maker = makerOf(row)
   return maker === undefined ? plain.get(row.source) : maker(site, context)
 }
 
@@ -55,5 +72,5 @@ export function isImplemented(row: FunctionRow): boolean {
   if (row.kind === 'a') return aggregateOf(row) !== undefined
   if (row.kind === 'w') return windowOf(row) !== undefined
   if (row.returnsSet) return setMakers.has(row.source)
-  return makers.has(row.source) || plain.has(row.source)
+  return makerOf(row) !== undefined || plain.has(row.source)
 }

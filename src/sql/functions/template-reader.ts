@@ -301,15 +301,17 @@ export class TemplateReader {
 
   #fraction(node: PatternNode): void {
     const width = node.pattern === 'FF' ? node.digits : widths[node.pattern]!
-    const match = /^\d+/.exec(this.rest.slice(0, width))
+    // FF4 reads up to six digits, and rounds them.
+    const match = /^\d+/.exec(this.rest.slice(0, node.pattern === 'FF' ? 6 : width))
     if (match === null)
       throw invalidFormat(
         `invalid value "${this.rest.slice(0, width)}" for "${node.written}"`,
         'Value must be an integer.',
       )
     this.#at += match[0].length
+    const unit = 10 ** (6 - width)
     const before = this.fields.get('micros') ?? 0
-    this.fields.set('micros', before + Math.round(Number(`0.${match[0]}`) * 1e6))
+    this.fields.set('micros', before + Math.round(Number(match[0].padEnd(6, '0')) / unit) * unit)
   }
 
   #word(words: readonly string[], node: PatternNode): number {

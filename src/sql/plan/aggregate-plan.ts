@@ -68,7 +68,8 @@ export function planAggregation(scope: PlanScope, rowsIn: Operator, rows: number
   const gathering = simple && combinable && few && input instanceof SeqScan ? input : undefined
   const gathers = gathering?.options.remote?.gather({ keys: query.groupBy, calls: found.aggregates }) === true
   scope.substitutions = new Map()
-  const program = simple ? aggregateProgram(scope, input, keys, found.aggregates, calls) : undefined
+  const program =
+    simple && groupings.length === 0 ? aggregateProgram(scope, input, keys, found.aggregates, calls) : undefined
   query.groupBy.forEach((e, i) => {
     scope.substitute(e, keys[i].output)
   })
@@ -203,7 +204,7 @@ export function planCall(scope: PlanScope, a: Aggregate, waiting: Computation[])
   const { context } = scope.builder
   const row = functionRow(context, a.func)!
   const user = context.names.catalog.function(a.func)
-  const code = user === undefined ? aggregateOf(row) : userAggregate(scope, user)
+  const code = user === undefined ? aggregateOf(row) : userAggregate(scope, user, a)
   if (code === undefined) throw new DbError('feature_not_supported', `aggregate function ${row.name} is not supported`)
   const uses = new Set<number>()
   const evaluate = (e: Expr, filter?: Eval): Eval => {

@@ -1,15 +1,16 @@
 /** Closures for arrays, rows, fields and subscripts. */
 import { DbError } from '../../base/index.ts'
+import { baseType } from '../bind/coerce.ts'
 import type { Eval } from '../execute/execution.ts'
 import { concatenated } from '../functions/hstore.ts'
 import { setJsonbPath } from '../functions/registry.ts'
 import type { Expr } from '../query.ts'
-import { arrayOf, SqlArray } from '../types/array.ts'
+import { arrayOf, filledItems, requireDimensions, SqlArray } from '../types/array.ts'
 import { Hstore } from '../types/hstore.ts'
 import { JsonObject } from '../types/jsonb.ts'
-import { hstoreOid } from '../types/oids.ts'
-import { SqlRecord } from '../types/record.ts'
-import type { Type, Value } from '../types/type.ts'
+import { hstoreOid, jsonbOid } from '../types/oids.ts'
+import { type CompositeType, SqlRecord } from '../types/record.ts'
+import type { Type, TypeContext, Value } from '../types/type.ts'
 import { type Build, type Node, typeOf } from './compile.ts'
 import type { PlanScope } from './scope.ts'
 
@@ -27,24 +28,16 @@ export function compileArray(_scope: PlanScope, expr: Expr & { kind: 'array' }, 
 
 /** Arrays as the rows of one with a dimension more. */
 export function stack(element: number, values: readonly Value[]): Value {
-  const parts = values.map((v) => {
-    if (v === null)
-      throw new DbError(
-        'array_subscript_error',
-        'multidimensional arrays must have array expressions with matching dimensions',
-      )
-    return v as SqlArray
-  })
-  if (parts.length === 0 || parts.every((p) => p.items.length === 0)) return arrayOf(element, [])
-  const first = parts[0]
-  for (const p of parts) {
-    if (p.dimensions.length !== first.dimensions.length || p.dimensions.some((d, i) => d !== first.dimensions[i])) {
-      throw new DbError(
-        'array_subscript_error',
-        'multidimensional arrays must have array expressions with matching dimensions',
-      )
-    }
-  }
+  const parts = values as readonly SqlArray[]
+  if (parts.every((p) => p === null || p.items.length === 0)) return arrayOf(element, [])
+  const [first] = parts
+  const same = (a: readonly number[], b: readonly number[]) => a.length === b.length && a.every((n, i) => n === b[i])
+  if (!parts.every((p) => p !== null && same(p.dimensions, first.dimensions) && same(p.lowerBounds, first.lowerBounds)))
+    throw new DbError(
+      'array_subscript_error',
+      'multidimensional arrays must have array expressions with matching dimensions',
+    )
+  requireDimensions(first.dimensions.length + 1)
   const dimensions = [parts.length, ...first.dimensions]
   return new SqlArray(
     element,
@@ -68,6 +61,21 @@ export function compileRow(scope: PlanScope, expr: Expr & { kind: 'row' }, sub: 
   }
 }
 
+/** A record whose fields are known only now as a row of the type. Those of other types go by way of their text. */
+export function recordAs(to: CompositeType, { types, values }: SqlRecord, context: TypeContext): SqlRecord {
+  if (values.length !== to.fields.length)
+    throw new DbError('cannot_coerce', `cannot cast type record to ${to.name}`, {
+      detail: `Input has too ${values.length < to.fields.length ? 'few' : 'many'} columns.`,
+    })
+  return to.row(
+    to.fields.map(({ type, typmod }, i) =>
+      values[i] === null || (types[i].oid === type.oid && typmod < 0)
+        ? values[i]
+        : type.parse(types[i].format(values[i], context), typmod, context),
+    ),
+  )
+}
+
 export function compileField(_scope: PlanScope, expr: Expr & { kind: 'field' }, sub: Build): Node {
   if (expr.arg.kind === 'row') return sub(expr.arg.items[expr.field])
   const a = sub(expr.arg).eval
@@ -84,9 +92,10 @@ export function compileSubscript(scope: PlanScope, expr: Expr & { kind: 'subscri
   const arg = sub(expr.arg).eval
   const upper = expr.upper.map((e) => (e === undefined || e === null ? undefined : sub(e).eval))
   const lower = expr.lower.map((e) => (e === undefined || e === null ? undefined : sub(e).eval))
-  if (expr.arg.type === 3802) return jsonbSubscript(expr, arg, upper as Eval[], sub)
-  if (expr.arg.type === hstoreOid) return hstoreSubscript(expr, arg, upper[0]!, sub)
-  const element = typeOf(scope, expr.arg.type).element
+  const container = baseType(scope.builder.context, expr.arg.type)
+  if (container === jsonbOid) return jsonbSubscript(expr, arg, upper as Eval[], sub)
+  if (container === hstoreOid) return hstoreSubscript(expr, arg, upper[0]!, sub)
+  const element = typeOf(scope, container).element
   if (expr.assign !== undefined) {
     const value = sub(expr.assign).eval
     if (expr.slice) {
@@ -192,8 +201,6 @@ function slice(v: SqlArray, lower: readonly (number | undefined)[], upper: reado
   )
 }
 
-const maxItems = 134_217_727
-
 /** An array with one element changed; it grows to hold it. */
 export function setElement(element: number, v: SqlArray | null, at: readonly Value[], value: Value): Value {
   if (at.includes(null)) throw new DbError('null_value_not_allowed', 'array subscript in assignment must not be null')
@@ -218,9 +225,7 @@ export function setElement(element: number, v: SqlArray | null, at: readonly Val
   }
   const low = Math.min(v.lowerBounds[0], at[0])
   const high = Math.max(v.lowerBounds[0] + v.dimensions[0] - 1, at[0])
-  if (high - low + 1 > maxItems)
-    throw new DbError('program_limit_exceeded', `array size exceeds the maximum allowed (${maxItems})`)
-  const items: Value[] = new Array(high - low + 1).fill(null)
+  const items = filledItems(high - low + 1, null)
   v.items.forEach((item, i) => {
     items[v.lowerBounds[0] - low + i] = item
   })
@@ -262,9 +267,7 @@ function setSlice(
   const low = grows ? [Math.min(lowest[0], from[0])] : lowest
   const dimensions = low.map((l, d) => Math.max(highest[d], to[d]) - l + 1)
   const size = dimensions.reduce((n, d) => n * d, 1)
-  if (size > maxItems)
-    throw new DbError('program_limit_exceeded', `array size exceeds the maximum allowed (${maxItems})`)
-  const items: Value[] = new Array(size).fill(null)
+  const items = filledItems(size, null)
   whole.items.forEach((item, i) => {
     items[(grows ? lowest[0] - low[0] : 0) + i] = item
   })
@@ -331,7 +334,7 @@ function hstoreSubscript(expr: Expr & { kind: 'subscript' }, arg: Eval, key: Eva
 function member(v: Value, key: string | number): Value {
   if (v instanceof JsonObject) return v.get(String(key)) ?? null
   if (!Array.isArray(v)) return null
+  if (typeof key === 'string' && !/^\s*[-+]?\d+$/.test(key)) return null
   const i = Number(key)
-  if (!Number.isInteger(i)) return null
   return v[i < 0 ? v.length + i : i] ?? null
 }

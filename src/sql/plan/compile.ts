@@ -21,10 +21,12 @@ import { checkedInput } from '../execute/user-calls.ts'
 import type { CallSite, FunctionCode } from '../functions/function.ts'
 import { castBetween, codeOf, operatorByOid, slowCode } from '../functions/registry.ts'
 import type { Case, Const, CurrentRow, Expr, Func } from '../query.ts'
+import { isRelativeTime } from '../types/datetime-types.ts'
+import { recordOid } from '../types/oids.ts'
 import { CompositeType } from '../types/record.ts'
 import type { Type, Value } from '../types/type.ts'
 import { callNode, checkingDomains, compileChain, routineCall } from './compile-call.ts'
-import { compileArray, compileField, compileRow, compileSubscript } from './compile-composite.ts'
+import { compileArray, compileField, compileRow, compileSubscript, recordAs } from './compile-composite.ts'
 import { isFixed, isImmutable, withCaseValue } from './folding.ts'
 import { compileRoutine } from './routine.ts'
 import { type PlanScope, rowPresence } from './scope.ts'
@@ -54,7 +56,7 @@ class Collector {
   once(node: Node): Node {
     if (node.constant !== undefined) return node
     this.journal ??= new Journal()
-    return { ...node, eval: this.journal.part(node.eval) }
+    return { ...node, eval: this.journal.part(node.eval), once: true }
   }
 }
 
@@ -92,6 +94,8 @@ export interface Node {
   readonly parameter?: boolean
   /** Always NULL, but something is computed for what it may raise. */
   readonly missing?: boolean
+  /** A part of the journal: it needs an execution. */
+  readonly once?: boolean
 }
 
 export type Build = (expr: Expr) => Node
@@ -117,7 +121,12 @@ function build(scope: PlanScope, expr: Expr, c: Collector): Node {
     parts.push(part)
     return part
   })
-  if (node.constant !== undefined || parts.some((p) => p.constant === undefined) || !isImmutable(scope, expr))
+  if (
+    node.constant !== undefined ||
+    node.once ||
+    parts.some((p) => p.constant === undefined) ||
+    !isImmutable(scope, expr)
+  )
     return node
   // All it is made of is known: so is the result, unless it raises, which is left to the time it runs.
   try {
@@ -249,8 +258,6 @@ function buildKind(scope: PlanScope, expr: Expr, c: Collector, sub: Build): Node
     case 'relabel':
       return buildRelabel(scope, expr, sub)
     case 'viatext':
-      // Domains within a user's type are checked as it is read.
-      if (scope.builder.context.names.catalog.type(expr.type) !== undefined) c.suspends = true
       return buildViaText(scope, expr, c, sub)
     case 'arraycoerce':
       return buildArrayCoerce(scope, expr, c, sub)
@@ -310,8 +317,7 @@ export function constantValue(scope: PlanScope, expr: Const): Value {
     if (error instanceof DbError) throw errorAt(scope.builder.context, expr.at, error)
     throw error
   }
-  // Words like 'today' mean another value another time; other dates depend on settings at most.
-  if (type.category === 'D' && /now|today|tomorrow|yesterday/i.test(expr.text)) scope.builder.reuse = 'never'
+  if (isRelativeTime(type, expr.text)) scope.builder.reuse = 'never'
   else if (type.name.startsWith('reg')) sameCatalog(scope)
   else if (keep && type.category !== 'D' && type.category !== 'T') parsed.set(expr, { value, type })
   return value
@@ -520,6 +526,7 @@ function buildRelabel(scope: PlanScope, expr: Expr & { kind: 'relabel' }, sub: B
   const arg = sub(expr.arg)
   const to = typeOf(scope, expr.type)
   const from = typeOf(scope, expr.arg.type)
+  if (from.oid === recordOid && to instanceof CompositeType) return mapped(arg, (v, x) => recordAs(to, v, x.types))
   const retag = retagger(to, from)
   if (expr.coerce === undefined || expr.typmod < 0) return retag === undefined ? arg : mapped(arg, retag)
   const { typmod } = expr

@@ -6,7 +6,15 @@
 import { DbError } from '../../base/index.ts'
 import { functionRow } from '../bind/calls.ts'
 import { spend } from '../bind/effort.ts'
-import { forEachChild, forEachQueryExpr, forEachSubquery, mapVars, queryUsesLevel, rowKey } from '../bind/scope.ts'
+import {
+  conjuncts,
+  forEachChild,
+  forEachQueryExpr,
+  forEachSubquery,
+  mapVars,
+  queryUsesLevel,
+  rowKey,
+} from '../bind/scope.ts'
 import { isBarrier } from '../bind/view-target.ts'
 import type { RelationDescriptor } from '../catalog/descriptors.ts'
 import type { Rights } from '../catalog/privileges.ts'
@@ -46,7 +54,7 @@ import { membersOf } from './members.ts'
 import { planQuery } from './plan-query.ts'
 import { ownerRights } from './query-rights.ts'
 import { commonSize, type QuerySize, querySize } from './query-size.ts'
-import { type Condition, condition, conjuncts, queryRels, Rel, relsOf, setRel, subset } from './rel.ts'
+import { type Condition, condition, queryRels, Rel, relsOf, setRel, subset } from './rel.ts'
 import { setRoutine } from './routine.ts'
 import { withLocks } from './row-locks.ts'
 import { rowConditions, viewReader } from './row-security.ts'

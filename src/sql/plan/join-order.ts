@@ -472,7 +472,7 @@ export function hashJoin(
   keys: readonly EquiKey[],
   rest: readonly Condition[],
   builder: PlanBuilder,
-): Operator {
+): HashJoin {
   const leftBelow: Computation[] = []
   const rightBelow: Computation[] = []
   const joinKeys = keys.map((k) => {

@@ -1,4 +1,6 @@
 /** Writing to a view whose INSTEAD OF triggers do it: the rows that they are called for. */
+
+import { DbError } from '../../base/index.ts'
 import { defaultOf } from '../bind/modify.ts'
 import type { RelationDescriptor } from '../catalog/descriptors.ts'
 import type { Eval } from '../execute/execution.ts'
@@ -13,6 +15,11 @@ import type { PlanScope } from './scope.ts'
 
 export function planInsteadOf(scope: PlanScope, modify: Modify, view: RelationDescriptor): Planned {
   const event = scope.query.command as 'insert' | 'update' | 'delete'
+  if (modify.checks !== undefined)
+    throw new DbError(
+      'feature_not_supported',
+      'WITH CHECK OPTION above a view with INSTEAD OF triggers is not supported',
+    )
   const from = planFrom(scope)
   const uses = new Set<number>()
   const on = (e: Expr): Eval => {

@@ -7,7 +7,7 @@
  */
 
 import { bounded, isBounded, spend } from '../bind/effort.ts'
-import { exprKey, forEachChild } from '../bind/scope.ts'
+import { conjuncts, exprKey, forEachChild } from '../bind/scope.ts'
 import type { Rights } from '../catalog/privileges.ts'
 import { Unique } from '../execute/aggregate.ts'
 import { type Computation, Limit, LimitWithTies, Project, ProjectSet, type SetComputation } from '../execute/basic.ts'
@@ -31,7 +31,7 @@ import { filtered, groupedInto, limited, severalEach } from './plan-estimates.ts
 import { planModify } from './plan-modify.ts'
 import { planRewritten } from './plan-rewritten.ts'
 import { problemPath } from './problem-path.ts'
-import { type Condition, conjuncts } from './rel.ts'
+import type { Condition } from './rel.ts'
 import { planRowLocks } from './row-locks.ts'
 import { type PlanBuilder, PlanScope } from './scope.ts'
 import { planSetOperation } from './set-operation-plan.ts'
@@ -96,18 +96,22 @@ function planSelect(scope: PlanScope): Planned {
     sorted = false
   }
   if (query.windows.length > 0) {
-    operator = planWindows(scope, operator)
+    const keys = query.windows.flatMap((w) => [...w.partitionBy, ...w.orderBy.map((o) => o.expr)])
+    operator = planWindows(scope, query.hasSrf ? planSets(scope, operator, keys) : operator)
     sorted = false
   }
   const marked = query.marks.length > 0
   const keys = query.orderBy
-  if (query.hasSrf)
-    operator = planSets(
-      scope,
-      operator,
-      [...query.targets, ...query.orderBy].map(({ expr }) => expr),
-    )
-  if (query.distinct !== undefined) return finishDistinct(scope, operator, from.rows)
+  const sortedBy = [...keys.map((o) => o.expr), ...(query.distinct ?? [])]
+  const outputs = query.targets.map((t) => t.expr)
+  // As in PostgreSQL, DISTINCT ON with ORDER BY chooses among the rows before their sets, unless it goes by those.
+  const setsLast = query.hasSrf && keys.length > 0 && Boolean(query.distinct?.length) && !contains(scope, sortedBy)
+  if (setsLast) {
+    operator = distinctOn(scope, operator)
+    sorted = true
+  }
+  if (query.hasSrf) operator = planSets(scope, operator, [...outputs, ...sortedBy])
+  if (query.distinct !== undefined && !setsLast) return finishDistinct(scope, operator, from.rows)
   let limited = false
   if (keys.length > 0 && !sorted) {
     const done = planSort(scope, operator, keys, marked ? undefined : limitOf(scope))
@@ -321,8 +325,8 @@ function finishDistinct(scope: PlanScope, input: Operator, rows: number): Planne
   const outputs = visible.map(({ expr }) =>
     (keys.has(exprKey(expr)) ? computeOnce : registerOf)(scope, expr, computations),
   )
+  const projected = computations.length === 0 ? input : new Project(input, computations)
   if (on.length === 0) {
-    const projected = computations.length === 0 ? input : new Project(input, computations)
     let operator = distinctRows(
       scope.builder,
       projected,
@@ -341,24 +345,26 @@ function finishDistinct(scope: PlanScope, input: Operator, rows: number): Planne
     if (query.limit !== undefined || query.offset !== undefined) operator = planLimit(scope, operator, query.orderBy)
     return { operator, outputs, rows }
   }
-  // DISTINCT ON: sorted by its expressions first, the first row of each run stays.
+  let operator = distinctOn(scope, projected)
+  if (query.limit !== undefined || query.offset !== undefined) operator = planLimit(scope, operator, query.orderBy)
+  return { operator, outputs, rows }
+}
+
+/** Sorted by its expressions first, the first row of each run stays. */
+function distinctOn(scope: PlanScope, input: Operator): Operator {
+  const { query } = scope
+  const on = query.distinct!
   const missing = on.filter((e) => !query.orderBy.some((o) => exprKey(o.expr) === exprKey(e)))
   const order = [...query.orderBy, ...missing.map((expr): SortItem => ({ expr, descending: false, nullsFirst: false }))]
   const leading = query.orderBy.filter((o) => on.some((e) => exprKey(e) === exprKey(o.expr)))
   const rest = order.filter((o) => !leading.includes(o))
-  const sorted = planSort(
-    scope,
-    computations.length === 0 ? input : new Project(input, computations),
-    [...leading, ...rest],
-    undefined,
-  )
+  const sorted = planSort(scope, input, [...leading, ...rest], undefined)
   const columns = on
     .map((e) => ({ register: compile(scope, e).register ?? -1, type: typeOf(scope, e.type) }))
     .filter((c) => c.register >= 0)
-  let operator: Operator = new Unique(sorted, columns)
+  const operator = new Unique(sorted, columns)
   operator.estimate = groupedInto(() => [valueCount(scope, on)])
-  if (query.limit !== undefined || query.offset !== undefined) operator = planLimit(scope, operator, query.orderBy)
-  return { operator, outputs, rows }
+  return operator
 }
 
 // ---- set operations

@@ -27,7 +27,8 @@ export function problemPath(problem: Problem, asked: readonly Condition[], avail
   const joined = problem.items.length === 0 ? undefined : joinAll(problem.items, [...early, ...asked], available)
   let { rows, cost, startup, ordered } = joined ?? { rows: 1, cost: 0, startup: 0, ordered: true }
   const ways = (problem.semi ?? []).map((s) => {
-    const way = s.plan(rows)
+    const way = s.plan(rows, ordered)
+    ordered = way.ordered
     rows = way.rows
     cost += way.cost
     startup += way.startup

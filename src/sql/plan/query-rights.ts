@@ -13,7 +13,7 @@
 import { DbError } from '../../base/index.ts'
 import { spend } from '../bind/effort.ts'
 import { forEachChild, forEachQueryExpr, rowCtid, rowKey } from '../bind/scope.ts'
-import { openView } from '../bind/view-target.ts'
+import { openView, type ViewEvent } from '../bind/view-target.ts'
 import type { Catalog } from '../catalog/catalog.ts'
 import type { FunctionDescriptor, RelationDescriptor } from '../catalog/descriptors.ts'
 import { Rights } from '../catalog/privileges.ts'
@@ -169,7 +169,7 @@ class Check {
   /** What a statement writes by way of a view, by the columns that the view has. */
   #askView({ modify, command }: Query, { relation: oid, read }: WrittenView, rights: Rights): void {
     const relation = rights.catalog.relationOf(oid)
-    const { columns } = openView(rights.catalog, relation)
+    const { columns } = openView(rights.catalog, relation, command as ViewEvent)
     const { letters, inserted, updated } = writtenBy(modify!, command)
     const shown = (numbers: readonly number[]) =>
       numbers.map((n) => columns.findIndex((e) => e.kind === 'var' && e.column === n) + 1)

@@ -4,10 +4,12 @@
  *
  * Not here: the share of rows that a condition keeps (estimate.ts).
  */
+
+import { conjuncts } from '../bind/scope.ts'
 import type { Entry, FromNode, Query } from '../query.ts'
 import { relationRows, rowsAsked, selectivity, valueCount } from './estimate.ts'
 import { functionRows } from './from-problem.ts'
-import { condition, conjuncts } from './rel.ts'
+import { condition } from './rel.ts'
 import { PlanScope } from './scope.ts'
 
 export interface QuerySize {

@@ -112,12 +112,6 @@ export function condition(scope: PlanScope, expr: Expr): Condition {
   return { scope, expr, rels: relsOf(scope, expr), hasSublink: containsSublink(expr), volatile: scope.isVolatile(expr) }
 }
 
-/** The parts of a condition that must all hold. */
-export function conjuncts(expr: Expr | undefined): Expr[] {
-  if (expr === undefined) return []
-  return expr.kind === 'and' ? expr.args.flatMap(conjuncts) : [expr]
-}
-
 export function subset(a: ReadonlySet<Rel>, b: ReadonlySet<Rel>): boolean {
   for (const r of a) if (!b.has(r)) return false
   return true

@@ -7,7 +7,7 @@
 import { DbError, END, ROW, type Step, unreachable, WAIT, YIELD } from '../../base/index.ts'
 import { rowExclusive } from '../../transaction/index.ts'
 import { functionRow, settlePolymorphic } from '../bind/calls.ts'
-import { canCoerce, coerce, isPolymorphic } from '../bind/coerce.ts'
+import { baseType, canCoerce, coerce, isPolymorphic } from '../bind/coerce.ts'
 import { type BindContext, ParameterTypes } from '../bind/context.ts'
 import { bounded } from '../bind/effort.ts'
 import { bindModifyNode } from '../bind/modify.ts'
@@ -23,7 +23,7 @@ import { termsOf } from '../execute/session.ts'
 import { complete } from '../execute/user-calls.ts'
 import type { AggregateCode, FunctionCode } from '../functions/function.ts'
 import { type Node, parse } from '../parse/parser.ts'
-import type { EntryColumn, Query, Target } from '../query.ts'
+import type { Aggregate, EntryColumn, Query, Target, WindowCall } from '../query.ts'
 import { lockList, type Plan } from '../session/plan.ts'
 import { recordOid, unknownOid, voidOid } from '../types/oids.ts'
 import { SqlRecord } from '../types/record.ts'
@@ -172,7 +172,7 @@ function planStatement(
     results !== undefined &&
     visible.length === 1 &&
     visible[0].expr.type === f.result &&
-    context.types.types.type(f.result).kind === 'c'
+    context.types.types.type(baseType(context, f.result)).kind === 'c'
   if (results !== undefined && !isVoid && !isOpen && !givesRow) query = returning(context, f, query, results)
   try {
     if (!context.names.rights.superuser) bounded(context, () => checkRights(context.names.rights, query))
@@ -474,22 +474,24 @@ function setCode(scope: PlanScope, f: FunctionDescriptor, columns: readonly Outp
 }
 
 /** CREATE AGGREGATE: a state function folded over the rows. */
-export function userAggregate(scope: PlanScope, f: FunctionDescriptor): AggregateCode {
+export function userAggregate(scope: PlanScope, f: FunctionDescriptor, call: Aggregate | WindowCall): AggregateCode {
   const a = f.aggregate
   if (a === undefined) return unreachable(f as never, 'an aggregate has its parts')
   requireExecute(scope.builder.context.names.rights, f)
   const { types } = scope.builder.context
-  const argTypes = f.args.map((p) => p.type)
+  const argTypes = call.args.map((e) => e.type)
+  const declared = f.args.map((p) => p.type)
+  const stateType = settlePolymorphic(scope.builder.context, declared, argTypes, a.state)!.result
   const part = (func: number, given: readonly number[], result: number) => {
     const code = callable(scope, func, given, result)
     return (...args: Value[]) => code(...args, types, scope.builder.running)
   }
-  const step = part(a.step, [a.state, ...argTypes], a.state)
-  const final = a.final === 0 ? undefined : part(a.final, [a.state], f.result)
+  const step = part(a.step, [stateType, ...argTypes], stateType)
+  const final = a.final === 0 ? undefined : part(a.final, [stateType], call.type)
   const [strictStep, strictFinal] = [a.step, a.final].map(
     (part) => functionRow(scope.builder.context, part)?.strict ?? false,
   )
-  const initial = a.initial === undefined ? null : types.types.type(a.state).parse(a.initial, -1, types)
+  const initial = a.initial === undefined ? null : types.types.type(stateType).parse(a.initial, -1, types)
   return {
     strict: strictStep,
     suspends: true,

@@ -11,9 +11,9 @@
  */
 import { DbError } from '../../base/index.ts'
 import { forEachChild, forEachQueryExpr, forEachSubquery } from '../bind/scope.ts'
-import { openView, substitute } from '../bind/view-target.ts'
+import { openView, substitute, type ViewEvent } from '../bind/view-target.ts'
 import type { Policy, RelationDescriptor } from '../catalog/descriptors.ts'
-import { Rights } from '../catalog/privileges.ts'
+import { isSecured, Rights } from '../catalog/privileges.ts'
 import type { RowRule } from '../execute/modify.ts'
 import type { Expr, Query } from '../query.ts'
 import { boolOid } from '../types/oids.ts'
@@ -22,12 +22,6 @@ import { checkRights } from './query-rights.ts'
 import type { PlanScope } from './scope.ts'
 
 type Command = 'r' | 'a' | 'w' | 'd'
-
-/** Whether policies decide what the role sees and writes of the table. */
-export function isSecured({ superuser, role, roles }: Rights, table: RelationDescriptor): boolean {
-  if (table.rowSecurity !== true || superuser || role.bypassRls) return false
-  return table.forceRowSecurity === true || !roles.has(table.owner)
-}
 
 /** Whose rights count for what a view reads. */
 export function viewReader(scope: PlanScope, view: RelationDescriptor | undefined): Rights {
@@ -82,7 +76,7 @@ function over(table: RelationDescriptor, entry: number, test: Expr): Expr {
   const columns = table.columns.map(
     (c): Expr => ({ kind: 'var', up: 0, entry, column: c.number, type: c.type, typmod: c.typmod }),
   )
-  return substitute(test, 0, columns, 0)
+  return substitute(test, 0, columns, table)
 }
 
 /** Checks that the role may read what the tests read, and that they do not end up at the table again. */
@@ -136,7 +130,10 @@ function writer(scope: PlanScope): Rights {
   const { catalog } = scope.builder.context.names
   for (const e of scope.query.entries)
     if (e.kind === 'join' && e.view !== undefined)
-      return viewReader(scope, openView(catalog, catalog.relationOf(e.view.relation)).nearest)
+      return viewReader(
+        scope,
+        openView(catalog, catalog.relationOf(e.view.relation), scope.query.command as ViewEvent).nearest,
+      )
   return scope.reader
 }
 

@@ -3,7 +3,7 @@
  * relations are joined among themselves; conditions that mention outer columns become the join's. Sub-queries within it are
  * joined to its relations first.
  */
-import { raise, usesLevel } from '../bind/scope.ts'
+import { conjuncts, raise, usesLevel } from '../bind/scope.ts'
 import { Filter } from '../execute/basic.ts'
 import type { Operator } from '../execute/execution.ts'
 import type { Expr, Query, SubLink } from '../query.ts'
@@ -12,22 +12,12 @@ import { acts } from './effects.ts'
 import { columnOf, distinctCount } from './estimate.ts'
 import { addFrom, emptyProblem } from './from-problem.ts'
 import { hashJoin, joinAll, kept, nestedLoop } from './join-order.ts'
-import {
-  type Condition,
-  condition,
-  conjuncts,
-  containsSublink,
-  type EquiKey,
-  equiKey,
-  type Rel,
-  relsOf,
-  subset,
-} from './rel.ts'
+import { type Condition, condition, containsSublink, type EquiKey, equiKey, type Rel, relsOf, subset } from './rel.ts'
 import { PlanScope, refersOut } from './scope.ts'
 
 export interface SemiJoin {
-  /** How to join so many rows. */
-  plan(leftRows: number): SemiWay
+  /** How to join so many rows. @param ordered they have an order that is worth keeping */
+  plan(leftRows: number, ordered: boolean): SemiWay
 }
 
 interface SemiWay {
@@ -35,8 +25,12 @@ interface SemiWay {
   /** Beside those of the left rows. */
   readonly startup: number
   readonly cost: number
+  readonly ordered: boolean
   build(left: Operator): Operator
 }
+
+/** About what a row takes in a hash table. */
+const hashedBytes = 100
 
 /** The left rows joined. */
 export function joinedBy(way: SemiWay, left: Operator): Operator {
@@ -89,9 +83,9 @@ function make(scope: PlanScope, link: SubLink, type: 'semi' | 'anti'): SemiJoin 
   // Asked for several numbers of rows, and sub-queries within it for more: it is prepared once.
   let prepared: SemiJoin | undefined
   return {
-    plan: (leftRows) => {
+    plan: (leftRows, ordered) => {
       prepared ??= prepare(scope, link, query, type)
-      return prepared.plan(leftRows)
+      return prepared.plan(leftRows, ordered)
     },
   }
 }
@@ -134,26 +128,28 @@ function prepare(scope: PlanScope, link: SubLink, query: Query, type: 'semi' | '
     ? narrowed(inner, within, joinAll(problem.items, own, new Set()))
     : undefined
   const share = matchedShare(type, keys, alone?.rows)
-  const plan = (leftRows: number): SemiWay => {
+  const plan = (leftRows: number, ordered: boolean): SemiWay => {
     const rows = leftRows * share
     const hashCost =
       alone === undefined || keys.length === 0
         ? Number.POSITIVE_INFINITY
         : builder.penalty('hashjoin') + alone.cost + alone.rows * rowCost * 1.8 + leftRows * rowCost
     const loopCost = builder.penalty('nestloop') + leftRows * (parameterized.cost + rowCost)
-    if (alone !== undefined && hashCost <= loopCost)
-      return {
-        rows,
-        startup: alone.cost,
-        cost: hashCost,
-        build: (left) => hashJoin(type, left, built(alone), keys, rest, builder),
+    if (alone !== undefined && hashCost <= loopCost) {
+      const inMemory = ordered && alone.rows * hashedBytes <= builder.workMemory
+      const build = (left: Operator) => {
+        const join = hashJoin(type, left, built(alone), keys, rest, builder)
+        join.spills &&= !inMemory
+        return join
       }
+      return { rows, ordered: inMemory, startup: alone.cost, cost: hashCost, build }
+    }
     if (alone !== undefined && joining.length === 0) {
       const build = (left: Operator) => nestedLoop(type, left, () => kept(built(alone), builder), [], undefined)
-      return { rows, startup: alone.startup, cost: alone.cost + leftRows * rowCost, build }
+      return { rows, ordered, startup: alone.startup, cost: alone.cost + leftRows * rowCost, build }
     }
     const build = (left: Operator) => nestedLoop(type, left, () => built(parameterized), [], builder)
-    return { rows, startup: parameterized.startup, cost: loopCost, build }
+    return { rows, ordered, startup: parameterized.startup, cost: loopCost, build }
   }
   return { plan }
 }
@@ -182,7 +178,7 @@ function narrowed(
   const late: Condition[] = []
   const ways: SemiWay[] = []
   for (const { expr, join } of nested) {
-    const way = join?.plan(rows)
+    const way = join?.plan(rows, false)
     if (way === undefined) late.push(condition(inner, expr))
     else {
       ways.push(way)

@@ -207,6 +207,8 @@ function array(scope: PlanScope, expr: SubLink, plan: SubPlan, output: number): 
         return true
       },
     )
+    if (nested && plan.partial.includes(null))
+      throw new DbError('null_value_not_allowed', 'cannot accumulate null arrays')
     return nested ? stack(element, plan.partial) : arrayOf(element, plan.partial)
   }
 }

@@ -81,7 +81,11 @@ function planFunction(scope: PlanScope, call: WindowCall, below: Computation[]):
   const row = functionRow(context, call.func)!
   const user = context.names.catalog.function(call.func)
   const window = call.aggregate ? undefined : windowOf(row)
-  const aggregate = call.aggregate ? (user === undefined ? aggregateOf(row) : userAggregate(scope, user)) : undefined
+  const aggregate = call.aggregate
+    ? user === undefined
+      ? aggregateOf(row)
+      : userAggregate(scope, user, call)
+    : undefined
   if (window === undefined && aggregate === undefined)
     throw new DbError('feature_not_supported', `window function ${row.name} is not supported`)
   const uses = new Set<number>()

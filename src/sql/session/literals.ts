@@ -81,6 +81,7 @@ export function literalKey(text: string): Literals | undefined {
       // Integers of different widths are different types, and so keys.
       const kind = dots > 0 || literal.length > 18 ? '#n' : literal.length > 9 ? '#b' : '#i'
       if (literal.length === 10 || (literal.length === 19 && dots === 0)) return undefined
+      if (c === zero && kind !== '#i' && dots === 0) return undefined
       key += text.slice(from, start) + kind
       items.push(new Cut(literal, start, i))
       from = i
@@ -130,10 +131,12 @@ export function liftLiterals(query: Query, literals: Literals, text: string, typ
   if (!simple(query)) return undefined
   const parameters: { literal: number; type: Type; typmod: number }[] = []
   const used = new Set<number>()
+  // The parser counts bytes.
+  const places = literals.items.map((l) => Buffer.byteLength(text.slice(0, l.start)))
   let failed = false
   const lift = (e: Expr): Expr => {
     if (e.kind === 'const' && e.at !== undefined && e.text !== undefined) {
-      const literal = literals.items.findIndex((l) => l.start === e.at)
+      const literal = places.indexOf(e.at)
       if (literal < 0 || !liftable(e) || literals.items[literal].text !== e.text || used.has(literal)) {
         if (literal >= 0 && used.has(literal)) failed = true
         return e
@@ -167,7 +170,7 @@ export function liftLiterals(query: Query, literals: Literals, text: string, typ
   return { query: out, parameters, fixed }
 }
 
-/** Dates like 'now' and names of objects are resolved when the plan is made. */
+/** Names of objects are resolved when the plan is made. */
 function liftable(e: Const): boolean {
   return !(e.type >= 2202 && e.type <= 2206) && e.type !== 24 && e.type !== 4089 && e.type !== 4096 && e.type !== 705
 }

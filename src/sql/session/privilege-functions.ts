@@ -9,6 +9,7 @@ import { DbError } from '../../base/index.ts'
 import type { RelationDescriptor, RoleDescriptor } from '../catalog/descriptors.ts'
 import { findRelation, schemaName } from '../catalog/names.ts'
 import {
+  isSecured,
   membershipsOf,
   predefinedRoles,
   Rights,
@@ -17,7 +18,6 @@ import {
   schemaSubject,
 } from '../catalog/privileges.ts'
 import { systemRelation } from '../catalog/system-schema.ts'
-import { isSecured } from '../plan/row-security.ts'
 import { splitName } from './reg-names.ts'
 import type { Session } from './session.ts'
 import { sessionFunction } from './session-functions.ts'

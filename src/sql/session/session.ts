@@ -546,7 +546,7 @@ export class Session implements SqlSession, ExecutionSession {
     if (this.tx === undefined) {
       const isolation = this.nextIsolation ?? this.#defaultIsolation
       this.tx = this.database.store.begin(this.owner, isolation, this.nextReadOnly ?? this.#defaultReadOnly)
-      ;(this.types as { transactionMicros: number }).transactionMicros = this.tx.startMicros - microsTo2000
+      this.types.transactionMicros = this.tx.startMicros - microsTo2000
     }
     return this.tx
   }
@@ -556,7 +556,7 @@ export class Session implements SqlSession, ExecutionSession {
     if (tx.isolation !== 'read committed') this.#own.noteSnapshot()
     // A transaction of one statement began with it.
     const micros = this.block === 'none' && tx.statement === 1 ? tx.startMicros : this.clock.wallMicros()
-    ;(this.types as { statementMicros: number }).statementMicros = micros - microsTo2000
+    this.types.statementMicros = micros - microsTo2000
   }
   /** Raises in_failed_sql_transaction. */
   requireLive(): void {
@@ -649,6 +649,7 @@ export class Session implements SqlSession, ExecutionSession {
     this.local?.ended()
     if (committed && this.tx !== undefined) this.noteSeen(Math.max(this.tx.snapshot, this.tx.commitTimestamp))
     this.tx = undefined
+    this.types.transactionMicros = 0
     // It may be the transaction, with all that it has written.
     this.blocker = undefined
     this.block = 'none'

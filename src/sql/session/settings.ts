@@ -255,6 +255,8 @@ export class Settings {
     const key = name.toLowerCase()
     if (value === undefined) checkChangeable(name)
     const checked = value === undefined ? undefined : checkSetting(name, value, this.get('DateStyle'))
+    // Once it has been set it is known, and empty, for as long as the session lasts.
+    if (key.includes('.') && this.find(key) === undefined) this.#initial.set(key, '')
     this.#undo.push({ key, before: this.#values.get(key), local })
     this.#put(key, checked)
   }

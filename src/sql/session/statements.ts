@@ -16,6 +16,7 @@ import type { Node } from '../parse/parser.ts'
 import { parse, type RawStatement } from '../parse/parser.ts'
 import type { Query } from '../query.ts'
 import type { Field, Portal, Prepared, Script } from '../session-api.ts'
+import { isRelativeTime } from '../types/datetime-types.ts'
 import { textOid, unknownOid } from '../types/oids.ts'
 import type { Type, Value } from '../types/type.ts'
 import { BoundCall, callPortal } from './call-command.ts'
@@ -185,6 +186,8 @@ export class StatementCache {
     const values: Value[] = []
     for (const p of lifted.parameters) {
       const literal = literals.items[p.literal]
+      // Its transaction has not begun yet.
+      if (isRelativeTime(p.type, literal.text)) return undefined
       try {
         values.push(p.type.parse(literal.text, p.typmod, this.#session.types))
       } catch (error) {

@@ -273,3 +273,24 @@ export class VectorType extends ArrayType {
     return value.items.length === 0 ? new SqlArray(value.elementOid, [0], [0], []) : value
   }
 }
+
+export function tooLarge(most: number): DbError {
+  return new DbError('program_limit_exceeded', `array size exceeds the maximum allowed (${most})`)
+}
+
+/** JavaScript keeps longer new arrays as dictionaries, which take minutes to fill. */
+const mostFilled = 33_554_431
+
+/** Raises program_limit_exceeded. */
+export function filledItems(count: number, value: Value): Value[] {
+  if (count > mostFilled) throw tooLarge(count > maxArrayItems ? maxArrayItems : mostFilled)
+  return Array(count).fill(value)
+}
+
+export function requireDimensions(count: number): void {
+  if (count <= maxDimensions) return
+  throw new DbError(
+    'program_limit_exceeded',
+    `number of array dimensions (${count}) exceeds the maximum allowed (${maxDimensions})`,
+  )
+}

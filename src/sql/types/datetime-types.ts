@@ -30,7 +30,7 @@ import { fieldBits, parseInterval } from './interval-input.ts'
 import { formatInterval } from './interval-output.ts'
 import { keyInt32, keyInt64, keyMicros } from './key-encoding.ts'
 import { unixSecondsOf, zoneOf } from './time-zone.ts'
-import type { TypeContext } from './type.ts'
+import type { Type, TypeContext } from './type.ts'
 
 /** Rounds microseconds to `precision` decimals of a second, halves away from zero; infinities pass. */
 export function roundMicros(value: Micros, precision: number): Micros {
@@ -56,7 +56,7 @@ function offsetFor(reader: DateTimeReader, local: Micros, context: TypeContext):
 
 /** Today's day number and time in the session's zone, at the start of the transaction. */
 function localNow(context: TypeContext): { day: number; time: number } {
-  const { local } = localTime(context.transactionMicros, zoneOf(context.timeZone))
+  const { local } = localTime(nowOf(context), zoneOf(context.timeZone))
   const day = dayOf(local)
   return { day, time: timeOf(local, day) }
 }
@@ -197,7 +197,7 @@ export class TimestampType extends BaseType {
       const reader = new DateTimeReader(context.dateOrder).read(text)
       if (reader.special === 'infinity') return Number.POSITIVE_INFINITY
       if (reader.special === '-infinity') return Number.NEGATIVE_INFINITY
-      if (reader.special === 'now' && this.#zoned) return context.transactionMicros
+      if (reader.special === 'now' && this.#zoned) return nowOf(context)
       const { day, time } = resolveLocal(reader, context)
       if (!isDate(day)) refuse('field')
       const local = microsOf(day, time)
@@ -335,7 +335,7 @@ export class TimeTzType extends BaseType {
     const value = reading(text, 'time with time zone', () => {
       const reader = new DateTimeReader(context.dateOrder).read(text, true)
       if (reader.special === 'now') {
-        const { offset } = localTime(context.transactionMicros, zoneOf(context.timeZone))
+        const { offset } = localTime(nowOf(context), zoneOf(context.timeZone))
         return new TimeTz(localNow(context).time, 0 - offset)
       }
       if (reader.special !== undefined && reader.special !== 'allballs') refuse('format')
@@ -453,4 +453,14 @@ function truncateMicros(value: Micros, unit: number): Micros {
   if (typeof value === 'number') return value - (value % unit) + 0
   const big = BigInt(unit)
   return addMicros(0, (value / big) * big)
+}
+
+/** Whether the input may mean another value another time: as a date, or within an array, a range or a row. */
+export function isRelativeTime({ category }: Type, text: string): boolean {
+  return 'DARC'.includes(category) && /\b(now|today|tomorrow|yesterday)\b/i.test(text)
+}
+
+/** Parameters are read before their transaction begins. */
+function nowOf(context: TypeContext): number {
+  return context.transactionMicros || context.clockMicros()
 }

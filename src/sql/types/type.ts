@@ -50,7 +50,7 @@ export interface TypeContext {
   notice?(message: string, fields?: { readonly code?: ErrorCode; readonly detail?: string }): void
   /** Raises check_violation or not_null_violation for a value that a domain does not take; absent: it was asked before. */
   checkDomain?(domain: number, value: Value): void
-  /** Transaction start, microseconds since 2000-01-01 UTC: now(), 'today', … */
+  /** Transaction start, microseconds since 2000-01-01 UTC: now(), 'today', …; 0 between transactions. */
   transactionMicros: number
   /** Statement start, likewise. */
   statementMicros: number

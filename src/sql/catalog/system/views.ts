@@ -13,6 +13,7 @@ import { Interval } from '../../types/interval.ts'
 import { builtinType } from '../../types/registry.ts'
 import type { RelationDescriptor } from '../descriptors.ts'
 import { schemaName } from '../names.ts'
+import { isSecured } from '../privileges.ts'
 import { factsOf } from './facts.ts'
 import { type Cells, define } from './relation.ts'
 
@@ -106,6 +107,7 @@ function* sequences(s: Session): Iterable<Cells> {
 
 function* statistics(s: Session): Iterable<Cells> {
   for (const { r, schema } of relationsOf(s, 'rm')) {
+    if (isSecured(s.rights, r)) continue
     const found = s.catalog.statistics(r.oid)
     for (const [number, c] of Object.entries(found?.columns ?? {})) {
       const column = r.columns[Number(number) - 1]

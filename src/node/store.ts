@@ -27,6 +27,7 @@ export interface StoreOptions {
   /** undefined: in memory only. */
   readonly directory: string | undefined
   readonly cacheBytes?: number
+  readonly segmentBytes?: number
   readonly failpoints?: Failpoints
 }
 
@@ -61,14 +62,17 @@ async function openVolatile(io: Io): Promise<OpenedStore> {
   return { store, engine, log: undefined, close }
 }
 
-async function openDurable({ io, cacheBytes, failpoints }: StoreOptions, directory: string): Promise<OpenedStore> {
+async function openDurable(
+  { io, cacheBytes, segmentBytes, failpoints }: StoreOptions,
+  directory: string,
+): Promise<OpenedStore> {
   const holdFlush = failpoints?.holdFlush === true
   await io.disk.makeDirectory(directory)
   const lock = await io.disk.lock(directory)
   const opened: (() => Promise<void>)[] = [() => lock.release()]
   try {
     await refuseMember(io, directory)
-    const log = await openCommitLog({ io, directory })
+    const log = await openCommitLog({ io, directory, segmentBytes })
     opened.push(() => log.close())
     const engine = await openEngine({ io, directory, cacheBytes, holdFlush, ballast: log.ballast })
     opened.push(() => engine.close())

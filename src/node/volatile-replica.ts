@@ -17,6 +17,8 @@ export class VolatileReplica implements Replica {
     this.#queue = new ApplyQueue(machine, stream)
   }
 
+  makeRoom(): undefined {}
+
   propose(payload: Uint8Array, _transactionId: number, applied: () => void, parts?: readonly Uint8Array[]): void {
     const index = ++this.#index
     microtask(() => this.#queue.apply(payload, index, applied, parts))

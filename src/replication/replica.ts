@@ -7,6 +7,8 @@ export interface Replica {
   readonly stream: number
   /** The disk is full: what can wait for room is not proposed. */
   readonly full: boolean
+  /** Comes before an entry or a part of so many bytes; see `CommitLog.makeRoom`. */
+  makeRoom(bytes: number): Promise<void> | undefined
   /**
    * Replicates an entry. `applied` runs once the entry is committed and applied, in order with all others of the
    * stream. The caller leaves the payload unchanged until then. After a failure that leaves the outcome open the node stops.

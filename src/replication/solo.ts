@@ -96,6 +96,10 @@ export class SoloReplica implements Replica {
     return this.#log.full
   }
 
+  makeRoom(bytes: number): Promise<void> | undefined {
+    return this.#log.makeRoom(bytes)
+  }
+
   propose(payload: Uint8Array, transactionId: number, applied: () => void, parts?: readonly Uint8Array[]): void {
     // The next start has to fit.
     if (!this.#log.leavesRoom(payload.length)) throw diskFull()

@@ -35,6 +35,8 @@ export async function addParts(
     part.set(writes)
     set.reset()
     parts.push(part)
+    for (let room = store.makeRoom(part.length); room; room = store.makeRoom(part.length)) await room
+    if (transaction.ended) return
     underWay.push(store.addPart(part, transaction.id))
     await (underWay.length > partsAhead ? underWay.shift() : store.io.tasks.yield())
   }

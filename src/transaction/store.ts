@@ -127,6 +127,11 @@ export class TransactionStore implements StateMachine {
     return at
   }
 
+  /** What a commit or a part of so many bytes has to await before it asks again; see `CommitLog.makeRoom`. */
+  makeRoom(bytes: number): Promise<void> | undefined {
+    return this.#replica!.makeRoom(bytes)
+  }
+
   /** A write set to fill; give it back through `commit`. */
   builder(): WriteSetBuilder {
     const builder = this.#builders.pop() ?? new WriteSetBuilder()

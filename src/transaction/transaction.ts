@@ -439,13 +439,13 @@ export class Transaction {
       this.finish('committed')
       return END
     }
-    if (this.store.engine.stalled) {
-      this.blocker = { ready: () => this.store.engine.unstalled() }
-      return WAIT
-    }
+    if (this.store.engine.stalled) return this.#waitFor(this.store.engine.unstalled())
     let step: Step
     try {
-      if (this.overlay.bytes > this.store.largeBytes && !this.#isPrepared()) return WAIT
+      const large = this.overlay.bytes > this.store.largeBytes
+      if (large && !this.#isPrepared()) return WAIT
+      const room = this.store.makeRoom(large ? 0 : this.overlay.bytes)
+      if (room !== undefined) return this.#waitFor(room)
       step = this.#validate()
     } catch (error) {
       this.rollback()
@@ -596,6 +596,11 @@ export class Transaction {
   protected wait(): Step {
     const wait = this.owner.waiting!
     this.blocker = { ready: () => wait.promise }
+    return WAIT
+  }
+
+  #waitFor(promise: Promise<void>): Step {
+    this.blocker = { ready: () => promise }
     return WAIT
   }
 

@@ -39,6 +39,8 @@ const replayedAtOnce = 10_000
 const turnBytes = 96 * 1024
 /** The memory of a larger write is not kept for the next one. */
 const keptBytes = 512 * 1024
+/** What a write set takes for the lengths of a key and its value, at most. */
+const lengthsBytes = 8
 const encoder = new TextEncoder()
 
 export class EngineMaps {
@@ -94,7 +96,10 @@ export class EngineMaps {
   }
 
   async write(changes: readonly Change[], prefix: Uint8Array, accepted: (() => void) | undefined): Promise<void> {
-    if (this.#turn !== undefined || this.#engine.stalled) await this.#wait()
+    let bytes = 0
+    for (const { key, value } of changes) bytes += prefix.length + key.length + (value?.length ?? 0) + lengthsBytes
+    const obstacle = this.#turn ?? this.#obstacle(bytes)
+    if (obstacle !== undefined) await this.#wait(obstacle, bytes)
     if (this.#log.full) throw diskFull()
     const builder = this.#builders.pop() ?? new WriteSetBuilder()
     builder.reset()
@@ -185,13 +190,24 @@ export class EngineMaps {
   #making: Promise<number> = Promise.resolve(0)
 
   /** In the order of the calls. */
-  #wait(): Promise<void> {
-    const turn = (this.#turn ?? Promise.resolve()).then(async () => {
-      while (this.#engine.stalled) await this.#engine.unstalled()
-      if (this.#turn === turn) this.#turn = undefined
-    })
+  #wait(first: Promise<void>, bytes: number): Promise<void> {
+    // That the one before was refused says nothing about this one.
+    const turn = first
+      .catch(() => undefined)
+      .then(async () => {
+        try {
+          for (let next = this.#obstacle(bytes); next; next = this.#obstacle(bytes)) await next
+        } finally {
+          if (this.#turn === turn) this.#turn = undefined
+        }
+      })
     this.#turn = turn
     return turn
+  }
+
+  /** What a write of so many bytes has to wait for. */
+  #obstacle(bytes: number): Promise<void> | undefined {
+    return this.#engine.stalled ? this.#engine.unstalled() : this.#log.makeRoom(bytes)
   }
 
   /** Lets the log drop what tables hold, and flushes when it has to wait for us. To be called now and then when nothing is written. */

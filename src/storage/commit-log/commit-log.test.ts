@@ -458,3 +458,20 @@ test('every flipped bit of a durable log is reported, or lies where nothing is, 
   }
   assert.ok(reported > 50, `${reported}`)
 })
+
+test('a log closes while a group waits for room, and nobody is told that the group is durable', async () => {
+  // Without room for the next segment, and without room for making it longer.
+  for (const room of [0, 50_000]) {
+    const sim = simIo(17)
+    await sim.run(async () => {
+      const log = await open(sim.io)
+      sim.disk.capacityBytes = sim.disk.usedBytes() + room
+      append(log, 1, 1, 'kept')
+      append(log, 1, 2, 'L'.repeat(100_000), 1, assert.fail)
+      const late = new Promise((done) => sim.io.tasks.after(5000, () => done('it hangs')))
+      assert.equal(await Promise.race([log.close(), late]), undefined)
+      assert.deepEqual(await contents(await open(sim.io), 1), ['kept'])
+    })
+    assert.equal(sim.io.fatalReason, undefined)
+  }
+})

@@ -79,6 +79,12 @@ export interface CommitLog {
   readonly spent: boolean
   /** Whether votes and the next starts have room behind a record of so many bytes, were the disk to stay full. */
   leavesRoom(bytes: number): boolean
+  /**
+   * What is appended cannot be refused any more, and waits when it finds no room: who can still be refused asks here first.
+   * Undefined: a record of so many bytes that is appended now has its room on the disk, unless the log is `spent`. Otherwise
+   * await it and ask again; it raises disk_full for a record that needs more than a segment and cannot have it.
+   */
+  makeRoom(bytes: number): Promise<void> | undefined
   /** Of the whole data directory. */
   readonly ballast: Ballast
   /** Counts what is durable: it grows with every group, and is not below that after a restart. */
@@ -86,5 +92,6 @@ export interface CommitLog {
   /** Resolves when all that was appended before is durable. */
   sync(): Promise<void>
   stats(): { segments: number; bytes: number; groups: number; records: number }
+  /** Writes what was appended, but does not wait for room: the callbacks of what finds none never run. */
   close(): Promise<void>
 }

@@ -117,6 +117,8 @@ class SegmentedCommitLog implements CommitLog {
   #reclaiming: Promise<void> | undefined
   #reclaimAgain = false
   #closed = false
+  /** Resolves when a group has found no room while the log is being closed: nothing more becomes durable. */
+  readonly #givenUp = Promise.withResolvers<void>()
   #groups = 0
   #records = 0
 
@@ -261,9 +263,31 @@ class SegmentedCommitLog implements CommitLog {
   }
 
   leavesRoom(bytes: number): boolean {
-    if (!this.#segments.full) return true
-    const end = this.#filling === undefined ? this.#position : this.#filling.offset + this.#filling.length
-    return end + bytes <= this.#segments.capacity(this.#segment) * (1 - votesShare)
+    return !this.#segments.full || this.#end + bytes <= this.#beforeVotes(this.#segment)
+  }
+
+  makeRoom(bytes: number): Promise<void> | undefined {
+    const segments = this.#segments
+    if (segments.full) return undefined
+    if (segments.made(this.#segment) && this.#end + bytes <= this.#beforeVotes(this.#segment)) return undefined
+    // Only one segment is prepared ahead of the one that is written.
+    if (this.#segment > segments.newest) return segments.changed()
+    const next = this.#segment + 1
+    segments.prepare(next)
+    if (!segments.made(next)) return segments.changed()
+    if (bytes <= this.#beforeVotes(next)) return undefined
+    // Room for votes, and as much for the entry that commits it.
+    return segments.extend(bytes + Math.ceil(2 * votesShare * segments.segmentBytes))
+  }
+
+  /** Where the next record would begin. */
+  get #end(): number {
+    return this.#filling === undefined ? this.#position : this.#filling.offset + this.#filling.length
+  }
+
+  #beforeVotes(segment: number): number {
+    const capacity = this.#segments.capacity(segment)
+    return capacity - Math.min(capacity, this.#segments.segmentBytes) * votesShare
   }
 
   sync(): Promise<void> {
@@ -287,9 +311,10 @@ class SegmentedCommitLog implements CommitLog {
 
   async close(): Promise<void> {
     if (this.#closed) return
-    await this.sync()
+    this.#segments.givingUp = true
+    await Promise.race([this.sync(), this.#givenUp.promise])
     this.#closed = true
-    await this.#reclaiming
+    await Promise.race([this.#reclaiming, this.#givenUp.promise])
     await this.#segments.close()
     await this.ballast.close()
   }
@@ -372,7 +397,8 @@ class SegmentedCommitLog implements CommitLog {
       }
       this.#writing = false
     } catch (error) {
-      if (!this.#io.dead) this.#io.fatal('the commit log could not be written', error)
+      if (this.#segments.givingUp && error instanceof DbError && error.code === 'disk_full') this.#givenUp.resolve()
+      else if (!this.#io.dead) this.#io.fatal('the commit log could not be written', error)
     }
   }
 
@@ -383,7 +409,7 @@ class SegmentedCommitLog implements CommitLog {
     if (end <= segment.bytes) {
       await segment.file.write(group.bytes, 0, group.length, group.offset)
     } else {
-      // A record that is larger than a segment needs room that nobody has prepared.
+      // Larger than a segment, and nobody has made room for it: a follower takes what its leader sends.
       await this.#segments.whenRoom(() => segment.file.write(group.bytes, 0, group.length, group.offset))
     }
     if (this.#io.dead) return

@@ -9,7 +9,7 @@
  */
 import { assert, DbError } from '../../base/index.ts'
 import type { File, Io } from '../../io/index.ts'
-import type { Ballast } from '../ballast.ts'
+import { type Ballast, diskFull } from '../ballast.ts'
 import { encodeSegmentHeader, segmentHeaderBytes, segmentName } from './layout.ts'
 
 const zeros = Buffer.alloc(1 << 20)
@@ -42,6 +42,9 @@ export class Segments {
   /** The last attempt to prepare a segment met a disk that is full without the ballast, too. */
   full = false
   readonly #ballast: Ballast
+  readonly #watchers: (() => void)[] = []
+  /** What finds no room is given up, with its error: the log is being closed. */
+  givingUp = false
 
   constructor(io: Io, directory: string, identity: Uint8Array, segmentBytes: number, ballast: Ballast) {
     this.#io = io
@@ -60,7 +63,22 @@ export class Segments {
 
   /** Up to where groups begin and end in a segment. The first one is small, as a new node waits for it. */
   capacity(number: number): number {
-    return number === 1 ? Math.min(firstSegmentBytes, this.segmentBytes) : this.segmentBytes
+    const usual = number === 1 ? Math.min(firstSegmentBytes, this.segmentBytes) : this.segmentBytes
+    return Math.max(usual, this.made(number)?.bytes ?? 0)
+  }
+
+  /** The segment of a number, when it has its room on the disk. */
+  made(number: number): Segment | undefined {
+    return this.#prepared?.number === number ? this.#prepared : this.inUse(number)
+  }
+
+  /** Resolves when a segment has been prepared or taken, or has found no room. */
+  changed(): Promise<void> {
+    return new Promise((done) => this.#watchers.push(done))
+  }
+
+  #tellWatchers(): void {
+    for (const done of this.#watchers.splice(0)) done()
   }
 
   /** Takes over a segment that recovery found. */
@@ -96,6 +114,31 @@ export class Segments {
   prepare(number: number): void {
     if (this.#next !== undefined) return
     this.#next = this.#prepareUntilDone(number)
+    // It has ended the node, or was given up.
+    this.#next.catch(() => undefined)
+  }
+
+  /** Makes the prepared segment so long, before anything is placed in it. Raises disk_full, having changed nothing. */
+  async extend(bytes: number): Promise<void> {
+    this.#next = this.#next!.then(async (segment) => {
+      await this.#extendIfRoom(segment, bytes).catch((error) =>
+        this.#io.fatal('a commit log segment could not be extended', error),
+      )
+      return segment
+    })
+    if ((await this.#next).bytes < bytes) throw diskFull()
+  }
+
+  async #extendIfRoom(segment: Segment, bytes: number): Promise<void> {
+    // One record is not to use up what is kept back, nor to fill the disk for everybody in vain.
+    if (this.#ballast.full || (await this.#io.disk.freeBytes(this.#directory)) < bytes - segment.bytes) return
+    try {
+      await writeZeros(segment.file, segment.bytes, bytes)
+      segment.bytes = Math.max(segment.bytes, bytes)
+    } catch (error) {
+      if (!(error instanceof DbError) || error.code !== 'disk_full') throw error
+      await segment.file.truncate(segment.bytes)
+    }
   }
 
   /** The segment of a number, made ready, as the newest in use. */
@@ -108,6 +151,7 @@ export class Segments {
     this.#next = undefined
     this.#prepared = undefined
     this.used.push(segment)
+    this.#tellWatchers()
     return segment
   }
 
@@ -141,13 +185,14 @@ export class Segments {
   }
 
   async close(): Promise<void> {
-    if (this.#next !== undefined && this.#prepared === undefined && !this.full) await this.#next
+    await this.#next?.catch(() => undefined)
     await this.#prepared?.file.close()
     for (const segment of this.used) await segment.file.close()
   }
 
   async #prepareUntilDone(number: number): Promise<Segment> {
     this.#prepared = await this.whenRoom(() => this.#prepareOnce(number))
+    this.#tellWatchers()
     return this.#prepared
   }
 
@@ -166,6 +211,8 @@ export class Segments {
         }
         if (await this.#ballast.release()) continue
         this.full = true
+        this.#tellWatchers()
+        if (this.givingUp) throw error
         await new Promise<void>((done) => this.#io.tasks.after(retryMs, done))
       }
     }
@@ -193,9 +240,7 @@ export class Segments {
   async #fill(path: string, bytes: number): Promise<void> {
     const file = await this.#io.disk.open(path, { create: true })
     try {
-      for (let at = 0; at < bytes; at += zeros.length) {
-        await file.write(zeros, 0, Math.min(zeros.length, bytes - at), at)
-      }
+      await writeZeros(file, 0, bytes)
       await file.sync()
     } catch (error) {
       // Small files still find room then.
@@ -205,4 +250,8 @@ export class Segments {
       await file.close()
     }
   }
+}
+
+async function writeZeros(file: File, from: number, to: number): Promise<void> {
+  for (let at = from; at < to; at += zeros.length) await file.write(zeros, 0, Math.min(zeros.length, to - at), at)
 }

@@ -105,6 +105,11 @@ export class LargeCommits {
         continue
       }
       this.#at.requireSpace(replica, chunk.writes)
+      const room = host.log.makeRoom(chunk.writes.length)
+      if (room !== undefined) {
+        await room
+        continue
+      }
       const timestamp = clock.next()
       const entry = encodeChunk(replica.partition.generation, chunk)
       stampSet(new DataView(entry.buffer), entry.length - chunk.writes.length, timestamp)

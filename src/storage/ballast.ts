@@ -14,6 +14,7 @@
  */
 import { DbError } from '../base/index.ts'
 import type { File, Io, Timer } from '../io/index.ts'
+import { whenDescriptor } from './descriptors.ts'
 
 const name = 'BALLAST'
 const zeros = Buffer.alloc(1 << 20)
@@ -130,7 +131,9 @@ export class Ballast {
   }
 
   async #use(work: (file: File) => Promise<void>): Promise<void> {
-    const file = await this.#io.disk.open(`${this.#directory}/${name}`, { create: true })
+    const file = await whenDescriptor(this.#io, () =>
+      this.#io.disk.open(`${this.#directory}/${name}`, { create: true }),
+    )
     try {
       await work(file)
     } finally {

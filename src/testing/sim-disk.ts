@@ -42,7 +42,14 @@ export interface DiskOperation {
  * reports success and does nothing (a lying disk). 'misdirect': a write lands somewhere else in its file. Codes: it
  * fails with that error.
  */
-export type DiskFault = 'crash' | 'skip' | 'misdirect' | 'io_error' | 'disk_full' | 'insufficient_privilege'
+export type DiskFault =
+  | 'crash'
+  | 'skip'
+  | 'misdirect'
+  | 'io_error'
+  | 'disk_full'
+  | 'insufficient_privilege'
+  | 'insufficient_resources'
 
 interface NameChange {
   readonly from: string | undefined

@@ -10,6 +10,7 @@
 import { assert, DbError } from '../../base/index.ts'
 import type { File, Io } from '../../io/index.ts'
 import { type Ballast, diskFull } from '../ballast.ts'
+import { whenDescriptor } from '../descriptors.ts'
 import { encodeSegmentHeader, segmentHeaderBytes, segmentName } from './layout.ts'
 
 const zeros = Buffer.alloc(1 << 20)
@@ -163,12 +164,16 @@ export class Segments {
       // Its number is below every one in use: recovery would take it for the oldest. Under another name it is nobody's.
       const path = `${this.#directory}/spare-${segmentName(segment.number)}`
       await this.#io.disk.rename(segment.path, path)
-      await this.#io.disk.syncDirectory(this.#directory)
+      await this.#syncDirectory()
       this.#spares.push({ path, bytes: segment.bytes })
       return
     }
     await this.#io.disk.remove(segment.path)
-    await this.#io.disk.syncDirectory(this.#directory)
+    await this.#syncDirectory()
+  }
+
+  #syncDirectory(): Promise<void> {
+    return whenDescriptor(this.#io, () => this.#io.disk.syncDirectory(this.#directory))
   }
 
   get #kept(): number {
@@ -191,7 +196,7 @@ export class Segments {
   }
 
   async #prepareUntilDone(number: number): Promise<Segment> {
-    this.#prepared = await this.whenRoom(() => this.#prepareOnce(number))
+    this.#prepared = await this.whenRoom(() => whenDescriptor(this.#io, () => this.#prepareOnce(number)))
     this.#tellWatchers()
     return this.#prepared
   }

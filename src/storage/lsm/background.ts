@@ -3,13 +3,14 @@
  * engine.
  *
  *   kick ─▶ work() until it answers false ─▶ idle
- *              │ disk_full: wait, then again
+ *              │ disk_full, no file descriptor: wait, then again
  *              │ anything else: the owner's `failed` decides
  *
  * Not here: the work (lsm-engine.ts, compactor.ts).
  */
 import { DbError } from '../../base/index.ts'
 import type { Io, Timer } from '../../io/index.ts'
+import { lacksDescriptor } from '../descriptors.ts'
 
 const retryMs = 1000
 
@@ -74,11 +75,12 @@ export class Background {
       while (!this.#stopped && !this.#io.dead && (await this.#work()));
     } catch (error) {
       if (this.#io.dead || this.#stopped) return
-      if (!(error instanceof DbError) || error.code !== 'disk_full') {
+      const full = error instanceof DbError && error.code === 'disk_full'
+      if (!full && !lacksDescriptor(error)) {
         this.#failed(error)
         return
       }
-      this.#io.log.warn('disk-full', { during: this.#name })
+      this.#io.log.warn(full ? 'disk-full' : 'out-of-descriptors', { during: this.#name })
       // An attempt that was kicked meanwhile must not begin a second series of retries.
       this.#timer ??= this.#io.tasks.after(retryMs, () => {
         this.#timer = undefined

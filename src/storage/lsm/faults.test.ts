@@ -5,6 +5,7 @@ import { test } from 'node:test'
 import { DbError, WAIT } from '../../base/index.ts'
 import { type SimSolo, simIo } from '../../testing/index.ts'
 import { bytes, drain, get, scan, span, write } from '../engine.conformance.ts'
+import { openStorage } from '../open-storage.ts'
 import { Background } from './background.ts'
 import { openEngine } from './lsm-engine.ts'
 
@@ -215,6 +216,50 @@ test('a cursor that seeks after it has waited does not take the block that it wa
     await cursor.ready()
     cursor.seek(bytes(keyOf(100)))
     assert.equal((await drain(cursor)).length, 200)
+    await engine.close()
+  })
+})
+
+test('what finds no file descriptor is tried again: tables, segments, the ballast', async () => {
+  const sim = simIo(10)
+  await sim.run(async () => {
+    const options = { io: sim.io, directory: '/data', segmentBytes: 16_384, engine: small }
+    const { log, engine, close } = await openStorage(options)
+    sim.disk.onOperation = ({ kind }) =>
+      (kind === 'open' || kind === 'syncDirectory') && sim.disk.random.chance(0.3)
+        ? 'insufficient_resources'
+        : undefined
+    for (let n = 1; n <= 40; n++) {
+      log.append({ stream: 1, index: n, term: 1, transactionId: 0, payload: new Uint8Array(9000) }, undefined)
+      await log.sync()
+      write(engine, n, { a: 'dropped', [keyOf(n)]: 'x'.repeat(200) }, 1, n)
+      await engine.discard([span('a', 'b')])
+      log.release(1, n)
+    }
+    await engine.compact()
+    assert.ok(engine.stats().compactions > 0)
+    await close()
+    sim.disk.onOperation = undefined
+    const before = tables(sim)
+    const again = await openStorage(options)
+    assert.deepEqual(tables(sim), before, 'attempts have left nothing behind')
+    assert.equal((await scan(again.engine, span(''), 9999)).length, 40)
+    await again.close()
+  })
+  assert.equal(sim.io.fatalReason, undefined)
+})
+
+test('a compaction that finds no room leaves no file behind', async () => {
+  const sim = simIo(11)
+  await sim.run(async () => {
+    const engine = await fill(sim)
+    write(engine, 1000, { [keyOf(5)]: 'again' })
+    await engine.flush()
+    const before = tables(sim)
+    sim.disk.capacityBytes = sim.disk.usedBytes() + 500
+    void engine.compact()
+    await new Promise<void>((done) => sim.io.tasks.after(3500, done))
+    assert.deepEqual(tables(sim), before)
     await engine.close()
   })
 })

@@ -12,6 +12,7 @@ import { assert, DbError, type Step, type Timestamp } from '../../base/index.ts'
 import { WriteSetReader } from '../../encoding/index.ts'
 import type { Io } from '../../io/index.ts'
 import { openDataDirectory, storeDirectory } from '../data-directory.ts'
+import { whenDescriptor } from '../descriptors.ts'
 import type {
   ApplyTask,
   BuiltTable,
@@ -45,7 +46,7 @@ import { boundView, SearchKey } from './order.ts'
 import { Source } from './source.ts'
 import { TableFeed } from './table-feed.ts'
 import { metaOf, type TableMeta } from './table-meta.ts'
-import { TableSet } from './table-set.ts'
+import { type SetChange, TableSet } from './table-set.ts'
 import type { Version } from './version.ts'
 import { VersionCursor } from './version-cursor.ts'
 
@@ -290,7 +291,7 @@ export class LsmEngine implements Engine {
     // meanwhile stays above: their entries and positions come with later flushes.
     await this.#flushAll()
     const age = this.#set.newFile()
-    await this.#set.edit(
+    await this.#edit(
       (version) => {
         const { levels, removed, added } = excise(metasOf(version), excised)
         for (const meta of metas) added.push({ level: deepestFree(levels, meta), meta: { ...meta, age } })
@@ -309,10 +310,15 @@ export class LsmEngine implements Engine {
 
   async discard(spans: readonly Span[]): Promise<void> {
     // On a full disk it is what tables hold of them that makes room for the flush.
-    if (this.#settings.ballast?.full) await this.#set.edit((version) => excise(metasOf(version), spans))
+    if (this.#settings.ballast?.full) await this.#edit((version) => excise(metasOf(version), spans))
     await this.#flushAll()
-    await this.#set.edit((version) => excise(metasOf(version), spans))
+    await this.#edit((version) => excise(metasOf(version), spans))
     this.#compacting.kick()
+  }
+
+  /** An edit that no background work would try again. */
+  #edit(change: (version: Version) => SetChange, installed?: () => void): Promise<void> {
+    return whenDescriptor(this.#io, () => this.#set.edit(change, installed))
   }
 
   async flush(): Promise<void> {

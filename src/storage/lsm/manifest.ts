@@ -7,6 +7,7 @@ import { crc32 } from 'node:zlib'
 import { assert, DbError, type Timestamp } from '../../base/index.ts'
 import { ByteWriter, getSafe, putSafe } from '../../encoding/index.ts'
 import type { File, Io } from '../../io/index.ts'
+import { whenDescriptor } from '../descriptors.ts'
 import { type TableMeta, tableNumberOf } from './table-meta.ts'
 
 export interface TableChange {
@@ -50,11 +51,12 @@ export class Manifest {
 
   /** Begins manifest `number` with the whole state and makes it durable; older ones may go then. */
   static async create(io: Io, directory: string, number: number, whole: Edit): Promise<Manifest> {
-    const file = await io.disk.open(`${directory}/${manifestName(number)}`, { create: true })
+    const file = await whenDescriptor(io, () => io.disk.open(`${directory}/${manifestName(number)}`, { create: true }))
     await file.truncate(0)
     const manifest = new Manifest(io, directory, file, number)
     await manifest.append(whole)
-    await io.disk.syncDirectory(directory)
+    // There is no way back: the next start would believe this manifest, and miss what is added to the one before.
+    await whenDescriptor(io, () => io.disk.syncDirectory(directory))
     return manifest
   }
 

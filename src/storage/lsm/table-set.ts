@@ -66,7 +66,7 @@ export class TableSet {
     for (const [stream, index] of positions) set.positions.set(stream, index)
     set.#nextFile = nextFile
     set.collected = collected
-    await set.#openAll(tables.map(({ meta }) => meta.number))
+    for (const { meta } of tables) if (!set.#files.has(meta.number)) await set.#open(meta.number)
     set.#install([], tables)
     // On a full disk what a killed flush has left is the room for the new manifest.
     await set.#removeLeftovers(found?.number)
@@ -95,6 +95,10 @@ export class TableSet {
         this.#io.fatal('a table could not be synced', error)
         throw error
       }
+    } catch (error) {
+      // What was written of it has taken the last room of a full disk.
+      if (!this.#io.dead) await this.discard([number])
+      throw error
     } finally {
       await file.close()
     }
@@ -118,10 +122,11 @@ export class TableSet {
   edit(change: (version: Version) => SetChange, installed?: () => void): Promise<void> {
     const run = async () => {
       const { removed = [], added = [], positions: applied = none } = change(this.version)
-      const opened = await this.#openAll(added.map(({ meta }) => meta.number))
+      const opened: TableFile[] = []
       const collected = this.currentCollected()
       const positions = new Map<number, number>()
       try {
+        for (const { meta } of added) if (!this.#files.has(meta.number)) opened.push(await this.#open(meta.number))
         if (added.length > 0) await this.#io.disk.syncDirectory(this.directory)
         for (const [stream, index] of applied) if (!this.#forgotten.has(stream)) positions.set(stream, index)
         for (const stream of this.#forgetting) positions.set(stream, 0)
@@ -170,15 +175,10 @@ export class TableSet {
     this.#files.clear()
   }
 
-  async #openAll(numbers: readonly number[]): Promise<TableFile[]> {
-    const opened: TableFile[] = []
-    for (const number of numbers) {
-      if (this.#files.has(number)) continue
-      const file = await openTable(this.#io, this.directory, number, this.#cache)
-      this.#files.set(number, file)
-      opened.push(file)
-    }
-    return opened
+  async #open(number: number): Promise<TableFile> {
+    const file = await openTable(this.#io, this.directory, number, this.#cache)
+    this.#files.set(number, file)
+    return file
   }
 
   #install(removed: readonly TableChange[], added: readonly TableChange[]): void {

@@ -11,7 +11,7 @@
  *
  * Not here: transactions, locks, the log, what a key or value means.
  */
-import type { Step, Timestamp } from '../base/index.ts'
+import type { DbError, Step, Timestamp } from '../base/index.ts'
 
 /** A piece of memory that holds keys and values: a memtable's arena, a decoded block. */
 export interface Slab {
@@ -116,6 +116,11 @@ export interface Engine {
   /** True while writes should wait because flushing or compaction is behind. */
   readonly stalled: boolean
   unstalled(): Promise<void>
+  /**
+   * A data_corrupted, with file and offset, while writes would have to wait for a compaction that a damaged table makes
+   * impossible. Nothing is `stalled` for it: what can be refused is to be refused with this.
+   */
+  damage(): DbError | undefined
 
   /** Keeps versions visible at `at` from garbage collection until released. Throws when already collected. */
   protect(at: Timestamp): { release(): void }

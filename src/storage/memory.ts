@@ -58,6 +58,8 @@ export class MemoryEngine implements Engine {
 
   readonly stalled = false
 
+  damage(): undefined {}
+
   unstalled(): Promise<void> {
     return resolved
   }

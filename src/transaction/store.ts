@@ -146,31 +146,35 @@ export class TransactionStore implements StateMachine {
   commit(builder: WriteSetBuilder, transactionId: number, applied: () => void): Timestamp {
     const timestamp = this.clock.next()
     const set = builder.finish(timestamp)
-    const replica = this.#replica!
-    if (replica.full && needsRoom(set)) throw diskFull()
-    replica.propose(set, transactionId, () => {
+    this.#admit(set)
+    this.#replica!.propose(set, transactionId, () => {
       if (builder.writer.buffer.length <= 64 * 1024) this.#builders.push(builder)
       applied()
     })
     return timestamp
   }
 
-  /** As `commit`, for tidying up, of whose failure nobody could be told: false when a full disk has refused it. */
+  /** Raises disk_full or data_corrupted, but not for what may put an end to either. */
+  #admit(set: Uint8Array): void {
+    const refusal = this.#replica!.full ? diskFull() : this.engine.damage()
+    if (refusal !== undefined && needsRoom(set)) throw refusal
+  }
+
+  /** As `commit`, for tidying up, of whose failure nobody could be told: false when the disk has refused it. */
   commitIfRoom(builder: WriteSetBuilder, transactionId: number, applied: () => void): boolean {
     try {
       this.commit(builder, transactionId, applied)
       return true
     } catch (error) {
-      if (error instanceof DbError && error.code === 'disk_full') return false
+      if (error instanceof DbError && (error.code === 'disk_full' || error.code === 'data_corrupted')) return false
       throw error
     }
   }
 
   /** Puts a part of a large transaction into the log; resolves when it is durable. Raises disk_full. */
   addPart(part: Uint8Array, transactionId: number): Promise<void> {
-    const replica = this.#replica!
-    if (replica.full && needsRoom(part)) throw diskFull()
-    return replica.addPart(part, transactionId)
+    this.#admit(part)
+    return this.#replica!.addPart(part, transactionId)
   }
 
   /** As `commit`, of all that `addPart` was given for the transaction. */

@@ -33,9 +33,9 @@ port.on('message', async (message: JobMessage) => {
     collect(output, transfer, 0)
     answer = { id: message.id, output }
   } catch (error) {
-    const code = error instanceof DbError ? error.code : undefined
+    const { code, detail } = error instanceof DbError ? error : {}
     const { message: text, stack } = error instanceof Error ? error : new Error(String(error))
-    answer = { id: message.id, failure: { code, message: text, stack } }
+    answer = { id: message.id, failure: { code, message: text, detail, stack } }
   }
   port.postMessage(answer, transfer)
 })

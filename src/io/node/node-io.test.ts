@@ -135,7 +135,9 @@ test('a job runs on a worker over shared and moved memory, and its failure comes
   assert.equal(new Uint8Array(shared)[0], 99)
   const failing = { ...sum, name: 'failingJob' }
   await assert.rejects(io.tasks.cpu(failing, { shared, moved: new ArrayBuffer(1) }), (e) => {
-    return e instanceof DbError && e.code === 'data_corrupted' && e.message === 'planted'
+    return (
+      e instanceof DbError && e.code === 'data_corrupted' && e.message === 'planted' && e.detail === 'File and offset.'
+    )
   })
 })
 

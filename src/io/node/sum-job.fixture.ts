@@ -11,5 +11,5 @@ export function sumJob(input: { shared: SharedArrayBuffer; moved: ArrayBuffer })
 }
 
 export function failingJob(): never {
-  throw new DbError('data_corrupted', 'planted')
+  throw new DbError('data_corrupted', 'planted', { detail: 'File and offset.' })
 }

@@ -18,7 +18,12 @@ export interface JobMessage {
 export interface JobAnswer {
   readonly id: number
   readonly output?: unknown
-  readonly failure?: { readonly code: string | undefined; readonly message: string; readonly stack: string | undefined }
+  readonly failure?: {
+    readonly code: string | undefined
+    readonly message: string
+    readonly detail: string | undefined
+    readonly stack: string | undefined
+  }
 }
 
 interface Job {
@@ -136,7 +141,7 @@ export class WorkerPool {
 
 function revive(failure: NonNullable<JobAnswer['failure']>): Error {
   if (failure.code !== undefined && isErrorCode(failure.code)) {
-    return new DbError(failure.code as ErrorCode, failure.message)
+    return new DbError(failure.code as ErrorCode, failure.message, { detail: failure.detail })
   }
   const error = new Error(failure.message)
   if (failure.stack !== undefined) error.stack = failure.stack

@@ -100,7 +100,8 @@ export class EngineMaps {
     for (const { key, value } of changes) bytes += prefix.length + key.length + (value?.length ?? 0) + lengthsBytes
     const obstacle = this.#turn ?? this.#obstacle(bytes)
     if (obstacle !== undefined) await this.#wait(obstacle, bytes)
-    if (this.#log.full) throw diskFull()
+    const refusal = this.#log.full ? diskFull() : this.#engine.damage()
+    if (refusal !== undefined) throw refusal
     const builder = this.#builders.pop() ?? new WriteSetBuilder()
     builder.reset()
     const scratch = this.#scratch

@@ -97,6 +97,8 @@ export class LsmEngine implements Engine {
   #flushes = 0
   #bytesFlushed = 0
   #byHand = false
+  /** What the last compaction has failed of. */
+  #corruption: DbError | undefined
   #closed = false
 
   constructor(io: Io, settings: LsmSettings, set: TableSet, cache: BlockCache) {
@@ -246,7 +248,7 @@ export class LsmEngine implements Engine {
     // Writes are refused then, rather than kept waiting; what still comes is little, and must be read.
     if (ballast?.full) return false
     const full = !holdFlush && this.#memtables.length > stallMemtables
-    const stalled = full || this.#set.version.levels[0].length >= stallTables
+    const stalled = full || (this.#corruption === undefined && this.#set.version.levels[0].length >= stallTables)
     if (stalled && this.#stalledSince === 0) this.#stalledSince = this.#io.clock.monotonicMicros()
     return stalled
   }
@@ -254,6 +256,15 @@ export class LsmEngine implements Engine {
   unstalled(): Promise<void> {
     if (!this.stalled) return resolved
     return new Promise((done) => this.#stallWaiters.push(done))
+  }
+
+  damage(): DbError | undefined {
+    if (this.#corruption === undefined || this.#set.version.levels[0].length < this.#settings.stallTables)
+      return undefined
+    return new DbError('data_corrupted', `no more rows can be stored: ${this.#corruption.message}`, {
+      detail: this.#corruption.detail,
+      hint: 'Restore the file, or drop or truncate the table that cannot be read. Reads of what is sound go on.',
+    })
   }
 
   protect(at: Timestamp): { release(): void } {
@@ -503,6 +514,7 @@ export class LsmEngine implements Engine {
       await this.#makeRoom(error)
       throw error
     })
+    this.#corruption = undefined
     if (!did) this.#byHand = false
     this.#relieve()
     return did
@@ -522,6 +534,8 @@ export class LsmEngine implements Engine {
     if (error instanceof DbError && error.code === 'data_corrupted') {
       // Reads of what is sound go on; the node's health shows it.
       this.#io.log.error('storage-corrupted', { during, error: error.message, detail: error.detail })
+      if (during === 'compaction') this.#corruption = error
+      this.#relieve()
       return
     }
     this.#io.fatal(`${during} failed`, error)

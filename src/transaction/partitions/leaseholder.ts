@@ -578,10 +578,12 @@ export class Leaseholder implements MachineEvents {
 
   /**
    * Raises disk_full when the partition has no room for a write set; what ends transactions still fits. Misrouted when only
-   * this node has none: another one is about to lead.
+   * this node has none: another one is about to lead. Raises data_corrupted when a damaged table lets no more in.
    */
   requireSpace(replica: PartitionReplica, set: Uint8Array): void {
     const { liveness, log } = this.host
+    const damage = this.engine.damage()
+    if (damage !== undefined && needsRoom(set)) throw damage
     if (liveness.allHaveRoom) return
     if (replica.hasRoom) {
       if (log.full) throw new Misrouted(undefined)

@@ -32,15 +32,21 @@ import type { Portal, RowSink } from '../session-api.ts'
 import { bpcharOid, textOid, varcharOid } from '../types/oids.ts'
 import { TextSlice, TextType } from '../types/text.ts'
 import type { Type, Value } from '../types/type.ts'
+import { BinaryReader } from './binary-reader.ts'
 import {
   binarySignature,
   type CopyOptions,
   CsvReader,
   copyOptions,
+  maxRecordBytes,
   type RecordReader,
   RowWriterText,
+  recordTooLong,
   TextReader,
 } from './format.ts'
+
+/** Shorter records are read as soon as they are complete. */
+const longRecordBytes = 16 * 1024
 
 export function copyPortal(session: Session, node: any, text: string, last: boolean): Portal {
   session.requireLive()
@@ -350,20 +356,41 @@ class CopyIn implements Portal {
     if (this.#state === 'new') {
       const step = this.#begin()
       if (step !== END) {
-        this.#early.push(Buffer.from(chunk))
+        this.#hold(chunk)
         return step
       }
     }
-    for (const early of this.#early.splice(0)) this.#push(early)
-    if (chunk.length > 0) this.#push(chunk)
+    if ((this.#held?.length ?? 0) + chunk.length < this.#wantedBytes) {
+      this.#hold(chunk)
+      return END
+    }
+    this.#push(chunk)
     return this.#drain()
   }
 
-  readonly #early: Uint8Array[] = []
+  /** Input that the reader has not been given yet, and how much of it is worth another look. */
+  #held: ByteWriter | undefined
+  #wantedBytes = 0
+
+  #hold(chunk: Uint8Array): void {
+    this.#held ??= new ByteWriter()
+    this.#held.raw(chunk)
+  }
 
   #push(chunk: Uint8Array): void {
-    if (this.#binary !== undefined) this.#binary.push(chunk)
-    else this.#reader!.push(chunk)
+    this.#held?.raw(chunk)
+    const bytes = this.#held?.bytes ?? chunk
+    this.#held = undefined
+    this.#wantedBytes = 0
+    if (bytes.length > 0) (this.#binary ?? this.#reader!).push(bytes)
+  }
+
+  /** Readers copy and search an incomplete record anew with each piece: a long one gets as much again at once. */
+  #wantMore(): Step {
+    const { unread, line } = this.#binary ?? this.#reader!
+    if (unread > maxRecordBytes) throw recordTooLong(`COPY ${this.#relation.name}, line ${line + 1}`)
+    if (unread > longRecordBytes) this.#wantedBytes = Math.min(unread, maxRecordBytes - unread)
+    return END
   }
 
   /** Writes the complete records: END when more data is needed. */
@@ -373,7 +400,7 @@ class CopyIn implements Portal {
     for (;;) {
       if (this.#running === undefined) {
         this.#unfinished ??= this.#take()
-        if (this.#unfinished === undefined) return END
+        if (this.#unfinished === undefined) return this.#wantMore()
         let kept: boolean
         try {
           kept = this.#finishRow(this.#unfinished)
@@ -650,6 +677,7 @@ class CopyIn implements Portal {
       if (step !== END) return step
     }
     if (this.#state === 'reading') {
+      this.#push(new Uint8Array(0))
       this.#reader?.end()
       this.#state = 'ending'
     }
@@ -721,69 +749,4 @@ function columnsOf(session: Session, relation: RelationDescriptor, node: any): C
       detail: 'Generated columns cannot be used in COPY.',
     })
   return columns
-}
-
-/** The binary format: signature, flags, extension, then records of (length, bytes). */
-class BinaryReader {
-  readonly #types: readonly Type[]
-  #buffer: Buffer = Buffer.alloc(0)
-  #at = 0
-  #started = false
-  #finished = false
-  line = 0
-
-  constructor(types: readonly Type[]) {
-    this.#types = types
-  }
-  push(bytes: Uint8Array): void {
-    this.#buffer =
-      this.#at >= this.#buffer.length ? Buffer.from(bytes) : Buffer.concat([this.#buffer.subarray(this.#at), bytes])
-    this.#at = 0
-  }
-  next(decode: (i: number, bytes: Buffer, start: number, end: number) => Value): (Value | null)[] | undefined {
-    const b = this.#buffer
-    if (this.#finished) return undefined
-    if (!this.#started) {
-      if (b.length < 19) return undefined
-      if (!b.subarray(0, 11).equals(binarySignature))
-        throw new DbError('bad_copy_file_format', 'COPY file signature not recognized')
-      const extension = b.readUInt32BE(15)
-      if (b.length < 19 + extension) return undefined
-      this.#at = 19 + extension
-      this.#started = true
-    }
-    let at = this.#at
-    if (b.length < at + 2) return undefined
-    const count = b.readInt16BE(at)
-    at += 2
-    if (count === -1) {
-      this.#finished = true
-      return undefined
-    }
-    this.line++
-    if (count !== this.#types.length)
-      throw new DbError('bad_copy_file_format', `row field count is ${count}, expected ${this.#types.length}`)
-    const out: (Value | null)[] = []
-    for (let i = 0; i < count; i++) {
-      if (b.length < at + 4) return this.#again()
-      const length = b.readInt32BE(at)
-      at += 4
-      if (length < 0) {
-        out.push(null)
-        continue
-      }
-      if (b.length < at + length) return this.#again()
-      out.push(decode(i, b, at, at + length))
-      at += length
-    }
-    this.#at = at
-    return out
-  }
-  #again(): undefined {
-    this.line--
-    return undefined
-  }
-  finish(): void {
-    if (this.#started && !this.#finished) throw new DbError('bad_copy_file_format', 'unexpected EOF in COPY data')
-  }
 }

@@ -229,6 +229,15 @@ export const binarySignature = Buffer.from('PGCOPY\n\xff\r\n\0', 'latin1')
 
 // ---- in
 
+/** The log would not take a longer row. */
+export const maxRecordBytes = 256 * 1024 * 1024
+/** More than any table has columns: what follows need not be cut up to be refused. */
+const maxCells = 1664
+
+export function recordTooLong(where?: string): DbError {
+  return new DbError('program_limit_exceeded', `a row of COPY data is longer than ${maxRecordBytes} bytes`, { where })
+}
+
 /** Cuts input into records. `push` bytes, then `next` until undefined; `end` when there are no more bytes. */
 export interface RecordReader {
   push(bytes: Uint8Array): void
@@ -239,6 +248,8 @@ export interface RecordReader {
   readonly line: number
   /** That record as it stands in the input. */
   record(): string
+  /** Bytes behind it. */
+  readonly unread: number
 }
 
 /** Cells are looked through byte by byte up to here. */
@@ -274,9 +285,12 @@ export class TextReader implements RecordReader {
   end(): void {
     this.#ended = true
   }
+  get unread(): number {
+    return this.#finished ? 0 : this.#buffer.length - this.#at
+  }
   /** Bounds of the cells of the record that `scan` found, in `bytes`. */
-  readonly starts = new Int32Array(1664)
-  readonly ends = new Int32Array(1664)
+  readonly starts = new Int32Array(maxCells)
+  readonly ends = new Int32Array(maxCells)
   cells = 0
 
   get bytes(): Buffer {
@@ -312,7 +326,7 @@ export class TextReader implements RecordReader {
       const c = b[i]
       bits |= c
       if (c !== delimiter && c !== 10) continue
-      if (count >= 1663) return false
+      if (count >= maxCells - 1) return false
       starts[count] = from
       ends[count++] = i
       from = i + 1
@@ -359,13 +373,13 @@ export class TextReader implements RecordReader {
     const text = decode(b, start, stop)
     const { null: nullText } = this.#options
     if (!text.includes('\\')) {
-      const cells: (string | null)[] = text.split(this.#options.delimiter)
+      const cells: (string | null)[] = text.split(this.#options.delimiter, maxCells)
       for (let i = 0; i < cells.length; i++) if (cells[i] === nullText) cells[i] = null
       return cells
     }
     const out: (string | null)[] = []
     let from = 0
-    for (let i = 0; i <= text.length; i++) {
+    for (let i = 0; i <= text.length && out.length < maxCells; i++) {
       const c = i === text.length ? -1 : text.charCodeAt(i)
       if (c === 92) {
         i++
@@ -412,27 +426,30 @@ export function decode(b: Buffer, start: number, end: number): string {
   return b.toString('latin1', start, end)
 }
 
-const controls: Record<string, string> = { b: '\b', f: '\f', n: '\n', r: '\r', t: '\t', v: '\v' }
+/** What b, f, n, r, t and v stand for behind a backslash. */
+const controls: Record<number, number> = { 98: 8, 102: 12, 110: 10, 114: 13, 116: 9, 118: 11 }
+const numbered = /^(?:([0-7]{1,3})|x([0-9a-fA-F]{1,2}))/
 
+/** Works on bytes: a number names one, and a string that is put together of millions of pieces would burst the heap. */
 function unescaped(raw: string): string {
   if (!raw.includes('\\')) return raw
-  // A number names a byte: characters outside ASCII may be written as several of them.
-  let bytes = false
-  const byte = (value: number): string => {
-    if (value === 0) throw nulInText()
-    if (value > 127) bytes = true
-    return String.fromCharCode(value)
+  const b = Buffer.from(raw)
+  let length = 0
+  for (let i = 0; i < b.length; i++) {
+    let c = b[i]
+    if (c === 92 && i + 1 < b.length) {
+      c = b[++i]
+      const number = c === 120 || (c >= 48 && c <= 55) ? numbered.exec(b.toString('latin1', i, i + 3)) : null
+      if (number === null) c = controls[c] ?? c
+      else {
+        c = number[1] === undefined ? Number.parseInt(number[2], 16) : Number.parseInt(number[1], 8) & 255
+        if (c === 0) throw nulInText()
+        i += number[0].length - 1
+      }
+    }
+    b[length++] = c
   }
-  const named = (text: string) =>
-    text.replace(/\\(?:([0-7]{1,3})|x([0-9a-fA-F]{1,2})|([\s\S]))/g, (_all, octal, hex, c) => {
-      if (octal !== undefined) return byte(Number.parseInt(octal, 8) & 255)
-      if (hex !== undefined) return byte(Number.parseInt(hex, 16))
-      return controls[c] ?? c
-    })
-  const text = named(raw)
-  if (!bytes) return text
-  const latin = Buffer.from(named(Buffer.from(raw, 'utf8').toString('latin1')), 'latin1')
-  return decode(latin, 0, latin.length)
+  return decode(b, 0, length)
 }
 
 export class CsvReader implements RecordReader {
@@ -461,6 +478,9 @@ export class CsvReader implements RecordReader {
   end(): void {
     this.#ended = true
   }
+  get unread(): number {
+    return this.#finished ? 0 : this.#buffer.length - this.#at
+  }
   next(): (string | null)[] | undefined {
     if (this.#finished || this.#at >= this.#buffer.length) return undefined
     const b = this.#buffer
@@ -476,7 +496,7 @@ export class CsvReader implements RecordReader {
     }
     const text = decode(b, start, stop)
     // PostgreSQL counts the lines within quotes once the first record has shown how lines end.
-    this.line += this.line > 0 && text.includes('\n') ? text.split('\n').length : 1
+    if (this.line++ > 0) for (let i = text.indexOf('\n'); i >= 0; i = text.indexOf('\n', i + 1)) this.line++
     return this.#cells(text)
   }
 
@@ -505,33 +525,41 @@ export class CsvReader implements RecordReader {
     return b.length
   }
   #cells(text: string): (string | null)[] {
-    const { delimiter, quote, escape: escapeWith } = this.#options
+    const delimiter = this.#options.delimiter.charCodeAt(0)
+    const quote = this.#options.quote.charCodeAt(0)
+    const escapeWith = this.#options.escape.charCodeAt(0)
     const out: (string | null)[] = []
-    let i = 0
-    for (;;) {
-      let cell = ''
-      let quoted = false
-      while (i < text.length && text[i] !== delimiter) {
-        if (text[i] !== quote) {
-          cell += text[i++]
-          continue
-        }
-        quoted = true
-        i++
-        while (i < text.length) {
-          if (text[i] === escapeWith && i + 1 < text.length && (text[i + 1] === quote || text[i + 1] === escapeWith)) {
-            cell += text[i + 1]
-            i += 2
-          } else if (text[i] === quote) break
-          else cell += text[i++]
-        }
-        i++
+    for (let i = 0; i <= text.length && out.length < maxCells; i++) {
+      const from = i
+      let marks = 0
+      for (let inside = false; i < text.length; i++) {
+        const c = text.charCodeAt(i)
+        if (c === delimiter && !inside) break
+        if (c === quote) inside = !inside
+        else if (inside && c === escapeWith) i++
+        else continue
+        marks++
       }
+      let cell = text.slice(from, i)
+      if (marks === 2 && text.charCodeAt(from) === quote && text.charCodeAt(i - 1) === quote) cell = cell.slice(1, -1)
+      else if (marks > 0) cell = unquoted(cell, quote, escapeWith)
       const n = out.length
-      const isNull = cell === this.#options.null && (quoted ? this.#forceNull[n] : !this.#forceNotNull[n])
+      const isNull = cell === this.#options.null && (marks > 0 ? this.#forceNull[n] : !this.#forceNotNull[n])
       out.push(isNull ? null : cell)
-      if (i >= text.length) return out
-      i++
     }
+    return out
   }
+}
+
+/** Works on bytes, as `unescaped` does. */
+function unquoted(raw: string, quote: number, escapeWith: number): string {
+  const b = Buffer.from(raw)
+  let length = 0
+  let inside = false
+  for (let i = 0; i < b.length; i++) {
+    if (inside && b[i] === escapeWith && (b[i + 1] === quote || b[i + 1] === escapeWith)) b[length++] = b[++i]
+    else if (b[i] === quote) inside = !inside
+    else b[length++] = b[i]
+  }
+  return b.toString('utf8', 0, length)
 }

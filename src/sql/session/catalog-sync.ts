@@ -113,6 +113,11 @@ export class CatalogSync {
     this.#heard.add(at)
   }
 
+  /** The timestamp at which the whole catalog was last read. */
+  get readAt(): Timestamp {
+    return this.#readAt
+  }
+
   /** Whether the catalog here has what was committed to it at a timestamp. */
   knows(at: Timestamp): boolean {
     return at <= this.#readAt || this.#heard.has(at)

@@ -3,7 +3,7 @@
  *
  *   openDatabase: read the catalog, or make the first one → sessions connect
  */
-import { assert, DbError, END, type Step, WAIT } from '../../base/index.ts'
+import { assert, DbError, END, type Step, type Timestamp, WAIT } from '../../base/index.ts'
 import type { Io } from '../../io/index.ts'
 import { type ClusterStore, LockOwner, type TransactionStore } from '../../transaction/index.ts'
 import { Catalog, type Change } from '../catalog/catalog.ts'
@@ -35,6 +35,7 @@ import { AutoAnalyze } from './auto-analyze.ts'
 import { registerCatalogFunctions } from './catalog-functions.ts'
 import { CatalogSync } from './catalog-sync.ts'
 import { ContinuousViews } from './continuous-views.ts'
+import { deadStorages } from './dead-storages.ts'
 import { registerInformationFunctions } from './information-functions.ts'
 import type { Message } from './notifications.ts'
 import { PasswordQueue } from './passwords.ts'
@@ -163,6 +164,7 @@ export class Database implements SqlDatabase {
       if (stored.length === 0) await this.#bootstrap()
     }
     this.#build(stored)
+    await this.#reclaimMissed(stored, this.sync?.readAt ?? this.store.visible)
     await this.#dropLeftovers(stored)
     this.#analyze = new AutoAnalyze(this)
     this.sync?.start()
@@ -234,6 +236,18 @@ export class Database implements SqlDatabase {
     } catch (error) {
       if (!tx.ended) tx.rollback()
       if (!(error instanceof DbError) || error.code !== 'serialization_failure') throw error
+    }
+  }
+
+  /** @param at when the catalog was as `stored`. */
+  async #reclaimMissed(stored: readonly StoredChange[], at: Timestamp): Promise<void> {
+    const named = new Set(stored.flatMap(({ descriptor: d }) => (d?.kind === 'relation' ? d.storage : [])))
+    try {
+      this.reclaim(await deadStorages(this.store.engine, firstOid, named, at))
+    } catch (error) {
+      if (!(error instanceof DbError) || error.code !== 'data_corrupted') throw error
+      // What is sound can be read all the same.
+      this.io.log.error('storage-corrupted', { during: 'start', error: error.message, detail: error.detail })
     }
   }
 
@@ -352,7 +366,7 @@ export class Database implements SqlDatabase {
     return this.#nextOid++
   }
 
-  /** Gives the space of dropped storages back, several at a time. What a crash interrupts costs space only: their ids are not used again. */
+  /** Gives the space of dropped storages back, several at a time. What a stop interrupts, the next start finds. */
   reclaim(storages: readonly number[]): void {
     this.sequences.drop(storages)
     for (const storage of storages) {
@@ -363,17 +377,12 @@ export class Database implements SqlDatabase {
     if (this.#reclaiming !== undefined || this.#dead.length === 0 || this.#closed) return
     this.#reclaiming = this.io.tasks.after(reclaimMs, () => {
       const dead = this.#dead.splice(0)
-      const goOn = (left: readonly number[]) => {
-        this.#reclaiming = undefined
-        this.reclaim(left)
-      }
-      this.store.engine.discard(dead.map(storageSpan)).then(
-        () => goOn([]),
-        (error) => {
-          if (error instanceof DbError && error.code === 'disk_full') goOn(dead)
-          else if (!this.#closed) this.io.fatal('giving back the space of dropped tables failed', error)
-        },
-      )
+      // These may wait for the room that the next ones make.
+      this.#reclaiming = undefined
+      this.store.engine.discard(dead.map(storageSpan)).catch((error) => {
+        if (error instanceof DbError && error.code === 'disk_full') this.reclaim(dead)
+        else if (!this.#closed) this.io.fatal('giving back the space of dropped tables failed', error)
+      })
     })
   }
 

@@ -255,6 +255,7 @@ test('a compaction that finds no room leaves no file behind', async () => {
     const engine = await fill(sim)
     write(engine, 1000, { [keyOf(5)]: 'again' })
     await engine.flush()
+    await sim.io.tasks.yield()
     const before = tables(sim)
     sim.disk.capacityBytes = sim.disk.usedBytes() + 500
     void engine.compact()

@@ -321,7 +321,9 @@ export class LsmEngine implements Engine {
 
   async discard(spans: readonly Span[]): Promise<void> {
     // On a full disk it is what tables hold of them that makes room for the flush.
-    if (this.#settings.ballast?.full) await this.#edit((version) => excise(metasOf(version), spans))
+    await this.#edit((version) => excise(metasOf(version), spans))
+    // Each call would put another memtable behind one that finds no room.
+    if (this.#settings.ballast?.full) await this.#flushing.idle()
     await this.#flushAll()
     await this.#edit((version) => excise(metasOf(version), spans))
     this.#compacting.kick()

@@ -178,3 +178,9 @@ test('a program that was given as text has workers too', () => {
     console.log(await new WorkerPool(1).run('node:path', 'extname', 'a.b', []))`
   assert.equal(execFileSync(process.execPath, ['--input-type=module', '-e', program], { encoding: 'utf8' }), '.b\n')
 })
+
+test('a job that finds no file descriptor for its worker or its module says so, and can be run again', () => {
+  const fixture = join(import.meta.dirname, 'starved-pool.fixture.ts')
+  const codes = execFileSync('sh', ['-c', 'ulimit -n 128 && exec "$0" "$1"', process.execPath, fixture])
+  assert.equal(String(codes), 'insufficient_resources data_corrupted insufficient_resources data_corrupted')
+})

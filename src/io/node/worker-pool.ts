@@ -5,6 +5,8 @@
  *
  * Not here: what runs there (compaction, parsing, …).
  */
+import { closeSync, openSync } from 'node:fs'
+import { devNull } from 'node:os'
 import { Worker } from 'node:worker_threads'
 import { assert, DbError, type ErrorCode, isErrorCode } from '../../base/index.ts'
 
@@ -41,6 +43,8 @@ interface Slot {
 }
 
 const defaultIdleMs = 30_000
+/** More file descriptors than a worker needs to start and to load a module. */
+const workerDescriptors = 16
 
 /** Chains of operators of some ten thousand terms are parsed by functions that call each other as deep. */
 const stackSizeMb = 16
@@ -107,11 +111,17 @@ export class WorkerPool {
     const worker = new Worker(`import(${JSON.stringify(body)})`, { eval: true, resourceLimits: { stackSizeMb } })
     const slot: Slot = { worker, job: undefined, timer: undefined }
     worker.on('message', (answer: JobAnswer) => {
+      const error = answer.failure && revive(answer.failure)
+      if (error !== undefined && !(error instanceof DbError)) {
+        // It would remember a module that it could not load.
+        void worker.terminate()
+        return this.#lost(slot, error)
+      }
       const job = slot.job!
       slot.job = undefined
       worker.unref() // an idle worker does not keep the process alive
       slot.timer = setTimeout(() => this.#end(slot), this.#idleMs).unref()
-      if (answer.failure) job.fail(revive(answer.failure))
+      if (error) job.fail(error)
       else job.done(answer.output)
       this.#dispatch()
     })
@@ -134,8 +144,26 @@ export class WorkerPool {
     if (index >= 0) this.#slots.splice(index, 1)
     const job = slot.job
     slot.job = undefined
-    job?.fail(error)
+    job?.fail(explained(error))
     if (!this.#stopped) this.#dispatch()
+  }
+}
+
+/** Loaders report a lack of file descriptors in many ways, also as a missing module: we see for ourselves. */
+function explained(error: Error): Error {
+  if (!/\bE[MN]FILE\b/.test(error.message) && hasDescriptors()) return error
+  return new DbError('insufficient_resources', 'could not run a worker thread: too many open files', { cause: error })
+}
+
+function hasDescriptors(): boolean {
+  const taken: number[] = []
+  try {
+    while (taken.length < workerDescriptors) taken.push(openSync(devNull, 'r'))
+    return true
+  } catch {
+    return false
+  } finally {
+    for (const descriptor of taken) closeSync(descriptor)
   }
 }
 

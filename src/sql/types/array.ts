@@ -268,8 +268,10 @@ export class VectorType extends ArrayType {
     return value.items.join(' ')
   }
 
-  override decode(bytes: Uint8Array, start: number, end: number): SqlArray {
-    const value = super.decode(bytes, start, end)
+  override decode(bytes: Uint8Array, start: number, end: number, client?: TypeContext): SqlArray {
+    const value = super.decode(bytes, start, end, client)
+    if (client && (value.dimensions.length > 1 || value.items.includes(null)))
+      throw new DbError('invalid_binary_representation', `invalid ${this.name} data`)
     return value.items.length === 0 ? new SqlArray(value.elementOid, [0], [0], []) : value
   }
 }

@@ -113,11 +113,13 @@ class IntervalReader {
   #time(text: string, sign: number): void {
     const { hour, minute, micros, short } = readTime(text)
     for (const name of ['hour', 'minute', ...secondUnits]) this.#mark(name)
-    let total = hour * 3600e6 + minute * 60e6 + micros
+    let total: Micros = hour * 3600e6 + minute * 60e6 + micros
     if (short && this.#range === (fieldBits.minute | fieldBits.second)) total = hour * 60e6 + minute * 1e6
-    if (!Number.isSafeInteger(total)) refuse('field')
+    else if (!Number.isSafeInteger(total) && Number.isSafeInteger(hour))
+      total = BigInt(hour) * 3_600_000_000n + BigInt(minute * 60e6 + micros)
+    if (typeof total === 'bigint' ? total >= 2n ** 63n : !Number.isSafeInteger(total)) refuse('field')
     // A clock time replaces what fractions of days after it had added.
-    this.micros = sign * total + 0
+    this.micros = typeof total === 'bigint' ? BigInt(sign) * total : sign * total + 0
     this.#unit = 'day'
     this.#pendingUnit = false
     this.#afterAgo = false
@@ -209,7 +211,7 @@ class IntervalReader {
 
   #addDays(amount: number): void {
     this.days += amount
-    if (Math.abs(this.days) > 0x7fffffff) refuse('interval')
+    if ((this.days | 0) !== this.days) refuse('interval')
   }
 
   #addDayFraction(days: number): void {
@@ -220,7 +222,7 @@ class IntervalReader {
 
   #addMonths(amount: number): void {
     this.months += amount
-    if (Math.abs(this.months) > 0x7fffffff) refuse('interval')
+    if ((this.months | 0) !== this.months) refuse('interval')
   }
 }
 

@@ -27,7 +27,7 @@ const mostMicros = 0x7fffffffffffffffn
 
 /** Checks the fields' ranges: 32 bits for months and days, 64 for microseconds. */
 export function intervalOf(months: number, days: number, micros: Micros): Interval {
-  if (!(Math.abs(months) <= 0x7fffffff) || !(Math.abs(days) <= 0x7fffffff)) throw intervalRange()
+  if ((months | 0) !== months || (days | 0) !== days) throw intervalRange()
   if (typeof micros === 'bigint' && (micros > mostMicros || micros < -mostMicros - 1n)) throw intervalRange()
   return new Interval(months + 0, days + 0, micros)
 }

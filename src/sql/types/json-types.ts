@@ -50,7 +50,7 @@ export class JsonbType extends BaseType {
 
   decode(bytes: Uint8Array, start: number, end: number, client?: TypeContext): Jsonb {
     if (bytes[start] !== 1) {
-      throw new DbError('internal_error', `unsupported jsonb version number ${bytes[start]}`)
+      throw new DbError('invalid_binary_representation', `unsupported jsonb version number ${bytes[start]}`)
     }
     return parseJson((client ? decodeText : decodeUtf8)(bytes, start + 1, end))
   }

@@ -11,9 +11,10 @@
 import { DbError } from '../../base/index.ts'
 import type { ByteWriter } from '../../encoding/index.ts'
 import { BaseType, readI32, type TypeFacts } from './base-type.ts'
+import { decodeText } from './client-text.ts'
 import { decodeUtf8, utf8Length } from './code-points.ts'
 import { keyText, skipKeyText } from './key-encoding.ts'
-import { keyOf, maxLexeme, quoteLexeme, readLexeme } from './tsvector.ts'
+import { isLexeme, keyOf, maxLexeme, quoteLexeme, readLexeme } from './tsvector.ts'
 import type { TypeContext } from './type.ts'
 
 export interface WordNode {
@@ -83,6 +84,9 @@ const priorities = { or: 1, and: 2, phrase: 3, not: 4, word: 5 } as const
 const phrase = /<(?:-|(\d+))>/y
 const modifiers = /:([abcdABCD*]*)/y
 const deepest = 5000
+/** Reading and showing recurse: a deeper tree could be stored, and never be read again. */
+const deepestStored = 3000
+const tooDeep = () => new DbError('statement_too_complex', 'stack depth limit exceeded')
 
 /** Reads a query's text: operators by priority, all of them joining to the left. */
 class QueryReader {
@@ -139,7 +143,7 @@ class QueryReader {
   }
 
   #operand(): OpenNode {
-    if (++this.#depth > deepest) throw new DbError('statement_too_complex', 'stack depth limit exceeded')
+    if (++this.#depth > deepest) throw tooDeep()
     this.#blanks()
     const c = this.#text[this.#at]
     let node: OpenNode
@@ -204,6 +208,14 @@ export function nodesOf(root: QueryNode | undefined): QueryNode[] {
   return out
 }
 
+function isDeeper(node: QueryNode, most: number): boolean {
+  if (node.kind === 'word') return false
+  if (most === 0) return true
+  return node.kind === 'not'
+    ? isDeeper(node.arg, most - 1)
+    : isDeeper(node.left, most - 1) || isDeeper(node.right, most - 1)
+}
+
 export class TsQueryType extends BaseType {
   constructor(facts: TypeFacts) {
     super(facts, 'bytes')
@@ -225,6 +237,7 @@ export class TsQueryType extends BaseType {
 
   encode({ root }: TsQuery, out: ByteWriter): void {
     const nodes = nodesOf(root)
+    if (nodes.length > deepestStored && isDeeper(root!, deepestStored)) throw tooDeep()
     out.u32(nodes.length)
     for (const node of nodes) {
       if (node.kind === 'word') {
@@ -241,28 +254,35 @@ export class TsQueryType extends BaseType {
     }
   }
 
-  decode(bytes: Uint8Array, start: number, end: number): TsQuery {
+  decode(bytes: Uint8Array, start: number, end: number, client?: TypeContext): TsQuery {
     const broken = () => new DbError('invalid_binary_representation', 'invalid tsquery')
     let left = end - start < 4 ? -1 : readI32(bytes, start)
     let at = start + 4
-    const node = (): QueryNode => {
+    const node = (depth: number): QueryNode => {
+      if (client && depth > deepestStored) throw tooDeep()
       if (left-- <= 0 || at + 2 > end) throw broken()
       const type = bytes[at++]
       if (type === 1) {
         const zero = bytes.indexOf(0, at + 2)
         if (zero < 0 || zero >= end) throw broken()
-        const word = { weights: bytes[at] & 15, prefix: bytes[at + 1] !== 0, text: decodeUtf8(bytes, at + 2, zero) }
+        const word = {
+          weights: bytes[at] & 15,
+          prefix: bytes[at + 1] !== 0,
+          text: (client ? decodeText : decodeUtf8)(bytes, at + 2, zero),
+        }
+        if (client && !isLexeme(word.text)) throw broken()
         at = zero + 1
         return { kind: 'word', ...word }
       }
       const kind = kinds[bytes[at++]]
       if (type !== 2 || kind === undefined || kind === '') throw broken()
-      if (kind === 'not') return { kind, arg: node() }
+      if (kind === 'not') return { kind, arg: node(depth + 1) }
       const distance = kind === 'phrase' ? (bytes[at++] << 8) | bytes[at++] : 0
-      const right = node()
-      return join(kind, node(), right, distance)
+      if (client && distance > maxDistance) throw badDistance()
+      const right = node(depth + 1)
+      return join(kind, node(depth + 1), right, distance)
     }
-    const root = left === 0 ? undefined : node()
+    const root = left === 0 ? undefined : node(0)
     if (left !== 0 || at !== end) throw broken()
     return new TsQuery(root)
   }

@@ -13,8 +13,10 @@
 import { DbError } from '../../base/index.ts'
 import { ByteWriter } from '../../encoding/index.ts'
 import { BaseType, readI32, type TypeFacts } from './base-type.ts'
+import { decodeText } from './client-text.ts'
 import { compareText, decodeUtf8, utf8Length } from './code-points.ts'
 import { keyText, skipKeyText } from './key-encoding.ts'
+import type { TypeContext } from './type.ts'
 
 export const maxPosition = 16_383
 const maxPlaces = 255
@@ -47,6 +49,7 @@ export class TsVector {
   }
 }
 
+export const isLexeme = (word: string) => word !== '' && utf8Length(word) <= maxLexeme
 export const positionOf = (place: number) => place & 0x3fff
 export const weightOf = (place: number) => place >> 14
 export const placeOf = (position: number, weight: number) => (weight << 14) | Math.min(position, maxPosition)
@@ -206,7 +209,7 @@ export class TsVectorType extends BaseType {
     }
   }
 
-  decode(bytes: Uint8Array, start: number, end: number): TsVector {
+  decode(bytes: Uint8Array, start: number, end: number, client?: TypeContext): TsVector {
     const broken = () => new DbError('invalid_binary_representation', 'invalid tsvector')
     const count = end - start < 4 ? -1 : readI32(bytes, start)
     if (count < 0 || count * 3 > end - start) throw broken()
@@ -216,7 +219,7 @@ export class TsVectorType extends BaseType {
     for (let i = 0; i < count; i++) {
       const zero = bytes.indexOf(0, at)
       if (zero < 0 || zero + 3 > end) throw broken()
-      words[i] = decodeUtf8(bytes, at, zero)
+      words[i] = (client ? decodeText : decodeUtf8)(bytes, at, zero)
       const length = (bytes[zero + 1] << 8) | bytes[zero + 2]
       at = zero + 3
       if (at + length * 2 > end) throw broken()
@@ -227,7 +230,10 @@ export class TsVectorType extends BaseType {
       }
       if (i > 0 && compareText(words[i - 1], words[i]) >= 0) throw broken()
     }
-    return new TsVector(words, places)
+    if (client === undefined) return new TsVector(words, places)
+    if (at !== end || !words.every(isLexeme) || places.some((own) => own?.some((place) => positionOf(place) === 0)))
+      throw broken()
+    return vectorOf(new Map(words.map((word, i) => [word, [...(places[i] ?? [])]])))
   }
 
   override compare(a: TsVector, b: TsVector): number {

@@ -162,3 +162,18 @@ test('a DROP makes room on a full disk though one before it has not made enough'
   })
   assert.equal(sim.io.fatalReason, undefined)
 })
+
+test('a transaction that is too large for the disk does not leave it full', async () => {
+  const sim = simIo(5)
+  await sim.run(async () => {
+    sim.disk.capacityBytes = 7.5 * mebibyte
+    const node = await start(sim.io)
+    await node.run('create table t (v text)')
+    await pass(sim.io, 2000)
+    const large = "insert into t select repeat('x', 100000) from generate_series(1, 80)"
+    await assert.rejects(node.run(large), { code: 'disk_full' })
+    await pass(sim.io, 12_000)
+    await node.run("insert into t values ('small')")
+    await node.close()
+  })
+})

@@ -121,7 +121,10 @@ async function closeAll(opened: readonly (() => Promise<void>)[]): Promise<void>
   for (const close of opened.toReversed()) await close()
 }
 
-/** Collects garbage, and flushes when old entries keep the log above its budget. */
+/**
+ * Collects garbage, and flushes when old entries keep the log above its budget, or on a full disk: behind one of them may
+ * lie all the parts of a transaction that was refused.
+ */
 function keepHouse(io: Io, store: TransactionStore, engine: Engine, log: CommitLog | undefined): () => void {
   let stopped = false
   let flushing = false
@@ -129,7 +132,7 @@ function keepHouse(io: Io, store: TransactionStore, engine: Engine, log: CommitL
   function tick() {
     if (stopped || io.dead) return
     store.collect()
-    if (log !== undefined && !flushing && log.laggards().length > 0) {
+    if (log !== undefined && !flushing && (log.laggards().length > 0 || (log.full && log.stats().segments > 1))) {
       flushing = true
       engine.flush().then(
         () => (flushing = false),

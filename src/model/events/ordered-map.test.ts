@@ -100,3 +100,20 @@ test('a full disk refuses a write, which can be repeated when there is room', as
     await directory.close()
   })
 })
+
+test('a write that is larger than the room on the disk is refused, the one behind it is not', async () => {
+  const world = new SimWorld('large')
+  const disk = world.disk()
+  const io = world.node(disk)
+  await world.run(async () => {
+    const directory = await openEventDirectory(io, '/data')
+    const map = await directory.openMap('one')
+    disk.capacityBytes = disk.usedBytes() + (17 << 20)
+    const large = map.write([{ key: bytes('large'), value: new Uint8Array(20 << 20) }])
+    const small = map.write([{ key: bytes('small'), value: bytes('x') }])
+    await assert.rejects(large, { code: 'disk_full' })
+    await small
+    assert.equal((await map.scan(everything)).length, 1)
+    await directory.close()
+  })
+})

@@ -475,3 +475,21 @@ test('a log closes while a group waits for room, and nobody is told that the gro
     assert.equal(sim.io.fatalReason, undefined)
   }
 })
+
+test('segments that were kept for recycling are given up when the disk is full', async () => {
+  const sim = simIo(18)
+  const later = () => new Promise<void>((done) => sim.io.tasks.after(1500, done))
+  await sim.run(async () => {
+    const log = await open(sim.io)
+    for (let i = 1; i <= 8; i++) append(log, 1, i, 'w'.repeat(10_000))
+    await log.sync()
+    log.release(1, 8)
+    await later()
+    sim.disk.capacityBytes = sim.disk.usedBytes()
+    await log.ballast.release()
+    log.release(1, 8)
+    await later()
+    assert.equal(log.full, false)
+    await log.close()
+  })
+})

@@ -208,6 +208,8 @@ class SegmentedCommitLog implements CommitLog {
   }
 
   release(stream: number, index: number): void {
+    // Also when nothing new is released: the flush that would do so may need the room of the spares.
+    if (this.ballast.full) this.#reclaimSoon()
     const state = this.#streams.get(stream)
     if (index < (state?.first ?? 1) || this.#forgotten.has(stream)) return
     if (state === undefined || index > state.last) {
@@ -471,6 +473,7 @@ class SegmentedCommitLog implements CommitLog {
       while (this.#reclaimAgain && !this.#closed && !this.#io.dead) {
         this.#reclaimAgain = false
         await this.#io.tasks.yield()
+        if (this.ballast.full) await this.#segments.dropSpares()
         if (this.#segments.bytes > this.#budgetBytes) await this.#copyForward()
         if (this.#oldestNeeded() <= this.#segments.used[0].number) continue
         const needed = this.#oldestNeeded()

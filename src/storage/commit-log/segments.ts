@@ -176,6 +176,11 @@ export class Segments {
     return whenDescriptor(this.#io, () => this.#io.disk.syncDirectory(this.#directory))
   }
 
+  /** Removes the spares that a full disk has no room for. */
+  async dropSpares(): Promise<void> {
+    for (const { path } of this.#spares.splice(this.#kept)) await this.#io.disk.remove(path)
+  }
+
   get #kept(): number {
     return this.#ballast.full ? 1 : keptSpares
   }

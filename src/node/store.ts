@@ -27,6 +27,7 @@ export interface StoreOptions {
   /** undefined: in memory only. */
   readonly directory: string | undefined
   readonly cacheBytes?: number
+  readonly segmentBytes?: number
   readonly failpoints?: Failpoints
 }
 
@@ -61,14 +62,17 @@ async function openVolatile(io: Io): Promise<OpenedStore> {
   return { store, engine, log: undefined, close }
 }
 
-async function openDurable({ io, cacheBytes, failpoints }: StoreOptions, directory: string): Promise<OpenedStore> {
+async function openDurable(
+  { io, cacheBytes, segmentBytes, failpoints }: StoreOptions,
+  directory: string,
+): Promise<OpenedStore> {
   const holdFlush = failpoints?.holdFlush === true
   await io.disk.makeDirectory(directory)
   const lock = await io.disk.lock(directory)
   const opened: (() => Promise<void>)[] = [() => lock.release()]
   try {
     await refuseMember(io, directory)
-    const log = await openCommitLog({ io, directory })
+    const log = await openCommitLog({ io, directory, segmentBytes })
     opened.push(() => log.close())
     const engine = await openEngine({ io, directory, cacheBytes, holdFlush, ballast: log.ballast })
     opened.push(() => engine.close())
@@ -117,7 +121,10 @@ async function closeAll(opened: readonly (() => Promise<void>)[]): Promise<void>
   for (const close of opened.toReversed()) await close()
 }
 
-/** Collects garbage, and flushes when old entries keep the log above its budget. */
+/**
+ * Collects garbage, and flushes when old entries keep the log above its budget, or on a full disk: behind one of them may
+ * lie all the parts of a transaction that was refused.
+ */
 function keepHouse(io: Io, store: TransactionStore, engine: Engine, log: CommitLog | undefined): () => void {
   let stopped = false
   let flushing = false
@@ -125,7 +132,7 @@ function keepHouse(io: Io, store: TransactionStore, engine: Engine, log: CommitL
   function tick() {
     if (stopped || io.dead) return
     store.collect()
-    if (log !== undefined && !flushing && log.laggards().length > 0) {
+    if (log !== undefined && !flushing && (log.laggards().length > 0 || (log.full && log.stats().segments > 1))) {
       flushing = true
       engine.flush().then(
         () => (flushing = false),

@@ -135,7 +135,9 @@ test('a job runs on a worker over shared and moved memory, and its failure comes
   assert.equal(new Uint8Array(shared)[0], 99)
   const failing = { ...sum, name: 'failingJob' }
   await assert.rejects(io.tasks.cpu(failing, { shared, moved: new ArrayBuffer(1) }), (e) => {
-    return e instanceof DbError && e.code === 'data_corrupted' && e.message === 'planted'
+    return (
+      e instanceof DbError && e.code === 'data_corrupted' && e.message === 'planted' && e.detail === 'File and offset.'
+    )
   })
 })
 
@@ -175,4 +177,10 @@ test('a program that was given as text has workers too', () => {
   const program = `import { WorkerPool } from ${JSON.stringify(import.meta.resolve('./worker-pool.ts'))}
     console.log(await new WorkerPool(1).run('node:path', 'extname', 'a.b', []))`
   assert.equal(execFileSync(process.execPath, ['--input-type=module', '-e', program], { encoding: 'utf8' }), '.b\n')
+})
+
+test('a job that finds no file descriptor for its worker or its module says so, and can be run again', () => {
+  const fixture = join(import.meta.dirname, 'starved-pool.fixture.ts')
+  const codes = execFileSync('sh', ['-c', 'ulimit -n 128 && exec "$0" "$1"', process.execPath, fixture])
+  assert.equal(String(codes), 'insufficient_resources data_corrupted insufficient_resources data_corrupted')
 })

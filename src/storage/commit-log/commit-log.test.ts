@@ -458,3 +458,38 @@ test('every flipped bit of a durable log is reported, or lies where nothing is, 
   }
   assert.ok(reported > 50, `${reported}`)
 })
+
+test('a log closes while a group waits for room, and nobody is told that the group is durable', async () => {
+  // Without room for the next segment, and without room for making it longer.
+  for (const room of [0, 50_000]) {
+    const sim = simIo(17)
+    await sim.run(async () => {
+      const log = await open(sim.io)
+      sim.disk.capacityBytes = sim.disk.usedBytes() + room
+      append(log, 1, 1, 'kept')
+      append(log, 1, 2, 'L'.repeat(100_000), 1, assert.fail)
+      const late = new Promise((done) => sim.io.tasks.after(5000, () => done('it hangs')))
+      assert.equal(await Promise.race([log.close(), late]), undefined)
+      assert.deepEqual(await contents(await open(sim.io), 1), ['kept'])
+    })
+    assert.equal(sim.io.fatalReason, undefined)
+  }
+})
+
+test('segments that were kept for recycling are given up when the disk is full', async () => {
+  const sim = simIo(18)
+  const later = () => new Promise<void>((done) => sim.io.tasks.after(1500, done))
+  await sim.run(async () => {
+    const log = await open(sim.io)
+    for (let i = 1; i <= 8; i++) append(log, 1, i, 'w'.repeat(10_000))
+    await log.sync()
+    log.release(1, 8)
+    await later()
+    sim.disk.capacityBytes = sim.disk.usedBytes()
+    await log.ballast.release()
+    log.release(1, 8)
+    await later()
+    assert.equal(log.full, false)
+    await log.close()
+  })
+})

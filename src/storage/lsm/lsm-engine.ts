@@ -12,6 +12,7 @@ import { assert, DbError, type Step, type Timestamp } from '../../base/index.ts'
 import { WriteSetReader } from '../../encoding/index.ts'
 import type { Io } from '../../io/index.ts'
 import { openDataDirectory, storeDirectory } from '../data-directory.ts'
+import { whenDescriptor } from '../descriptors.ts'
 import type {
   ApplyTask,
   BuiltTable,
@@ -45,7 +46,7 @@ import { boundView, SearchKey } from './order.ts'
 import { Source } from './source.ts'
 import { TableFeed } from './table-feed.ts'
 import { metaOf, type TableMeta } from './table-meta.ts'
-import { TableSet } from './table-set.ts'
+import { type SetChange, TableSet } from './table-set.ts'
 import type { Version } from './version.ts'
 import { VersionCursor } from './version-cursor.ts'
 
@@ -96,6 +97,8 @@ export class LsmEngine implements Engine {
   #flushes = 0
   #bytesFlushed = 0
   #byHand = false
+  /** What the last compaction has failed of. */
+  #corruption: DbError | undefined
   #closed = false
 
   constructor(io: Io, settings: LsmSettings, set: TableSet, cache: BlockCache) {
@@ -245,7 +248,7 @@ export class LsmEngine implements Engine {
     // Writes are refused then, rather than kept waiting; what still comes is little, and must be read.
     if (ballast?.full) return false
     const full = !holdFlush && this.#memtables.length > stallMemtables
-    const stalled = full || this.#set.version.levels[0].length >= stallTables
+    const stalled = full || (this.#corruption === undefined && this.#set.version.levels[0].length >= stallTables)
     if (stalled && this.#stalledSince === 0) this.#stalledSince = this.#io.clock.monotonicMicros()
     return stalled
   }
@@ -253,6 +256,15 @@ export class LsmEngine implements Engine {
   unstalled(): Promise<void> {
     if (!this.stalled) return resolved
     return new Promise((done) => this.#stallWaiters.push(done))
+  }
+
+  damage(): DbError | undefined {
+    if (this.#corruption === undefined || this.#set.version.levels[0].length < this.#settings.stallTables)
+      return undefined
+    return new DbError('data_corrupted', `no more rows can be stored: ${this.#corruption.message}`, {
+      detail: this.#corruption.detail,
+      hint: 'Restore the file, or drop or truncate the table that cannot be read. Reads of what is sound go on.',
+    })
   }
 
   protect(at: Timestamp): { release(): void } {
@@ -290,7 +302,7 @@ export class LsmEngine implements Engine {
     // meanwhile stays above: their entries and positions come with later flushes.
     await this.#flushAll()
     const age = this.#set.newFile()
-    await this.#set.edit(
+    await this.#edit(
       (version) => {
         const { levels, removed, added } = excise(metasOf(version), excised)
         for (const meta of metas) added.push({ level: deepestFree(levels, meta), meta: { ...meta, age } })
@@ -309,10 +321,17 @@ export class LsmEngine implements Engine {
 
   async discard(spans: readonly Span[]): Promise<void> {
     // On a full disk it is what tables hold of them that makes room for the flush.
-    if (this.#settings.ballast?.full) await this.#set.edit((version) => excise(metasOf(version), spans))
+    await this.#edit((version) => excise(metasOf(version), spans))
+    // Each call would put another memtable behind one that finds no room.
+    if (this.#settings.ballast?.full) await this.#flushing.idle()
     await this.#flushAll()
-    await this.#set.edit((version) => excise(metasOf(version), spans))
+    await this.#edit((version) => excise(metasOf(version), spans))
     this.#compacting.kick()
+  }
+
+  /** An edit that no background work would try again. */
+  #edit(change: (version: Version) => SetChange, installed?: () => void): Promise<void> {
+    return whenDescriptor(this.#io, () => this.#set.edit(change, installed))
   }
 
   async flush(): Promise<void> {
@@ -497,6 +516,7 @@ export class LsmEngine implements Engine {
       await this.#makeRoom(error)
       throw error
     })
+    this.#corruption = undefined
     if (!did) this.#byHand = false
     this.#relieve()
     return did
@@ -516,6 +536,8 @@ export class LsmEngine implements Engine {
     if (error instanceof DbError && error.code === 'data_corrupted') {
       // Reads of what is sound go on; the node's health shows it.
       this.#io.log.error('storage-corrupted', { during, error: error.message, detail: error.detail })
+      if (during === 'compaction') this.#corruption = error
+      this.#relieve()
       return
     }
     this.#io.fatal(`${during} failed`, error)

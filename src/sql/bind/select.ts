@@ -286,10 +286,11 @@ function bindLimits(
   const bind = (node: Node | undefined, clause: 'limit' | 'offset'): Expr | undefined => {
     if (node === undefined || (node as any).A_Const?.isnull) return undefined
     scope.clause = clause
-    const out = coerceInteger(scope.context, bindExpr(scope, node), clause.toUpperCase())
+    const written = bindExpr(scope, node)
+    const out = coerceInteger(scope.context, written, clause.toUpperCase())
     if (usesLevel(out, 0)) {
       const message = `argument of ${clause.toUpperCase()} must not contain variables`
-      throw errorAt(scope.context, locationOf(node), new DbError('invalid_column_reference', message))
+      throw errorAt(scope.context, placeOf(written), new DbError('invalid_column_reference', message))
     }
     scope.clause = 'select'
     return out

@@ -397,6 +397,8 @@ export class StatementCache {
     if (known?.role !== session.role) known = undefined
     if (known !== undefined && !known.busy && !instrument) return known
     const parameters = new ParameterTypes(statement.parameterTypes.map((t) => t.oid))
+    // A literal may say 'now'.
+    session.transaction()
     const plan = makePlan(
       session.bindContext(statement.text, parameters),
       statement.query!,

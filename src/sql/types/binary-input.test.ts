@@ -13,7 +13,7 @@ import { plainContext, type Type, type TypeContext } from './type.ts'
 const seed = Number(process.env.SEED ?? 1)
 const rounds = Number(process.env.ROUNDS ?? 60)
 const context = plainContext({
-  transactionMicros: 0,
+  transactionMicros: 1,
   names: { lookup: (_kind, text) => Number(text) || 1, display: (_kind, oid) => String(oid) },
   types: { type: builtinType },
 } as TypeContext)

@@ -35,6 +35,18 @@ export function leavesOf(catalog: Catalog, table: RelationDescriptor): RelationD
   return table.partitioning.parts.flatMap((oid) => leavesOf(catalog, catalog.relationOf(oid)))
 }
 
+/** A table, its partitions, and theirs. */
+export function withParts(catalog: Catalog, oid: number): RelationDescriptor[] {
+  const table = catalog.relationOf(oid)
+  return [table, ...(table.partitioning?.parts ?? []).flatMap((part) => withParts(catalog, part))]
+}
+
+/** An index that was made ON ONLY a partitioned table is not valid until those of all partitions are attached. */
+export function isValidIndex(catalog: Catalog, index: number): boolean {
+  const [, ...parts] = withParts(catalog, catalog.relationOf(index).index!.table)
+  return parts.every((part) => indexOfPart(catalog, part, index) !== index)
+}
+
 /** The tables that a partition is a part of, the nearest first. */
 export function ancestorsOf(catalog: Catalog, table: RelationDescriptor): RelationDescriptor[] {
   const out: RelationDescriptor[] = []

@@ -29,7 +29,14 @@ import { renewHolders, viewsOfField, withoutField } from './held-rows.ts'
 import { containsNull, forEachRow, isEmpty, rewriteTable } from './indexes.ts'
 import { addParent, changeHeirs, dropParent, refuseInherited } from './inheritance.ts'
 import { giveRelation } from './ownership.ts'
-import { alignParts, attachPartition, detachPartition, partCommand, requireOutsideKey } from './partitions.ts'
+import {
+  alignParts,
+  attachPartition,
+  detachPartition,
+  partCommand,
+  requireOutsideKey,
+  sparesParts,
+} from './partitions.ts'
 import { policiesReading, policyWords, removePolicy } from './policies.ts'
 import { checkRows, recompute } from './rewriting.ts'
 import { requireNewOwner } from './rights.ts'
@@ -84,7 +91,8 @@ function* actionWithOthers(
   if (before.partitionOf !== undefined || before.parents !== undefined) refuseInherited(session, before, cmd)
   yield* action(session, oid, cmd)
   if (before.heirs !== undefined) yield* changeHeirs(session, before, cmd, only, { action, addColumn })
-  if (before.partitioning !== undefined) yield* changeParts(session, before, cmd)
+  if (before.partitioning !== undefined && !(only && sparesParts(session, before, cmd)))
+    yield* changeParts(session, before, cmd)
   for (const table of typed) {
     yield* lockRelation(session, table.oid)
     yield* actionWithOthers(session, table.oid, cmd, false, true)
@@ -157,8 +165,13 @@ function* action(session: Session, oid: number, cmd: any): Generator<Step, void,
     case 'AT_ValidateConstraint':
       return yield* validate(session, table, cmd.name)
     case 'AT_AlterConstraint': {
-      const { conname, deferrable, initdeferred } = cmd.def.ATAlterConstraint ?? cmd.def.Constraint
-      const found = constraintNamed(table, conname)
+      const { conname, deferrable, initdeferred } = cmd.def.ATAlterConstraint
+      const found = constraintNamed(table, cmd.name ?? conname)
+      if (found.type !== 'f')
+        throw new DbError(
+          'wrong_object_type',
+          `constraint "${found.name}" of relation "${table.name}" is not a foreign key constraint`,
+        )
       return void saved(
         session,
         replaceConstraint(table, { ...found, deferrable: deferrable === true, deferred: initdeferred === true }),

@@ -7,6 +7,7 @@ import { type BindContext, errorAt } from '../bind/context.ts'
 import { columnsOf } from '../bind/scope.ts'
 import { formatType } from '../bind/type-name.ts'
 import type { Column, Constraint, ForeignAction, RelationDescriptor } from '../catalog/descriptors.ts'
+import { isValidIndex } from '../catalog/partitions.ts'
 import { operatorsByName } from '../functions/registry.ts'
 import { checkBridgedChange } from '../local/bridge.ts'
 import { refuseLocal } from '../local/definition.ts'
@@ -78,8 +79,13 @@ export function* addConstraint(
       const columns = columnsOf(check)
       const validated = node.skip_validation !== true
       const noInherit = node.is_no_inherit === true || undefined
+      if (noInherit && relation.partitioning !== undefined)
+        throw new DbError(
+          'invalid_table_definition',
+          `cannot add NO INHERIT constraint to partitioned table "${relation.name}"`,
+        )
       const own = relation.constraints.find((c) => c.name === node.conname)
-      if (own?.onlyInherited) {
+      if (own?.onlyInherited || own?.partOf !== undefined) {
         mergeCheck(session, relation, own, { check, noInherit, validated })
         const constraints = relation.constraints.map((c) => (c === own ? { ...c, onlyInherited: undefined } : c))
         return saved(session, { ...relation, constraints })
@@ -141,7 +147,9 @@ function* addKey(
       `column "${twice}" appears twice in ${primary ? 'primary key' : 'unique'} constraint`,
     )
   const include = ((node.including ?? []) as any[]).map((k) => columnNamed(relation, k.String.sval).number)
-  const parts = primary ? [relation.name] : [relation.name, ...columnNames]
+  const parts = primary
+    ? [relation.name]
+    : [relation.name, ...columnNames, ...include.map((n) => relation.columns[n - 1].name)]
   const name = names.take(node.conname, parts, primary ? 'pkey' : 'key', true)
   let table = relation
   if (primary)
@@ -176,6 +184,21 @@ function* addKey(
     ...created.table,
     constraints: [...created.table.constraints, { ...constraint, index: created.index }],
   })
+}
+
+/** A table's primary or unique key as it would be written for another with the same columns. */
+export function keyLike(session: Session, table: RelationDescriptor, key: Constraint): WrittenConstraint {
+  const { include, nullsNotDistinct } = session.catalog.relationOf(key.index!).index!
+  const name = (n: number) => ({ String: { sval: table.columns[n - 1].name } })
+  const node = {
+    contype: key.type === 'p' ? 'CONSTR_PRIMARY' : 'CONSTR_UNIQUE',
+    keys: key.columns.map(name),
+    including: include.map(name),
+    nulls_not_distinct: nullsNotDistinct,
+    deferrable: key.deferrable,
+    initdeferred: key.deferred,
+  }
+  return { node, column: undefined }
 }
 
 /** The index that ADD CONSTRAINT … USING INDEX names. Raises what PostgreSQL does of one that cannot stand for a key. */
@@ -313,7 +336,7 @@ function referencedKey(
 ): { referenced: number[]; index: number } {
   if (node.pk_attrs === undefined) {
     const primary = parent.constraints.find((c) => c.type === 'p')
-    if (primary === undefined)
+    if (primary === undefined || !isValidIndex(session.catalog, primary.index!))
       throw new DbError('undefined_object', `there is no primary key for referenced table "${parent.name}"`)
     return { referenced: [...primary.columns], index: primary.index! }
   }
@@ -329,6 +352,7 @@ function referencedKey(
   for (const oid of parent.indexes) {
     const index = session.catalog.relation(oid)?.index
     if (index === undefined || !index.unique || index.predicate !== undefined) continue
+    if (!isValidIndex(session.catalog, oid)) continue
     const columns = index.columns.map((c) => c.column)
     if (columns.length === referenced.length && columns.every((c) => referenced.includes(c)))
       return { referenced, index: oid }

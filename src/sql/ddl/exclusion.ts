@@ -55,7 +55,7 @@ export function* addExclusion(
     predicate: where && stripped(session, bindCondition(context, relation, where, 'index predicate', 'WHERE')),
     method,
   }
-  const name = names.take(node.conname, [relation.name, ...columnNames(relation, columns)], 'excl', true)
+  const name = names.take(node.conname, [relation.name, ...columnNames(relation, info)], 'excl', true)
   const flags = { deferrable: node.deferrable === true, deferred: node.initdeferred === true }
   return yield* createExclusion(session, relation, name, info, flags)
 }

@@ -165,9 +165,12 @@ export function indexColumn(
 }
 
 /** What an index calls its columns: each has a name of its own. */
-export function columnNames(table: RelationDescriptor, columns: readonly IndexColumn[]): string[] {
+export function columnNames(
+  table: RelationDescriptor,
+  { columns, include }: Pick<IndexInfo, 'columns' | 'include'>,
+): string[] {
   const names: string[] = []
-  for (const c of columns) {
+  for (const c of [...columns, ...include.map((column) => ({ column, name: undefined }))]) {
     const first = c.column > 0 ? table.columns[c.column - 1].name : (c.name ?? 'expr')
     let name = first
     for (let i = 1; names.includes(name); i++) name = `${first}${i}`
@@ -189,7 +192,7 @@ export function* createIndex(
   const clustered = info.primary && table.relkind === 'r' && table.partitioning === undefined
   // The table's keys change form: with rows, they move to new storage.
   const storage = clustered ? (empty ? table.storage : session.newOid()) : session.newOid()
-  const names = columnNames(table, info.columns)
+  const names = columnNames(table, info)
   const index: RelationDescriptor = {
     kind: 'relation',
     oid,
@@ -524,7 +527,7 @@ function* create(session: Session, node: any): Command {
     : undefined
   if (predicate !== undefined)
     requireImmutable(contextOf(session), predicate, 'functions in index predicate must be marked IMMUTABLE')
-  const labels = columnNames(table, columns)
+  const labels = columnNames(table, { columns, include })
   const name = node.idxname ?? freeName(session, table.schema, [table.name, ...labels], 'idx')
   const info: IndexInfo = {
     table: table.oid,

@@ -8,10 +8,10 @@ import { mapVars } from '../bind/scope.ts'
 import type { Column, IndexInfo, RelationDescriptor } from '../catalog/descriptors.ts'
 import type { Expr } from '../query.ts'
 import { identityColumn, type Place } from './columns.ts'
-import { saved } from './constraints.ts'
+import { keyLike, saved } from './constraints.ts'
 import { contextOf, freeName, type Session } from './context.ts'
 import { createExclusion } from './exclusion.ts'
-import { createIndex } from './indexes.ts'
+import { columnNames, createIndex } from './indexes.ts'
 import type { NewColumns } from './inheritance.ts'
 import { requireRight } from './rights.ts'
 import { likeStatistics } from './statistics.ts'
@@ -102,10 +102,7 @@ export function* likeIndexes(session: Session, oid: number, like: Like): Generat
     const table = session.catalog.relationOf(oid)
     const constraint = source.constraints.find((c) => c.oid === index.constraint)
     if (constraint !== undefined && constraint.type !== 'x') {
-      const keys = constraint.columns.map((n) => ({ String: { sval: table.columns[numbers.get(n)! - 1].name } }))
-      const contype = constraint.type === 'p' ? 'CONSTR_PRIMARY' : 'CONSTR_UNIQUE'
-      const node = { contype, keys, deferrable: constraint.deferrable, initdeferred: constraint.deferred }
-      yield* addConstraints(session, table, [{ node, column: undefined }])
+      yield* addConstraints(session, table, [keyLike(session, source, constraint)])
       continue
     }
     const info: IndexInfo = {
@@ -118,7 +115,7 @@ export function* likeIndexes(session: Session, oid: number, like: Like): Generat
       predicate: index.predicate === undefined ? undefined : moved(like, index.predicate),
       partOf: undefined,
     }
-    const names = info.columns.map((c) => (c.column > 0 ? table.columns[c.column - 1].name : (c.name ?? 'expr')))
+    const names = columnNames(table, info)
     if (constraint !== undefined) {
       const name = freeName(session, table.schema, [table.name, ...names], 'excl')
       yield* createExclusion(session, table, name, info, constraint)

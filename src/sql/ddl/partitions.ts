@@ -14,8 +14,8 @@ import { errorAt } from '../bind/context.ts'
 import { columnsOf, exprKey, forEachChild, systemColumn } from '../bind/scope.ts'
 import { formatType } from '../bind/type-name.ts'
 import type { Column, Constraint, IndexInfo, Partitioning, RelationDescriptor } from '../catalog/descriptors.ts'
-import { renumbered } from '../catalog/inheritance.ts'
-import { ancestorsOf, leavesOf } from '../catalog/partitions.ts'
+import { inheritableCheck, renumbered } from '../catalog/inheritance.ts'
+import { ancestorsOf, leavesOf, withParts } from '../catalog/partitions.ts'
 import { Execution } from '../execute/execution.ts'
 import { referencesTo } from '../execute/foreign-keys.ts'
 import { PartitionRouter, partitionTest, readByKey, requireHash } from '../execute/partition-router.ts'
@@ -25,7 +25,7 @@ import type { Expr } from '../query.ts'
 import type { Value } from '../types/type.ts'
 import { addAndCheck } from './alter-table.ts'
 import { bindDefault, stripped } from './columns.ts'
-import { saved, type WrittenConstraint } from './constraints.ts'
+import { ConstraintNames, keyLike, saved, type WrittenConstraint } from './constraints.ts'
 import {
   bindOver,
   columnNamed,
@@ -34,10 +34,11 @@ import {
   lockRelation,
   openRelation,
   refuseSubqueries,
+  requireFree,
   requireImmutable,
   type Session,
 } from './context.ts'
-import { createIndex, forEachRow } from './indexes.ts'
+import { columnNames, createIndex, forEachRow } from './indexes.ts'
 import { boundOf, requireRoom } from './partition-bounds.ts'
 import { renumberLike } from './renumbering.ts'
 import { checkRows } from './rewriting.ts'
@@ -49,6 +50,7 @@ type Running<T = void> = Generator<Step, T, void>
 
 const invalid = (message: string, detail?: string) => new DbError('invalid_object_definition', message, { detail })
 const unfit = (message: string) => new DbError('invalid_table_definition', message)
+const wrong = (message: string) => new DbError('wrong_object_type', message)
 const mismatch = (message: string, detail?: string) => new DbError('datatype_mismatch', message, { detail })
 
 /** PARTITION BY. */
@@ -151,6 +153,13 @@ function requirePartitioned(parent: RelationDescriptor): void {
   if (parent.partitioning === undefined) throw invalid(`table "${parent.name}" is not partitioned`)
 }
 
+/** Rows would go with a session while their table stays, or the other way round. */
+function requireSameLifetime(parent: RelationDescriptor, temporary: boolean, verb: 'create' | 'attach'): void {
+  if (temporary === (parent.persistence === 't')) return
+  const [own, other] = temporary ? ['temporary', 'permanent'] : ['permanent', 'temporary']
+  throw wrong(`cannot ${verb} a ${own} relation as partition of ${other} relation "${parent.name}"`)
+}
+
 /** CREATE TABLE … PARTITION OF. */
 export function* createPartition(
   session: Session,
@@ -159,8 +168,10 @@ export function* createPartition(
   temporary: boolean,
 ): Running<RelationDescriptor> {
   const parent = yield* openRelation(session, node.inhRelations[0].RangeVar)
-  if (parent.partitioning === undefined) throw new DbError('wrong_object_type', `"${parent.name}" is not partitioned`)
+  if (parent.partitioning === undefined) throw wrong(`"${parent.name}" is not partitioned`)
   const name: string = node.relation.relname
+  requireFree(session, schema, name)
+  requireSameLifetime(parent, temporary, 'create')
   const bound = yield* boundOf(session, parent, node.partbound)
   requireRoom(session, parent, name, bound, node.partbound)
   const written: WrittenConstraint[] = []
@@ -178,6 +189,11 @@ export function* createPartition(
       if (c.contype === 'CONSTR_NOTNULL') columns[at] = { ...columns[at], notNull: true }
       else if (c.contype === 'CONSTR_DEFAULT')
         columns[at] = { ...columns[at], default: bindDefault(session, columns[at], c.raw_expr) }
+      else if (c.contype === 'CONSTR_IDENTITY' || c.contype === 'CONSTR_GENERATED')
+        throw new DbError(
+          'feature_not_supported',
+          `${c.contype === 'CONSTR_IDENTITY' ? 'identity' : 'generated'} columns are not supported on partitions`,
+        )
       else written.push({ node: c, column: columns[at] })
     }
   }
@@ -194,8 +210,7 @@ export function* createPartition(
 function* join(session: Session, parent: RelationDescriptor, oid: number): Running {
   const partitioning = parent.partitioning!
   saved(session, { ...parent, partitioning: { ...partitioning, parts: [...partitioning.parts, oid] } })
-  const standing = partitioning.parts.map((p) => session.catalog.relationOf(p))
-  const other = standing.find((p) => p.partitionOf!.bound.kind === 'default')
+  const other = defaultPartition(session, parent)
   if (other !== undefined)
     yield* requireRows(
       session,
@@ -205,8 +220,21 @@ function* join(session: Session, parent: RelationDescriptor, oid: number): Runni
   yield* align(session, session.catalog.relationOf(parent.oid), oid)
 }
 
-/** Raises check_violation when a partition has rows that belong elsewhere. */
+function defaultPartition({ catalog }: Session, parent: RelationDescriptor): RelationDescriptor | undefined {
+  return parent
+    .partitioning!.parts.map((p) => catalog.relationOf(p))
+    .find((p) => p.partitionOf!.bound.kind === 'default')
+}
+
+/** Which rows a partition takes depends on the tables above and beside it: plans that write to it must be made anew. */
+function renewBounds(session: Session, oid: number): void {
+  for (const table of withParts(session.catalog, oid)) saved(session, { ...table })
+}
+
+/** Raises check_violation when a partition, whose bounds have narrowed, has rows that belong elsewhere. */
 function* requireRows(session: Session, part: RelationDescriptor, message: string): Running {
+  for (const { oid } of withParts(session.catalog, part.oid)) yield* lockRelation(session, oid)
+  renewBounds(session, part.oid)
   for (const leaf of leavesOf(session.catalog, part)) {
     const builder = session.planBuilder(contextOf(session))
     const belongs = partitionTest(session.catalog, leaf, session.types, keyCompiler(builder))!
@@ -224,13 +252,15 @@ function* requireRows(session: Session, part: RelationDescriptor, message: strin
 export function* attachPartition(session: Session, parent: RelationDescriptor, command: any): Running {
   const part = yield* openRelation(session, command.name)
   requireRelationOwner(session, part)
-  if (parent.index !== undefined) {
-    saved(session, { ...part, index: { ...part.index!, partOf: parent.oid } })
-    return
-  }
+  if (parent.index !== undefined) return attachIndex(session, parent, part)
   requirePartitioned(parent)
-  if (part.partitionOf !== undefined) throw new DbError('wrong_object_type', `"${part.name}" is already a partition`)
-  if (leavesOf(session.catalog, part).some((t) => t.oid === parent.oid) || part.oid === parent.oid)
+  if (part.partitionOf !== undefined) throw wrong(`"${part.name}" is already a partition`)
+  if (part.relkind !== 'r') throw wrong(`ALTER action ATTACH PARTITION cannot be performed on relation "${part.name}"`)
+  if (part.ofType !== undefined) throw wrong('cannot attach a typed table as partition')
+  if (part.parents !== undefined) throw wrong('cannot attach inheritance child as partition')
+  if (part.heirs !== undefined) throw wrong('cannot attach inheritance parent as partition')
+  requireSameLifetime(parent, part.persistence === 't', 'attach')
+  if (withParts(session.catalog, part.oid).some((t) => t.oid === parent.oid))
     throw new DbError('duplicate_table', 'circular inheritance not allowed', {
       detail: `"${parent.name}" is already a child of "${part.name}".`,
     })
@@ -240,17 +270,42 @@ export function* attachPartition(session: Session, parent: RelationDescriptor, c
   requireColumns(session, parent, part)
   const bound = yield* boundOf(session, parent, command.bound)
   requireRoom(session, parent, part.name, bound, command.bound)
-  for (const c of parent.constraints)
-    if (c.type === 'c' && !part.constraints.some((own) => sameConstraint(session, c, own)))
-      throw mismatch(`child table is missing constraint "${c.name}"`)
   yield* renumberLike(session, parent, part)
+  const { constraints } = session.catalog.relationOf(part.oid)
+  for (const c of parent.constraints)
+    if (c.type === 'c' && !constraints.some((own) => sameConstraint(session, c, own)))
+      throw mismatch(`child table is missing constraint "${c.name}"`)
   saved(session, { ...session.catalog.relationOf(part.oid), partitionOf: { parent: parent.oid, bound } })
-  yield* join(session, parent, part.oid)
+  yield* join(session, session.catalog.relationOf(parent.oid), part.oid)
   yield* requireRows(
     session,
     session.catalog.relationOf(part.oid),
     `partition constraint of relation "${part.name}" is violated by some row`,
   )
+}
+
+function attachIndex(session: Session, parent: RelationDescriptor, { oid, name, index }: RelationDescriptor): void {
+  if (index === undefined) throw invalid(`"${name}" is not an index`)
+  if (index.partOf === parent.oid) return
+  const { catalog } = session
+  const [above, table] = [catalog.relationOf(parent.index!.table), catalog.relationOf(index.table)]
+  const message = `cannot attach index "${name}" as a partition of index "${parent.name}"`
+  const refused = (detail: string) => new DbError('object_not_in_prerequisite_state', message, { detail })
+  if (table.indexes.some((i) => catalog.relationOf(i).index!.partOf === parent.oid))
+    throw refused(`Another index is already attached for partition "${table.name}".`)
+  if (index.partOf !== undefined) throw refused(`Index "${name}" is already attached to another index.`)
+  if (table.partitionOf?.parent !== above.oid)
+    throw refused(`Index "${name}" is not an index on any partition of table "${above.name}".`)
+  if (shapeOf(index) !== shapeOf(parent.index!)) throw invalid(message, 'The index definitions do not match.')
+  markIndex(session, oid, parent.oid)
+  const { constraint } = parent.index!
+  if (constraint === undefined) return
+  if (index.constraint === undefined)
+    throw invalid(
+      message,
+      `The index "${parent.name}" belongs to a constraint in table "${above.name}" but no constraint exists for index "${name}".`,
+    )
+  markConstraint(session, table.oid, index.constraint, constraint)
 }
 
 function requireColumns(session: Session, parent: RelationDescriptor, part: RelationDescriptor): void {
@@ -289,6 +344,7 @@ export function* detachPartition(session: Session, parent: RelationDescriptor, c
   }
   const constraints = part.constraints.map((c) => ({ ...c, partOf: undefined }))
   saved(session, { ...part, partitionOf: undefined, constraints })
+  renewBounds(session, part.oid)
 }
 
 /** Raises foreign_key_violation when rows of other tables refer to some of a partition that is to go, by way of what it is in. */
@@ -329,6 +385,8 @@ export function leavePartitioning(session: Session, parent: RelationDescriptor, 
     ...parent,
     partitioning: { ...partitioning, parts: partitioning.parts.filter((p) => p !== part) },
   })
+  const other = defaultPartition(session, session.catalog.relationOf(parent.oid))
+  if (other !== undefined) renewBounds(session, other.oid)
 }
 
 // ---- what partitions have of the table above them
@@ -352,23 +410,29 @@ function* alignConstraint(session: Session, parent: RelationDescriptor, c: Const
   if (part.constraints.some((own) => own.partOf === c.oid)) return
   let alike = part.constraints.find((own) => own.partOf === undefined && sameConstraint(session, c, own))
   if (alike === undefined && (c.type === 'c' || c.type === 'f')) {
-    alike = { ...c, oid: session.newOid() }
+    const taken = part.constraints.some((own) => own.name === c.name)
+    const words = [part.name, ...c.columns.map((n) => part.columns[n - 1].name)]
+    const name = new ConstraintNames(session, part).take(
+      taken && c.type === 'f' ? undefined : c.name,
+      words,
+      'fkey',
+      false,
+    )
+    alike = { ...c, oid: session.newOid(), name }
     const table = saved(session, { ...part, constraints: [...part.constraints, alike] })
     if (c.validated) yield* checkRows(session, table, alike)
   } else if (alike === undefined) {
     const known = new Set(part.constraints.map((own) => own.oid))
-    const keys = c.columns.map((n) => ({ String: { sval: parent.columns[n - 1].name } }))
-    const contype = c.type === 'p' ? 'CONSTR_PRIMARY' : 'CONSTR_UNIQUE'
-    const node = { contype, keys, deferrable: c.deferrable, initdeferred: c.deferred }
-    yield* addAndCheck(session, part, { node, column: undefined })
+    yield* addAndCheck(session, part, keyLike(session, parent, c))
     alike = session.catalog.relationOf(oid).constraints.find((own) => !known.has(own.oid))!
   }
-  const now = session.catalog.relationOf(oid)
-  saved(session, {
-    ...now,
-    constraints: now.constraints.map((own) => (own.oid === alike.oid ? { ...own, partOf: c.oid } : own)),
-  })
+  markConstraint(session, oid, alike.oid, c.oid)
   if (c.type === 'p' || c.type === 'u') markIndex(session, alike.index!, c.index!)
+}
+
+function markConstraint(session: Session, table: number, part: number, of: number): void {
+  const now = session.catalog.relationOf(table)
+  saved(session, { ...now, constraints: now.constraints.map((c) => (c.oid === part ? { ...c, partOf: of } : c)) })
 }
 
 function markIndex(session: Session, part: number, of: number): void {
@@ -380,22 +444,71 @@ function* alignIndex(session: Session, { oid: of, index: info }: RelationDescrip
   const part = session.catalog.relationOf(oid)
   const own = part.indexes.map((i) => session.catalog.relationOf(i))
   if (info!.constraint !== undefined || own.some((i) => i.index!.partOf === of)) return
-  const shape = ({ columns, unique, predicate, method }: IndexInfo) =>
-    JSON.stringify([columns.map(({ name: _name, ...c }) => c), unique, predicate, method])
-  const alike = own.find((i) => i.index!.partOf === undefined && shape(i.index!) === shape(info!))
+  const alike = own.find((i) => i.index!.partOf === undefined && shapeOf(i.index!) === shapeOf(info!))
   if (alike !== undefined) return markIndex(session, alike.oid, of)
-  const names = info!.columns.map((c) => (c.column > 0 ? part.columns[c.column - 1].name : (c.name ?? 'expr')))
+  if (info!.unique && part.partitioning !== undefined) requireKeyColumns(part, info!, 'UNIQUE')
+  const names = columnNames(part, info!)
   const name = freeName(session, part.schema, [part.name, ...names], 'idx')
   yield* createIndex(session, part, name, { ...info!, table: oid, partOf: of })
+}
+
+/** Equal for indexes of which one can stand for the other. */
+function shapeOf({ columns, include, unique, nullsNotDistinct, predicate, method }: IndexInfo): string {
+  const keys = columns.map((c) => [
+    c.expr ? exprKey(c.expr) : c.column,
+    c.opclass,
+    c.collation,
+    c.descending,
+    c.nullsFirst,
+  ])
+  return JSON.stringify([keys, include, unique, nullsNotDistinct, predicate && exprKey(predicate), method])
 }
 
 function sameConstraint(session: Session, a: Constraint, b: Constraint): boolean {
   if (a.type !== b.type) return false
   if (a.type === 'c') return a.name === b.name && exprKey(a.check!) === exprKey(b.check!)
-  const { catalog } = session
-  const columns = (c: Constraint) => c.columns.join()
-  if (a.type !== 'f') return columns(a) === columns(b) && catalog.relation(b.index!)?.index?.partOf === undefined
-  return columns(a) === columns(b) && JSON.stringify(a.foreign) === JSON.stringify(b.foreign)
+  if (a.type === 'f')
+    return a.columns.join() === b.columns.join() && JSON.stringify(a.foreign) === JSON.stringify(b.foreign)
+  const [above, own] = [a, b].map((c) => session.catalog.relationOf(c.index!).index!)
+  return shapeOf(above) === shapeOf(own) && own.partOf === undefined
+}
+
+/**
+ * Whether ALTER TABLE ONLY, which is done to a partitioned table, leaves its partitions alone. Raises what PostgreSQL does of
+ * changes that they cannot do without.
+ */
+export function sparesParts({ catalog }: Session, before: RelationDescriptor, cmd: any): boolean {
+  const [table, ...parts] = withParts(catalog, before.oid)
+  if (parts.length === 0) return true
+  const hint = 'Do not specify the ONLY keyword.'
+  const refused = (message: string, detail?: string) =>
+    new DbError('invalid_table_definition', message, { detail, hint })
+  const lacking = 'constraint must be added to child tables too'
+  switch (cmd.subtype) {
+    case 'AT_AddColumn':
+      throw unfit('column must be added to child tables too')
+    case 'AT_DropColumn':
+      throw refused('cannot drop column from only the partitioned table when partitions exist')
+    case 'AT_AlterColumnType':
+      throw unfit(`type of inherited column "${cmd.name}" must be changed in child tables too`)
+    case 'AT_DropNotNull':
+    case 'AT_DropConstraint':
+      // A key takes those of the partitions along.
+      if (cmd.subtype === 'AT_DropConstraint' && inheritableCheck(before, cmd.name) === undefined) return false
+      throw refused('cannot remove constraint from only the partitioned table when partitions exist')
+    case 'AT_AddConstraint':
+    case 'AT_SetNotNull': {
+      const contype = cmd.def?.Constraint.contype
+      if (contype === 'CONSTR_CHECK') throw unfit(lacking)
+      for (const part of parts) {
+        const c = part.columns.find((own, i) => table.columns[i].notNull && !own.notNull)
+        if (c !== undefined)
+          throw refused(lacking, `Column "${c.name}" of relation "${part.name}" is not already NOT NULL.`)
+      }
+      return contype !== 'CONSTR_FOREIGN'
+    }
+  }
+  return cmd.subtype === 'AT_ColumnDefault'
 }
 
 /** What a change of a table is to one of its partitions; undefined when it is nothing to it. */
@@ -410,8 +523,9 @@ export function partCommand(before: RelationDescriptor, part: RelationDescriptor
     case 'AT_DropExpression':
       return cmd
     case 'AT_DropConstraint':
+    case 'AT_AlterConstraint':
     case 'AT_ValidateConstraint': {
-      const above = before.constraints.find((c) => c.name === cmd.name)
+      const above = before.constraints.find((c) => c.name === (cmd.name ?? cmd.def.ATAlterConstraint.conname))
       const own = above && part.constraints.find((c) => c.partOf === above.oid)
       return own && { ...cmd, name: own.name }
     }

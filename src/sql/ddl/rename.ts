@@ -5,6 +5,7 @@ import { findType, nameParts } from '../bind/type-name.ts'
 import type { FunctionDescriptor, RelationDescriptor, TypeDescriptor } from '../catalog/descriptors.ts'
 import { columnParents, constraintParents, inheritableCheck, liveColumn, withHeirs } from '../catalog/inheritance.ts'
 import { findRelation, requireSchema, typeIn } from '../catalog/names.ts'
+import { withParts } from '../catalog/partitions.ts'
 import { checkLocalRename } from '../local/definition.ts'
 import { saved } from './constraints.ts'
 import {
@@ -104,7 +105,11 @@ function* rename(session: Session, node: any): Command {
         throw new DbError('duplicate_object', `constraint "${to}" for relation "${table.name}" already exists`)
       const inherits = (t: RelationDescriptor) => constraintParents(session.catalog, t, constraint)
       const alone = inheritableCheck(table, constraint.name) === undefined
-      for (const t of alone ? [table] : yield* renamedWith(session, table, node, 'constraint', inherits))
+      if (!alone && constraint.partOf !== undefined) throw inheritedName('constraint', constraint.name)
+      const parts = withParts(session.catalog, table.oid).slice(1)
+      for (const t of alone
+        ? [table]
+        : [...(yield* renamedWith(session, table, node, 'constraint', inherits)), ...parts])
         saved(session, {
           ...t,
           constraints: t.constraints.map((c) => (c.name === constraint.name ? { ...c, name: to } : c)),
@@ -209,7 +214,7 @@ function* renamedWith(
   what: 'column' | 'constraint',
   inherits: (table: RelationDescriptor) => number,
 ): Generator<Step, RelationDescriptor[], void> {
-  if (!node.relation.inh && table.heirs !== undefined)
+  if (!node.relation.inh && (table.heirs ?? table.partitioning?.parts ?? []).length > 0)
     throw new DbError(
       'invalid_table_definition',
       `inherited ${what} "${node.subname}" must be renamed in child tables too`,

@@ -61,7 +61,7 @@ export function* renumberLike(
     partitioning: partitioning && {
       ...partitioning,
       columns: partitioning.columns.map(to),
-      exprs: renumbered(partitioning.exprs, to),
+      exprs: partitioning.exprs && renumbered(partitioning.exprs, to),
     },
   }
   if (partitioning === undefined)

@@ -7,7 +7,7 @@ import type { Catalog } from '../catalog/catalog.ts'
 import type { Deferrable, RelationDescriptor } from '../catalog/descriptors.ts'
 import { withHeirs } from '../catalog/inheritance.ts'
 import { effectivePath, requireSchema } from '../catalog/names.ts'
-import { leavesOf } from '../catalog/partitions.ts'
+import { leavesOf, withParts } from '../catalog/partitions.ts'
 import { Rights } from '../catalog/privileges.ts'
 import { lockTable } from '../ddl/context.ts'
 import { denied } from '../plan/query-rights.ts'
@@ -244,8 +244,11 @@ function* setConstraints(session: Session, node: any): Command {
 function constraintsNamed({ catalog, names }: Session, schema: string | undefined, name: string): Deferrable[] {
   for (const oid of schema === undefined ? effectivePath(names) : [requireSchema(names, schema)]) {
     const tables = [...catalog.relations()].filter((r) => r.schema === oid)
-    const all = tables.flatMap((r) => [r, ...(r.partitioning === undefined ? [] : leavesOf(catalog, r))])
-    const found: Deferrable[] = all.flatMap((r) => r.constraints.filter((c) => c.name === name))
+    const all = tables.flatMap((r) => withParts(catalog, r.oid))
+    const constraints = [...new Set(all)].flatMap((r) => r.constraints)
+    const found: Deferrable[] = constraints.filter((c) => c.name === name)
+    // Keys of partitions have names of their own.
+    for (const above of found) found.push(...constraints.filter((c) => c.partOf === above.oid && c.name !== name))
     for (const t of catalog.triggers())
       if (t.name === name && t.deferral !== undefined && all.some((r) => r.oid === t.table))
         found.push({ oid: t.oid, ...t.deferral })

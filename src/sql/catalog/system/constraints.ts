@@ -50,6 +50,7 @@ function constraintRow(s: Session, r: RelationDescriptor, c: Constraint): Cells 
     confupdtype: ' ',
     confdeltype: ' ',
     confmatchtype: ' ',
+    conparentid: c.type === 'c' ? 0 : (c.partOf ?? 0),
     conislocal: !c.onlyInherited && c.partOf === undefined,
     coninhcount: c.partOf === undefined ? constraintParents(s.catalog, r, c) : 1,
     connoinherit: c.type !== 'c' || c.noInherit === true,

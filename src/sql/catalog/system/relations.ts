@@ -15,7 +15,7 @@ import { arrayOf } from '../../types/array.ts'
 import type { Column, IndexInfo, RelationDescriptor, TriggerDescriptor } from '../descriptors.ts'
 import { schemaOfFact } from '../extensions.ts'
 import { columnParents } from '../inheritance.ts'
-import { partitionKeyOf } from '../partitions.ts'
+import { isValidIndex, partitionKeyOf } from '../partitions.ts'
 import { systemAcl } from '../privileges.ts'
 import { builtinLayout, factsOf, type TypeLayout } from './facts.ts'
 import { aclArray, type Cells, define, textArray, vector } from './relation.ts'
@@ -388,7 +388,7 @@ function* indexes(s: Session): Iterable<Cells> {
       indisexclusion: index.exclusion !== undefined,
       indimmediate: constraint?.deferrable !== true,
       indisclustered: index.clustered === true,
-      indisvalid: true,
+      indisvalid: isValidIndex(s.catalog, r.oid),
       indisready: true,
       indislive: true,
       indkey: vector(21, [...index.columns.map((c) => c.column), ...index.include]),

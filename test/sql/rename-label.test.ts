@@ -15,13 +15,13 @@ const code = (wanted: string) => (error: unknown) => error instanceof DbError &&
 
 beforeEach(() => db.script(`drop table if exists people cascade; drop type if exists mood cascade; ${schema}`))
 
-test('a row that another session is writing keeps the label', async () => {
+test('a row that another session is writing gets the new label', async () => {
   await using tx = await db.begin()
   await tx.query("insert into people values (1, 'bad')")
-  const renamed = assert.rejects(db.query(rename), code('feature_not_supported'))
+  const renamed = db.script(rename)
   await tx.commit()
   await renamed
-  assert.deepEqual((await db.query('select * from people')).rows, [{ id: 1, m: 'bad' }])
+  assert.deepEqual((await db.query('select * from people')).rows, [{ id: 1, m: 'sad' }])
 })
 
 test('rows hold it in arrays, domains and rows, too', async () => {
@@ -33,8 +33,11 @@ test('rows hold it in arrays, domains and rows, too', async () => {
   ]) {
     await db.script(`create domain gloom as mood; create type pair as (n int, m gloom);
       create table held (x ${type}); insert into held values (${value})`)
-    await assert.rejects(db.query(rename), code('feature_not_supported'), type)
-    await db.script(`update held set x = null; ${rename}; alter type mood rename value 'sad' to 'bad';
+    await db.query(rename)
+    assert.deepEqual((await db.query('select quote_literal(x) as x from held')).rows, [
+      { x: value.replace('bad', 'sad') },
+    ])
+    await db.script(`alter type mood rename value 'sad' to 'bad';
       drop table held; drop type pair; drop domain gloom`)
   }
 })

@@ -37,9 +37,9 @@ export class CatalogTypes implements TypeLookup {
     return type
   }
 
-  /** What arrays and domains are made of: an enum gets labels while their descriptors stay. */
+  /** What arrays, domains and ranges are made of: an enum gets labels while their descriptors stay. */
   #innermost(d: TypeDescriptor): TypeDescriptor {
-    const inner = this.#catalog().type(d.element ?? d.base ?? 0)
+    const inner = this.#catalog().type(d.element ?? d.base ?? d.subtype ?? d.range ?? 0)
     return inner === undefined ? d : this.#innermost(inner)
   }
 

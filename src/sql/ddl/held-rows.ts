@@ -6,16 +6,16 @@
  *
  * Not here: what becomes of views that read the column (alter-table.ts).
  */
+
 import { DbError, type Step } from '../../base/index.ts'
 import { shareUpdateExclusive } from '../../transaction/index.ts'
-import type { Column, Descriptor, RelationDescriptor } from '../catalog/descriptors.ts'
+import type { Column, RelationDescriptor } from '../catalog/descriptors.ts'
 import type { Expr } from '../query.ts'
-import { isTrueArray, SqlArray } from '../types/array.ts'
-import { CompositeType, SqlRecord } from '../types/record.ts'
-import { plainContext, type Type, type Value } from '../types/type.ts'
+import { SqlRecord } from '../types/record.ts'
 import { saved } from './constraints.ts'
 import { lockRelation, type Session } from './context.ts'
 import { describeRelation } from './drop.ts'
+import { type Conversion, convertDefinitions, converting, holding } from './held-values.ts'
 import { rewriteWith } from './rewriting.ts'
 
 /** Tables with columns whose values have rows of a table in them. */
@@ -39,25 +39,6 @@ export function requireNoHolders(session: Session, table: RelationDescriptor): v
       ? `cannot alter type "${table.name}" because column ${column} uses it`
       : `cannot alter table "${table.name}" because column ${column} uses its row type`,
   )
-}
-
-function holding(session: Session, rowType: number): (type: number) => boolean {
-  const known = new Map([[rowType, true]])
-  const holds = (oid: number): boolean => {
-    const before = known.get(oid)
-    if (before !== undefined) return before
-    known.set(oid, false)
-    const type = session.types.types.type(oid)
-    const found =
-      type.kind === 'd'
-        ? holds(type.base)
-        : type instanceof CompositeType
-          ? oid >= 16_384 && type.fields.some((f) => holds(f.type.oid))
-          : isTrueArray(type) && holds(type.element)
-    known.set(oid, found)
-    return found
-  }
-  return holds
 }
 
 /** Views that read one column of a table's rows as a field of a value. */
@@ -86,29 +67,18 @@ export function* withoutField(
   const at = placeOf(table, column)
   const holds = holding(session, table.rowType)
   const shorter = <T>(list: readonly T[]): T[] => list.filter((_, i) => i !== at)
-  const convert = (type: Type, value: Value): Value => {
-    if (value === null || value === undefined || !holds(type.oid)) return value
-    if (type.kind === 'd') return convert(session.types.types.type(type.base), value)
-    if (value instanceof SqlArray) {
-      const element = session.types.types.type(type.element)
-      const items = value.items.map((item) => convert(element, item))
-      return new SqlArray(value.elementOid, value.dimensions, value.lowerBounds, items)
-    }
+  const convert = converting(session, table.rowType, (value) => {
     const { types, values, names } = value as SqlRecord
-    const own = values.map((v, i) => convert(types[i], v))
-    return type.oid === table.rowType
-      ? new SqlRecord(shorter(types), shorter(own), names && shorter(names))
-      : new SqlRecord(types, own, names)
-  }
-  changeTrees(session, table, column, at, holds, convert, shorter)
+    return new SqlRecord(shorter(types), shorter(values), names && shorter(names))
+  })
+  changeTrees(session, table, column, at, convert, shorter)
   for (const { oid } of holdersOf(session, table)) {
     yield* lockRelation(session, oid)
     const holder = session.catalog.relationOf(oid)
     if (holder.partitioning !== undefined) continue
-    const types = holder.columns.map((c) => (c.dropped ? undefined : session.types.types.type(c.type)))
     const columns = holder.columns.map((c) => (!c.dropped && holds(c.type) ? { ...c, missing: undefined } : c))
     yield* rewriteWith(session, holder, { ...holder, columns }, (values) =>
-      values.map((v, i) => (types[i] === undefined ? v : convert(types[i], v))),
+      values.map((v, i) => convert(columns[i].type, v)),
     )
   }
 }
@@ -126,53 +96,25 @@ function changeTrees(
   table: RelationDescriptor,
   column: Column,
   at: number,
-  holds: (type: number) => boolean,
-  convert: (type: Type, value: Value) => Value,
+  convert: Conversion,
   shorter: <T>(list: readonly T[]) => T[],
 ): void {
   const { rowType } = table
-  const plain = plainContext(session.types)
-  const types = [...session.catalog.types()].flatMap((t) => (holds(t.oid) ? t.oid : []))
-  const mention = new RegExp(`"type":(${types.join('|')})\\b`)
-  const changed = <D extends Descriptor>(d: D): D | undefined => {
-    const text = JSON.stringify(d)
-    if (!mention.test(text)) return undefined
-    let isOther = false
-    const next = JSON.parse(text, (_key, value) => {
-      if (value?.kind === 'field' && value.arg.type === rowType && value.field >= at) {
-        if (value.field === at)
-          throw new DbError(
-            'dependent_objects_still_exist',
-            `cannot drop column ${column.name} of ${describeRelation(session, table)} because other objects depend on it`,
-            {
-              detail: `An expression of "${(d as { name?: string }).name}" reads it as a field.`,
-            },
-          )
-        isOther = true
-        return { ...value, field: value.field - 1 }
-      }
-      if (value?.kind === 'row' && value.type === rowType) {
-        isOther = true
-        return { ...value, items: shorter(value.items), names: value.names && shorter(value.names) }
-      }
-      if (value?.kind === 'const' && typeof value.text === 'string' && holds(value.type)) {
-        isOther = true
-        const type = session.types.types.type(value.type)
-        return { ...value, text: type.format(convert(type, type.parse(value.text, -1, plain)), plain) }
-      }
-      return value
-    })
-    return isOther ? next : undefined
-  }
-  const { catalog } = session
-  for (const [kind, list] of [
-    ['relation', catalog.relations()],
-    ['function', catalog.functions()],
-    ['trigger', catalog.triggers()],
-    ['type', catalog.types()],
-  ] as const)
-    for (const d of [...list]) {
-      const next = changed(d as Descriptor & { oid: number })
-      if (next !== undefined) session.change(kind, next.oid, next)
+  convertDefinitions(session, rowType, convert, (value, d) => {
+    if (value?.kind === 'field' && value.arg.type === rowType && value.field >= at) {
+      if (value.field === at)
+        throw new DbError(
+          'dependent_objects_still_exist',
+          `cannot drop column ${column.name} of ${describeRelation(session, table)} because other objects depend on it`,
+          {
+            detail: `An expression of "${d.name}" reads it as a field.`,
+          },
+        )
+      return { ...value, field: value.field - 1 }
     }
+    if (value?.kind === 'row' && value.type === rowType) {
+      return { ...value, items: shorter(value.items), names: value.names && shorter(value.names) }
+    }
+    return value
+  })
 }

@@ -235,8 +235,9 @@ export function withoutStatisticsOf(session: Session, table: RelationDescriptor,
 export function forgetStatisticsOf(session: Session, table: RelationDescriptor, column: number): void {
   const known = session.catalog.statistics(table.oid)
   const gone = new Set(table.statisticsObjects?.filter((s) => s.columns.includes(column)).map((s) => s.oid))
-  if (known?.joint === undefined || gone.size === 0) return
-  session.change('statistics', table.oid, { ...known, joint: known.joint.filter((j) => !gone.has(j.oid)) })
+  if (known === undefined) return
+  const { [column]: _own, ...columns } = known.columns
+  session.change('statistics', table.oid, { ...known, columns, joint: known.joint?.filter((j) => !gone.has(j.oid)) })
 }
 
 /** CREATE TABLE (LIKE … INCLUDING STATISTICS). */

@@ -1,0 +1,81 @@
+/**
+ * ALTER TYPE … RENAME VALUE. Rows and definitions hold labels as texts, so those with the old one are written anew. Meanwhile
+ * the enum has both labels at one place, and either can be read.
+ *
+ * Nobody uses the tables from before they are read until the new label is known; on nodes that cannot be told, the tables'
+ * fences see to it.
+ *
+ * Not here: new labels (types.ts).
+ */
+
+import { DbError, type Step } from '../../base/index.ts'
+import { accessExclusive } from '../../transaction/index.ts'
+import type { PartitionBound, RelationDescriptor, TypeDescriptor } from '../catalog/descriptors.ts'
+import { partitionKeyOf } from '../catalog/partitions.ts'
+import { refuseLocal } from '../local/definition.ts'
+import type { Value } from '../types/type.ts'
+import { saved } from './constraints.ts'
+import { lockRelation, type Session } from './context.ts'
+import { convertDefinitions, convertedText, converting, holding } from './held-values.ts'
+import { forEachRow } from './indexes.ts'
+import { rewriteWith } from './rewriting.ts'
+import { forgetStatisticsOf } from './statistics.ts'
+
+export function* renameLabel(
+  session: Session,
+  type: TypeDescriptor,
+  from: string,
+  to: string,
+): Generator<Step, void, void> {
+  const labels = type.labels!
+  const old = labels.find((l) => l.label === from)
+  if (old === undefined) throw new DbError('invalid_parameter_value', `"${from}" is not an existing enum label`)
+  if (labels.some((l) => l.label === to)) throw new DbError('duplicate_object', `enum label "${to}" already exists`)
+  const holds = holding(session, type.oid)
+  const held = (r: RelationDescriptor) => r.columns.filter((c) => !c.dropped && holds(c.type))
+  const tables = [...session.catalog.relations()].filter((r) => 'rm'.includes(r.relkind) && held(r).length > 0)
+  const { catalog } = session
+  for (const table of tables) {
+    refuseLocal(table, 'renaming a label of its enum', 'Rows that hold it may still come from elsewhere.')
+    yield* lockRelation(session, table.oid, accessExclusive, catalog)
+  }
+  const renamed = { ...old, label: to }
+  session.change('type', type.oid, { ...type, labels: [...labels, renamed] })
+  let met = 0
+  const convert = converting(session, type.oid, (label) => {
+    if (label !== from) return label
+    met++
+    return to
+  })
+  const text = (oid: number, value: string) => (holds(oid) ? convertedText(session, convert, oid, value) : value)
+  convertDefinitions(session, type.oid, convert, (node) =>
+    typeof node?.missing === 'string' ? { ...node, missing: text(node.type, node.missing) } : node,
+  )
+  for (const r of [...session.catalog.relations()])
+    if (r.partitioning !== undefined && partitionKeyOf(r).some((k) => holds(k.expr.type)))
+      convertBounds(session, r, text)
+  for (const { oid } of tables) {
+    const table = saved(session, { ...session.catalog.relationOf(oid) })
+    const row = (values: Value[]) => values.map((v, i) => convert(table.columns[i].type, v))
+    const before = met
+    yield* forEachRow(session, session.tables.access(session.catalog, table), (_key, values) => void row(values))
+    if (met > before) yield* rewriteWith(session, table, table, row)
+    for (const c of held(table)) forgetStatisticsOf(session, table, c.number)
+  }
+  session.change('type', type.oid, { ...type, labels: labels.map((l) => (l === old ? renamed : l)) })
+}
+
+function convertBounds(
+  session: Session,
+  parent: RelationDescriptor,
+  text: (type: number, value: string) => string,
+): void {
+  const key = partitionKeyOf(parent)
+  const one = <T>(value: T | string, i: number) => (typeof value === 'string' ? text(key[i].expr.type, value) : value)
+  const converted = (b: PartitionBound): PartitionBound => {
+    if (b.kind === 'list') return { ...b, values: b.values.map((v) => one(v, 0)) }
+    return b.kind === 'range' ? { ...b, from: b.from.map(one), to: b.to.map(one) } : b
+  }
+  for (const part of parent.partitioning!.parts.map((oid) => session.catalog.relationOf(oid)))
+    saved(session, { ...part, partitionOf: { parent: parent.oid, bound: converted(part.partitionOf!.bound) } })
+}

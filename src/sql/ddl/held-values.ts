@@ -1,0 +1,93 @@
+/**
+ * Values of a user's type within others: arrays, domains, ranges and rows, in tables and as constants of stored expressions.
+ * When the type changes, they all must.
+ *
+ * Not here: the changes (held-rows.ts, enum-labels.ts).
+ */
+import { SqlArray } from '../types/array.ts'
+import { SqlMultirange } from '../types/multirange.ts'
+import { type Bound, SqlRange } from '../types/range.ts'
+import { SqlRecord } from '../types/record.ts'
+import { plainContext, type Value } from '../types/type.ts'
+import type { Session } from './context.ts'
+
+/** The types that a user's type is made of. */
+function partsOf({ catalog }: Session, oid: number): number[] {
+  const type = catalog.type(oid)
+  if (type?.relation !== undefined)
+    return catalog.relation(type.relation)?.columns.flatMap((c) => (c.dropped ? [] : c.type)) ?? []
+  const inner = type?.element ?? type?.base ?? type?.subtype ?? type?.range
+  return inner === undefined ? [] : [inner]
+}
+
+/** Whether values of a type are, or may have in them, those of the `held` one. */
+export function holding(session: Session, held: number): (type: number) => boolean {
+  const known = new Map([[held, true]])
+  const holds = (oid: number): boolean => {
+    if (!known.has(oid)) {
+      known.set(oid, false)
+      known.set(oid, partsOf(session, oid).some(holds))
+    }
+    return known.get(oid)!
+  }
+  return holds
+}
+
+export type Conversion = (type: number, value: Value) => Value
+
+/** Changes the values of the `held` type within those of any type. */
+export function converting(session: Session, held: number, change: (value: Value) => Value): Conversion {
+  const holds = holding(session, held)
+  const convert: Conversion = (type, value) => {
+    if (value === null || value === undefined || !holds(type)) return value
+    if (type === held) return change(value)
+    const parts = partsOf(session, type)
+    const inner = (v: Value) => convert(parts[0], v)
+    if (session.catalog.type(type)!.form === 'domain') return inner(value)
+    if (value instanceof SqlArray)
+      return new SqlArray(value.elementOid, value.dimensions, value.lowerBounds, value.items.map(inner))
+    if (value instanceof SqlMultirange) return new SqlMultirange(value.ranges.map(inner) as SqlRange[])
+    const bound = (b: Bound): Bound => ({ ...b, value: inner(b.value) })
+    if (value instanceof SqlRange) return new SqlRange(value.empty, bound(value.lower), bound(value.upper))
+    const { types, values, names } = value as SqlRecord
+    return new SqlRecord(
+      types,
+      values.map((v, i) => convert(parts[i], v)),
+      names,
+    )
+  }
+  return convert
+}
+
+/** The same for a value as the catalog keeps it. */
+export function convertedText(session: Session, convert: Conversion, oid: number, text: string): string {
+  const [type, plain] = [session.types.types.type(oid), plainContext(session.types)]
+  return type.format(convert(oid, type.parse(text, -1, plain)), plain)
+}
+
+/**
+ * Converts the constants of all stored expressions.
+ *
+ * @param other what becomes of the other nodes of descriptors that mention the type
+ */
+export function convertDefinitions(
+  session: Session,
+  held: number,
+  convert: Conversion,
+  other: (node: any, of: { readonly name: string }) => unknown,
+): void {
+  const { catalog } = session
+  const holds = holding(session, held)
+  const types = [...catalog.types()].flatMap((t) => (holds(t.oid) ? t.oid : []))
+  const mention = new RegExp(`"type":(${types.join('|')})\\b`)
+  for (const d of [...catalog.relations(), ...catalog.functions(), ...catalog.triggers(), ...catalog.types()]) {
+    const text = JSON.stringify(d)
+    if (!mention.test(text)) continue
+    const next = JSON.parse(text, (_key, node) =>
+      node?.kind === 'const' && typeof node.text === 'string' && holds(node.type)
+        ? { ...node, text: convertedText(session, convert, node.type, node.text) }
+        : other(node, d),
+    )
+    if (JSON.stringify(next) !== text) session.change(d.kind, d.oid, next)
+  }
+}

@@ -521,7 +521,7 @@ export function systemColumn(name: string, entry: number, up: number): Expr | un
     const key: Expr = { kind: 'var', up, entry, column: rowKey, type: 17, typmod: -1 }
     return { kind: 'func', func: rowCtid, args: [key], type: 27, typmod: -1 }
   }
-  const system = systemColumns[name]
+  const system = Object.hasOwn(systemColumns, name) ? systemColumns[name] : undefined
   return system && { kind: 'var', up, entry, column: system.number, type: system.type, typmod: -1 }
 }
 

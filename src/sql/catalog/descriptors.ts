@@ -89,6 +89,7 @@ export interface Column {
   /** What rows older than the column hold, in text form; absent = NULL. */
   readonly missing?: string
   readonly statisticsTarget?: number
+  readonly options?: readonly string[]
   readonly storage?: string
   /** What was granted on the column alone. */
   readonly acl?: readonly string[]
@@ -158,7 +159,9 @@ export interface IndexInfo {
   readonly predicate?: Expr
   readonly method: string
   readonly constraint?: number
+  /** CLUSTER ON and REPLICA IDENTITY USING INDEX have named it; kept for pg_dump. */
   readonly clustered?: boolean
+  readonly replicaIdentity?: boolean
   /** The partitioned table's index that it is a part of. */
   readonly partOf?: number
 }

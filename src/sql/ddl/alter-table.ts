@@ -3,7 +3,6 @@ import { DbError, type Step } from '../../base/index.ts'
 import { domainDefault } from '../bind/modify.ts'
 import { columnsOf } from '../bind/scope.ts'
 import type { Column, Constraint, RelationDescriptor } from '../catalog/descriptors.ts'
-import { findRelation } from '../catalog/names.ts'
 import { referencesTo } from '../execute/foreign-keys.ts'
 import { changingDefault, checkLocalAlteration, refuseLocal } from '../local/definition.ts'
 import { isLocalTable } from '../local/local-table.ts'
@@ -11,21 +10,29 @@ import { standaloneWriter } from '../plan/plan-modify.ts'
 import type { Expr } from '../query.ts'
 import { evaluate } from '../session/prepare-commands.ts'
 import { plainContext, type StorageKind } from '../types/type.ts'
-import { alterType, checkForeignKeys, readsColumn } from './column-type.ts'
-import { bindDefault, bindGenerated, defineColumn, identityColumn, refuseNestedGeneration } from './columns.ts'
+import { alterTypes, checkForeignKeys, readsColumn } from './column-type.ts'
+import {
+  bindDefault,
+  bindGenerated,
+  defineColumn,
+  identityColumn,
+  refuseNestedGeneration,
+  refuseSystemName,
+} from './columns.ts'
 import { addConstraint, adoptable, ConstraintNames, saved, type WrittenConstraint } from './constraints.ts'
 import {
   type Command,
   type CommandTable,
   columnNamed,
   contextOf,
+  isSkipped,
   lockRelation,
   openRelation,
   type Session,
 } from './context.ts'
 import { describeRelation, dropIndex, dropRelation, requireCascade, viewsReading } from './drop.ts'
 import { bodiesUsing } from './function-users.ts'
-import { renewHolders, viewsOfField, withoutField } from './held-rows.ts'
+import { refuseSelfHolding, renewHolders, viewsOfField, withoutField } from './held-rows.ts'
 import { containsNull, forEachRow, isEmpty, rewriteTable } from './indexes.ts'
 import { addParent, changeHeirs, dropParent, refuseInherited } from './inheritance.ts'
 import { giveRelation } from './ownership.ts'
@@ -44,8 +51,8 @@ import { roleOf } from './roles.ts'
 import { enableRule, removeRule, rulesUsing, ruleWords } from './rules.ts'
 import { alterSequence } from './sequences.ts'
 import { withoutStatisticsOf } from './statistics.ts'
-import { checkParameters, kindOf, optionsOf } from './storage-parameters.ts'
-import { bridge } from './tables.ts'
+import { changedOptions, kindOf } from './storage-parameters.ts'
+import { bridge, mergeAttributes } from './tables.ts'
 import { enableTriggers, removeTrigger } from './triggers.ts'
 import { addType, refuseTyped, removeType, tablesChangedWith } from './typed-tables.ts'
 
@@ -64,17 +71,37 @@ const tags: Record<string, string> = {
 
 function* alter(session: Session, node: any): Command {
   const tag = tags[node.objtype] ?? 'ALTER TABLE'
-  if (node.missing_ok && findRelation(session.names, node.relation.schemaname, node.relation.relname) === undefined) {
-    session.notice(`relation "${node.relation.relname}" does not exist, skipping`)
-    return { tag }
-  }
+  if (isSkipped(session, node)) return { tag }
   const relation = yield* openRelation(session, node.relation)
   const only = node.relation.inh !== true
-  for (const n of node.cmds as any[]) yield* actionWithOthers(session, relation.oid, n.AlterTableCmd, only)
+  const cmds = (node.cmds as any[]).map((n) => n.AlterTableCmd)
+  const retyped = cmds.filter((cmd) => cmd.subtype === 'AT_AlterColumnType')
+  const { catalog } = session
+  for (const cmd of inOrder(cmds, retyped)) yield* actionWithOthers(session, relation.oid, cmd, only)
   // Only now: both ends of a foreign key may have changed.
-  for (const { AlterTableCmd: cmd } of node.cmds as any[])
-    if (cmd.subtype === 'AT_AlterColumnType') yield* checkForeignKeys(session, relation, cmd.name)
+  if (retyped.length > 0)
+    yield* checkForeignKeys(
+      session,
+      catalog,
+      relation.oid,
+      retyped.map((cmd) => cmd.name),
+    )
   return { tag }
+}
+
+/** As in PostgreSQL what is dropped goes first, however it is written; then types change, as one action that has them `together`. */
+function inOrder(cmds: readonly any[], retyped: readonly any[]): any[] {
+  const using = JSON.stringify(retyped.map((cmd) => cmd.def.ColumnDef.raw_default))
+  const turn = ({ subtype, name, def }: any): number => {
+    // A column that a USING may read stays until then.
+    if (subtype === 'AT_DropColumn') return using.includes(JSON.stringify({ sval: name })) ? 2 : 0
+    if (subtype === 'AT_ColumnDefault') return def === undefined ? 0 : 3
+    if (subtype === 'AT_AlterColumnType') return 1
+    return /^AT_Drop(Constraint|NotNull|Identity|Expression)$/.test(subtype) ? 0 : 3
+  }
+  const actions = cmds.filter((cmd) => !retyped.includes(cmd))
+  if (retyped.length > 0) actions.push({ ...retyped[0], together: retyped })
+  return actions.sort((a, b) => turn(a) - turn(b))
 }
 
 /** What is changed of a table changes in its partitions, and in those that inherit from it. */
@@ -128,13 +155,19 @@ const ofTables: Readonly<Record<string, string>> = {
   AT_DropConstraint: 'DROP CONSTRAINT',
   AT_AddIdentity: 'ALTER COLUMN ... ADD IDENTITY',
 }
+const otherKinds: Readonly<Record<string, string>> = {
+  v: 'views',
+  m: 'materialized views',
+  i: 'indexes',
+  S: 'sequences',
+}
 
 function* action(session: Session, oid: number, cmd: any): Generator<Step, void, void> {
   const table = session.catalog.relationOf(oid)
   const [name, { relkind }] = [ofTables[cmd.subtype], table]
-  if (name !== undefined && (relkind === 'v' || relkind === 'm')) {
+  if (name !== undefined && relkind in otherKinds) {
     const message = `ALTER action ${name} cannot be performed on relation "${table.name}"`
-    const detail = `This operation is not supported for ${relkind === 'v' ? 'views' : 'materialized views'}.`
+    const detail = `This operation is not supported for ${otherKinds[relkind]}.`
     throw new DbError('wrong_object_type', message, { detail })
   }
   checkLocalAlteration(table, cmd)
@@ -150,7 +183,7 @@ function* action(session: Session, oid: number, cmd: any): Generator<Step, void,
       }
       return yield* dropColumn(session, table, cmd.name, cascade)
     case 'AT_AlterColumnType':
-      return yield* alterType(session, table, cmd)
+      return yield* alterTypes(session, table, cmd.together)
     case 'AT_ColumnDefault':
       return setDefault(session, table, cmd)
     case 'AT_SetNotNull':
@@ -198,6 +231,11 @@ function* action(session: Session, oid: number, cmd: any): Generator<Step, void,
           'object_not_in_prerequisite_state',
           `column "${column.name}" of relation "${table.name}" must be declared NOT NULL before identity can be added`,
         )
+      if (column.default !== undefined || column.generated !== undefined)
+        throw new DbError(
+          'object_not_in_prerequisite_state',
+          `column "${column.name}" of relation "${table.name}" already has a default value`,
+        )
       const place = {
         table: table.oid,
         tableName: table.name,
@@ -224,9 +262,14 @@ function* action(session: Session, oid: number, cmd: any): Generator<Step, void,
     }
     case 'AT_SetStatistics':
       return replaceColumn(session, table.oid, {
-        ...columnNamed(table, cmd.name),
+        ...statisticsColumn(table, cmd),
         statisticsTarget: cmd.def?.Integer?.ival ?? 0,
       })
+    case 'AT_SetOptions':
+    case 'AT_ResetOptions': {
+      const column = columnNamed(table, cmd.name)
+      return replaceColumn(session, oid, { ...column, options: changedOptions(column.options, cmd, 'column') })
+    }
     case 'AT_SetStorage':
     case 'AT_SetCompression':
       return replaceColumn(session, table.oid, { ...columnNamed(table, cmd.name), storage: cmd.def.String.sval })
@@ -247,6 +290,8 @@ function* action(session: Session, oid: number, cmd: any): Generator<Step, void,
       })
     case 'AT_ClusterOn':
     case 'AT_DropCluster':
+      return chooseIndex(session, table, 'clustered', cmd.name)
+    case 'AT_DropOids':
       return
     case 'AT_AddOf':
       return addType(session, table, cmd.def.TypeName)
@@ -276,10 +321,40 @@ function* action(session: Session, oid: number, cmd: any): Generator<Step, void,
     case 'AT_DisableRule':
       return enableRule(session, table, cmd)
     case 'AT_ReplicaIdentity':
+      chooseIndex(session, table, 'replicaIdentity', cmd.def.ReplicaIdentityStmt.name)
       return void saved(session, { ...table, replicaIdentity: cmd.def.ReplicaIdentityStmt.identity_type })
     default:
       throw new DbError('feature_not_supported', `ALTER TABLE ${String(cmd.subtype).slice(3)} is not supported`)
   }
+}
+
+/** Marks the one index of the table that has the name, or none. */
+function chooseIndex(
+  session: Session,
+  table: RelationDescriptor,
+  mark: 'clustered' | 'replicaIdentity',
+  name: string | undefined,
+): void {
+  const indexes = table.indexes.map((oid) => session.catalog.relationOf(oid))
+  if (name !== undefined && !indexes.some((i) => i.name === name))
+    throw new DbError('undefined_object', `index "${name}" for table "${table.name}" does not exist`)
+  for (const i of indexes) saved(session, { ...i, index: { ...i.index!, [mark]: i.name === name || undefined } })
+}
+
+/** Expressions of indexes are named by their numbers. */
+function statisticsColumn(relation: RelationDescriptor, { name, num }: any): Column {
+  if (name !== undefined) return columnNamed(relation, name)
+  if (relation.index === undefined)
+    throw new DbError('feature_not_supported', 'cannot refer to non-index column by number')
+  const column = relation.columns[num - 1]
+  if (column === undefined)
+    throw new DbError('undefined_column', `column number ${num} of relation "${relation.name}" does not exist`)
+  if (relation.index.columns[num - 1].expr !== undefined) return column
+  throw new DbError(
+    'feature_not_supported',
+    `cannot alter statistics on non-expression column "${column.name}" of index "${relation.name}"`,
+    { hint: 'Alter statistics on table column instead.' },
+  )
 }
 
 function replaceColumn(session: Session, oid: number, column: Column): void {
@@ -318,6 +393,8 @@ function* addColumn(
   }
   const place = { table: table.oid, tableName: table.name, schema: table.schema, temporary: table.persistence === 't' }
   let column = inherited ?? defineColumn(session, place, def, table.columns.length + 1)
+  refuseSelfHolding(session, table, column.type)
+  refuseSystemName(table, column.name)
   const written: WrittenConstraint[] = []
   let generated: any
   for (const c of inherited === undefined ? ((def.constraints ?? []) as any[]).map((n) => n.Constraint) : []) {
@@ -356,7 +433,7 @@ function* addColumn(
     else yield* recompute(session, table, next, column.number, value)
   } else saved(session, next)
   const names = new ConstraintNames(session, session.catalog.relationOf(table.oid))
-  for (const w of written) {
+  for (const w of mergeAttributes(written)) {
     if (['CONSTR_PRIMARY', 'CONSTR_UNIQUE', 'CONSTR_CHECK', 'CONSTR_FOREIGN'].includes(w.node.contype)) {
       yield* addAndCheck(session, session.catalog.relationOf(table.oid), w, names)
     }
@@ -377,6 +454,12 @@ function computesWith(session: Session, { index }: Constraint, column: number): 
   return [predicate, ...columns.map((c) => c.expr)].some((e) => e !== undefined && columnsOf(e).includes(column))
 }
 
+/** The columns of the index that enforces a constraint, or that a foreign key refers to. */
+function columnsOfKey(session: Session, { index }: Constraint): number[] {
+  const { columns, include } = session.catalog.relationOf(index!).index!
+  return [...columns.map((c) => c.column), ...include]
+}
+
 export function* dropColumn(
   session: Session,
   table: RelationDescriptor,
@@ -389,7 +472,7 @@ export function* dropColumn(
     ...new Set([...viewsReading(session, table.oid, column.number), ...viewsOfField(session, table, column)]),
   ]
   const foreign = referencesTo(session.catalog, table.oid).filter((r) =>
-    r.constraint.foreign!.columns.includes(column.number),
+    columnsOfKey(session, r.constraint).includes(column.number),
   )
   const generated = table.columns.filter(
     (c) =>
@@ -406,16 +489,22 @@ export function* dropColumn(
   const excluding = table.constraints.filter((c) => c.type === 'x' && computesWith(session, c, column.number))
   const what = `column ${name} of ${describeRelation(session, table)}`
   const bodies = [...bodiesUsing(session, (uses) => uses.relations.get(table.oid)?.has(column.number) === true, what)]
+  const on = (name: string) => ({ name, needs: what })
   const dependents = [
-    ...excluding.map((c) => `constraint ${c.name} on ${describeRelation(session, table)}`),
-    ...views.map((v) => describeRelation(session, v)),
-    ...triggers.map((t) => `trigger ${t.name} on ${describeRelation(session, table)}`),
-    ...policies.map((p) => policyWords(session, p)),
-    ...rules.map((r) => ruleWords(session, r)),
-    ...foreign.map((f) => `constraint ${f.constraint.name} on ${describeRelation(session, f.child)}`),
-    ...generated.map((g) => `column ${g.name} of ${describeRelation(session, table)}`),
+    ...excluding.map((c) => on(`constraint ${c.name} on ${describeRelation(session, table)}`)),
+    ...views.map((v) => on(describeRelation(session, v))),
+    ...triggers.map((t) => on(`trigger ${t.name} on ${describeRelation(session, table)}`)),
+    ...policies.map((p) => on(policyWords(session, p))),
+    ...rules.map((r) => on(ruleWords(session, r))),
+    ...foreign.map(({ constraint: c, child }) => ({
+      name: `constraint ${c.name} on ${describeRelation(session, child)}`,
+      needs: c.foreign!.columns.includes(column.number)
+        ? what
+        : describeRelation(session, session.catalog.relationOf(c.index!)),
+    })),
+    ...generated.map((g) => on(`column ${g.name} of ${describeRelation(session, table)}`)),
   ]
-  requireCascade(session, what, [...dependents.map((name) => ({ name, needs: what })), ...bodies], cascade)
+  requireCascade(session, what, [...dependents, ...bodies], cascade)
   for (const b of bodies) yield* b.drop()
   for (const v of views) if (session.catalog.relation(v.oid) !== undefined) yield* dropRelation(session, v, true)
   for (const t of triggers) removeTrigger(session, t)
@@ -423,8 +512,9 @@ export function* dropColumn(
   for (const r of rules) removeRule(session, r)
   for (const f of foreign) removeConstraint(session, f.child.oid, f.constraint.oid)
   for (const g of generated) yield* dropColumn(session, session.catalog.relationOf(table.oid), g.name, true)
-  for (const c of table.constraints) {
-    if (!c.columns.includes(column.number) && !excluding.includes(c)) continue
+  for (const c of session.catalog.relationOf(table.oid).constraints) {
+    const columns = c.type === 'c' || c.type === 'f' ? c.columns : columnsOfKey(session, c)
+    if (!columns.includes(column.number) && !excluding.includes(c)) continue
     if (c.type === 'p') yield* dropPrimary(session, session.catalog.relationOf(table.oid), c)
     else removeConstraint(session, table.oid, c.oid)
   }
@@ -563,12 +653,7 @@ function dropIdentity(session: Session, table: RelationDescriptor, cmd: any): vo
 }
 
 function* setOptions(session: Session, table: RelationDescriptor, cmd: any): Generator<Step, void, void> {
-  const given = optionsOf({ options: cmd.def.List.items })
-  const kept = (table.options ?? []).filter((o) => !given.some((g) => g.split('=')[0] === o.split('=')[0]))
-  const added = cmd.subtype === 'AT_SetRelOptions' ? given : []
-  const options = [...kept, ...added]
-  if (added.length > 0) checkParameters(options, kindOf(table))
-  const next = saved(session, { ...table, options: options.length > 0 ? options : undefined })
+  const next = saved(session, { ...table, options: changedOptions(table.options, cmd, kindOf(table)) })
   if (cmd.subtype === 'AT_SetRelOptions') yield* bridge(session, next)
 }
 

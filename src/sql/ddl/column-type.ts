@@ -3,29 +3,34 @@
  *
  * Not here: how rows are written anew (rewriting.ts).
  */
+
 import { DbError, type Step } from '../../base/index.ts'
 import { tryCoerce } from '../bind/coerce.ts'
 import { bindExpr } from '../bind/expression.ts'
 import { columnsOf } from '../bind/scope.ts'
 import { formatType, resolveTypeName } from '../bind/type-name.ts'
+import type { Catalog } from '../catalog/catalog.ts'
 import type { Column, RelationDescriptor, TriggerDescriptor } from '../catalog/descriptors.ts'
+import { withHeirs } from '../catalog/inheritance.ts'
+import { leavesOf, withParts } from '../catalog/partitions.ts'
 import { deparserOver } from '../deparse/definitions.ts'
 import { deparse } from '../deparse/expression.ts'
 import { referencesTo } from '../execute/foreign-keys.ts'
 import { operatorClasses } from '../functions/registry.ts'
 import { type Node, parse } from '../parse/parser.ts'
 import type { Expr } from '../query.ts'
-import { stripped } from './columns.ts'
-import { saved } from './constraints.ts'
+import { columnType, requireIdentityType, stripped } from './columns.ts'
+import { requireComparable, saved } from './constraints.ts'
 import { bindCondition, bindOver, columnNamed, contextOf, lockRelation, type Session, tableScope } from './context.ts'
 import { describeRelation, viewsReading } from './drop.ts'
 import { bodiesUsing } from './function-users.ts'
-import { requireNoHolders, viewsOfField } from './held-rows.ts'
+import { refuseSelfHolding, requireNoHolders, viewsOfField } from './held-rows.ts'
 import { indexColumn, isEmpty } from './indexes.ts'
 import { requireOutsideKey } from './partitions.ts'
 import { policiesReading, policyWords } from './policies.ts'
 import { checkRows, rewriteWith, rowExpression } from './rewriting.ts'
 import { rulesUsing, ruleWords } from './rules.ts'
+import { alterSequence } from './sequences.ts'
 import { forgetStatisticsOf } from './statistics.ts'
 
 /** Whether a trigger is about the column, by UPDATE OF or WHEN. */
@@ -33,14 +38,81 @@ export function readsColumn(t: TriggerDescriptor, column: number): boolean {
   return t.columns.includes(column) || (t.when !== undefined && columnsOf(t.when).includes(column))
 }
 
-export function* alterType(session: Session, table: RelationDescriptor, cmd: any): Generator<Step, void, void> {
+/** A column as it will be, and what it holds then, by the row as it is now; undefined where the bytes stay. */
+interface Retyping {
+  readonly column: Column
+  readonly value: Expr | undefined
+}
+
+/** All of one statement at once: each USING reads the old row, and constraints need only make sense of the new one. */
+export function* alterTypes(
+  session: Session,
+  table: RelationDescriptor,
+  cmds: readonly any[],
+): Generator<Step, void, void> {
+  if (table.relkind === 'c') {
+    for (const cmd of cmds) alterAttribute(session, session.catalog.relationOf(table.oid), cmd)
+    return
+  }
+  const changes = new Map<number, Retyping>()
+  for (const cmd of cmds) {
+    const { number, type, typmod } = columnNamed(table, cmd.name)
+    const earlier = changes.get(number)?.column
+    if (earlier !== undefined && (earlier.type !== type || earlier.typmod !== typmod))
+      throw new DbError('feature_not_supported', `cannot alter type of column "${cmd.name}" twice`)
+    changes.set(number, retyping(session, table, cmd))
+    forgetStatisticsOf(session, table, number)
+  }
+  const retyped = retypeDependents(session, table, changes)
+  const computed = [...changes.values()].filter((c) => c.value !== undefined)
+  if (computed.length === 0) return void saved(session, retyped)
+  requireNoHolders(session, table)
+  if (yield* isEmpty(session, table)) return void saved(session, retyped)
+  const plans = new Map(computed.map((c) => [c.column.number, rowExpression(session, table, c.value!)]))
+  const layout = retyped.columns.filter((c) => !c.dropped).map((c) => c.number)
+  yield* rewriteWith(session, table, { ...retyped, layouts: [layout] }, (values) => {
+    const out = [...values]
+    for (const [number, plan] of plans) out[number - 1] = plan(values)
+    return out
+  })
+  const now = session.catalog.relationOf(table.oid)
+  for (const c of now.constraints)
+    if (c.check && c.validated && columnsOf(c.check).some((n) => plans.has(n))) yield* checkRows(session, now, c)
+}
+
+function targetOf(
+  session: Session,
+  table: RelationDescriptor,
+  cmd: any,
+): Pick<Column, 'type' | 'typmod' | 'collation'> {
+  const { collation } = columnNamed(table, cmd.name)
+  const { type, typmod } = resolveTypeName(contextOf(session), cmd.def.ColumnDef.typeName)
+  refuseSelfHolding(session, table, type)
+  return { type, typmod, collation: columnType(session, cmd.name, type).category === 'S' ? collation || 100 : 0 }
+}
+
+/** Without what made it fit the old type: a serial that becomes a bigint must not go through an integer. */
+function asWritten(e: Expr): Expr {
+  if (!('form' in e) || e.form !== 'implicit') return e
+  return asWritten(e.kind === 'func' ? e.args[0] : e.arg)
+}
+
+function retyping(session: Session, table: RelationDescriptor, cmd: any): Retyping {
   const column = columnNamed(table, cmd.name)
   const def = cmd.def.ColumnDef
   const context = contextOf(session)
-  const target = resolveTypeName(context, def.typeName)
-  if (table.relkind === 'c') return alterAttribute(session, table, column, target)
+  const target = targetOf(session, table, cmd)
   requireOutsideKey(table, column, 'alter')
   refuseUsers(session, table, column)
+  if (column.generated !== undefined && def.raw_default)
+    throw new DbError('invalid_column_definition', 'cannot specify USING when altering type of generated column', {
+      detail: `Column "${column.name}" is a generated column.`,
+    })
+  if (column.identitySequence !== undefined) {
+    requireIdentityType(target.type)
+    const as = { DefElem: { defname: 'as', arg: { TypeName: def.typeName } } }
+    alterSequence(session, session.catalog.relationOf(column.identitySequence), [as])
+  }
   const current: Expr = {
     kind: 'var',
     up: 0,
@@ -68,72 +140,55 @@ export function* alterType(session: Session, table: RelationDescriptor, cmd: any
       },
     )
   }
-  let defaultExpr = column.default
-  if (defaultExpr !== undefined) {
-    const converted = tryCoerce(context, defaultExpr, target.type, target.typmod, 'assignment')
-    if (converted === undefined)
-      throw new DbError(
-        'datatype_mismatch',
-        `default for column "${column.name}" cannot be cast automatically to type ${formatType(context, target.type, -1)}`,
-      )
-    defaultExpr = stripped(session, converted)
+  const refitted = (e: Expr | undefined, what: string): Expr | undefined => {
+    if (e === undefined) return undefined
+    const converted = tryCoerce(context, asWritten(e), target.type, target.typmod, 'assignment')
+    if (converted !== undefined) return stripped(session, converted)
+    throw new DbError(
+      'datatype_mismatch',
+      `${what} for column "${column.name}" cannot be cast automatically to type ${formatType(context, target.type, -1)}`,
+    )
   }
-  const type = session.types.types.type(target.type)
   const rowsStay = !def.raw_default && unchangedBytes(session, column, { ...column, ...target })
   const changed: Column = {
     ...column,
-    type: target.type,
-    typmod: target.typmod,
-    default: defaultExpr,
-    collation: type.category === 'S' ? column.collation || 100 : 0,
+    ...target,
+    default: refitted(column.default, 'default'),
+    generated: refitted(column.generated, 'generation expression'),
     // Rows that stay as they are may be older than the column.
     missing: rowsStay ? column.missing : undefined,
   }
-  const retyped = retypeDependents(session, table, changed)
-  forgetStatisticsOf(session, table, column.number)
-  if (rowsStay) return void saved(session, retyped)
-  requireNoHolders(session, table)
-  if (yield* isEmpty(session, table)) return void saved(session, retyped)
-  const value = rowExpression(session, table, stripped(session, expr))
-  const layout = retyped.columns.filter((c) => !c.dropped).map((c) => c.number)
-  yield* rewriteWith(session, table, { ...retyped, layouts: [layout] }, (values) => {
-    const out = [...values]
-    out[column.number - 1] = value(values)
-    return out
-  })
-  const now = session.catalog.relationOf(table.oid)
-  for (const c of now.constraints)
-    if (c.check && columnsOf(c.check).includes(column.number)) yield* checkRows(session, now, c)
+  return { column: changed, value: rowsStay ? undefined : stripped(session, expr) }
 }
 
-/** Foreign keys from and to a column must hold of its new values, if the table was written anew. */
+/** Foreign keys from and to columns must fit their new types, and hold of their values where a table was written anew. */
 export function* checkForeignKeys(
   session: Session,
-  before: RelationDescriptor,
-  name: string,
+  before: Catalog,
+  oid: number,
+  names: readonly string[],
 ): Generator<Step, void, void> {
-  const table = session.catalog.relationOf(before.oid)
-  const column = table.columns.find((c) => c.name === name)
-  if (column === undefined || table.storage === before.storage) return
-  for (const c of table.constraints)
-    if (c.type === 'f' && c.validated && c.columns.includes(column.number)) yield* checkRows(session, table, c)
-  for (const { child, constraint } of referencesTo(session.catalog, table.oid)) {
-    if (!constraint.validated || !constraint.foreign!.columns.includes(column.number)) continue
-    yield* lockRelation(session, child.oid)
-    yield* checkRows(session, session.catalog.relationOf(child.oid), constraint)
+  const { catalog } = session
+  for (const table of withHeirs(catalog, catalog.relationOf(oid)).flatMap((t) => withParts(catalog, t.oid))) {
+    const isChanged = (n: number) => names.includes(table.columns[n - 1].name)
+    const own = table.constraints.filter((c) => c.type === 'f' && c.columns.some(isChanged))
+    const others = referencesTo(catalog, table.oid).filter((r) => r.constraint.foreign!.columns.some(isChanged))
+    const rewritten = leavesOf(catalog, table).some((t) => t.storage !== before.relation(t.oid)?.storage)
+    for (const { child, constraint } of [...own.map((constraint) => ({ child: table, constraint })), ...others]) {
+      requireComparable(session, child, catalog.relationOf(constraint.foreign!.table), constraint)
+      if (!rewritten || !constraint.validated) continue
+      yield* lockRelation(session, child.oid)
+      yield* checkRows(session, session.catalog.relationOf(child.oid), constraint)
+    }
   }
 }
 
 /** A composite type has no rows of its own; tables that have columns of it stand in the way. */
-function alterAttribute(
-  session: Session,
-  type: RelationDescriptor,
-  column: Column,
-  target: { readonly type: number; readonly typmod: number },
-): void {
+function alterAttribute(session: Session, type: RelationDescriptor, cmd: any): void {
+  const column = columnNamed(type, cmd.name)
+  const changed: Column = { ...column, ...targetOf(session, type, cmd) }
   requireNoHolders(session, type)
-  const collation = session.types.types.type(target.type).category === 'S' ? column.collation || 100 : 0
-  const changed: Column = { ...column, ...target, collation }
+  refuseUsers(session, type, column)
   saved(session, { ...type, columns: type.columns.map((c) => (c === column ? changed : c)) })
 }
 
@@ -174,15 +229,18 @@ function unchangedBytes(session: Session, before: Column, after: Column): boolea
 }
 
 /**
- * The table with the column's new type. Checks, index expressions and predicates that read it are bound again from their
+ * The table with the columns' new types. Checks, index expressions and predicates that read them are bound again from their
  * text: it may mean other operators now, or none.
  */
-function retypeDependents(session: Session, before: RelationDescriptor, changed: Column): RelationDescriptor {
-  const { number } = changed
-  const after = { ...before, columns: before.columns.map((c) => (c.number === number ? changed : c)) }
+function retypeDependents(
+  session: Session,
+  before: RelationDescriptor,
+  changes: ReadonlyMap<number, Retyping>,
+): RelationDescriptor {
+  const after = { ...before, columns: before.columns.map((c) => changes.get(c.number)?.column ?? c) }
   const context = contextOf(session)
   const deparser = deparserOver(session, before, false)
-  const reads = (e: Expr | undefined): e is Expr => e !== undefined && columnsOf(e).includes(number)
+  const reads = (e: Expr | undefined): e is Expr => e !== undefined && columnsOf(e).some((n) => changes.has(n))
   const written = (e: Expr): Node => {
     const select = parse(`select ${deparse(deparser, e)}`)[0].node as any
     return select.SelectStmt.targetList[0].ResTarget.val
@@ -191,7 +249,7 @@ function retypeDependents(session: Session, before: RelationDescriptor, changed:
     const index = session.catalog.relationOf(oid)
     const info = index.index!
     const columns = info.columns.map((c) => {
-      if (c.column !== number && !reads(c.expr)) return c
+      if (!changes.has(c.column) && !reads(c.expr)) return c
       const expr = reads(c.expr) ? stripped(session, bindOver(context, after, written(c.expr), 'index')) : undefined
       const { column, name, descending, nullsFirst } = c
       const named = operatorClasses.find((row) => row.oid === c.opclass && !row.isDefault)

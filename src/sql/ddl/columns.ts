@@ -1,15 +1,25 @@
 /** Column definitions: types, defaults, serial and identity, generated columns. */
+
 import { DbError } from '../../base/index.ts'
 import { coerce, tryCoerce } from '../bind/coerce.ts'
+import { type BindContext, errorAt } from '../bind/context.ts'
 import { bindExpr, collationNamed } from '../bind/expression.ts'
-import { columnsOf, QueryScope } from '../bind/scope.ts'
+import { columnsOf, QueryScope, systemColumn } from '../bind/scope.ts'
 import { formatType, nameParts, resolveTypeName } from '../bind/type-name.ts'
 import type { Column, RelationDescriptor, SequenceInfo } from '../catalog/descriptors.ts'
 import type { Node } from '../parse/parser.ts'
 import type { Expr } from '../query.ts'
 import * as oid from '../types/oids.ts'
 import { plainContext, type Type, type TypeLookup } from '../types/type.ts'
-import { bindOver, contextOf, freeName, refuseSubqueries, requireImmutable, type Session } from './context.ts'
+import {
+  bindOver,
+  contextOf,
+  freeName,
+  refuseSubqueries,
+  refuseSystemColumns,
+  requireImmutable,
+  type Session,
+} from './context.ts'
 import { createSequence, sequenceOptions } from './sequences.ts'
 
 const serials: Record<string, number> = {
@@ -55,29 +65,21 @@ export function defineColumn(session: Session, place: Place, def: any, number: n
     collation: collation ?? (type.category === 'S' ? 100 : 0),
   }
   if (serial !== undefined) column = { ...column, default: serialDefault(session, place, column) }
-  let nullSaid: boolean | undefined
-  for (const c of ((def.constraints ?? []) as any[]).map((n) => n.Constraint)) {
+  const constraints = ((def.constraints ?? []) as any[]).map((n) => n.Constraint)
+  refuseConflicts(
+    context,
+    `column "${column.name}" of table "${place.tableName}"`,
+    serial === undefined ? constraints : [...constraints, { contype: 'CONSTR_DEFAULT' }, { contype: 'CONSTR_NOTNULL' }],
+  )
+  for (const c of constraints) {
     switch (c.contype) {
-      case 'CONSTR_NOTNULL':
-        if (nullSaid === false) throw conflicting(column, place)
-        nullSaid = true
-        column = { ...column, notNull: true }
-        break
-      case 'CONSTR_NULL':
-        if (nullSaid === true || serial !== undefined) throw conflicting(column, place)
-        nullSaid = false
-        break
       case 'CONSTR_DEFAULT':
-        if (column.default !== undefined)
-          throw new DbError(
-            'syntax_error',
-            `multiple default values specified for column "${column.name}" of table "${place.tableName}"`,
-          )
         column = { ...column, default: bindDefault(session, column, c.raw_expr) }
         break
       case 'CONSTR_IDENTITY':
         column = identityColumn(session, place, column, c)
         break
+      case 'CONSTR_NOTNULL':
       case 'CONSTR_PRIMARY':
         column = { ...column, notNull: true }
         break
@@ -86,11 +88,33 @@ export function defineColumn(session: Session, place: Place, def: any, number: n
   return column
 }
 
-function conflicting(column: Column, place: Place): DbError {
-  return new DbError(
-    'syntax_error',
-    `conflicting NULL/NOT NULL declarations for column "${column.name}" of table "${place.tableName}"`,
-  )
+/** Clauses that one column cannot have together, in either order. */
+const conflicts = [
+  ['NULL', 'NOTNULL', 'conflicting NULL/NOT NULL declarations'],
+  ['NULL', 'IDENTITY', 'conflicting NULL/NOT NULL declarations'],
+  ['DEFAULT', 'DEFAULT', 'multiple default values specified'],
+  ['IDENTITY', 'IDENTITY', 'multiple identity specifications'],
+  ['GENERATED', 'GENERATED', 'multiple generation clauses specified'],
+  ['DEFAULT', 'IDENTITY', 'both default and identity specified'],
+  ['DEFAULT', 'GENERATED', 'both default and generation expression specified'],
+  ['IDENTITY', 'GENERATED', 'both identity and generation expression specified'],
+]
+
+function refuseConflicts(context: BindContext, column: string, constraints: readonly any[]): void {
+  const seen = new Set<string>()
+  for (const { contype, location } of constraints) {
+    const own = contype.slice('CONSTR_'.length)
+    for (const [a, b, words] of conflicts)
+      if ((a === own && seen.has(b)) || (b === own && seen.has(a)))
+        throw errorAt(context, location, new DbError('syntax_error', `${words} for ${column}`))
+    seen.add(own)
+  }
+}
+
+/** Raises duplicate_column. Views and composite types have no system columns. */
+export function refuseSystemName({ relkind }: Pick<RelationDescriptor, 'relkind'>, name: string): void {
+  if ('rm'.includes(relkind) && systemColumn(name, 0, 0) !== undefined)
+    throw new DbError('duplicate_column', `column name "${name}" conflicts with a system column name`)
 }
 
 /** Raises feature_not_supported where the expression names columns. */
@@ -166,6 +190,7 @@ export function bindGenerated(session: Session, relation: RelationDescriptor, co
   const context = contextOf(session, session.currentText)
   const raw = bindOver(context, relation, node, 'generated')
   refuseSubqueries(raw, 'GENERATED')
+  refuseSystemColumns(raw, 'GENERATED')
   requireImmutable(context, raw, 'generation expression is not immutable')
   return stripped(session, coerce(context, raw, column.type, column.typmod, 'assignment'))
 }
@@ -198,15 +223,13 @@ function serialDefault(session: Session, place: Place, column: Column): Expr {
 
 const nextvalOid = 1574
 
-export function identityColumn(session: Session, place: Place, column: Column, constraint: any): Column {
-  if (column.type !== oid.int2Oid && column.type !== oid.int4Oid && column.type !== oid.int8Oid) {
+export function requireIdentityType(type: number): void {
+  if (type !== oid.int2Oid && type !== oid.int4Oid && type !== oid.int8Oid)
     throw new DbError('invalid_parameter_value', 'identity column type must be smallint, integer, or bigint')
-  }
-  if (column.default !== undefined)
-    throw new DbError(
-      'syntax_error',
-      `both default and identity specified for column "${column.name}" of table "${place.tableName}"`,
-    )
+}
+
+export function identityColumn(session: Session, place: Place, column: Column, constraint: any): Column {
+  requireIdentityType(column.type)
   const options = (constraint.options ?? []) as any[]
   const named = options.find((o) => o.DefElem.defname === 'sequence_name')?.DefElem.arg.List.items
   const name =

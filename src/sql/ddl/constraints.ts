@@ -5,7 +5,7 @@ import { shareRowExclusive } from '../../transaction/index.ts'
 import { baseType, canCoerce } from '../bind/coerce.ts'
 import { type BindContext, errorAt } from '../bind/context.ts'
 import { columnsOf } from '../bind/scope.ts'
-import { formatType } from '../bind/type-name.ts'
+import { formatType, nameParts } from '../bind/type-name.ts'
 import type { Column, Constraint, ForeignAction, RelationDescriptor } from '../catalog/descriptors.ts'
 import { isValidIndex } from '../catalog/partitions.ts'
 import { operatorsByName } from '../functions/registry.ts'
@@ -13,7 +13,16 @@ import { checkBridgedChange } from '../local/bridge.ts'
 import { refuseLocal } from '../local/definition.ts'
 import { denied } from '../plan/query-rights.ts'
 import { stripped } from './columns.ts'
-import { bindCondition, columnNamed, contextOf, freeName, objectName, openRelation, type Session } from './context.ts'
+import {
+  bindCondition,
+  columnNamed,
+  contextOf,
+  freeName,
+  objectName,
+  openRelation,
+  refuseSystemColumns,
+  type Session,
+} from './context.ts'
 import { addExclusion } from './exclusion.ts'
 import { createIndex, indexColumn } from './indexes.ts'
 import { mergeCheck } from './inheritance.ts'
@@ -76,6 +85,7 @@ export function* addConstraint(
     case 'CONSTR_CHECK': {
       const context = contextOf(session, session.currentText)
       const check = stripped(session, bindCondition(context, relation, node.raw_expr, 'check', 'CHECK'))
+      refuseSystemColumns(check, 'CHECK')
       const columns = columnsOf(check)
       const validated = node.skip_validation !== true
       const noInherit = node.is_no_inherit === true || undefined
@@ -265,7 +275,6 @@ function* addForeignKey(
   names: ConstraintNames,
 ): Generator<Step, RelationDescriptor, void> {
   const { node } = written
-  const context = contextOf(session, session.currentText)
   const fkNames: string[] =
     node.fk_attrs === undefined ? [written.column!.name] : node.fk_attrs.map((k: any) => k.String.sval)
   const columns = fkNames.map((n) => columnNamed(relation, n))
@@ -278,24 +287,27 @@ function* addForeignKey(
   const parent = found.oid === relation.oid ? relation : found
   if (parent.relkind !== 'r')
     throw new DbError('wrong_object_type', `referenced relation "${parent.name}" is not a table`)
+  if (parent.persistence === 't' && relation.persistence !== 't')
+    throw new DbError('invalid_table_definition', 'constraints on permanent tables may reference only permanent tables')
   refuseLocal(parent, 'a foreign key', 'Stores that have not met cannot see to it.')
   const { referenced, index } = referencedKey(session, parent, node)
   if (!self && !referenced.every((c) => session.rights.mayWithColumn(parent, c, 'x'))) throw denied(parent)
   if (referenced.length !== columns.length)
     throw new DbError('invalid_foreign_key', 'number of referencing and referenced columns for foreign key disagree')
-  columns.forEach((c, i) => {
-    const p = parent.columns[referenced[i] - 1]
-    if (!comparable(context, p.type, c.type)) {
-      throw new DbError(
-        'datatype_mismatch',
-        `foreign key constraint "${node.conname ?? `${relation.name}_${fkNames.join('_')}_fkey`}" cannot be implemented`,
-        {
-          detail: `Key columns "${c.name}" and "${p.name}" are of incompatible types: ${formatType(context, c.type, -1)} and ${formatType(context, p.type, -1)}.`,
-        },
-      )
-    }
+  const setColumns = [...new Set(nameParts(node.fk_del_set_cols ?? []))].map((name) => {
+    const { number } = columnNamed(relation, name)
+    if (fkNames.includes(name)) return number
+    throw new DbError(
+      'invalid_column_reference',
+      `column "${name}" referenced in ON DELETE SET action must be part of foreign key`,
+    )
   })
-  const setColumns = ((node.fk_del_set_cols ?? []) as any[]).map((k) => columnNamed(relation, k.String.sval).number)
+  const writing = /[cnd]/.test(node.fk_upd_action) ? 'UPDATE' : /[nd]/.test(node.fk_del_action) ? 'DELETE' : undefined
+  if (writing !== undefined && columns.some((c) => c.generated !== undefined))
+    throw new DbError(
+      'syntax_error',
+      `invalid ON ${writing} action for foreign key constraint containing generated column`,
+    )
   const constraint: Constraint = {
     oid: session.newOid(),
     name: names.take(node.conname, [relation.name, ...fkNames], 'fkey', false),
@@ -314,10 +326,28 @@ function* addForeignKey(
       setColumns: setColumns.length > 0 ? setColumns : undefined,
     },
   }
+  requireComparable(session, relation, parent, constraint)
   if (node.fk_matchtype === 'p') throw new DbError('feature_not_supported', 'MATCH PARTIAL not yet implemented')
   // Nor does one of a node that has not heard of the key: the fence of the parents stops it.
   if (parent !== relation) session.change('relation', parent.oid, parent)
   return saved(session, { ...relation, constraints: [...relation.constraints, constraint] })
+}
+
+/** Raises datatype_mismatch for a foreign key whose columns cannot be compared with those that it refers to. */
+export function requireComparable(
+  session: Session,
+  child: RelationDescriptor,
+  parent: RelationDescriptor,
+  key: Constraint,
+): void {
+  const context = contextOf(session)
+  for (const [i, n] of key.columns.entries()) {
+    const [c, p] = [child.columns[n - 1], parent.columns[key.foreign!.columns[i] - 1]]
+    if (comparable(context, p.type, c.type)) continue
+    throw new DbError('datatype_mismatch', `foreign key constraint "${key.name}" cannot be implemented`, {
+      detail: `Key columns "${c.name}" and "${p.name}" are of incompatible types: ${formatType(context, c.type, -1)} and ${formatType(context, p.type, -1)}.`,
+    })
+  }
 }
 
 /** Whether a key's index can be searched for values of the type: by an operator for both, or as values of the key's. */

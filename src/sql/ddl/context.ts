@@ -6,11 +6,10 @@ import { coerceBoolean } from '../bind/coerce.ts'
 import { type BindContext, ParameterTypes } from '../bind/context.ts'
 import { bindExpr } from '../bind/expression.ts'
 import { lookUpRelation, relationEntry } from '../bind/from.ts'
-import type { Clause } from '../bind/scope.ts'
-import { forEachChild, QueryScope } from '../bind/scope.ts'
+import { type Clause, forEachChild, QueryScope, systemColumnName } from '../bind/scope.ts'
 import { nameKey } from '../catalog/catalog-store.ts'
 import type { RelationDescriptor, SchemaDescriptor, TypeDescriptor } from '../catalog/descriptors.ts'
-import { creationSchema, requireSchema, typeIn } from '../catalog/names.ts'
+import { creationSchema, findRelation, requireSchema, typeIn } from '../catalog/names.ts'
 import type { Node } from '../parse/parser.ts'
 import type { Expr } from '../query.ts'
 import { superuser } from '../session/database.ts'
@@ -84,6 +83,23 @@ export function* openRelation(
   return relation
 }
 
+/** Whether a command with IF EXISTS names no relation; the client is told. */
+export function isSkipped(session: Session, node: any, name = node.relation): boolean {
+  if (!node.missing_ok || findRelation(session.names, name.schemaname, name.relname) !== undefined) return false
+  session.notice(`relation "${name.relname}" does not exist, skipping`)
+  return true
+}
+
+export function refuseInBlock(session: Session, command: string): void {
+  if (session.block === 'explicit')
+    throw new DbError('active_sql_transaction', `${command} cannot run inside a transaction block`)
+}
+
+/** Whether a relation that is created by this RangeVar goes with the session. */
+export function isTemporary({ relpersistence, schemaname }: any): boolean {
+  return relpersistence === 't' || schemaname === 'pg_temp'
+}
+
 export function requireUser(relation: RelationDescriptor): void {
   if (relation.oid < 16384)
     throw new DbError('insufficient_privilege', `permission denied: "${relation.name}" is a system catalog`)
@@ -91,6 +107,8 @@ export function requireUser(relation: RelationDescriptor): void {
 
 /** The schema a new object goes to; `temporary` ones to the session's own. */
 export function targetSchema(session: Session, name: string | undefined, temporary: boolean): SchemaDescriptor {
+  if (temporary && name !== undefined && !name.startsWith('pg_temp'))
+    throw new DbError('invalid_table_definition', 'cannot create temporary relation in non-temporary schema')
   if (temporary || name === 'pg_temp') return temporarySchema(session)
   const schema = schemaNamed(session, name)
   requireCreate(session, schema)
@@ -184,6 +202,12 @@ export function createRowType(session: Session, relation: number, schema: number
   return oid
 }
 
+export function arrayName(session: Session, schema: number, elementName: string): string {
+  let name = `_${elementName}`.slice(0, 63)
+  while (typeIn(session.catalog, schema, name) !== undefined) name = `_${name}`.slice(0, 63)
+  return name
+}
+
 export function arrayType(
   session: Session,
   oid: number,
@@ -191,8 +215,7 @@ export function arrayType(
   elementName: string,
   element: number,
 ): TypeDescriptor {
-  let name = `_${elementName}`.slice(0, 63)
-  while (typeIn(session.catalog, schema, name) !== undefined) name = `_${name}`.slice(0, 63)
+  const name = arrayName(session, schema, elementName)
   return { kind: 'type', form: 'array', oid, name, owner: session.role, schema, array: 0, element }
 }
 
@@ -235,6 +258,16 @@ export function refuseSubqueries(expr: Expr, what: string): void {
   if (expr.kind === 'sublink')
     throw new DbError('feature_not_supported', `cannot use subquery in ${places[what] ?? what}`)
   forEachChild(expr, (e) => refuseSubqueries(e, what))
+}
+
+/** What is computed while a row is written cannot read them: they would be NULL. */
+export function refuseSystemColumns(expr: Expr, what: string): void {
+  if (expr.kind === 'var' && expr.column < 0)
+    throw new DbError(
+      'feature_not_supported',
+      `cannot use system column "${systemColumnName(expr.column)}" in ${places[what]}`,
+    )
+  forEachChild(expr, (e) => refuseSystemColumns(e, what))
 }
 
 /** Types whose texts depend on settings or on the catalog. */

@@ -22,6 +22,7 @@ import {
   contextOf,
   lockRelation,
   objectTitle,
+  refuseInBlock,
   requireUser,
   type Session,
 } from './context.ts'
@@ -60,6 +61,7 @@ const relkinds: Record<string, { kinds: string; label: string; tag: string }> = 
 
 function* drop(session: Session, node: any): Command {
   const cascade = node.behavior === 'DROP_CASCADE'
+  if (node.concurrent) refuseInBlock(session, 'DROP INDEX CONCURRENTLY')
   const relation = relkinds[node.removeType]
   if (relation !== undefined) return yield* dropRelations(session, node, relation, cascade)
   switch (node.removeType) {
@@ -471,7 +473,11 @@ export function dropIndex(session: Session, index: RelationDescriptor, byConstra
   for (const part of table.partitioning?.parts ?? [])
     for (const oid of session.catalog.relationOf(part).indexes) {
       const own = session.catalog.relationOf(oid)
-      if (own.index!.partOf === index.oid) dropIndex(session, own, true)
+      if (own.index!.partOf !== index.oid) continue
+      if (own.index!.constraint === undefined) dropIndex(session, own, true)
+      // A primary key that stood in for the index has the partition's rows under it, and stays.
+      else if (own.index!.primary) saved(session, { ...own, index: { ...own.index!, partOf: undefined } })
+      else removeConstraint(session, part, own.index!.constraint)
     }
   if (index.storage !== table.storage) session.dropStorage(index.storage)
   forget(session, index)
@@ -543,6 +549,21 @@ function* dropSchema(
   session.change('schema', schema.oid, undefined)
 }
 
+/** For IF EXISTS: the schema of a name as notices call it, when it is not there. */
+function missingSchema(session: Session, parts: readonly string[]): string | undefined {
+  const schema = parts.at(-2)
+  return schema !== undefined && schemaNamed(session.names, schema) === undefined ? `schema "${schema}"` : undefined
+}
+
+function missingType(session: Session, { names, pct_type }: any): string | undefined {
+  if (pct_type) return undefined
+  const parts = nameParts(names)
+  return (
+    missingSchema(session, parts) ??
+    (findType(contextOf(session), parts) === undefined ? `type "${parts.join('.')}"` : undefined)
+  )
+}
+
 function* dropType(
   session: Session,
   node: any,
@@ -552,10 +573,8 @@ function* dropType(
 ): Generator<Step, void, void> {
   const context = contextOf(session)
   const parts = nameParts(node.names)
-  if (findType(context, parts) === undefined && missingOk) {
-    session.notice(`type "${parts.join('.')}" does not exist, skipping`)
-    return
-  }
+  const missing = missingOk ? missingType(session, node) : undefined
+  if (missing !== undefined) return session.notice(`${missing} does not exist, skipping`)
   const { type } = resolveTypeName(context, node)
   const descriptor = session.catalog.type(type)
   requireNoPart(type, `type ${formatType(context, type, -1)}`)
@@ -655,11 +674,11 @@ function* dropRoutine(
   if (missingOk) {
     const parts = nameParts(node.objname)
     const missing =
-      parts.length > 1 && schemaNamed(session.names, parts[parts.length - 2]) === undefined
-        ? `schema "${parts[parts.length - 2]}"`
-        : findRoutine(session, node, kind) === undefined
-          ? `${wordOf(kind)} ${parts.join('.')}(${writtenTypes(node).join(',')})`
-          : undefined
+      missingSchema(session, parts) ??
+      ((node.objargs ?? []) as any[]).map((a) => missingType(session, a.TypeName)).find(Boolean) ??
+      (findRoutine(session, node, kind) === undefined
+        ? `${wordOf(kind)} ${parts.join('.')}(${writtenTypes(node).join(',')})`
+        : undefined)
     if (missing !== undefined) return session.notice(`${missing} does not exist, skipping`)
   }
   const part = partNamed(session, node)

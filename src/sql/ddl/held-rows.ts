@@ -41,6 +41,12 @@ export function requireNoHolders(session: Session, table: RelationDescriptor): v
   )
 }
 
+/** Raises invalid_table_definition for a column's type that has the table's rows in it. */
+export function refuseSelfHolding(session: Session, table: RelationDescriptor, type: number): void {
+  if (holding(session, table.rowType)(type))
+    throw new DbError('invalid_table_definition', `composite type ${table.name} cannot be made a member of itself`)
+}
+
 /** Views that read one column of a table's rows as a field of a value. */
 export function viewsOfField(session: Session, table: RelationDescriptor, column: Column): RelationDescriptor[] {
   const field = placeOf(table, column)

@@ -28,7 +28,9 @@ import {
   contextOf,
   freeName,
   openRelation,
+  refuseInBlock,
   refuseSubqueries,
+  refuseSystemColumns,
   requireFree,
   requireImmutable,
   type Session,
@@ -215,7 +217,8 @@ export function* createIndex(
     constraints: [],
     indexes: [],
     rowType: 0,
-    index: info,
+    // What was chosen of an index is not of those that are made like it.
+    index: { ...info, clustered: undefined, replicaIdentity: undefined },
   }
   session.change('relation', oid, index)
   const next: RelationDescriptor = {
@@ -482,6 +485,7 @@ export function* insertRow(
 }
 
 function* create(session: Session, node: any): Command {
+  if (node.concurrent) refuseInBlock(session, 'CREATE INDEX CONCURRENTLY')
   // CONCURRENTLY too: rows written meanwhile would have no entries. And one at a time: each writes the table's descriptor.
   const table = yield* openRelation(session, node.relation, shareRowExclusive)
   requireCreate(session, session.catalog.schema(table.schema)!)
@@ -525,8 +529,10 @@ function* create(session: Session, node: any): Command {
         bindCondition(contextOf(session, session.currentText), table, node.whereClause, 'index predicate', 'WHERE'),
       )
     : undefined
-  if (predicate !== undefined)
+  if (predicate !== undefined) {
+    refuseSystemColumns(predicate, 'WHERE')
     requireImmutable(contextOf(session), predicate, 'functions in index predicate must be marked IMMUTABLE')
+  }
   const labels = columnNames(table, { columns, include })
   const name = node.idxname ?? freeName(session, table.schema, [table.name, ...labels], 'idx')
   const info: IndexInfo = {
@@ -585,6 +591,7 @@ export function writtenColumn(session: Session, table: RelationDescriptor, p: an
   }
   const expr = stripped(session, bindExpr(tableScope(contextOf(session, session.currentText), table, 'index'), p.expr))
   refuseSubqueries(expr, 'INDEX')
+  refuseSystemColumns(expr, 'INDEX')
   requireImmutable(contextOf(session), expr, 'functions in index expression must be marked IMMUTABLE')
   if (expr.kind === 'var') return indexColumn(session, table, { ...common, column: expr.column })
   const name = figureName(p.expr)

@@ -313,19 +313,19 @@ export function refuseInherited(session: Session, table: RelationDescriptor, cmd
   const { catalog } = session
   const refused = (message: string) => new DbError('invalid_table_definition', message)
   const part = table.partitionOf
-  const inherited = part !== undefined || columnParents(catalog, table, cmd.name) > 0
+  const inherits = (name: string) => part !== undefined || columnParents(catalog, table, name) > 0
   switch (cmd.subtype) {
     case 'AT_AddColumn':
       if (part !== undefined) throw new DbError('wrong_object_type', 'cannot add column to a partition')
       return
     case 'AT_DropColumn':
-      if (inherited) throw refused(`cannot drop inherited column "${cmd.name}"`)
+      if (inherits(cmd.name)) throw refused(`cannot drop inherited column "${cmd.name}"`)
       return
     case 'AT_AlterColumnType':
-      if (inherited) throw refused(`cannot alter inherited column "${cmd.name}"`)
+      for (const { name } of cmd.together) if (inherits(name)) throw refused(`cannot alter inherited column "${name}"`)
       return
     case 'AT_DropExpression':
-      if (inherited) throw refused('cannot drop generation expression from inherited column')
+      if (inherits(cmd.name)) throw refused('cannot drop generation expression from inherited column')
       return
     case 'AT_DropNotNull':
       if (part !== undefined && liveColumn(catalog.relationOf(part.parent), cmd.name)?.notNull)
@@ -382,11 +382,12 @@ export function* changeHeirs(
       must(`type of inherited column "${cmd.name}" must be changed in`)
       const all = withHeirs(session.catalog, table)
       for (const t of all.slice(1))
-        if (t.parents!.some((oid) => !all.some((a) => a.oid === oid) && hasColumn(session, oid, cmd.name)))
-          throw new DbError(
-            'invalid_table_definition',
-            `cannot alter inherited column "${cmd.name}" of relation "${t.name}"`,
-          )
+        for (const { name } of cmd.together)
+          if (t.parents!.some((oid) => !all.some((a) => a.oid === oid) && hasColumn(session, oid, name)))
+            throw new DbError(
+              'invalid_table_definition',
+              `cannot alter inherited column "${name}" of relation "${t.name}"`,
+            )
       return yield* alterAll(session, table, cmd, steps)
     }
     case 'AT_ValidateConstraint':
@@ -502,8 +503,11 @@ function* withdraw(session: Session, before: RelationDescriptor, cmd: any, only:
     const parents = column
       ? columnParents(session.catalog, heir, cmd.name)
       : constraintParents(session.catalog, heir, own as Constraint)
-    if (only) saved(session, withOwn(session, heir))
-    else if (own.onlyInherited && parents === 0) {
+    if (only) {
+      // Also where another parent still has it.
+      const declared = <T>(x: T): T => (x === own ? { ...x, onlyInherited: undefined } : x)
+      saved(session, { ...heir, columns: heir.columns.map(declared), constraints: heir.constraints.map(declared) })
+    } else if (own.onlyInherited && parents === 0) {
       yield* steps.action(session, oid, cmd)
       yield* withdraw(session, heir, cmd, only, steps)
     }

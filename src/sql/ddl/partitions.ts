@@ -8,6 +8,7 @@
  *
  * Not here: which rows are whose (execute/partition-router.ts).
  */
+
 import { DbError, type Step } from '../../base/index.ts'
 import { shareRowExclusive } from '../../transaction/index.ts'
 import { errorAt } from '../bind/context.ts'
@@ -33,12 +34,14 @@ import {
   freeName,
   lockRelation,
   openRelation,
+  refuseInBlock,
   refuseSubqueries,
   requireFree,
   requireImmutable,
   type Session,
 } from './context.ts'
 import { columnNames, createIndex, forEachRow } from './indexes.ts'
+import { refuseTwice } from './inheritance.ts'
 import { boundOf, requireRoom } from './partition-bounds.ts'
 import { renumberLike } from './renumbering.ts'
 import { checkRows } from './rewriting.ts'
@@ -172,6 +175,7 @@ export function* createPartition(
   const name: string = node.relation.relname
   requireFree(session, schema, name)
   requireSameLifetime(parent, temporary, 'create')
+  refuseTwice(node.tableElts)
   const bound = yield* boundOf(session, parent, node.partbound)
   requireRoom(session, parent, name, bound, node.partbound)
   const written: WrittenConstraint[] = []
@@ -332,6 +336,7 @@ function requireColumns(session: Session, parent: RelationDescriptor, part: Rela
 
 /** ALTER TABLE … DETACH PARTITION. */
 export function* detachPartition(session: Session, parent: RelationDescriptor, command: any): Running {
+  if (command.concurrent) refuseInBlock(session, 'ALTER TABLE ... DETACH CONCURRENTLY')
   requirePartitioned(parent)
   const part = yield* openRelation(session, command.name)
   if (part.partitionOf?.parent !== parent.oid)

@@ -1,18 +1,26 @@
 /** ALTER … RENAME, SET SCHEMA and OWNER TO for all kinds of objects. */
 
 import { DbError, type Step } from '../../base/index.ts'
-import { findType, nameParts } from '../bind/type-name.ts'
-import type { FunctionDescriptor, RelationDescriptor, TypeDescriptor } from '../catalog/descriptors.ts'
+import { findType, formatType, nameParts } from '../bind/type-name.ts'
+import {
+  type FunctionDescriptor,
+  inputsOf,
+  type RelationDescriptor,
+  type TypeDescriptor,
+} from '../catalog/descriptors.ts'
 import { columnParents, constraintParents, inheritableCheck, liveColumn, withHeirs } from '../catalog/inheritance.ts'
-import { findRelation, requireSchema, typeIn } from '../catalog/names.ts'
+import { requireSchema } from '../catalog/names.ts'
 import { withParts } from '../catalog/partitions.ts'
 import { checkLocalRename } from '../local/definition.ts'
+import { refuseSystemName } from './columns.ts'
 import { saved } from './constraints.ts'
 import {
+  arrayName,
   type Command,
   type CommandTable,
   columnNamed,
   contextOf,
+  isSkipped,
   lockRelation,
   openRelation,
   requireFree,
@@ -34,9 +42,11 @@ import { granteeOf, renameRole, roleOf } from './roles.ts'
 import { isRoutine, ownRoutine, wordOf } from './routines.ts'
 import { renameRule } from './rules.ts'
 import { schemaOf } from './schemas.ts'
+import { linked } from './sequences.ts'
 import { giveStatistics, moveStatistics, renameStatistics } from './statistics.ts'
 import { renameTrigger } from './triggers.ts'
 import { tablesChangedWith } from './typed-tables.ts'
+import { requireFreeType } from './types.ts'
 
 export const renameCommands: CommandTable = {
   RenameStmt: { transactional: 'inside', writes: true, run: rename },
@@ -54,6 +64,8 @@ const relationTags: Record<string, string> = {
 
 function* rename(session: Session, node: any): Command {
   const to: string = node.newname
+  if (isSkipped(session, node))
+    return { tag: relationTags[node.renameType] ?? relationTags[node.relationType] ?? 'ALTER TABLE' }
   switch (node.renameType) {
     case 'OBJECT_TABLE':
     case 'OBJECT_INDEX':
@@ -61,13 +73,6 @@ function* rename(session: Session, node: any): Command {
     case 'OBJECT_VIEW':
     case 'OBJECT_MATVIEW': {
       const tag = relationTags[node.renameType]
-      if (
-        node.missing_ok &&
-        findRelation(session.names, node.relation.schemaname, node.relation.relname) === undefined
-      ) {
-        session.notice(`relation "${node.relation.relname}" does not exist, skipping`)
-        return { tag }
-      }
       const relation = yield* openRelation(session, node.relation)
       requireCreate(session, session.catalog.schema(relation.schema)!)
       checkLocalRename(relation)
@@ -133,10 +138,9 @@ function* rename(session: Session, node: any): Command {
     case 'OBJECT_TYPE':
     case 'OBJECT_DOMAIN': {
       const type = ownType(session, nameParts(node.object.List.items))
-      if (typeIn(session.catalog, type.schema, to) !== undefined)
-        throw new DbError('duplicate_object', `type "${to}" already exists`)
+      requireFreeType(session, type.schema, to)
       if (type.form === 'composite') renameRelation(session, session.catalog.relationOf(type.relation!), to)
-      else session.change('type', type.oid, { ...type, name: to })
+      else placeType(session, type.oid, type.schema, to)
       return { tag: 'ALTER TYPE' }
     }
     case 'OBJECT_DOMCONSTRAINT': {
@@ -155,6 +159,8 @@ function* rename(session: Session, node: any): Command {
         throw new DbError('insufficient_privilege', 'permission denied to rename database')
       if (database.oid === session.databaseOid)
         throw new DbError('feature_not_supported', 'current database cannot be renamed')
+      if (session.catalog.databaseNamed(to) !== undefined)
+        throw new DbError('duplicate_database', `database "${to}" already exists`)
       session.change('database', database.oid, { ...database, name: to })
       return { tag: 'ALTER DATABASE' }
     }
@@ -169,7 +175,7 @@ function* rename(session: Session, node: any): Command {
     case 'OBJECT_ROUTINE':
     case 'OBJECT_AGGREGATE': {
       const f = ownRoutine(session, node.object.ObjectWithArgs, node.renameType, nameOnly)
-      session.change('function', f.oid, { ...f, name: to })
+      placeFunction(session, f, f.schema, to)
       return { tag: `ALTER ${wordOf(node.renameType).toUpperCase()}` }
     }
     case 'OBJECT_STATISTIC_EXT':
@@ -193,6 +199,7 @@ function* rename(session: Session, node: any): Command {
 }
 
 function refuseTaken(table: RelationDescriptor, column: string): void {
+  refuseSystemName(table, column)
   if (liveColumn(table, column) !== undefined)
     throw new DbError('duplicate_column', `column "${column}" of relation "${table.name}" already exists`)
 }
@@ -228,16 +235,38 @@ function* renamedWith(
   return all
 }
 
+/** Gives a type, if there is one, another name or schema. Its array follows. */
+function placeType(session: Session, oid: number, schema: number, name: string): void {
+  const type = session.catalog.type(oid)
+  if (type === undefined) return
+  const other = session.catalog.typeNamed(schema, name)
+  // Nobody has chosen the name of an array: it gives way.
+  if (other?.form === 'array') session.change('type', other.oid, { ...other, name: arrayName(session, schema, name) })
+  requireFreeType(session, schema, name)
+  session.change('type', oid, { ...type, schema, name })
+  const array = session.catalog.type(type.array)
+  if (array !== undefined && array.oid !== other?.oid)
+    session.change('type', array.oid, { ...array, schema, name: arrayName(session, schema, name) })
+}
+
+function placeFunction(session: Session, f: FunctionDescriptor, schema: number, name: string): void {
+  const types = (x: FunctionDescriptor) =>
+    inputsOf(x)
+      .map((a) => formatType(contextOf(session), a.type, -1))
+      .join(', ')
+  if (session.catalog.functionsNamed(name).some((o) => o.oid !== f.oid && o.schema === schema && types(o) === types(f)))
+    throw new DbError(
+      'duplicate_function',
+      `function ${name}(${types(f)}) already exists in schema "${session.catalog.schema(schema)!.name}"`,
+    )
+  session.change('function', f.oid, { ...f, schema, name })
+}
+
 function renameRelation(session: Session, relation: RelationDescriptor, to: string): void {
   if (session.catalog.relationNamed(relation.schema, to) !== undefined)
     throw new DbError('duplicate_table', `relation "${to}" already exists`)
   saved(session, { ...relation, name: to })
-  const type = relation.rowType === 0 ? undefined : session.catalog.type(relation.rowType)
-  if (type !== undefined) {
-    session.change('type', type.oid, { ...type, name: to })
-    const array = session.catalog.type(type.array)
-    if (array !== undefined) session.change('type', array.oid, { ...array, name: `_${to}`.slice(0, 63) })
-  }
+  placeType(session, relation.rowType, relation.schema, to)
   // A constraint's index carries the constraint's name.
   const owner = relation.index?.constraint === undefined ? undefined : session.catalog.relation(relation.index.table)
   if (owner !== undefined)
@@ -285,6 +314,7 @@ function ownType(session: Session, parts: readonly string[]): TypeDescriptor {
 }
 
 function* setSchema(session: Session, node: any): Command {
+  if (isSkipped(session, node)) return { tag: relationTags[node.objectType] }
   const schema = requireSchema(session.names, node.newschema)
   if (session.catalog.schema(schema) === undefined)
     throw new DbError('feature_not_supported', 'cannot move objects into system schemas')
@@ -297,9 +327,11 @@ function* setSchema(session: Session, node: any): Command {
   }
   if (node.objectType === 'OBJECT_TYPE' || node.objectType === 'OBJECT_DOMAIN') {
     const type = ownType(session, nameParts(node.object.List.items))
-    session.change('type', type.oid, { ...type, schema })
-    const array = session.catalog.type(type.array)
-    if (array !== undefined) session.change('type', array.oid, { ...array, schema })
+    const relation = session.catalog.relation(type.relation ?? 0)
+    if (relation !== undefined && relation.relkind !== 'c')
+      throw new DbError('wrong_object_type', `${type.name} is a table's row type`, { hint: 'Use ALTER TABLE instead.' })
+    if (relation !== undefined) moveRelation(session, relation, schema)
+    else if (type.schema !== schema) placeType(session, type.oid, schema, type.name)
     return { tag: 'ALTER TYPE' }
   }
   if (node.objectType === 'OBJECT_STATISTIC_EXT') {
@@ -312,20 +344,29 @@ function* setSchema(session: Session, node: any): Command {
       `ALTER ${String(node.objectType).slice('OBJECT_'.length)} … SET SCHEMA is not supported`,
     )
   const f = ownRoutine(session, node.object.ObjectWithArgs, node.objectType, nameOnly)
-  session.change('function', f.oid, { ...f, schema })
+  placeFunction(session, f, schema, f.name)
   return { tag: `ALTER ${wordOf(node.objectType).toUpperCase()}` }
 }
 
 function moveRelation(session: Session, relation: RelationDescriptor, schema: number): void {
   if (relation.schema === schema) return
-  requireFree(session, schema, relation.name)
+  if (relation.persistence === 't' || schema === session.temporarySchema)
+    throw new DbError('feature_not_supported', 'cannot move objects into or out of temporary schemas')
+  if (relation.index !== undefined)
+    throw new DbError('wrong_object_type', `cannot change schema of index "${relation.name}"`, {
+      hint: 'Change the schema of the table instead.',
+    })
+  if (relation.sequence?.ownedTable !== undefined)
+    throw linked(session, relation, 'cannot move an owned sequence into another schema')
   const move = (r: RelationDescriptor): void => {
+    if (r.schema === schema) return
+    if (session.catalog.relationNamed(schema, r.name) !== undefined)
+      throw new DbError(
+        'duplicate_table',
+        `relation "${r.name}" already exists in schema "${session.catalog.schema(schema)!.name}"`,
+      )
     saved(session, { ...r, schema })
-    const type = r.rowType === 0 ? undefined : session.catalog.type(r.rowType)
-    if (type === undefined) return
-    session.change('type', type.oid, { ...type, schema })
-    const array = session.catalog.type(type.array)
-    if (array !== undefined) session.change('type', array.oid, { ...array, schema })
+    placeType(session, r.rowType, schema, r.name)
   }
   move(relation)
   for (const oid of relation.indexes) move(session.catalog.relationOf(oid))

@@ -7,7 +7,15 @@ import { informationSchema, pgCatalog } from '../catalog/names.ts'
 import { systemSchemaNamed } from '../catalog/system-schema.ts'
 import { newDatabase, superuser } from '../session/database.ts'
 import { utilityPortal } from '../session/utility.ts'
-import { type Command, type CommandTable, columnNamed, contextOf, objectTitle, type Session } from './context.ts'
+import {
+  type Command,
+  type CommandTable,
+  columnNamed,
+  contextOf,
+  objectTitle,
+  refuseInBlock,
+  type Session,
+} from './context.ts'
 import { copyDatabase } from './copy-database.ts'
 import { initialAcl } from './grants.ts'
 import { policyOf } from './policies.ts'
@@ -19,7 +27,7 @@ import {
   requireSchemaOwner,
   requireTypeOwner,
 } from './rights.ts'
-import { requireRoleAdmin } from './roles.ts'
+import { granteeOf, requireRoleAdmin } from './roles.ts'
 import { ownRoutine } from './routines.ts'
 import { ruleOf } from './rules.ts'
 import { ownStatistics } from './statistics.ts'
@@ -40,8 +48,7 @@ export function schemaOf(session: Session, name: string): SchemaDescriptor {
 }
 
 function* createSchema(session: Session, node: any, text: string): Command {
-  const role =
-    node.authrole === undefined ? undefined : session.catalog.roleNamed(node.authrole.rolename ?? session.currentUser)
+  const role = node.authrole === undefined ? undefined : granteeOf(session, node.authrole)
   const name: string = node.schemaname ?? role?.name
   requireDatabaseCreate(session)
   if (role !== undefined) requireMember(session, role.oid)
@@ -78,10 +85,14 @@ function* inside(
   const kind = Object.keys(element)[0]
   const inner = element[kind]
   const field = kind === 'ViewStmt' ? 'view' : kind === 'CreateSeqStmt' ? 'sequence' : 'relation'
+  const named = inner[field]?.schemaname ?? schema
+  if (named !== schema)
+    throw new DbError(
+      'invalid_schema_definition',
+      `CREATE specifies a schema (${named}) different from the one being created (${schema})`,
+    )
   const placed =
-    inner[field] === undefined
-      ? element
-      : { [kind]: { ...inner, [field]: { ...inner[field], schemaname: inner[field].schemaname ?? schema } } }
+    inner[field] === undefined ? element : { [kind]: { ...inner, [field]: { ...inner[field], schemaname: schema } } }
   const portal = utilityPortal(session, placed, text, false, text)
   const path = `search_path="${schema.replaceAll('"', '""')}", ${session.settings.get('search_path')}`
   for (;;) {
@@ -94,8 +105,7 @@ function* inside(
 }
 
 function* createDatabase(session: Session, node: any): Command {
-  if (session.block === 'explicit')
-    throw new DbError('active_sql_transaction', 'CREATE DATABASE cannot run inside a transaction block')
+  refuseInBlock(session, 'CREATE DATABASE')
   if (!session.rights.superuser && !session.rights.role.createDatabase)
     throw new DbError('insufficient_privilege', 'permission denied to create database')
   if (session.catalog.databaseNamed(node.dbname) !== undefined)

@@ -1,6 +1,6 @@
 /** CREATE, ALTER SEQUENCE. A restart gives the sequence new storage, so that it is undone with its transaction. */
 import { DbError } from '../../base/index.ts'
-import { resolveTypeName } from '../bind/type-name.ts'
+import { formatType, resolveTypeName } from '../bind/type-name.ts'
 import type { RelationDescriptor, SequenceInfo } from '../catalog/descriptors.ts'
 import { findRelation } from '../catalog/names.ts'
 import * as oid from '../types/oids.ts'
@@ -9,8 +9,11 @@ import {
   type CommandTable,
   columnNamed,
   contextOf,
+  isSkipped,
+  isTemporary,
   openRelation,
   requireFree,
+  requireUser,
   type Session,
   targetSchema,
 } from './context.ts'
@@ -59,18 +62,20 @@ export function sequenceOptions(
     const arg = seen.get(name)
     return arg === undefined ? fallback : numberOf(arg)
   }
-  const sameType = before === undefined || before.type === dataType
-  const max = option('maxvalue', sameType ? before?.max : undefined, ascending ? bounds[1] : '-1')
-  const min = option('minvalue', sameType ? before?.min : undefined, ascending ? '1' : bounds[0])
+  // A limit that was the old type's becomes the new one's.
+  const kept = (limit: string | undefined, end: 0 | 1) =>
+    before !== undefined && limit === limits[before.type][end] ? bounds[end] : limit
+  const max = option('maxvalue', kept(before?.max, 1), ascending ? bounds[1] : '-1')
+  const min = option('minvalue', kept(before?.min, 0), ascending ? '1' : bounds[0])
   if (BigInt(max) > BigInt(bounds[1]) || BigInt(max) < BigInt(bounds[0]))
     throw new DbError(
       'invalid_parameter_value',
-      `MAXVALUE (${max}) is out of range for sequence data type ${session.types.types.type(dataType).name}`,
+      `MAXVALUE (${max}) is out of range for sequence data type ${formatType(contextOf(session), dataType, -1)}`,
     )
   if (BigInt(min) > BigInt(bounds[1]) || BigInt(min) < BigInt(bounds[0]))
     throw new DbError(
       'invalid_parameter_value',
-      `MINVALUE (${min}) is out of range for sequence data type ${session.types.types.type(dataType).name}`,
+      `MINVALUE (${min}) is out of range for sequence data type ${formatType(contextOf(session), dataType, -1)}`,
     )
   if (BigInt(min) >= BigInt(max))
     throw new DbError('invalid_parameter_value', `MINVALUE (${min}) must be less than MAXVALUE (${max})`)
@@ -99,6 +104,10 @@ function ownedBy(session: Session, arg: any): Partial<SequenceInfo> {
   if (arg === undefined) return {}
   const parts: string[] = arg.List.items.map((i: any) => i.String.sval)
   if (parts.length === 1 && parts[0] === 'none') return { ownedTable: undefined, ownedColumn: undefined }
+  if (parts.length === 1)
+    throw new DbError('syntax_error', 'invalid OWNED BY option', {
+      hint: 'Specify OWNED BY table.column or OWNED BY NONE.',
+    })
   const column = parts[parts.length - 1]
   const table = findRelation(
     session.names,
@@ -107,6 +116,7 @@ function ownedBy(session: Session, arg: any): Partial<SequenceInfo> {
   )
   if (table === undefined)
     throw new DbError('undefined_table', `relation "${parts.slice(0, -1).join('.')}" does not exist`)
+  requireUser(table)
   return { ownedTable: table.oid, ownedColumn: columnNamed(table, column).number }
 }
 
@@ -146,7 +156,7 @@ export function createSequence(
 
 function* create(session: Session, node: any): Command {
   const { sequence } = node
-  const temporary = sequence.relpersistence === 't'
+  const temporary = isTemporary(sequence)
   const schema = targetSchema(session, sequence.schemaname, temporary)
   if (node.if_not_exists && session.catalog.relationNamed(schema.oid, sequence.relname) !== undefined) {
     session.notice(`relation "${sequence.relname}" already exists, skipping`, 'NOTICE', { code: 'duplicate_table' })
@@ -157,17 +167,22 @@ function* create(session: Session, node: any): Command {
 }
 
 function* alter(session: Session, node: any): Command {
-  if (node.missing_ok && findRelation(session.names, node.sequence.schemaname, node.sequence.relname) === undefined) {
-    session.notice(`relation "${node.sequence.relname}" does not exist, skipping`)
-    return { tag: 'ALTER SEQUENCE' }
-  }
+  if (isSkipped(session, node, node.sequence)) return { tag: 'ALTER SEQUENCE' }
   const relation = yield* openRelation(session, node.sequence)
   alterSequence(session, relation, node.options ?? [])
   return { tag: 'ALTER SEQUENCE' }
 }
 
+/** The error for what would part a sequence from its table. */
+export function linked({ catalog }: Session, { name, sequence }: RelationDescriptor, message: string): DbError {
+  const detail = `Sequence "${name}" is linked to table "${catalog.relationOf(sequence!.ownedTable!).name}".`
+  return new DbError('feature_not_supported', message, { detail })
+}
+
 export function alterSequence(session: Session, relation: RelationDescriptor, options: readonly any[]): void {
   if (relation.sequence === undefined) throw new DbError('wrong_object_type', `"${relation.name}" is not a sequence`)
+  if (options.some((o) => o.DefElem.defname === 'owned_by') && relation.sequence.identity)
+    throw linked(session, relation, 'cannot change ownership of identity sequence')
   const restart = options.find((o) => o.DefElem.defname === 'restart')
   const info = sequenceOptions(
     session,

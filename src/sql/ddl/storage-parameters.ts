@@ -6,10 +6,12 @@
  *
  * Not here: what ours mean (sql/local), their values.
  */
+
 import { DbError } from '../../base/index.ts'
 import type { RelationDescriptor } from '../catalog/descriptors.ts'
+import { parseBool } from '../types/bool.ts'
 
-export type Parametrised = 'table' | 'materialized view' | 'view' | 'index' | 'hnsw' | 'ivfflat'
+export type Parametrised = 'table' | 'materialized view' | 'view' | 'index' | 'hnsw' | 'ivfflat' | 'column'
 
 const vacuum = [
   'autovacuum_enabled',
@@ -53,6 +55,7 @@ const names: Record<Parametrised, ReadonlySet<string>> = {
   ]),
   hnsw: new Set(['m', 'ef_construction']),
   ivfflat: new Set(['lists']),
+  column: new Set(['n_distinct', 'n_distinct_inherited']),
 }
 /** What the parameters of neighbour indexes may be. */
 const ranges: Readonly<Record<string, readonly [least: number, most: number]>> = {
@@ -91,6 +94,7 @@ export function checkParameters(options: readonly string[], kind: Parametrised):
     const name = option.slice(0, option.indexOf('='))
     if (names[kind].has(name)) {
       if (kind === 'hnsw' || kind === 'ivfflat') checkRange(name, option.slice(name.length + 1))
+      if (kind === 'view') checkViewOption(name, option.slice(name.length + 1))
       continue
     }
     if (kind !== 'table' || !name.startsWith('merge.'))
@@ -100,6 +104,30 @@ export function checkParameters(options: readonly string[], kind: Parametrised):
       hint: 'Other tables are the same everywhere: there is nothing to merge.',
     })
   }
+}
+
+/** The options after an ALTER TABLE action SET (…) or RESET (…). */
+export function changedOptions(
+  before: readonly string[] | undefined,
+  cmd: any,
+  kind: Parametrised,
+): string[] | undefined {
+  const given = optionsOf({ options: cmd.def.List.items })
+  const options = (before ?? []).filter((o) => !given.some((g) => g.split('=')[0] === o.split('=')[0]))
+  if (cmd.subtype.startsWith('AT_Set')) {
+    options.push(...given)
+    checkParameters(options, kind)
+  }
+  return options.length > 0 ? options : undefined
+}
+
+/** A misspelled value would leave the view without the protection that was asked for. */
+function checkViewOption(name: string, value: string): void {
+  const refused = (kind: string, detail?: string) =>
+    new DbError('invalid_parameter_value', `invalid value for ${kind} option "${name}": ${value}`, { detail })
+  if (name !== 'check_option' && parseBool(value) === undefined) throw refused('boolean')
+  if (name === 'check_option' && !/^(local|cascaded)$/i.test(value))
+    throw refused('enum', 'Valid values are "local" and "cascaded".')
 }
 
 function checkRange(name: string, value: string): void {

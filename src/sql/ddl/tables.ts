@@ -10,13 +10,14 @@ import { applySource, checkBridged, isBridged, makeOrigin, publishTarget } from 
 import { checkLocalTable, localElements, refuseLocal, replicationOf } from '../local/definition.ts'
 import { isLocalTable, isMerging, storeName } from '../local/local-table.ts'
 import { awaited, requireLocal } from '../local/waiting.ts'
-import { bindGenerated, defineColumn, type Place, refuseNestedGeneration } from './columns.ts'
+import { bindGenerated, defineColumn, type Place, refuseNestedGeneration, refuseSystemName } from './columns.ts'
 import { addConstraint, ConstraintNames, saved, type WrittenConstraint } from './constraints.ts'
 import {
   type Command,
   type CommandTable,
   contextOf,
   createRowType,
+  isTemporary,
   lockRelation,
   openRelation,
   requireFree,
@@ -42,7 +43,7 @@ const maxColumns = 1600
 
 function* create(session: Session, node: any, text: string): Command {
   const { relation } = node
-  const temporary = relation.relpersistence === 't'
+  const temporary = isTemporary(relation)
   let schema: SchemaDescriptor
   try {
     schema = targetSchema(session, relation.schemaname, temporary)
@@ -120,9 +121,13 @@ function* createTable(
   table = saved(session, table)
   joinParents(session, table)
   for (const like of likes) table = likeChecks(session, table, like)
-  table = yield* addConstraints(session, table, written)
+  // Foreign keys may refer to keys that LIKE brings.
+  const { foreign = [], others = [] } = Object.groupBy(mergeAttributes(written), (w) =>
+    w.node.contype === 'CONSTR_FOREIGN' ? 'foreign' : 'others',
+  )
+  yield* addConstraints(session, table, others)
   for (const like of likes) yield* likeIndexes(session, oid, like)
-  table = session.catalog.relationOf(oid)
+  table = yield* addConstraints(session, session.catalog.relationOf(oid), foreign)
   if (isLocalTable(table)) yield* openLocal(session, table)
   yield* bridge(session, table)
   return table
@@ -169,7 +174,7 @@ export function* addConstraints(
 }
 
 /** DEFERRABLE and INITIALLY DEFERRED after a column constraint are nodes of their own. */
-function mergeAttributes(written: readonly WrittenConstraint[]): WrittenConstraint[] {
+export function mergeAttributes(written: readonly WrittenConstraint[]): WrittenConstraint[] {
   const out: WrittenConstraint[] = []
   for (const w of written) {
     const last = out[out.length - 1]
@@ -195,6 +200,7 @@ export function newTable(
   temporary: boolean,
   node: any,
 ): RelationDescriptor {
+  for (const c of columns) refuseSystemName({ relkind: 'r' }, c.name)
   const rowType = createRowType(session, oid, schema, name)
   const options = optionsOf(node)
   // CREATE TABLE AS spells it otherwise.

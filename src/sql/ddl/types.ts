@@ -11,7 +11,7 @@ import { typeIn } from '../catalog/names.ts'
 import { isLocal } from '../local/local-table.ts'
 import type { Node } from '../parse/parser.ts'
 import type { Expr } from '../query.ts'
-import { stripped } from './columns.ts'
+import { columnType, stripped } from './columns.ts'
 import { saved } from './constraints.ts'
 import {
   arrayType,
@@ -20,12 +20,14 @@ import {
   contextOf,
   createRowType,
   lockRelation,
+  requireFree,
   type Session,
   targetSchema,
 } from './context.ts'
 import { renameLabel } from './enum-labels.ts'
 import { holding } from './held-values.ts'
 import { forEachRow } from './indexes.ts'
+import { refuseTwice } from './inheritance.ts'
 import { createRange } from './range-types.ts'
 import { rowExpression } from './rewriting.ts'
 import { requireTypeOwner } from './rights.ts'
@@ -131,9 +133,12 @@ function* createComposite(session: Session, node: any): Command {
   const { typevar } = node
   const { oid: schema } = targetSchema(session, typevar.schemaname, false)
   requireFreeType(session, schema, typevar.relname)
+  requireFree(session, schema, typevar.relname)
+  refuseTwice(node.coldeflist)
   const context = contextOf(session)
   const columns = ((node.coldeflist ?? []) as any[]).map((d, i): Column => {
     const t = resolveTypeName(context, d.ColumnDef.typeName)
+    columnType(session, d.ColumnDef.colname, t.type)
     return {
       number: i + 1,
       name: d.ColumnDef.colname,

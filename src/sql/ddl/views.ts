@@ -25,6 +25,7 @@ import {
   type CommandTable,
   contextOf,
   createRowType,
+  isTemporary,
   lockRelation,
   openRelation,
   requireFree,
@@ -113,7 +114,8 @@ function* createView(session: Session, node: any, text: string): Command {
   const tag = 'CREATE VIEW'
   const name: string = node.view.relname
   const query = bindQuery(session, sent(node.query, text))
-  const temporary = node.view.relpersistence === 't' || readsTemporary(session, query, name)
+  const temporary = isTemporary(node.view) || readsTemporary(session, query)
+  if (temporary && !isTemporary(node.view)) session.notice(`view "${name}" will be a temporary view`)
   const schema = targetSchema(session, node.view.schemaname, temporary)
   const option = { LOCAL_CHECK_OPTION: 'local', CASCADED_CHECK_OPTION: 'cascaded' }[node.withCheckOption as string]
   const options = [...optionsOf(node), ...(option === undefined ? [] : [`check_option=${option}`])]
@@ -127,7 +129,9 @@ function* createView(session: Session, node: any, text: string): Command {
     requireRelationOwner(session, before)
     yield* lockRelation(session, before.oid)
     checkReplace(session, before, columns)
-    saveView(session, { ...before, columns, view: query, options: options.length > 0 ? options : undefined })
+    // Defaults and rights of its columns stay.
+    const kept = columns.map((c, i) => before.columns[i] ?? c)
+    saveView(session, { ...before, columns: kept, view: query, options: options.length > 0 ? options : undefined })
     return { tag }
   }
   requireFree(session, schema.oid, name)
@@ -165,10 +169,8 @@ function saveView(session: Session, view: RelationDescriptor): void {
 }
 
 /** A view lives no longer than what it reads. */
-function readsTemporary(session: Session, query: Query, name: string): boolean {
-  const found = [...relationsOf(query)].some((oid) => session.catalog.relation(oid)?.persistence === 't')
-  if (found) session.notice(`view "${name}" will be a temporary view`)
-  return found
+function readsTemporary(session: Session, query: Query): boolean {
+  return [...relationsOf(query)].some((oid) => session.catalog.relation(oid)?.persistence === 't')
 }
 
 function checkReplace(session: Session, before: RelationDescriptor, columns: readonly Column[]): void {
@@ -181,7 +183,7 @@ function checkReplace(session: Session, before: RelationDescriptor, columns: rea
         `cannot change name of view column "${c.name}" to "${columns[i].name}"`,
         { hint: 'Use ALTER VIEW ... RENAME COLUMN ... to change name of view column instead.' },
       )
-    if (columns[i].type !== c.type) {
+    if (columns[i].type !== c.type || columns[i].typmod !== c.typmod) {
       const context = contextOf(session)
       throw new DbError(
         'invalid_table_definition',
@@ -195,7 +197,7 @@ function* createTableAs(session: Session, node: any, text: string): Command {
   const { into } = node
   const materialized = node.objtype === 'OBJECT_MATVIEW'
   const what = materialized ? 'CREATE MATERIALIZED VIEW' : 'CREATE TABLE AS'
-  const temporary = into.rel.relpersistence === 't'
+  const temporary = isTemporary(into.rel)
   const schema = targetSchema(session, into.rel.schemaname, temporary)
   const name: string = into.rel.relname
   if (session.catalog.relationNamed(schema.oid, name) !== undefined) {
@@ -221,6 +223,8 @@ function* createTableAs(session: Session, node: any, text: string): Command {
     ((into.colNames ?? []) as any[]).map((c) => c.String.sval),
     'too many column names were specified',
   )
+  if (materialized && readsTemporary(session, query))
+    throw new DbError('feature_not_supported', 'materialized views must not use temporary tables or views')
   const continuous = materialized && isContinuous(optionsOf(into))
   if (continuous) yield* checkContinuous(session, schema.oid, name, query, temporary)
   const oid = session.newOid()

@@ -10,7 +10,7 @@ import type {
   StatisticsDescriptor,
 } from '../catalog/descriptors.ts'
 import { withClaims } from '../ddl/claims.ts'
-import { contextOf, lockRelation } from '../ddl/context.ts'
+import { contextOf, lockRelation, refuseInBlock } from '../ddl/context.ts'
 import { fillIndex } from '../ddl/indexes.ts'
 import { requireRelationOwner } from '../ddl/rights.ts'
 import { isNeighbourIndex } from '../execute/cells.ts'
@@ -40,8 +40,7 @@ const checkpointRole = 4544
 
 function* vacuum(session: Session, node: any): Command {
   const isVacuum = node.is_vacuumcmd === true
-  if (isVacuum && session.block === 'explicit')
-    throw new DbError('active_sql_transaction', 'VACUUM cannot run inside a transaction block')
+  if (isVacuum) refuseInBlock(session, 'VACUUM')
   const analyze = !isVacuum || ((node.options ?? []) as any[]).some((o) => o.DefElem.defname === 'analyze')
   const named = ((node.rels ?? []) as any[]).map((r) => lookUpRelation(contextOf(session), r.VacuumRelation.relation))
   const relations = named.length > 0 ? named : [...session.catalog.relations()].filter((r) => r.relkind === 'r')
@@ -98,6 +97,8 @@ function* until(session: Session, done: Promise<void>): Generator<Step, void, vo
 }
 
 function* reindex(session: Session, node: any): Command {
+  if (node.params?.some((o: any) => o.DefElem.defname === 'concurrently'))
+    refuseInBlock(session, 'REINDEX CONCURRENTLY')
   // Indexes are kept in step with their rows by construction. Those of near vectors are better for being made anew.
   if (node.relation === undefined) return { tag: 'REINDEX' }
   const relation = lookUpRelation(contextOf(session), node.relation)

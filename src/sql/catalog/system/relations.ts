@@ -210,6 +210,7 @@ function attribute(s: Session, relation: number, c: Column, named: string): Cell
     attinhcount: part ? 1 : table?.parents === undefined ? 0 : columnParents(s.catalog, table, c.name),
     attcollation: c.dropped ? 0 : c.collation,
     attacl: aclArray(s, c.acl),
+    attoptions: textArray(c.options),
   }
 }
 
@@ -288,6 +289,7 @@ function* userAttributes(s: Session): Iterable<Cells> {
             notNull: false,
             dropped: false,
             collation: c.collation,
+            statisticsTarget: r.columns[i]?.statisticsTarget,
           },
           names[i],
         )
@@ -387,6 +389,7 @@ function* indexes(s: Session): Iterable<Cells> {
       indisprimary: index.primary,
       indisexclusion: index.exclusion !== undefined,
       indimmediate: constraint?.deferrable !== true,
+      indisreplident: index.replicaIdentity === true,
       indisclustered: index.clustered === true,
       indisvalid: isValidIndex(s.catalog, r.oid),
       indisready: true,

@@ -182,10 +182,18 @@ export function separateConstantKeys(query: Query): Query {
 
 /** Raises grouping_error for a column that is neither grouped nor aggregated. */
 export function checkGrouping(context: BindContext, scope: QueryScope, query: Query): void {
+  let dependent: Set<number> | undefined
+  forEachUngrouped(query, (v, depth, detail) => {
+    dependent ??= functionallyDependent(context, query)
+    if (!dependent.has(v.entry)) throw errorAt(context, placeOf(v), ungrouped(scope, v, depth, detail))
+  })
+}
+
+/** In a query that was accepted, these are the columns that follow from their table's primary key. */
+export function forEachUngrouped(query: Query, each: (v: Var, depth: number, detail?: string) => void): void {
   const grouped = query.groupBy.length > 0 || query.groupingSets !== undefined || query.hasAggregates
   if (!grouped) return
   const keys = new Set(query.groupBy.map(exprKey))
-  const dependent = functionallyDependent(context, query)
   const visit = (e: Expr, depth: number, detail?: string): void => {
     if (depth === 0 && keys.has(exprKey(e))) return
     if (e.kind === 'agg' && e.up === depth) {
@@ -195,8 +203,7 @@ export function checkGrouping(context: BindContext, scope: QueryScope, query: Qu
     if (e.kind === 'grouping') return
     if (e.kind === 'var' && e.up === depth) {
       if (depth > 0 && keys.has(exprKey({ ...e, up: 0 }))) return
-      if (dependent.has(e.entry)) return
-      throw errorAt(context, placeOf(e), ungrouped(scope, e, depth, detail))
+      each(e, depth, detail)
     }
     if (e.kind === 'sublink') visitQuery(e.query, depth + 1)
     forEachChild(e, (x) => visit(x, depth, detail))

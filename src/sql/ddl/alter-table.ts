@@ -1,8 +1,11 @@
 /** ALTER TABLE: columns and constraints of tables, in one pass over the written actions. */
+
 import { DbError, type Step } from '../../base/index.ts'
 import { domainDefault } from '../bind/modify.ts'
 import { columnsOf } from '../bind/scope.ts'
 import type { Column, Constraint, RelationDescriptor } from '../catalog/descriptors.ts'
+import { inheritsFrom } from '../catalog/inheritance.ts'
+import { groupedByKey } from '../catalog/system/dependencies.ts'
 import { referencesTo } from '../execute/foreign-keys.ts'
 import { changingDefault, checkLocalAlteration, refuseLocal } from '../local/definition.ts'
 import { isLocalTable } from '../local/local-table.ts'
@@ -30,8 +33,17 @@ import {
   openRelation,
   type Session,
 } from './context.ts'
-import { describeRelation, dropIndex, dropRelation, requireCascade, viewsReading } from './drop.ts'
-import { bodiesUsing } from './function-users.ts'
+import {
+  describeRelation,
+  dropIndex,
+  dropRelation,
+  requireCascade,
+  sequencesOf,
+  usersOfSequences,
+  viewsOver,
+  viewsReading,
+} from './drop.ts'
+import { bodiesUsing, withReaders } from './function-users.ts'
 import { refuseSelfHolding, renewHolders, viewsOfField, withoutField } from './held-rows.ts'
 import { containsNull, forEachRow, isEmpty, rewriteTable } from './indexes.ts'
 import { addParent, changeHeirs, dropParent, refuseInherited } from './inheritance.ts'
@@ -489,6 +501,10 @@ export function* dropColumn(
   const excluding = table.constraints.filter((c) => c.type === 'x' && computesWith(session, c, column.number))
   const what = `column ${name} of ${describeRelation(session, table)}`
   const bodies = [...bodiesUsing(session, (uses) => uses.relations.get(table.oid)?.has(column.number) === true, what)]
+  const sequences = sequencesOf(session, table.oid).filter((r) => r.sequence!.ownedColumn === column.number)
+  const goes = (r: RelationDescriptor, c?: Column) =>
+    views.includes(r) || (c?.name === name && (r.oid === table.oid || inheritsFrom(session.catalog, r.oid, table.oid)))
+  const users = [...bodies, ...usersOfSequences(session, sequences, goes)]
   const on = (name: string) => ({ name, needs: what })
   const dependents = [
     ...excluding.map((c) => on(`constraint ${c.name} on ${describeRelation(session, table)}`)),
@@ -504,8 +520,8 @@ export function* dropColumn(
     })),
     ...generated.map((g) => on(`column ${g.name} of ${describeRelation(session, table)}`)),
   ]
-  requireCascade(session, what, [...dependents, ...bodies], cascade)
-  for (const b of bodies) yield* b.drop()
+  requireCascade(session, what, [...dependents, ...users], cascade)
+  for (const u of users) yield* u.drop()
   for (const v of views) if (session.catalog.relation(v.oid) !== undefined) yield* dropRelation(session, v, true)
   for (const t of triggers) removeTrigger(session, t)
   for (const p of policies) removePolicy(session, p.table, p.policy)
@@ -529,11 +545,9 @@ export function* dropColumn(
       (info.predicate !== undefined && columnsOf(info.predicate).includes(column.number))
     if (uses) dropIndex(session, index, true)
   }
-  for (const r of session.catalog.relations()) {
-    if (r.sequence?.ownedTable === table.oid && r.sequence.ownedColumn === column.number) {
-      session.dropStorage(r.storage)
-      session.change('relation', r.oid, undefined)
-    }
+  for (const r of sequences) {
+    session.dropStorage(r.storage)
+    session.change('relation', r.oid, undefined)
   }
   yield* withoutField(session, session.catalog.relationOf(table.oid), column)
   const now = withoutStatisticsOf(session, session.catalog.relationOf(table.oid), column.number)
@@ -719,7 +733,12 @@ function* dropConstraint(
       const name = `constraint ${u.constraint.name} on ${describeRelation(session, u.child)}`
       return { name, needs: `index ${c.name}` }
     })
-    requireCascade(session, `constraint ${c.name} on table ${table.name}`, dependents, cascade)
+    const what = `constraint ${c.name} on table ${table.name}`
+    const views = viewsOver(session, table.oid)
+      .filter((v) => c.type === 'p' && groupedByKey(v.view).has(table.oid))
+      .flatMap((v) => [...withReaders(session, v, what)])
+    requireCascade(session, what, [...dependents, ...views], cascade)
+    for (const v of views) yield* v.drop()
     for (const u of users) removeConstraint(session, u.child.oid, u.constraint.oid)
   }
   const now = session.catalog.relationOf(table.oid)

@@ -5,7 +5,7 @@
 import { DbError, type Step } from '../../base/index.ts'
 import { forEachChild, forEachQueryExpr, forEachSubquery } from '../bind/scope.ts'
 import { findType, formatType, nameParts, resolveTypeName } from '../bind/type-name.ts'
-import type { RelationDescriptor, TypeDescriptor } from '../catalog/descriptors.ts'
+import type { Column, RelationDescriptor, TypeDescriptor } from '../catalog/descriptors.ts'
 import { extensionOf } from '../catalog/extensions.ts'
 import { findRelation, requireSchema, schemaName, schemaNamed } from '../catalog/names.ts'
 import { ancestorsOf } from '../catalog/partitions.ts'
@@ -36,6 +36,7 @@ import {
   isConstructor,
   type User,
   usersOfFunction,
+  withReaders,
 } from './function-users.ts'
 import { leaveParent } from './inheritance.ts'
 import { leavePartitioning } from './partitions.ts'
@@ -310,17 +311,17 @@ export function* dropRelation(
   const sequences = relation.relkind === 'S' ? [relation] : sequencesOf(session, relation.oid)
   const goes = (r: RelationDescriptor) =>
     [r, ...ancestorsOf(catalog, r)].some(({ oid }) => oid === relation.oid || going.has(oid) || above.has(oid))
-  const defaults = [...defaultsUsing(session, sequences, goes)]
+  const numbered = [...usersOfSequences(session, sequences, goes)]
   const dependents = [
     ...relations,
     ...blocking.map((name) => ({ name, needs: what })),
-    ...defaults,
+    ...numbered,
     ...bodies,
     ...callers,
   ]
   requireCascade(session, what, dependents, cascade)
   const told = above.size === 0 ? going : new Set([...going, ...above.keys()])
-  for (const b of [...defaults, ...bodies, ...callers]) yield* b.drop()
+  for (const b of [...numbered, ...bodies, ...callers]) yield* b.drop()
   for (const f of foreign) {
     const child = session.catalog.relation(f.child.oid)
     if (child === undefined) continue
@@ -383,7 +384,7 @@ function forgetType(session: Session, type: TypeDescriptor | undefined): void {
   session.change('type', type.oid, undefined)
 }
 
-function sequencesOf({ catalog }: Session, table: number): RelationDescriptor[] {
+export function sequencesOf({ catalog }: Session, table: number): RelationDescriptor[] {
   return [...catalog.relations()].filter((r) => r.sequence?.ownedTable === table)
 }
 
@@ -400,16 +401,16 @@ function requireNoIdentity({ catalog }: Session, { oid, name, sequence }: Relati
   }
 }
 
-/** @param goes whether a table is dropped anyway */
-function* defaultsUsing(
+/** Defaults and views. @param goes whether a relation, or its column, is dropped anyway */
+export function* usersOfSequences(
   session: Session,
   sequences: readonly RelationDescriptor[],
-  goes: (table: RelationDescriptor) => boolean,
+  goes: (table: RelationDescriptor, column?: Column) => boolean,
 ): Iterable<User> {
   for (const sequence of sequences)
     for (const table of session.catalog.relations())
       for (const c of table.columns) {
-        if (!usesRelation(c.default, sequence.oid) || goes(table)) continue
+        if (!usesRelation(c.default, sequence.oid) || goes(table, c)) continue
         yield {
           name: `default value for column ${c.name} of ${describeRelation(session, table)}`,
           needs: describeRelation(session, sequence),
@@ -418,6 +419,9 @@ function* defaultsUsing(
           },
         }
       }
+  for (const sequence of sequences)
+    for (const view of viewsOver(session, sequence.oid))
+      if (!goes(view)) yield* withReaders(session, view, describeRelation(session, sequence))
 }
 
 export function removeDefault(session: Session, table: number, column: number): void {

@@ -210,7 +210,7 @@ function* usersOfTypes(session: Session, going: Going, typeWords: (type: number)
     }
     yield { name, needs: typeWords(c.type), drop }
     for (const v of viewsReading(session, r.oid, c.number))
-      if (going.in(v.view) === name) yield* withReaders(session, going, v, name)
+      if (going.in(v.view) === name) yield* withReaders(session, v, name, going)
   }
   for (const f of catalog.functions()) {
     if (isConstructor(f) || going.along?.has(f.oid)) continue
@@ -233,7 +233,7 @@ function* usersOf(session: Session, going: Going, seen = new Set<number>()): Ite
   for (const r of catalog.relations()) {
     const name = describeRelation(session, r)
     const read = going.in(r.view)
-    if (read !== undefined) yield* withReaders(session, going, r, read)
+    if (read !== undefined) yield* withReaders(session, r, read, going)
     const indexed = r.index && indexNeeds(session, going, r.index)
     if (indexed !== undefined)
       yield {
@@ -295,6 +295,11 @@ function* usersOf(session: Session, going: Going, seen = new Set<number>()): Ite
   }
   for (const t of catalog.types()) {
     if (t.form !== 'domain' || going.along?.has(t.oid) || going.column(t.base!)) continue
+    const byDefault = going.in(t.default)
+    if (byDefault !== undefined) {
+      const name = `type ${session.types.names.display('regtype', t.oid)}`
+      yield { name, needs: byDefault, drop: () => dropTypeWithUsers(session, t, true) }
+    }
     for (const c of t.checks ?? []) {
       const needs = going.in(c.check)
       if (needs === undefined) continue
@@ -307,14 +312,14 @@ function* usersOf(session: Session, going: Going, seen = new Set<number>()): Ite
     }
   }
   for (const t of catalog.triggers()) {
-    const needs = going.func(t.func)
+    const needs = going.func(t.func) ?? (going.along?.has(t.table) ? undefined : going.in(t.when))
     if (needs === undefined) continue
     const name = `trigger ${t.name} on ${describeRelation(session, catalog.relationOf(t.table))}`
     yield {
       name,
       needs,
       drop: function* () {
-        removeTrigger(session, t)
+        if (session.catalog.trigger(t.oid) !== undefined) removeTrigger(session, t)
       },
     }
   }
@@ -346,7 +351,7 @@ function indexNeeds({ catalog }: Session, going: Going, index: IndexInfo): strin
 }
 
 /** A view, and those that read it. */
-function* withReaders(session: Session, going: Going, view: RelationDescriptor, needs: string): Iterable<User> {
+export function* withReaders(session: Session, view: RelationDescriptor, needs: string, going?: Going): Iterable<User> {
   const name = describeRelation(session, view)
   const above = viewsOver(session, view.oid)
   const others = new Set(above.map((v) => v.oid))
@@ -355,5 +360,5 @@ function* withReaders(session: Session, going: Going, view: RelationDescriptor, 
     if (now !== undefined) yield* dropRelation(session, now, true, others)
   }
   yield { name, needs, drop }
-  for (const v of above) yield* withReaders(session, going, v, going.in(v.view) ?? name)
+  for (const v of above) yield* withReaders(session, v, going?.in(v.view) ?? name, going)
 }

@@ -60,7 +60,35 @@ function reads(tree: unknown, rowType: number, field: number): boolean {
   if (tree === null || typeof tree !== 'object') return false
   const e = tree as Expr
   if (e.kind === 'field' && e.arg.type === rowType && e.field === field) return true
+  if (spreadFields(tree, rowType, field).some(({ vars, column }) => vars.some((v) => v.column === column))) return true
   return Object.values(tree).some((v) => reads(v, rowType, field))
+}
+
+/** Where functions in a query's FROM return such rows: which column of the entry the field is, and all that reads the entry. */
+function spreadFields(
+  query: any,
+  rowType: number,
+  field: number,
+): { entry: any; func: any; column: number; vars: any[] }[] {
+  const found = []
+  for (const [i, entry] of (isQuery(query) ? query.entries : []).entries()) {
+    let column = field + 1
+    for (const func of entry.functions ?? []) {
+      // The last first: taking it out leaves the numbers of the others.
+      if (func.call.type === rowType && field < func.columns.length)
+        found.unshift({ entry, func, column, vars: varsOf(query, i, -1) })
+      column += func.columns.length
+    }
+  }
+  return found
+}
+
+const isQuery = (node: any): boolean => Array.isArray(node?.entries)
+
+function varsOf(node: any, entry: number, up: number): any[] {
+  if (node === null || typeof node !== 'object') return []
+  if (node.kind === 'var') return node.entry === entry && node.up === up ? [node] : []
+  return Object.values(node).flatMap((part) => varsOf(part, entry, isQuery(node) ? up + 1 : up))
 }
 
 /** Takes a column out of all values and expressions, before the table loses it. */
@@ -107,15 +135,21 @@ function changeTrees(
 ): void {
   const { rowType } = table
   convertDefinitions(session, rowType, convert, (value, d) => {
+    const needed = () =>
+      new DbError(
+        'dependent_objects_still_exist',
+        `cannot drop column ${column.name} of ${describeRelation(session, table)} because other objects depend on it`,
+        { detail: `An expression of "${d.name}" reads it as a field.` },
+      )
+    // The nodes are copies, and ours to change.
+    for (const { entry, func, column: gone, vars } of spreadFields(value, rowType, at)) {
+      if (vars.some((v) => v.column === gone)) throw needed()
+      for (const v of vars) if (v.column > gone) v.column--
+      func.columns = shorter(func.columns)
+      for (const list of [entry.columns, entry.columnAliases]) list?.splice(gone - 1, 1)
+    }
     if (value?.kind === 'field' && value.arg.type === rowType && value.field >= at) {
-      if (value.field === at)
-        throw new DbError(
-          'dependent_objects_still_exist',
-          `cannot drop column ${column.name} of ${describeRelation(session, table)} because other objects depend on it`,
-          {
-            detail: `An expression of "${d.name}" reads it as a field.`,
-          },
-        )
+      if (value.field === at) throw needed()
       return { ...value, field: value.field - 1 }
     }
     if (value?.kind === 'row' && value.type === rowType) {

@@ -9,6 +9,7 @@
  * Not here: DROP … CASCADE, which follows the descriptors themselves (ddl/drop.ts).
  */
 
+import { forEachUngrouped } from '../../bind/grouping.ts'
 import { readByKey } from '../../execute/partition-router.ts'
 import type { Session } from '../../session/session.ts'
 import { firstExtensionOid, firstUserOid } from '../../types/oids.ts'
@@ -86,6 +87,14 @@ export function usesOf(tree: unknown, self: number | undefined): Uses {
   return uses
 }
 
+/** Tables whose primary keys a stored query relies on: it groups by them, and reads other columns. */
+export function groupedByKey(tree: any, found = new Set<number>()): Set<number> {
+  if (tree === null || typeof tree !== 'object') return found
+  if (tree.groupBy?.length > 0) forEachUngrouped(tree, (v) => found.add(tree.entries[v.entry].relation))
+  for (const part of Object.values(tree)) groupedByKey(part, found)
+  return found
+}
+
 function* ofTree(
   s: Session,
   from: [Class, number, number?],
@@ -127,6 +136,9 @@ function* ofRelation(s: Session, r: RelationDescriptor): Iterable<Cells> {
     const rule: [Class, number] = ['rewrite', derivedOid(r.oid, 0)]
     yield row(rule, ['relation', r.oid], 'i')
     yield* ofTree(s, rule, r.view, undefined, 'n')
+    for (const table of groupedByKey(r.view))
+      for (const c of s.catalog.relation(table)?.constraints ?? [])
+        if (c.type === 'p') yield row(rule, ['constraint', c.oid], 'n')
   }
   yield* ofIndex(s, r)
   yield* ofConstraints(s, r)

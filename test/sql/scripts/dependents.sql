@@ -1,0 +1,35 @@
+create table author (id serial primary key, name text, ticket serial);
+create view counted as select * from (select id, name, count(*) from author group by id) s;
+create view plain as select id, max(name), grouping(id) from author group by id;
+select ev_class::regclass from pg_depend join pg_rewrite r on r.oid = objid where refclassid = 'pg_constraint'::regclass
+
+alter table author drop constraint author_pkey
+
+alter table author drop constraint author_pkey cascade; drop view plain
+
+create table guest (ticket int default nextval('author_ticket_seq')); create view upcoming as select nextval('author_id_seq')
+
+alter table author drop ticket
+
+alter table author drop ticket cascade; insert into guest default values returning *
+
+drop table author
+
+drop table author cascade
+
+create function one() returns int return 1; create domain counter as int default one();
+create trigger quiet before update on guest for each row when (new.ticket = one()) execute function suppress_redundant_updates_trigger()
+
+drop function one
+
+drop function one cascade; update guest set ticket = 1; select to_regtype('counter')
+
+create table book (gone int, title text, pages int); insert into book values (0, 'a', 7);
+create function books() returns setof book language sql as 'table book';
+create view titles as select title, (select ordinality) from books() with ordinality
+
+alter table book drop title
+
+alter table book alter title type name
+
+alter table book drop gone; table titles

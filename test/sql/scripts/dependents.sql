@@ -33,3 +33,10 @@ alter table book drop title
 alter table book alter title type name
 
 alter table book drop gone; table titles
+
+create table shelf (unread int, title text, place int); insert into shelf values (0, 'a', 3);
+create view placed as select place from book join shelf using (title)
+
+alter table shelf drop unread; alter table book alter pages type bigint; table placed; select pg_get_viewdef('placed')
+
+alter table shelf drop title

@@ -66,6 +66,8 @@ export function usesOf(tree: unknown, self: number | undefined): Uses {
       for (const v of value) visit(v, levels)
       return
     }
+    // A join's entry lists all that could be named through it; what is, stands where it is read.
+    if (value.kind === 'join' && value.vars !== undefined) return
     const inner = Array.isArray(value.entries) && value.command !== undefined ? [value.entries, ...levels] : levels
     if (value.kind === 'var') {
       const entry = levels[value.up]?.[value.entry]

@@ -356,6 +356,11 @@ export function inputsOf({ args }: FunctionDescriptor): FunctionDescriptor['args
   return args.filter((a) => a.mode !== 'o' && a.mode !== 't')
 }
 
+/** Whether a function came with a range type, and goes with it. */
+export function isConstructor({ language, prokind }: FunctionDescriptor): boolean {
+  return language === 'internal' && prokind === 'f'
+}
+
 export interface CommentDescriptor {
   readonly kind: 'comment'
   readonly oid: number

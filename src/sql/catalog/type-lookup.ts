@@ -16,6 +16,16 @@ import type { TypeDescriptor } from './descriptors.ts'
 
 const made = new WeakMap<TypeDescriptor, { readonly type: Type; readonly innermost: TypeDescriptor }>()
 
+/** What operator classes for a type are declared for: varchar has those of text, domains those of their base. */
+export function classInput(type: Type): number {
+  if (type.oid === 1043) return 25
+  if (type.kind === 'e') return 3500
+  if (type.category === 'A' && type.element !== 0) return 2277
+  if (type.kind === 'r') return 3831
+  if (type.kind === 'm') return 4537
+  return type.kind === 'd' ? type.base : type.oid
+}
+
 export class CatalogTypes implements TypeLookup {
   readonly #catalog: () => Catalog
 

@@ -5,7 +5,7 @@
 import { DbError, type Step } from '../../base/index.ts'
 import { forEachChild, forEachQueryExpr, forEachSubquery } from '../bind/scope.ts'
 import { findType, formatType, nameParts, resolveTypeName } from '../bind/type-name.ts'
-import type { Column, RelationDescriptor, TypeDescriptor } from '../catalog/descriptors.ts'
+import { type Column, isConstructor, type RelationDescriptor, type TypeDescriptor } from '../catalog/descriptors.ts'
 import { extensionOf } from '../catalog/extensions.ts'
 import { findRelation, requireSchema, schemaName, schemaNamed } from '../catalog/names.ts'
 import { ancestorsOf } from '../catalog/partitions.ts'
@@ -33,7 +33,6 @@ import {
   dropTypeUsers,
   functionsOf,
   functionWords,
-  isConstructor,
   type User,
   usersOfFunction,
   withReaders,

@@ -5,12 +5,13 @@
  * Not here: bodies that are texts: what they call may come and go. Users' types (drop.ts).
  */
 import type { Step } from '../../base/index.ts'
-import type {
-  ExtensionDescriptor,
-  FunctionDescriptor,
-  IndexInfo,
-  RelationDescriptor,
-  TypeDescriptor,
+import {
+  type ExtensionDescriptor,
+  type FunctionDescriptor,
+  type IndexInfo,
+  isConstructor,
+  type RelationDescriptor,
+  type TypeDescriptor,
 } from '../catalog/descriptors.ts'
 import { extensionOf } from '../catalog/extensions.ts'
 import { type Uses, usesOf } from '../catalog/system/dependencies.ts'
@@ -76,11 +77,6 @@ export function usersOfFunction(session: Session, f: FunctionDescriptor, seen = 
     in: (tree) => (usesOf(tree, undefined).functions.has(f.oid) ? words : undefined),
   }
   return usersOf(session, going, seen)
-}
-
-/** Whether a function came with a range type, and goes with it. */
-export function isConstructor({ language, prokind }: FunctionDescriptor): boolean {
-  return language === 'internal' && prokind === 'f'
 }
 
 /** Functions that take or return values of the types, and what uses those. */

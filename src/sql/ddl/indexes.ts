@@ -1,4 +1,5 @@
 /** Indexes: CREATE INDEX, and the filling of a new index from the rows that are there. */
+
 import { DbError, END, ROW, type Step, WAIT, YIELD } from '../../base/index.ts'
 import { shareRowExclusive } from '../../transaction/index.ts'
 import { bindExpr, collationNamed } from '../bind/expression.ts'
@@ -6,6 +7,7 @@ import { figureName } from '../bind/target.ts'
 import { formatType, nameParts } from '../bind/type-name.ts'
 import type { IndexColumn, IndexInfo, RelationDescriptor } from '../catalog/descriptors.ts'
 import { extensionOf, schemaOfFact } from '../catalog/extensions.ts'
+import { classInput } from '../catalog/type-lookup.ts'
 import { runChecks } from '../execute/checks.ts'
 import { type CompiledExclusion, excludedValues, findExcluding, putExcluded } from '../execute/exclusion.ts'
 import { Execution, patiently, suspended } from '../execute/execution.ts'
@@ -127,21 +129,7 @@ export function indexColumn(
       'undefined_object',
       `operator class "${part.opclass}" does not exist for access method "${method}"`,
     )
-  /** What classes for the type are declared for: cidr has those of inet, domains those of their base. */
-  const input =
-    type === 1043
-      ? 25
-      : t.kind === 'e'
-        ? 3500
-        : t.category === 'A' && t.element !== 0
-          ? 2277
-          : t.kind === 'r' || t.kind === 'm'
-            ? t.kind === 'r'
-              ? 3831
-              : 4537
-            : t.kind === 'd'
-              ? t.base
-              : type
+  const input = classInput(t)
   const isAccepted = opclass?.input === input || castBetween(input, opclass?.input ?? 0)?.method === 'b'
   if (opclass !== undefined && !isAccepted)
     throw new DbError(

@@ -40,3 +40,8 @@ create view placed as select place from book join shelf using (title)
 alter table shelf drop unread; alter table book alter pages type bigint; table placed; select pg_get_viewdef('placed')
 
 alter table shelf drop title
+
+-- What pg_dump asks of a range type.
+create type weights as range (subtype = float8);
+select opcname from pg_range join pg_opclass c on c.oid = rngsubopc where rngtypid = 'weights'::regtype;
+select classid::regclass::text, count(*) from pg_depend where refobjid = 'weights'::regtype and deptype = 'i' and classid in ('pg_proc'::regclass, 'pg_type'::regclass) group by 1 order by 1

@@ -13,7 +13,7 @@ import { forEachUngrouped } from '../../bind/grouping.ts'
 import { readByKey } from '../../execute/partition-router.ts'
 import type { Session } from '../../session/session.ts'
 import { firstExtensionOid, firstUserOid } from '../../types/oids.ts'
-import type { RelationDescriptor, TypeDescriptor } from '../descriptors.ts'
+import { isConstructor, type RelationDescriptor, type TypeDescriptor } from '../descriptors.ts'
 import { extensionOfFact, factsOf } from './facts.ts'
 import { type Cells, define } from './relation.ts'
 import { derivedOid } from './relations.ts'
@@ -196,7 +196,8 @@ function* ofType(s: Session, t: TypeDescriptor): Iterable<Cells> {
   }
   if (t.relation === undefined || s.catalog.relation(t.relation)?.relkind === 'c')
     yield row(['type', t.oid], ['namespace', t.schema], 'n')
-  if (t.base !== undefined && t.base >= firstExtensionOid) yield row(['type', t.oid], ['type', t.base], 'n')
+  const inner = t.base ?? t.subtype ?? t.range ?? 0
+  if (inner >= firstExtensionOid) yield row(['type', t.oid], ['type', inner], t.form === 'multirange' ? 'i' : 'n')
   if (t.default !== undefined) yield* ofTree(s, ['type', t.oid], t.default, undefined, 'n')
   for (const c of t.checks ?? []) {
     yield row(['constraint', c.oid], ['type', t.oid], 'a')
@@ -232,6 +233,7 @@ export function defineDependencies(): void {
     for (const t of s.catalog.types()) yield* ofType(s, t)
     for (const f of s.catalog.functions()) {
       yield row(['proc', f.oid], ['namespace', f.schema], 'n')
+      if (isConstructor(f)) yield row(['proc', f.oid], ['type', f.result], 'i')
       for (const type of new Set([f.result, ...f.args.map((a) => a.type)]))
         if (type >= firstExtensionOid) yield row(['proc', f.oid], ['type', type], 'n')
       if (f.sqlBody !== undefined) yield* ofTree(s, ['proc', f.oid], f.sqlBody.statements, undefined, 'n')

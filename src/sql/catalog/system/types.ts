@@ -5,9 +5,11 @@
  */
 
 import { deparseAlone } from '../../deparse/definitions.ts'
+import { defaultOperatorClass } from '../../functions/registry.ts'
 import type { Session } from '../../session/session.ts'
 import { arrayOf } from '../../types/array.ts'
 import type { FunctionDescriptor, TypeDescriptor } from '../descriptors.ts'
+import { classInput } from '../type-lookup.ts'
 import { procNamed } from './facts.ts'
 import { aclArray, type Cells, define, textArray, vector } from './relation.ts'
 import { layoutOf, nodeTree } from './relations.ts'
@@ -128,8 +130,11 @@ export function defineTypes(): void {
     }
   })
   define('pg_range', function* (s) {
-    for (const { oid, subtype, multirange } of s.catalog.types())
-      if (subtype !== undefined) yield { rngtypid: oid, rngsubtype: subtype, rngmultitypid: multirange! }
+    for (const { oid, subtype, multirange } of s.catalog.types()) {
+      if (subtype === undefined) continue
+      const rngsubopc = defaultOperatorClass(403, classInput(s.types.types.type(subtype)))?.oid ?? 0
+      yield { rngtypid: oid, rngsubtype: subtype, rngmultitypid: multirange!, rngsubopc }
+    }
   })
   define('pg_proc', function* (s) {
     for (const f of s.catalog.functions()) yield procRow(s, f)

@@ -5,7 +5,7 @@
 import { DbError, type Step } from '../../base/index.ts'
 import { forEachChild, forEachQueryExpr, forEachSubquery } from '../bind/scope.ts'
 import { findType, formatType, nameParts, resolveTypeName } from '../bind/type-name.ts'
-import type { RelationDescriptor, TypeDescriptor } from '../catalog/descriptors.ts'
+import { type Column, isConstructor, type RelationDescriptor, type TypeDescriptor } from '../catalog/descriptors.ts'
 import { extensionOf } from '../catalog/extensions.ts'
 import { findRelation, requireSchema, schemaName, schemaNamed } from '../catalog/names.ts'
 import { ancestorsOf } from '../catalog/partitions.ts'
@@ -22,6 +22,7 @@ import {
   contextOf,
   lockRelation,
   objectTitle,
+  refuseInBlock,
   requireUser,
   type Session,
 } from './context.ts'
@@ -32,9 +33,9 @@ import {
   dropTypeUsers,
   functionsOf,
   functionWords,
-  isConstructor,
   type User,
   usersOfFunction,
+  withReaders,
 } from './function-users.ts'
 import { leaveParent } from './inheritance.ts'
 import { leavePartitioning } from './partitions.ts'
@@ -60,6 +61,7 @@ const relkinds: Record<string, { kinds: string; label: string; tag: string }> = 
 
 function* drop(session: Session, node: any): Command {
   const cascade = node.behavior === 'DROP_CASCADE'
+  if (node.concurrent) refuseInBlock(session, 'DROP INDEX CONCURRENTLY')
   const relation = relkinds[node.removeType]
   if (relation !== undefined) return yield* dropRelations(session, node, relation, cascade)
   switch (node.removeType) {
@@ -308,17 +310,17 @@ export function* dropRelation(
   const sequences = relation.relkind === 'S' ? [relation] : sequencesOf(session, relation.oid)
   const goes = (r: RelationDescriptor) =>
     [r, ...ancestorsOf(catalog, r)].some(({ oid }) => oid === relation.oid || going.has(oid) || above.has(oid))
-  const defaults = [...defaultsUsing(session, sequences, goes)]
+  const numbered = [...usersOfSequences(session, sequences, goes)]
   const dependents = [
     ...relations,
     ...blocking.map((name) => ({ name, needs: what })),
-    ...defaults,
+    ...numbered,
     ...bodies,
     ...callers,
   ]
   requireCascade(session, what, dependents, cascade)
   const told = above.size === 0 ? going : new Set([...going, ...above.keys()])
-  for (const b of [...defaults, ...bodies, ...callers]) yield* b.drop()
+  for (const b of [...numbered, ...bodies, ...callers]) yield* b.drop()
   for (const f of foreign) {
     const child = session.catalog.relation(f.child.oid)
     if (child === undefined) continue
@@ -381,7 +383,7 @@ function forgetType(session: Session, type: TypeDescriptor | undefined): void {
   session.change('type', type.oid, undefined)
 }
 
-function sequencesOf({ catalog }: Session, table: number): RelationDescriptor[] {
+export function sequencesOf({ catalog }: Session, table: number): RelationDescriptor[] {
   return [...catalog.relations()].filter((r) => r.sequence?.ownedTable === table)
 }
 
@@ -398,16 +400,16 @@ function requireNoIdentity({ catalog }: Session, { oid, name, sequence }: Relati
   }
 }
 
-/** @param goes whether a table is dropped anyway */
-function* defaultsUsing(
+/** Defaults and views. @param goes whether a relation, or its column, is dropped anyway */
+export function* usersOfSequences(
   session: Session,
   sequences: readonly RelationDescriptor[],
-  goes: (table: RelationDescriptor) => boolean,
+  goes: (table: RelationDescriptor, column?: Column) => boolean,
 ): Iterable<User> {
   for (const sequence of sequences)
     for (const table of session.catalog.relations())
       for (const c of table.columns) {
-        if (!usesRelation(c.default, sequence.oid) || goes(table)) continue
+        if (!usesRelation(c.default, sequence.oid) || goes(table, c)) continue
         yield {
           name: `default value for column ${c.name} of ${describeRelation(session, table)}`,
           needs: describeRelation(session, sequence),
@@ -416,6 +418,9 @@ function* defaultsUsing(
           },
         }
       }
+  for (const sequence of sequences)
+    for (const view of viewsOver(session, sequence.oid))
+      if (!goes(view)) yield* withReaders(session, view, describeRelation(session, sequence))
 }
 
 export function removeDefault(session: Session, table: number, column: number): void {
@@ -471,7 +476,11 @@ export function dropIndex(session: Session, index: RelationDescriptor, byConstra
   for (const part of table.partitioning?.parts ?? [])
     for (const oid of session.catalog.relationOf(part).indexes) {
       const own = session.catalog.relationOf(oid)
-      if (own.index!.partOf === index.oid) dropIndex(session, own, true)
+      if (own.index!.partOf !== index.oid) continue
+      if (own.index!.constraint === undefined) dropIndex(session, own, true)
+      // A primary key that stood in for the index has the partition's rows under it, and stays.
+      else if (own.index!.primary) saved(session, { ...own, index: { ...own.index!, partOf: undefined } })
+      else removeConstraint(session, part, own.index!.constraint)
     }
   if (index.storage !== table.storage) session.dropStorage(index.storage)
   forget(session, index)
@@ -543,6 +552,21 @@ function* dropSchema(
   session.change('schema', schema.oid, undefined)
 }
 
+/** For IF EXISTS: the schema of a name as notices call it, when it is not there. */
+function missingSchema(session: Session, parts: readonly string[]): string | undefined {
+  const schema = parts.at(-2)
+  return schema !== undefined && schemaNamed(session.names, schema) === undefined ? `schema "${schema}"` : undefined
+}
+
+function missingType(session: Session, { names, pct_type }: any): string | undefined {
+  if (pct_type) return undefined
+  const parts = nameParts(names)
+  return (
+    missingSchema(session, parts) ??
+    (findType(contextOf(session), parts) === undefined ? `type "${parts.join('.')}"` : undefined)
+  )
+}
+
 function* dropType(
   session: Session,
   node: any,
@@ -552,10 +576,8 @@ function* dropType(
 ): Generator<Step, void, void> {
   const context = contextOf(session)
   const parts = nameParts(node.names)
-  if (findType(context, parts) === undefined && missingOk) {
-    session.notice(`type "${parts.join('.')}" does not exist, skipping`)
-    return
-  }
+  const missing = missingOk ? missingType(session, node) : undefined
+  if (missing !== undefined) return session.notice(`${missing} does not exist, skipping`)
   const { type } = resolveTypeName(context, node)
   const descriptor = session.catalog.type(type)
   requireNoPart(type, `type ${formatType(context, type, -1)}`)
@@ -655,11 +677,11 @@ function* dropRoutine(
   if (missingOk) {
     const parts = nameParts(node.objname)
     const missing =
-      parts.length > 1 && schemaNamed(session.names, parts[parts.length - 2]) === undefined
-        ? `schema "${parts[parts.length - 2]}"`
-        : findRoutine(session, node, kind) === undefined
-          ? `${wordOf(kind)} ${parts.join('.')}(${writtenTypes(node).join(',')})`
-          : undefined
+      missingSchema(session, parts) ??
+      ((node.objargs ?? []) as any[]).map((a) => missingType(session, a.TypeName)).find(Boolean) ??
+      (findRoutine(session, node, kind) === undefined
+        ? `${wordOf(kind)} ${parts.join('.')}(${writtenTypes(node).join(',')})`
+        : undefined)
     if (missing !== undefined) return session.notice(`${missing} does not exist, skipping`)
   }
   const part = partNamed(session, node)

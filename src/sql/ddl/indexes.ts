@@ -1,4 +1,5 @@
 /** Indexes: CREATE INDEX, and the filling of a new index from the rows that are there. */
+
 import { DbError, END, ROW, type Step, WAIT, YIELD } from '../../base/index.ts'
 import { shareRowExclusive } from '../../transaction/index.ts'
 import { bindExpr, collationNamed } from '../bind/expression.ts'
@@ -6,6 +7,7 @@ import { figureName } from '../bind/target.ts'
 import { formatType, nameParts } from '../bind/type-name.ts'
 import type { IndexColumn, IndexInfo, RelationDescriptor } from '../catalog/descriptors.ts'
 import { extensionOf, schemaOfFact } from '../catalog/extensions.ts'
+import { classInput } from '../catalog/type-lookup.ts'
 import { runChecks } from '../execute/checks.ts'
 import { type CompiledExclusion, excludedValues, findExcluding, putExcluded } from '../execute/exclusion.ts'
 import { Execution, patiently, suspended } from '../execute/execution.ts'
@@ -28,7 +30,9 @@ import {
   contextOf,
   freeName,
   openRelation,
+  refuseInBlock,
   refuseSubqueries,
+  refuseSystemColumns,
   requireFree,
   requireImmutable,
   type Session,
@@ -125,21 +129,7 @@ export function indexColumn(
       'undefined_object',
       `operator class "${part.opclass}" does not exist for access method "${method}"`,
     )
-  /** What classes for the type are declared for: cidr has those of inet, domains those of their base. */
-  const input =
-    type === 1043
-      ? 25
-      : t.kind === 'e'
-        ? 3500
-        : t.category === 'A' && t.element !== 0
-          ? 2277
-          : t.kind === 'r' || t.kind === 'm'
-            ? t.kind === 'r'
-              ? 3831
-              : 4537
-            : t.kind === 'd'
-              ? t.base
-              : type
+  const input = classInput(t)
   const isAccepted = opclass?.input === input || castBetween(input, opclass?.input ?? 0)?.method === 'b'
   if (opclass !== undefined && !isAccepted)
     throw new DbError(
@@ -165,9 +155,12 @@ export function indexColumn(
 }
 
 /** What an index calls its columns: each has a name of its own. */
-export function columnNames(table: RelationDescriptor, columns: readonly IndexColumn[]): string[] {
+export function columnNames(
+  table: RelationDescriptor,
+  { columns, include }: Pick<IndexInfo, 'columns' | 'include'>,
+): string[] {
   const names: string[] = []
-  for (const c of columns) {
+  for (const c of [...columns, ...include.map((column) => ({ column, name: undefined }))]) {
     const first = c.column > 0 ? table.columns[c.column - 1].name : (c.name ?? 'expr')
     let name = first
     for (let i = 1; names.includes(name); i++) name = `${first}${i}`
@@ -189,7 +182,7 @@ export function* createIndex(
   const clustered = info.primary && table.relkind === 'r' && table.partitioning === undefined
   // The table's keys change form: with rows, they move to new storage.
   const storage = clustered ? (empty ? table.storage : session.newOid()) : session.newOid()
-  const names = columnNames(table, info.columns)
+  const names = columnNames(table, info)
   const index: RelationDescriptor = {
     kind: 'relation',
     oid,
@@ -212,7 +205,8 @@ export function* createIndex(
     constraints: [],
     indexes: [],
     rowType: 0,
-    index: info,
+    // What was chosen of an index is not of those that are made like it.
+    index: { ...info, clustered: undefined, replicaIdentity: undefined },
   }
   session.change('relation', oid, index)
   const next: RelationDescriptor = {
@@ -479,6 +473,7 @@ export function* insertRow(
 }
 
 function* create(session: Session, node: any): Command {
+  if (node.concurrent) refuseInBlock(session, 'CREATE INDEX CONCURRENTLY')
   // CONCURRENTLY too: rows written meanwhile would have no entries. And one at a time: each writes the table's descriptor.
   const table = yield* openRelation(session, node.relation, shareRowExclusive)
   requireCreate(session, session.catalog.schema(table.schema)!)
@@ -522,9 +517,11 @@ function* create(session: Session, node: any): Command {
         bindCondition(contextOf(session, session.currentText), table, node.whereClause, 'index predicate', 'WHERE'),
       )
     : undefined
-  if (predicate !== undefined)
+  if (predicate !== undefined) {
+    refuseSystemColumns(predicate, 'WHERE')
     requireImmutable(contextOf(session), predicate, 'functions in index predicate must be marked IMMUTABLE')
-  const labels = columnNames(table, columns)
+  }
+  const labels = columnNames(table, { columns, include })
   const name = node.idxname ?? freeName(session, table.schema, [table.name, ...labels], 'idx')
   const info: IndexInfo = {
     table: table.oid,
@@ -582,6 +579,7 @@ export function writtenColumn(session: Session, table: RelationDescriptor, p: an
   }
   const expr = stripped(session, bindExpr(tableScope(contextOf(session, session.currentText), table, 'index'), p.expr))
   refuseSubqueries(expr, 'INDEX')
+  refuseSystemColumns(expr, 'INDEX')
   requireImmutable(contextOf(session), expr, 'functions in index expression must be marked IMMUTABLE')
   if (expr.kind === 'var') return indexColumn(session, table, { ...common, column: expr.column })
   const name = figureName(p.expr)

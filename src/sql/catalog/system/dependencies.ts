@@ -9,10 +9,11 @@
  * Not here: DROP … CASCADE, which follows the descriptors themselves (ddl/drop.ts).
  */
 
+import { forEachUngrouped } from '../../bind/grouping.ts'
 import { readByKey } from '../../execute/partition-router.ts'
 import type { Session } from '../../session/session.ts'
 import { firstExtensionOid, firstUserOid } from '../../types/oids.ts'
-import type { RelationDescriptor, TypeDescriptor } from '../descriptors.ts'
+import { isConstructor, type RelationDescriptor, type TypeDescriptor } from '../descriptors.ts'
 import { extensionOfFact, factsOf } from './facts.ts'
 import { type Cells, define } from './relation.ts'
 import { derivedOid } from './relations.ts'
@@ -65,6 +66,8 @@ export function usesOf(tree: unknown, self: number | undefined): Uses {
       for (const v of value) visit(v, levels)
       return
     }
+    // A join's entry lists all that could be named through it; what is, stands where it is read.
+    if (value.kind === 'join' && value.vars !== undefined) return
     const inner = Array.isArray(value.entries) && value.command !== undefined ? [value.entries, ...levels] : levels
     if (value.kind === 'var') {
       const entry = levels[value.up]?.[value.entry]
@@ -84,6 +87,14 @@ export function usesOf(tree: unknown, self: number | undefined): Uses {
   }
   visit(tree, [])
   return uses
+}
+
+/** Tables whose primary keys a stored query relies on: it groups by them, and reads other columns. */
+export function groupedByKey(tree: any, found = new Set<number>()): Set<number> {
+  if (tree === null || typeof tree !== 'object') return found
+  if (tree.groupBy?.length > 0) forEachUngrouped(tree, (v) => found.add(tree.entries[v.entry].relation))
+  for (const part of Object.values(tree)) groupedByKey(part, found)
+  return found
 }
 
 function* ofTree(
@@ -127,6 +138,9 @@ function* ofRelation(s: Session, r: RelationDescriptor): Iterable<Cells> {
     const rule: [Class, number] = ['rewrite', derivedOid(r.oid, 0)]
     yield row(rule, ['relation', r.oid], 'i')
     yield* ofTree(s, rule, r.view, undefined, 'n')
+    for (const table of groupedByKey(r.view))
+      for (const c of s.catalog.relation(table)?.constraints ?? [])
+        if (c.type === 'p') yield row(rule, ['constraint', c.oid], 'n')
   }
   yield* ofIndex(s, r)
   yield* ofConstraints(s, r)
@@ -182,7 +196,8 @@ function* ofType(s: Session, t: TypeDescriptor): Iterable<Cells> {
   }
   if (t.relation === undefined || s.catalog.relation(t.relation)?.relkind === 'c')
     yield row(['type', t.oid], ['namespace', t.schema], 'n')
-  if (t.base !== undefined && t.base >= firstExtensionOid) yield row(['type', t.oid], ['type', t.base], 'n')
+  const inner = t.base ?? t.subtype ?? t.range ?? 0
+  if (inner >= firstExtensionOid) yield row(['type', t.oid], ['type', inner], t.form === 'multirange' ? 'i' : 'n')
   if (t.default !== undefined) yield* ofTree(s, ['type', t.oid], t.default, undefined, 'n')
   for (const c of t.checks ?? []) {
     yield row(['constraint', c.oid], ['type', t.oid], 'a')
@@ -218,6 +233,7 @@ export function defineDependencies(): void {
     for (const t of s.catalog.types()) yield* ofType(s, t)
     for (const f of s.catalog.functions()) {
       yield row(['proc', f.oid], ['namespace', f.schema], 'n')
+      if (isConstructor(f)) yield row(['proc', f.oid], ['type', f.result], 'i')
       for (const type of new Set([f.result, ...f.args.map((a) => a.type)]))
         if (type >= firstExtensionOid) yield row(['proc', f.oid], ['type', type], 'n')
       if (f.sqlBody !== undefined) yield* ofTree(s, ['proc', f.oid], f.sqlBody.statements, undefined, 'n')

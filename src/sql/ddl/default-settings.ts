@@ -55,7 +55,7 @@ export function settingsWith(
   if (kind === 'VAR_RESET_ALL') return []
   const others = before.filter((v) => !v.toLowerCase().startsWith(`${String(name).toLowerCase()}=`))
   if (kind !== 'VAR_SET_VALUE' && kind !== 'VAR_SET_CURRENT') return others
-  const text = kind === 'VAR_SET_CURRENT' ? session.settings.show(name) : settingText(args)
+  const text = kind === 'VAR_SET_CURRENT' ? session.settings.show(name) : settingText(name, args)
   checkSetting(name, text)
   requireSettable(session, name, text)
   return [...others, `${settingFacts.get(name.toLowerCase())?.name ?? name}=${text}`]

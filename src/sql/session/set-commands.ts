@@ -1,5 +1,6 @@
 /** SET, RESET, SHOW, SET ROLE and SESSION AUTHORIZATION. */
 import { DbError } from '../../base/index.ts'
+import { quoteIdentifier } from '../bind/type-name.ts'
 import type { Field } from '../session-api.ts'
 import { setParameter } from './roles.ts'
 import type { Session } from './session.ts'
@@ -24,10 +25,15 @@ function* runSet(session: Session, node: any): Command {
   const local = node.is_local === true
   if (local && !session.inBlock)
     session.notice('SET LOCAL can only be used in transaction blocks', 'WARNING', { code: 'no_active_sql_transaction' })
-  const value = node.kind === 'VAR_SET_VALUE' ? settingText(node.args) : undefined
+  const value =
+    node.kind === 'VAR_SET_VALUE'
+      ? settingText(name, node.args)
+      : node.kind === 'VAR_SET_CURRENT'
+        ? currentSetting(session, name)
+        : undefined
   const tag = node.kind === 'VAR_RESET' ? 'RESET' : 'SET'
   if (name === 'transaction_isolation' && value !== undefined)
-    applyModes(session, [{ DefElem: { defname: name, arg: { String: { sval: value.toLowerCase() } } } }])
+    applyModes(session, [{ DefElem: { defname: name, arg: { String: { sval: checkSetting(name, value) } } } }])
   else if ((name === 'transaction_read_only' || name === 'transaction_deferrable') && value !== undefined)
     applyModes(session, [{ DefElem: { defname: name, arg: { String: { sval: checkSetting(name, value) } } } }])
   else {
@@ -57,7 +63,7 @@ function setMulti(session: Session, node: any, name: string): { tag: string } {
 }
 
 /** The value written after SET name =. */
-export function settingText(args: any): string {
+export function settingText(name: string, args: any): string {
   return (args as any[])
     .map((a) => {
       const c = a.A_Const ?? a.TypeCast?.arg?.A_Const
@@ -69,8 +75,7 @@ export function settingText(args: any): string {
         a.TypeCast.typeName?.names?.at(-1)?.String?.sval === 'interval'
       )
         return `INTERVAL ${c.sval.sval ?? ''}`
-      if (c.sval !== undefined)
-        return args.length > 1 && /[^a-z0-9_$]/.test(c.sval.sval ?? '') ? `"${c.sval.sval}"` : (c.sval.sval ?? '')
+      if (c.sval !== undefined) return name === 'search_path' ? quoteIdentifier(c.sval.sval ?? '') : (c.sval.sval ?? '')
       if (c.ival !== undefined) return String(c.ival.ival ?? 0)
       if (c.boolval !== undefined) return c.boolval.boolval ? 'on' : 'off'
       return c.fval?.fval ?? ''

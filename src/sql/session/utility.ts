@@ -6,6 +6,7 @@ import { DbError } from '../../base/index.ts'
 import { copyPortal } from '../copy/copy-portal.ts'
 import { withClaims } from '../ddl/claims.ts'
 import { ddlCommands } from '../ddl/commands.ts'
+import { refuseLaterGrammar } from '../ddl/later-grammar.ts'
 import type { Node } from '../parse/parser.ts'
 import type { Field, Portal } from '../session-api.ts'
 import { textOid } from '../types/oids.ts'
@@ -53,6 +54,7 @@ export function utilityPortal(session: Session, node: Node, text: string, last: 
     if (entry.writes && session.transaction().readOnly) {
       throw new DbError('read_only_sql_transaction', `cannot execute ${describe(kind)} in a read-only transaction`)
     }
+    refuseLaterGrammar(inner)
     const run = () => entry.run(session, inner, whole)
     return entry.writes ? withClaims(session, run) : run()
   })
@@ -66,7 +68,6 @@ export function utilityFields(session: Session, node: Node): readonly Field[] | 
   return commands[kind]?.fields?.(session, inner)
 }
 
-/** CreateTableAsStmt → CREATE TABLE AS. */
 /** Nodes that are not called like the statements that they stand for. */
 const statements: Readonly<Record<string, string>> = {
   CreateStmt: 'CREATE TABLE',

@@ -54,3 +54,7 @@ set lattice.batch_rows = 0; select other % 2, grouping(other % 2) from many grou
 -- Statistics show values of rows that policies hide.
 begin; create role clauses_reader; grant select on many to clauses_reader; alter table many enable row level security;
 set role clauses_reader; select count(*) from pg_stats where tablename = 'many'; rollback
+
+create schema "Tenant-1"; set search_path = "Tenant-1"; select current_schema, current_setting('search_path'); reset search_path
+
+set transaction_isolation = 'none'

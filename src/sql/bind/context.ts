@@ -6,7 +6,7 @@ import type { NameScope } from '../catalog/names.ts'
 import { characterPosition } from '../parse/parser.ts'
 import type { Expr } from '../query.ts'
 import { unknownOid } from '../types/oids.ts'
-import type { Type, TypeContext } from '../types/type.ts'
+import type { Type, TypeContext, Value } from '../types/type.ts'
 
 export interface ParameterField {
   readonly name: string
@@ -25,6 +25,8 @@ export class ParameterTypes {
   readonly fields: ((number: number) => readonly ParameterField[]) | undefined
   /** Names mean parameters before they mean columns. */
   readonly first: boolean
+  /** Where a plan is made for one execution. */
+  values: readonly Value[] | undefined
 
   constructor(
     given: readonly number[],

@@ -171,6 +171,10 @@ export function isBarrier(view: RelationDescriptor): boolean {
   return view.options?.some((o) => /^security_barrier=(t|y|on|1)/i.test(o)) ?? false
 }
 
+export function isInvoker(view: RelationDescriptor): boolean {
+  return view.options?.some((o) => /^security_invoker=(t|y|on|1)/i.test(o)) ?? false
+}
+
 export function checkOption(view: RelationDescriptor): 'NONE' | 'LOCAL' | 'CASCADED' {
   const option = view.options?.find((o) => o.startsWith('check_option='))?.slice('check_option='.length)
   return option === undefined ? 'NONE' : (option.toUpperCase() as 'LOCAL' | 'CASCADED')

@@ -20,8 +20,8 @@ export interface IndexRange {
   /** Bounds on the next column. */
   readonly lower: { readonly value: Eval; readonly inclusive: boolean } | undefined
   readonly upper: { readonly value: Eval; readonly inclusive: boolean } | undefined
-  /** The next column must not be NULL (a bound implies it) or must be (IS NULL). */
-  readonly isNull: boolean
+  /** The next column must not be NULL (a bound implies it). */
+  readonly notNull: boolean
   /** Instead of all that, in an inverted index: alternatives, one of which a row must have all tokens of. */
   readonly tokens?: (x: Execution) => readonly (readonly string[])[]
   readonly text: string | undefined
@@ -43,6 +43,9 @@ interface KeySpan {
   /** In an inverted index: rows must have entries in these, too. */
   readonly others?: readonly KeySpan[]
 }
+
+/** Among `equals`: the column IS NULL, where a value that is NULL equals nothing. */
+export const nullKey = Symbol('null')
 
 const noSpans: readonly KeySpan[] = []
 
@@ -295,17 +298,12 @@ export class IndexScan extends BatchedScan {
     this.#codec.start(key)
     for (let i = 0; i < values.length; i++) {
       if (values[i] === null || values[i] === undefined) return undefined
-      this.#codec.write(i, values[i], key)
+      this.#codec.write(i, values[i] === nullKey ? null : values[i], key)
     }
     const { range } = this.options
     const prefix = key.copy()
     if (this.options.unique) return { start: prefix, end: undefined }
-    if (range.isNull) {
-      this.#codec.write(values.length, null, key)
-      const start = key.copy()
-      return { start, end: after(start) }
-    }
-    if (range.lower === undefined && range.upper === undefined) {
+    if (range.lower === undefined && range.upper === undefined && !range.notNull) {
       if (values.length === 0) return storageSpan(this.#codec.storage)
       return { start: prefix, end: after(prefix) }
     }

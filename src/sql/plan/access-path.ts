@@ -3,28 +3,38 @@
  * from relations already joined (the inner side of a nested loop).
  */
 
-import { spend } from '../bind/effort.ts'
-import { exprKey } from '../bind/scope.ts'
+import { conjuncts, exprKey } from '../bind/scope.ts'
 import type { KeyPart } from '../catalog/partitions.ts'
 import type { KeyCondition } from '../execute/append.ts'
 import { CurrentRowScan } from '../execute/current-row.ts'
 import type { Eval, Operator } from '../execute/execution.ts'
-import { type IndexRange, IndexScan } from '../execute/index-scan.ts'
+import { type IndexRange, IndexScan, nullKey } from '../execute/index-scan.ts'
 import { Journal } from '../execute/journal.ts'
 import { SeqScan } from '../execute/scan.ts'
 import type { IndexAccess, TableAccess } from '../execute/tables.ts'
-import { familiesOf, operatorByOid } from '../functions/registry.ts'
-import type { Expr, Func } from '../query.ts'
-import { textOid } from '../types/oids.ts'
+import type { Func, SortItem } from '../query.ts'
 import { batchFilter } from './batch-plan.ts'
-import { compile, typeOf } from './compile.ts'
-import { relationRows } from './estimate.ts'
+import { compile } from './compile.ts'
+import { listLength, relationRows } from './estimate.ts'
 import { conjunctionText, exprText } from './expr-text.ts'
 import { invertedPaths } from './inverted-path.ts'
 import { combinedSelectivity } from './joint-estimate.ts'
-import { likeOperator, likeRange } from './like-prefix.ts'
+import {
+  atLeast,
+  atMost,
+  type Bound,
+  boundsOf,
+  boundText,
+  compileBound,
+  equal,
+  implied,
+  isNullTest,
+  type KeyColumn,
+  sortsAs,
+} from './key-bounds.ts'
 import { type NearestFirst, neighbourPaths } from './neighbour-path.ts'
-import { type Condition, getRel, type Rel, relsOf } from './rel.ts'
+import { wantsValues } from './parameter-values.ts'
+import type { Condition, Rel } from './rel.ts'
 import { remoteWork } from './remote-program.ts'
 import type { PlanScope } from './scope.ts'
 import { unionPath } from './union-path.ts'
@@ -61,32 +71,14 @@ export function sortCost(rows: number): number {
   return rows * Math.log2(Math.max(2, rows)) * rowCost * 0.5
 }
 
-/** An order asked of a single relation, and how many rows of it will be read at most. */
-export interface WantedOrdering {
-  readonly keys: readonly WantedOrder[] | undefined
-  /** Instead of keys: the nearest rows. */
-  readonly nearest: NearestFirst | undefined
-  readonly limit: number | undefined
-}
-
-export interface WantedOrder {
-  readonly column: number
-  readonly descending: boolean
-  readonly nullsFirst: boolean
-}
-
-interface Bound {
-  readonly strategy: number
-  readonly value: Expr
+/** An order asked of rows: expressions, and the scope that they are read in. */
+export interface Order {
   readonly scope: PlanScope
-  readonly condition: Condition
-  /** The condition says no more than the bound: it need not be tested again. */
-  readonly exact: boolean
-  readonly list: boolean
-  readonly columnType: number
-  /** Part of what the condition says, for EXPLAIN: the condition is tested as well. */
-  readonly part?: string
+  readonly keys: readonly SortItem[]
 }
+
+/** About what it costs to plan a statement. */
+const planningCost = 10
 
 /**
  * @param available relations whose registers are set when this one is read.
@@ -96,8 +88,9 @@ export function relationPaths(
   rel: Rel,
   conditions: readonly Condition[],
   available: ReadonlySet<Rel>,
-  order: WantedOrdering | undefined,
   access: TableAccess,
+  order?: Order,
+  nearest?: NearestFirst,
 ): Path[] {
   const { scope } = rel
   const total = relationRows(scope, access.descriptor.oid)
@@ -117,9 +110,9 @@ export function relationPaths(
     ordered: false,
     build: () => wholeScan(rel, access, usable, total),
   })
-  out.push(...indexPaths(rel, access, usable, total, rows, order?.keys))
+  out.push(...indexPaths(rel, access, usable, total, rows, order))
   if (access.inverted.length > 0) out.push(...invertedPaths(rel, access, usable, total, rows))
-  if (order?.nearest !== undefined) out.push(...neighbourPaths(rel, access, usable, total, rows, order))
+  if (nearest !== undefined) out.push(...neighbourPaths(rel, access, usable, total, rows, nearest))
   for (const c of usable) {
     const path = unionPath(rel, c, usable, rows, (chosen) => {
       const ways = [
@@ -130,7 +123,9 @@ export function relationPaths(
     })
     if (path !== undefined) out.push(path)
   }
-  return order === undefined ? out : out.map((p) => withOrderCost(scope, p, order))
+  if (order === undefined && cheapest(out).cost > planningCost)
+    scope.builder.wantsValues ||= usable.some((c) => wantsValues(rel, access, c))
+  return out
 }
 
 /** @param total rows of the table */
@@ -149,7 +144,7 @@ function currentPath(rel: Rel, access: TableAccess, current: Condition, conditio
     rows: 1,
     cost: lookupCost,
     startup: 0,
-    ordered: true,
+    ordered: false,
     build: () =>
       new CurrentRowScan({
         ...scanOptions(
@@ -170,32 +165,17 @@ function indexPaths(
   conditions: readonly Condition[],
   total: number,
   rows: number,
-  order: readonly WantedOrder[] | undefined,
+  order: Order | undefined,
 ): Path[] {
   const out: Path[] = []
   const ways: (IndexAccess | undefined)[] = [...(access.primary === undefined ? [] : [undefined]), ...access.indexes]
   for (const way of ways) {
     const index = way ?? access.primary!
-    if (index.info.predicate !== undefined && !implied(rel.scope, rel, index.info.predicate, conditions)) continue
+    if (index.info.predicate !== undefined && !implied(rel, index.info.predicate, conditions)) continue
     const path = indexPath(rel, access, way, index, conditions, total, rows, order)
     if (path !== undefined) out.push(path)
   }
   return out
-}
-
-/** What a path costs for ordered output, to choose by: the rest is not read behind a limit, or all is sorted. */
-function withOrderCost(scope: PlanScope, own: Path, order: WantedOrdering): Path {
-  const path = { ...own, build: () => built(own) }
-  if (path.ordered)
-    return order.limit === undefined
-      ? path
-      : {
-          ...path,
-          cost:
-            path.startup + (path.cost - path.startup) * Math.min(1, order.limit / Math.max(1, path.rows)) + lookupCost,
-        }
-  const penalty = scope.builder.penalty('sort')
-  return { ...path, cost: penalty + path.cost + sortCost(path.rows) }
 }
 
 export function scanOptions(rel: Rel, access: TableAccess, conditions: readonly Condition[]) {
@@ -244,27 +224,40 @@ function allTrue(evals: readonly Eval[]): Eval {
   }
 }
 
-/** A partial index serves when one of the conditions is its predicate, part by part. */
-export function implied(scope: PlanScope, rel: Rel, predicate: Expr, conditions: readonly Condition[]): boolean {
-  const parts = predicate.kind === 'and' ? predicate.args : [predicate]
-  const known = new Set(conditions.filter((c) => c.scope === scope).map((c) => exprKey(c.expr)))
-  return parts.every((p) => {
-    const local = JSON.stringify(p, (key, value) =>
-      key === 'at' || key === 'form' ? undefined : key === 'entry' ? rel.entry : value,
-    )
-    if (known.has(local)) return true
-    return (
-      p.kind === 'isnull' &&
-      p.negated &&
-      conditions.some((c) => c.scope === scope && rejectsNull(c.expr, p.arg, rel.entry))
-    )
-  })
+/** What conditions say of an index: its first columns are equal to something, or NULL, and the next one is in a range. */
+interface Search {
+  readonly equals: (Bound | Condition)[]
+  lower?: Bound
+  upper?: Bound
+  notNull?: Condition
 }
 
-/** col = x and the like are never true for NULL. */
-function rejectsNull(e: Expr, column: Expr, entry: number): boolean {
-  if (e.kind !== 'func' || e.operator === undefined || column.kind !== 'var') return false
-  return e.args.some((a) => a.kind === 'var' && a.up === 0 && a.entry === entry && a.column === column.column)
+const isBound = (test: Bound | Condition): test is Bound => 'strategy' in test
+
+function searchOf(rel: Rel, index: IndexAccess, conditions: readonly Condition[]): Search {
+  const equals: Search['equals'] = []
+  for (const key of index.info.columns) {
+    const bounds = conditions.flatMap((c) => boundsOf(rel, c, key))
+    const fixed =
+      bounds.find((b) => b.strategy === equal && !b.list) ??
+      conditions.find((c) => isNullTest(rel, c, key, false)) ??
+      (equals.some((e) => isBound(e) && e.list) ? undefined : bounds.find((b) => b.strategy === equal))
+    if (fixed === undefined) {
+      const notNull = conditions.find((c) => isNullTest(rel, c, key, true))
+      return {
+        equals,
+        lower: bounds.find((b) => b.strategy > equal),
+        upper: bounds.find((b) => b.strategy < equal),
+        notNull,
+      }
+    }
+    equals.push(fixed)
+  }
+  return { equals }
+}
+
+function testsOf({ equals, lower, upper, notNull }: Search): (Bound | Condition)[] {
+  return [...equals, lower, upper, notNull].filter((test) => test !== undefined)
 }
 
 function indexPath(
@@ -275,52 +268,33 @@ function indexPath(
   conditions: readonly Condition[],
   total: number,
   rows: number,
-  order: readonly WantedOrder[] | undefined,
+  order: Order | undefined,
 ): Path | undefined {
-  const equals: Bound[] = []
-  let lower: Bound | undefined
-  let upper: Bound | undefined
-  let isNull: Condition | undefined
-  const columns = index.info.columns
-  for (let i = 0; i < columns.length; i++) {
-    const bounds = conditions.flatMap((c) => boundsOf(rel, c, columns[i].column, columns[i].expr))
-    const equal =
-      bounds.find((b) => b.strategy === 3 && !b.list) ??
-      (equals.some((e) => e.list) ? undefined : bounds.find((b) => b.strategy === 3))
-    if (equal !== undefined) {
-      equals.push(equal)
-      continue
-    }
-    isNull = conditions.find((c) => isNullTest(rel, c, columns[i].column))
-    if (isNull !== undefined) break
-    lower = bounds.find((b) => b.strategy >= 4 && b.exact)
-    upper = bounds.find((b) => b.strategy <= 2 && b.exact)
-    break
-  }
-  const ordered =
-    order !== undefined &&
-    isNull === undefined &&
-    !equals.some((e) => e.list) &&
-    orderMatches(index, equals.length, order)
-  if (equals.length === 0 && lower === undefined && upper === undefined && isNull === undefined && ordered === false)
-    return undefined
-  const used = [...equals, lower, upper].filter((b): b is Bound => b !== undefined)
-  const consumed = new Set(used.filter((b) => b.exact && b.part === undefined).map((b) => b.condition))
-  if (isNull !== undefined) consumed.add(isNull)
-  const unique = index.info.unique && equals.length === columns.length
+  const { columns, predicate } = index.info
+  const search = searchOf(rel, index, conditions)
+  const { equals } = search
+  const list = equals.filter(isBound).find((b) => b.list)
+  const ordered = order && list === undefined ? directionFor(rel, access, index, equals.length, order) : undefined
+  const tests = testsOf(search)
+  if (tests.length === 0 && ordered === undefined && predicate === undefined) return undefined
+  const conditionOf = (test: Bound | Condition) => (isBound(test) ? test.condition : test)
+  const consumed = tests.filter((test) => !isBound(test) || test.exact).map(conditionOf)
+  const rest = conditions.filter((c) => !consumed.includes(c))
+  const unique = index.info.unique && equals.length === columns.length && equals.every(isBound)
+  const lookups = list === undefined ? 1 : listLength(list.condition.scope, list.value)
+  // A partial index has no other rows than those of its predicate.
+  const narrowing = conditions.filter((c) => conjuncts(predicate).some((p) => implied(rel, p, [c])))
   const selected = unique
-    ? listSize(equals)
-    : Math.max(1, total * combinedSelectivity([...new Set(used.map((b) => b.condition)), ...(isNull ? [isNull] : [])]))
-  const rest = conditions.filter((c) => !consumed.has(c))
+    ? lookups
+    : Math.max(1, total * combinedSelectivity([...new Set([...tests.map(conditionOf), ...narrowing])]))
   const { batchRows } = rel.scope.builder
   const penalty = rel.scope.builder.penalty('indexscan')
   const perRow = way === undefined ? rowCost * 1.2 : rowCost + fetchCost
-  const cost = penalty + lookupCost * listSize(equals) + selected * perRow * (1 + 0.25 * rest.length)
   return {
-    rows: unique ? Math.min(rows, listSize(equals)) : Math.min(rows, selected),
-    cost,
+    rows: Math.min(rows, selected),
+    cost: penalty + lookupCost * lookups + selected * perRow * (1 + 0.25 * rest.length),
     startup: penalty,
-    ordered: ordered !== false,
+    ordered: ordered !== undefined,
     build: () =>
       new IndexScan({
         ...scanOptions(rel, access, rest),
@@ -329,45 +303,31 @@ function indexPath(
         // A key range of the table itself brings rows in batches.
         batch: way === undefined && !unique && selected >= batchRows ? batchFilter(rel, access, rest) : undefined,
         reverse: ordered === 'reverse',
-        range: makeRange(rel, equals, lower, upper, isNull),
+        range: makeRange(search),
       }),
   }
 }
 
-function listSize(equals: readonly Bound[]): number {
-  const list = equals.find((e) => e.list)
-  if (list === undefined) return 1
-  return list.value.kind === 'array' ? list.value.items.length : 10
-}
-
-function makeRange(
-  rel: Rel,
-  equals: readonly Bound[],
-  lower: Bound | undefined,
-  upper: Bound | undefined,
-  isNull: Condition | undefined,
-): IndexRange {
+function makeRange(search: Search): IndexRange {
+  const { equals, lower, upper, notNull } = search
   const uses = new Set<number>()
-  const texts: string[] = []
   const evalOf = (b: Bound): Eval => {
-    const compiled = compile(b.scope, b.value)
+    const compiled = compileBound(b)
     for (const u of compiled.uses) uses.add(u)
-    texts.push(b.part ?? exprText(b.condition.scope, b.condition.expr))
-    return b.exact ? compiled.eval : narrowed(rel.scope, b, compiled.eval)
+    return compiled.eval
   }
-  const evals = equals.map(evalOf)
-  const bound = (b: Bound | undefined) =>
-    b === undefined ? undefined : { value: evalOf(b), inclusive: b.strategy === 2 || b.strategy === 4 }
-  const low = bound(lower)
-  const high = bound(upper)
-  if (isNull !== undefined) texts.push(exprText(isNull.scope, isNull.expr))
+  const end = (b: Bound | undefined) =>
+    b && { value: evalOf(b), inclusive: b.strategy === atMost || b.strategy === atLeast }
+  const texts = new Set(
+    testsOf(search).map((test) => (isBound(test) ? boundText(test) : exprText(test.scope, test.expr))),
+  )
   return {
-    equals: evals,
-    list: equals.findIndex((e) => e.list),
-    lower: low,
-    upper: high,
-    isNull: isNull !== undefined,
-    text: texts.length === 0 ? undefined : conjunctionText(texts),
+    equals: equals.map((test) => (isBound(test) ? evalOf(test) : () => nullKey)),
+    list: equals.findIndex((test) => isBound(test) && test.list),
+    lower: end(lower),
+    upper: end(upper),
+    notNull: notNull !== undefined,
+    text: texts.size === 0 ? undefined : conjunctionText([...texts]),
     uses,
   }
 }
@@ -375,148 +335,38 @@ function makeRange(
 /** What conditions say of a part of the key that a table is partitioned by. */
 export function keyConditions(rel: Rel, conditions: readonly Condition[], key: KeyPart): KeyCondition[] {
   return conditions.flatMap((c) =>
-    boundsOf(rel, c, key.column, key.expr).map((b) => {
-      const { eval: value, constant } = compile(b.scope, b.value)
-      return {
-        part: exprKey(key.expr),
-        strategy: b.strategy,
-        value: b.exact ? value : narrowed(rel.scope, b, value),
-        list: b.list,
-        constant: constant !== undefined,
-      }
+    boundsOf(rel, c, key).map((b) => {
+      const { eval: value, constant } = compileBound(b)
+      // What is converted may depend on the session's time zone.
+      const known = constant !== undefined && b.convert === undefined
+      return { part: exprKey(key.expr), strategy: b.strategy, value, list: b.list === true, constant: known }
     }),
   )
 }
 
-const integerBounds: Record<number, number> = { 21: 32767, 23: 2147483647, 20: Number.POSITIVE_INFINITY }
-
-/** An integer of another width: one that the column cannot hold matches nothing, as NULL does. */
-function narrowed(_scope: PlanScope, b: Bound, eval_: Eval): Eval {
-  const most = integerBounds[b.columnType]
-  return (x) => {
-    const v = eval_(x)
-    return typeof v === 'number' && v <= most && v >= -most - 1
-      ? v
-      : typeof v === 'bigint' && b.columnType === 20
-        ? v
-        : null
-  }
-}
-
-function isNullTest(rel: Rel, c: Condition, column: number): boolean {
-  return c.expr.kind === 'isnull' && !c.expr.negated && !c.expr.row && isColumn(rel, c.scope, c.expr.arg, column)
-}
-
-/** Whether an expression, read in a scope, is this relation's column. */
-export function isColumn(rel: Rel, scope: PlanScope, expr: Expr, column: number): boolean {
-  let e = expr
-  while (
-    (e.kind === 'relabel' && e.coerce === undefined && e.form === 'implicit') ||
-    (e.kind === 'relabel' && e.coerce === undefined && e.type === 25)
-  )
-    e = e.arg
-  if (e.kind !== 'var' || column <= 0) return false
-  const owner = scope.outer(e.up)
-  const source = owner.sources[e.entry]
-  if (source?.kind === 'inlined') return e.column > 0 && isColumn(rel, source.scope, source.exprs[e.column - 1], column)
-  return e.column === column && getRel(owner, e.entry) === rel
-}
-
-export function matchesKey(rel: Rel, scope: PlanScope, expr: Expr, column: number, keyExpr: Expr | undefined): boolean {
-  if (column > 0) return isColumn(rel, scope, expr, column)
-  if (keyExpr === undefined || scope !== rel.scope) return false
-  const local = JSON.stringify(keyExpr, (key, value) =>
-    key === 'at' || key === 'form' ? undefined : key === 'entry' ? rel.entry : value,
-  )
-  return exprKey(expr) === local
-}
-
-function boundsOf(rel: Rel, c: Condition, column: number, keyExpr: Expr | undefined): Bound[] {
-  spend(1)
-  const e = c.expr
-  if (c.hasSublink && e.kind !== 'func') return []
-  if (e.kind === 'anyall' && e.any && matchesKey(rel, c.scope, e.left, column, keyExpr)) {
-    const family = familiesOf(e.operator).find((f) => f.method === 403 && f.strategy === 3)
-    const element = typeOf(c.scope, e.right.type).element
-    if (
-      family === undefined ||
-      family.left !== family.right ||
-      relsOf(c.scope, e.right).has(rel) ||
-      !sameKeys(family.left, element)
-    )
-      return []
-    const columnType = keyType(rel, column, keyExpr)
-    if (!sameKeys(columnType, family.left)) return []
-    return [
-      { strategy: 3, value: e.right, scope: c.scope, condition: c, exact: true, list: true, columnType: family.left },
-    ]
-  }
-  if (e.kind !== 'func' || e.operator === undefined || e.args.length !== 2 || c.volatile) return []
-  const direct = matchesKey(rel, c.scope, e.args[0], column, keyExpr)
-  const swapped = !direct && matchesKey(rel, c.scope, e.args[1], column, keyExpr)
-  if (!direct && !swapped) return []
-  const value = e.args[direct ? 1 : 0]
-  if (relsOf(c.scope, value).has(rel)) return []
-  if (direct && e.operator === likeOperator) return likeBounds(c, e.args[0], value, keyType(rel, column, keyExpr))
-  const operator = direct ? e.operator : (operatorByOid(e.operator)?.commutator ?? 0)
-  const family = familiesOf(operator).find((f) => f.method === 403)
-  if (family === undefined) return []
-  const columnType = keyType(rel, column, keyExpr)
-  if (sameKeys(columnType, family.left) && sameKeys(family.left, family.right)) {
-    return [{ strategy: family.strategy, value, scope: c.scope, condition: c, exact: true, list: false, columnType }]
-  }
-  if (family.strategy === 3 && columnType in integerBounds && family.right in integerBounds) {
-    return [{ strategy: 3, value, scope: c.scope, condition: c, exact: false, list: false, columnType }]
-  }
-  return []
-}
-
-/** LIKE 'abc%' of a text or varchar: the texts that begin so. */
-function likeBounds(condition: Condition, column: Expr, pattern: Expr, columnType: number): Bound[] {
-  const { scope } = condition
-  if (pattern.kind !== 'const' || pattern.text === undefined || !textLike.has(columnType)) return []
-  const range = likeRange(pattern.text)
-  if (range === undefined) return []
-  const bound = (strategy: number, operator: string, text: string): Bound => {
-    const value: Expr = { kind: 'const', text, type: textOid, typmod: -1 }
-    const part = `(${exprText(scope, column)} ${operator} ${exprText(scope, value)})`
-    return { strategy, value, scope, condition, exact: true, list: false, columnType, part }
-  }
-  const lower = bound(4, '>=', range.from)
-  return range.to === undefined ? [lower] : [lower, bound(1, '<', range.to)]
-}
-
-function keyType(rel: Rel, column: number, keyExpr: Expr | undefined): number {
-  return column > 0 ? rel.scope.entry(rel.entry).columns[column - 1].type : keyExpr!.type
-}
-
-const textLike = new Set([25, 1043])
-/** anyarray, anyenum, anyrange, anymultirange. */
-const generic = new Set([2277, 3500, 3831, 4537])
-
-/** Whether the two types' keys are encoded alike: the same type, or text and varchar, or generic families. */
-function sameKeys(a: number, b: number): boolean {
-  return a === b || (textLike.has(a) && textLike.has(b)) || generic.has(b) || (a >= 16384 && b >= 16384)
-}
-
-function orderMatches(
+/** Which way to read the index for the order, when so many of its columns are fixed; undefined: neither gives it. */
+function directionFor(
+  rel: Rel,
+  { primary, descriptor }: TableAccess,
   index: IndexAccess,
-  equals: number,
-  order: readonly WantedOrder[],
-): 'forward' | 'reverse' | false {
-  const columns = index.info.columns
+  fixed: number,
+  { scope, keys }: Order,
+): 'forward' | 'reverse' | undefined {
+  // Entries that are equal stand in the order of their rows' keys.
+  const columns = [...index.info.columns, ...(primary === undefined || primary === index ? [] : primary.info.columns)]
   let direction: 'forward' | 'reverse' | undefined
-  let at = equals
-  for (const wanted of order) {
-    // A column fixed by equality may stand anywhere in the order.
-    if (columns.slice(0, equals).some((c) => c.column === wanted.column)) continue
+  let at = fixed
+  for (const wanted of keys) {
+    const isWanted = (key: KeyColumn) => sortsAs(rel, scope, wanted.expr, key)
+    // A column that is fixed, or was sorted by, may stand anywhere in the order.
+    if (columns.slice(0, at).some(isWanted)) continue
     const column = columns[at++]
-    if (column === undefined || column.column !== wanted.column) return false
-    const same = column.descending === wanted.descending && column.nullsFirst === wanted.nullsFirst
-    const opposite = column.descending !== wanted.descending && column.nullsFirst !== wanted.nullsFirst
-    const way = same ? 'forward' : opposite ? 'reverse' : undefined
-    if (way === undefined || (direction !== undefined && direction !== way)) return false
-    direction = way
+    if (column === undefined || !isWanted(column)) return undefined
+    const same = column.descending === wanted.descending
+    const hasNulls = !descriptor.columns[column.column - 1]?.notNull
+    if (hasNulls && same !== (column.nullsFirst === wanted.nullsFirst)) return undefined
+    if (direction === (same ? 'reverse' : 'forward')) return undefined
+    direction = same ? 'forward' : 'reverse'
   }
   return direction ?? 'forward'
 }

@@ -23,8 +23,8 @@ const probeCost = 0.1
  * @param searches whether some of them are better than to test all rows, and cheap to plan besides
  */
 export function withAutomaticIndex(rel: Rel, paths: Item['paths'], searches: boolean): Item['paths'] {
-  return (available, conditions) => {
-    const ways = paths(available, conditions)
+  return (available, conditions, order) => {
+    const ways = paths(available, conditions, order)
     if (!rel.scope.correlated) return ways
     const known = new Set([...available, rel])
     const usable = conditions.filter((c) => subset(c.rels, known))

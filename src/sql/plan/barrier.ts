@@ -25,13 +25,13 @@ export function addBarrier(problem: Problem, fill: (inner: Problem) => void): vo
   fill(inner)
   const rels = new Set(inner.items.flatMap((i) => [...i.rels]))
   const needs = new Set<Rel>()
-  const paths: Item['paths'] = (available, conditions) => {
+  const paths: Item['paths'] = (available, conditions, order) => {
     const known = new Set([...available, ...rels])
     const usable = conditions.filter((c) => subset(c.rels, known))
     const early = usable.filter((c) => !c.volatile && isDiscreet(c.scope, c.expr, rels))
     const late = usable.filter((c) => !early.includes(c))
     inner.testsLater = problem.testsLater || late.length > 0
-    const path = problemPath(inner, early, available)
+    const path = problemPath(inner, early, available, order)
     if (late.length === 0) return [path]
     const rows = late.reduce((n, c) => n * selectivity(c), path.rows)
     return [{ ...path, rows: Math.max(1e-6, rows), build: () => filtered(built(path), late) }]

@@ -21,6 +21,7 @@ import { checkedInput } from '../execute/user-calls.ts'
 import type { CallSite, FunctionCode } from '../functions/function.ts'
 import { castBetween, codeOf, operatorByOid, slowCode } from '../functions/registry.ts'
 import type { Case, Const, CurrentRow, Expr, Func } from '../query.ts'
+import type { SqlArray } from '../types/array.ts'
 import { isRelativeTime } from '../types/datetime-types.ts'
 import { recordOid } from '../types/oids.ts'
 import { CompositeType } from '../types/record.ts'
@@ -635,19 +636,9 @@ function buildAnyAll(scope: PlanScope, expr: Expr & { kind: 'anyall' }, sub: Bui
   const element = typeOf(scope, expr.right.type).element
   const code = callable(scope, expr.func, [expr.left.type, element], 16)
   const decisive = expr.any
-  const set = expr.any ? constantSet(scope, expr, right) : undefined
   const l = left.eval
-  if (set !== undefined) {
-    const type = typeOf(scope, expr.left.type)
-    const otherwise = set.hasNull ? null : false
-    return {
-      eval: (x) => {
-        const v = l(x)
-        return v === null ? null : set.keys.has(type.key(v)) ? true : otherwise
-      },
-    }
-  }
   const r = right.eval
+  const search = setSearch(scope, expr)
   return {
     eval: (x) => {
       const array = r(x)
@@ -655,6 +646,8 @@ function buildAnyAll(scope: PlanScope, expr: Expr & { kind: 'anyall' }, sub: Bui
       const { items } = array
       if (items.length === 0) return !decisive
       const v = l(x)
+      const found = search !== undefined && v !== null && items.length >= longList ? search(array, v) : undefined
+      if (found !== undefined) return found
       let unknown = false
       for (let i = 0; i < items.length; i++) {
         const item = items[i]
@@ -670,20 +663,27 @@ function buildAnyAll(scope: PlanScope, expr: Expr & { kind: 'anyall' }, sub: Bui
   }
 }
 
-/** A long list of constants compared for equality within one type is a set. */
-function constantSet(
+const longList = 8
+
+/** `= ANY` of a list that comes again and again, a constant or a parameter, by a set; undefined for one that is new. */
+function setSearch(
   scope: PlanScope,
   expr: Expr & { kind: 'anyall' },
-  right: Node,
-): { keys: Set<any>; hasNull: boolean } | undefined {
-  const array = right.constant?.value
-  if (array === undefined || array === null || array.items.length < 8) return undefined
+): ((array: SqlArray, value: Value) => boolean | null | undefined) | undefined {
   const type = typeOf(scope, expr.left.type)
-  const element = typeOf(scope, expr.right.type).element
-  if (element !== expr.left.type || !type.hashable) return undefined
-  if (operatorByOid(expr.operator)?.name !== '=') return undefined
-  const present = array.items.filter((v: Value) => v !== null)
-  return { keys: new Set(present.map((v: Value) => type.key(v))), hasNull: present.length < array.items.length }
+  const element = typeOf(scope, typeOf(scope, expr.right.type).element)
+  const operator = operatorByOid(expr.operator)
+  if (!expr.any || operator?.name !== '=' || !type.hashable || (type !== element && !operator.canHash)) return undefined
+  const sets = new WeakMap<SqlArray, Set<unknown> | null>()
+  return (array, value) => {
+    let keys = sets.get(array)
+    if (keys === undefined) return void sets.set(array, null)
+    if (keys === null) {
+      keys = new Set(array.items.map((item) => (item === null ? null : element.key(item))))
+      sets.set(array, keys)
+    }
+    return keys.has(type.key(value)) || (keys.has(null) ? null : false)
+  }
 }
 
 export function rowComparison(

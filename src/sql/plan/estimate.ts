@@ -3,13 +3,18 @@
  * some and from customary guesses (PostgreSQL's) where there are none.
  */
 
+import { DbError } from '../../base/index.ts'
 import { forEachChild } from '../bind/scope.ts'
 import type { ColumnStatistics } from '../catalog/descriptors.ts'
 import { systemRelation } from '../catalog/system-schema.ts'
+import type { Execution } from '../execute/execution.ts'
+import { isInverted } from '../execute/inverted.ts'
 import { operatorByOid } from '../functions/registry.ts'
 import type { Expr } from '../query.ts'
+import { firstUserOid } from '../types/oids.ts'
 import type { Value } from '../types/type.ts'
 import { compile, constantValue, typeOf } from './compile.ts'
+import { querySize } from './query-size.ts'
 import type { Condition } from './rel.ts'
 import type { PlanScope } from './scope.ts'
 
@@ -99,6 +104,15 @@ export function rowsAsked(expr: Expr | undefined): number | undefined {
   return inner?.kind === 'const' && inner.text !== undefined ? Number(inner.text) : undefined
 }
 
+/** Whether an index of all rows begins with the column. */
+export function isIndexed(scope: PlanScope, { relation, column }: ColumnRef): boolean {
+  const { catalog } = scope.builder.context.names
+  return (catalog.relation(relation)?.indexes ?? []).some((oid) => {
+    const info = catalog.relationOf(oid).index!
+    return info.columns[0].column === column && !info.predicate && !info.exclusion && !isInverted(info)
+  })
+}
+
 function isUnique(scope: PlanScope, relation: number, column: number): boolean {
   const { catalog } = scope.builder.context.names
   const table = catalog.relation(relation)
@@ -138,13 +152,16 @@ function of(scope: PlanScope, e: Expr): number {
     }
     case 'func':
       return ofCall(scope, e)
-    case 'anyall': {
-      const n = e.right.kind === 'array' ? e.right.items.length : 10
-      return Math.min(1, n * equality(scope, e.left, undefined))
-    }
+    case 'anyall':
+      return ofList(scope, e)
+    case 'rowcompare':
+      return range(scope, e.left[0], e.right[0], e.test.startsWith('<'))
     case 'booltest':
+      return e.negated === (e.test === 'false') ? of(scope, e.arg) : 1 - of(scope, e.arg)
     case 'var':
-      return 0.5
+      return columnOf(scope, e)?.statistics
+        ? equality(scope, e, { kind: 'const', text: 't', type: e.type, typmod: -1 })
+        : 0.5
     case 'sublink':
       return 0.5
     case 'distinct':
@@ -152,6 +169,21 @@ function of(scope: PlanScope, e: Expr): number {
     default:
       return 0.5
   }
+}
+
+/** About how many items an array has. */
+export function listLength(scope: PlanScope, list: Expr): number {
+  if (list.kind === 'sublink' && list.link === 'array') return querySize(scope, list.query).rows
+  return list.kind === 'array' ? list.items.length : 10
+}
+
+function ofList(scope: PlanScope, { left, right, any }: Expr & { kind: 'anyall' }): number {
+  const among =
+    right.kind === 'array' && !right.nested && right.items.length <= 10
+      ? right.items.reduce((share, item) => share + equality(scope, left, item), 0)
+      : listLength(scope, right) * equality(scope, left, undefined)
+  // ALL is NOT IN, nearly always.
+  return any ? Math.min(1, among) : Math.max(equalGuess, 1 - among)
 }
 
 function ofCall(scope: PlanScope, e: Expr & { kind: 'func' }): number {
@@ -209,6 +241,23 @@ function knownValue(scope: PlanScope, e: Expr): Value {
   return e.kind === 'func' && e.args.every((a) => a.kind === 'const') ? compile(scope, e).constant?.value : undefined
 }
 
+/** `now() - interval '1 day'` as it would be now: near enough for as long as the plan is kept. */
+function presentTime(scope: PlanScope, e: Expr): Value {
+  const { context } = scope.builder
+  const isTime = (part: Expr): boolean =>
+    part.kind === 'const' ||
+    ('DT'.includes(typeOf(scope, part.type).category) &&
+      (part.kind === 'sqlvalue' ||
+        (part.kind === 'func' && part.func < firstUserOid && !scope.isVolatile(part) && part.args.every(isTime))))
+  if (!isTime(e)) return undefined
+  try {
+    return compile(scope, e).eval({ types: context.types } as Execution) ?? undefined
+  } catch (error) {
+    if (error instanceof DbError) return undefined
+    throw error
+  }
+}
+
 function sameText(scope: PlanScope, type: ReturnType<typeof typeOf>, text: string, value: Value): boolean {
   if (value === null || !type.hashable) return false
   try {
@@ -224,9 +273,8 @@ function range(scope: PlanScope, left: Expr, right: Expr, less: boolean): number
   const s = column.statistics
   if (s === undefined || s.histogram.length < 2) return rangeGuess
   const type = typeOf(scope, right.type)
-  const value = knownValue(scope, right)
+  const value = knownValue(scope, right) ?? presentTime(scope, right)
   if (value === undefined) return rangeGuess
-  if (value === null) return 0
   const bounds = s.histogram
   let below = 0
   try {

@@ -7,12 +7,13 @@ import { functionRow } from '../bind/calls.ts'
 import { exprKey, forEachChild, mapChildren, queryUsesLevel } from '../bind/scope.ts'
 import { emptyQuery } from '../bind/select.ts'
 import { systemRelation } from '../catalog/system-schema.ts'
-import { isInverted } from '../execute/inverted.ts'
 import type { Aggregate, Expr, Query } from '../query.ts'
-import { type PlanBuilder, type PlanScope, refersOut } from './scope.ts'
+import { columnOf, isIndexed } from './estimate.ts'
+import { type PlanScope, refersOut } from './scope.ts'
 
 /** The query over one-row sub-queries, undefined when it has another form or no index helps. */
-export function extremeQuery({ builder, query, parent }: PlanScope): Query | undefined {
+export function extremeQuery(scope: PlanScope): Query | undefined {
+  const { builder, query, parent } = scope
   if (
     builder.disabled('indexscan') ||
     !query.hasAggregates ||
@@ -51,7 +52,7 @@ export function extremeQuery({ builder, query, parent }: PlanScope): Query | und
   if (!plain || aggregates.size === 0) return undefined
   const replaced = new Map<string, Expr>()
   for (const [key, a] of aggregates) {
-    const end = extreme(builder, query, a, relation.indexes)
+    const end = extreme(scope, a)
     if (end === undefined) return undefined
     replaced.set(key, end)
   }
@@ -64,24 +65,14 @@ export function extremeQuery({ builder, query, parent }: PlanScope): Query | und
   }
 }
 
-function extreme(builder: PlanBuilder, query: Query, a: Aggregate, indexes: readonly number[]): Expr | undefined {
+function extreme(scope: PlanScope, a: Aggregate): Expr | undefined {
+  const { builder, query } = scope
   const name = functionRow(builder.context, a.func)?.name
   if ((name !== 'min' && name !== 'max') || a.filter || a.distinct || a.orderBy.length > 0 || a.args.length !== 1)
     return undefined
   const arg = a.args[0]
   if (arg.kind !== 'var' || arg.up !== 0 || arg.column <= 0) return undefined
-  const { catalog } = builder.context.names
-  const indexed = indexes.some((oid) => {
-    const info = catalog.relation(oid)?.index
-    return (
-      info !== undefined &&
-      info.predicate === undefined &&
-      !isInverted(info) &&
-      info.exclusion === undefined &&
-      info.columns[0].column === arg.column
-    )
-  })
-  if (!indexed) return undefined
+  if (!isIndexed(scope, columnOf(scope, arg)!)) return undefined
   const present: Expr = { kind: 'isnull', arg, negated: true, row: false, type: 16, typmod: -1 }
   const sub: Query = {
     ...emptyQuery(),

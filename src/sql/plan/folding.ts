@@ -38,6 +38,11 @@ export function isFixed(scope: PlanScope, expr: Expr): boolean {
   return fixed!
 }
 
+/** The value of an expression that is known while planning; undefined for others. */
+export function constantOf(scope: PlanScope, expr: Expr): Value {
+  return isFixed(scope, expr) ? compile(scope, expr).constant?.value : undefined
+}
+
 /** Whether it makes the same of the same parts, by functions of the system. */
 export function isImmutable(scope: PlanScope, expr: Expr): boolean {
   const immutable = (func: number) =>

@@ -31,27 +31,23 @@ import { isLocal } from '../local/local-table.ts'
 import type { Entry, EntryColumn, Expr, FromNode, Query, Sample } from '../query.ts'
 import { boolOid } from '../types/oids.ts'
 import type { Value } from '../types/type.ts'
-import {
-  built,
-  cheapest,
-  compileAll,
-  isColumn,
-  type Path,
-  relationPaths,
-  rowCost,
-  type WantedOrdering,
-} from './access-path.ts'
+import { built, cheapest, compileAll, type Path, relationPaths, rowCost } from './access-path.ts'
 import { withAutomaticIndex } from './automatic-path.ts'
 import { addBarrier, isDiscreet } from './barrier.ts'
 import { compile, typeOf } from './compile.ts'
 import { checkingDomains } from './compile-call.ts'
 import { acts, hasVolatile } from './effects.ts'
 import { relationRows, selectivity } from './estimate.ts'
-import { type Item, joinAll, joinWays, nestedLoop } from './join-order.ts'
+import { type Item, joinAll, joinInOrder, joinWays, nestedLoop } from './join-order.ts'
+import { bare, isColumn, strictOperands } from './key-bounds.ts'
+import { listLookup } from './list-lookup.ts'
 import { localPaths } from './local-path.ts'
 import { memberPaths } from './member-paths.ts'
 import { membersOf } from './members.ts'
+import type { NearestFirst } from './neighbour-path.ts'
+import { withValues } from './parameter-values.ts'
 import { planQuery } from './plan-query.ts'
+import { pushDown } from './push-down.ts'
 import { ownerRights } from './query-rights.ts'
 import { commonSize, type QuerySize, querySize } from './query-size.ts'
 import { type Condition, condition, queryRels, Rel, relsOf, setRel, subset } from './rel.ts'
@@ -85,10 +81,12 @@ export function emptyProblem(semi?: SemiJoin[]): Problem {
 
 /** Adds a query's WHERE clause to the problem. */
 export function addWhere(problem: Problem, scope: PlanScope, where: Expr | undefined): void {
-  for (const c of conjuncts(where)) {
+  for (const c of conjuncts(where).flatMap((e) => conjuncts(withValues(scope, e)))) {
+    const lookup = problem.semi && listLookup(scope, c)
     const join = problem.semi && extractSemiJoins(scope, c)
-    if (join !== undefined) problem.semi!.push(join)
-    else problem.conditions.push(condition(scope, c))
+    if (join !== undefined) problem.semi!.push({ ...join, lookup })
+    // IN reads all of its sub-query anyway.
+    else problem.conditions.push((c.kind === 'sublink' && c.link === 'any' && lookup) || condition(scope, c))
   }
 }
 
@@ -98,13 +96,13 @@ export function addFrom(
   scope: PlanScope,
   node: FromNode,
   nullable: boolean,
-  order?: WantedOrdering,
+  nearest?: NearestFirst,
 ): void {
   if (node.kind === 'entry') {
-    addEntry(problem, scope, node.entry, nullable, order)
+    addEntry(problem, scope, node.entry, nullable, nearest)
     return
   }
-  if (node.join === 'inner') {
+  if (node.join === 'inner' || isInnerInEffect(scope, node)) {
     addFrom(problem, scope, node.left, nullable)
     addFrom(problem, scope, node.right, nullable)
     for (const c of conjuncts(node.on)) problem.conditions.push(condition(scope, c))
@@ -113,7 +111,7 @@ export function addFrom(
   problem.items.push(outerJoin(scope, node, nullable))
 }
 
-function addEntry(problem: Problem, scope: PlanScope, index: number, nullable: boolean, order?: WantedOrdering): void {
+function addEntry(problem: Problem, scope: PlanScope, index: number, nullable: boolean, nearest?: NearestFirst): void {
   const entry = scope.entry(index)
   const opens = (query: Query) => openable(query, nullable) && !(nullable && readsRow(scope.query, index, 0))
   const addQuery = (whole: Query, reader: Rights | undefined, barrier = false): void => {
@@ -127,7 +125,9 @@ function addEntry(problem: Problem, scope: PlanScope, index: number, nullable: b
     // Rows that nobody has asked for are not to be locked.
     const narrows = plain || (query.marks.length > 0 && !nullable && opens({ ...query, ctes: [], marks: [] }))
     problem.items.push(
-      leaf(scope, index, (rel) => subqueryPaths(rel, narrows ? narrowed(rel, query, barrier) : query, reader)),
+      leaf(scope, index, (rel) =>
+        subqueryPaths(rel, narrows ? narrowed(rel, query, barrier) : query, reader, !narrows && !barrier),
+      ),
     )
   }
   if (entry.kind === 'subquery') return addQuery(entry.query, readerOf(scope, entry))
@@ -152,7 +152,7 @@ function addEntry(problem: Problem, scope: PlanScope, index: number, nullable: b
         `materialized view "${table.name}" has not been populated`,
         { hint: 'Use the REFRESH MATERIALIZED VIEW command.' },
       )
-    return addTable(problem, scope, index, table, hidingConditions(scope, index, table), order)
+    return addTable(problem, scope, index, table, hidingConditions(scope, index, table), nearest)
   }
   const common = entry.kind === 'cte' ? commonTable(scope, entry.name, entry.up) : undefined
   if (common?.inline !== undefined && opens(common.inline) && !keepsOrder(scope, index, common.inline)) {
@@ -169,20 +169,27 @@ function addTable(
   index: number,
   table: RelationDescriptor,
   hiding: readonly Expr[][],
-  order: WantedOrdering | undefined,
+  nearest: NearestFirst | undefined,
 ): void {
   if (hiding.length > 0)
     return addBarrier(problem, (inner) => {
-      addTable(inner, scope, index, table, hiding.slice(0, -1), order)
+      addTable(inner, scope, index, table, hiding.slice(0, -1), nearest)
       for (const test of hiding.at(-1)!) addWhere(inner, scope, test)
     })
   const { sample } = scope.entry(index) as Entry & { kind: 'relation' }
   const members = membersOf(scope, index)
-  const make: MakePaths = (rel) => (available, conditions) => {
-    const counts = order?.nearest === undefined || !(problem.testsLater || sample)
+  const make: MakePaths = (rel) => (available, conditions, order) => {
+    const counts = order !== undefined && !(problem.testsLater || sample)
     if (members !== undefined) return memberPaths(rel, table, members, conditions, available)
     if (isLocal(table)) return localPaths(rel, conditions, available)
-    return relationPaths(rel, conditions, available, counts ? order : undefined, scope.builder.tableAccess(table.oid))
+    return relationPaths(
+      rel,
+      conditions,
+      available,
+      scope.builder.tableAccess(table.oid),
+      order,
+      counts ? nearest : undefined,
+    )
   }
   problem.items.push(
     leaf(scope, index, (rel) => {
@@ -386,20 +393,22 @@ function filtered(
   }
 }
 
-function subqueryPaths(rel: Rel, query: Query, reader?: Rights): Item['paths'] {
+/** @param open conditions on its rows may be tested within it */
+function subqueryPaths(rel: Rel, query: Query, reader: Rights | undefined, open: boolean): Item['paths'] {
+  const { scope } = rel
+  const volatile = hasVolatile(scope, query)
   let size: QuerySize | undefined
   const paths: Item['paths'] = (available, conditions) => {
-    size ??= querySize(rel.scope, query)
+    size ??= querySize(scope, query)
+    const usable = conditions.filter((c) => subset(c.rels, new Set([...available, rel])))
+    const { query: narrow, share } = pushDown(rel, query, open && !volatile ? usable : [])
     const cost = Math.max(size.read, query.limit === undefined ? 1000 : 100) * rowCost * 10
-    return [
-      filtered(rel, conditions, available, size.rows, cost, () => {
-        const planned = planQuery(rel.scope.builder, query, rel.scope, reader)
-        return renamed(rel, planned)
-      }),
-    ]
+    const path = filtered(rel, usable, available, size.rows, cost, () =>
+      renamed(rel, planQuery(scope.builder, narrow, scope, reader)),
+    )
+    return [share === 1 ? path : { ...path, cost: path.cost * share + rowCost * 20 }]
   }
-  const { scope } = rel
-  const changes = refersOut(scope, (level) => queryUsesLevel(query, level)) || hasVolatile(scope, query)
+  const changes = volatile || refersOut(scope, (level) => queryUsesLevel(query, level))
   return changes ? paths : withAutomaticIndex(rel, paths, false)
 }
 
@@ -626,6 +635,14 @@ function systemLookup(
 
 // ---- outer joins
 
+/** Whether WHERE takes away the rows that an outer join adds: then its sides may be joined in any order. */
+function isInnerInEffect(scope: PlanScope, { join, left, right }: FromNode & { kind: 'join' }): boolean {
+  const missing = join === 'left' ? right : left
+  if (join === 'full' || missing.kind !== 'entry') return false
+  const needed = conjuncts(scope.query.where).flatMap((e) => strictOperands(scope, e).map(bare))
+  return needed.some((e) => e.kind === 'var' && e.up === 0 && e.entry === missing.entry && e.column > 0)
+}
+
 function outerJoin(scope: PlanScope, node: FromNode & { kind: 'join' }, nullable: boolean): Item {
   const swap = node.join === 'right'
   const type = swap ? 'left' : (node.join as 'left' | 'full')
@@ -644,7 +661,7 @@ function outerJoin(scope: PlanScope, node: FromNode & { kind: 'join' }, nullable
   const lateral = type === 'full' ? [] : rightProblem.conditions.filter((c) => [...c.rels].some((r) => leftRels.has(r)))
   const rightOwn = rightProblem.conditions.filter((c) => !lateral.includes(c))
   let asked = 0
-  const paths: Item['paths'] = (available, conditions) => {
+  const paths: Item['paths'] = (available, conditions, order) => {
     // Conditions on the preserved side alone may be applied before the join; the others only above it.
     const preserved =
       type === 'left'
@@ -656,14 +673,19 @@ function outerJoin(scope: PlanScope, node: FromNode & { kind: 'join' }, nullable
     const spared = ++asked > manyAskings ? preserved.filter((c) => !subset(c.rels, leftRels)).slice(1) : []
     const early = preserved.filter((c) => !spared.includes(c))
     const late = conditions.filter((c) => !early.includes(c) && subset(c.rels, new Set([...rels, ...available])))
-    const left = joinAll(leftProblem.items, [...leftProblem.conditions, ...early], available)
+    const ofLeft = [...leftProblem.conditions, ...early]
+    const left =
+      order === undefined
+        ? joinAll(leftProblem.items, ofLeft, available)
+        : joinInOrder(leftProblem.items, ofLeft, available, order)
+    if (left === undefined || (order !== undefined && type === 'full')) return []
     const outer = new Set([...available, ...leftRels])
     const rightOnly = on.filter((c) => subset(c.rels, new Set([...rightRels, ...available])))
     const joining = [...lateral, ...on.filter((c) => type === 'full' || !rightOnly.includes(c))]
     const rightConditions = type === 'full' ? rightOwn : [...rightOwn, ...rightOnly]
     const needsLeft = rightProblem.items.some((i) => [...i.needs].some((r) => leftRels.has(r)))
     const ways: Path[] = []
-    if (!needsLeft) {
+    if (!needsLeft && order === undefined) {
       const right = joinAll(rightProblem.items, rightConditions, available)
       const matched = joining.reduce((n, c) => n * selectivity(c), left.rows * right.rows)
       const rows = Math.max(left.rows, type === 'full' ? Math.max(matched, right.rows) : matched)
@@ -702,8 +724,8 @@ function outerJoin(scope: PlanScope, node: FromNode & { kind: 'join' }, nullable
  */
 export function remembered(rels: ReadonlySet<Rel>, needs: ReadonlySet<Rel>, paths: Item['paths']): Item['paths'] {
   const answers: { readonly conditions: ReadonlySet<Condition>; readonly paths: Path[] }[] = []
-  return (available, conditions) => {
-    if (!subset(needs, available)) return paths(available, conditions)
+  return (available, conditions, order) => {
+    if (order !== undefined || !subset(needs, available)) return paths(available, conditions, order)
     const usable = conditions.filter((c) => [...c.rels].every((r) => rels.has(r) || available.has(r)))
     spend(answers.length)
     const known = answers.find((a) => a.conditions.size === usable.length && usable.every((c) => a.conditions.has(c)))

@@ -23,10 +23,11 @@ import type { IndexAccess, TableAccess } from '../execute/tables.ts'
 import type { Expr } from '../query.ts'
 import type { TsQuery } from '../types/tsquery.ts'
 import type { Value } from '../types/type.ts'
-import { implied, matchesKey, type Path, rowCost, scanOptions } from './access-path.ts'
+import { type Path, rowCost, scanOptions } from './access-path.ts'
 import { compile, typeOf } from './compile.ts'
 import { selectivity } from './estimate.ts'
 import { exprText } from './expr-text.ts'
+import { implied, matchesKey } from './key-bounds.ts'
 import { type Condition, type Rel, relsOf } from './rel.ts'
 import { trigramPath } from './trigram-path.ts'
 
@@ -69,7 +70,7 @@ export function invertedPaths(
 ): Path[] {
   const out: Path[] = []
   for (const index of access.inverted) {
-    if (index.info.predicate !== undefined && !implied(rel.scope, rel, index.info.predicate, conditions)) continue
+    if (index.info.predicate !== undefined && !implied(rel, index.info.predicate, conditions)) continue
     for (const c of conditions)
       index.info.columns.forEach((key, column) => {
         if (c.volatile || c.hasSublink) return
@@ -96,7 +97,7 @@ function searchPath(
   if (search === undefined || expr.kind !== 'func') return undefined
   const key = index.info.columns[column]
   if (search.keys && key.opclass === jsonbPathOps) return undefined
-  if (!matchesKey(rel, c.scope, expr.args[search.column], key.column, key.expr)) return undefined
+  if (!matchesKey(rel, c.scope, expr.args[search.column], key)) return undefined
   const value = expr.args[1 - search.column]
   if (relsOf(c.scope, value).has(rel)) return undefined
   const found = Math.max(1, total * selectivity(c))
@@ -157,7 +158,7 @@ function build(
 }
 
 export function tokenRange(tokens: IndexRange['tokens'], text: string, uses: ReadonlySet<number>): IndexRange {
-  return { equals: [], list: -1, lower: undefined, upper: undefined, isNull: false, tokens, text, uses }
+  return { equals: [], list: -1, lower: undefined, upper: undefined, notNull: false, tokens, text, uses }
 }
 
 const nothing: LookUps = { words: [], prefixes: [] }
@@ -188,7 +189,7 @@ function buildText(
       index,
       unique: false,
       reverse: false,
-      range: { ...range, isNull: false, text, uses },
+      range: { ...range, notNull: false, text, uses },
     })
   const words: Eval = (x) => {
     const query = read(x)

@@ -12,11 +12,11 @@ import { type JoinType, type KeyPart, NestedLoop } from '../execute/join.ts'
 import { MergeJoin } from '../execute/merge-join.ts'
 import { Sort } from '../execute/sort.ts'
 import type { Type } from '../types/type.ts'
-import { built, cheapest, compileAll, type Path, rowCost } from './access-path.ts'
+import { built, cheapest, compileAll, type Order, type Path, rowCost } from './access-path.ts'
 import { compile, computeBelow, typeOf } from './compile.ts'
 import { selectivity } from './estimate.ts'
 import { conjunctionText, exprText } from './expr-text.ts'
-import { type Condition, type EquiKey, equiKey, type Rel, subset } from './rel.ts'
+import { type Condition, type EquiKey, equiKey, type Rel, relsOf, subset } from './rel.ts'
 import type { PlanBuilder } from './scope.ts'
 
 const exhaustiveUpTo = 9
@@ -24,8 +24,8 @@ const exhaustiveUpTo = 9
 /** Something to be joined: a relation, or an outer join already planned. */
 export interface Item {
   readonly rels: ReadonlySet<Rel>
-  /** Ways to read it when the registers of `available` are set; conditions are those it may apply. */
-  paths(available: ReadonlySet<Rel>, conditions: readonly Condition[]): Path[]
+  /** Ways to read it when the registers of `available` are set; conditions are those it may apply. Some may have the `order`. */
+  paths(available: ReadonlySet<Rel>, conditions: readonly Condition[], order?: Order): Path[]
   /** Relations that must be to its left. */
   readonly needs: ReadonlySet<Rel>
   readonly builder: PlanBuilder
@@ -51,13 +51,35 @@ export function joinAll(items: readonly Item[], conditions: readonly Condition[]
   }))
 }
 
+/** A plan that has the order without sorting: one item is read in it, and the others are looked up for each of its rows. */
+export function joinInOrder(
+  items: readonly Item[],
+  conditions: readonly Condition[],
+  outer: ReadonlySet<Rel>,
+  order: Order,
+): Joined | undefined {
+  const own = ownConditions(items, conditions, outer)
+  const sorted = relsOf(order.scope, order.keys[0].expr)
+  const first = items.findIndex((item) => subset(sorted, item.rels) && subset(item.needs, outer))
+  const paths = first < 0 ? [] : items[first].paths(outer, own[first], order).filter((p) => p.ordered)
+  if (paths.length === 0) return undefined
+  const all = new Set([...outer, ...items.flatMap((item) => [...item.rels])])
+  const edges = edgesBetween(
+    items,
+    conditions.filter((c) => subset(c.rels, all)),
+  )
+  const alone = items.map(({ rels }, i) => (i === first ? { ...cheapest(paths), rels } : undefined))
+  return greedy(items, edges, own, alone, outer)
+}
+
 function joinGroup(items: readonly Item[], conditions: readonly Condition[], outer: ReadonlySet<Rel>): Joined {
   if (items.length === 1) return single(items[0], ownConditions(items, conditions, outer)[0], outer)
   const edges = edgesBetween(items, conditions)
-  return (
-    (items.length <= exhaustiveUpTo ? exhaustive(items, edges, conditions, outer) : undefined) ??
-    greedy(items, edges, conditions, outer)
-  )
+  const best = items.length <= exhaustiveUpTo ? exhaustive(items, edges, conditions, outer) : undefined
+  if (best !== undefined) return best
+  const own = ownConditions(items, conditions, outer)
+  const alone = items.map((item, i) => (subset(item.needs, outer) ? single(item, own[i], outer) : undefined))
+  return greedy(items, edges, own, alone, outer)
 }
 
 /** The items in groups that conditions and lateral references hold together. */
@@ -198,15 +220,18 @@ function bits(mask: number): number {
  */
 const weighed = 6000
 
-/** Starts with the smallest relation and adds whichever costs least; joins without a condition come last. */
+/**
+ * Starts with the smallest relation and adds whichever costs least; joins without a condition come last.
+ *
+ * @param alone how each item is read by itself; without that it is looked up
+ */
 function greedy(
   items: readonly Item[],
   edges: readonly Edge[],
-  conditions: readonly Condition[],
+  own: readonly (readonly Condition[])[],
+  alone: readonly (Joined | undefined)[],
   outer: ReadonlySet<Rel>,
 ): Joined {
-  const own = ownConditions(items, conditions, outer)
-  const alone = items.map((item, i) => (subset(item.needs, outer) ? single(item, own[i], outer) : undefined))
   const left = new Set(items.keys())
   let current: Joined | undefined
   let first = -1

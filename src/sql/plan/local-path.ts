@@ -7,10 +7,11 @@ import { isLocalTable, keyColumn, storeName } from '../local/local-table.ts'
 import type { Expr } from '../query.ts'
 import type { SqlArray } from '../types/array.ts'
 import type { Value } from '../types/type.ts'
-import { compileAll, isColumn, type Path, rowCost } from './access-path.ts'
+import { compileAll, type Path, rowCost } from './access-path.ts'
 import { compile, typeOf } from './compile.ts'
 import { relationRows, selectivity } from './estimate.ts'
 import { exprText } from './expr-text.ts'
+import { isColumn } from './key-bounds.ts'
 import { type Condition, type Rel, relsOf, subset } from './rel.ts'
 
 /** Of one key that is looked up in the store. */

@@ -25,7 +25,7 @@ export function memberPaths(
 ): Path[] {
   const parts: Parts = members.map(({ seen }) => [
     seen.descriptor.oid,
-    cheapest(relationPaths(rel, conditions, available, undefined, seen)),
+    cheapest(relationPaths(rel, conditions, available, seen)),
   ])
   const usable = conditions.filter((c) => subset(c.rels, new Set([...available, rel])))
   const pruned = table.partitioning === undefined ? undefined : pruning(rel, table, members, usable)

@@ -12,9 +12,10 @@ import type { IndexAccess, TableAccess } from '../execute/tables.ts'
 import { operatorClasses } from '../functions/catalog-rows.ts'
 import { familiesOf } from '../functions/registry.ts'
 import type { Expr, Func } from '../query.ts'
-import { implied, matchesKey, type Path, rowCost, scanOptions, type WantedOrdering } from './access-path.ts'
+import { type Path, rowCost, scanOptions } from './access-path.ts'
 import { compile, typeOf } from './compile.ts'
 import { exprText } from './expr-text.ts'
+import { implied, matchesKey } from './key-bounds.ts'
 import { type Condition, type Rel, relsOf } from './rel.ts'
 import type { PlanScope } from './scope.ts'
 
@@ -24,6 +25,8 @@ export interface NearestFirst {
   readonly distance: Func
   readonly count: Expr
   readonly offset: Expr | undefined
+  /** About what the two come to. */
+  readonly expected: number
 }
 
 /** Entries that a search sees with the usual settings, and what the cells cost that they are in. */
@@ -36,12 +39,11 @@ export function neighbourPaths(
   conditions: readonly Condition[],
   total: number,
   rows: number,
-  { nearest, limit = rows }: WantedOrdering,
+  wanted: NearestFirst,
 ): Path[] {
   const out: Path[] = []
-  const wanted = nearest!
   // So many rows have to be tested until enough have passed.
-  const tested = Math.min(total, (limit * total) / rows)
+  const tested = Math.min(total, (wanted.expected * total) / rows)
   const cost =
     rel.scope.builder.penalty('indexscan') +
     cellsCost +
@@ -51,7 +53,7 @@ export function neighbourPaths(
     const { info } = index
     const query = queryOf(rel, index, wanted)
     if (query === undefined) continue
-    if (info.predicate !== undefined && !implied(rel.scope, rel, info.predicate, conditions)) continue
+    if (info.predicate !== undefined && !implied(rel, info.predicate, conditions)) continue
     const build = () => makeScan(rel, access, index, conditions, wanted, query)
     out.push({ rows, cost, startup: cost, ordered: true, build })
   }
@@ -63,7 +65,7 @@ function queryOf(rel: Rel, { info }: IndexAccess, { scope, distance }: NearestFi
   const [key] = info.columns
   const family = operatorClasses.find((row) => row.oid === key.opclass)?.family
   if (!familiesOf(distance.operator!).some((f) => f.family === family)) return undefined
-  const column = distance.args.findIndex((arg) => matchesKey(rel, scope, arg, key.column, key.expr))
+  const column = distance.args.findIndex((arg) => matchesKey(rel, scope, arg, key))
   const query = distance.args[1 - column]
   return column < 0 || relsOf(scope, query).has(rel) ? undefined : query
 }

@@ -10,23 +10,32 @@ import { bounded, isBounded, spend } from '../bind/effort.ts'
 import { conjuncts, exprKey, forEachChild } from '../bind/scope.ts'
 import type { Rights } from '../catalog/privileges.ts'
 import { Unique } from '../execute/aggregate.ts'
-import { type Computation, Limit, LimitWithTies, Project, ProjectSet, type SetComputation } from '../execute/basic.ts'
+import {
+  type Computation,
+  Limit,
+  LimitWithTies,
+  Project,
+  ProjectSet,
+  limitOf as rowsOf,
+  type SetComputation,
+} from '../execute/basic.ts'
 import type { Eval, Operator } from '../execute/execution.ts'
 import { rowOrder, Sort, type SortKey } from '../execute/sort.ts'
 import { WithTransitions } from '../execute/transition-tables.ts'
 import { familiesOf } from '../functions/registry.ts'
-import type { Expr, FromNode, Query, SortItem, Target } from '../query.ts'
+import type { Expr, Query, SortItem, Target } from '../query.ts'
 import type { Type } from '../types/type.ts'
-import type { WantedOrder, WantedOrdering } from './access-path.ts'
+import { type Path, sortCost } from './access-path.ts'
 import { planAggregation } from './aggregate-plan.ts'
 import { compile, typeOf } from './compile.ts'
 import { distinctRows } from './distinct.ts'
 import { acts } from './effects.ts'
-import { columnOf, rowsAsked, valueCount } from './estimate.ts'
+import { distinctCount, rowsAsked, valueCount } from './estimate.ts'
 import { exprText } from './expr-text.ts'
 import { extremeQuery } from './extreme.ts'
 import { foldQuery } from './folding.ts'
 import { addFrom, addWhere, emptyProblem, functionRows, iterator } from './from-problem.ts'
+import type { NearestFirst } from './neighbour-path.ts'
 import { filtered, groupedInto, limited, severalEach } from './plan-estimates.ts'
 import { planModify } from './plan-modify.ts'
 import { planRewritten } from './plan-rewritten.ts'
@@ -64,18 +73,43 @@ export function planQuery(builder: PlanBuilder, query: Query, parent: PlanScope 
   return { ...finished, operator: new WithTransitions(finished.operator) }
 }
 
-/** Rows of FROM and WHERE. `extra` conditions come from outside (a semi-join's). */
+/** Rows of FROM and WHERE; in the order of the `keys`, where an index gives that for less than a sort. */
 export function planFrom(
   scope: PlanScope,
-  order?: WantedOrdering,
+  keys: readonly SortItem[] = [],
 ): { operator: Operator; rows: number; ordered: boolean } {
-  const { query } = scope
+  const { query, builder } = scope
   const problem = emptyProblem([])
-  for (const node of query.from) addFrom(problem, scope, node, false, query.from.length === 1 ? order : undefined)
+  for (const node of query.from) addFrom(problem, scope, node, false, nearestFirst(scope, keys))
   // Those before have come with the table that is changed.
   for (const c of conjuncts(query.where).slice(query.modify?.barriers?.at(-1))) addWhere(problem, scope, c)
-  const path = problemPath(problem, [], new Set())
-  return { operator: path.build(), rows: path.rows, ordered: path.ordered }
+  const any = problemPath(problem, [], new Set())
+  const { rows } = any
+  const wanted = limitGuess(query) ?? rows
+  const inOrder = (by: readonly SortItem[], read: number): Path | undefined => {
+    const path = problemPath(problem, [], new Set(), { scope, keys: by })
+    // What is behind the limit is not read. But conditions may let fewer rows pass than expected: the whole must not be ruinous.
+    const cost = path.startup + (path.cost - path.startup) * Math.min(1, Math.max(0.01, read / rows))
+    return path.ordered && cost <= builder.penalty('sort') + any.cost + sortCost(rows) ? path : undefined
+  }
+  // All rows of a join come sooner by hashing.
+  if (keys.length > 0 && (query.limit !== undefined || (problem.items.length <= 1 && query.from[0]?.kind !== 'join'))) {
+    const whole = inOrder(keys, wanted)
+    if (whole !== undefined) return { operator: whole.build(), rows, ordered: true }
+    const stops = keys.length > 1 && query.marks.length === 0 && hasSteadyLimit(scope)
+    const partly = stops ? inOrder([keys[0]], wanted + rows / distinctCount(scope, keys[0].expr)) : undefined
+    if (partly !== undefined) return { operator: candidates(scope, partly.build(), keys[0]), rows, ordered: false }
+  }
+  return { operator: any.build(), rows, ordered: false }
+}
+
+/** Of rows in the order of the first key: those that may be within the limit, once they are sorted by the others as well. */
+function candidates(scope: PlanScope, input: Operator, key: SortItem): Operator {
+  const { count, offset } = limitOf(scope)!
+  const both: Eval = (x) => (rowsOf(offset, x, 'OFFSET') ?? 0) + (rowsOf(count, x, 'LIMIT') ?? Number.POSITIVE_INFINITY)
+  const limit = withTies(scope, input, [key], both, undefined)
+  limit.estimate = limited(limitGuess(scope.query), undefined)
+  return limit
 }
 
 function planSelect(scope: PlanScope): Planned {
@@ -84,21 +118,17 @@ function planSelect(scope: PlanScope): Planned {
     return planSelect(new PlanScope(scope.builder, extreme, scope.parent, undefined, scope.reader))
   const { query } = scope
   const grouped = query.groupBy.length > 0 || query.groupingSets !== undefined || query.hasAggregates
-  const wanted =
-    grouped || query.windows.length > 0 || query.distinct !== undefined ? undefined : wantedOrder(scope, query)
-  const from = planFrom(scope, wanted)
-  let { operator } = from
-  let sorted = wanted !== undefined && from.ordered && query.orderBy.length > 0
+  const reorders = grouped || query.windows.length > 0 || query.distinct !== undefined || query.hasSrf
+  const from = planFrom(scope, reorders ? [] : query.orderBy)
+  let { operator, ordered: sorted } = from
   if (grouped) {
     if (query.hasSrf) operator = planSets(scope, operator, query.groupBy)
     operator = planAggregation(scope, operator, from.rows)
     if (query.having !== undefined) operator = filtered(operator, [havingCondition(scope)])
-    sorted = false
   }
   if (query.windows.length > 0) {
     const keys = query.windows.flatMap((w) => [...w.partitionBy, ...w.orderBy.map((o) => o.expr)])
     operator = planWindows(scope, query.hasSrf ? planSets(scope, operator, keys) : operator)
-    sorted = false
   }
   const marked = query.marks.length > 0
   const keys = query.orderBy
@@ -130,36 +160,27 @@ function havingCondition(scope: PlanScope): Condition {
   return { scope, expr: scope.query.having!, rels: new Set(), hasSublink: true, volatile: false }
 }
 
-/** The order an index could deliver: ORDER BY of plain columns of the only relation, or of a distance, the nearest first. */
-function wantedOrder(scope: PlanScope, query: Query): WantedOrdering | undefined {
-  if (query.orderBy.length === 0 || query.from.length !== 1 || query.hasSrf) return undefined
-  const out: WantedOrder[] = []
-  const single = onlyEntry(query.from[0])
-  if (single === undefined) return undefined
-  const limit = limitGuess(query)
-  const [{ expr: distance, descending, nullsFirst }] = query.orderBy
-  const measured = distance.kind === 'func' && familiesOf(distance.operator ?? 0).some((f) => f.purpose === 'o')
-  if (measured && query.orderBy.length === 1 && !descending && !nullsFirst) {
-    // Whatever tests rows afterwards may need more of them than the index was asked for.
-    if (query.limit === undefined || query.withTies || query.marks.length > 0) return undefined
-    const nearest = { scope, distance, count: query.limit, offset: query.offset }
-    return { keys: undefined, nearest, limit }
-  }
-  for (const o of query.orderBy) {
-    const e = o.expr
-    if (e.kind !== 'var' || e.up !== 0 || e.entry !== single || columnOf(scope, e) === undefined) return undefined
-    out.push({ column: e.column, descending: o.descending, nullsFirst: o.nullsFirst })
-  }
-  return { keys: out, nearest: undefined, limit }
+/** ORDER BY a distance, the nearest first, of the only relation. */
+function nearestFirst(scope: PlanScope, keys: readonly SortItem[]): NearestFirst | undefined {
+  const { query } = scope
+  // Whatever tests rows afterwards may need more of them than the index was asked for.
+  if (
+    keys.length !== 1 ||
+    query.from.length !== 1 ||
+    query.limit === undefined ||
+    query.withTies ||
+    query.marks.length > 0
+  )
+    return undefined
+  const [{ expr: distance, descending, nullsFirst }] = keys
+  if (descending || nullsFirst || distance.kind !== 'func') return undefined
+  if (!familiesOf(distance.operator ?? 0).some((f) => f.purpose === 'o')) return undefined
+  return { scope, distance, count: query.limit, offset: query.offset, expected: limitGuess(query)! }
 }
 
 /** How many rows LIMIT lets through: a parameter is taken for a page. */
 function limitGuess(query: Query): number | undefined {
   return query.limit === undefined ? undefined : (rowsAsked(query.limit) ?? 100) + (rowsAsked(query.offset) ?? 0)
-}
-
-function onlyEntry(node: FromNode): number | undefined {
-  return node.kind === 'entry' ? node.entry : undefined
 }
 
 // ---- targets
@@ -274,13 +295,17 @@ export function registerTypes(scope: PlanScope): (register: number) => Type | un
   return (register) => scope.builder.typeOfRegister(register)
 }
 
+/** Whether what is below the limit may compute it as well, and comes to the same. */
+function hasSteadyLimit(scope: PlanScope): boolean {
+  const { limit, offset, withTies } = scope.query
+  return limit !== undefined && !withTies && ![limit, offset].some((e) => e !== undefined && acts(scope, e))
+}
+
 function limitOf(scope: PlanScope): { count: Eval | undefined; offset: Eval | undefined } | undefined {
   const { query } = scope
-  if (query.limit === undefined || query.withTies) return undefined
-  // The limit above the sort computes them again, and must come to the same.
-  if ([query.limit, query.offset].some((e) => e !== undefined && acts(scope, e))) return undefined
+  if (!hasSteadyLimit(scope)) return undefined
   return {
-    count: compile(scope, query.limit).eval,
+    count: compile(scope, query.limit!).eval,
     offset: query.offset === undefined ? undefined : compile(scope, query.offset).eval,
   }
 }
@@ -290,27 +315,29 @@ export function planLimit(scope: PlanScope, input: Operator, order: readonly Sor
   const count = query.limit === undefined ? undefined : compile(scope, query.limit).eval
   const offset = query.offset === undefined ? undefined : compile(scope, query.offset).eval
   const most = query.limit === undefined ? Number.POSITIVE_INFINITY : rowsAsked(query.limit)
-  const expected = limited(most, rowsAsked(query.offset))
-  if (!query.withTies || count === undefined) {
-    const limit = new Limit(input, count, offset)
-    limit.estimate = expected
-    return limit
-  }
+  const limit = query.withTies && count ? withTies(scope, input, order, count, offset) : new Limit(input, count, offset)
+  limit.estimate = limited(most, rowsAsked(query.offset))
+  return limit
+}
+
+function withTies(
+  scope: PlanScope,
+  input: Operator,
+  order: readonly SortItem[],
+  count: Eval,
+  offset: Eval | undefined,
+): Operator {
   const computations: Computation[] = []
   const keys = sortKeys(scope, order, computations)
-  const compare = rowOrder(
-    keys,
-    keys.map((_, i) => i),
-  )
-  const limit = new LimitWithTies(
-    input,
+  const compare = rowOrder(keys, [...keys.keys()])
+  const below = computations.length === 0 ? input : new Project(input, computations)
+  return new LimitWithTies(
+    below,
     count,
     offset,
     keys.map((k) => k.register),
     (a, b) => compare(a, b) === 0,
   )
-  limit.estimate = expected
-  return limit
 }
 
 // ---- DISTINCT

@@ -8,23 +8,57 @@
 import { NoRows, OneRow, OneTimeFilter } from '../execute/basic.ts'
 import type { Operator } from '../execute/execution.ts'
 import { familiesOf } from '../functions/registry.ts'
-import { built, compileAll, type Path } from './access-path.ts'
+import { built, compileAll, type Order, type Path } from './access-path.ts'
 import { compile } from './compile.ts'
 import type { Problem } from './from-problem.ts'
-import { joinAll } from './join-order.ts'
+import { joinAll, joinInOrder } from './join-order.ts'
 import { filtered } from './plan-estimates.ts'
 import { type Condition, containsSublink, type Rel, relsOf } from './rel.ts'
 import { joinedBy } from './semi-join.ts'
 
-/** @param asked conditions from outside, which may read the `available` relations */
-export function problemPath(problem: Problem, asked: readonly Condition[], available: ReadonlySet<Rel>): Path {
+/**
+ * @param asked conditions from outside, which may read the `available` relations
+ * @param order the path has it if any can, whatever that costs
+ */
+export function problemPath(
+  problem: Problem,
+  asked: readonly Condition[],
+  available: ReadonlySet<Rel>,
+  order?: Order,
+): Path {
+  let best = joinedPath(problem, asked, available, order)
+  for (const join of order === undefined ? (problem.semi ?? []) : []) {
+    if (join.lookup === undefined) continue
+    const others = {
+      ...problem,
+      conditions: [...problem.conditions, join.lookup],
+      semi: problem.semi!.filter((s) => s !== join),
+    }
+    const path = joinedPath(others, asked, available, undefined)
+    const first = join.wholeCost()
+    if (path.cost + first < best.cost) best = { ...path, startup: path.startup + first, cost: path.cost + first }
+  }
+  return best
+}
+
+function joinedPath(
+  problem: Problem,
+  asked: readonly Condition[],
+  available: ReadonlySet<Rel>,
+  order: Order | undefined,
+): Path {
   const isConstant = (c: Condition) => c.rels.size === 0 && !c.volatile
   const once = problem.conditions.filter(isConstant)
   // Sub-plans are costly and volatile conditions run once a row: both after the joins.
   const late = problem.conditions.filter((c) => !isConstant(c) && (c.volatile || (c.hasSublink && !isLookup(c))))
   const early = problem.conditions.filter((c) => !isConstant(c) && !late.includes(c))
   problem.testsLater ||= late.length + (problem.semi?.length ?? 0) > 0
-  const joined = problem.items.length === 0 ? undefined : joinAll(problem.items, [...early, ...asked], available)
+  const { items } = problem
+  const conditions = [...early, ...asked]
+  const joined =
+    items.length === 0
+      ? undefined
+      : ((order && joinInOrder(items, conditions, available, order)) ?? joinAll(items, conditions, available))
   let { rows, cost, startup, ordered } = joined ?? { rows: 1, cost: 0, startup: 0, ordered: true }
   const ways = (problem.semi ?? []).map((s) => {
     const way = s.plan(rows, ordered)
@@ -43,12 +77,13 @@ export function problemPath(problem: Problem, asked: readonly Condition[], avail
   return { rows, cost, startup, ordered, build }
 }
 
-/** A column compared with a sub-query's one value: it is computed once, and an index may serve. */
+/** A column compared with a sub-query's one value, or list: it is computed once, and an index may serve. */
 function isLookup({ scope, expr, rels }: Condition): boolean {
-  if (rels.size !== 1 || expr.kind !== 'func' || expr.operator === undefined || expr.args.length !== 2) return false
-  if (!familiesOf(expr.operator).some((f) => f.method === 403)) return false
+  if (rels.size !== 1 || (expr.kind !== 'func' && expr.kind !== 'anyall')) return false
+  if (!familiesOf(expr.operator ?? 0).some((f) => f.method === 403)) return false
+  const sides = expr.kind === 'func' ? expr.args : [expr.left, expr.right]
   return [0, 1].some((i) => {
-    const [value, column] = [expr.args[i], expr.args[1 - i]]
+    const [value, column] = [sides[i], sides[1 - i]]
     return !containsSublink(column) && relsOf(scope, value).size === 0
   })
 }

@@ -13,7 +13,7 @@
 import { DbError } from '../../base/index.ts'
 import { spend } from '../bind/effort.ts'
 import { forEachChild, forEachQueryExpr, rowCtid, rowKey } from '../bind/scope.ts'
-import { openView, type ViewEvent } from '../bind/view-target.ts'
+import { isInvoker, openView, type ViewEvent } from '../bind/view-target.ts'
 import type { Catalog } from '../catalog/catalog.ts'
 import type { FunctionDescriptor, RelationDescriptor } from '../catalog/descriptors.ts'
 import { Rights } from '../catalog/privileges.ts'
@@ -161,7 +161,7 @@ class Check {
   /** Goes on with what a view reads, as its owner. */
   #open({ relation: view, rights }: Need, locked: boolean, through?: Through): void {
     const owner = rights.catalog.role(view.owner)
-    const invokes = owner === undefined || view.options?.some((o) => /^security_invoker=(true|on|yes|1)$/i.test(o))
+    const invokes = owner === undefined || isInvoker(view)
     const reader = invokes ? this.#rights : new Rights(rights.catalog, owner)
     this.#views.push(() => this.#query(view.view!, [], reader, locked, through))
   }

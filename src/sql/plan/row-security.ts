@@ -11,7 +11,7 @@
  */
 import { DbError } from '../../base/index.ts'
 import { forEachChild, forEachQueryExpr, forEachSubquery } from '../bind/scope.ts'
-import { openView, substitute, type ViewEvent } from '../bind/view-target.ts'
+import { isInvoker, openView, substitute, type ViewEvent } from '../bind/view-target.ts'
 import type { Policy, RelationDescriptor } from '../catalog/descriptors.ts'
 import { isSecured, Rights } from '../catalog/privileges.ts'
 import type { RowRule } from '../execute/modify.ts'
@@ -27,7 +27,7 @@ type Command = 'r' | 'a' | 'w' | 'd'
 export function viewReader(scope: PlanScope, view: RelationDescriptor | undefined): Rights {
   const own = scope.builder.context.names.rights
   const owner = view === undefined ? undefined : own.catalog.role(view.owner)
-  const invokes = owner === undefined || view!.options?.some((o) => /^security_invoker=(true|on|yes|1)$/i.test(o))
+  const invokes = owner === undefined || isInvoker(view!)
   return invokes ? own : new Rights(own.catalog, owner)
 }
 

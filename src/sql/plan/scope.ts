@@ -47,6 +47,8 @@ export class PlanBuilder {
   readonly subplans: { readonly name: string; readonly plan: Operator }[] = []
   /** How long the plan may be used again. */
   reuse: Reuse = 'always'
+  /** Made with its parameters' values it may be much better (parameter-values.ts). */
+  wantsValues = false
   /** A row that has changed while its lock was waited for makes the plan start over. */
   reruns = false
   /** Something that the plan writes to has triggers that ask for transition tables. */

@@ -18,6 +18,10 @@ import { PlanScope, refersOut } from './scope.ts'
 export interface SemiJoin {
   /** How to join so many rows. @param ordered they have an order that is worth keeping */
   plan(leftRows: number, ordered: boolean): SemiWay
+  /** Of reading all the sub-query's rows, without the left ones. */
+  wholeCost(): number
+  /** What may be tested in its place (list-lookup.ts). */
+  readonly lookup?: Condition
 }
 
 interface SemiWay {
@@ -52,7 +56,7 @@ export function extractSemiJoins(scope: PlanScope, expr: Expr): SemiJoin | undef
   return undefined
 }
 
-function simple(query: Query): boolean {
+export function isJoinable(query: Query): boolean {
   return (
     query.command === 'select' &&
     query.setOperation === undefined &&
@@ -73,7 +77,7 @@ function simple(query: Query): boolean {
 
 function make(scope: PlanScope, link: SubLink, type: 'semi' | 'anti'): SemiJoin | undefined {
   const query = link.link === 'exists' ? unlimited(link.query) : link.query
-  if (!simple(query) || query.from.some(hasOuterJoin)) return undefined
+  if (!isJoinable(query) || query.from.some(hasOuterJoin)) return undefined
   if (link.left?.some(containsSublink) || query.targets.some((t) => containsSublink(t.expr))) return undefined
   // A join may compute either side again for each row of the other.
   if (link.link === 'any' && acts(scope, link)) return undefined
@@ -82,12 +86,8 @@ function make(scope: PlanScope, link: SubLink, type: 'semi' | 'anti'): SemiJoin 
   if (conjuncts(query.where).some(readsLeft)) return undefined
   // Asked for several numbers of rows, and sub-queries within it for more: it is prepared once.
   let prepared: SemiJoin | undefined
-  return {
-    plan: (leftRows, ordered) => {
-      prepared ??= prepare(scope, link, query, type)
-      return prepared.plan(leftRows, ordered)
-    },
-  }
+  const join = () => (prepared ??= prepare(scope, link, query, type))
+  return { plan: (leftRows, ordered) => join().plan(leftRows, ordered), wholeCost: () => join().wholeCost() }
 }
 
 /** One row or more are enough for EXISTS. */
@@ -151,7 +151,7 @@ function prepare(scope: PlanScope, link: SubLink, query: Query, type: 'semi' | '
     const build = (left: Operator) => nestedLoop(type, left, () => built(parameterized), [], builder)
     return { rows, ordered, startup: parameterized.startup, cost: loopCost, build }
   }
-  return { plan }
+  return { plan, wholeCost: () => alone?.cost ?? Number.POSITIVE_INFINITY }
 }
 
 /** The share of the left rows that stay: those whose keys are among the right ones, if all of the smaller side's are. */

@@ -96,7 +96,8 @@ function makeSublink(scope: PlanScope, expr: SubLink, sub: Build): SublinkCode {
   const compute = computation(scope, expr, sub, outputs, plan, correlated)
   if (expr.left !== undefined || (correlated && builder.unsteady > unsteady)) return { eval: compute, uses }
   const made = { eval: remembered(builder, compute, correlated ? [...uses] : []), uses }
-  if (builder.unsteady === unsteady) scope.sublinks.set(expr, made)
+  // Each partition, or index, that a condition is compiled for would lock other rows.
+  if (builder.unsteady === unsteady || expr.query.marks.length > 0) scope.sublinks.set(expr, made)
   return made
 }
 

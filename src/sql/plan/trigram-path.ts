@@ -20,11 +20,12 @@ import {
   wantedBySimilar,
 } from '../functions/trigram-patterns.ts'
 import type { TypeContext } from '../types/type.ts'
-import { matchesKey, type Path, rowCost, scanOptions, wholeScan } from './access-path.ts'
+import { type Path, rowCost, scanOptions, wholeScan } from './access-path.ts'
 import { compile, constantValue } from './compile.ts'
 import { selectivity } from './estimate.ts'
 import { exprText } from './expr-text.ts'
 import { tokenRange } from './inverted-path.ts'
+import { matchesKey } from './key-bounds.ts'
 import { type Condition, type Rel, relsOf } from './rel.ts'
 
 interface Search {
@@ -63,7 +64,7 @@ export function trigramPath(
   const search = expr.kind === 'func' && expr.operator !== undefined ? searches[expr.operator] : undefined
   if (search === undefined || expr.kind !== 'func') return undefined
   const indexed = index.info.columns[column]
-  const side = search.columns.find((i) => matchesKey(rel, c.scope, expr.args[i], indexed.column, indexed.expr))
+  const side = search.columns.find((i) => matchesKey(rel, c.scope, expr.args[i], indexed))
   if (side === undefined) return undefined
   const value = expr.args[1 - side]
   if (relsOf(c.scope, value).has(rel)) return undefined

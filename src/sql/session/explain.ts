@@ -89,7 +89,11 @@ export function* explainCommand(session: Session, node: any, text: string): Comm
   const make = () => {
     started = session.clock.monotonicMicros()
     const context = session.bindContext(statement?.text ?? text, parameters)
-    return makePlan(context, bindQueryNode(context, query), session.tables, session.tableRows, true)
+    const bound = bindQueryNode(context, query)
+    const general = makePlan(context, bound, session.tables, session.tableRows, true)
+    if (statement === undefined || !general.builder.wantsValues) return general
+    parameters.values = values
+    return makePlan(context, bound, session.tables, session.tableRows, true)
   }
   const plan = options.analyze ? yield* lockedPlan(session, make) : make()
   const planned = session.clock.monotonicMicros()

@@ -76,7 +76,7 @@ export class QueryPortal implements Portal {
 
   #claim(): Plan {
     if (this.#plan === undefined) {
-      this.#plan = this.#session.statementCache.planOf(this.#statement, false)
+      this.#plan = this.#session.statementCache.planOf(this.#statement)
       this.#plan.busy = true
     }
     return this.#plan
@@ -94,7 +94,11 @@ export class QueryPortal implements Portal {
       this.#plan.busy = false
       this.#plan = undefined
     }
-    const { fields } = this.#claim()
+    if (this.#claim().builder.wantsValues) {
+      this.#plan!.busy = false
+      this.#plan = statementCache.planOf(statement, this.#values)
+    }
+    const { fields } = this.#plan!
     this.#moved =
       this.#fields !== undefined && fields?.some((f, i) => f.slot !== this.#fields![i].slot)
         ? fields.map((f) => f.slot)

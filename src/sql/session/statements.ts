@@ -389,14 +389,15 @@ export class StatementCache {
     return new QueryPortal(this.#session, statement, values, last, text)
   }
 
-  /** The statement's plan, made when there is none or it is in use. */
-  planOf(statement: PreparedStatement, instrument: boolean): Plan {
+  /** The statement's plan, made when there is none or it is in use; with `values`, one for these alone. */
+  planOf(statement: PreparedStatement, values?: readonly Value[]): Plan {
     const session = this.#session
     let known = statement.plan
     if (known?.builder.reuse === 'same-catalog' && known.catalog !== session.catalog) known = undefined
     if (known?.role !== session.role) known = undefined
-    if (known !== undefined && !known.busy && !instrument) return known
+    if (known !== undefined && !known.busy && values === undefined) return known
     const parameters = new ParameterTypes(statement.parameterTypes.map((t) => t.oid))
+    parameters.values = values
     // A literal may say 'now'.
     session.transaction()
     const plan = makePlan(
@@ -404,9 +405,8 @@ export class StatementCache {
       statement.query!,
       session.tables,
       session.tableRows,
-      instrument,
     )
-    if (known === undefined && !instrument && plan.builder.reuse !== 'never') statement.plan = plan
+    if (known === undefined && values === undefined && plan.builder.reuse !== 'never') statement.plan = plan
     return plan
   }
 }

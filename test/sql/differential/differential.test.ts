@@ -8,7 +8,7 @@ import { after, before, test } from 'node:test'
 import { Comparison, coverage } from './runner.ts'
 
 const seed = Number(process.env.SEED ?? 1)
-const shares: Record<string, number> = { expression: 1500, query: 600, write: 150 }
+const shares: Record<string, number> = { expression: 1500, query: 600, write: 150, indexed: 150 }
 
 let comparison: Comparison
 before(async () => {

@@ -1,7 +1,7 @@
 /**
  * Runs generated statements on both sides and reports where they differ.
  *
- *   node test/sql/differential/runner.ts [--seed N] [--count N] [--kind expression|query|write] [--case I] [--all]
+ *   node test/sql/differential/runner.ts [--seed N] [--count N] [--kind expression|query|write|indexed] [--case I] [--all]
  *
  * A case is drawn from (seed, kind, number) alone: `--seed N --kind K --case I` replays it. `--all` goes on after
  * twenty differences, `--trace` writes every statement to stderr before it runs.
@@ -12,6 +12,7 @@ import { difference } from './compare.ts'
 import { type Answer, lattice, postgres, type Side } from './databases.ts'
 import { counts } from './explained.ts'
 import { Expressions, typeNames, type Vocabulary, vocabulary } from './expressions.ts'
+import { indexedQuery, indexedSetup } from './indexed.ts'
 import { Queries } from './queries.ts'
 import { Draw } from './random.ts'
 import { schema, tables } from './tables.ts'
@@ -48,6 +49,7 @@ export const kinds: Record<string, Make> = {
   },
   query: (draw) => new Queries(draw).query(),
   write: (draw) => new Writes(draw).script(),
+  indexed: indexedQuery,
 }
 
 export interface RunOptions {
@@ -92,7 +94,7 @@ export class Comparison {
       { name: 'in batches', side: await lattice(['set lattice.batch_rows = 0']) },
       { name: 'sorting', side: await lattice(['set enable_hashjoin = off', 'set enable_hashagg = off']) },
     ]
-    for (const sql of schema(new Draw(seed))) {
+    for (const sql of [...schema(new Draw(seed)), ...indexedSetup]) {
       for (const side of [ours, ...others.map((o) => o.side), theirs]) {
         const { error } = await side.ask(sql)
         if (error !== undefined) throw new Error(`${error.message} in ${sql}`)
@@ -144,7 +146,7 @@ export class Comparison {
 
   async #reopen(seed: number): Promise<void> {
     this.#theirs = await postgres()
-    for (const sql of schema(new Draw(seed))) await this.#theirs.ask(sql)
+    for (const sql of [...schema(new Draw(seed)), ...indexedSetup]) await this.#theirs.ask(sql)
   }
 
   async close(): Promise<void> {

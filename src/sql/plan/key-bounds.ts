@@ -1,0 +1,227 @@
+/**
+ * What conditions say of one column of a key, in terms that an index or a partition can be searched by:
+ *
+ *   id > 5        id = ANY (…)        done IS NULL        NOT done        (day, id) < (…)        name LIKE 'ab%'
+ *
+ * Not here: which index serves (access-path.ts), values of another type than the key's (key-values.ts).
+ */
+
+import { functionRow } from '../bind/calls.ts'
+import { baseType } from '../bind/coerce.ts'
+import { spend } from '../bind/effort.ts'
+import { conjuncts, exprKey, mapVars } from '../bind/scope.ts'
+import type { Eval } from '../execute/execution.ts'
+import { familiesOf, operatorByOid } from '../functions/registry.ts'
+import type { Expr } from '../query.ts'
+import { arrayOf } from '../types/array.ts'
+import { boolOid, firstUserOid, textOid, varcharOid } from '../types/oids.ts'
+import type { Value } from '../types/type.ts'
+import { type Compiled, compile, typeOf } from './compile.ts'
+import { exprText } from './expr-text.ts'
+import { constantOf } from './folding.ts'
+import { type Convert, integerKey, isInteger, nearestKey } from './key-values.ts'
+import { likeOperator, likeRange } from './like-prefix.ts'
+import { type Condition, getRel, type Rel, relsOf } from './rel.ts'
+import type { PlanScope } from './scope.ts'
+
+/** A column of the table by its number, or with 0 an expression over its columns. */
+export interface KeyColumn {
+  readonly column: number
+  readonly expr?: Expr | undefined
+}
+
+/** Strategies of btree. */
+export const [less, atMost, equal, atLeast, greater] = [1, 2, 3, 4, 5]
+
+export interface Bound {
+  readonly strategy: number
+  /** Read in the condition's scope. */
+  readonly value: Expr
+  readonly condition: Condition
+  /** The condition says no more than the bound: it need not be tested again. */
+  readonly exact: boolean
+  /** The value is an array, one of whose items is meant. */
+  readonly list?: boolean
+  readonly convert?: Convert
+  /** The key, where EXPLAIN shows the bound and not the condition. */
+  readonly shown?: Expr
+}
+
+export function boundsOf(rel: Rel, condition: Condition, key: KeyColumn): Bound[] {
+  spend(1)
+  const { expr: e, scope } = condition
+  if (condition.volatile) return []
+  const isKey = (side: Expr) => matchesKey(rel, scope, side, key)
+  const by = (operator: number, value: Expr, list = false) =>
+    relsOf(scope, value).has(rel) ? [] : compared(condition, keyType(rel, key), operator, value, list)
+  const either = (operator: number, left: Expr, right: Expr) =>
+    isKey(left) ? by(operator, right) : isKey(right) ? by(operatorByOid(operator)?.commutator ?? 0, left) : []
+  const is = (side: Expr, truth: boolean): Bound[] => {
+    const value: Expr = { kind: 'const', text: truth ? 't' : 'f', type: boolOid, typmod: -1 }
+    return isKey(side) ? [{ strategy: equal, value, condition, exact: true }] : []
+  }
+  switch (e.kind) {
+    case 'func':
+      if (e.operator === undefined || e.args.length !== 2) return []
+      if (e.operator !== likeOperator) return either(e.operator, e.args[0], e.args[1])
+      return isKey(e.args[0]) && textLike.has(keyType(rel, key)) ? likeBounds(condition, e.args[0], e.args[1]) : []
+    case 'anyall':
+      return e.any && isKey(e.left) ? by(e.operator, e.right, true) : []
+    case 'rowcompare':
+      // Where the first are equal the others decide.
+      return either(e.operators[0], e.left[0], e.right[0]).map((b) => ({
+        ...b,
+        strategy: b.strategy < equal ? atMost : atLeast,
+        exact: false,
+        shown: b.value === e.right[0] ? e.left[0] : e.right[0],
+      }))
+    case 'var':
+      return is(e, true)
+    case 'not':
+      return is(e.arg, false)
+    case 'booltest':
+      return e.negated || e.test === 'unknown' ? [] : is(e.arg, e.test === 'true')
+    default:
+      return []
+  }
+}
+
+/** @param type the key's, which stands to the left of the operator */
+function compared(condition: Condition, type: number, operator: number, value: Expr, list: boolean): Bound[] {
+  const family = familiesOf(operator).find((f) => f.method === 403)
+  if (family === undefined || !sameKeys(type, family.left) || (list && family.strategy !== equal)) return []
+  const { strategy, left, right } = family
+  const bound: Bound = { strategy, value, condition, exact: true, list }
+  const bytes = (oid: number) => typeOf(condition.scope, oid).length
+  if (sameKeys(left, right) || (isInteger(left) && bytes(left) > bytes(right))) return [bound]
+  if (isInteger(left) && strategy === equal) return [{ ...bound, convert: integerKey(left) }]
+  if (list) return []
+  const ends = strategy === equal ? [atLeast, atMost] : [strategy < equal ? atMost : atLeast]
+  return ends.flatMap((end) => {
+    const convert = nearestKey(left, right, end === atMost)
+    return convert === undefined ? [] : [{ ...bound, strategy: end, exact: false, convert }]
+  })
+}
+
+/** LIKE 'abc%' of a text or varchar: the texts that begin so. */
+function likeBounds(condition: Condition, shown: Expr, pattern: Expr): Bound[] {
+  const range = likeRange(constantOf(condition.scope, pattern) ?? '')
+  if (range === undefined) return []
+  const bound = (strategy: number, text: string): Bound => {
+    const value: Expr = { kind: 'const', text, type: textOid, typmod: -1 }
+    return { strategy, value, condition, exact: false, shown }
+  }
+  return [bound(atLeast, range.from), ...(range.to === undefined ? [] : [bound(less, range.to)])]
+}
+
+/** The bound's value in the key's type. */
+export function compileBound({ condition, value, convert, list }: Bound): Compiled {
+  const compiled = compile(condition.scope, value)
+  if (convert === undefined) return compiled
+  const converted: Eval = (x) => {
+    const v = compiled.eval(x)
+    const one = (item: Value) => (item === null ? null : convert(item, x.types))
+    return list && v !== null ? arrayOf(v.elementOid, v.items.map(one)) : one(v)
+  }
+  return { ...compiled, eval: converted }
+}
+
+export function boundText({ condition: { scope, expr }, shown, strategy, value }: Bound): string {
+  if (shown === undefined) return exprText(scope, expr)
+  return `(${exprText(scope, shown)} ${['<', '<=', '=', '>=', '>'][strategy - 1]} ${exprText(scope, value)})`
+}
+
+export function isNullTest(rel: Rel, { expr, scope }: Condition, key: KeyColumn, negated: boolean): boolean {
+  return expr.kind === 'isnull' && expr.negated === negated && !expr.row && matchesKey(rel, scope, expr.arg, key)
+}
+
+function keyType({ scope, entry }: Rel, { column, expr }: KeyColumn): number {
+  return baseType(scope.builder.context, column > 0 ? scope.entry(entry).columns[column - 1].type : expr!.type)
+}
+
+const textLike = new Set([textOid, varcharOid])
+/** anyarray, anyenum, anyrange, anymultirange. */
+const generic = new Set([2277, 3500, 3831, 4537])
+
+/** Whether the two types' keys are encoded alike: the same type, or text and varchar, or generic families. */
+function sameKeys(a: number, b: number): boolean {
+  return a === b || (textLike.has(a) && textLike.has(b)) || generic.has(b) || (a >= firstUserOid && b >= firstUserOid)
+}
+
+/** Without the casts that change nothing of it. */
+export function bare(expr: Expr): Expr {
+  let e = expr
+  while (e.kind === 'relabel' && e.coerce === undefined && (e.form === 'implicit' || e.type === textOid)) e = e.arg
+  return e
+}
+
+/** Whether an expression, read in a scope, is this relation's column. */
+export function isColumn(rel: Rel, scope: PlanScope, expr: Expr, column: number): boolean {
+  const e = bare(expr)
+  if (e.kind !== 'var' || column <= 0) return false
+  const owner = scope.outer(e.up)
+  const source = owner.sources[e.entry]
+  if (source?.kind === 'inlined') return e.column > 0 && isColumn(rel, source.scope, source.exprs[e.column - 1], column)
+  return e.column === column && getRel(owner, e.entry) === rel
+}
+
+export function matchesKey(rel: Rel, scope: PlanScope, expr: Expr, key: KeyColumn): boolean {
+  if (key.column > 0) return isColumn(rel, scope, expr, key.column)
+  return expr.type === key.expr?.type && exprKey(asStored(rel, scope, expr)) === exprKey(key.expr)
+}
+
+/** A cast that changes nothing of a value may change its order: citext as text. */
+export function sortsAs(rel: Rel, scope: PlanScope, expr: Expr, key: KeyColumn): boolean {
+  return matchesKey(rel, scope, expr, key) && sameKeys(keyType(rel, key), baseType(scope.builder.context, expr.type))
+}
+
+/** The expression as the table's own are kept: over entry 0, through any opened sub-queries. Other columns are of no entry. */
+export function asStored(rel: Rel, scope: PlanScope, expr: Expr): Expr {
+  return mapVars(expr, (v) => {
+    spend(5)
+    const owner = scope.outer(v.up)
+    const source = owner.sources[v.entry]
+    if (source?.kind === 'inlined' && v.column > 0) return asStored(rel, source.scope, source.exprs[v.column - 1])
+    return { ...v, up: 0, entry: getRel(owner, v.entry) === rel ? 0 : -1 }
+  })
+}
+
+/** A partial index serves when each part of its predicate is one of the conditions, or follows from one. */
+export function implied(rel: Rel, predicate: Expr, conditions: readonly Condition[]): boolean {
+  const known = conditions.map((c) => exprKey(asStored(rel, c.scope, c.expr)))
+  const follows = (p: Expr): boolean =>
+    known.includes(exprKey(p)) ||
+    (p.kind === 'or' && p.args.some(follows)) ||
+    conditions.some((c) => followsFromBound(rel, p, c))
+  return conjuncts(predicate).every(follows)
+}
+
+/** `state = 'new'` says `state IS NOT NULL`, `state <> 'done'` and `state IN ('new', 'due')`. */
+function followsFromBound(rel: Rel, p: Expr, c: Condition): boolean {
+  const [first] = p.kind === 'func' ? p.args : p.kind === 'anyall' ? [p.left] : 'arg' in p ? [p.arg] : [p]
+  const column = first && bare(first)
+  if (column?.kind !== 'var' || column.column <= 0) return false
+  if (p.kind === 'isnull')
+    return p.negated && !p.row && strictOperands(c.scope, c.expr).some((e) => isColumn(rel, c.scope, e, column.column))
+  // Only where equal values are the same: 1.0 and 1.00 can be told apart.
+  const type = keyType(rel, column)
+  if (!(textLike.has(type) || isInteger(type) || /[BE]/.test(typeOf(c.scope, type).category))) return false
+  return boundsOf(rel, c, column).some(({ strategy, value, list, convert }) => {
+    if (strategy !== equal || convert !== undefined) return false
+    const items = !list ? [value] : value.kind === 'array' && !value.nested ? value.items : undefined
+    return items?.every(
+      (item) =>
+        constantOf(
+          c.scope,
+          mapVars(p, (v) => (v.column === column.column ? item : v)),
+        ) === true,
+    )
+  })
+}
+
+/** What a condition cannot be true without: none of these is NULL. */
+export function strictOperands(scope: PlanScope, e: Expr): readonly Expr[] {
+  if (e.kind === 'func') return functionRow(scope.builder.context, e.func)?.strict ? e.args : []
+  if (e.kind === 'anyall') return e.any ? [e.left] : []
+  return e.kind === 'isnull' && e.negated ? [e.arg] : e.kind === 'var' ? [e] : []
+}

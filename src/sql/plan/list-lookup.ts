@@ -1,0 +1,71 @@
+/**
+ * A sub-query with few rows as a list that an index is searched by, where a semi-join would read the whole table:
+ *
+ *   id IN (SELECT owner FROM …)                    id = ANY (ARRAY(SELECT owner FROM …))
+ *   EXISTS (SELECT FROM … WHERE owner = id)        the same
+ *
+ * Not here: which of the two is taken (problem-path.ts).
+ */
+import { conjuncts, raise, usesLevel } from '../bind/scope.ts'
+import { conjunction } from '../bind/view-target.ts'
+import { operatorByOid } from '../functions/registry.ts'
+import type { Expr, Query, SubLink } from '../query.ts'
+import { isTrueArray } from '../types/array.ts'
+import { boolOid } from '../types/oids.ts'
+import { typeOf } from './compile.ts'
+import { hasVolatile } from './effects.ts'
+import { columnOf, isIndexed } from './estimate.ts'
+import { querySize } from './query-size.ts'
+import { type Condition, condition, relsOf } from './rel.ts'
+import type { PlanScope } from './scope.ts'
+import { isJoinable } from './semi-join.ts'
+
+/** A list is in memory, whatever `work_mem` says. */
+const mostItems = 10_000
+
+/** Undefined for other conditions, and where it would not pay. */
+export function listLookup(scope: PlanScope, link: Expr): Condition | undefined {
+  if (link.kind !== 'sublink') return undefined
+  if (link.link === 'exists') return isJoinable(link.query) ? ofExists(scope, link) : undefined
+  if (link.link !== 'any' || link.left!.length > 1) return undefined
+  return lookup(scope, link.left![0], link.operators![0], link.query)
+}
+
+function ofExists(scope: PlanScope, { query }: SubLink): Condition | undefined {
+  const parts = conjuncts(query.where)
+  const joining = parts.find((e) => usesLevel(e, 1))
+  if (joining?.kind !== 'func' || joining.operator === undefined || joining.args.length !== 2) return undefined
+  const outer = joining.args.findIndex((e) => !usesLevel(e, 0))
+  if (outer < 0) return undefined
+  const operator = outer === 0 ? joining.operator : operatorByOid(joining.operator)!.commutator
+  const targets = [{ expr: joining.args[1 - outer], name: 'key', junk: false }]
+  const where = conjunction(parts.filter((e) => e !== joining))
+  return lookup(scope, raise(joining.args[outer], -1), operator, {
+    ...query,
+    targets,
+    where,
+    distinct: undefined,
+    orderBy: [],
+  })
+}
+
+function lookup(scope: PlanScope, left: Expr, operator: number, query: Query): Condition | undefined {
+  const column = columnOf(scope, left)
+  const row = operatorByOid(operator)
+  if (column === undefined || row?.name !== '=' || !isIndexed(scope, column)) return undefined
+  const type = typeOf(scope, query.targets.find((t) => !t.junk)!.expr.type)
+  if (type.array === 0 || isTrueArray(type) || hasVolatile(scope, query)) return undefined
+  const right: Expr = { kind: 'sublink', link: 'array', query, type: type.array, typmod: -1 }
+  if (relsOf(scope, right).size > 0 || querySize(scope, query).rows > Math.min(mostItems, column.rows / 10))
+    return undefined
+  return condition(scope, {
+    kind: 'anyall',
+    any: true,
+    func: row.code,
+    operator,
+    left,
+    right,
+    type: boolOid,
+    typmod: -1,
+  })
+}

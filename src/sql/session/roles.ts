@@ -72,7 +72,8 @@ export function actingAs<T>(session: Session, { role, settings, restricted }: Te
   const { statementCache: cache, settings: all, restricted: within } = session
   const before = session.role
   const { settingsVersion } = cache
-  const { mark } = all
+  const lifts: (() => void)[] = []
+  let laidVersion: number | undefined
   if (role !== undefined) {
     session.role = role
     session.acting++
@@ -83,18 +84,20 @@ export function actingAs<T>(session: Session, { role, settings, restricted }: Te
       for (const s of settings) {
         const [, name, value] = /^(.*?)=(.*)$/s.exec(s)!
         requireSettable(session, name, value)
-        all.set(name, value, false)
+        lifts.unshift(all.lay(name, value))
       }
-      cache.settingsVersion = cache.versionWith(settingsVersion, settings)
+      laidVersion = cache.versionWith(settingsVersion, settings)
+      cache.settingsVersion = laidVersion
     }
     return step()
   } finally {
-    if (settings !== undefined) {
-      all.rollbackTo(mark)
-      cache.settingsVersion = settingsVersion
-    }
-    session.role = before
+    const plansHold = cache.settingsVersion === laidVersion
+    for (const lift of lifts) lift()
+    if (plansHold) cache.settingsVersion = settingsVersion
     session.restricted = within
-    if (role !== undefined) session.acting--
+    if (role !== undefined) {
+      session.role = before
+      session.acting--
+    }
   }
 }

@@ -185,8 +185,10 @@ export const reportedSettings = [
 const roleSettings: ReadonlySet<string> = new Set(['role', 'session_authorization'])
 
 interface Undo {
+  /** Counts the session's changes, also those taken back. */
+  readonly number: number
   readonly key: string
-  readonly before: string | undefined
+  before: string | undefined
   readonly local: boolean
 }
 
@@ -194,6 +196,7 @@ export class Settings {
   readonly #values = new Map<string, string>()
   readonly #initial = new Map<string, string>()
   #undo: Undo[] = []
+  #changes = 0
   readonly #changed: (name: string, value: string) => void
 
   constructor(changed: (name: string, value: string) => void) {
@@ -257,14 +260,29 @@ export class Settings {
     const checked = value === undefined ? undefined : checkSetting(name, value, this.get('DateStyle'))
     // Once it has been set it is known, and empty, for as long as the session lasts.
     if (key.includes('.') && this.find(key) === undefined) this.#initial.set(key, '')
-    this.#undo.push({ key, before: this.#values.get(key), local })
+    this.#undo.push({ number: this.#changes++, key, before: this.#values.get(key), local })
     this.#put(key, checked)
+  }
+
+  /**
+   * A function's SET clause: holds until what is returned is called. That also ends a SET LOCAL of the same parameter made
+   * meanwhile, and nothing else. It does not move `mark`: savepoints may outlast it.
+   */
+  lay(name: string, value: string): () => void {
+    this.set(name, value, true)
+    const { key, before } = this.#undo.pop()!
+    const first = this.#changes
+    return () => {
+      const since = this.#undo.slice(this.#undo.findLastIndex((u) => u.number < first) + 1).filter((u) => u.key === key)
+      for (const u of since) u.before = before
+      if (since.at(-1)?.local !== false) this.#put(key, before)
+    }
   }
 
   resetAll(): void {
     for (const key of [...this.#values.keys()]) {
       if (roleSettings.has(key)) continue
-      this.#undo.push({ key, before: this.#values.get(key), local: false })
+      this.#undo.push({ number: this.#changes++, key, before: this.#values.get(key), local: false })
       this.#put(key, undefined)
     }
   }

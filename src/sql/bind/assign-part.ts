@@ -16,7 +16,13 @@ import { subscript } from './subscript.ts'
 import { formatType } from './type-name.ts'
 
 /** @param steps the subscripts and field names behind the column. Raises datatype_mismatch. */
-export function assignPart(scope: QueryScope, whole: Expr, steps: readonly Node[], value: Expr, column: Column): Expr {
+export function assignPart(
+  scope: QueryScope,
+  whole: Expr,
+  steps: readonly Node[],
+  value: Expr,
+  column: Pick<Column, 'name'>,
+): Expr {
   const [step] = steps as any[]
   if (step.String !== undefined) return assignField(scope, whole, step.String.sval, steps.slice(1), value, column)
   const indexes: any[] = []
@@ -66,7 +72,7 @@ function assignField(
   name: string,
   rest: readonly Node[],
   value: Expr,
-  column: Column,
+  column: Pick<Column, 'name'>,
 ): Expr {
   const fields = compositeColumns(scope, whole)
   if (fields === undefined)

@@ -202,7 +202,7 @@ function slice(v: SqlArray, lower: readonly (number | undefined)[], upper: reado
 }
 
 /** An array with one element changed; it grows to hold it. */
-export function setElement(element: number, v: SqlArray | null, at: readonly Value[], value: Value): Value {
+function setElement(element: number, v: SqlArray | null, at: readonly Value[], value: Value): Value {
   if (at.includes(null)) throw new DbError('null_value_not_allowed', 'array subscript in assignment must not be null')
   if (v === null || v.dimensions.length === 0)
     return new SqlArray(

@@ -1,36 +1,76 @@
 /** Cutting the text of PL/pgSQL statements into their clauses, without reading the SQL in them. */
+import { DbError } from '../../base/index.ts'
 
-/** A variable, or a place in it: a.b, a[1].b. */
+/** A variable, or a field in it: a.b.c. */
 export interface Target {
   readonly name: string
-  readonly path: readonly Part[]
+  readonly path: readonly string[]
 }
-export type Part = { readonly field: string } | { readonly index: string }
 
-const word = String.raw`(?:"(?:[^"]|"")+"|[a-z_]\w*|\$\d+)`
+const letter = String.raw`[\w\x80-\uffff]`
+const inWord = String.raw`[\w$\x80-\uffff]`
+/** What a name looks like; arguments are $1, $2, too. */
+export const namePattern = String.raw`(?:(?:"[^"]*")+|${letter}${inWord}*|\$\d+)`
 /** What a target looks like. */
-export const targetPattern = String.raw`${word}(?:\s*\.\s*${word}|\s*\[[^\]]*\])*`
+export const targetPattern = String.raw`${namePattern}(?:\s*\.\s*${namePattern})*`
+
+/** A pattern for the beginning of a text, in any case. */
+export function beginning(parts: TemplateStringsArray, ...patterns: string[]): RegExp {
+  return new RegExp(`^${String.raw(parts, ...patterns)}`, 'i')
+}
+
+const names = new RegExp(namePattern, 'g')
 
 export function target(text: string): Target {
-  const [name, ...rest] = text.match(/"(?:[^"]|"")+"|\[[^\]]*\]|\$?\w+/g)!
-  const path = rest.map((p): Part => (p.startsWith('[') ? { index: p.slice(1, -1) } : { field: identifier(p) }))
-  return { name: identifier(name), path }
+  const [name, ...path] = (text.match(names) ?? [text]).map(identifier)
+  return { name, path }
 }
 
-/** Where a pattern stands outside of quotes, comments and parentheses; -1 when nowhere. */
+/** Constants with escapes go on in the next line with them. */
+const escaped = String.raw`'[^'\\]*(?:(?:\\.|''|'[ \t\r]*\n\s*')[^'\\]*)*'`
+const token = new RegExp(String.raw`[eE]${escaped}|'[^']*'|(\$${letter}*\$).*?\1|${namePattern}|--[^\n\r]*|/\*|.`, 'sy')
+
+function tokenAt(text: string, at: number): string {
+  token.lastIndex = at
+  return token.exec(text)![0]
+}
+
+/** The text with blanks for its comments, so that no clause has to reckon with them, and all stays in its line. */
+export function withoutComments(text: string): string {
+  let out = ''
+  while (out.length < text.length) {
+    const next = tokenAt(text, out.length)
+    if (next === '/*') out += commentAt(text.slice(out.length)).replaceAll(/[^\n]/g, ' ')
+    else out += next.startsWith('--') ? ' '.repeat(next.length) : next
+  }
+  return out
+}
+
+/** Comments may have others in them. */
+function commentAt(text: string): string {
+  let depth = 0
+  for (const { 0: mark, index } of text.matchAll(/\/\*|\*\//g)) {
+    depth += mark === '/*' ? 1 : -1
+    if (depth === 0) return text.slice(0, index + 2)
+  }
+  throw new DbError('syntax_error', 'unterminated /* comment')
+}
+
+const withinWord = beginning`${letter}${inWord}`
+
+/** What a pattern matches at a place, unless that ends within a word: \b knows of no letters beyond ASCII. */
+export function matchAt(text: string, at: number, pattern: RegExp): string | undefined {
+  const found = pattern.exec(text.slice(at))?.[0]
+  return found === undefined || withinWord.test(text.slice(at + found.length - 1)) ? undefined : found
+}
+
+/** Where a pattern stands outside of quotes and parentheses; -1 when nowhere. */
 export function scan(text: string, from: number, stop: RegExp): number {
   let depth = 0
-  for (let at = from; at < text.length; ) {
-    const rest = text.slice(at)
-    const boundary = at === from || !/\w/.test(text[at - 1]) || !/^\w/.test(rest)
-    if (depth === 0 && boundary && stop.test(rest)) return at
-    const quoted = /^('(?:[^']|'')*'|"(?:[^"]|"")*"|\$(\w*)\$[\s\S]*?\$\2\$|--[^\n]*|\/\*[\s\S]*?\*\/)/.exec(rest)
-    if (quoted !== null) at += quoted[0].length
-    else {
-      if (rest[0] === '(' || rest[0] === '[') depth++
-      if (rest[0] === ')' || rest[0] === ']') depth--
-      at++
-    }
+  for (let at = from; at < text.length; at += tokenAt(text, at).length) {
+    if (depth === 0 && matchAt(text, at, stop) !== undefined) return at
+    if (text[at] === '(' || text[at] === '[') depth++
+    if (text[at] === ')' || text[at] === ']') depth--
   }
   return -1
 }
@@ -41,7 +81,7 @@ export function splitWord(text: string, word: string): [string, string] | undefi
   return at < 0 ? undefined : [text.slice(0, at).trim(), text.slice(at + word.length).trim()]
 }
 
-const into = new RegExp(String.raw`^\s+(strict\s+)?(${targetPattern}(?:\s*,\s*${targetPattern})*)`, 'i')
+const into = beginning`\s*(strict\s+)?(${targetPattern}(?:\s*,\s*${targetPattern})*)`
 
 /** Takes INTO a, b out of a statement. INSERT INTO and the like stay. */
 export function takeInto(text: string): { text: string; into: readonly Target[] | undefined; strict: boolean } {
@@ -71,5 +111,7 @@ export function splitTop(text: string): string[] {
 }
 
 export function identifier(text: string): string {
-  return text.startsWith('"') ? text.slice(1, -1).replaceAll('""', '"') : text.toLowerCase()
+  return text.startsWith('"')
+    ? text.slice(1, -1).replaceAll('""', '"')
+    : text.replaceAll(/[A-Z]/g, (c) => c.toLowerCase())
 }

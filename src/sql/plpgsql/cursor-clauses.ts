@@ -1,6 +1,6 @@
 /** Cursors as PL/pgSQL writes them: what declares one, and what OPEN, FETCH and loops say of it. */
 import { DbError } from '../../base/index.ts'
-import { identifier, scan, splitTop, splitWord } from './clauses.ts'
+import { beginning, identifier, namePattern, scan, splitTop, splitWord } from './clauses.ts'
 
 /** A cursor that is declared with its query. Its arguments are variables of the query. */
 export interface BoundCursor {
@@ -27,7 +27,7 @@ export function scrolling(no: string | undefined, scroll: string | undefined): b
 
 /** "name [NO SCROLL] CURSOR [(arguments)] FOR query"; undefined when it declares something else. */
 export function boundCursor(text: string): BoundCursor | undefined {
-  const m = /^("(?:[^"]|"")+"|\w+)\s+(?:(no\s+)?(scroll)\s+)?cursor\b/i.exec(text)
+  const m = beginning`(${namePattern})\s+(?:(no\s+)?(scroll)\s+)?cursor\b`.exec(text)
   if (m === null) return undefined
   const rest = text.slice(m[0].length)
   const at = scan(rest, 0, /^(for|is)\b/i)
@@ -39,7 +39,7 @@ export function boundCursor(text: string): BoundCursor | undefined {
 }
 
 function argument(text: string): { name: string; type: string } {
-  const m = /^("(?:[^"]|"")+"|\w+)\s+([\s\S]+)$/.exec(text)
+  const m = beginning`(${namePattern})\s+([\s\S]+)$`.exec(text)
   if (m === null) throw new DbError('syntax_error', `syntax error at or near "${text}"`)
   return { name: identifier(m[1]), type: m[2] }
 }
@@ -58,7 +58,7 @@ export function givenArguments(cursor: BoundCursor, text: string): string[] {
   if (given.length > args.length) throw wrong(`too many arguments for cursor "${name}"`)
   const out: string[] = []
   given.forEach((part, i) => {
-    const named = /^("(?:[^"]|"")+"|\w+)\s*(?::=|=>)\s*([\s\S]+)$/.exec(part)
+    const named = beginning`(${namePattern})\s*(?::=|=>)\s*([\s\S]+)$`.exec(part)
     const at = named === null ? i : args.findIndex((a) => a.name === identifier(named[1]))
     if (at < 0) throw wrong(`cursor "${name}" has no argument named "${identifier(named![1])}"`)
     if (out[at] !== undefined)

@@ -1,14 +1,15 @@
 /**
  * The variables of a running routine, by name; inner ones hide outer ones by standing later.
  *
- * Values keep the form of their variable's type: what is assigned is converted, as PostgreSQL converts it, by way of its
- * text where the types differ.
+ * Values keep the form of their variable's type: what is assigned is converted, as PostgreSQL converts it, by an assignment
+ * cast or else by way of its text.
  */
 
 import { DbError } from '../../base/index.ts'
+import type { Session } from '../session/session.ts'
 import { recordOid } from '../types/oids.ts'
 import { CompositeType, SqlRecord } from '../types/record.ts'
-import type { Type, TypeContext, Value } from '../types/type.ts'
+import type { Type, Value } from '../types/type.ts'
 import type { Target } from './clauses.ts'
 
 export class Frame {
@@ -18,21 +19,15 @@ export class Frame {
   readonly values: Value[]
   /** What has declared the newest variable: where it is the same, so are all names and types. */
   scope: object
-  readonly #context: TypeContext
+  readonly #session: Session
   /** Variables that may not be assigned to, or not NULL, by position. */
   readonly #limits = new Map<number, 'constant' | 'not null'>()
 
   /** Variables with several names: all their positions. */
   readonly #aliases = new Map<number, number[]>()
 
-  constructor(
-    context: TypeContext,
-    scope: object,
-    names: readonly string[],
-    types: readonly number[],
-    values: Value[],
-  ) {
-    this.#context = context
+  constructor(session: Session, scope: object, names: readonly string[], types: readonly number[], values: Value[]) {
+    this.#session = session
     this.scope = scope
     this.names = [...names]
     this.types = [...types]
@@ -82,20 +77,27 @@ export class Frame {
   /** A variable's position by its name; arguments are $1, $2, too. */
   at(name: string): number {
     const i = /^\$\d+$/.test(name) ? Number(name.slice(1)) - 1 : this.names.lastIndexOf(name)
-    if (i < 0) throw new DbError('syntax_error', `"${name}" is not a known variable`)
+    if (i < 0 || i >= this.names.length) throw new DbError('syntax_error', `"${name}" is not a known variable`)
     return i
   }
 
-  /** label.variable is one name, where a block's label says which variable is meant. */
-  labelled(target: Target): Target {
-    const [part, ...path] = target.path
-    if (part === undefined || 'index' in part) return target
-    const name = `${target.name}.${part.field}`
-    return this.names.includes(name) ? { name, path } : target
+  /** label.variable is one name, where a block's label says which variable is meant; so is routine.argument. */
+  labelled(target: Target, routine: string | undefined): Target {
+    if (target.path.length === 0) return target
+    const [field, ...path] = target.path
+    const name = `${target.name}.${field}`
+    if (this.names.includes(name)) return { name, path }
+    const argument = target.name === routine && !this.names.includes(routine) ? this.names.indexOf(field) : -1
+    return argument < 0 ? target : { name: `$${argument + 1}`, path }
   }
 
   typeOf(oid: number): Type {
-    return this.#context.types.type(oid)
+    return this.#session.types.types.type(oid)
+  }
+
+  /** The type below all domains. */
+  baseOf(type: Type): Type {
+    return type.kind === 'd' ? this.typeOf(this.#session.casts.baseOf(type.oid)) : type
   }
 
   /** Assigns a value of a type to a variable. */
@@ -122,16 +124,45 @@ export class Frame {
 
   converted(value: Value, from: Type, to: Type, typmod: number): Value {
     if (value === null) {
-      if (to.kind === 'd' && from.oid !== to.oid) this.#context.checkDomain?.(to.oid, null)
+      if (to.kind === 'd' && from.oid !== to.oid) this.#session.casts.checkDomain(to.oid, null)
       return null
     }
     if (to.oid === recordOid) {
       if (value instanceof SqlRecord) return value
       throw new DbError('datatype_mismatch', 'cannot assign non-composite value to a record variable')
     }
-    if (value instanceof SqlRecord && to instanceof CompositeType) return this.#shaped(value, to)
-    const same = from.oid === to.oid ? value : to.parse(from.format(value, this.#context), -1, this.#context)
+    const base = this.baseOf(to)
+    if (value instanceof SqlRecord && base instanceof CompositeType) return this.#checked(this.#shaped(value, base), to)
+    const same = this.#session.casts.assigned(value, from.oid, to.oid, -1)
     return typmod < 0 ? same : to.coerce(same, typmod, false)
+  }
+
+  #checked(row: SqlRecord, type: Type): SqlRecord {
+    if (type.kind === 'd') this.#session.casts.checkDomain(type.oid, row)
+    return row
+  }
+
+  /** A row of a type, or NULL, with another value for the target's field. */
+  withField(
+    row: SqlRecord | null,
+    of: Type,
+    { name, path: [field, ...path] }: Target,
+    value: Value,
+    from: Type,
+  ): SqlRecord {
+    if (row === null && of.oid === recordOid) throw unassigned(name)
+    const base = this.baseOf(of)
+    const fields = base instanceof CompositeType ? base.fields : undefined
+    const names = fields?.map((f) => f.name) ?? row?.names
+    const i = names?.indexOf(field) ?? -1
+    if (i < 0) throw new DbError('undefined_column', `record "${name}" has no field "${field}"`)
+    const types = fields?.map((f) => f.type) ?? row!.types
+    const values = types.map((_, at) => row?.values[at] ?? null)
+    values[i] =
+      path.length === 0
+        ? this.converted(value, from, types[i], fields?.[i].typmod ?? -1)
+        : this.withField(values[i], types[i], { name, path }, value, from)
+    return this.#checked(new SqlRecord(types, values, names), of)
   }
 
   /** A row as one of the type: fields go by place; missing ones are NULL. */
@@ -142,4 +173,10 @@ export class Frame {
       ),
     )
   }
+}
+
+export function unassigned(name: string): DbError {
+  return new DbError('object_not_in_prerequisite_state', `record "${name}" is not assigned yet`, {
+    detail: 'The tuple structure of a not-yet-assigned record is indeterminate.',
+  })
 }

@@ -13,7 +13,6 @@ import { resolveTypeName } from '../bind/type-name.ts'
 import type { Catalog } from '../catalog/catalog.ts'
 import type { FunctionDescriptor } from '../catalog/descriptors.ts'
 import { parse } from '../parse/parser.ts'
-import { setElement } from '../plan/compile-composite.ts'
 import type { Cursor } from '../session/cursor.ts'
 import type { Session } from '../session/session.ts'
 import { endWithin } from '../session/transaction-commands.ts'
@@ -21,7 +20,7 @@ import { SqlArray } from '../types/array.ts'
 import { boolOid, firstUserOid, int4Oid, recordOid, textOid, voidOid } from '../types/oids.ts'
 import { CompositeType, SqlRecord } from '../types/record.ts'
 import type { Type, Value } from '../types/type.ts'
-import type { Part, Target } from './clauses.ts'
+import { identifier, type Target } from './clauses.ts'
 import type { Level } from './context.ts'
 import type { BoundCursor } from './cursor-clauses.ts'
 import { Cursors } from './cursors.ts'
@@ -34,7 +33,8 @@ import { raise, sqlstateOfCondition, unhandled } from './raise.ts'
 export class Code {
   readonly block: Routine
   readonly places: Places
-  readonly types = new Map<string, { readonly type: number; readonly typmod: number }>()
+  /** By what declares them: the same words may mean another type elsewhere. */
+  readonly types = new Map<object, { readonly type: number; readonly typmod: number }>()
   /** What the names of types mean was looked up in this. */
   catalog: Catalog | undefined
 
@@ -120,7 +120,7 @@ export class Interpreter {
         frame.scope = v
         continue
       }
-      const { type, typmod } = this.#type(v.type)
+      const { type, typmod } = this.#type(v)
       const first = v.value === undefined ? undefined : yield* this.#typed(v.value, type)
       const at = frame.declare(v.name, type, typmod, null)
       frame.scope = v
@@ -149,6 +149,8 @@ export class Interpreter {
     const { length } = this.#frame.names
     const { scope } = this.#frame
     const { at } = this.#level
+    // What was set before a wait is rolled back to the caller's value, not to the routine's.
+    const restore = this.#function?.settings && session.procedures.remember(this.#function.settings)
     let caught: DbError
     try {
       yield* this.#all(s.body)
@@ -159,6 +161,7 @@ export class Interpreter {
       session.procedures.explain(error)
       this.#level.resume(at)
       session.rollbackTo(` block ${depth}`)
+      restore?.()
     } finally {
       session.savepoints.length = depth
     }
@@ -173,9 +176,11 @@ export class Interpreter {
     ]
     for (const [name, value] of names) this.#frame.declare(name, textOid, -1, value)
     this.#frame.scope = handler
-    yield* this.#all(handler.body)
-    this.#frame.cut(length, scope)
-    this.#error = outer
+    try {
+      yield* this.#all(handler.body)
+    } finally {
+      this.#error = outer
+    }
   }
 
   *#all(body: readonly Placed[]): Running {
@@ -193,7 +198,7 @@ export class Interpreter {
       case 'null':
         return
       case 'sql':
-        return yield* this.#done(s, yield* this.#queries.statement(s.text))
+        return yield* this.#done(s, yield* this.#queries.statement(s.text, s.into && (s.strict ? 2 : 1)))
       case 'execute':
         return yield* this.#done({ ...s, perform: true }, yield* this.#dynamic(s.expr, s.using), true)
       case 'call': {
@@ -212,10 +217,11 @@ export class Interpreter {
       case 'end':
         return yield* endWithin(this.#session, this.#level.atomic, s)
       case 'assign':
-        return yield* this.#assign(s.target, s.expr, s.text)
+        return yield* this.#assign(s)
       case 'raise':
         return yield* this.#raise(s)
       case 'assert': {
+        if (/^(of|[fn0])/i.test(this.#session.settings.find('plpgsql.check_asserts') ?? 'on')) return
         if ((yield* this.#value(s.test, boolOid)) === true) return
         const message = s.message === undefined ? null : yield* this.#value(s.message, textOid)
         throw new DbError('assert_failure', message ?? 'assertion failed')
@@ -281,21 +287,25 @@ export class Interpreter {
   }
 
   /** Opens a declared cursor: its arguments are variables of its query. */
-  *#withArguments({ args, query, scroll }: BoundCursor, given: readonly string[]): Running<Cursor> {
+  *#withArguments({ name, args, query, scroll }: BoundCursor, given: readonly string[]): Running<Cursor> {
     const frame = this.#frame
     const before = frame.names.length
     const { scope } = frame
-    const values: { name: string; type: number; value: Value }[] = []
-    for (const [i, { name, type: text }] of args.entries()) {
-      const { type } = this.#type(text)
-      values.push({ name, type, value: yield* this.#value(given[i], type) })
-    }
-    for (const { name, type, value } of values) frame.declare(name, type, -1, value)
-    if (values.length > 0) frame.scope = args
+    const values: Value[] = []
+    for (const [i, arg] of args.entries()) values.push(yield* this.#value(given[i], this.#type(arg).type))
+    // Its query knows nothing of what was declared after it.
+    const names = [...frame.names]
+    frame.names.fill('', frame.at(name) + 1)
+    frame.scope = given
     try {
+      for (const [i, arg] of args.entries()) {
+        const { type, typmod } = this.#type(arg)
+        frame.set(frame.declare(arg.name, type, typmod, null), values[i], frame.typeOf(type))
+      }
       return yield* this.#queries.cursor(query, scroll)
     } finally {
       frame.cut(before, scope)
+      frame.names.splice(0, before, ...names)
     }
   }
 
@@ -341,22 +351,18 @@ export class Interpreter {
   /** Gives a row's columns to variables, or all of them to one that holds rows. */
   *#spread(to: readonly Target[], row: readonly Value[] | undefined, { types, names }: Columns): Running {
     const frame = this.#frame
-    const targets = to.map((target) => frame.labelled(target))
+    const targets = to.map((target) => frame.labelled(target, this.#function?.name))
     const [first] = targets
     if (targets.length === 1 && first.path.length === 0) {
       const at = frame.at(first.name)
       const type = frame.typeOf(frame.types[at])
-      if (type.oid === recordOid || type instanceof CompositeType) {
+      if (type.oid === recordOid || frame.baseOf(type) instanceof CompositeType) {
         const values = row ?? names.map(() => null)
         return yield* this.#set(at, new SqlRecord(types, values, names), frame.typeOf(recordOid))
       }
     }
-    for (const [i, target] of targets.entries()) {
-      const value = row?.[i] ?? null
-      const type = types[i] ?? frame.typeOf(textOid)
-      if (target.path.length === 0) yield* this.#set(frame.at(target.name), value, type)
-      else yield* this.#place(target, target.path, [], value, type)
-    }
+    for (const [i, target] of targets.entries())
+      yield* this.#store(target, row?.[i] ?? null, types[i] ?? frame.typeOf(textOid))
   }
 
   /** Assigns what may be of another type. A value that a domain refuses leaves the variable as it was. */
@@ -368,8 +374,18 @@ export class Interpreter {
   }
 
   /** An expression's value with its type, which is the wanted one where there is an assignment cast to it. */
-  *#typed(expr: string, wanted: number | undefined, text = expr): Running<{ value: Value; type: Type }> {
-    const { rows, types } = yield* this.#queries.expression(expr, wanted === recordOid ? undefined : wanted, text)
+  *#typed(
+    expr: string,
+    wanted: number | undefined,
+    text = expr,
+    element?: string,
+  ): Running<{ value: Value; type: Type }> {
+    const { rows, types } = yield* this.#queries.expression(
+      expr,
+      wanted === recordOid ? undefined : wanted,
+      text,
+      element,
+    )
     if (rows.length > 1) throw new DbError('cardinality_violation', 'query returned more than one row')
     if (types.length !== 1) throw new DbError('syntax_error', `query returned ${types.length} columns`)
     return { value: rows.length === 0 ? null : rows[0][0], type: types[0] }
@@ -382,60 +398,36 @@ export class Interpreter {
       : yield* this.#session.casts.checking(() => this.#frame.converted(value, type, this.#frame.typeOf(wanted), -1))
   }
 
-  *#assign(to: Target, expr: string, text: string): Running {
+  *#assign({ target: to, element, expr, text }: Statement & { kind: 'assign' }): Running {
     const frame = this.#frame
-    const target = frame.labelled(to)
+    const target = frame.labelled(to, this.#function?.name)
     if (target.path.length === 0) {
       const at = frame.at(target.name)
-      const { value, type } = yield* this.#typed(expr, frame.types[at], text)
+      const { value, type } = yield* this.#typed(
+        expr,
+        element === undefined ? frame.types[at] : undefined,
+        text,
+        element,
+      )
       return type.oid === frame.types[at] ? frame.set(at, value, type) : yield* this.#set(at, value, type)
     }
-    const { value, type } = yield* this.#typed(expr, undefined, text)
+    const { value, type } = yield* this.#typed(expr, undefined, text, element)
     this.#level.sql = () => `PL/pgSQL assignment "${text}"`
     yield* this.#store(target, value, type)
     this.#level.sql = undefined
   }
 
   *#store(to: Target, value: Value, type: Type): Running {
-    const target = this.#frame.labelled(to)
-    if (target.path.length === 0) return yield* this.#set(this.#frame.at(target.name), value, type)
-    const indexes: Value[] = []
-    for (const part of target.path) if ('index' in part) indexes.push(yield* this.#value(part.index, int4Oid))
-    yield* this.#place(target, target.path, indexes, value, type)
-  }
-
-  /** Puts a value into a part of a variable. */
-  *#place(target: Target, path: readonly Part[], indexes: readonly Value[], value: Value, type: Type): Running {
     const frame = this.#frame
+    const target = frame.labelled(to, this.#function?.name)
     const at = frame.at(target.name)
-    const left = [...indexes]
-    const put = (whole: Value, of: Type, parts: readonly Part[]): Value => {
-      if (parts.length === 0) return frame.converted(value, type, of, -1)
-      const [part, ...rest] = parts
-      if ('field' in part) return this.#withField(target.name, whole, of, part.field, (v, t) => put(v, t, rest))
-      const steps = parts.findIndex((p) => 'field' in p)
-      const places = left.splice(0, steps < 0 ? parts.length : steps)
-      const element = frame.typeOf(of.element)
-      const old =
-        whole instanceof SqlArray && places.length === 1 ? whole.items[places[0] - whole.lowerBounds[0]] : null
-      return setElement(of.element, whole, places, put(old ?? null, element, parts.slice(places.length)))
-    }
+    if (target.path.length === 0) return yield* this.#set(at, value, type)
     const of = frame.typeOf(frame.types[at])
-    frame.set(at, yield* this.#session.casts.checking(() => put(frame.values[at], of, path)), of)
-  }
-
-  #withField(name: string, whole: Value, of: Type, field: string, change: (v: Value, t: Type) => Value): SqlRecord {
-    const row: SqlRecord | null = whole instanceof SqlRecord ? whole : null
-    const names = of instanceof CompositeType ? of.fields.map((f) => f.name) : row?.names
-    const i = names?.indexOf(field) ?? -1
-    if (i < 0) throw new DbError('undefined_column', `record "${name}" has no field "${field}"`)
-    const fields = of instanceof CompositeType ? of.fields : undefined
-    const types = fields?.map((f) => f.type) ?? row!.types
-    const values = row === null ? types.map(() => null) : [...row.values]
-    values[i] = change(values[i], types[i])
-    const typmod = fields?.[i].typmod ?? -1
-    if (typmod >= 0 && values[i] !== null) values[i] = types[i].coerce(values[i], typmod, false)
-    return row === null ? new SqlRecord(types, values, names) : new SqlRecord(row.types, values, row.names)
+    frame.set(
+      at,
+      yield* this.#session.casts.checking(() => frame.withField(frame.values[at], of, target, value, type)),
+      of,
+    )
   }
 
   // ---- control
@@ -444,14 +436,17 @@ export class Interpreter {
     const frame = this.#frame
     const before = frame.names.length
     const { scope } = frame
+    let name: string | undefined
     if (s.value !== undefined) {
       const { value, type } = yield* this.#typed(s.value, undefined)
-      frame.declare('__case__', type.oid, -1, value)
+      // Plans are kept by their texts, and a record's field may be of another type next time.
+      name = `__case_${type.oid}__`
+      frame.declare(name, type.oid, -1, value)
       frame.scope = s
     }
     let body = s.otherwise
     for (const b of s.branches) {
-      if ((yield* this.#value(s.value === undefined ? b.test : `__case__ IN (${b.test})`, boolOid)) !== true) continue
+      if ((yield* this.#value(name === undefined ? b.test : `${name} IN (${b.test})`, boolOid)) !== true) continue
       body = b.body
       break
     }
@@ -487,6 +482,9 @@ export class Interpreter {
     try {
       const ran = yield* this.#each(s)
       frame.values[this.#found] = ran
+    } catch (signal) {
+      if (signal instanceof Exit) frame.values[this.#found] = true
+      throw signal
     } finally {
       frame.cut(before, scope)
     }
@@ -518,10 +516,12 @@ export class Interpreter {
       if (value === null) throw new DbError('null_value_not_allowed', `${what} of FOR loop cannot be null`)
     if (step <= 0) throw new DbError('invalid_parameter_value', 'BY value of FOR loop must be greater than zero')
     const at = frame.declare(s.name, int4Oid, -1, from)
+    if (s.label !== undefined) frame.alias(`${s.label}.${s.name}`, at)
+    const type = frame.typeOf(int4Oid)
     frame.scope = s
     let ran = false
     for (let i = from; s.reverse ? i >= to : i <= to; i += s.reverse ? -step : step) {
-      frame.values[at] = i
+      frame.set(at, i, type)
       ran = true
       if (!(yield* this.#once(s))) break
     }
@@ -560,7 +560,13 @@ export class Interpreter {
         fields.map((f) => f.name),
       )
       ran = true
-      if (!(yield* this.#once(s))) break
+      try {
+        if (!(yield* this.#once(s))) break
+      } catch (signal) {
+        // After an error it goes with what is rolled back.
+        if (signal === returned || signal instanceof Exit) this.#cursors.close(name)
+        throw signal
+      }
     }
     this.#cursors.close(name)
     return ran
@@ -581,8 +587,8 @@ export class Interpreter {
     const size = inner.reduce((n, d) => n * d, 1)
     for (let i = 0; i < value.items.length; i += size) {
       const item = value.items[i]
-      if (s.slice === 0 && s.targets.length > 1 && item instanceof SqlRecord)
-        yield* this.#spread(s.targets, item.values, { types: item.types, names: item.names ?? [] })
+      if (s.slice === 0 && s.targets.length > 1 && (item === null || item instanceof SqlRecord))
+        yield* this.#spread(s.targets, item?.values, { types: item?.types ?? [], names: [] })
       else if (s.slice === 0) yield* this.#store(s.targets[0], item, element)
       else {
         const bounds = value.lowerBounds.slice(value.dimensions.length - s.slice)
@@ -617,11 +623,12 @@ export class Interpreter {
   *#returnQuery(source: Source): Running {
     if (this.#function?.returnsSet !== true)
       throw new DbError('datatype_mismatch', 'cannot use RETURN QUERY in a non-SETOF function')
-    const { rows, types, names, text } =
+    const answer =
       source.kind === 'sql'
         ? yield* this.#queries.statement(source.text)
         : yield* this.#dynamic(source.expr, source.using)
-    const { wanted, composite } = rowShape(this.#function, this.#frame)
+    const { rows, types, text } = answer
+    const { types: wanted, names, composite } = rowShape(this.#function, this.#frame, answer)
     this.#level.sql = () => `SQL statement "${text}"`
     if (types.length !== wanted.length)
       throw new DbError('datatype_mismatch', 'structure of query does not match function result type', {
@@ -703,16 +710,16 @@ export class Interpreter {
 
   // ---- types
 
-  #type(text: string): { readonly type: number; readonly typmod: number } {
+  #type(declared: { readonly type: string }): { readonly type: number; readonly typmod: number } {
     const code = this.#code
     if (code.catalog !== this.#session.catalog) {
       code.types.clear()
       code.catalog = this.#session.catalog
     }
-    let known = code.types.get(text)
+    let known = code.types.get(declared)
     if (known === undefined) {
-      known = this.#resolveType(text)
-      code.types.set(text, known)
+      known = this.#resolveType(declared.type)
+      code.types.set(declared, known)
     }
     return known
   }
@@ -720,17 +727,20 @@ export class Interpreter {
   #resolveType(text: string): { type: number; typmod: number } {
     const context = this.#queries.context('')
     if (/^record$/i.test(text)) return { type: recordOid, typmod: -1 }
-    const copied = /^(.+)%(type|rowtype)$/i.exec(text)
+    const copied = /^(.+?)\s*%\s*(type|rowtype)$/i.exec(text)
     if (copied === null) {
       const [raw] = parse(`SELECT NULL::${text}`)
-      return resolveTypeName(context, (raw.node as any).SelectStmt.targetList[0].ResTarget.val.TypeCast.typeName)
+      const cast = (raw.node as any).SelectStmt.targetList?.[0].ResTarget.val.TypeCast
+      if (cast === undefined) throw new DbError('syntax_error', `invalid type name "${text}"`)
+      return resolveTypeName(context, cast.typeName)
     }
     if (copied[2].toLowerCase() === 'rowtype') {
       const [raw] = parse(`SELECT FROM ${copied[1]}`)
       const relation = lookUpRelation(context, (raw.node as any).SelectStmt.fromClause[0].RangeVar)
       return { type: relation.rowType, typmod: -1 }
     }
-    const at = this.#frame.names.lastIndexOf(copied[1].toLowerCase())
+    if (copied[1] === '$0' && this.#function !== undefined) return { type: this.#function.result, typmod: -1 }
+    const at = text.startsWith('$') ? this.#frame.at(copied[1]) : this.#frame.names.lastIndexOf(identifier(copied[1]))
     if (at >= 0) return { type: this.#frame.types[at], typmod: this.#frame.typmods[at] ?? -1 }
     const dot = copied[1].lastIndexOf('.')
     const [raw] = parse(`SELECT ${copied[1].slice(dot + 1)} FROM ${copied[1].slice(0, dot)}`)
@@ -746,6 +756,11 @@ function handles(condition: string, error: DbError): boolean {
   return state.endsWith('000') ? state.slice(0, 2) === error.sqlstate.slice(0, 2) : state === error.sqlstate
 }
 
+/** Names of the row that the OUT parameters make. */
+export function columnNames(f: FunctionDescriptor): string[] {
+  return outputsOf(f).map((at, i) => f.args[at].name || `column${i + 1}`)
+}
+
 /** The OUT parameters as the row that they make, or the only one. Arguments are the frame's first variables. */
 export function outputs(f: FunctionDescriptor, frame: Frame): Value {
   const places = outputsOf(f)
@@ -754,15 +769,17 @@ export function outputs(f: FunctionDescriptor, frame: Frame): Value {
   return new SqlRecord(
     places.map((at) => frame.typeOf(f.args[at].type)),
     values,
-    places.map((at) => f.args[at].name),
+    columnNames(f),
   )
 }
 
-/** The columns of a set-returning function's rows. */
-function rowShape(f: FunctionDescriptor, frame: Frame): { wanted: readonly Type[]; composite: boolean } {
-  const outs = f.args.filter((a) => a.mode === 'o' || a.mode === 'b' || a.mode === 't')
-  if (outs.length > 0) return { wanted: outs.map((o) => frame.typeOf(o.type)), composite: outs.length > 1 }
+/** The columns of a set-returning function's rows; those of the query where it only says that they are records. */
+function rowShape(f: FunctionDescriptor, frame: Frame, query: Columns): Columns & { composite: boolean } {
+  const outs = outputsOf(f)
+  if (outs.length > 1)
+    return { types: outs.map((at) => frame.typeOf(f.args[at].type)), names: columnNames(f), composite: true }
+  if (f.result === recordOid) return { ...query, composite: true }
   const type = frame.typeOf(f.result)
-  if (type instanceof CompositeType) return { wanted: type.fields.map((t) => t.type), composite: true }
-  return { wanted: [type], composite: false }
+  if (!(type instanceof CompositeType)) return { types: [type], names: [], composite: false }
+  return { types: type.fields.map((t) => t.type), names: type.fields.map((t) => t.name), composite: true }
 }

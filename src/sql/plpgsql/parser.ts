@@ -5,7 +5,20 @@
  */
 import { DbError, isErrorCode } from '../../base/index.ts'
 import { parse } from '../parse/parser.ts'
-import { identifier, scan, splitTop, splitWord, type Target, takeInto, target, targetPattern } from './clauses.ts'
+import {
+  beginning,
+  identifier,
+  matchAt,
+  namePattern,
+  scan,
+  splitTop,
+  splitWord,
+  type Target,
+  takeInto,
+  target,
+  targetPattern,
+  withoutComments,
+} from './clauses.ts'
 import { type BoundCursor, boundCursor, givenArguments, type Movement, movement, scrolling } from './cursor-clauses.ts'
 
 /** A loop's query: written, or the text that an expression gives. */
@@ -40,6 +53,8 @@ export type Statement =
   | {
       readonly kind: 'assign'
       readonly target: Target
+      /** Where subscripts follow the target: what is assigned to, as an expression. */
+      readonly element: string | undefined
       readonly expr: string
       /** All of it, as it is written. */
       readonly text: string
@@ -165,6 +180,7 @@ export function parseBlock(source: string, isProcedure = false): Routine {
 /** What a routine may say of itself, and how. */
 const options: Readonly<Record<string, readonly string[]>> = {
   variable_conflict: ['error', 'use_variable', 'use_column'],
+  print_strict_params: ['on', 'off'],
 }
 
 class BlockParser {
@@ -176,7 +192,7 @@ class BlockParser {
   #declared: readonly Variable[] = []
 
   constructor(text: string, isProcedure: boolean) {
-    this.#text = text
+    this.#text = withoutComments(text)
     this.#isProcedure = isProcedure
   }
 
@@ -221,7 +237,7 @@ class BlockParser {
       }
     }
     this.#expect(/^end\b/i, 'END')
-    this.#take(/^[a-z_]\w*/i)
+    this.#take(beginning`${namePattern}`)
     this.#take(/^;/)
     this.#declared = outer
     return { kind: 'block', label, variables, body, handlers }
@@ -229,9 +245,8 @@ class BlockParser {
 
   /** <<name>> before a block or a loop. */
   #label(): string | undefined {
-    return this.#take(/^<<\s*\w+\s*>>/)
-      ?.replaceAll(/[<>\s]/g, '')
-      .toLowerCase()
+    const label = this.#take(labelled)
+    return label && identifier(label.slice(2, -2).trim())
   }
 
   #variables(): Variable[] {
@@ -246,26 +261,21 @@ class BlockParser {
         out.push({ line, name: cursor.name, type: 'refcursor', constant: false, notNull: false, value, cursor })
         continue
       }
-      const again = /^("(?:[^"]|"")+"|\w+)\s+alias\s+for\s+("(?:[^"]|"")+"|\$\d+|\w+)$/i.exec(text)
+      const again = beginning`(${namePattern})\s+alias\s+for\s+(${namePattern})$`.exec(text)
       if (again !== null) {
-        const alias = identifier(again[2])
-        out.push({
-          line,
-          name: identifier(again[1]),
-          type: '',
-          constant: false,
-          notNull: false,
-          value: undefined,
-          alias,
-        })
+        const of = identifier(again[2])
+        // $0 is a variable of the result's type that has no other name.
+        const alias = of === '$0' ? undefined : of
+        const name = identifier(again[1])
+        out.push({ line, name, type: `${of}%type`, constant: false, notNull: false, value: undefined, alias })
         continue
       }
       const m =
-        /^("(?:[^"]|"")+"|\w+)\s+(constant\s+)?([\s\S]*?)(\s+not\s+null)?(?:\s*(?::=|=|\bdefault\b)\s*([\s\S]+))?$/i.exec(
+        beginning`(${namePattern})\s+(constant\s+)?([\s\S]*?)(\s+not\s+null)?(?:\s*(?::=|=|\bdefault\b)\s*([\s\S]+))?$`.exec(
           text,
         )
       if (m === null) throw new DbError('syntax_error', `syntax error in DECLARE: "${text}"`)
-      const type = m[3].trim()
+      const type = splitWord(m[3], 'collate')?.[0] ?? m[3].trim()
       out.push({
         line,
         name: identifier(m[1]),
@@ -298,13 +308,18 @@ class BlockParser {
     if (this.#peek(/^loop\b/i)) return { kind: 'while', label, test: undefined, body: this.#loop() }
     if (this.#take(/^foreach\b/i)) return this.#foreach(label)
     if (this.#take(/^for\b/i)) return this.#for(label)
-    const assigned = assignment.exec(this.#rest())
-    if (assigned !== null) {
-      this.#at += assigned[0].length
-      const expr = this.#toSemicolon()
-      return { kind: 'assign', target: target(assigned[1]), expr, text: assigned[0] + expr }
-    }
-    return this.#command()
+    return this.#assignment() ?? this.#command()
+  }
+
+  #assignment(): Statement | undefined {
+    const whole = assigned.exec(this.#rest())?.[0]
+    if (whole === undefined) return undefined
+    const text = this.#toSemicolon()
+    const at = scan(text, 0, /^:?=/)
+    if (at < 0) throw new DbError('syntax_error', 'syntax error at or near ";"')
+    const subscripts = text.slice(whole.length, at).trim()
+    const element = subscripts === '' ? undefined : `(${whole})${subscripts}`
+    return { kind: 'assign', target: target(whole), element, expr: text.slice(at).replace(/^:?=\s*/, ''), text }
   }
 
   #command(): Statement {
@@ -332,8 +347,9 @@ class BlockParser {
     }
     const exit = this.#take(/^(exit|continue)\b/i)
     if (exit !== undefined) {
-      const m = /^(?:(?!when\b)(\w+)\s*)?(?:when\s+([\s\S]+))?$/i.exec(this.#toSemicolon())
-      return { kind: 'exit', again: exit.toLowerCase() === 'continue', label: m?.[1]?.toLowerCase(), when: m?.[2] }
+      const text = this.#toSemicolon()
+      const [label, when] = splitWord(text, 'when') ?? [text, undefined]
+      return { kind: 'exit', again: exit.toLowerCase() === 'continue', label: identifier(label) || undefined, when }
     }
     const diagnostics = this.#take(/^get\s+(current\s+|stacked\s+)?diagnostics\b/i)
     if (diagnostics !== undefined) return this.#diagnostics(/stacked/i.test(diagnostics))
@@ -345,7 +361,7 @@ class BlockParser {
   }
 
   #open(): Statement {
-    const [, word, rest] = /^("(?:[^"]|"")+"|\w+)\s*([\s\S]*)$/.exec(this.#toSemicolon()) ?? ['', '', '']
+    const [, word, rest] = beginning`(${namePattern})\s*([\s\S]*)$`.exec(this.#toSemicolon()) ?? ['', '', '']
     const name = identifier(word)
     const variable = this.#variable(name)
     const cursor = variable?.cursor
@@ -399,7 +415,7 @@ class BlockParser {
   #loop(): Placed[] {
     this.#expect(/^loop\b/i, 'LOOP')
     const body = this.#statements(/^end\b/i)
-    this.#expect(/^end\s+loop\b\s*\w*\s*;/i, 'END LOOP')
+    this.#expect(beginning`end\s+loop\b\s*${namePattern}?\s*;`, 'END LOOP')
     return body
   }
 
@@ -412,7 +428,7 @@ class BlockParser {
     const range = reverse ? split[1].slice('reverse'.length) : split[1]
     const dots = scan(range, 0, /^\.\./)
     if (dots < 0) {
-      const [, word, given] = /^("(?:[^"]|"")+"|[a-z_]\w*)\s*(\([\s\S]*\))?$/i.exec(range) ?? []
+      const [, word, given] = beginning`(${namePattern})\s*(\([\s\S]*\))?$`.exec(range) ?? []
       const variable = word === undefined ? undefined : this.#variable(identifier(word))
       if (variable !== undefined) {
         const { cursor } = variable
@@ -437,15 +453,15 @@ class BlockParser {
 
   #foreach(label: string | undefined): Statement {
     const head = this.#until(/^loop\b/i)
-    const m = /^([\s\S]+?)(?:\s+slice\s+(\d+))?\s+in\s+array\s+([\s\S]+)$/i.exec(head)
+    const m = /^([\s\S]+?)(?:\s+slice\s+(\d+))?\s+in\s+array\b\s*([\s\S]+)$/i.exec(head)
     if (m === null) throw new DbError('syntax_error', `syntax error in FOREACH: "${head}"`)
     const targets = splitTop(m[1]).map(target)
     return { kind: 'foreach', label, targets, slice: Number(m[2] ?? 0), array: m[3], body: this.#loop() }
   }
 
   #execute(): Statement {
-    const [text, using] = takeUsing(this.#toSemicolon())
-    const { text: expr, into, strict } = takeInto(text)
+    const { text, into, strict } = takeInto(this.#toSemicolon())
+    const [expr, using] = takeUsing(text)
     return { kind: 'execute', expr, into, strict, using }
   }
 
@@ -502,19 +518,18 @@ class BlockParser {
     return this.#text.slice(this.#at)
   }
   #space(): void {
-    const m = /^(\s+|--[^\n]*(\n|$)|\/\*[\s\S]*?\*\/)+/.exec(this.#rest())
+    const m = /^\s+/.exec(this.#rest())
     if (m !== null) this.#at += m[0].length
   }
   #peek(pattern: RegExp): boolean {
     this.#space()
-    return pattern.test(this.#rest())
+    return matchAt(this.#text, this.#at, pattern) !== undefined
   }
   #take(pattern: RegExp): string | undefined {
     this.#space()
-    const m = pattern.exec(this.#rest())
-    if (m === null) return undefined
-    this.#at += m[0].length
-    return m[0]
+    const found = matchAt(this.#text, this.#at, pattern)
+    this.#at += found?.length ?? 0
+    return found
   }
   #expect(pattern: RegExp, what: string): void {
     if (this.#take(pattern) === undefined)
@@ -536,7 +551,8 @@ class BlockParser {
   }
 }
 
-const assignment = new RegExp(String.raw`^(${targetPattern})\s*(?::=|=(?!>))\s*`, 'i')
+const assigned = beginning`${targetPattern}(?=\s*(?::=|=(?!>)|\[))`
+const labelled = beginning`<<\s*${namePattern}\s*>>`
 
 function takeUsing(text: string): [string, readonly string[]] {
   const u = splitWord(text, 'using')
@@ -553,9 +569,10 @@ function source(text: string): Source {
 
 /** What a string constant says, in whatever quotes. */
 function literalText(constant: string): string {
-  if (constant.startsWith("'")) return constant.slice(1, -1).replaceAll("''", "'")
   const [{ node }] = parse(`SELECT ${constant}`) as any[]
-  return node.SelectStmt.targetList[0].ResTarget.val.A_Const.sval.sval
+  const literal = node.SelectStmt.targetList[0].ResTarget.val.A_Const
+  if (literal === undefined) throw new DbError('syntax_error', `syntax error in RAISE: "${constant}"`)
+  return literal.sval.sval ?? ''
 }
 
 /** A condition's name, or its SQLSTATE when that is how it was written. */

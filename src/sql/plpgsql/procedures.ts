@@ -31,7 +31,7 @@ import { type CompositeType, SqlRecord } from '../types/record.ts'
 import type { Type, Value } from '../types/type.ts'
 import { Level, type Variables } from './context.ts'
 import { Frame } from './frame.ts'
-import { Code, Interpreter, outputs } from './interpreter.ts'
+import { Code, columnNames, Interpreter, outputs } from './interpreter.ts'
 import { parseBlock } from './parser.ts'
 import { type Answer, Places, Queries, type Running } from './queries.ts'
 
@@ -68,14 +68,9 @@ function resultOf(f: FunctionDescriptor, values: readonly Value[], frame: Frame)
   return { values, types: outs.map((o) => frame.typeOf(o.type)), names: columnNames(f) }
 }
 
-/** Names of the row that a procedure gives. */
-export function columnNames(f: FunctionDescriptor): string[] {
-  return outputsOf(f).map((at, i) => f.args[at].name || `column${i + 1}`)
-}
-
 export class Procedures {
   readonly #session: Session
-  readonly #codes = new WeakMap<FunctionDescriptor, Map<number, Code>>()
+  readonly #codes = new WeakMap<FunctionDescriptor, Map<number, { readonly code: Code; readonly table: number }>>()
   #depth = 0
   readonly #held = new Set<Call>()
   /** The innermost routine that is under way. */
@@ -131,7 +126,7 @@ export class Procedures {
   /** DO. It may end the transaction when that is its own. */
   *block(source: string): Running {
     const code = new Code(parseBlock(source))
-    const frame = new Frame(this.#session.types, code, ['found'], [boolOid], [false])
+    const frame = new Frame(this.#session, code, ['found'], [boolOid], [false])
     const level = new Level(() => 'inline_code_block', !this.#alone)
     yield* this.#within(level, new Interpreter(this.#session, code, frame, 0, undefined, level).run())
   }
@@ -203,7 +198,7 @@ export class Procedures {
   #argumentsOf(f: FunctionDescriptor, args: readonly Value[]): Frame {
     const inputs = f.args.filter((a) => a.mode !== 'o')
     const [names, types] = [inputs.map((a) => a.name), inputs.map((a) => a.type)]
-    return new Frame(this.#session.types, f, names, types, [...args])
+    return new Frame(this.#session, f, names, types, [...args])
   }
 
   /** Runs the statements of a body in SQL one after the other; what the last one has answered. */
@@ -228,8 +223,13 @@ export class Procedures {
     return last
   }
 
-  /** Runs what is done in a routine; errors that come out of it say so. */
-  *#within<T>(level: Level, running: Running<T>, terms?: Terms): Running<T> {
+  /**
+   * Runs what is done in a routine; errors that come out of it say so.
+   *
+   * @param own its SET clauses, also where the caller sees to its terms
+   */
+  *#within<T>(level: Level, body: Running<T>, terms?: Terms, own = terms?.settings): Running<T> {
+    const running = own === undefined ? body : this.#keeping(own, body)
     const outer = this.#running
     const step = () => running.next()
     level.outer = outer
@@ -249,6 +249,30 @@ export class Procedures {
     }
   }
 
+  /** SET clauses are laid anew after each wait: what the routine has made of those settings is set again then. */
+  *#keeping<T>(own: readonly string[], running: Running<T>): Running<T> {
+    try {
+      for (;;) {
+        const next = running.next()
+        if (next.done) return next.value
+        const restore = this.remember(own)
+        yield next.value
+        restore()
+      }
+    } finally {
+      running.return(undefined as T)
+    }
+  }
+
+  /** What makes the parameters of a routine's SET clauses again what they are now. */
+  remember(own: readonly string[]): () => void {
+    const { settings } = this.#session
+    const kept = own.map((s) => s.split('=')[0]).map((name) => [name, settings.get(name)])
+    return () => {
+      for (const [name, value] of kept) if (settings.get(name) !== value) settings.set(name, value, true)
+    }
+  }
+
   #levelOf(f: FunctionDescriptor, atomic = true): Level {
     const signature = () => this.#session.types.names.display('regprocedure', f.oid)
     return new Level(signature, atomic, f.volatility === 'v')
@@ -260,7 +284,7 @@ export class Procedures {
     const types = f.args.map((a) => a.type)
     let given = 0
     const values = f.args.map((a) => (a.mode === 'o' || a.mode === 't' ? null : (args[given++] ?? null)))
-    return new Frame(this.#session.types, code, [...names, 'found'], [...types, boolOid], [...values, false])
+    return new Frame(this.#session, code, [...names, 'found'], [...types, boolOid], [...values, false])
   }
 
   /** Calls a function: its result, or for a set-returning one all its rows. */
@@ -271,10 +295,10 @@ export class Procedures {
     }
     if (f.language === 'sql') {
       const level = new Level(() => f.name, true)
-      return this.#within(level, this.#commands(f, args, level))
+      return this.#within(level, this.#commands(f, args, level), undefined, f.settings)
     }
     const level = this.#levelOf(f)
-    return this.#within(level, this.#call(f, args, level))
+    return this.#within(level, this.#call(f, args, level), undefined, f.settings)
   }
 
   *#call(f: FunctionDescriptor, args: readonly Value[], level: Level): Running<Value> {
@@ -303,7 +327,7 @@ export class Procedures {
   *#trigger(f: FunctionDescriptor, call: TriggerCall, level: Level): Running<SqlRecord | null> {
     const { trigger, table, rowType } = call
     // What a name means may depend on the trigger.
-    const code = this.#codeOf(f, call.transitions === undefined ? table.rowType : trigger.oid)
+    const code = this.#codeOf(f, table.oid, call.transitions === undefined ? table.oid : trigger.oid)
     const values: Value[] = [
       call.new,
       call.old,
@@ -317,10 +341,10 @@ export class Procedures {
       table.name,
       this.#session.catalog.schema(table.schema)?.name ?? null,
       trigger.args.length,
-      new SqlArray(textOid, trigger.args.length === 0 ? [] : [trigger.args.length], [0], trigger.args),
+      trigger.args.length === 0 ? null : new SqlArray(textOid, [trigger.args.length], [0], trigger.args),
     ]
     const types = [table.rowType, table.rowType, ...triggerTypes]
-    const frame = new Frame(this.#session.types, triggerScope, triggerNames, types, values)
+    const frame = new Frame(this.#session, triggerScope, triggerNames, types, values)
     const interpreter = new Interpreter(this.#session, code, frame, 2, f, level)
     this.triggerDepth++
     try {
@@ -357,18 +381,18 @@ export class Procedures {
     )
   }
 
-  #codeOf(f: FunctionDescriptor, table: number): Code {
+  #codeOf(f: FunctionDescriptor, table: number, key = table): Code {
     let codes = this.#codes.get(f)
     if (codes === undefined) {
       codes = new Map()
       this.#codes.set(f, codes)
     }
-    let code = codes.get(table)
+    let code = codes.get(key)?.code
     if (code === undefined) {
       const { catalog } = this.#session
-      for (const oid of codes.keys()) if (catalog.relation(oid) === undefined) codes.delete(oid)
+      for (const [oid, kept] of codes) if (catalog.relation(kept.table) === undefined) codes.delete(oid)
       code = new Code(parseBlock(f.body, f.prokind === 'p'))
-      codes.set(table, code)
+      codes.set(key, { code, table })
     }
     return code
   }

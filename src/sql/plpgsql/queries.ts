@@ -5,13 +5,17 @@
  * Not here: variables (frame.ts), what PL/pgSQL does with the rows (interpreter.ts).
  */
 import { DbError, END, type Step } from '../../base/index.ts'
+import { assignPart, completed } from '../bind/assign-part.ts'
 import { outputsOf } from '../bind/call-statement.ts'
 import { tryCoerce } from '../bind/coerce.ts'
 import { type BindContext, ParameterTypes } from '../bind/context.ts'
+import { bindExpr } from '../bind/expression.ts'
+import { QueryScope } from '../bind/scope.ts'
 import type { FunctionDescriptor } from '../catalog/descriptors.ts'
 import { type Node, parse } from '../parse/parser.ts'
 import { containsSublink } from '../plan/rel.ts'
-import type { ProcedureCall, Query } from '../query.ts'
+import type { Expr, ProcedureCall, Query } from '../query.ts'
+import { assignable } from '../session/casts.ts'
 import { withKeys } from '../session/current-row.ts'
 import { type Cursor, openCursor } from '../session/cursor.ts'
 import { fieldsOf, lockedPlan, makePlan, type Plan } from '../session/plan.ts'
@@ -23,7 +27,7 @@ import type { Field } from '../session-api.ts'
 import { SqlRecord } from '../types/record.ts'
 import type { Type, Value } from '../types/type.ts'
 import type { Level, Variables } from './context.ts'
-import type { Frame } from './frame.ts'
+import { type Frame, unassigned } from './frame.ts'
 
 export type Running<T = void> = Generator<Step, T, void>
 
@@ -49,6 +53,10 @@ interface Place {
   /** As it stands in the routine, when it is an expression: what `text` has after its SELECT ends it. */
   readonly expression: string | undefined
   readonly node: Node | undefined
+  /** The statements after the first, which only EXECUTE has. */
+  readonly further: readonly Node[]
+  /** Of an assignment to a[1] and the like: that, as an expression. */
+  readonly element: string | undefined
   /** What was bound when the routine was made. */
   readonly query?: Query
   scope: object | undefined
@@ -77,17 +85,19 @@ export class Places {
 
 const nothing: Answer = { text: '', rows: [], types: [], names: [], count: 0, command: 'utility' }
 
-function read(text: string, expression?: string): Place {
-  let node: Node | undefined
+function read(text: string, expression?: string, element?: string): Place {
+  let nodes: Node[]
   try {
-    node = parse(text)[0]?.node
+    nodes = parse(text).map((s) => s.node)
   } catch (error) {
     throw within(error, text, expression)
   }
   return {
     text,
     expression,
-    node,
+    node: nodes[0],
+    further: nodes.slice(1),
+    element,
     scope: undefined,
     wanted: undefined,
     plan: undefined,
@@ -145,18 +155,20 @@ export class Queries {
   /**
    * An expression's row; its value is converted to the type where there is an assignment cast.
    * @param written what errors show of it: it ends with the expression
+   * @param element what it is assigned to, when that has subscripts: the row has the whole that it is an element of
    */
-  *expression(text: string, wanted: number | undefined, written: string): Running<Answer> {
+  *expression(text: string, wanted: number | undefined, written: string, element?: string): Running<Answer> {
     let place = this.#places.expressions.get(written)
     if (place === undefined) {
-      place = read(`SELECT ${text}`, written)
+      place = read(`SELECT ${text}`, written, element)
       this.#places.expressions.set(written, place)
     }
     return yield* this.#run(place, wanted, undefined)
   }
 
-  statement(text: string): Running<Answer> {
-    return this.#run(placeIn(this.#places.statements, text), undefined, undefined)
+  /** @param most a query is not read beyond so many rows */
+  statement(text: string, most?: number): Running<Answer> {
+    return this.#run(placeIn(this.#places.statements, text), undefined, undefined, most)
   }
 
   /** A statement that was bound when the routine was made. */
@@ -165,8 +177,11 @@ export class Queries {
   }
 
   /** EXECUTE: the text is made as the routine runs, and sees no variables. */
-  dynamic(text: string, using: Using): Running<Answer> {
-    return this.#run(read(text), undefined, using)
+  *dynamic(text: string, using: Using): Running<Answer> {
+    const place = read(text)
+    let answer = yield* this.#run(place, undefined, using)
+    for (const node of place.further) answer = yield* this.#run({ ...place, node, plan: undefined }, undefined, using)
+    return answer
   }
 
   /** OPEN: rows are read as they are fetched. */
@@ -175,6 +190,8 @@ export class Queries {
     const kind = place.node === undefined ? 'EmptyStmt' : Object.keys(place.node)[0]
     const values = using === undefined ? [...this.#frame.values] : using.map((u) => u.value)
     const refuse = () => new DbError('invalid_cursor_definition', `cannot open ${describe(kind)} query as cursor`)
+    if (place.further.length > 0)
+      throw new DbError('invalid_cursor_definition', 'cannot open multi-query plan as cursor')
     if (!isQuery(kind)) throw refuse()
     const make = () => {
       const plan = this.#plan(place, undefined, using, true)
@@ -247,6 +264,10 @@ export class Queries {
       const converted = tryCoerce(context, query.targets[0].expr, wanted, -1, 'assignment')
       if (converted !== undefined) query = { ...query, targets: [{ ...query.targets[0], expr: converted }] }
     }
+    if (place.element !== undefined && query.targets.length > 0) {
+      const [first, ...others] = query.targets
+      query = { ...query, targets: [{ ...first, expr: withElement(context, place.element, first.expr) }, ...others] }
+    }
     if (forCursor) query = withKeys(session.catalog, query)
     const plan = makePlan(context, query, session.tables, session.tableRows)
     place.plan = plan.builder.reuse === 'never' ? undefined : plan
@@ -260,10 +281,10 @@ export class Queries {
     return plan
   }
 
-  *#run(place: Place, wanted: number | undefined, using: Using | undefined): Running<Answer> {
+  *#run(place: Place, wanted: number | undefined, using: Using | undefined, most?: number): Running<Answer> {
     const level = this.#level
     try {
-      return yield* this.#perform(place, wanted, using)
+      return yield* this.#perform(place, wanted, using, most)
     } catch (error) {
       if (error instanceof DbError && error.position !== undefined) level.sql = undefined
       throw this.#session.procedures.explain(within(error, place.text, place.expression))
@@ -303,11 +324,12 @@ export class Queries {
       level.variables = undefined
     }
     const fields = portal.fields ?? []
-    return { ...nothing, text, rows, types: fields.map((f) => f.type), names: fields.map((f) => f.name) }
+    const count = Number(/\d+$/.exec(portal.tag)?.[0] ?? rows.length)
+    return { ...nothing, text, rows, count, types: fields.map((f) => f.type), names: fields.map((f) => f.name) }
   }
 
   /** Runs one statement as one of the transaction's own. */
-  *#perform(place: Place, wanted: number | undefined, using: Using | undefined): Running<Answer> {
+  *#perform(place: Place, wanted: number | undefined, using: Using | undefined, most?: number): Running<Answer> {
     const session = this.#session
     const { node, text } = place
     if (node === undefined && place.query === undefined) return nothing
@@ -337,12 +359,24 @@ export class Queries {
     const values = using === undefined ? [...this.#frame.values] : using.map((u) => u.value)
     if (!isPlanned(kind)) return yield* this.#command(text, node!, { parameters: this.#parameters(using, []), values })
     const plan = yield* lockedPlan(session, () => this.#plan(place, wanted, using))
+    if (!this.#level.looks && plan.query.modify !== undefined)
+      throw new DbError(
+        'feature_not_supported',
+        `${plan.command.toUpperCase()} is not allowed in a non-volatile function`,
+      )
     if (isSimple(place, plan)) this.#level.sql = undefined
     const { fields, types, names } = place
     const { call } = plan.query
     const routine = call && session.catalog.function(call.procedure)!
     const targets = routine && using === undefined ? this.#variablesOf(routine, call!) : undefined
-    const { rows, count, affected } = yield* runPlan(session, plan, fields, values, this.#level.looks)
+    const { rows, count, affected } = yield* runPlan(
+      session,
+      plan,
+      fields,
+      values,
+      this.#level.looks,
+      plan.writes ? undefined : most,
+    )
     if (routine !== undefined) {
       const result = yield* session.procedures.procedure(routine, rows[0] ?? [], using !== undefined)
       return { ...nothing, text, ...result, rows: result.types.length === 0 ? [] : [result.values], targets }
@@ -352,10 +386,13 @@ export class Queries {
   }
 }
 
-function unassigned(name: string): DbError {
-  return new DbError('object_not_in_prerequisite_state', `record "${name}" is not assigned yet`, {
-    detail: 'The tuple structure of a not-yet-assigned record is indeterminate.',
-  })
+/** An array or a document with the value for one of its elements, as UPDATE would make it. */
+function withElement(context: BindContext, element: string, value: Expr): Expr {
+  const { val } = (parse(`SELECT ${element}`)[0].node as any).SelectStmt.targetList[0].ResTarget
+  const scope = new QueryScope(context, undefined)
+  const whole = bindExpr(scope, val.A_Indirection.arg)
+  const part = assignable(context, value, bindExpr(scope, val).type, -1)
+  return completed(scope, whole, assignPart(scope, whole, val.A_Indirection.indirection, part, { name: element }))
 }
 
 function sameShape(a: SqlRecord, b: Value): boolean {

@@ -7,7 +7,7 @@
  */
 import { DbError, type Step, YIELD } from '../../base/index.ts'
 import { tryCoerce } from '../bind/coerce.ts'
-import { ParameterTypes } from '../bind/context.ts'
+import { type BindContext, ParameterTypes } from '../bind/context.ts'
 import { emptyQuery } from '../bind/select.ts'
 import type { Catalog } from '../catalog/catalog.ts'
 import { type Eval, Execution, patiently } from '../execute/execution.ts'
@@ -23,6 +23,11 @@ interface Cast {
   readonly value: number
   readonly eval: Eval
   readonly suspends: boolean
+}
+
+/** Converts by an assignment cast, or else by way of text. */
+export function assignable(context: BindContext, arg: Expr, type: number, typmod: number): Expr {
+  return tryCoerce(context, arg, type, typmod, 'assignment') ?? { kind: 'viatext', arg, type, typmod, form: 'implicit' }
 }
 
 export class Casts {
@@ -117,8 +122,7 @@ export class Casts {
       scope.caseRegisters.push(value)
       const arg: Expr = { kind: 'casevalue', type: from, typmod: -1 }
       // Types that can be compared need not have casts both ways.
-      const viaText: Expr = { kind: 'viatext', arg, type: to, typmod, form: 'implicit' }
-      const compiled = compile(scope, tryCoerce(builder.context, arg, to, typmod, 'assignment') ?? viaText)
+      const compiled = compile(scope, assignable(builder.context, arg, to, typmod))
       cast = { registers: builder.registers, value, eval: compiled.eval, suspends: compiled.suspends }
       this.#known.set(name, cast)
     }

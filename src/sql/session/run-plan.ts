@@ -112,6 +112,7 @@ export class PlanRun {
  *
  * @param fields the columns that are wanted; none: rows are only counted
  * @param looks whether it is a statement of its own, which sees what came before it
+ * @param most it ends after so many rows
  */
 export function* runPlan(
   session: Session,
@@ -119,6 +120,7 @@ export function* runPlan(
   fields: readonly Field[],
   values: readonly Value[],
   looks = true,
+  most = Infinity,
 ): Generator<Step, PlanResult, void> {
   const tx = session.transaction()
   if (looks) tx.startStatement()
@@ -127,7 +129,7 @@ export function* runPlan(
   try {
     for (;;) {
       try {
-        const result = yield* rowsOf(run, fields)
+        const result = yield* rowsOf(run, fields, most)
         return { ...result, affected: run.x.affected }
       } catch (error) {
         if (error !== rerunStatement || tx.isolation !== 'read committed') throw error
@@ -141,7 +143,11 @@ export function* runPlan(
   }
 }
 
-function* rowsOf(run: PlanRun, fields: readonly Field[]): Generator<Step, Omit<PlanResult, 'affected'>, void> {
+function* rowsOf(
+  run: PlanRun,
+  fields: readonly Field[],
+  most: number,
+): Generator<Step, Omit<PlanResult, 'affected'>, void> {
   const { x } = run
   const rows: Value[][] = []
   let count = 0
@@ -154,6 +160,7 @@ function* rowsOf(run: PlanRun, fields: readonly Field[]): Generator<Step, Omit<P
     if (fields.length === 0) continue
     rows.push(fields.map((f) => x.r[f.slot]))
     if (rows.length > 1) x.grow(48 + 16 * fields.length)
+    if (count === most) break
   }
   yield* run.finish()
   return { rows, count }

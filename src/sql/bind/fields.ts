@@ -67,8 +67,17 @@ export function compositeColumns(scope: QueryScope, arg: Expr): readonly FieldTy
     if (columns !== undefined) return columns.map((x) => polymorphicColumn(scope, x, arg))
   }
   const t = typeOf(c, baseType(c, arg.type))
-  if (t.kind !== 'c') return undefined
-  return c.names.catalog.relation(t.relation)?.columns.filter((x) => !x.dropped) ?? systemRowColumns(t.relation)
+  return t.kind === 'c' ? rowTypeColumns(scope, t.relation) : undefined
+}
+
+/** The columns of a relation's row type. The statement is bound anew when they change, though it does not name the relation. */
+export function rowTypeColumns({ context }: QueryScope, of: number): readonly FieldType[] | undefined {
+  const { catalog } = context.names
+  const relation = catalog.relation(of)
+  if (relation === undefined) return systemRowColumns(of)
+  // Without its schema, which the user need not have a right to: what is not found counts as changed.
+  context.dependencies.push({ schema: undefined, name: relation.name, oid: of })
+  return relation.columns.filter((x) => !x.dropped)
 }
 
 /** A record out of a sub-query has the columns of the expression that makes it there. */

@@ -14,6 +14,7 @@ import { baseType, coerce, coerceBoolean, commonType, isPolymorphic } from './co
 import { type BindContext, errorAt, placeOf, type TransitionName, typeOf } from './context.ts'
 import { bindExpr, booleanType, locationOf, settleUnknown } from './expression.ts'
 import type { FieldType } from './fields.ts'
+import { rowTypeColumns } from './fields.ts'
 import { contains } from './function-call.ts'
 import { sampled } from './sample.ts'
 import { columnVar, forEachChild, type NamespaceItem, type QueryScope } from './scope.ts'
@@ -327,8 +328,7 @@ function fromFunction(scope: QueryScope, call: Expr, name: string, definitions: 
     return { call, columns: outputs.map((x) => polymorphicColumn(scope, x, call)), composite: true }
   const type = typeOf(c, baseType(c, call.type))
   if (type.kind === 'c') {
-    const columns =
-      c.names.catalog.relation(type.relation)?.columns.filter((x) => !x.dropped) ?? systemRowColumns(type.relation)
+    const columns = rowTypeColumns(scope, type.relation)
     if (columns !== undefined)
       return { call, columns: columns.map((x) => ({ name: x.name, type: x.type, typmod: x.typmod })), composite: true }
   }

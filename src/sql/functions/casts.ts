@@ -4,7 +4,7 @@
  * Not here: casts through text (the type's parse and format), date and time (datetime-casts.ts), jsonb (jsonb.ts).
  */
 import { DbError } from '../../base/index.ts'
-import { roundEven } from '../types/interval-input.ts'
+import { roundEven } from '../types/calendar.ts'
 import { formatNumeric, fromFloat, isNumericNaN, Numeric, toFloat, toInteger } from '../types/numeric.ts'
 import { builtinType } from '../types/registry.ts'
 import { byteChar, trimBlanks, truncateName } from '../types/text.ts'

@@ -22,6 +22,7 @@ import {
   microsOf,
   midnight,
   negateMicros,
+  roundEven,
   timeOf,
   timestampRange,
   unixEpochSeconds,
@@ -30,7 +31,6 @@ import { localTime } from '../types/datetime-output.ts'
 import { roundMicros, TimeTz } from '../types/datetime-types.ts'
 import { formatFloat8 } from '../types/floats.ts'
 import { type Interval, intervalOf, negateInterval } from '../types/interval.ts'
-import { roundEven } from '../types/interval-input.ts'
 import { formatInterval } from '../types/interval-output.ts'
 import { unixSecondsOf, type Zone, zoneOf } from '../types/time-zone.ts'
 import type { TypeContext } from '../types/type.ts'
@@ -67,10 +67,15 @@ export function addToTimestamptz(value: Micros, interval: Interval, context: Typ
   let out = value
   if (interval.months !== 0 || interval.days !== 0) {
     const zone = zoneOf(context.timeZone)
-    const { local } = localTime(value, zone)
-    out = toUtc(addToTimestamp(local, intervalOf(interval.months, interval.days, 0)), zone)
+    // One after the other: the months may lead to an hour that the zone skips.
+    if (interval.months !== 0) out = addInZone(out, intervalOf(interval.months, 0, 0), zone)
+    if (interval.days !== 0) out = addInZone(out, intervalOf(0, interval.days, 0), zone)
   }
   return checkTimestamp(addMicros(out, interval.micros))
+}
+
+function addInZone(value: Micros, interval: Interval, zone: Zone): Micros {
+  return toUtc(addToTimestamp(localTime(value, zone).local, interval), zone)
 }
 
 /** The instant that a local time in a zone is. */

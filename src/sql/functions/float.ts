@@ -5,8 +5,8 @@
  * Not here: casts to and from numeric (casts.ts).
  */
 import { DbError } from '../../base/index.ts'
+import { roundEven } from '../types/calendar.ts'
 import { compareFloat } from '../types/floats.ts'
-import { roundEven } from '../types/interval-input.ts'
 import { divisionByZero } from '../types/numeric.ts'
 import type { FunctionCode } from './function.ts'
 

@@ -5,7 +5,7 @@
  * microseconds.
  * Not here: intervals added to dates and times (datetime.ts), extract (datetime-part.ts).
  */
-import { addMicros, dayMicros, type Micros } from '../types/calendar.ts'
+import { addMicros, dayMicros, type Micros, roundEven } from '../types/calendar.ts'
 import {
   addIntervals,
   type Interval,
@@ -14,7 +14,6 @@ import {
   microsFromFloat,
   negateInterval,
 } from '../types/interval.ts'
-import { roundEven } from '../types/interval-input.ts'
 import { divisionByZero } from '../types/numeric.ts'
 import { builtinType } from '../types/registry.ts'
 import type { FunctionCode } from './function.ts'

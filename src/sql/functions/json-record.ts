@@ -27,19 +27,20 @@ function partOf(written: Written | undefined, part: (node: JsonNode) => JsonNode
   return node && { text: written!.text, node }
 }
 
-/** A JSON value as a value of a type; undefined and null are NULL. */
+/** A JSON value as a value of a type; undefined and null are NULL. A row keeps of `before` what the object lacks. */
 export function valueFromJson(
   json: Jsonb | undefined,
   type: Type,
   typmod: number,
   context: TypeContext,
   written?: Written,
+  before?: Value,
 ): Value {
   if (type instanceof DomainType) {
     // Of a domain over another one the constraints of both are its own.
     let base = type
     while (base.baseType instanceof DomainType) base = base.baseType
-    const given = valueFromJson(json, base.baseType, base.typmod, context, written)
+    const given = valueFromJson(json, base.baseType, base.typmod, context, written, before)
     const value = given === null ? null : type.coerce(given, type.typmod, false)
     context.checkDomain?.(type.oid, value)
     return value
@@ -50,7 +51,7 @@ export function valueFromJson(
   if (type instanceof CompositeType) {
     if (typeof json === 'string') return type.parse(json, -1, context)
     if (!(json instanceof JsonObject)) throw notScalar('cannot call populate_composite on a scalar')
-    return rowFromJson({ json, written }, type.fields, undefined, context)
+    return rowFromJson({ json, written }, type.fields, before, context)
   }
   if (type.category === 'A') return arrayFromJson(json, type, typmod, context, written)
   const text = written === undefined ? jsonbText(json) : textOf(written.text, written.node)
@@ -121,7 +122,7 @@ function rowFromJson(
     if (at < 0 && base !== null && base !== undefined) return base.values[i]
     if (at < 0) return valueFromJson(undefined, field.type, field.typmod, context)
     const own = partOf(written, (node) => memberOf(node, field.name))
-    return valueFromJson(object.values[at], field.type, field.typmod, context, own)
+    return valueFromJson(object.values[at], field.type, field.typmod, context, own, base?.values[i])
   })
   return new SqlRecord(
     fields.map((field) => field.type),

@@ -5,6 +5,8 @@
  * The text has been checked when it became a json value, so nothing is checked again.
  * Not here: jsonb (types/jsonb.ts), checking (types/json-parser.ts).
  */
+import { parseJson } from '../types/json-parser.ts'
+
 export type JsonNodeKind = 'object' | 'array' | 'string' | 'number' | 'boolean' | 'null'
 
 export interface JsonNode {
@@ -18,8 +20,13 @@ export interface JsonNode {
 }
 
 const scalarEnd = /[\s,\]}]|$/g
-const stringBody = /"(?:[^"\\]|\\.)*"/gy
+const stringMark = /["\\]/g
 const none: readonly never[] = []
+
+/** Raises untranslatable_character for a NUL, which json may hold and no text: keys of indexes end with it. */
+function stringOf(source: string): string {
+  return parseJson(source) as string
+}
 
 class NodeReader {
   readonly #text: string
@@ -55,10 +62,13 @@ class NodeReader {
   }
 
   #string(): string {
-    stringBody.lastIndex = this.#at
-    const found = stringBody.exec(this.#text)![0]
-    this.#at += found.length
-    return found
+    const text = this.#text
+    const start = this.#at
+    // One pattern for all of it would take room on the stack for each character.
+    stringMark.lastIndex = start + 1
+    while (stringMark.test(text) && text[stringMark.lastIndex - 1] !== '"') stringMark.lastIndex++
+    this.#at = stringMark.lastIndex
+    return text.slice(start, this.#at)
   }
 
   #object(start: number): JsonNode {
@@ -67,7 +77,7 @@ class NodeReader {
     this.#at++
     this.#blanks()
     while (this.#text[this.#at] !== '}') {
-      keys.push(JSON.parse(this.#string()) as string)
+      keys.push(stringOf(this.#string()))
       this.#blanks()
       this.#at++
       items.push(this.read())
@@ -111,7 +121,7 @@ export function sourceOf(text: string, node: JsonNode): string {
 export function textOf(text: string, node: JsonNode): string | null {
   if (node.kind === 'null') return null
   const source = sourceOf(text, node)
-  return node.kind === 'string' ? (JSON.parse(source) as string) : source
+  return node.kind === 'string' ? stringOf(source) : source
 }
 
 /** The member of an object (the last one of that key), or undefined. */

@@ -156,10 +156,13 @@ export function similarPattern(pattern: string, escapeChar: string): string {
   let out = '^(?:'
   let quotes = 0
   let after = false
-  let inBrackets = false
+  /** Of brackets: [:alpha:] stands within others. */
+  let depth = 0
+  /** Where in `out` the members of the brackets begin: a ] is one there. */
+  let members = 0
   for (const c of pattern) {
     if (after) {
-      if (c === '"' && !inBrackets) {
+      if (c === '"' && depth === 0) {
         if (quotes > 1) {
           const message = 'SQL regular expression may not contain more than two escape-double-quote separators'
           throw new DbError('invalid_escape_sequence', message)
@@ -172,12 +175,14 @@ export function similarPattern(pattern: string, escapeChar: string): string {
       after = false
     } else if (c === escapeChar) {
       after = true
-    } else if (inBrackets) {
+    } else if (depth > 0) {
+      if (c === '[') depth++
+      else if (c === ']' && !/^\^?$/.test(out.slice(members))) depth--
       out += c === '\\' ? '\\\\' : c
-      if (c === ']') inBrackets = false
     } else if (c === '[') {
       out += c
-      inBrackets = true
+      depth = 1
+      members = out.length
     } else {
       out += similarLetters[c] ?? c
     }

@@ -87,11 +87,11 @@ function widthBucketFloat(value: number, low: number, high: number, count: numbe
   if (up ? value >= high : value <= high) return increment(count)
   const span = up ? high - low : low - high
   const offset = up ? value - low : low - value
-  // Halved when the span overflows a double.
-  const ratio = Number.isFinite(span)
-    ? offset / span
-    : (up ? value / 2 - low / 2 : low / 2 - value / 2) / (up ? high / 2 - low / 2 : low / 2 - high / 2)
-  return Math.min(Math.trunc(ratio * count), count - 1) + 1
+  // Multiplied first, so that a value on a boundary is not rounded below it; halved where that overflows a double.
+  const place = Number.isFinite(span * count)
+    ? (count * offset) / span
+    : count * ((value / 2 - low / 2) / (high / 2 - low / 2))
+  return Math.min(Math.trunc(place), count - 1) + 1
 }
 
 /** Digits after the point that the value needs. */

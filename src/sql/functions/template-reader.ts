@@ -1,7 +1,7 @@
 /**
  * Reads the fields of a date and time out of a text by a template; what they add up to is to-timestamp.ts's business.
  *
- * Blanks before a field are skipped; a separator in the template takes at most one in the text (exactly itself after
+ * Blanks around a field are skipped; a separator in the template takes at most one in the text (exactly itself after
  * FX). Numbers take as many digits as the pattern has, or all there are when no digit follows in the template.
  * Not here: templates (datetime-template.ts).
  */
@@ -17,6 +17,10 @@ import {
 
 export function invalidFormat(message: string, detail?: string, hint?: string): DbError {
   return new DbError('invalid_datetime_format', message, { detail, hint })
+}
+
+export function outOfRange(text: string): DbError {
+  return new DbError('datetime_field_overflow', `date/time field value out of range: "${text}"`)
 }
 
 /** Digits that a numeric pattern has. */
@@ -100,6 +104,7 @@ export class TemplateReader {
     for (let i = 0; i < this.#nodes.length; i++) {
       const node = this.#nodes[i]
       if (this.#at >= this.#text.length) break
+      if (node.kind === 'pattern' ? node.pattern !== 'FX' : i === 0) this.#blanks()
       if (node.kind === 'literal') this.#literal(node)
       else this.#pattern(node, i)
     }
@@ -112,13 +117,13 @@ export class TemplateReader {
   }
 
   #literal(node: LiteralNode): void {
-    const separator = !node.quoted && /[^A-Za-z0-9]/.test(node.text)
+    if (this.#at >= this.#text.length) return
+    const separator = !node.quoted && isSeparator(node.text)
     if (this.#fixed) {
       this.#at += node.text.length
     } else if (separator) {
       this.#skipped--
-      const c = this.#text[this.#at]
-      if (/[^A-Za-z0-9]/.test(c) && c < '\u0080') {
+      if (isSeparator(this.#text[this.#at])) {
         this.#at++
         this.#skipped++
       }
@@ -134,15 +139,17 @@ export class TemplateReader {
       this.#fixed = true
       return
     }
-    if (!this.#fixed) {
-      while (/\s/.test(this.#text[this.#at] ?? '')) {
-        this.#at++
-        this.#skipped++
-      }
-    }
-    this.#skipped = 0
     this.#field(node, index)
     if (node.ordinal !== '') this.#at += 2
+    this.#skipped = 0
+    this.#blanks()
+  }
+
+  #blanks(): void {
+    while (!this.#fixed && /\s/.test(this.#text[this.#at] ?? '')) {
+      this.#at++
+      this.#skipped++
+    }
   }
 
   #field(node: PatternNode, index: number): void {
@@ -153,7 +160,6 @@ export class TemplateReader {
         this.twelveHours = true
         return number('hour')
       case 'HH24':
-        this.twelveHours = false
         return number('hour')
       case 'MI':
         return number('minute')
@@ -164,7 +170,7 @@ export class TemplateReader {
       case 'MS':
       case 'US':
       case 'FF':
-        return this.#fraction(node)
+        return this.#fraction(node, index)
       case 'AM':
       case 'A.M.':
         this.afternoon = this.#word(node.pattern === 'AM' ? ['AM', 'PM'] : ['A.M.', 'P.M.'], node) === 1
@@ -261,7 +267,7 @@ export class TemplateReader {
     const next = this.#nodes[index + 1]
     if (next === undefined) return true
     if (next.kind === 'literal') return !/[0-9]/.test(next.text)
-    return !digitPatterns.has(next.pattern)
+    return next.pattern === 'TZH' || !digitPatterns.has(next.pattern)
   }
 
   #number(node: PatternNode, index: number): number {
@@ -299,7 +305,7 @@ export class TemplateReader {
     return value
   }
 
-  #fraction(node: PatternNode): void {
+  #fraction(node: PatternNode, index: number): void {
     const width = node.pattern === 'FF' ? node.digits : widths[node.pattern]!
     // FF4 reads up to six digits, and rounds them.
     const match = /^\d+/.exec(this.rest.slice(0, node.pattern === 'FF' ? 6 : width))
@@ -309,6 +315,8 @@ export class TemplateReader {
         'Value must be an integer.',
       )
     this.#at += match[0].length
+    // Further digits must not be taken for the next field.
+    if (this.#open(index) && /^\d/.test(this.rest)) throw outOfRange(this.#text)
     const unit = 10 ** (6 - width)
     const before = this.fields.get('micros') ?? 0
     this.fields.set('micros', before + Math.round(Number(match[0].padEnd(6, '0')) / unit) * unit)
@@ -374,9 +382,16 @@ export class TemplateReader {
     if (c === '+' || c === '-' || c === ' ') {
       this.zoneSign = c === '-' ? -1 : 1
       this.#at++
+    } else if (this.#skipped > 0 && this.#text[this.#at - 1] === '-') {
+      // The text has more separators than the template: the last one was the sign.
+      this.zoneSign = -1
     }
     this.#set('zoneHour', this.#number(node, index), node)
   }
+}
+
+function isSeparator(c: string): boolean {
+  return c < '\u0080' && /[^A-Za-z0-9]/.test(c)
 }
 
 /** Two and three digits mean a year near 2020. */

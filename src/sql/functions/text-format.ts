@@ -8,11 +8,13 @@ import type { SqlArray } from '../types/array.ts'
 import { codePointLength } from '../types/code-points.ts'
 import type { TypeContext, Value } from '../types/type.ts'
 import type { CallSite, FunctionMaker } from './function.ts'
+import { networkCode } from './network.ts'
 import { quoteIdentifier, quoteLiteral } from './quote.ts'
 
 type Formatter = (value: Value) => string
 
 const boolOid = 16
+const inetOid = 869
 
 /** How each argument is shown, from its type at the call. */
 function formatters(site: CallSite, context: TypeContext): Formatter[] {
@@ -139,8 +141,11 @@ function shown(letter: string, value: Value, show: Formatter): string {
   return letter === 's' ? text : letter === 'I' ? quoteIdentifier(text) : quoteLiteral(text)
 }
 
-/** x || text and text || x: x is cast to text, so that booleans are words. */
+/** x || text and text || x: x is cast to text, so that booleans are words and addresses have their masks. */
 function castText(oid: number, context: TypeContext): Formatter {
+  const type = context.types.type(oid)
+  if (type.kind === 'd') return castText(type.base, context)
+  if (oid === inetOid) return networkCode.network_show
   if (oid === boolOid) return (value) => (value ? 'true' : 'false')
   return formatterOf(oid, context)
 }

@@ -10,7 +10,7 @@
  * Not here: templates (number-template.ts), to_number (to-number.ts), dates (to-char.ts).
  */
 import { DbError } from '../../base/index.ts'
-import { roundEven } from '../types/interval-input.ts'
+import { roundEven } from '../types/calendar.ts'
 import {
   digitsOf,
   formatNumeric,

@@ -79,6 +79,11 @@ function padded(value: number, width: number, node: PatternNode): string {
   return sign + (node.fill ? digits : digits.padStart(width, '0'))
 }
 
+/** Zero-padded to `width`, a minus sign included. */
+function inWidth(value: number, width: number): string {
+  return value < 0 ? `-${inWidth(-value, width - 1)}` : String(value).padStart(width, '0')
+}
+
 function inCase(text: string, letters: LetterCase): string {
   return letters === 'upper' ? text.toUpperCase() : letters === 'lower' ? text.toLowerCase() : text
 }
@@ -122,9 +127,9 @@ function timePattern(node: PatternNode, f: Fields): string | undefined {
     case 'SS':
       return padded(f.second, 2, node)
     case 'MS':
-      return padded(Math.trunc(f.micros / 1000), 3, node)
+      return inWidth(Math.trunc(f.micros / 1000), 3)
     case 'US':
-      return padded(f.micros, 6, node)
+      return inWidth(f.micros, 6)
     case 'FF':
       return String(Math.trunc(Math.abs(f.micros) / 10 ** (6 - node.digits))).padStart(node.digits, '0')
     case 'SSSS':
@@ -168,9 +173,7 @@ function yearPattern(node: PatternNode, f: Fields): string | undefined {
     }
     case 'Y,YYY': {
       const year = calledYear(f)
-      const rest = year % 1000
-      const shown = rest < 0 ? `-${String(-rest).padStart(2, '0')}` : String(rest).padStart(3, '0')
-      return `${Math.trunc(year / 1000) + 0},${shown}`
+      return `${Math.trunc(year / 1000) + 0},${inWidth(year % 1000, 3)}`
     }
     case 'YYYY':
       return padded(calledYear(f), 4, node)
@@ -229,7 +232,7 @@ function datePattern(node: PatternNode, f: Fields): string | undefined {
       return padded(day - isoWeekStart(isoWeek(day).year, 1) + 1, 3, node)
     }
     case 'DD':
-      return padded(f.monthDay, 2, node)
+      return inWidth(f.monthDay, node.fill ? 0 : 2)
     case 'D':
       return String(weekday(dayNeeded(f)) + 1)
     case 'ID':

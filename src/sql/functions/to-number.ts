@@ -4,7 +4,10 @@
  * Not here: the templates (number-template.ts).
  */
 import { DbError } from '../../base/index.ts'
-import { type Numeric, negate, numericOf, parseNumeric } from '../types/numeric.ts'
+import { fromInteger, multiply, type Numeric, negate, numericOf, parseNumeric } from '../types/numeric.ts'
+import { power } from '../types/numeric-math.ts'
+import { numericOid } from '../types/oids.ts'
+import { builtinType } from '../types/registry.ts'
 import type { FunctionCode } from './function.ts'
 import { numberTemplate } from './number-template.ts'
 
@@ -18,7 +21,7 @@ function toNumber(text: string, template: string): Numeric | null {
   let digits = ''
   let point = false
   let negative = false
-  let wholeDigits = 0
+  const signed = t.locked !== '' || t.minus
   let decimals = 0
   const takeSign = () => {
     if (text[at] === '-' || text[at] === '<') negative = true
@@ -27,27 +30,15 @@ function toNumber(text: string, template: string): Numeric | null {
   for (const { mark } of t.places) {
     if (at >= text.length) break
     if (mark === '9' || mark === '0' || mark === '.') {
-      while (digits === '' && text[at] === ' ') at++
+      if (text[at] === ' ') at++
       if (digits === '') takeSign()
-      while (digits === '' && text[at] === ' ') at++
-      const c = text[at]
-      if (c === undefined) break
-      if (/[0-9]/.test(c)) {
-        if (point ? decimals >= t.post : wholeDigits >= t.pre) break
+      // A place takes one character, whatever it is.
+      const c = text[at++] ?? ''
+      if (/[0-9]/.test(c) && !(point && decimals === t.post)) {
         digits += c
         if (point) decimals++
-        else wholeDigits++
-        at++
-      } else if (c === '.' && !point && t.decimal) {
-        point = true
-        at++
-        if (mark !== '.' && /[0-9]/.test(text[at] ?? '') && decimals < t.post) {
-          digits += text[at++]
-          decimals++
-        }
-      } else if (mark === '9' || mark === '0') {
-        if (c === ',' || c === ' ') continue
-      }
+      } else if (c === '.' && t.decimal) point = true
+      else if (c === '-' && signed) negative = true
     } else if (mark === ',') {
       if (text[at] === ',') at++
     } else if (mark === 'MI' || mark === 'PL' || mark === 'SG') {
@@ -60,13 +51,15 @@ function toNumber(text: string, template: string): Numeric | null {
       at++
     }
   }
-  if (/[-]/.test(text[at] ?? '') && (t.locked !== '' || t.minus)) negative = true
+  if (text[at] === '-' && signed) negative = true
   if (digits === '') {
     throw new DbError('invalid_text_representation', `invalid input syntax for type numeric: "${negative ? '-' : ' '}"`)
   }
   const magnitude = parseNumeric(digits)!
-  const scale = t.multiply ? t.shift : decimals
-  const out = numericOf(magnitude.coefficient, scale)
+  const read = numericOf(magnitude.coefficient, decimals)
+  // Raises for more digits before the point than the template has.
+  builtinType(numericOid).coerce(read, (((t.pre + t.shift + decimals) << 16) | decimals) + 4, false)
+  const out = t.multiply ? multiply(read, power(fromInteger(10), fromInteger(-t.shift))) : read
   return negative ? negate(out) : out
 }
 

@@ -1,9 +1,3 @@
-/**
- * to_timestamp and to_date: the fields that a template found, put together as a date and time.
- *
- * Not here: reading the fields (template-reader.ts), templates (datetime-template.ts), the other direction (to-char.ts).
- */
-import { DbError } from '../../base/index.ts'
 import {
   checkTimestamp,
   daysInMonth,
@@ -21,11 +15,7 @@ import type { TypeContext, Value } from '../types/type.ts'
 import { toUtc } from './datetime.ts'
 import { dateTemplate } from './datetime-template.ts'
 import type { FunctionCode } from './function.ts'
-import { type FieldName, invalidFormat, TemplateReader } from './template-reader.ts'
-
-function outOfRange(text: string): DbError {
-  return new DbError('datetime_field_overflow', `date/time field value out of range: "${text}"`)
-}
+import { type FieldName, invalidFormat, outOfRange, TemplateReader } from './template-reader.ts'
 
 export interface TemplateResult {
   readonly kind: 'date' | 'time' | 'timetz' | 'timestamp' | 'timestamptz'
@@ -119,8 +109,9 @@ function dayOfReader(reader: TemplateReader, text: string): number {
     if (dayOfYear < 1 || dayOfYear > (isLeap(year) ? 366 : 365)) throw outOfRange(text)
     return daysOf(year, 1, dayOfYear)
   }
-  month ??= 1
-  day ??= 1
+  // Zeros count as not given, as in the dates of MySQL.
+  month ||= 1
+  day ||= 1
   if (month < 1 || month > 12 || day < 1 || day > daysInMonth(year, month)) throw outOfRange(text)
   return daysOf(year, month, day)
 }

@@ -5,6 +5,9 @@
  */
 import { DbError } from '../../base/index.ts'
 
+/** Spaces beyond ASCII belong to the items. */
+const blank = /[ \t-\r]/
+
 export interface ArrayText {
   readonly dimensions: number[]
   readonly lowerBounds: number[]
@@ -36,7 +39,7 @@ class ArrayReader {
   }
 
   #blanks(): void {
-    while (this.#at < this.#text.length && /\s/.test(this.#text[this.#at])) this.#at++
+    while (this.#at < this.#text.length && blank.test(this.#text[this.#at])) this.#at++
   }
 
   #unexpected(): DbError {
@@ -139,7 +142,7 @@ class ArrayReader {
         continue
       }
       item += c
-      if (!/\s/.test(c)) kept = item.length
+      if (!blank.test(c)) kept = item.length
     }
     item = item.slice(0, kept)
     if (item === '') throw this.#unexpected()

@@ -50,7 +50,7 @@ export const maxDimensions = 6
 
 /** Whether an item must be quoted: it is empty, the word NULL, or has a character that means something. */
 function quoted(text: string, delimiter: string): string {
-  if (text !== '' && !/[\s{}"\\]/.test(text) && !text.includes(delimiter) && !/^null$/i.test(text)) return text
+  if (text !== '' && !/[ \t-\r{}"\\]/.test(text) && !text.includes(delimiter) && !/^null$/i.test(text)) return text
   return `"${text.replace(/["\\]/g, '\\$&')}"`
 }
 

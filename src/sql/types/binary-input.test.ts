@@ -14,6 +14,7 @@ const seed = Number(process.env.SEED ?? 1)
 const rounds = Number(process.env.ROUNDS ?? 60)
 const context = plainContext({
   transactionMicros: 0,
+  clockMicros: () => 0,
   names: { lookup: (_kind, text) => Number(text) || 1, display: (_kind, oid) => String(oid) },
   types: { type: builtinType },
 } as TypeContext)

@@ -156,3 +156,12 @@ export function midnight(days: number): Micros {
   if (!isTimestamp(value)) throw new DbError('datetime_field_overflow', 'date out of range for timestamp')
   return value
 }
+
+/** Rounds to the nearest integer, halves to the even one, as C's rint. */
+export function roundEven(value: number): number {
+  const down = Math.floor(value)
+  const rest = value - down
+  if (rest < 0.5) return down
+  if (rest > 0.5) return down + 1
+  return down % 2 === 0 ? down : down + 1
+}

@@ -8,7 +8,7 @@
  */
 import { DbError } from '../../base/index.ts'
 import { dateWord, isCoreWord } from './abbreviations.ts'
-import { civilOf, daysInMonth, daysOf, isLeap, julianEpoch } from './calendar.ts'
+import { civilOf, daysInMonth, daysOf, isLeap, julianEpoch, roundEven } from './calendar.ts'
 import { findZone, type Zone } from './time-zone.ts'
 import type { TypeContext } from './type.ts'
 
@@ -19,6 +19,8 @@ export interface InputField {
 }
 
 const space = /\s/
+/** These end before a digit, as in 1h30m, where other letters would begin a zone's name. */
+const unitLetters = /^[ymdhs]$/
 const digit = /[0-9]/
 const letter = /[A-Za-z\u0080-\uffff]/
 
@@ -63,7 +65,10 @@ export function splitDateTime(text: string): InputField[] | undefined {
       const word = take(/[a-z\u0080-\uffff]+/y)
       const next = lower[at]
       const joined =
-        next === '-' || next === '/' || next === '.' || ((next === '+' || digit.test(next ?? '')) && !isCoreWord(word))
+        next === '-' ||
+        next === '/' ||
+        next === '.' ||
+        ((next === '+' || digit.test(next ?? '')) && !isCoreWord(word) && !unitLetters.test(word))
       if (joined) fields.push({ kind: 'date', text: word + take(/[a-z0-9+\-/_.:]*/y) })
       else fields.push({ kind: 'string', text: word })
     } else if (c === '+' || c === '-') {
@@ -132,7 +137,7 @@ export function reading<T>(text: string, typeName: string, read: () => T): T {
 /** Microseconds of ".123456" (rounded to the nearest). */
 function fractionMicros(text: string): number {
   if (text === '.') return 0
-  return Math.round(Number(`0${text}`) * 1e6)
+  return roundEven(Number(`0${text}`) * 1e6)
 }
 
 /** Reads [h]h:mm[:ss[.f]]; `loose` for intervals, where mm:ss.f is minutes and hours have no bound. */

@@ -6,7 +6,7 @@
  * Not here: dates and times (datetime-input.ts).
  */
 
-import { addMicros, canonicalMicros, type Micros } from './calendar.ts'
+import { addMicros, canonicalMicros, type Micros, roundEven } from './calendar.ts'
 import { type InputField, reading, readTime, refuse, splitDateTime } from './datetime-input.ts'
 import { type Interval, intervalOf } from './interval.ts'
 import type { TypeContext } from './type.ts'
@@ -169,7 +169,7 @@ class IntervalReader {
       case 'microsecond':
         return this.#addMicros(whole + roundEven(fraction))
       case 'millisecond':
-        this.#addMicros(whole * 1000)
+        this.#addMicros(whole, 1000)
         return this.#addMicros(roundEven(fraction * 1000))
       case 'second':
         return this.#addTime(whole, fraction, 1e6)
@@ -197,13 +197,14 @@ class IntervalReader {
   }
 
   #addTime(whole: number, fraction: number, unitMicros: number): void {
-    this.#addMicros(whole * unitMicros)
+    this.#addMicros(whole, unitMicros)
     this.#addMicros(roundEven(fraction * unitMicros))
   }
 
-  #addMicros(amount: number): void {
+  #addMicros(count: number, unitMicros = 1): void {
+    const amount = count * unitMicros
     if (Math.abs(amount) >= 2 ** 63) refuse('interval')
-    const exact = Number.isSafeInteger(amount) ? amount : canonicalMicros(BigInt(amount))
+    const exact = Number.isSafeInteger(amount) ? amount : canonicalMicros(BigInt(count) * BigInt(unitMicros))
     const sum = addMicros(this.micros, exact)
     if (typeof sum === 'bigint' && BigInt.asIntN(64, sum) !== sum) refuse('interval')
     this.micros = sum
@@ -228,15 +229,6 @@ class IntervalReader {
 
 function scaled(micros: Micros, factor: number): Micros {
   return typeof micros === 'number' ? micros * factor + 0 : canonicalMicros(micros * BigInt(factor))
-}
-
-/** Rounds to the nearest integer, halves to the even one, as C's rint. */
-export function roundEven(value: number): number {
-  const down = Math.floor(value)
-  const rest = value - down
-  if (rest < 0.5) return down
-  if (rest > 0.5) return down + 1
-  return down % 2 === 0 ? down : down + 1
 }
 
 const isoUnits: Record<string, IntervalUnit> = { Y: 'year', M: 'month', W: 'week', D: 'day' }

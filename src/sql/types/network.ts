@@ -143,7 +143,13 @@ export class InetType extends BaseType {
   }
 
   format(value: string): string {
-    return value
+    return this.#cidr ? value : this.key(value)
+  }
+
+  /** A cidr passes for an inet as it is, and has its mask written even where that covers the whole address. */
+  override key(value: string): string {
+    const whole = value.includes(':') ? '/128' : '/32'
+    return value.endsWith(whole) ? value.slice(0, -whole.length) : value
   }
 
   /** family (2 or 3) │ bits │ is cidr │ number of bytes │ bytes */

@@ -60,5 +60,5 @@ export function readRange(text: string): WrittenRange | undefined {
 
 /** A bound's text, in quotes where it needs them. */
 export function quoteBound(text: string): string {
-  return text === '' || /[\s"\\()[\],]/.test(text) ? `"${text.replace(/["\\]/g, '$&$&')}"` : text
+  return text === '' || /[ \t-\r"\\()[\],]/.test(text) ? `"${text.replace(/["\\]/g, '$&$&')}"` : text
 }

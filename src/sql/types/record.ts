@@ -27,7 +27,7 @@ export class SqlRecord {
 }
 
 function quoted(text: string): string {
-  if (text !== '' && !/[\s(),"\\]/.test(text)) return text
+  if (text !== '' && !/[ \t-\r(),"\\]/.test(text)) return text
   return `"${text.replace(/["\\]/g, '$&$&')}"`
 }
 

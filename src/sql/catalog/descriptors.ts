@@ -89,6 +89,7 @@ export interface Column {
   /** What rows older than the column hold, in text form; absent = NULL. */
   readonly missing?: string
   readonly statisticsTarget?: number
+  readonly options?: readonly string[]
   readonly storage?: string
   /** What was granted on the column alone. */
   readonly acl?: readonly string[]
@@ -158,7 +159,9 @@ export interface IndexInfo {
   readonly predicate?: Expr
   readonly method: string
   readonly constraint?: number
+  /** CLUSTER ON and REPLICA IDENTITY USING INDEX have named it; kept for pg_dump. */
   readonly clustered?: boolean
+  readonly replicaIdentity?: boolean
   /** The partitioned table's index that it is a part of. */
   readonly partOf?: number
 }
@@ -351,6 +354,11 @@ export interface SqlBody {
 /** The arguments that a call gives values for, CALL's OUT ones apart: they are $1, $2, … */
 export function inputsOf({ args }: Pick<FunctionDescriptor, 'args'>): FunctionDescriptor['args'] {
   return args.filter((a) => a.mode !== 'o' && a.mode !== 't')
+}
+
+/** Whether a function came with a range type, and goes with it. */
+export function isConstructor({ language, prokind }: FunctionDescriptor): boolean {
+  return language === 'internal' && prokind === 'f'
 }
 
 export interface CommentDescriptor {

@@ -1,3 +1,8 @@
+/**
+ * to_timestamp and to_date: the fields that a template found, put together as a date and time.
+ *
+ * Not here: reading the fields (template-reader.ts), templates (datetime-template.ts), the other direction (to-char.ts).
+ */
 import {
   checkTimestamp,
   daysInMonth,

@@ -15,7 +15,7 @@ import type { IndexAccess, TableAccess } from '../execute/tables.ts'
 import type { Func, SortItem } from '../query.ts'
 import { batchFilter } from './batch-plan.ts'
 import { compile } from './compile.ts'
-import { listLength, relationRows } from './estimate.ts'
+import { listLength, relationRows, selectivity } from './estimate.ts'
 import { conjunctionText, exprText } from './expr-text.ts'
 import { invertedPaths } from './inverted-path.ts'
 import { combinedSelectivity } from './joint-estimate.ts'
@@ -243,6 +243,7 @@ function searchOf(rel: Rel, index: IndexAccess, conditions: readonly Condition[]
       conditions.find((c) => isNullTest(rel, c, key, false)) ??
       (equals.some((e) => isBound(e) && e.list) ? undefined : bounds.find((b) => b.strategy === equal))
     if (fixed === undefined) {
+      bounds.sort((a, b) => selectivity(a.condition) - selectivity(b.condition))
       const notNull = conditions.find((c) => isNullTest(rel, c, key, true))
       return {
         equals,

@@ -25,14 +25,15 @@ import { registerTypes, sortKeys } from './plan-query.ts'
 import { userAggregate } from './routine.ts'
 import type { PlanScope } from './scope.ts'
 
-export function planAggregation(scope: PlanScope, rowsIn: Operator, rows: number): Operator {
+/** @param inOrder rows come sorted by the keys, and so shall the groups */
+export function planAggregation(scope: PlanScope, rowsIn: Operator, rows: number, inOrder: boolean): Operator {
   const { query } = scope
   const found = collect(query)
   // Grouping sets have each their own order: they are hashed.
-  const order = query.groupingSets === undefined ? presorted(scope, found.aggregates, rows) : undefined
+  const order = query.groupingSets === undefined && !inOrder ? presorted(scope, found.aggregates, rows) : undefined
   const sorting =
     order !== undefined || (query.groupBy.length > 0 && query.groupingSets === undefined && sortsGroups(scope.builder))
-  const sorted = sorting ? sortedByKeys(scope, rowsIn, order ?? []) : rowsIn
+  const sorted = sorting && !inOrder ? sortedByKeys(scope, rowsIn, order ?? []) : rowsIn
   const waiting: Computation[] = []
   const keys = query.groupBy.map((e): GroupKey => {
     const c = computeBelow(scope, e, waiting)
@@ -61,7 +62,7 @@ export function planAggregation(scope: PlanScope, rowsIn: Operator, rows: number
     if (groupedKeys.has(exprKey(v))) continue
     for (const register of compile(scope, v).uses) if (!carried.includes(register)) carried.push(register)
   }
-  const simple = sets.length === 1 && sets[0].keys.length === keys.length && carried.length === 0
+  const simple = !inOrder && sets.length === 1 && sets[0].keys.length === keys.length && carried.length === 0
   const combinable = calls.every(({ code }) => code.partial !== undefined)
   // As many groups as rows: gathering them would save nothing.
   const few = keys.length === 0 || groupCount(scope) < rows / 4
@@ -87,7 +88,7 @@ export function planAggregation(scope: PlanScope, rowsIn: Operator, rows: number
     groupingRegisters,
     setKey: query.groupingSets === undefined ? undefined : setKey(scope),
     carried,
-    sorted: sorting,
+    sorted: sorting || inOrder,
     gathering: gathers ? gathering : undefined,
     typeOfRegister: (r) => scope.builder.typeOfRegister(r),
   })

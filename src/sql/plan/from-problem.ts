@@ -90,21 +90,22 @@ export function addWhere(problem: Problem, scope: PlanScope, where: Expr | undef
   }
 }
 
-/** Adds a FROM tree to the problem. `nullable`: under the null-extended side of an outer join. */
+/** Adds a FROM tree to the problem. `nullable`: under the null-extended side of an outer join. `above`: what its rows have to pass. */
 export function addFrom(
   problem: Problem,
   scope: PlanScope,
   node: FromNode,
   nullable: boolean,
   nearest?: NearestFirst,
+  above = conjuncts(scope.query.where),
 ): void {
   if (node.kind === 'entry') {
     addEntry(problem, scope, node.entry, nullable, nearest)
     return
   }
-  if (node.join === 'inner' || isInnerInEffect(scope, node)) {
-    addFrom(problem, scope, node.left, nullable)
-    addFrom(problem, scope, node.right, nullable)
+  if (node.join === 'inner' || isInnerInEffect(scope, node, above)) {
+    const all = [...above, ...conjuncts(node.on)]
+    for (const side of [node.left, node.right]) addFrom(problem, scope, side, nullable, undefined, all)
     for (const c of conjuncts(node.on)) problem.conditions.push(condition(scope, c))
     return
   }
@@ -635,11 +636,15 @@ function systemLookup(
 
 // ---- outer joins
 
-/** Whether WHERE takes away the rows that an outer join adds: then its sides may be joined in any order. */
-function isInnerInEffect(scope: PlanScope, { join, left, right }: FromNode & { kind: 'join' }): boolean {
+/** Whether the conditions take away the rows that an outer join adds: then its sides may be joined in any order. */
+function isInnerInEffect(
+  scope: PlanScope,
+  { join, left, right }: FromNode & { kind: 'join' },
+  above: readonly Expr[],
+): boolean {
   const missing = join === 'left' ? right : left
   if (join === 'full' || missing.kind !== 'entry') return false
-  const needed = conjuncts(scope.query.where).flatMap((e) => strictOperands(scope, e).map(bare))
+  const needed = above.flatMap((e) => strictOperands(scope, e).map(bare))
   return needed.some((e) => e.kind === 'var' && e.up === 0 && e.entry === missing.entry && e.column > 0)
 }
 

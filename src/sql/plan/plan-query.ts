@@ -7,7 +7,7 @@
  */
 
 import { bounded, isBounded, spend } from '../bind/effort.ts'
-import { conjuncts, exprKey, forEachChild } from '../bind/scope.ts'
+import { conjuncts, exprKey, forEachChild, sameExpr } from '../bind/scope.ts'
 import type { Rights } from '../catalog/privileges.ts'
 import { Unique } from '../execute/aggregate.ts'
 import {
@@ -85,18 +85,20 @@ export function planFrom(
   for (const c of conjuncts(query.where).slice(query.modify?.barriers?.at(-1))) addWhere(problem, scope, c)
   const any = problemPath(problem, [], new Set())
   const { rows } = any
-  const wanted = limitGuess(query) ?? rows
+  const grouped = query.groupBy.length > 0
+  const sorted = grouped ? Math.min(rows, valueCount(scope, query.groupBy)) : rows
+  const wanted = ((limitGuess(query) ?? sorted) * rows) / sorted
   const inOrder = (by: readonly SortItem[], read: number): Path | undefined => {
     const path = problemPath(problem, [], new Set(), { scope, keys: by })
     // What is behind the limit is not read. But conditions may let fewer rows pass than expected: the whole must not be ruinous.
     const cost = path.startup + (path.cost - path.startup) * Math.min(1, Math.max(0.01, read / rows))
-    return path.ordered && cost <= builder.penalty('sort') + any.cost + sortCost(rows) ? path : undefined
+    return path.ordered && cost <= builder.penalty('sort') + any.cost + sortCost(sorted) ? path : undefined
   }
   // All rows of a join come sooner by hashing.
   if (keys.length > 0 && (query.limit !== undefined || (problem.items.length <= 1 && query.from[0]?.kind !== 'join'))) {
     const whole = inOrder(keys, wanted)
     if (whole !== undefined) return { operator: whole.build(), rows, ordered: true }
-    const stops = keys.length > 1 && query.marks.length === 0 && hasSteadyLimit(scope)
+    const stops = keys.length > 1 && !grouped && query.marks.length === 0 && hasSteadyLimit(scope)
     const partly = stops ? inOrder([keys[0]], wanted + rows / distinctCount(scope, keys[0].expr)) : undefined
     if (partly !== undefined) return { operator: candidates(scope, partly.build(), keys[0]), rows, ordered: false }
   }
@@ -118,12 +120,13 @@ function planSelect(scope: PlanScope): Planned {
     return planSelect(new PlanScope(scope.builder, extreme, scope.parent, undefined, scope.reader))
   const { query } = scope
   const grouped = query.groupBy.length > 0 || query.groupingSets !== undefined || query.hasAggregates
-  const reorders = grouped || query.windows.length > 0 || query.distinct !== undefined || query.hasSrf
+  const reorders =
+    (grouped && !isPageOfGroups(query)) || query.windows.length > 0 || query.distinct !== undefined || query.hasSrf
   const from = planFrom(scope, reorders ? [] : query.orderBy)
   let { operator, ordered: sorted } = from
   if (grouped) {
     if (query.hasSrf) operator = planSets(scope, operator, query.groupBy)
-    operator = planAggregation(scope, operator, from.rows)
+    operator = planAggregation(scope, operator, from.rows, sorted)
     if (query.having !== undefined) operator = filtered(operator, [havingCondition(scope)])
   }
   if (query.windows.length > 0) {
@@ -154,6 +157,12 @@ function planSelect(scope: PlanScope): Planned {
   }
   const targets = planTargets(scope, operator, query.targets)
   return { ...targets, rows: limited ? Math.min(from.rows, 100) : from.rows }
+}
+
+/** Whether some groups are asked for, in the order of their keys: rows that come in it are grouped as far as they are needed. */
+function isPageOfGroups({ groupBy, groupingSets, orderBy, limit }: Query): boolean {
+  if (limit === undefined || groupingSets !== undefined || orderBy.length !== groupBy.length) return false
+  return groupBy.every((key) => key.kind === 'var' && orderBy.some((o) => sameExpr(o.expr, key)))
 }
 
 function havingCondition(scope: PlanScope): Condition {

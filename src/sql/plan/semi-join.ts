@@ -135,7 +135,9 @@ function prepare(scope: PlanScope, link: SubLink, query: Query, type: 'semi' | '
         ? Number.POSITIVE_INFINITY
         : builder.penalty('hashjoin') + alone.cost + alone.rows * rowCost * 1.8 + leftRows * rowCost
     const loopCost = builder.penalty('nestloop') + leftRows * (parameterized.cost + rowCost)
-    if (alone !== undefined && hashCost <= loopCost) {
+    // A page needs few of the left rows, and all of a hash table.
+    const read = ordered && scope.query.limit !== undefined ? 0.1 : 1
+    if (alone !== undefined && hashCost <= loopCost * read) {
       const inMemory = ordered && alone.rows * hashedBytes <= builder.workMemory
       const build = (left: Operator) => {
         const join = hashJoin(type, left, built(alone), keys, rest, builder)

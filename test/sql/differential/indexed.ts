@@ -94,6 +94,10 @@ export function indexedQuery(draw: Draw): string {
   const way = () => `${draw.of(['', ' desc'])}${draw.of(['', '', '', ' nulls first', ' nulls last'])}`
   const shown = join ? ['a.id', 'b.id'] : ['a.id']
   const order = [...draw.times(0, 2, () => `${side()}.${draw.of(sorts)}`), ...shown].map((by) => by + way())
-  return `select ${shown}, a.s from ${source()} a ${join} where ${where.map((w) => `(${w})`).join(' and ') || true}
-    order by ${order} ${draw.of(['', 'limit 4', 'limit 7 offset 3'])}`
+  const third = join && draw.chance(0.3) ? `${draw.of(['', 'left'])} join keyed e on e.id = b.${key()}` : ''
+  if (third && draw.chance(0.5)) where.push(tests('e'))
+  const from = `from ${source()} a ${join} ${third} where ${where.map((w) => `(${w})`).join(' and ') || true}`
+  const limit = draw.of(['', 'limit 4', 'limit 7 offset 3'])
+  if (draw.chance(0.8)) return `select ${shown}, a.s ${from} order by ${order} ${limit}`
+  return `select a.${key()}, count(*), count(distinct ${side()}.l) ${from} group by 1 order by 1${way()} ${limit}`
 }

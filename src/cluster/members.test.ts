@@ -258,6 +258,15 @@ forSeeds('information reaches all, the newest wins, whatever happens meanwhile',
   }
 })
 
+test('a refutation that was lost is said again to who still holds the node for dead', () => {
+  const core = new Members(record(1), defaultGossip, new SimWorld('lost').random)
+  core.learn([record(2)], 0)
+  const obituary = { kind: 'ping', sequence: 1, members: [{ ...record(1), state: 'dead' }], info: [] } as const
+  // More often than news is sent.
+  for (let i = 0; i < 20; i++) assert.ok(core.receive(2, obituary, 0).messages[0].message.members.includes(core.self))
+  assert.equal(core.self.version, 2)
+})
+
 test('news is sent a bounded number of times', async () => {
   const net = new Net('bounded')
   await cluster(net, 5)

@@ -364,6 +364,9 @@ export class Members {
     } else if (record.incarnation === self.incarnation && isNewer(record, self)) {
       this.#setSelf({ ...self, version: record.version + 1 })
       this.#effects.events.push({ kind: 'refuted', by: from })
+    } else if (record.state === 'suspect' || record.state === 'dead') {
+      // Our refutation has not come there, and who holds us for dead hardly asks again.
+      this.#spreadMember(self)
     }
   }
 

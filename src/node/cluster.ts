@@ -478,6 +478,14 @@ class Opening {
   }
 }
 
+/** All that have ever joined: also those that gossip has not told of yet. */
+export async function bookedNodes(store: ClusterStore): Promise<number[]> {
+  const nodes: number[] = []
+  const span = { start: clusterKey('node '), end: clusterKey('node!') }
+  await store.scan(span, (_key, value) => nodes.push(Number(Buffer.from(value).toString())))
+  return nodes
+}
+
 function clusterKey(name: string): Uint8Array {
   const out = new ByteWriter(64)
   out.u32(clusterStorage)

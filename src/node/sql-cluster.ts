@@ -5,12 +5,16 @@
  */
 import { DbError } from '../base/index.ts'
 import { type IdentifierAllocator, serviceBroadcast } from '../cluster/index.ts'
+import { firstKey } from '../replication/index.ts'
 import type { SqlCluster } from '../sql/index.ts'
 import type { Span } from '../storage/index.ts'
+import { catalogLeaseMs, grantOperation, leaseLeftOperation } from '../transaction/index.ts'
 import { AdvisoryLocks } from './advisory-locks.ts'
-import type { OpenedCluster } from './cluster.ts'
+import { bookedNodes, type OpenedCluster } from './cluster.ts'
 
 const broadcastMs = 2_000
+/** How much less of a lease its holder counts on, for clocks that drift apart. */
+const marginMs = catalogLeaseMs / 10
 /** Row ids numbered out of one identifier. */
 const rowsPerIdentifier = 0x20_0000
 
@@ -54,17 +58,54 @@ export class NodeSqlCluster implements SqlCluster {
     return this.#rowBlock * rowsPerIdentifier + this.#rows++
   }
 
-  async broadcast(topic: string, message: unknown): Promise<void> {
+  async broadcast(topic: string, message: unknown): Promise<number[]> {
     const { host, transport, store } = this.#opened
     const body = Buffer.from(JSON.stringify({ topic, message }))
+    const told: number[] = []
     await Promise.all(
       host.peers().map((node) =>
-        transport.request(node, serviceBroadcast, body, broadcastMs).catch((error) => {
-          if (!(error instanceof DbError)) throw error
-          store.io.log.info('broadcast-missed', { topic, node, reason: error.message })
-        }),
+        transport.request(node, serviceBroadcast, body, broadcastMs).then(
+          () => told.push(node),
+          (error) => {
+            if (!(error instanceof DbError)) throw error
+            store.io.log.info('broadcast-missed', { topic, node, reason: error.message })
+          },
+        ),
       ),
     )
+    return told
+  }
+
+  announce(topic: string, message: unknown): Promise<void> {
+    return new Promise((done, fail) => {
+      // By then all leases are over, also when nobody can be asked about them.
+      const longest = this.#opened.store.io.tasks.after(catalogLeaseMs, done)
+      this.#outwait(this.broadcast(topic, message)).then(
+        () => {
+          longest.cancel()
+          done()
+        },
+        (error) => {
+          if (!(error instanceof DbError)) fail(error)
+        },
+      )
+    })
+  }
+
+  async #outwait(telling: Promise<number[]>): Promise<void> {
+    const { store } = this.#opened
+    const [told, all] = await Promise.all([telling, bookedNodes(store)])
+    const untold = all.filter((node) => node !== this.nodeId && !told.includes(node))
+    const left = await Promise.all(untold.map((node) => store.routing.ask(leaseLeftOperation, firstKey, node)))
+    const leftMs = Math.max(0, ...left)
+    if (leftMs > 0) await new Promise<void>((done) => store.io.tasks.after(leftMs, done))
+  }
+
+  async lease(): Promise<number> {
+    const { host, store } = this.#opened
+    const asked = host.now()
+    await store.routing.ask(grantOperation, firstKey, this.nodeId)
+    return asked + (catalogLeaseMs - marginMs) * 1000
   }
 
   onBroadcast(topic: string, handler: (message: any, from: number) => void | Promise<void>): void {

@@ -11,8 +11,12 @@ export interface SqlCluster {
   newObjectId(): number
   /** A number that no row of any table has had; they ascend on one node. */
   newRowId(): number
-  /** Tells every other node that can be reached; resolves when each has handled it or has taken too long. */
-  broadcast(topic: string, message: unknown): Promise<void>
+  /** Tells every other node that can be reached; resolves with those that have handled it in time. */
+  broadcast(topic: string, message: unknown): Promise<number[]>
+  /** Broadcasts, and resolves when every node has handled it or holds no lease any more that was granted before. */
+  announce(topic: string, message: unknown): Promise<void>
+  /** Until when no later announcement resolves without this node. Monotonic microseconds. Raises connection_failure. */
+  lease(): Promise<number>
   /** One handler per topic. */
   onBroadcast(topic: string, handler: (message: any, from: number) => void | Promise<void>): void
   /** Approximate size of a span, wherever its replicas are. */

@@ -4,8 +4,10 @@
  * statement of its own is run again, and its client hears nothing of it.
  */
 import assert from 'node:assert/strict'
-import { test } from 'node:test'
+import { type TestContext, test } from 'node:test'
 import { DbError } from '../base/index.ts'
+import { NodeSqlCluster } from '../node/sql-cluster.ts'
+import { ClusterStore } from '../transaction/index.ts'
 import { type SimCluster, simCluster } from './index.ts'
 
 /** Statements over `items`, and a row that must not slip in between. */
@@ -44,6 +46,13 @@ async function withItems(seed: number, rows = 300): Promise<Items> {
   const leader = await cluster.leaderOf('items')
   const [here, there] = [1, 2, 3].filter((n) => n !== leader)
   return { cluster, here, there, leader }
+}
+
+/** Keeps a node that was not told of DDL as it is between the commit and its next look: only fences stop it. */
+function withoutLooking(t: TestContext): void {
+  t.mock.method(ClusterStore.prototype, 'changedSince', async () => false)
+  // News of statistics would make it look, too.
+  t.mock.method(NodeSqlCluster.prototype, 'leads', () => false)
 }
 
 function raises(code: string): (error: unknown) => boolean {
@@ -130,9 +139,10 @@ test('a row in another partition than the table begins in', async () => {
   await assert.rejects(tx.commit(), raises('serialization_failure'))
 })
 
-test('a definition that is changed by a node that knows an older one: what others have added to it is not lost', async () => {
+test('a definition that is changed by a node that knows an older one: what others have added to it is not lost', async (t) => {
   const { cluster, here, there } = await withItems(23)
   await using _cluster = cluster
+  withoutLooking(t)
   cluster.partition([here], [there])
   await cluster.connect(there).query('alter table items add unique (v)')
   await cluster.connect(here).query('alter table items add column w int')
@@ -153,9 +163,10 @@ test('a transaction that has written by an older definition does not commit by t
   await assert.rejects(tx.commit(), raises('serialization_failure'))
 })
 
-test('a foreign key that a node does not know of yet: it deletes no parent', async () => {
+test('a foreign key that a node does not know of yet: it deletes no parent', async (t) => {
   const { cluster, here, there } = await withItems(25)
   await using _cluster = cluster
+  withoutLooking(t)
   cluster.partition([here], [there])
   await cluster.connect(here).query('alter table items add foreign key (id) references parents')
   const removed = cluster.connect(there).query('delete from parents where id = 300')
@@ -206,9 +217,10 @@ for (const nodes of [1, 3]) {
   })
 }
 
-test('what a function writes relies on the definition that it was planned with', async () => {
+test('what a function writes relies on the definition that it was planned with', async (t) => {
   const { cluster, here, there } = await withItems(28)
   await using _cluster = cluster
+  withoutLooking(t)
   await cluster.connect(here).query(`create function add(a int, b int) returns int language plpgsql as $$
     begin insert into items values (a, b); return a; end $$`)
   assert.deepEqual((await cluster.connect(there).query('select add(301, 1)')).rows, [{ add: 301 }])
@@ -244,9 +256,10 @@ test('a function that waits for an index of the table writes to it', async () =>
   for (const v of [7, 8]) assert.equal(await countByIndex(cluster, 1, v), 1)
 })
 
-test('a foreign key is looked up in a table that has moved: not where its rows were before', async () => {
+test('a foreign key is looked up in a table that has moved: not where its rows were before', async (t) => {
   const { cluster, here, there } = await withItems(30)
   await using _cluster = cluster
+  withoutLooking(t)
   await cluster.connect(here).query('alter table items add foreign key (id) references parents')
   await cluster.connect(there).query('insert into items values (300, 1)')
   cluster.partition([here], [there])
@@ -257,9 +270,10 @@ test('a foreign key is looked up in a table that has moved: not where its rows w
   await assert.rejects(inserted, raises('foreign_key_violation'))
 })
 
-test('what is not undone by rolling back is not done twice; the error that a function raises is its caller’s', async () => {
+test('what is not undone by rolling back is not done twice; the error that a function raises is its caller’s', async (t) => {
   const { cluster, here, there } = await withItems(31)
   await using _cluster = cluster
+  withoutLooking(t)
   await cluster.connect(here).script(`create function add(a int) returns int language plpgsql as $$
       begin insert into items values (a, 1); return a; end $$;
     create sequence calls;
@@ -274,6 +288,15 @@ test('what is not undone by rolling back is not done twice; the error that a fun
   await assert.rejects(refused, raises('serialization_failure'))
   const { rows } = await cluster.connect(there).query<{ n: number }>('select last_value::int as n from calls')
   assert.equal(rows[0].n, 1)
+})
+
+test('a statement that meets a row of a form that its node does not know yet is run again', async (t) => {
+  const { cluster, here, there } = await withItems(32)
+  await using _cluster = cluster
+  withoutLooking(t)
+  cluster.partition([here], [there])
+  await cluster.connect(here).script('alter table items add w int; update items set v = 0 where id = 1')
+  assert.deepEqual((await cluster.connect(there).query('select v from items where id = 1')).rows, [{ v: 0 }])
 })
 
 test('LOCK TABLE at all nodes at once: they take turns, and each sees what the one before has done', async () => {

@@ -27,6 +27,8 @@ import { type Command, granted, Outdated, type Session } from './context.ts'
 export function* withClaims(session: Session, run: () => Command): Command {
   const tx = session.transaction()
   const committed = () => session.database.catalog(session.databaseOid)
+  const { sync } = session.database
+  while (sync?.isCurrent() === false) yield* awaited(session, sync.renew())
   // Kept aside: when the command fails, it is the client's last savepoint that counts.
   session.savepoint('')
   const start = session.savepoints.pop()!

@@ -130,7 +130,7 @@ export function filterKernel(
   inputs: BatchInputs,
   tests: readonly BatchExpr[],
 ): FilterKernel {
-  const code = new BatchCode(access, access.layouts[layout], inputs, '{ out[count++] = ~i; continue }')
+  const code = new BatchCode(access, access.layout(layout), inputs, '{ out[count++] = ~i; continue }')
   if (inputs.calls.length > 0) code.add('state.count = count; state.at = i')
   emitTests(code, tests)
   const source = `function filter(batch, from, to, out, state, types) {
@@ -148,7 +148,7 @@ export function filterKernel(
 export function aggregateKernel(program: AggregateProgram, layout: number): AggregateKernel {
   const { access, inputs, tests, keys, calls } = program
   if (tests.length + keys.length === 0 && !program.gathers && calls.every(countsRows)) return countKernel
-  const code = new BatchCode(access, access.layouts[layout], inputs, 'return i')
+  const code = new BatchCode(access, access.layout(layout), inputs, 'return i')
   if (inputs.calls.length > 0) code.add('groups.at = i')
   emitTests(code, tests)
   code.load([...keys, ...calls.flatMap((c) => (c.filter === undefined ? c.args : [...c.args, c.filter]))])

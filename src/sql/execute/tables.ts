@@ -5,7 +5,7 @@
  * keys are `storage id │ index columns │ row key's tail (unless unique and without nulls)`, their value is that tail.
  * docs/formats/keys.md has the picture.
  */
-import { assert } from '../../base/index.ts'
+import { assert, DbError } from '../../base/index.ts'
 import { ByteWriter, RowLayout } from '../../encoding/index.ts'
 import type { Catalog } from '../catalog/catalog.ts'
 import type { IndexColumn, IndexInfo, RelationDescriptor } from '../catalog/descriptors.ts'
@@ -129,11 +129,21 @@ export class TableAccess {
     this.key = this.primary?.codec ?? new KeyCodec(descriptor.storage, [])
   }
 
+  /** Raises serialization_failure for a later one: DDL that could not lock this node out has overtaken the statement. */
+  layout(id: number): RowLayout {
+    if (id < this.layouts.length) return this.layouts[id]
+    throw new DbError(
+      'serialization_failure',
+      `could not serialize access due to concurrent change of "${this.descriptor.name}"`,
+    )
+  }
+
   /** Decodes the column of attribute number `n` from a row of any layout. */
   read(n: number, bytes: Uint8Array, view: DataView, start: number): Value {
     const id = (bytes[start] << 8) | bytes[start + 1]
+    const layout = this.layout(id)
     const position = this.positionsOf[id][n - 1]
-    return position < 0 ? this.missing[n - 1] : this.layouts[id].read(position, bytes, view, start)
+    return position < 0 ? this.missing[n - 1] : layout.read(position, bytes, view, start)
   }
 }
 

@@ -3,15 +3,16 @@
  *
  *   DDL commits ─► broadcast (changes, timestamp) ─► every node lays them over its catalog ─► locks are released
  *
- * A node that missed one finds out: it looks now and then whether the stored catalog has changed after what it knows,
- * and reads it again. Until then its writes are stopped by fences: the key of a table's storage id, which DDL writes and
- * every write to the table relies on.
+ * A node goes by its catalog under a lease. With each renewal it looks whether the stored catalog has changed after what it
+ * knows, and reads it again; DDL that cannot tell it waits until the lease is over. Writes that began before that are stopped
+ * by fences: the key of a table's storage id, which DDL writes and every write to the table relies on.
  *
- * Not here: the catalog (catalog/), locks of tables (transaction/partitions).
+ * Not here: the catalog (catalog/), locks of tables (transaction/partitions), who waits for the lease (admission.ts).
  */
+import { crc32 } from 'node:zlib'
 import { DbError, type Timestamp } from '../../base/index.ts'
 import { ByteWriter } from '../../encoding/index.ts'
-import { type ClusterTransaction, LockOwner } from '../../transaction/index.ts'
+import type { ClusterStore } from '../../transaction/index.ts'
 import type { Change } from '../catalog/catalog.ts'
 import { catalogStorage, isShared, readCatalogVersions, type StoredChange } from '../catalog/catalog-store.ts'
 import type { RelationDescriptor } from '../catalog/descriptors.ts'
@@ -19,13 +20,15 @@ import type { SqlCluster } from '../cluster-port.ts'
 import type { Database } from './database.ts'
 
 const topic = 'catalog'
-const checkMs = 2_000
+const renewMs = 1_000
 
 interface Message {
   readonly database: number
   readonly changes: readonly Change[]
   readonly dropped: readonly number[]
   readonly at: Timestamp
+  /** The digest of the catalog that the sender has laid them over. */
+  readonly over: number
 }
 
 export class CatalogSync {
@@ -39,10 +42,16 @@ export class CatalogSync {
   #readAt: Timestamp = 0
   /** And these later commits. */
   readonly #heard = new Set<Timestamp>()
+  /** Sum of the checksums of all definitions' versions: catalogs that are alike have the same. */
+  #digest = 0
+  /** All DDL that is acknowledged before this is known here. Monotonic microseconds. */
+  #leasedUntil = Number.NEGATIVE_INFINITY
+  /** How often the lease was given up: a renewal that began before does not count. */
+  #doubts = 0
+  #renewing: Promise<void> | undefined
   #refreshing: Promise<void> | undefined
-  /** Until the catalogs are built there is nothing to lay changes over. */
+  /** Until the catalogs are built there is nothing to lay changes over, and no lease. */
   #loaded = false
-  #missed = false
   #timer: { cancel(): void } | undefined
   #stopped = false
 
@@ -54,17 +63,48 @@ export class CatalogSync {
 
   /** The catalogs are built. */
   start(): void {
+    const store = this.#database.store as ClusterStore
+    store.onAbandoned = () => {
+      this.#doubts++
+      this.#leasedUntil = Math.min(this.#leasedUntil, store.host.now())
+    }
     this.#loaded = true
-    if (this.#missed) this.refreshSoon()
-    this.#missed = false
-    this.#later()
+    void this.#keepLease()
   }
 
-  #later(): void {
-    this.#timer = this.#database.io.tasks.after(checkMs, () => {
-      if (this.#stopped || this.#database.io.dead) return
-      this.#check().finally(() => this.#later())
+  async #keepLease(): Promise<void> {
+    const { io } = this.#database
+    try {
+      await this.renew()
+    } catch (error) {
+      if (!(error instanceof DbError)) throw error
+    }
+    if (!this.#stopped && !io.dead) this.#timer = io.tasks.after(renewMs, () => void this.#keepLease())
+  }
+
+  /** Whether all DDL is known here that was acknowledged until so long ago. */
+  isCurrent(agoMs = 0): boolean {
+    return this.#database.io.clock.monotonicMicros() - agoMs * 1000 < this.#leasedUntil
+  }
+
+  /** When it takes long the new lease is over already: ask `isCurrent` again. Raises connection_failure. */
+  renew(): Promise<void> {
+    this.#renewing ??= this.#renew().finally(() => {
+      this.#renewing = undefined
     })
+    return this.#renewing
+  }
+
+  async #renew(): Promise<void> {
+    const doubts = this.#doubts
+    // In this order: DDL that the look comes too early for learns of the lease.
+    const until = await this.#cluster.lease()
+    if (await (this.#database.store as ClusterStore).changedSince({ ...catalogSpan(), at: this.#readAt })) {
+      // One that is under way may have begun before the change.
+      await this.#refreshing
+      await this.refresh()
+    }
+    if (doubts === this.#doubts) this.#leasedUntil = until
   }
 
   stop(): void {
@@ -88,16 +128,16 @@ export class CatalogSync {
     at: Timestamp,
   ): Promise<void> {
     const last = lastOf(changes)
+    const over = this.#digest
     this.#install(database, last, at)
-    await this.#cluster.broadcast(topic, { database, changes: last, dropped, at } satisfies Message)
+    await this.#cluster.announce(topic, { database, changes: last, dropped, at, over } satisfies Message)
   }
 
-  #receive({ database, changes, dropped, at }: Message): void {
-    if (!this.#loaded) {
-      this.#missed = true
-      return
-    }
-    this.#install(database, changes, at)
+  async #receive({ database, changes, dropped, at, over }: Message): Promise<void> {
+    if (!this.#loaded) return
+    // They may name what DDL has made that was not heard of here, and would raise fences as if it had been.
+    if (over === this.#digest) this.#install(database, changes, at)
+    else while (this.#readAt < at) await this.refresh()
     this.#database.reclaim(dropped)
   }
 
@@ -122,7 +162,13 @@ export class CatalogSync {
   #note(database: number, change: Change, at: Timestamp): boolean {
     const { kind, oid, sub, descriptor } = change
     const name = `${isShared(kind) ? 0 : database} ${kind} ${oid} ${sub}`
-    if ((this.versions.get(name)?.at ?? 0) >= at) return false
+    const known = this.versions.get(name)
+    if ((known?.at ?? 0) >= at) return false
+    // Nothing depends on statistics.
+    if (kind !== 'statistics') {
+      if (known?.change.descriptor !== undefined) this.#digest -= crc32(`${name} ${known.at}`)
+      if (descriptor !== undefined) this.#digest += crc32(`${name} ${at}`)
+    }
     this.versions.set(name, { at, change: { ...change, database: isShared(kind) ? 0 : database } })
     if (kind === 'relation') {
       const relation = descriptor as RelationDescriptor | undefined
@@ -180,17 +226,6 @@ export class CatalogSync {
       if (change.descriptor !== undefined || at > read.at) continue
       this.versions.delete(name)
       if (change.kind === 'relation') this.#fences.delete(change.oid)
-    }
-  }
-
-  async #check(): Promise<void> {
-    const tx = this.#database.store.begin(new LockOwner(0), 'serializable') as ClusterTransaction
-    try {
-      if (await tx.changedSince(catalogSpan(), this.#readAt)) await this.refresh()
-    } catch (error) {
-      if (!(error instanceof DbError)) throw error
-    } finally {
-      tx.rollback()
     }
   }
 }

@@ -1,7 +1,8 @@
 /**
  * Portals lock their tables when they run, after the client was told of their columns. Behind ALTER TABLE that is too late:
  * `SELECT *` would wait, and then have other columns than were announced. So a query that mentions a table which somebody
- * has, or wants, for themselves waits before it is bound, as all queries do in PostgreSQL.
+ * has, or wants, for themselves waits before it is bound, as all queries do in PostgreSQL. So does any query while the
+ * node may have missed DDL (admission.ts).
  *
  * Not here: texts so long that a worker parses them; statements that were prepared before, which are refused as in PostgreSQL (statements.ts).
  */
@@ -9,6 +10,7 @@ import { DbError, END, type Step } from '../../base/index.ts'
 import { ParameterTypes } from '../bind/context.ts'
 import { bounded } from '../bind/effort.ts'
 import { lockTable } from '../ddl/context.ts'
+import { awaited } from '../local/waiting.ts'
 import { parse } from '../parse/parser.ts'
 import { checkRights } from '../plan/query-rights.ts'
 import { lockList, type Plan } from './plan.ts'
@@ -33,8 +35,10 @@ export class EarlyLocks {
 
   #mayWait(text: string): boolean {
     const { database, owner, failed } = this.#session
+    if (failed || text.length > shortText) return false
+    if (database.sync?.isCurrent() === false) return true
     const keys = database.store.tables.closedTo(owner)
-    if (keys.length === 0 || failed || text.length > shortText) return false
+    if (keys.length === 0) return false
     const lower = text.toLowerCase()
     const { catalog } = this.#session
     return keys.flatMap((key) => catalog.relation(Number(key)) ?? []).some((r) => lower.includes(r.name.toLowerCase()))
@@ -46,7 +50,11 @@ export class EarlyLocks {
     session.noteText(text)
     const timer = session.limitStatement()
     try {
-      for (const { key, mode } of locksOf(session, text)) yield* lockTable(session, Number(key), mode)
+      const { sync } = session.database
+      // What it names may be there by now.
+      while (sync?.isCurrent(session.maxStaleness) === false && locksOf(session, text) === undefined)
+        yield* awaited(session, sync.renew())
+      for (const { key, mode } of locksOf(session, text) ?? []) yield* lockTable(session, Number(key), mode)
     } finally {
       timer?.cancel()
       this.#taking = undefined
@@ -54,8 +62,8 @@ export class EarlyLocks {
   }
 }
 
-/** Those of the first statement; none when it is no query, or will be refused. */
-function locksOf(session: Session, text: string): Plan['locks'] {
+/** Those of the first statement; none when it is no query, or will be refused; undefined when DDL could mend that. */
+function locksOf(session: Session, text: string): Plan['locks'] | undefined {
   try {
     const [first] = parse(text)
     if (first === undefined || !isQuery(Object.keys(first.node)[0])) return []
@@ -66,7 +74,7 @@ function locksOf(session: Session, text: string): Plan['locks'] {
       return lockList(query, session.catalog).locks
     })
   } catch (error) {
-    if (error instanceof DbError) return []
+    if (error instanceof DbError) return /^undefined_|^insufficient_privilege/.test(error.code) ? undefined : []
     throw error
   }
 }

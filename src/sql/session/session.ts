@@ -32,6 +32,7 @@ import { Procedures } from '../plpgsql/procedures.ts'
 import type { ConnectOptions, Portal, Prepared, Script, SessionEvents, SqlSession } from '../session-api.ts'
 import { isoStyle } from '../types/date-styles.ts'
 import type { Type, TypeContext, Value } from '../types/type.ts'
+import { admission } from './admission.ts'
 import { SessionAdvisoryLocks } from './advisory.ts'
 import { Casts } from './casts.ts'
 import { fenceKey } from './catalog-sync.ts'
@@ -144,6 +145,7 @@ export class Session implements SqlSession, ExecutionSession {
     const random = database.io.random.bytes(4)
     this.secretKey = new DataView(random.buffer, random.byteOffset).getInt32(0)
     this.owner = new LockOwner(processId)
+    if (database.sync !== undefined) this.owner.admission = (table, mode) => admission(this, table, mode)
     this.startedMicros = database.io.clock.wallMicros()
     this.settings = new Settings((name, value) => this.#settingChanged(name, value))
     this.types = this.#typeContext()

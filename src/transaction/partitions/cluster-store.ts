@@ -22,9 +22,10 @@ import { finish } from './coordinator.ts'
 import { DeadlockDetector, type WaitSource } from './deadlocks.ts'
 import { Leaseholder } from './leaseholder.ts'
 import type { TransactionMachine } from './machine.ts'
+import { Regroup } from './misrouted.ts'
 import type { Prepared } from './partition-state.ts'
 import { latestTimestamp, type OwnerId, type SpanCheck, undecided } from './requests.ts'
-import { type Operation, outcomeOperation, Routing, readOperation } from './routing.ts'
+import { type Operation, outcomeOperation, Routing, readOperation, validateOperation } from './routing.ts'
 import { scanEdge } from './scan-part.ts'
 
 /** How often leftovers are looked for. */
@@ -60,6 +61,8 @@ export class ClusterStore extends TransactionStore {
   readonly routing: Routing
   readonly nodeId: number
   readonly newTransactionId: () => number
+  /** Told before table locks go that their gateway has not released: its DDL may have been committed unheard of. */
+  onAbandoned: (() => void) | undefined
   readonly #snapshots: ClusterStoreOptions['snapshots']
   readonly #isGone: (node: number) => boolean
   /** What is being seen to: of which transaction, in which partition. */
@@ -228,6 +231,25 @@ export class ClusterStore extends TransactionStore {
     }
   }
 
+  /** Whether something in the span may have been committed after its timestamp; commits under way are waited for. */
+  async changedSince(span: SpanCheck): Promise<boolean> {
+    const request = { owner: { node: this.nodeId, session: 0 }, transaction: 0, upTo: latestTimestamp, wait: true }
+    let changed = false
+    for (const spans of this.groupSpans([span])) {
+      try {
+        await this.routing.ask(validateOperation, spans[0].start, {
+          ...request,
+          checks: { keys: [], spans, tails: [] },
+        })
+      } catch (error) {
+        if (error instanceof Regroup) return this.changedSince(span)
+        if (!(error instanceof DbError) || error.code !== 'serialization_failure') throw error
+        changed = true
+      }
+    }
+    return changed
+  }
+
   /** Writes that nobody else writes at the same time; `applied` runs when they are committed. */
   override commit(builder: WriteSetBuilder, _transactionId: number, applied: () => void): Timestamp {
     const bytes = new Uint8Array(builder.finish(0))
@@ -330,10 +352,15 @@ export class ClusterStore extends TransactionStore {
     for (const table of held.tables) this.tables.release(held.owner, table)
   }
 
+  #abandon(name: string): void {
+    if (this.#tableOwners.has(name)) this.onAbandoned?.()
+    this.#releaseTableOwner(name)
+  }
+
   /** A node is gone: what its sessions held here is free. */
   forgetNode(node: number): void {
     this.leaseholder.locks.forgetNode(node)
-    for (const name of [...this.#tableOwners.keys()]) if (name.startsWith(`${node}:`)) this.#releaseTableOwner(name)
+    for (const name of [...this.#tableOwners.keys()]) if (name.startsWith(`${node}:`)) this.#abandon(name)
   }
 
   // ---- leftovers
@@ -388,7 +415,7 @@ export class ClusterStore extends TransactionStore {
         while (!read.done) {
           const session = read.i64()
           this.leaseholder.locks.release({ owner: { node, session }, keys: undefined })
-          this.#releaseTableOwner(`${node}:${session}`)
+          this.#abandon(`${node}:${session}`)
         }
       } catch (error) {
         if (!(error instanceof DbError)) throw error

@@ -695,13 +695,22 @@ export class ClusterTransaction extends Transaction {
     const name = `table ${table} ${mode}`
     if (!this.#pending.has(name)) {
       const step = super.lockTable(table, mode, wait)
+      if (step !== ROW) return step
       // Weak modes do not conflict with each other: who takes a strong one asks every node.
-      if (step !== ROW || mode <= rowExclusive) return step
+      if (mode <= rowExclusive) return wait ? this.#admit(table, mode) : ROW
     }
     const got = this.#get(name, () => this.store.lockTableEverywhere(this.ownerId, table, mode, wait), 'lock')
     if (got === undefined) return WAIT
     for (const node of got.value) this.#tableNodes.add(node)
     return ROW
+  }
+
+  #admit(table: string, mode: number): Step {
+    for (;;) {
+      const asked = this.#pending.get('admission')?.promise ?? this.owner.admission?.(table, mode)
+      if (asked === undefined) return ROW
+      if (this.#get('admission', () => asked) === undefined) return WAIT
+    }
   }
 
   protected override releaseRow(key: string): void {
@@ -775,16 +784,5 @@ export class ClusterTransaction extends Transaction {
     committing.promise.then(() => {
       if (!this.ended) this.finish(committing.failed ? 'aborted' : 'committed')
     })
-  }
-
-  /** Whether something in the span was committed after the timestamp. */
-  async changedSince(span: Span & { readonly end: Uint8Array }, at: Timestamp): Promise<boolean> {
-    try {
-      await this.#validateSeen([{ ...span, at }], this.store.clock.next())
-      return false
-    } catch (error) {
-      if (error instanceof DbError && error.code === 'serialization_failure') return true
-      throw error
-    }
   }
 }

@@ -33,6 +33,7 @@ import { type Engine, type Found, type Span, snapshotTooOld } from '../../storag
 import { keyText, textKey } from '../cursor.ts'
 import { needsRoom } from '../full-disk.ts'
 import { endWait, type LockOwner, type LockTable } from '../lock-table.ts'
+import { CatalogLeases } from './catalog-leases.ts'
 import { type Chunked, isPointer } from './chunks.ts'
 import {
   encodeAnchor,
@@ -89,6 +90,7 @@ export class Leaseholder implements MachineEvents {
   onApplied: ((set: Uint8Array) => void) | undefined
   /** Writes that came in chunks, on their way to their commit. */
   readonly large: LargeCommits
+  readonly catalogLeases = new CatalogLeases(this)
   /** Reads programs of scans; undefined: it cannot, so all rows are answered. */
   compileProgram: ((program: Uint8Array) => RowProgram | undefined) | undefined
   programOf(bytes: Uint8Array | undefined): RowProgram | undefined {
@@ -152,7 +154,8 @@ export class Leaseholder implements MachineEvents {
     return at > this.#leasesSince
   }
 
-  leaseAcquired(_replica: PartitionReplica): void {
+  leaseAcquired(replica: PartitionReplica): void {
+    this.catalogLeases.leaseAcquired(replica)
     this.#leasesSince = this.clock.next()
   }
 
@@ -494,7 +497,7 @@ export class Leaseholder implements MachineEvents {
     const at = checks.keys[0]?.key ?? checks.spans[0]?.start ?? checks.tails[0].start
     for (;;) {
       this.inside(this.serving(at, upTo), checks)
-      const wait = this.#check(request, [], upTo, request.wait)
+      const wait = this.#check(request, [], this.chosen(upTo), request.wait)
       if (wait === undefined) return
       await wait
     }

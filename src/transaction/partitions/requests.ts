@@ -150,6 +150,7 @@ export interface PrepareRequest {
 export interface ValidateRequest {
   readonly owner: OwnerId
   readonly transaction: number
+  /** Or `latestTimestamp`. */
   readonly upTo: Timestamp
   readonly checks: Checks
   /** Waits for prepared transactions instead of failing. */

@@ -99,6 +99,8 @@ export const forgetOperation = operation(10, forgetRequest, nothing, (at, r) => 
 export const nearReadOperation = operation(12, readRequest, readAnswer, (at, r) => at.followers.read(r), true, nearMs)
 export const nearScanOperation = operation(13, scanRequest, scanAnswer, (at, r) => at.followers.scan(r), true, nearMs)
 export const chunkOperation = operation(14, chunkRequest, number, (at, r) => at.large.chunk(r), true, lockAttemptMs)
+export const grantOperation = operation(16, number, nothing, (at, node) => at.catalogLeases.grant(node))
+export const leaseLeftOperation = operation(17, number, number, (at, node) => at.catalogLeases.leftMs(node))
 const releaseOperation = operation(11, releaseRequest, nothing, (at, r) => at.locks.release(r))
 
 /** The same, of what chunks have brought: there is more to check and to apply. */
@@ -123,6 +125,8 @@ const operations = new Map<number, Operation<any, any>>(
     nearReadOperation,
     nearScanOperation,
     chunkOperation,
+    grantOperation,
+    leaseLeftOperation,
   ].map((o) => [o.code, o as Operation<any, any>]),
 )
 

@@ -1,0 +1,35 @@
+/**
+ * Which statements wait while the node has no lease on its catalog: all that use a relation, but for those that are meant to
+ * go on when it is cut off. They wait as for the relation's lock, and are planned anew as after that.
+ *
+ * Not here: the lease (catalog-sync.ts).
+ */
+import { DbError } from '../../base/index.ts'
+import { accessShare } from '../../transaction/index.ts'
+import type { Catalog } from '../catalog/catalog.ts'
+import { isLocal } from '../local/local-table.ts'
+import { lockList } from './plan.ts'
+import type { Session } from './session.ts'
+
+/** See LockOwner. */
+export function admission(session: Session, table: string, mode: number): Promise<void> | undefined {
+  const sync = session.database.sync!
+  if (sync.isCurrent(mode === accessShare ? session.maxStaleness : 0)) return undefined
+  const { catalog } = session
+  if (readsLocal(catalog, Number(table))) return undefined
+  const begun = session.running !== undefined || session.procedures.running
+  return sync.renew().then(() => {
+    // A function that has begun cannot be exchanged for what it is now.
+    if (begun && !catalog.sameRoutines(session.catalog))
+      throw new DbError('serialization_failure', 'could not serialize access due to a change of functions or types', {
+        hint: 'The transaction might succeed if retried.',
+      })
+  })
+}
+
+/** Other tables that such a view reads have their own locks. */
+function readsLocal(catalog: Catalog, oid: number): boolean {
+  const relation = catalog.relation(oid)
+  const below = relation?.relkind === 'v' ? lockList(relation.view!, catalog).locks : []
+  return isLocal(relation) || below.some(({ key }) => isLocal(catalog.relation(Number(key))))
+}

@@ -22,7 +22,7 @@ export class NodeSqlCluster implements SqlCluster {
   readonly nodeId: number
   readonly #opened: OpenedCluster
   readonly #identifiers: IdentifierAllocator
-  readonly #handlers = new Map<string, (message: any, from: number) => void | Promise<void>>()
+  readonly #handlers = new Map<string, (message: any, from: number) => unknown>()
   readonly #advisory: AdvisoryLocks
   #rowBlock = 0
   #rows = rowsPerIdentifier
@@ -34,8 +34,8 @@ export class NodeSqlCluster implements SqlCluster {
     const { transport } = opened
     transport.onRequest(serviceBroadcast, async (from, body) => {
       const { topic, message } = JSON.parse(Buffer.from(body).toString())
-      await this.#handlers.get(topic)?.(message, from)
-      return new Uint8Array(0)
+      const answer = await this.#handlers.get(topic)?.(message, from)
+      return Buffer.from(JSON.stringify(answer ?? null))
     })
     this.#advisory = new AdvisoryLocks(opened)
   }
@@ -58,14 +58,14 @@ export class NodeSqlCluster implements SqlCluster {
     return this.#rowBlock * rowsPerIdentifier + this.#rows++
   }
 
-  async broadcast(topic: string, message: unknown): Promise<number[]> {
+  async broadcast(topic: string, message: unknown): Promise<Map<number, unknown>> {
     const { host, transport, store } = this.#opened
     const body = Buffer.from(JSON.stringify({ topic, message }))
-    const told: number[] = []
+    const told = new Map<number, unknown>()
     await Promise.all(
       host.peers().map((node) =>
         transport.request(node, serviceBroadcast, body, broadcastMs).then(
-          () => told.push(node),
+          (answer) => told.set(node, JSON.parse(Buffer.from(answer).toString())),
           (error) => {
             if (!(error instanceof DbError)) throw error
             store.io.log.info('broadcast-missed', { topic, node, reason: error.message })
@@ -92,10 +92,10 @@ export class NodeSqlCluster implements SqlCluster {
     })
   }
 
-  async #outwait(telling: Promise<number[]>): Promise<void> {
+  async #outwait(telling: Promise<Map<number, unknown>>): Promise<void> {
     const { store } = this.#opened
     const [told, all] = await Promise.all([telling, bookedNodes(store)])
-    const untold = all.filter((node) => node !== this.nodeId && !told.includes(node))
+    const untold = all.filter((node) => node !== this.nodeId && !told.has(node))
     const left = await Promise.all(untold.map((node) => store.routing.ask(leaseLeftOperation, firstKey, node)))
     const leftMs = Math.max(0, ...left)
     if (leftMs > 0) await new Promise<void>((done) => store.io.tasks.after(leftMs, done))
@@ -108,7 +108,7 @@ export class NodeSqlCluster implements SqlCluster {
     return asked + (catalogLeaseMs - marginMs) * 1000
   }
 
-  onBroadcast(topic: string, handler: (message: any, from: number) => void | Promise<void>): void {
+  onBroadcast(topic: string, handler: (message: any, from: number) => unknown): void {
     this.#handlers.set(topic, handler)
   }
 

@@ -11,14 +11,14 @@ export interface SqlCluster {
   newObjectId(): number
   /** A number that no row of any table has had; they ascend on one node. */
   newRowId(): number
-  /** Tells every other node that can be reached; resolves with those that have handled it in time. */
-  broadcast(topic: string, message: unknown): Promise<number[]>
+  /** Tells every other node that can be reached; resolves with the answers, by node, of those that have handled it in time. */
+  broadcast(topic: string, message: unknown): Promise<Map<number, unknown>>
   /** Broadcasts, and resolves when every node has handled it or holds no lease any more that was granted before. */
   announce(topic: string, message: unknown): Promise<void>
   /** Until when no later announcement resolves without this node. Monotonic microseconds. Raises connection_failure. */
   lease(): Promise<number>
-  /** One handler per topic. */
-  onBroadcast(topic: string, handler: (message: any, from: number) => void | Promise<void>): void
+  /** One handler per topic. What it returns, or resolves with, is its answer. */
+  onBroadcast(topic: string, handler: (message: any, from: number) => unknown): void
   /** Approximate size of a span, wherever its replicas are. */
   estimate(span: Span): { bytes: number; entries: number }
   /** Whether this node is the one to look after what begins at the key, such as its statistics. */

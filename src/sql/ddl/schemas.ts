@@ -5,9 +5,18 @@ import { formatType, nameParts, resolveTypeName } from '../bind/type-name.ts'
 import type { RelationDescriptor, SchemaDescriptor } from '../catalog/descriptors.ts'
 import { informationSchema, pgCatalog } from '../catalog/names.ts'
 import { systemSchemaNamed } from '../catalog/system-schema.ts'
-import { newDatabase, superuser } from '../session/database.ts'
+import { awaited } from '../local/waiting.ts'
+import { newDatabase, superuser, usersTopic } from '../session/database.ts'
 import { utilityPortal } from '../session/utility.ts'
-import { type Command, type CommandTable, columnNamed, contextOf, objectTitle, type Session } from './context.ts'
+import {
+  type Command,
+  type CommandTable,
+  columnNamed,
+  contextOf,
+  Outdated,
+  objectTitle,
+  type Session,
+} from './context.ts'
 import { copyDatabase } from './copy-database.ts'
 import { initialAcl } from './grants.ts'
 import { policyOf } from './policies.ts'
@@ -132,15 +141,20 @@ function* dropDatabase(session: Session, node: any): Command {
   if (database.oid === session.databaseOid)
     throw new DbError('object_in_use', 'cannot drop the currently open database')
   if (database.isTemplate) throw new DbError('wrong_object_type', 'cannot drop a template database')
-  const users = [...session.database.sessions.values()].filter((s) => s.databaseOid === database.oid)
-  if (users.length > 0) {
+  const { cluster } = session.database
+  const answers = cluster && (yield* awaited(session, cluster.broadcast(usersTopic, database.oid)))
+  let users = session.database.usersOf(database.oid)
+  for (const count of answers?.values() ?? []) users += Number(count)
+  if (users > 0) {
     throw new DbError('object_in_use', `database "${node.dbname}" is being accessed by other users`, {
       detail:
-        users.length === 1
+        users === 1
           ? 'There is 1 other session using the database.'
-          : `There are ${users.length} other sessions using the database.`,
+          : `There are ${users} other sessions using the database.`,
     })
   }
+  // Somebody else may have dropped it while the others were asked.
+  if (!session.database.knows(database.oid)) throw new Outdated()
   const inner = session.database.catalog(database.oid)
   for (const r of inner.relations()) {
     session.dropStorage(r.storage)

@@ -86,7 +86,9 @@ export class Sequences {
       )
     }
     if (this.#cluster !== undefined) {
-      this.#wait(x, relation.storage, 'set', () => this.#setShared(relation.storage, value, called))
+      // Reservations serve whoever waits for one; this is the caller's own.
+      const what = `set ${value} ${called} by ${x.session.running!.tx.id}`
+      this.#wait(x, relation.storage, what, () => this.#setShared(relation.storage, value, called))
       return
     }
     this.#write(relation.storage, value, called)

@@ -66,6 +66,8 @@ const oidStep = 200
 const reclaimMs = 5_000
 /** Notifications of other nodes' sessions. */
 export const notifyTopic = 'notify'
+/** Asks how many sessions a database has. */
+export const usersTopic = 'users'
 const firstProcess = 1000
 /** Process ids tell which node a session is at. */
 const processesPerNode = 0x10_0000
@@ -144,6 +146,7 @@ export class Database implements SqlDatabase {
     options.cluster?.onBroadcast(notifyTopic, ({ database, process, messages }) =>
       this.deliver(database, process, messages),
     )
+    options.cluster?.onBroadcast(usersTopic, (database: number) => this.usersOf(database))
     this.#nextProcess = firstProcess + (options.cluster?.nodeId ?? 0) * processesPerNode
     this.startedMicros = options.io.clock.wallMicros()
     this.statistics = new StatementStatistics(this.startedMicros)
@@ -282,6 +285,11 @@ export class Database implements SqlDatabase {
 
   knows(database: number): boolean {
     return this.#catalogs.has(database)
+  }
+
+  /** How many sessions of this node are connected to a database. */
+  usersOf(database: number): number {
+    return [...this.sessions.values()].filter((s) => s.databaseOid === database).length
   }
 
   anyDatabase(): number {

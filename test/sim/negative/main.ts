@@ -20,7 +20,7 @@ import { plants } from './plants/index.ts'
 import { Subject } from './subject.ts'
 
 /** Seconds of CPU. */
-const defaultBudget = 60
+const defaultBudget = 120
 
 interface Verdict {
   readonly found: boolean
@@ -96,9 +96,8 @@ async function hunt(plant: Plant, sound: Subject): Promise<Verdict> {
   }
 }
 
-function* seedsOf({ seeds = [], script }: Plant): Iterable<number> {
-  yield* seeds
+function* seedsOf({ script }: Plant): Iterable<number> {
   // A script is the same for every seed.
   if (script !== undefined) return yield 1
-  for (let seed = 1; ; seed++) if (!seeds.includes(seed)) yield seed
+  for (let seed = 1; ; seed++) yield seed
 }

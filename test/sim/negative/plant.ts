@@ -27,17 +27,15 @@ export interface Plant {
   /** What is wrong, and what should suffer from it. */
   readonly breaks: string
   readonly edits: readonly Edit[]
-  /** What brings it out. */
+  /** What brings it out in a good share of seeds: any change to the code gives each seed another run. */
   readonly wishes: Wishes
   /** Plays a golden script of src/replication/raft instead of the seeds: what random runs do not come upon. */
   readonly script?: string
   /** What those say who guard what it breaks: it is found when this matches `kind: message` of a violation. */
   readonly guards: RegExp
-  /** Seeds that have shown it, which are tried first. */
-  readonly seeds?: readonly number[]
   /** Simulated seconds of a seed. Default 30. */
   readonly seconds?: number
-  /** Seconds of CPU after which it counts as not found. Default 60. */
+  /** Seconds of CPU after which it counts as not found. Default 120. */
   readonly budget?: number
 }
 

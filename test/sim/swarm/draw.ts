@@ -74,7 +74,11 @@ export function draw(random: SimRandom, wishes: Wishes): Plan {
     accounts,
     bulkBytes,
   }
-  const apart: Partial<Record<WorkloadName, SimRandom>> = { snapshots: more, past: random.fork('past') }
+  const apart: Partial<Record<WorkloadName, SimRandom>> = {
+    snapshots: more,
+    past: random.fork('past'),
+    definitions: random.fork('definitions'),
+  }
   const some = workloadNames.filter((name) => (apart[name] ?? random).chance(0.6))
   const workloads = wishes.workloads ?? (some.length > 1 ? some : [...some, 'lists', 'bank'])
   const drawn = faultNames.filter((name) => (isCompound(name) ? more.chance(0.2) : random.chance(0.5)))
@@ -83,7 +87,7 @@ export function draw(random: SimRandom, wishes: Wishes): Plan {
   return { nodes, shape, workloads, faults, clients, pauseMs: wishes.pauseMs ?? clients * operationMs }
 }
 
-/** Planted bugs have their own wishes, and go by seeds that show them. */
+/** Planted bugs have their own wishes. */
 function free(wishes: Wishes): boolean {
   return Object.keys(wishes).length === 0
 }

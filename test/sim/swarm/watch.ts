@@ -6,14 +6,15 @@
  *   leader completeness   whoever holds a lease has applied all that earlier leaders have answered for
  *   votes                 a replica that has told others of its vote knows it, and its term, also in a later life, and gives
  *                         no other in that term
+ *   prepares              lie in the partition that keeps them: nobody would resolve them in another
  *   state machine safety  whoever applies the entry at an index applies the same entry
  *
- * The first four are sampled between events, the last sees every entry.
+ * The first five are sampled between events, the last sees every entry.
  *
  * Not here: what must hold once all is calm (audit.ts).
  */
 import { crc32 } from 'node:zlib'
-import { Host, type PartitionReplica } from '../../../src/replication/index.ts'
+import { covers, Host, type PartitionReplica } from '../../../src/replication/index.ts'
 import { messageVote, messageVoteReply } from '../../../src/replication/raft/index.ts'
 import { TransactionMachine } from '../../../src/transaction/index.ts'
 import type { Violation } from '../history.ts'
@@ -88,7 +89,7 @@ export class Watch {
     const holders = new Map<number, number>()
     for (const node of this.#nodes.nodes) {
       if (node.opened === undefined || node.io.dead) continue
-      const { host } = node.opened.opened
+      const { host, store } = node.opened.opened
       // While a node starts again, what is left of its former life says nothing.
       if (host.io.dead) continue
       for (const replica of host.replicas.values()) {
@@ -103,6 +104,9 @@ export class Watch {
           this.#say('two-leaders', `partition ${id} has two leaders in term ${replica.raft.term}`)
         if (!replica.holdsLease(host.clock.last)) continue
         this.#completes(replica)
+        for (const { transaction, firstKey } of store.machine.state(replica).prepared.values())
+          if (!covers(replica.partition, firstKey))
+            this.#say('stray-prepare', `partition ${id} keeps transaction ${transaction}, whose keys are another's`)
         const other = holders.get(id)
         if (other !== undefined)
           this.#say('two-leases', `nodes ${other} and ${node.id} hold the lease of partition ${id}`)

@@ -3,6 +3,7 @@
  */
 import { Advisory } from './advisory.ts'
 import { Bank } from './bank.ts'
+import { Definitions } from './definitions.ts'
 import { Large } from './large.ts'
 import { Lists } from './lists.ts'
 import { Notify } from './notify.ts'
@@ -30,6 +31,7 @@ const classes = {
   advisory: Advisory,
   snapshots: Snapshots,
   past: Past,
+  definitions: Definitions,
 } as const
 
 export type WorkloadName = keyof typeof classes

@@ -47,8 +47,7 @@ export const partitionPlants: readonly Plant[] = [
       pauseMs: 60,
     },
     seconds: 12,
-    seeds: [5, 17],
-    guards: /^(missing-version|lost-write|lost-append|wrong-total)|^leftover: .* is prepared/,
+    guards: /^(missing-version|lost-write|lost-append|wrong-total|stray-prepare)|^leftover: .* is prepared/,
   },
   {
     name: 'split-forgets-prepares',
@@ -154,8 +153,7 @@ export const partitionPlants: readonly Plant[] = [
         replace: '',
       },
     ],
-    wishes: { nodes: 5, faults: ['move', 'slow', 'cut', 'isolate'], workloads: ['bank', 'lists'] },
-    seeds: [7, 9],
+    wishes: { nodes: 5, faults: ['move', 'slow', 'cut', 'isolate'], workloads: ['bank', 'lists'], pauseMs: 1_000 },
     guards: /^(forgotten-vote|two-leaders|two-leases|entries-differ)/,
   },
 ]

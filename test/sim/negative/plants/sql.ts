@@ -3,6 +3,10 @@
  */
 import type { Plant } from '../plant.ts'
 
+/** A node that restarts knows of no table lock. */
+const unlocked = { nodes: 3, faults: ['storm'], workloads: ['schema'], clients: 2, pauseMs: 20 } as const
+const exiled = { nodes: 3, faults: ['exile'], workloads: ['definitions'], pauseMs: 100 } as const
+
 export const sqlPlants: readonly Plant[] = [
   {
     name: 'sequence-range-given-twice',
@@ -27,8 +31,7 @@ export const sqlPlants: readonly Plant[] = [
         replace: 'const keys: KeyCheck[] = []',
       },
     ],
-    wishes: { nodes: 3, faults: ['exile'], workloads: ['schema'], pauseMs: 30 },
-    seeds: [14, 83, 118],
+    wishes: unlocked,
     guards: /^(lost-write|index-differs|truncated-row)/,
   },
   {
@@ -41,16 +44,28 @@ export const sqlPlants: readonly Plant[] = [
         replace: 'of []) spans.push(',
       },
     ],
-    wishes: {
-      nodes: 3,
-      faults: ['exile'],
-      workloads: ['schema'],
-      clients: 16,
-      pauseMs: 10,
-      delayMicros: [1_000, 60_000],
-    },
-    seeds: [52],
+    wishes: unlocked,
     guards: /^index-differs/,
+  },
+  {
+    name: 'catalog-lease-ignored',
+    breaks: 'a node that was cut off reads by the definitions that it knew before',
+    edits: [
+      {
+        file: 'sql/session/catalog-sync.ts',
+        find: 'this.#leasedUntil = until',
+        replace: 'this.#leasedUntil = Infinity',
+      },
+    ],
+    wishes: exiled,
+    guards: /^old-definition/,
+  },
+  {
+    name: 'catalog-lease-not-outwaited',
+    breaks: 'DDL is acknowledged while a node that was not told of it still goes by what it knows',
+    edits: [{ file: 'node/sql-cluster.ts', find: 'if (leftMs > 0) await', replace: 'if (leftMs < 0) await' }],
+    wishes: exiled,
+    guards: /^old-definition/,
   },
   {
     name: 'first-of-several-changes',

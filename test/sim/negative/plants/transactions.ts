@@ -103,8 +103,7 @@ export const transactionPlants: readonly Plant[] = [
       },
     ],
     // The gateway stands still between the prepares and the record, until others have given it up and not all have.
-    wishes: { ...spread, faults: ['split', 'coma'], workloads: ['bank', 'lists'] },
-    seeds: [1],
+    wishes: { ...spread, faults: ['split', 'transfer', 'coma'], workloads: ['bank'], pauseMs: 100 },
     guards: /^(wrong-total|failed-write-visible|lost-write|lost-append|G1)/,
   },
   {
@@ -189,8 +188,16 @@ export const transactionPlants: readonly Plant[] = [
         replace: 'if (outcome <= Number.MAX_SAFE_INTEGER) return',
       },
     ],
-    wishes: { ...spread, faults: ['split', 'crash', 'isolate'], workloads: ['bank', 'lists'] },
-    seeds: [5, 10],
+    // Batches share no keys: no client is stuck behind what is left, and the run comes to its audit.
+    wishes: {
+      nodes: 3,
+      faults: ['split', 'storm'],
+      workloads: ['large'],
+      clients: 3,
+      pauseMs: 300,
+      bulkBytes: 10,
+      delayMicros: [1_000, 20_000],
+    },
     guards: /^leftover/,
   },
   {
@@ -201,7 +208,6 @@ export const transactionPlants: readonly Plant[] = [
       { file: store, find: '    this.leaseholder.locks.forgetNode(node)\n', replace: '' },
     ],
     wishes: { nodes: 3, faults: ['isolate', 'crash'], workloads: ['bank', 'orders'], pauseMs: 30 },
-    seeds: [6, 4],
     guards: /^(leftover|stuck)/,
   },
   {
@@ -216,7 +222,6 @@ export const transactionPlants: readonly Plant[] = [
     ],
     // One that comes back hears what is closed at once, and what it has missed bit by bit.
     wishes: { nodes: 3, pauseMs: 40, faults: ['crash', 'isolate', 'relapse'], workloads: ['past'] },
-    seeds: [1, 15],
     guards: /^(torn-snapshot|too-stale)/,
   },
   {

@@ -2,7 +2,16 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'
 import { DbError } from '../base/index.ts'
-import { accessExclusive, accessShare, endWait, LockOwner, LockTable, tableConflicts } from './lock-table.ts'
+import {
+  accessExclusive,
+  accessShare,
+  endWait,
+  forUpdate,
+  LockOwner,
+  LockTable,
+  rowConflicts,
+  tableConflicts,
+} from './lock-table.ts'
 
 const cancelled = new DbError('query_canceled', 'cancelled')
 
@@ -58,4 +67,13 @@ test('whatever is asked for, no two hold what conflicts, nobody waits for nobody
     }),
     { numRuns: 1000 },
   )
+})
+
+test('an owner that waits is given other locks meanwhile, as those that come with a lease, and goes on waiting', () => {
+  const rows = new LockTable(rowConflicts, String)
+  const [holder, waiter] = [new LockOwner(1), new LockOwner(2)]
+  rows.acquire(holder, 'a', forUpdate)
+  assert.equal(rows.acquire(waiter, 'a', forUpdate), false)
+  assert.equal(rows.tryAcquire(waiter, 'b', forUpdate), true)
+  assert.equal(waiter.waiting?.lock.key, 'a')
 })

@@ -201,7 +201,10 @@ export class LockTable {
 
   /** Like `acquire`, but answers false instead of waiting. */
   tryAcquire(owner: LockOwner, key: string, mode: number): boolean {
-    return this.#take(owner, key, mode) && (owner.waiting === undefined || this.acquire(owner, key, mode))
+    if (!this.#take(owner, key, mode)) return false
+    // Any other wait goes on: locks that come with a lease find their owners waiting for something else.
+    if (owner.waiting?.granted && owner.waiting.lock.key === key) owner.waiting = undefined
+    return true
   }
 
   /** Gives up a mode of the key; without one, all that the owner holds on it. */

@@ -202,7 +202,7 @@ function leftovers(nodes: SimNodes): string[] {
       for (const one of records.keys()) out.push(`${where}: the record of transaction ${one} is kept`)
     }
     for (const { owner, granted } of rows.held())
-      out.push(`node ${node.id}: transaction ${owner} ${granted ? 'holds' : 'waits for'} a row`)
+      out.push(`node ${node.id}: transaction ${owner.id} ${granted ? 'holds' : 'waits for'} a row`)
     for (const one of store.active) out.push(`node ${node.id}: transaction ${one.id} has not ended`)
   }
   return out

@@ -65,7 +65,7 @@ export const partitionPlants: readonly Plant[] = [
       },
     ],
     wishes: { nodes: 3, faults: ['split', 'slow', 'isolate', 'crash'], workloads: ['bank', 'lists'], pauseMs: 20 },
-    guards: /^(missing-version|lost-write|lost-append|wrong-total)/,
+    guards: /^(missing-version|lost-write|lost-append|wrong-total|stray-prepare)/,
   },
   {
     name: 'snapshot-without-deletions',

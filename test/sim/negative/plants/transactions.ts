@@ -47,7 +47,7 @@ export const transactionPlants: readonly Plant[] = [
       {
         file: coordinator,
         find: 'await allOf(shares.map((s) => validate(store, owner, transaction, s, timestamp)))',
-        replace: 'await allOf(shares.map((s) => validate(store, owner, transaction, s, 0)))',
+        replace: 'await allOf(shares.map((s) => validate(store, owner, transaction, s, 1)))',
       },
     ],
     wishes: { ...spread, isolation: 'serializable', faults: ['split', 'transfer'], workloads: ['lists'] },

@@ -5,12 +5,16 @@
  */
 import { DbError } from '../base/index.ts'
 import { type IdentifierAllocator, serviceBroadcast } from '../cluster/index.ts'
+import { firstKey } from '../replication/index.ts'
 import type { SqlCluster } from '../sql/index.ts'
 import type { Span } from '../storage/index.ts'
+import { catalogLeaseMs, grantOperation, leaseLeftOperation } from '../transaction/index.ts'
 import { AdvisoryLocks } from './advisory-locks.ts'
-import type { OpenedCluster } from './cluster.ts'
+import { bookedNodes, type OpenedCluster } from './cluster.ts'
 
 const broadcastMs = 2_000
+/** How much less of a lease its holder counts on, for clocks that drift apart. */
+const marginMs = catalogLeaseMs / 10
 /** Row ids numbered out of one identifier. */
 const rowsPerIdentifier = 0x20_0000
 
@@ -18,7 +22,7 @@ export class NodeSqlCluster implements SqlCluster {
   readonly nodeId: number
   readonly #opened: OpenedCluster
   readonly #identifiers: IdentifierAllocator
-  readonly #handlers = new Map<string, (message: any, from: number) => void | Promise<void>>()
+  readonly #handlers = new Map<string, (message: any, from: number) => unknown>()
   readonly #advisory: AdvisoryLocks
   #rowBlock = 0
   #rows = rowsPerIdentifier
@@ -30,8 +34,8 @@ export class NodeSqlCluster implements SqlCluster {
     const { transport } = opened
     transport.onRequest(serviceBroadcast, async (from, body) => {
       const { topic, message } = JSON.parse(Buffer.from(body).toString())
-      await this.#handlers.get(topic)?.(message, from)
-      return new Uint8Array(0)
+      const answer = await this.#handlers.get(topic)?.(message, from)
+      return Buffer.from(JSON.stringify(answer ?? null))
     })
     this.#advisory = new AdvisoryLocks(opened)
   }
@@ -54,20 +58,57 @@ export class NodeSqlCluster implements SqlCluster {
     return this.#rowBlock * rowsPerIdentifier + this.#rows++
   }
 
-  async broadcast(topic: string, message: unknown): Promise<void> {
+  async broadcast(topic: string, message: unknown): Promise<Map<number, unknown>> {
     const { host, transport, store } = this.#opened
     const body = Buffer.from(JSON.stringify({ topic, message }))
+    const told = new Map<number, unknown>()
     await Promise.all(
       host.peers().map((node) =>
-        transport.request(node, serviceBroadcast, body, broadcastMs).catch((error) => {
-          if (!(error instanceof DbError)) throw error
-          store.io.log.info('broadcast-missed', { topic, node, reason: error.message })
-        }),
+        transport.request(node, serviceBroadcast, body, broadcastMs).then(
+          (answer) => told.set(node, JSON.parse(Buffer.from(answer).toString())),
+          (error) => {
+            if (!(error instanceof DbError)) throw error
+            store.io.log.info('broadcast-missed', { topic, node, reason: error.message })
+          },
+        ),
       ),
     )
+    return told
   }
 
-  onBroadcast(topic: string, handler: (message: any, from: number) => void | Promise<void>): void {
+  announce(topic: string, message: unknown): Promise<void> {
+    return new Promise((done, fail) => {
+      // By then all leases are over, also when nobody can be asked about them.
+      const longest = this.#opened.store.io.tasks.after(catalogLeaseMs, done)
+      this.#outwait(this.broadcast(topic, message)).then(
+        () => {
+          longest.cancel()
+          done()
+        },
+        (error) => {
+          if (!(error instanceof DbError)) fail(error)
+        },
+      )
+    })
+  }
+
+  async #outwait(telling: Promise<Map<number, unknown>>): Promise<void> {
+    const { store } = this.#opened
+    const [told, all] = await Promise.all([telling, bookedNodes(store)])
+    const untold = all.filter((node) => node !== this.nodeId && !told.has(node))
+    const left = await Promise.all(untold.map((node) => store.routing.ask(leaseLeftOperation, firstKey, node)))
+    const leftMs = Math.max(0, ...left)
+    if (leftMs > 0) await new Promise<void>((done) => store.io.tasks.after(leftMs, done))
+  }
+
+  async lease(): Promise<number> {
+    const { host, store } = this.#opened
+    const asked = host.now()
+    await store.routing.ask(grantOperation, firstKey, this.nodeId)
+    return asked + (catalogLeaseMs - marginMs) * 1000
+  }
+
+  onBroadcast(topic: string, handler: (message: any, from: number) => unknown): void {
     this.#handlers.set(topic, handler)
   }
 

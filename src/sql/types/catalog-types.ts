@@ -214,3 +214,10 @@ export class UnsupportedType extends PseudoType {
     throw new DbError('feature_not_supported', `type ${this.name} is not supported`)
   }
 }
+
+/** pg_mcv_list: only ANALYZE makes its values, so what takes them apart can trust their shape. Input is 0A000. */
+export class McvListType extends OpaqueType {
+  override parse(): string {
+    throw new DbError('feature_not_supported', `cannot accept a value of type ${this.name}`)
+  }
+}

@@ -11,7 +11,16 @@ import { BitType } from './bit.ts'
 import { BoolType } from './bool.ts'
 import { ByteaType, UuidType } from './bytea.ts'
 import { catalogCells, columnPositions } from './catalog-table.ts'
-import { OpaqueType, PseudoType, RegType, TidType, Unsigned64Type, UnsupportedType, VoidType } from './catalog-types.ts'
+import {
+  McvListType,
+  OpaqueType,
+  PseudoType,
+  RegType,
+  TidType,
+  Unsigned64Type,
+  UnsupportedType,
+  VoidType,
+} from './catalog-types.ts'
 import { CitextType } from './citext.ts'
 import { DateType, IntervalType, TimestampType, TimeType, TimeTzType } from './datetime-types.ts'
 import { FloatVectorType } from './float-vector.ts'
@@ -75,6 +84,7 @@ const makers: Record<string, (facts: TypeFacts) => Type> = {
   tsvector: (f) => new TsVectorType(f),
   tsquery: (f) => new TsQueryType(f),
   void: (f) => new VoidType(f),
+  pg_mcv_list: (f) => new McvListType(f),
   citext: (f) => new CitextType(f),
   vector: (f) => new FloatVectorType(f),
   hstore: (f) => new HstoreType(f),
@@ -82,7 +92,7 @@ const makers: Record<string, (facts: TypeFacts) => Type> = {
 
 const opaque = new Set(
   (
-    'pg_node_tree pg_ndistinct pg_dependencies pg_mcv_list aclitem refcursor txid_snapshot pg_snapshot ' +
+    'pg_node_tree pg_ndistinct pg_dependencies aclitem refcursor txid_snapshot pg_snapshot ' +
     'pg_brin_bloom_summary pg_brin_minmax_multi_summary gtsvector'
   ).split(' '),
 )

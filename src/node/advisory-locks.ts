@@ -1,17 +1,16 @@
 /**
  * Advisory locks of a whole cluster: held in the memory of the node that leads their place in the keyspace.
  *
- *   session at gateway G ── lock ──► leader L of the place        L sweeps: what does G still want?  G sweeps: do I still
- *                        ◄─ granted                               hold what I was granted, now that M leads?
+ *   session at gateway G ── lock ──► leader L of the place        L sweeps: what does G still want?
+ *                        ◄─ granted                               G sweeps: tells whoever leads what it holds
  *
- * When the lead moves, gateways take their locks again at the new leader, which grants nothing new until they have had
- * time to. Answers that are lost are found by the sweeps on either side.
+ * A node that begins to lead knows of no locks, and grants nothing new until gateways have had time to tell it. Answers
+ * that are lost are found by the sweeps on either side.
  *
  * Not here: locks of rows and tables (transaction/).
  */
 import { DbError } from '../base/index.ts'
 import { serviceAdvisory } from '../cluster/index.ts'
-import { ByteWriter } from '../encoding/index.ts'
 import { LockOwner } from '../transaction/index.ts'
 import type { OpenedCluster } from './cluster.ts'
 
@@ -20,27 +19,30 @@ const sweepMs = 500
 const pauseMs = 20
 /** Time for gateways to take their locks again after the lead has moved. */
 const graceMicros = 1_500_000
-/** Place of advisory locks in the keyspace: a storage that no table has. */
-const advisoryStorage = 4
+/** Where in the keyspace they all are, so that one node finds their deadlocks: a storage that no table has. */
+const place = Uint8Array.of(0, 0, 0, 4)
 
-interface Request {
-  readonly act: 'lock' | 'try' | 'again' | 'unlock' | 'wanted'
+interface Lock {
   readonly session: number
   readonly key: string
   readonly mode: number
-  /** For 'wanted': the names to check. */
-  readonly names?: readonly string[]
+}
+
+/** The answer has a truth for each lock: it is held; for 'wanted', it is still wanted. */
+interface Request {
+  readonly act: 'lock' | 'try' | 'again' | 'unlock' | 'wanted'
+  readonly locks: readonly Lock[]
 }
 
 interface Held {
-  readonly session: number
-  readonly key: string
-  readonly mode: number
+  readonly lock: Lock
   /** How often the session has taken it. */
   count: number
   /** Requests under way. */
   pending: number
   leader: number
+  /** Another session has got it meanwhile. */
+  lost: boolean
 }
 
 export class AdvisoryLocks {
@@ -50,9 +52,11 @@ export class AdvisoryLocks {
   readonly #owners = new Map<string, LockOwner>()
   /** As gateway: what our sessions hold or ask for, by "session mode key". */
   readonly #wanted = new Map<string, Held>()
-  #othersLed = false
+  /** As leader: what was asked for since the sweep began. An answer about these may be of the past. */
+  readonly #renewed = new Set<string>()
   #ledSince = 0
-  #led = false
+  /** In which this node leads; 0: it does not. */
+  #term = 0
   #timer: { cancel(): void } | undefined
   #stopped = false
 
@@ -76,45 +80,54 @@ export class AdvisoryLocks {
 
   // ---- as gateway
 
-  /** True when granted; false when `wait` is false and it is not. */
-  async lock(session: number, key: string, mode: number, wait: boolean): Promise<boolean> {
-    const name = nameOf(session, key, mode)
+  /** See `SqlCluster.lockAdvisory`. */
+  async lock(session: number, key: string, mode: number, wait: boolean, signal: AbortSignal): Promise<boolean> {
+    const lock = { session, key, mode }
+    const name = nameOf(lock)
     let held = this.#wanted.get(name)
-    if (held === undefined) this.#wanted.set(name, (held = { session, key, mode, count: 0, pending: 0, leader: 0 }))
+    if (held === undefined) this.#wanted.set(name, (held = { lock, count: 0, pending: 0, leader: 0, lost: false }))
+    const withdraw = () => this.#letGo(held)
+    signal.addEventListener('abort', withdraw)
     held.pending++
     try {
-      const granted = await this.#askLeader({ act: wait ? 'lock' : 'try', session, key, mode }, held, wait)
+      const granted = (await this.#askLeader(held, wait, signal)) && !signal.aborted
       if (granted) held.count++
       return granted
     } finally {
+      signal.removeEventListener('abort', withdraw)
       held.pending--
       this.#tidy(name, held)
     }
   }
 
   unlock(session: number, key: string, mode: number): void {
-    const name = nameOf(session, key, mode)
+    const name = nameOf({ session, key, mode })
     const held = this.#wanted.get(name)
     if (held === undefined || held.count === 0) return
     held.count--
-    if (held.count === 0) this.#ask(held.leader, { act: 'unlock', session, key, mode }).catch(() => {})
+    this.#letGo(held)
     this.#tidy(name, held)
+  }
+
+  #letGo({ count, leader, lock }: Held): void {
+    if (count === 0 && leader !== 0) this.#ask(leader, { act: 'unlock', locks: [lock] }).catch(() => {})
   }
 
   #tidy(name: string, held: Held): void {
     if (held.count === 0 && held.pending === 0) this.#wanted.delete(name)
   }
 
-  async #askLeader(request: Request, held: Held, wait: boolean): Promise<boolean> {
+  async #askLeader(held: Held, wait: boolean, signal: AbortSignal): Promise<boolean> {
     const { host, store } = this.#opened
     const deadline = host.now() + requestMs * 1000
-    for (;;) {
+    for (let first = true; !signal.aborted; first = false) {
       // Taken by this session already: the lock is one at its leader, counted here.
       if (held.count > 0) return true
       try {
-        const leader = this.#leaderOf(request.key) || (await store.findLeader(placeOf(request.key)))
-        const granted = await this.#ask(leader, request)
-        if (granted) held.leader = leader
+        const leader = (first && store.routing.leaderOf(place)) || (await store.findLeader(place))
+        if (signal.aborted) break
+        held.leader = leader
+        const [granted] = await this.#ask(leader, { act: wait ? 'lock' : 'try', locks: [held.lock] })
         return granted
       } catch (error) {
         if (!(error instanceof DbError) || !passing(error)) throw error
@@ -122,43 +135,51 @@ export class AdvisoryLocks {
       }
       await new Promise<void>((done) => store.io.tasks.after(pauseMs, done))
     }
+    return false
   }
 
-  #leaderOf(key: string): number {
-    const { host } = this.#opened
-    const place = placeOf(key)
-    if (host.replicaFor(place)?.holdsLease(host.clock.last) === true) return this.#nodeId
-    return host.router.find(place)?.leader ?? 0
-  }
-
-  async #ask(node: number, request: Request): Promise<boolean> {
-    if (node === this.#nodeId) return (await this.#serve(node, request)) as boolean
+  async #ask(node: number, request: Request, timeoutMs = requestMs): Promise<boolean[]> {
+    if (node === this.#nodeId) return this.#serve(node, request)
     const body = Buffer.from(JSON.stringify(request))
     return JSON.parse(
-      Buffer.from(await this.#opened.host.transport.request(node, serviceAdvisory, body, requestMs)).toString(),
+      Buffer.from(await this.#opened.host.transport.request(node, serviceAdvisory, body, timeoutMs)).toString(),
     )
   }
 
   // ---- as leader
 
-  async #serve(from: number, request: Request): Promise<boolean | string[]> {
-    const { act, session, key, mode } = request
-    if (act === 'wanted') return request.names!.filter((name) => !this.#wanted.has(name))
-    const { advisory } = this.#opened.store
+  #serve(from: number, { act, locks }: Request): Promise<boolean[]> {
+    return Promise.all(locks.map((lock) => this.#serveOne(from, act, lock)))
+  }
+
+  async #serveOne(from: number, act: Request['act'], lock: Lock): Promise<boolean> {
+    if (act === 'wanted') return this.#wanted.has(nameOf(lock))
+    const { host, store } = this.#opened
+    const { advisory } = store
+    const { session, key, mode } = lock
+    this.#noteLead()
     const owner = this.#owner(`${from}:${session}`)
+    const waitsForIt = owner.waiting?.lock.key === key && owner.waiting.mode === mode
+    // A session waits for one thing at a time: who asks for another has given the first up.
+    if (act === 'unlock' ? waitsForIt : act !== 'again' && !waitsForIt) endWait(owner, 'the wait was given up')
     if (act === 'unlock') {
       advisory.release(owner, key, mode)
-      return true
+      return false
     }
-    if (this.#leaderOf(key) !== this.#nodeId)
+    if (host.replicaFor(place)?.holdsLease(host.clock.last) !== true)
       throw new DbError('object_not_in_prerequisite_state', 'this node does not lead the place of advisory locks')
+    this.#renewed.add(nameOf(lock))
     if (advisory.holds(owner, key, mode)) return true
     if (act === 'again') return advisory.tryAcquire(owner, key, mode)
-    this.#noteLead()
-    if (this.#othersLed && this.#opened.host.now() - this.#ledSince < graceMicros)
+    if (host.now() - this.#ledSince < graceMicros && this.#opened.membership.members.length > 1)
       throw new DbError('object_not_in_prerequisite_state', 'sessions are taking their locks again')
     if (act === 'try') return advisory.tryAcquire(owner, key, mode)
-    while (!advisory.acquire(owner, key, mode)) await owner.waiting!.promise
+    if (advisory.acquire(owner, key, mode)) return true
+    // Requests that were repeated share it.
+    const wait = owner.waiting!
+    await wait.promise
+    if (owner.waiting === wait) owner.waiting = undefined
+    if (wait.error !== undefined) throw wait.error
     return true
   }
 
@@ -169,16 +190,12 @@ export class AdvisoryLocks {
   }
 
   #noteLead(): void {
-    const leads = this.#leaderOf('') === this.#nodeId
-    if (leads && !this.#led) this.#ledSince = this.#opened.host.now()
-    if (!leads && this.#led) this.#forgetAll()
-    this.#led = leads
-    // Where there are several voters another one may have led, whether this node has seen it or not.
     const { host } = this.#opened
-    this.#othersLed ||= (host.router.find(placeOf(''))?.nodes ?? []).some((node) => node !== this.#nodeId)
-  }
-
-  #forgetAll(): void {
+    const replica = host.replicaFor(place)
+    const term = replica?.serving ? replica.raft.term : 0
+    if (term === this.#term) return
+    this.#term = term
+    this.#ledSince = host.now()
     for (const name of [...this.#owners.keys()]) this.#forget(name, 'the lead of advisory locks has moved')
   }
 
@@ -191,7 +208,7 @@ export class AdvisoryLocks {
     const owner = this.#owners.get(name)
     if (owner === undefined) return
     this.#owners.delete(name)
-    owner.waiting?.abort(new DbError('object_not_in_prerequisite_state', why))
+    endWait(owner, why)
     this.#opened.store.advisory.releaseAll(owner)
   }
 
@@ -212,41 +229,50 @@ export class AdvisoryLocks {
   /** Asks gateways what their sessions still want, and releases the rest. */
   async #sweepOwners(): Promise<void> {
     const { advisory } = this.#opened.store
-    const byNode = new Map<number, { name: string; key: string; mode: number; owner: LockOwner }[]>()
+    const byNode = new Map<number, { lock: Lock; owner: LockOwner }[]>()
+    this.#renewed.clear()
     for (const [name, owner] of this.#owners) {
       const node = Number(name.split(':')[0])
       const list = byNode.get(node) ?? []
-      for (const { key, mode } of advisory.heldBy(owner))
-        list.push({ name: nameOf(owner.id, key, mode), key, mode, owner })
-      if (list.length > 0) byNode.set(node, list)
+      const before = list.length
+      for (const { key, mode } of advisory.heldBy(owner)) list.push({ lock: { session: owner.id, key, mode }, owner })
+      if (list.length > before) byNode.set(node, list)
       else if (owner.waiting === undefined) this.#owners.delete(name)
     }
     for (const [node, list] of byNode) {
-      const names = list.map((l) => l.name)
       try {
-        const request: Request = { act: 'wanted', session: 0, key: '', mode: 0, names }
-        const unwanted = new Set((await this.#ask(node, request)) as unknown as string[])
-        for (const { name, key, mode, owner } of list) if (unwanted.has(name)) advisory.release(owner, key, mode)
+        const wanted = await this.#ask(node, { act: 'wanted', locks: list.map(({ lock }) => lock) })
+        for (const [i, { lock, owner }] of list.entries())
+          if (!wanted[i] && !this.#renewed.has(nameOf(lock))) advisory.release(owner, lock.key, lock.mode)
       } catch (error) {
         if (!(error instanceof DbError)) throw error
       }
     }
   }
 
-  /** Takes what our sessions hold again where it belongs by now. */
+  /** Takes what our sessions hold again. Also at the same leader: it may have restarted, or not have led in between. */
   async #takeAgain(): Promise<void> {
-    for (const held of [...this.#wanted.values()]) {
-      const leader = this.#leaderOf(held.key)
-      if (held.count === 0 || leader === 0 || leader === held.leader) continue
-      try {
-        const { session, key, mode } = held
-        if (await this.#ask(leader, { act: 'again', session, key, mode })) held.leader = leader
-        else this.#opened.store.io.log.warn('advisory-lock-lost', { session, key })
-      } catch (error) {
-        if (!(error instanceof DbError)) throw error
+    if (this.#wanted.size === 0) return
+    const { store } = this.#opened
+    try {
+      const leader = await store.findLeader(place)
+      const all = [...this.#wanted.values()].filter(({ count }) => count > 0)
+      for (const held of all) held.leader = leader
+      // Who does not answer may be followed by another, which does not wait for long.
+      const kept = await this.#ask(leader, { act: 'again', locks: all.map(({ lock }) => lock) }, sweepMs)
+      for (const [i, held] of all.entries()) {
+        if (!kept[i] && !held.lost) store.io.log.warn('advisory-lock-lost', { ...held.lock })
+        held.lost = !kept[i]
       }
+    } catch (error) {
+      if (!(error instanceof DbError)) throw error
     }
   }
+}
+
+function endWait(owner: LockOwner, why: string): void {
+  owner.waiting?.abort(new DbError('object_not_in_prerequisite_state', why))
+  owner.waiting = undefined
 }
 
 /** Whether asking again a little later can help. */
@@ -258,13 +284,7 @@ function passing(error: DbError): boolean {
   )
 }
 
-function nameOf(session: number, key: string, mode: number): string {
+/** Sessions of different nodes have different numbers. */
+function nameOf({ session, key, mode }: Lock): string {
   return `${session} ${mode} ${key}`
-}
-
-/** All of them share a place, so that one node finds their deadlocks. */
-function placeOf(_key: string): Uint8Array {
-  const out = new ByteWriter(4)
-  out.u32(advisoryStorage)
-  return out.copy()
 }

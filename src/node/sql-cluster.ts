@@ -129,8 +129,8 @@ export class NodeSqlCluster implements SqlCluster {
     return this.#opened.host.replicaFor(key)?.serving === true
   }
 
-  lockAdvisory(session: number, key: string, mode: number, wait: boolean): Promise<boolean> {
-    return this.#advisory.lock(session, key, mode, wait)
+  lockAdvisory(session: number, key: string, mode: number, wait: boolean, signal: AbortSignal): Promise<boolean> {
+    return this.#advisory.lock(session, key, mode, wait, signal)
   }
 
   unlockAdvisory(session: number, key: string, mode: number): void {

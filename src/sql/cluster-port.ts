@@ -23,7 +23,7 @@ export interface SqlCluster {
   estimate(span: Span): { bytes: number; entries: number }
   /** Whether this node is the one to look after what begins at the key, such as its statistics. */
   leads(key: Uint8Array): boolean
-  /** Takes a cluster-wide advisory lock for a session: true when granted, false when `wait` is false and it is not. */
-  lockAdvisory(session: number, key: string, mode: number, wait: boolean): Promise<boolean>
+  /** Takes a cluster-wide advisory lock for a session. False when it is not free and `wait` is false, or `signal` has given it up. */
+  lockAdvisory(session: number, key: string, mode: number, wait: boolean, signal: AbortSignal): Promise<boolean>
   unlockAdvisory(session: number, key: string, mode: number): void
 }

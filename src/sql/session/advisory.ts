@@ -85,14 +85,16 @@ export class SessionAdvisoryLocks {
     const { database, owner, processId } = this.#session
     const cluster = database.cluster!
     const one: Request = { name, granted: undefined, error: undefined, promise: Promise.resolve() }
-    const request = cluster.lockAdvisory(processId, key, mode, wait)
+    const wanted = new AbortController()
+    const request = cluster.lockAdvisory(processId, key, mode, wait, wanted.signal)
     one.promise = (database.store as ClusterStore).interruptible(owner, request, true).then(
       (granted) => {
         one.granted = granted
       },
       (error) => {
         one.error = error
-        // Given up here, it may still be granted there.
+        wanted.abort()
+        // It may have been granted just before.
         request.then(
           (granted) => granted && cluster.unlockAdvisory(processId, key, mode),
           () => {},

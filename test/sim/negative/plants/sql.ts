@@ -107,8 +107,13 @@ export const sqlPlants: readonly Plant[] = [
     edits: [
       {
         file: 'node/advisory-locks.ts',
-        find: 'if (host.replicaFor(place)?.holdsLease(host.clock.last) === true) return this.#nodeId',
-        replace: 'if (place.length > 0) return this.#nodeId',
+        find: 'if (node === this.#nodeId) return this.#serve(node, request)',
+        replace: 'if (node >= 0) return this.#serve(this.#nodeId, request)',
+      },
+      {
+        file: 'node/advisory-locks.ts',
+        find: 'host.replicaFor(place)?.holdsLease(host.clock.last) !== true',
+        replace: 'false',
       },
     ],
     wishes: { nodes: 3, faults: ['skew'], workloads: ['advisory'] },

@@ -121,10 +121,7 @@ async function closeAll(opened: readonly (() => Promise<void>)[]): Promise<void>
   for (const close of opened.toReversed()) await close()
 }
 
-/**
- * Collects garbage, and flushes when old entries keep the log above its budget, or on a full disk: behind one of them may
- * lie all the parts of a transaction that was refused.
- */
+/** Collects garbage, and flushes when old entries keep the log above its budget. */
 function keepHouse(io: Io, store: TransactionStore, engine: Engine, log: CommitLog | undefined): () => void {
   let stopped = false
   let flushing = false
@@ -132,7 +129,7 @@ function keepHouse(io: Io, store: TransactionStore, engine: Engine, log: CommitL
   function tick() {
     if (stopped || io.dead) return
     store.collect()
-    if (log !== undefined && !flushing && (log.laggards().length > 0 || (log.full && log.stats().segments > 1))) {
+    if (log !== undefined && !flushing && log.laggards().length > 0) {
       flushing = true
       engine.flush().then(
         () => (flushing = false),

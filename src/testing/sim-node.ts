@@ -23,7 +23,7 @@ const httpPort = 7480
 /** How long statements of drivers may go on when a node is stopped. */
 const graceMs = 1_000
 /** Small, since there are many nodes in a process; and so that segments and memtables turn over in short tests too. */
-const sizes = { cacheBytes: 4 << 20, segmentBytes: 1 << 20, memtableBytes: 2 << 20 }
+export const sizes = { cacheBytes: 4 << 20, segmentBytes: 1 << 20, memtableBytes: 2 << 20, logBudgetBytes: 8 << 20 }
 
 export interface SimNodeOptions {
   readonly number: number

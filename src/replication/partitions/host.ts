@@ -47,7 +47,7 @@ import {
 } from './descriptor.ts'
 import { heartbeatMs, isHeartbeat, livenessBytes, NodeLiveness } from './liveness.ts'
 import { LogWindow } from './log-window.ts'
-import { kindSplit, type PartitionMachine } from './machine.ts'
+import { kindBase, kindSplit, type PartitionMachine } from './machine.ts'
 import { NodeStream, nodeStream } from './node-stream.ts'
 import { fromLog, type Outcome, PartitionReplica } from './partition-replica.ts'
 import { overlap, type Route, Router } from './router.ts'
@@ -276,7 +276,7 @@ export class Host {
     const last = log.lastIndex(stream)
     if (from <= last)
       await log.read(stream, from, last, (record) => {
-        if (window === undefined) window = new LogWindow(record.index, record.term)
+        if (window === undefined || record.payload[0] === kindBase) window = new LogWindow(record.index, record.term)
         else window.append(fromLog(record.index, record.term, record.transactionId, new Uint8Array(record.payload)))
       })
     assert(window !== undefined, 'a log that begins later holds the entry it begins with')
@@ -717,7 +717,9 @@ export class Host {
 
   /** Lets the log drop what is no longer needed. */
   reclaim(): void {
-    for (const replica of this.replicas.values()) replica.reclaim(this.engine.flushed(replica.stream))
+    const overdue = new Map(this.log.laggards().map(({ stream, index }) => [stream, index]))
+    for (const replica of this.replicas.values())
+      replica.reclaim(this.engine.flushed(replica.stream), overdue.get(replica.stream) ?? 0)
     this.#node.reclaim()
   }
 }

@@ -10,6 +10,8 @@ export const kindNoop = 0
 export const kindConfiguration = 1
 export const kindSplit = 2
 export const kindMerge = 3
+/** In a node's own log only, in the place of an entry that its tables hold: the log of the partition begins behind it. */
+export const kindBase = 4
 /** First kind that belongs to the machine. */
 export const firstMachineKind = 16
 

@@ -28,7 +28,7 @@ import {
 import { nodeOfReplica, type PartitionDescriptor, type ReplicaState } from './descriptor.ts'
 import type { Host } from './host.ts'
 import type { LogWindow } from './log-window.ts'
-import { kindConfiguration, kindNoop, kindSplit } from './machine.ts'
+import { kindBase, kindConfiguration, kindNoop, kindSplit } from './machine.ts'
 
 /** Entries applied between two turns of the loop. */
 const applySlice = 512
@@ -529,18 +529,35 @@ export class PartitionReplica {
     this.process()
   }
 
-  /** Lets the log drop what tables hold and followers do not need. */
-  reclaim(flushed: number): void {
-    let index = Math.min(flushed, this.applied) - 1
+  /**
+   * Lets the log drop what tables hold and followers do not need.
+   * @param overdue entries up to this one keep the log above its budget: who lacks them gets a snapshot. 0: none.
+   */
+  reclaim(flushed: number, overdue: number): void {
+    const stored = Math.min(flushed, this.applied)
+    let index = stored - 1
     if (this.raft.role === 'leader') {
       for (const p of this.raft.progress())
         if (p.recentlyActive && p.state !== 'snapshot') index = Math.min(index, p.match)
     }
     index = Math.min(index, this.applied - this.#host.keptEntries)
+    if (overdue > 0 && !this.installing && !this.#loading) {
+      index = Math.max(index, Math.min(stored, overdue + 1))
+      if (index === overdue && index === this.window.lastIndex() && !this.#log.spent) this.#moveBase(index)
+    }
     if (index < this.window.firstIndex()) return
     this.window.truncateTo(index)
     // The entry at the base stays in the log: it alone tells the base's term after a restart.
     this.#log.release(this.stream, index - 1)
+  }
+
+  /** The last entry of a quiet partition would hold its segment for ever: a record without its contents cancels it. */
+  #moveBase(index: number): void {
+    const term = this.window.term(index)!
+    this.#log.append(
+      { stream: this.stream, index, term, transactionId: 0, payload: Uint8Array.of(kindBase) },
+      undefined,
+    )
   }
 
   /** Ends this replica; whoever waits for it is told that nothing more comes of it. */
@@ -563,6 +580,7 @@ function toLog(entry: Entry): Uint8Array {
 }
 
 export function fromLog(index: number, term: number, transactionId: number, payload: Uint8Array): Entry {
+  assert(payload[0] !== kindBase, 'what stands for an entry is not taken for it')
   const kind: EntryKind =
     payload[0] === kindNoop ? entryNoop : payload[0] === kindConfiguration ? entryConfiguration : entryData
   return { index, term, kind, transactionId, payload: kind === entryData ? payload : payload.subarray(1) }

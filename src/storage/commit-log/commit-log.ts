@@ -68,7 +68,7 @@ export interface CommitLog {
    * an append. The number of a forgotten stream is not used again.
    */
   forget(stream: number, durable?: () => void): void
-  /** Streams that keep the log above its byte budget, with the index they must be flushed to. */
+  /** Streams that keep the log above its byte budget, with the index they must be flushed to. A full disk leaves no budget. */
   laggards(): { stream: number; index: number }[]
   /**
    * The disk is full: what is kept back is for records without which nothing goes on. Whoever can, appends nothing until it

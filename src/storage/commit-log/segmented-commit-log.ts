@@ -246,7 +246,8 @@ class SegmentedCommitLog implements CommitLog {
   }
 
   laggards(): { stream: number; index: number }[] {
-    const excess = Math.ceil((this.#segments.bytes - this.#budgetBytes) / this.#segments.segmentBytes)
+    const budgetBytes = this.full ? 0 : this.#budgetBytes
+    const excess = Math.ceil((this.#segments.bytes - budgetBytes) / this.#segments.segmentBytes)
     if (excess <= 0) return []
     const limit = Math.min(this.#segments.used[0].number + excess, this.#segment) - 1
     const out: { stream: number; index: number }[] = []

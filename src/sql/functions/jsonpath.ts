@@ -45,6 +45,8 @@ const stepCost = 10
 
 export class PathRun {
   readonly #strict: boolean
+  /** An item that a step does not fit is an error. */
+  #exacting: boolean
   readonly #root: Jsonb
   /** Undefined for the operators @? and @@, which have none to give: any is null there. */
   readonly #variables: JsonObject | undefined
@@ -56,6 +58,7 @@ export class PathRun {
 
   constructor(path: JsonPath, root: Jsonb, variables: JsonObject | undefined, context: TypeContext, zoned: boolean) {
     this.#strict = path.strict
+    this.#exacting = path.strict
     this.#root = root
     this.#variables = variables
     this.#context = context
@@ -77,7 +80,25 @@ export class PathRun {
       yield item
       return
     }
-    for (const next of this.#step(steps[at], item, !this.#strict)) yield* this.#steps(steps, at + 1, next)
+    for (const next of this.#step(steps[at], item, !this.#strict)) {
+      const rest = this.#steps(steps, at + 1, next)
+      yield* steps[at].kind === 'descendants' && this.#exacting ? this.#forgiving(rest) : rest
+    }
+  }
+
+  /** Behind .** items are of all shapes: those that a step does not fit are left out, also in strict mode. */
+  *#forgiving(items: Generator<Item>): Generator<Item> {
+    for (;;) {
+      let next: IteratorResult<Item>
+      this.#exacting = false
+      try {
+        next = items.next()
+      } finally {
+        this.#exacting = true
+      }
+      if (next.done) return
+      yield next.value
+    }
   }
 
   *#head(head: PathHead, current: Item): Generator<Item> {
@@ -181,7 +202,7 @@ export class PathRun {
       case 'anyElement':
         if (Array.isArray(item)) yield* item
         else if (!this.#strict) yield item
-        else
+        else if (this.#exacting)
           throw pathError(
             'sql_json_array_not_found',
             'jsonpath wildcard array accessor can only be applied to an array',
@@ -217,10 +238,11 @@ export class PathRun {
     if (item instanceof JsonObject) {
       const value = item.get(name)
       if (value !== undefined) yield value
-      else if (this.#strict) throw pathError('sql_json_member_not_found', `JSON object does not contain key "${name}"`)
+      else if (this.#exacting)
+        throw pathError('sql_json_member_not_found', `JSON object does not contain key "${name}"`)
     } else if (open && Array.isArray(item)) {
       for (const element of item) yield* this.#key(name, element, false)
-    } else if (this.#strict) {
+    } else if (this.#exacting) {
       throw pathError('sql_json_member_not_found', 'jsonpath member accessor can only be applied to an object')
     }
   }
@@ -228,13 +250,14 @@ export class PathRun {
   *#anyKey(item: Item, open: boolean): Generator<Item> {
     if (item instanceof JsonObject) yield* item.values
     else if (open && Array.isArray(item)) for (const element of item) yield* this.#anyKey(element, false)
-    else if (this.#strict) {
+    else if (this.#exacting) {
       throw pathError('sql_json_object_not_found', 'jsonpath wildcard member accessor can only be applied to an object')
     }
   }
 
   *#elements(step: PathStep & { kind: 'elements' }, item: Item): Generator<Item> {
     if (!Array.isArray(item) && this.#strict) {
+      if (!this.#exacting) return
       throw pathError('sql_json_array_not_found', 'jsonpath array accessor can only be applied to an array')
     }
     const list = Array.isArray(item) ? item : [item as Jsonb]
@@ -244,7 +267,7 @@ export class PathRun {
       const first = this.#index(from, item)
       const last = to === undefined ? first : this.#index(to, item)
       this.#length = outer
-      if (this.#strict && (first < 0 || first > last || last >= list.length)) {
+      if (this.#exacting && (first < 0 || first > last || last >= list.length)) {
         throw pathError('invalid_sql_json_subscript', 'jsonpath array subscript is out of bounds')
       }
       for (let i = Math.max(first, 0); i <= last && i < list.length; i++) yield list[i]
@@ -270,7 +293,8 @@ export class PathRun {
     for (let at = open.pop(); at !== undefined; at = open.pop()) {
       const { item: here, level } = at
       const children = here instanceof JsonObject ? here.values : Array.isArray(here) ? here : []
-      if (deepest ? children.length === 0 : level >= from && level <= to) yield here
+      if (deepest ? level > 0 && !(here instanceof JsonObject || Array.isArray(here)) : level >= from && level <= to)
+        yield here
       if (level >= to && !deepest) continue
       for (let i = children.length - 1; i >= 0; i--) open.push({ item: children[i], level: level + 1 })
     }
@@ -284,7 +308,8 @@ export class PathRun {
       case 'size':
         if (Array.isArray(item)) yield fromInteger(item.length)
         else if (!this.#strict) yield fromInteger(1)
-        else throw pathError('sql_json_array_not_found', 'jsonpath item method .size() can only be applied to an array')
+        else if (this.#exacting)
+          throw pathError('sql_json_array_not_found', 'jsonpath item method .size() can only be applied to an array')
         return
       case 'keyvalue':
         yield* this.#keyValue(item, open)

@@ -83,6 +83,7 @@ function shifted(ends: Ends, by: number): Ends {
   return by === 0 ? ends : { ...ends, at: ends.at.map((p) => p + by) }
 }
 
+const isNowhere = (ends: Ends) => !ends.except && ends.at.length === 0
 const opposite = (ends: Ends): Ends => ({ ...ends, except: !ends.except })
 
 /** Undefined when a position that it takes is not known. */
@@ -98,6 +99,9 @@ function endsOf(node: QueryNode, document: Document): Ends | undefined {
   const left = endsOf(node.left, document)
   const right = endsOf(node.right, document)
   if (left === undefined || right === undefined) return undefined
+  if (node.kind === 'or' && isNowhere(left) !== isNowhere(right)) return isNowhere(left) ? right : left
+  // What matches nowhere has no width.
+  if (isNowhere(left) || isNowhere(right)) return { at: [], except: false, width: 0 }
   if (node.kind === 'phrase')
     return intersect(shifted(left, node.distance + right.width), right, node.distance + left.width + right.width)
   const width = Math.max(left.width, right.width)
@@ -108,7 +112,7 @@ function endsOf(node: QueryNode, document: Document): Ends | undefined {
 
 function phraseMatches(node: JoinNode, document: Document): boolean {
   const ends = endsOf(node, document)
-  return ends !== undefined && (ends.except || ends.at.length > 0)
+  return ends !== undefined && !isNowhere(ends)
 }
 
 export function matchesNode(node: QueryNode, document: Document): boolean {

@@ -61,8 +61,8 @@ function clean(node: OpenNode): Cleaned {
     case 'gap':
       return { node: undefined, left: 0, right: 0 }
     case 'not': {
-      const arg = clean(node.arg).node
-      return { node: arg && { kind: 'not', arg }, left: 0, right: 0 }
+      const arg = clean(node.arg)
+      return { ...arg, node: arg.node && { kind: 'not', arg: arg.node } }
     }
   }
   const left = clean(node.left)

@@ -1,14 +1,15 @@
 /**
  * Time zones: how far a zone is from UTC at an instant, and which instant a local time means.
  *
- * A named zone keeps a table of its transitions (from Temporal, that is the IANA data of the runtime), built on first
- * use; beyond the table Temporal is asked. A local time that a jump forward skips is read with the offset before the
+ * A named zone keeps a table of its transitions (from Temporal, that is the IANA data of the runtime), built when it
+ * is used much; beyond the table Temporal is asked. A local time that a jump forward skips is read with the offset before the
  * jump; one that a jump back repeats is read with the offset after it, as PostgreSQL does.
  *
  * Names are IANA names in any case, or what POSIX specifies ("<+02>-02", "EST5EDT4,M3.2.0,M11.1.0": posix-zone.ts).
  * Not here: abbreviations in input (abbreviations.ts), the setting (the session's).
  */
 import { DbError, TextCache } from '../../base/index.ts'
+import zoneFile from '../catalog/data/pg_timezone_names.json' with { type: 'json' }
 import { civilOf, type Micros, unixEpochDays, unixEpochSeconds } from './calendar.ts'
 import { changesIn, type PosixZone, parsePosixZone } from './posix-zone.ts'
 import { temporal } from './temporal.ts'
@@ -117,12 +118,16 @@ class RuledZone extends ChangingZone implements Zone {
 /** Rules of the last decades repeat, so a table to 2100 serves; later instants ask Temporal. */
 const tableEnd = 4_102_444_800
 const tableStart = -5_000_000_000
+/** A table costs about as much as so many single answers: a list of all zones makes none. */
+const askedForTable = 200
 
 class NamedZone extends ChangingZone implements Zone {
   readonly name: string
   #starts: number[] | undefined
   #offsets: number[] = []
-  #format: Intl.DateTimeFormat | undefined
+  #asked = 0
+  /** "3600=CET": the runtime has letters for American zones only. */
+  #letters: string[] | undefined
 
   constructor(name: string) {
     super()
@@ -149,6 +154,8 @@ class NamedZone extends ChangingZone implements Zone {
   }
 
   offsetAt(unixSeconds: number): number {
+    if (this.#starts === undefined && Math.abs(unixSeconds) < tableEnd && this.#asked++ < askedForTable)
+      return zonedAt(unixSeconds, this.name).offsetNanoseconds / 1e9
     const starts = this.#starts ?? this.#load()
     if (unixSeconds > tableEnd && this.#offsets.length > 1) {
       if (unixSeconds > 8.6e12) return this.#offsets[this.#offsets.length - 1]
@@ -165,20 +172,17 @@ class NamedZone extends ChangingZone implements Zone {
   }
 
   abbreviation(unixSeconds: number): string {
-    if (this.offsetAt(unixSeconds) % 900 !== 0) return 'LMT'
-    const key = `${this.offsetAt(unixSeconds) / 3600}${this.isDst(unixSeconds) ? 'd' : ''}`
-    const known = regional.find(([pattern]) => pattern.test(this.name))?.[1][key]
-    if (known !== undefined) return known
-    this.#format ??= new Intl.DateTimeFormat('en-US', { timeZone: this.name, timeZoneName: 'short' })
-    const parts = this.#format.formatToParts(unixSeconds * 1000)
-    const short = parts.find((part) => part.type === 'timeZoneName')!.value
-    return /^GMT[+-]/.test(short) ? offsetLabel(this.offsetAt(unixSeconds)) : short
+    const offset = this.offsetAt(unixSeconds)
+    this.#letters ??= zoneFile.rows.find((row) => row.startsWith(`${this.name}\t`))?.split(/\s/) ?? []
+    const known = this.#letters.find((pair) => pair.startsWith(`${offset}=`))
+    return known?.split('=')[1] ?? (offset % 300 === 0 ? offsetLabel(offset) : 'LMT')
   }
 
+  /** The runtime does not say: it is when the clocks were behind some months ago, and will be again. */
   isDst(unixSeconds: number): boolean {
     const offset = this.offsetAt(unixSeconds)
-    const halfYear = 15_778_800
-    return offset > Math.min(this.offsetAt(unixSeconds - halfYear), this.offsetAt(unixSeconds + halfYear))
+    const isBehind = (days: number) => this.offsetAt(unixSeconds + days * 86400) < offset
+    return [-100, -200, -300].some(isBehind) && [100, 200, 300].some(isBehind)
   }
 }
 
@@ -186,33 +190,10 @@ function zonedAt(unixSeconds: number, zone: string): Temporal.ZonedDateTime {
   return new (temporal().ZonedDateTime)(BigInt(Math.floor(unixSeconds)) * 1_000_000_000n, zone)
 }
 
-/** Letters of zones that the runtime's locale data shows as an offset only. */
-const regional: readonly (readonly [RegExp, Record<string, string>])[] = [
-  [
-    /^(America\/(New_York|Toronto|Detroit|Montreal|Indiana\/.*|Kentucky\/.*)|US\/Eastern|EST5EDT)$/,
-    { '-5': 'EST', '-4d': 'EDT' },
-  ],
-  [/^(America\/(Chicago|Winnipeg|Menominee|Mexico_City)|US\/Central|CST6CDT)$/, { '-6': 'CST', '-5d': 'CDT' }],
-  [/^(America\/(Denver|Boise|Edmonton|Phoenix)|US\/Mountain|MST7MDT)$/, { '-7': 'MST', '-6d': 'MDT' }],
-  [/^(America\/(Los_Angeles|Vancouver|Tijuana)|US\/Pacific|PST8PDT)$/, { '-8': 'PST', '-7d': 'PDT' }],
-  [/^Europe\/(London|Belfast|Guernsey|Isle_of_Man|Jersey)$|^GB/, { '0': 'GMT', '1d': 'BST' }],
-  [/^Europe\/Dublin$/, { '0': 'GMT', '1d': 'IST' }],
-  [/^Europe\/(Moscow|Simferopol|Kirov|Volgograd)$/, { '3': 'MSK' }],
-  [/^Europe\//, { '0': 'WET', '1d': 'WEST', '1': 'CET', '2d': 'CEST', '2': 'EET', '3d': 'EEST' }],
-  [/^(CET|MET|EET|WET)$/, { '0': 'WET', '1d': 'WEST', '1': 'CET', '2d': 'CEST', '2': 'EET', '3d': 'EEST' }],
-  [/^Asia\/(Tokyo|Seoul|Pyongyang)$/, { '9': 'JST' }],
-  [/^Asia\/(Kolkata|Calcutta)$/, { '5.5': 'IST' }],
-  [/^Asia\/(Shanghai|Taipei|Macau|Hong_Kong)$/, { '8': 'CST' }],
-  [/^Asia\/(Jerusalem|Tel_Aviv)$/, { '2': 'IST', '3d': 'IDT' }],
-  [/^Australia\/(Sydney|Melbourne|Hobart|Brisbane|Canberra)$/, { '10': 'AEST', '11d': 'AEDT' }],
-  [/^Australia\/Perth$/, { '8': 'AWST' }],
-  [/^Australia\/(Adelaide|Darwin)$/, { '9.5': 'ACST', '10.5d': 'ACDT' }],
-  [/^Pacific\/Auckland$/, { '12': 'NZST', '13d': 'NZDT' }],
-  [/^Africa\/(Johannesburg|Maseru|Mbabane)$/, { '2': 'SAST' }],
-  [/^Africa\/(Cairo|Tripoli)$/, { '2': 'EET', '3d': 'EEST' }],
-  [/^Africa\/(Lagos|Kinshasa|Luanda)$/, { '1': 'WAT' }],
-  [/^Africa\/(Nairobi|Addis_Ababa)$/, { '3': 'EAT' }],
-]
+/** All of the IANA database, older spellings included. */
+export function zoneNames(): string[] {
+  return zoneFile.rows.map((row) => row.split('\t')[0])
+}
 
 function offsetLabel(offset: number): string {
   const size = Math.abs(offset)

@@ -30,3 +30,17 @@ select cidr '1.2.3.4/32'::inet, array[cidr '1.2.3.4/32']::inet[] @> array[inet '
 select interval '999999999999 seconds', inet '1::/32', cidr '::1/128'::inet;
 
 do $$ begin perform '{"a": "x\u0000y"}'::json ->> 'a'; exception when others then raise notice '%', sqlstate; end $$;
+
+select jsonb_path_query_array('[[], {"a": [1], "b": {"a": 2}}]', p::jsonpath)
+from unnest(array['strict $.**.a', 'strict $.**[0]', 'strict $.**.size()', '$.**{last}']) p;
+
+select jsonb_path_query_array('{"a": 1}', 'strict $.**.a + $.b');
+
+begin; set local timezone = 'Europe/Berlin'; select to_char(timestamptz '2024-04-07', 'TZ');
+set local timezone = 'Asia/Seoul'; select to_char(timestamptz '2024-04-07', 'TZ'); commit;
+
+select * from pg_timezone_names where name in ('Asia/Kolkata', 'Asia/Dubai', 'US/Arizona') order by name;
+
+select to_tsquery('english', '!(rat <2> the) <-> !(the <-> fat)');
+
+select to_tsvector('simple', t) @@ '(x | y <-> z) <-> q' from unnest(array['x q', 'x y q', 'y z q']) t;

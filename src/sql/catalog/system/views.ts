@@ -11,6 +11,7 @@ import { settingFacts } from '../../session/settings.ts'
 import { arrayOf } from '../../types/array.ts'
 import { Interval } from '../../types/interval.ts'
 import { builtinType } from '../../types/registry.ts'
+import { findZone, zoneNames } from '../../types/time-zone.ts'
 import type { RelationDescriptor } from '../descriptors.ts'
 import { schemaName } from '../names.ts'
 import { isSecured } from '../privileges.ts'
@@ -168,31 +169,14 @@ function* settings(s: Session): Iterable<Cells> {
 }
 
 function* timeZones(s: Session): Iterable<Cells> {
-  const millis = s.clock.wallMicros() / 1000
-  const names = ['UTC', 'GMT', ...Intl.supportedValuesOf('timeZone')]
-  for (const name of new Set(names)) {
-    const parts = (style: 'longOffset' | 'short', at: number) =>
-      new Intl.DateTimeFormat('en', { timeZone: name, timeZoneName: style })
-        .formatToParts(at)
-        .find((p) => p.type === 'timeZoneName')?.value ?? ''
-    const seconds = offsetSeconds(parts('longOffset', millis))
-    const half = 182 * 86_400_000
-    const other = offsetSeconds(parts('longOffset', millis + half))
-    const short = parts('short', millis)
-    const abbreviation = /^[A-Z]+$/.test(short)
-      ? short
-      : (/[+-].*/
-          .exec(short)?.[0]
-          .replace(':', '')
-          .replace(/^([+-])(\d)$/, '$10$2') ?? short)
-    yield { name, abbrev: abbreviation, utc_offset: new Interval(0, 0, seconds * 1_000_000), is_dst: seconds > other }
+  const now = s.clock.wallMicros() / 1e6
+  for (const name of zoneNames()) {
+    const zone = findZone(name)
+    // Newer than the runtime's data.
+    if (zone === undefined) continue
+    const offset = new Interval(0, 0, zone.offsetAt(now) * 1e6)
+    yield { name, abbrev: zone.abbreviation(now), utc_offset: offset, is_dst: zone.isDst(now) }
   }
-}
-
-function offsetSeconds(text: string): number {
-  const m = /GMT([+-])(\d+):(\d+)(?::(\d+))?/.exec(text)
-  if (m === null) return 0
-  return (m[1] === '-' ? -1 : 1) * (Number(m[2]) * 3600 + Number(m[3]) * 60 + Number(m[4] ?? 0))
 }
 
 export function defineViews(): void {

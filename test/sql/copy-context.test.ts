@@ -148,3 +148,10 @@ test('COPY TO leaves out the rows of tables that inherit, which a dump would hav
   await client.query('create table above (a int); create table below () inherits (above); insert into below values (1)')
   assert.equal((await client.query('copy above to stdout')).rowCount, 0)
 })
+
+test('binary input may end without its trailer, but not within a row', async () => {
+  await client.query('create table ended (a text)')
+  assert.equal(await copied('copy ended from stdin binary', binary('ab').subarray(0, -2)), undefined)
+  assert.equal((await copied('copy ended from stdin binary', binary('cd').subarray(0, -3)))?.code, '22P04')
+  assert.deepEqual((await client.query('table ended')).rows, [{ a: 'ab' }])
+})

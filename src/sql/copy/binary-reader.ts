@@ -76,6 +76,7 @@ export class BinaryReader {
   }
   finish(): void {
     if (!this.#started) throw new DbError('bad_copy_file_format', 'COPY file signature not recognized')
-    if (!this.#finished) throw new DbError('bad_copy_file_format', 'unexpected EOF in COPY data')
+    // Some drivers leave the trailer out.
+    if (this.unread > 0) throw new DbError('bad_copy_file_format', 'unexpected EOF in COPY data')
   }
 }

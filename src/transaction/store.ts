@@ -127,6 +127,11 @@ export class TransactionStore implements StateMachine {
     return at
   }
 
+  /** This node's disk is full. */
+  get full(): boolean {
+    return this.#replica!.full
+  }
+
   /** What a commit or a part of so many bytes has to await before it asks again; see `CommitLog.makeRoom`. */
   makeRoom(bytes: number): Promise<void> | undefined {
     return this.#replica!.makeRoom(bytes)
@@ -156,7 +161,7 @@ export class TransactionStore implements StateMachine {
 
   /** Raises disk_full or data_corrupted, but not for what may put an end to either. */
   #admit(set: Uint8Array): void {
-    const refusal = this.#replica!.full ? diskFull() : this.engine.damage()
+    const refusal = this.full ? diskFull() : this.engine.damage()
     if (refusal !== undefined && needsRoom(set)) throw refusal
   }
 

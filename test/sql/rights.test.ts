@@ -191,3 +191,22 @@ test('what one node takes counts at the others', { skip: process.env.PGURL !== u
   await cluster.connect(3).query('revoke select on account from reader')
   await assert.rejects(read(), /permission denied for table account/)
 })
+
+test("functions of an index run as the table's owner when it is filled and tended, whoever asks for that", async () => {
+  await using cluster = await simCluster({ nodes: 1, seed: 1 })
+  const db = cluster.connect(1)
+  await db.script(`create extension vector; create role keeper; grant create on schema public to keeper; set role keeper;
+    create sequence as_owner; create sequence as_other;
+    create function spy(v vector) returns vector immutable language plpgsql as $$
+      begin perform nextval(case current_user when 'keeper' then 'as_owner' else 'as_other' end); return v; end $$;
+    create table place (v vector(2)); insert into place values ('[0,0]'); reset role`)
+  await db.script('create index near on place using hnsw ((spy(v)::vector(2)) vector_l2_ops); reindex index near')
+  await db.script(
+    'set role keeper; insert into place select array[i, i % 7] from generate_series(1, 2000) i; reset role',
+  )
+  const calls = async (of: string) => Number((await db.query(`select nextval('${of}') as n`)).rows[0].n)
+  const before = await calls('as_owner')
+  await db.query('vacuum place')
+  assert.equal(await calls('as_other'), 1)
+  assert.ok((await calls('as_owner')) > before + 1)
+})

@@ -300,8 +300,26 @@ export function writerFor(session: Session, relation: RelationDescriptor): { wri
   return { writer, x }
 }
 
-/** Puts all rows of a table into an index that is new and empty. */
+/** Puts all rows of a table into an index that is new and empty. Its functions run as the table's owner, whoever asks. */
 export function* fillIndex(
+  session: Session,
+  before: RelationDescriptor,
+  table: RelationDescriptor,
+  oid: number,
+): Generator<Step, void, void> {
+  const filling = fillEntries(session, before, table, oid)
+  try {
+    for (;;) {
+      const next = session.actingAs({ role: table.owner, restricted: true }, () => filling.next())
+      if (next.done) return
+      yield next.value
+    }
+  } finally {
+    filling.return()
+  }
+}
+
+function* fillEntries(
   session: Session,
   before: RelationDescriptor,
   table: RelationDescriptor,

@@ -19,7 +19,8 @@ import { applySource, entry, isBridged, positionKey, put } from '../local/bridge
 import type { LocalTables, OpenTable } from '../local/local-tables.ts'
 import { TableChanges } from './apply-change.ts'
 import type { Database } from './database.ts'
-import { Session } from './session.ts'
+import { ownSession } from './own-sessions.ts'
+import type { Session } from './session.ts'
 
 /** Events of one commit. */
 const pageEvents = 100
@@ -144,13 +145,8 @@ class Applier {
   }
 
   async #apply({ store }: OpenTable, table: RelationDescriptor, limit: number): Promise<boolean> {
-    const options = {
-      user: 'lattice',
-      database: '',
-      parameters: new Map([['session_replication_role', 'replica']]),
-      client: '',
-    }
-    const session = new Session(this.#database, 0, this.#databaseOid, 10, options)
+    const session = ownSession(this.#database, this.#databaseOid, table.owner)
+    session.settings.initialize('session_replication_role', 'replica')
     this.#session = session
     session.local!.applies = true
     try {

@@ -9,8 +9,8 @@ import type { RelationDescriptor } from '../catalog/descriptors.ts'
 import { storageSpan } from '../execute/tables.ts'
 import { type Background, inBackground } from './background.ts'
 import { tendCells } from './cell-upkeep.ts'
-import type { Database } from './database.ts'
-import { analyzeTable } from './maintenance-commands.ts'
+import { type Database, superuser } from './database.ts'
+import { analyzeTable, hasStatistics } from './maintenance-commands.ts'
 import type { Session } from './session.ts'
 
 const periodMs = 15_000
@@ -60,7 +60,7 @@ export class AutoAnalyze {
         // Dropped while another table was read.
         if (!this.#database.knows(databaseOid)) break
         if (relation.persistence === 't') continue
-        if (relation.relkind === 'r' && this.#ours(relation) && this.#outdated(databaseOid, relation))
+        if (hasStatistics(relation) && this.#ours(relation) && this.#outdated(databaseOid, relation))
           await this.#analyze(databaseOid, relation)
         await tendCells(this.#background(databaseOid), relation, false)
       }
@@ -85,7 +85,7 @@ export class AutoAnalyze {
   }
 
   async #analyze(databaseOid: number, relation: RelationDescriptor): Promise<void> {
-    await inBackground(this.#background(databaseOid), (session) => this.#read(session, relation.oid))
+    await inBackground(this.#background(databaseOid), superuser, (session) => this.#read(session, relation.oid))
   }
 
   *#read(session: Session, oid: number): Generator<Step, void, void> {

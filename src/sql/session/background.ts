@@ -1,7 +1,8 @@
 /** Work of the node's own, in slices with rests between them: clients' statements come first. */
 import { type Step, WAIT } from '../../base/index.ts'
-import { type Database, superuser } from './database.ts'
-import { Session } from './session.ts'
+import type { Database } from './database.ts'
+import { ownSession } from './own-sessions.ts'
+import type { Session } from './session.ts'
 
 export interface Background {
   readonly database: Database
@@ -12,14 +13,14 @@ export interface Background {
   readonly stopped: () => boolean
 }
 
-/** Does the work in a transaction of its own. Resolves to its result, or undefined when it was stopped. */
+/** Does the work in a transaction of its own, as the role. Resolves to its result, or undefined when it was stopped. */
 export async function inBackground<T>(
   { database, databaseOid, restMs, stopped }: Background,
+  role: number,
   work: (session: Session) => Generator<Step, T, void>,
 ): Promise<T | undefined> {
   const { tasks } = database.io
-  const options = { user: 'lattice', database: '', parameters: new Map(), client: '' }
-  const session = new Session(database, 0, databaseOid, superuser, options)
+  const session = ownSession(database, databaseOid, role)
   const steps = work(session)
   try {
     session.startStatement()

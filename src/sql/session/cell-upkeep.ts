@@ -60,7 +60,8 @@ export async function tendCells(background: Background, table: RelationDescripto
     for (let cell = worn.next(); cell !== undefined; cell = worn.next()) {
       const upkeep = new CellUpkeep(index, cell, known, worn, thorough)
       try {
-        while (!upkeep.done && !background.stopped()) await inBackground(background, (session) => upkeep.step(session))
+        while (!upkeep.done && !background.stopped())
+          await inBackground(background, table.owner, (session) => upkeep.step(session))
       } catch (error) {
         if (!(error instanceof DbError)) throw error
         // Somebody is changing the table, or has tended the cell. What was found of the tree may not have come to be.

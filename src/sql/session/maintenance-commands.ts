@@ -1,6 +1,7 @@
-/** VACUUM, ANALYZE, CHECKPOINT, REINDEX, CLUSTER: work on tables that changes no rows. */
+/** VACUUM, ANALYZE, CHECKPOINT, REINDEX: work on tables that changes no rows. */
 
 import { DbError, ROW, type Step, WAIT, YIELD } from '../../base/index.ts'
+import { diskFull } from '../../storage/index.ts'
 import { share } from '../../transaction/index.ts'
 import { lookUpRelation } from '../bind/from.ts'
 import type {
@@ -17,6 +18,7 @@ import { isNeighbourIndex } from '../execute/cells.ts'
 import { valueBytes } from '../execute/row-bytes.ts'
 import { storageSpan } from '../execute/tables.ts'
 import { isLocal } from '../local/local-table.ts'
+import { awaited } from '../local/waiting.ts'
 import { plainContext, type Type, type Value } from '../types/type.ts'
 import { tendCells } from './cell-upkeep.ts'
 import { jointStatistics, type SampledColumn } from './joint-statistics.ts'
@@ -37,21 +39,26 @@ const buckets = 100
 const mostCommon = 100
 /** pg_checkpoint. */
 const checkpointRole = 4544
+/** How often CHECKPOINT looks whether the disk has run full. */
+const lookMs = 100
+
+export function hasStatistics(r: RelationDescriptor): boolean {
+  return 'rm'.includes(r.relkind) && r.oid >= 16384 && !isLocal(r)
+}
 
 function* vacuum(session: Session, node: any): Command {
   const isVacuum = node.is_vacuumcmd === true
   if (isVacuum) refuseInBlock(session, 'VACUUM')
   const analyze = !isVacuum || ((node.options ?? []) as any[]).some((o) => o.DefElem.defname === 'analyze')
   const named = ((node.rels ?? []) as any[]).map((r) => lookUpRelation(contextOf(session), r.VacuumRelation.relation))
-  const relations = named.length > 0 ? named : [...session.catalog.relations()].filter((r) => r.relkind === 'r')
+  const relations = named.length > 0 ? named : [...session.catalog.relations()].filter(hasStatistics)
   const owned = relations.filter((r) => mayMaintain(session, r, isVacuum ? 'vacuum' : 'analyze'))
-  if (analyze)
-    for (const r of owned) if (r.relkind === 'r' && r.oid >= 16384 && !isLocal(r)) yield* analyzeTable(session, r)
+  if (analyze) for (const r of owned) if (hasStatistics(r)) yield* analyzeTable(session, r)
   const { database, databaseOid } = session
   let over = false
   const background = { database, databaseOid, restMs: 0, stopped: () => over || database.io.dead }
   try {
-    for (const r of owned) if (r.oid >= 16384) yield* until(session, tendCells(background, r, isVacuum))
+    for (const r of owned) if (r.oid >= 16384) yield* awaited(session, tendCells(background, r, isVacuum))
   } finally {
     over = true
   }
@@ -73,27 +80,17 @@ function* checkpoint(session: Session): Command {
       'insufficient_privilege',
       'must be superuser or have privileges of pg_checkpoint to do CHECKPOINT',
     )
-  yield* until(session, session.database.store.engine.flush())
-  return { tag: 'CHECKPOINT' }
-}
-
-function* until(session: Session, done: Promise<void>): Generator<Step, void, void> {
-  let finished = false
-  let failure: unknown
-  done.then(
-    () => {
-      finished = true
-    },
-    (error) => {
-      failure = error
-      finished = true
-    },
-  )
-  while (!finished) {
-    session.blocker = { ready: () => done }
-    yield WAIT
+  const { store, io } = session.database
+  let flushed: Promise<true> | undefined
+  // A flush waits for room for as long as it takes; a client is not to.
+  while (!store.full) {
+    flushed ??= store.engine.flush().then(() => true)
+    const pause = Promise.withResolvers<void>()
+    const timer = io.tasks.after(lookMs, pause.resolve)
+    const done = Promise.race([flushed, pause.promise]).finally(() => timer.cancel())
+    if (yield* awaited(session, done)) return { tag: 'CHECKPOINT' }
   }
-  if (failure !== undefined) throw failure
+  throw diskFull()
 }
 
 function* reindex(session: Session, node: any): Command {

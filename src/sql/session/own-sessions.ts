@@ -1,7 +1,14 @@
-/** Sessions of the node's own, one for each database: what is computed for no client needs types and settings, too. */
-import type { Database } from './database.ts'
+/** Sessions of the node's own: what is computed for no client needs types and settings, too. */
+import { type Database, superuser } from './database.ts'
 import { Session } from './session.ts'
 
+/** @param role where a table's checks, triggers or indexes may call functions: its owner, who could run anything in them. */
+export function ownSession(database: Database, databaseOid: number, role: number): Session {
+  const user = database.catalog(databaseOid).role(role)?.name ?? ''
+  return new Session(database, 0, databaseOid, role, { user, database: '', parameters: new Map(), client: '' })
+}
+
+/** One for each database, for expressions without users' functions. */
 export class OwnSessions {
   readonly #database: Database
   readonly #sessions = new Map<number, Session>()
@@ -14,8 +21,7 @@ export class OwnSessions {
     let session = this.#sessions.get(database)
     if (session === undefined) {
       for (const oid of this.#sessions.keys()) if (!this.#database.knows(oid)) this.#sessions.delete(oid)
-      const options = { user: 'lattice', database: '', parameters: new Map<string, string>(), client: '' }
-      session = new Session(this.#database, 0, database, 10, options)
+      session = ownSession(this.#database, database, superuser)
       this.#sessions.set(database, session)
     }
     return session

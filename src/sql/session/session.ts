@@ -105,7 +105,7 @@ export class Session implements SqlSession, ExecutionSession {
   role: number
   /** SECURITY DEFINER functions that are running. */
   acting = 0
-  /** The query of a materialized view is running. */
+  /** A materialized view or an index is being filled. */
   restricted = false
   temporarySchema = 0
   /** What pg_stat_activity shows. */

@@ -231,6 +231,10 @@ export class ClusterStore extends TransactionStore {
     }
   }
 
+  override get full(): boolean {
+    return this.host.log.full
+  }
+
   /** Whether something in the span may have been committed after its timestamp; commits under way are waited for. */
   async changedSince(span: SpanCheck): Promise<boolean> {
     const request = { owner: { node: this.nodeId, session: 0 }, transaction: 0, upTo: latestTimestamp, wait: true }

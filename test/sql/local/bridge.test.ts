@@ -367,3 +367,17 @@ test('changes that a crash left in the outbox and nobody delivers are found', as
     Outbox.prototype.drain = drain
   }
 })
+
+test("what applying calls has the rights of the table's owner, and can get no others", async () => {
+  const [a, b] = await pair()
+  await b.client.script(`create role keeper; alter table account owner to keeper;
+    create function signed() returns trigger language plpgsql as $$
+      begin reset session authorization; new.name := current_user; return new; end $$;
+    create trigger signed before insert on account for each row execute function signed();
+    alter table account enable replica trigger signed`)
+  await a.rows(`insert into account values (1, 'ada', 0)`)
+  await meet(a, b, 'account_changes')
+  await until(async () => (await accounts(b)).length > 0)
+  assert.deepEqual((await b.client.query('select name from account')).rows, [{ name: 'keeper' }])
+  for (const db of [a, b]) await db.close()
+})

@@ -177,3 +177,31 @@ test('a transaction that is too large for the disk does not leave it full', asyn
     await node.close()
   })
 })
+
+test('nor those of a cluster', async () => {
+  await using cluster = await simCluster({ nodes: 3, seed: 1 })
+  const db = cluster.connect(1)
+  await db.query('create table t (v text)')
+  await cluster.advance('2s')
+  for (const node of cluster.nodes) cluster.disk(node).fill(5 * mebibyte)
+  const large = "insert into t select repeat('x', 100000) from generate_series(1, 150)"
+  await assert.rejects(db.query(large), { code: 'disk_full' })
+  await cluster.advance('30s')
+  await db.query("insert into t values ('small')")
+})
+
+test('CHECKPOINT that finds no room is refused, not kept waiting', async () => {
+  const sim = simIo(6)
+  await sim.run(async () => {
+    const node = await start(sim.io)
+    await node.run('create table t as select md5(i::text) from generate_series(1, 1000) i')
+    sim.disk.capacityBytes = sim.disk.usedBytes()
+    for (let i = 0; i < 2; i++) await assert.rejects(node.run('checkpoint'), { code: 'disk_full' })
+    sim.disk.capacityBytes = Number.POSITIVE_INFINITY
+    await pass(sim.io, 2000)
+    await node.run('checkpoint')
+    assert.equal(await node.count('t'), 1000)
+    await node.close()
+  })
+  assert.equal(sim.io.fatalReason, undefined)
+})

@@ -167,6 +167,29 @@ test('a directory that cannot be used keeps a node from starting, with the reaso
   assert.match(await failure(join(directory, 'file')), /ended with 1: .*(EEXIST|ENOTDIR|not a directory)/s)
 })
 
+test('a disk that turns read-only stops the node, with the reason; what was acknowledged is there afterwards', {
+  timeout: 60_000,
+}, async (t) => {
+  const [image, path] = [join(directory, 'image'), join(directory, 'failing')]
+  const run = (program: string, ...args: string[]) => spawnSync(program, args).status === 0
+  mkdirSync(path)
+  if (!run('mkfs.ext4', '-q', image, '256m') || !run('mount', '-o', 'loop', image, path))
+    return t.skip('mounting needs root')
+  mounts.push(path)
+  const node = await start(join(path, 'data'))
+  const client = await connect(node)
+  await client.query('create table t (n int primary key); insert into t values (1)')
+  // What the kernel does after an error of the device. Whether mount calls that a success differs between kernels.
+  run('mount', '-o', 'remount,abort', path)
+  await assert.rejects(client.query('insert into t values (2)'))
+  assert.equal(await node.ended, 70)
+  assert.match(node.log(), /could not .*failing\/data.*(EROFS|EIO)/)
+  assert.ok(run('umount', path) && run('mount', '-o', 'loop', image, path))
+  const again = await start(join(path, 'data'))
+  assert.deepEqual((await (await connect(again)).query('table t')).rows, [{ n: 1 }])
+  await again.end('SIGKILL')
+})
+
 test('passwords: wrong, missing, of nobody, and never sent', { timeout: 30_000 }, async () => {
   const config = join(directory, 'config.json')
   const data = join(directory, 'secret')

@@ -1,7 +1,6 @@
 /** What one node does in its memory, and a cluster has to ask other nodes for. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import pg from 'pg'
 import { simCluster } from './index.ts'
 
 test('setval beside setval: the later one is not taken for the earlier', async () => {
@@ -16,15 +15,4 @@ test('setval beside setval: the later one is not taken for the earlier', async (
   await first
   await db.query("select setval('s', 200)")
   assert.deepEqual((await db.query("select nextval('s')::int as n")).rows, [{ n: 201 }])
-})
-
-test('DROP DATABASE is refused while a session at another node uses it', async () => {
-  await using cluster = await simCluster({ nodes: 3, seed: 1 })
-  const db = cluster.connect(1)
-  await db.query('create database used')
-  const user = new pg.Client({ stream: () => cluster.socket(2), user: 'lattice', database: 'used' })
-  await user.connect()
-  await assert.rejects(db.query('drop database used'), { code: 'object_in_use' })
-  await user.end()
-  await db.query('drop database used')
 })

@@ -1,4 +1,4 @@
-/** What the parser takes, and PostgreSQL 15 has not, is refused: nothing else is done in its place. */
+/** What the parser takes, and PostgreSQL 15 or this database has not, is refused: nothing else is done in its place. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { open } from '../../src/client/index.ts'
@@ -17,4 +17,12 @@ test('clauses of later versions are refused', async (t) => {
     'update t set id = 1 returning with (old as t) id',
   ])
     await assert.rejects(db.query(sql), /not supported/, sql)
+})
+
+test('rules of a view are not passed over when it is changed through another', async () => {
+  await using db = await open(':memory:')
+  await db.script(`create table t (id int); create view below as table t; create view above as table below;
+    create rule closed as on insert to below do instead nothing`)
+  await assert.rejects(db.query('insert into above values (1)'), { code: 'feature_not_supported' })
+  await db.query('delete from above')
 })

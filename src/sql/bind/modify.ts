@@ -123,7 +123,13 @@ function openTarget(context: BindContext, view: RelationDescriptor, event: ViewE
       'feature_not_supported',
       `DO ALSO rules of view "${view.name}" need a DO INSTEAD rule beside them`,
     )
-  return openView(catalog, view, event)
+  const opened = openView(catalog, view, event)
+  const ruled = opened.views.find((v) => rulesFor(context, v, event).length > 0)
+  if (ruled === undefined) return opened
+  throw new DbError(
+    'feature_not_supported',
+    `view "${ruled.name}" has rules, and cannot be changed through another view`,
+  )
 }
 
 /** The table's column that a column of what is named is. Raises feature_not_supported. */

@@ -28,6 +28,8 @@ export interface ViewCheck {
 export interface OpenedView {
   /** The table that is written, or a view below whose triggers do it. */
   readonly table: RelationDescriptor
+  /** The view, and those between it and the table. */
+  readonly views: readonly RelationDescriptor[]
   /** The view reads ONLY the table. */
   readonly only: boolean
   /** The view that reads the table. */
@@ -137,6 +139,7 @@ export function openView(catalog: Catalog, view: RelationDescriptor, event: View
           nearest: view,
           columns: tableColumns(below),
           defaults: new Map(),
+          views: [],
           conditions: [],
           barriers: [],
           checks: [],
@@ -148,6 +151,7 @@ export function openView(catalog: Catalog, view: RelationDescriptor, event: View
   const defaults = new Map(inner.defaults)
   const opened: OpenedView = {
     table: inner.table,
+    views: [view, ...inner.views],
     defaults,
     only: inner.only,
     nearest: inner.nearest,

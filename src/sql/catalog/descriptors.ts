@@ -34,6 +34,8 @@ export interface DatabaseDescriptor extends Named {
   readonly kind: 'database'
   readonly isTemplate: boolean
   readonly allowConnections: boolean
+  /** Sessions at one node, superusers apart; undefined: any number. */
+  readonly connectionLimit?: number
   readonly acl?: readonly string[]
 }
 

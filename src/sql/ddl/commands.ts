@@ -2,6 +2,7 @@
 
 import { alterTableCommands } from './alter-table.ts'
 import type { CommandTable } from './context.ts'
+import { databaseCommands } from './databases.ts'
 import { defaultSettingCommands } from './default-settings.ts'
 import { dropCommands } from './drop.ts'
 import { extensionCommands } from './extensions.ts'
@@ -29,6 +30,7 @@ export const ddlCommands: CommandTable = {
   ...alterTableCommands,
   ...viewCommands,
   ...schemaCommands,
+  ...databaseCommands,
   ...typeCommands,
   ...renameCommands,
   ...roleCommands,

@@ -14,7 +14,7 @@ import type { Descriptor, Kind, RelationDescriptor } from '../catalog/descriptor
 import { storageSpan } from '../execute/tables.ts'
 import { isLocal } from '../local/local-table.ts'
 import { firstUserOid } from '../types/oids.ts'
-import { lockRelation, type Session } from './context.ts'
+import { lockRelation, Outdated, type Session } from './context.ts'
 
 /** Where descriptors and bound trees name objects by their oids; other numbers may look the same. */
 const naming = new Set(
@@ -31,19 +31,21 @@ interface Copied {
   readonly descriptor: Descriptor
 }
 
-/** All but what is temporary: that lies in schemas of its own. */
-function* objectsOf(catalog: Catalog): Iterable<Copied> {
-  const temporary = new Set([...catalog.schemas()].filter((s) => s.name.startsWith('pg_temp_')).map((s) => s.oid))
+/** All of a database but what lies in the `spared` schemas. */
+export function* objectsOf(catalog: Catalog, spared: ReadonlySet<number>): Iterable<Copied> {
   const of = (kind: Kind, objects: Iterable<Descriptor & { oid: number; schema?: number }>) =>
     [...objects]
-      .filter((d) => !temporary.has(d.schema ?? d.oid))
+      .filter((d) => !spared.has(d.schema ?? d.oid))
       .map((descriptor) => ({ kind, oid: descriptor.oid, sub: 0, descriptor }))
   yield* of('schema', catalog.schemas())
-  const relations = [...catalog.relations()].filter((r) => !temporary.has(r.schema))
+  const relations = [...catalog.relations()].filter((r) => !spared.has(r.schema))
   yield* of('relation', relations)
   yield* of('type', catalog.types())
   yield* of('function', catalog.functions())
-  yield* of('trigger', catalog.triggers())
+  yield* of(
+    'trigger',
+    relations.flatMap((r) => catalog.triggersOf(r.oid)),
+  )
   yield* of('extension', catalog.extensions())
   for (const comment of catalog.comments())
     yield { kind: 'comment', oid: comment.oid, sub: comment.sub, descriptor: comment }
@@ -66,7 +68,10 @@ export function* copyDatabase(session: Session, source: number, target: number):
   for (const r of catalog.relations()) if (r.relkind === 'r') yield* lockRelation(session, r.oid, share)
   // With the rows of those that were waited for.
   session.startStatement()
-  const objects = [...objectsOf(session.database.catalog(source))]
+  if (!session.database.knows(source)) throw new Outdated()
+  const locked = session.database.catalog(source)
+  const temporary = [...locked.schemas()].filter((s) => s.name.startsWith('pg_temp_'))
+  const objects = [...objectsOf(locked, new Set(temporary.map((s) => s.oid)))]
   const old = { oid: new Set<number>(), storage: new Set<number>() }
   for (const { descriptor } of objects)
     JSON.stringify(descriptor, (key, value) => {

@@ -9,6 +9,7 @@ import { requireSettable } from '../session/roles.ts'
 import { settingText } from '../session/set-commands.ts'
 import { checkSetting, settingFacts } from '../session/settings.ts'
 import type { Command, CommandTable, Session } from './context.ts'
+import { databaseOf } from './databases.ts'
 import { requireOwner } from './rights.ts'
 import { requireRoleAdmin, roleOf } from './roles.ts'
 
@@ -18,10 +19,7 @@ export const defaultSettingCommands: CommandTable = {
 }
 
 function databaseOid(session: Session, name: string | undefined): number {
-  if (name === undefined) return 0
-  const database = session.catalog.databaseNamed(name)
-  if (database === undefined) throw new DbError('invalid_catalog_name', `database "${name}" does not exist`)
-  return database.oid
+  return name === undefined ? 0 : databaseOf(session, name).oid
 }
 
 function* setForRole(session: Session, node: any): Command {

@@ -1,4 +1,4 @@
-/** CREATE EXTENSION and DROP EXTENSION: the extension's row, its comment. What it brings is there with it. */
+/** CREATE, ALTER and DROP EXTENSION: the extension's row, its comment. What it brings is there with it. */
 import { DbError, type Step } from '../../base/index.ts'
 import { type Extension, extensions } from '../catalog/extensions.ts'
 import { functionsByName } from '../functions/registry.ts'
@@ -10,6 +10,7 @@ import { mayInDatabase, requireOwner } from './rights.ts'
 
 export const extensionCommands: CommandTable = {
   CreateExtensionStmt: { transactional: 'inside', writes: true, run: create },
+  AlterExtensionStmt: { transactional: 'inside', writes: true, run: update },
 }
 
 /** pg_extension's own oid, as comments name their objects. */
@@ -45,6 +46,22 @@ function* create(session: Session, node: any): Command {
   session.change('extension', oid, { kind: 'extension', oid, name, owner, schema, version })
   session.change('comment', oid, { kind: 'comment', oid, sub: 0, classOid: extensionClass, text: extension.comment })
   return { tag: 'CREATE EXTENSION' }
+}
+
+/** Each has one version. */
+function* update(session: Session, { extname: name, options }: any): Command {
+  const extension = session.catalog.extensionNamed(name)
+  if (extension === undefined) throw new DbError('undefined_object', `extension "${name}" does not exist`)
+  requireOwner(session, extension.owner, `extension ${name}`)
+  const { version } = extension
+  const wanted = options?.[0].DefElem.arg.String.sval ?? version
+  if (wanted !== version)
+    throw new DbError(
+      'invalid_parameter_value',
+      `extension "${name}" has no update path from version "${version}" to version "${wanted}"`,
+    )
+  session.notice(`version "${version}" of extension "${name}" is already installed`)
+  return { tag: 'ALTER EXTENSION' }
 }
 
 /** Raises duplicate_object, duplicate_function when the schema has what the extension brings. */

@@ -59,7 +59,6 @@ function* create(session: Session, node: any, text: string): Command {
   })
   checkArguments(args, node.is_procedure === true)
   const options = new Map(((node.options ?? []) as any[]).map((o) => [o.DefElem.defname as string, o.DefElem.arg]))
-  if (node.is_procedure) for (const option of options.keys()) requireAllowed(option)
   if (!options.has('language') && !node.sql_body)
     throw new DbError('invalid_function_definition', 'no language specified')
   const languageName = (options.get('language')?.String?.sval ?? 'sql').toLowerCase()
@@ -92,8 +91,7 @@ function* create(session: Session, node: any, text: string): Command {
   if (before !== undefined && before.returnsSet !== (node.returnType?.setof === true || isTable))
     throw new DbError('invalid_function_definition', 'cannot change return type of existing function')
   const oid = before?.oid ?? session.newOid()
-  const volatility = options.get('volatility')?.String?.sval
-  const descriptor: FunctionDescriptor = {
+  const plain: FunctionDescriptor = {
     kind: 'function',
     oid,
     name,
@@ -105,13 +103,13 @@ function* create(session: Session, node: any, text: string): Command {
     args,
     result,
     returnsSet: node.returnType?.setof === true || isTable,
-    strict: options.get('strict')?.Boolean?.boolval === true,
-    volatility: volatility === 'immutable' ? 'i' : volatility === 'stable' ? 's' : 'v',
+    strict: false,
+    volatility: 'v',
     body,
-    securityDefiner: options.get('security')?.Boolean?.boolval === true,
-    parallel: options.get('parallel')?.String?.sval ?? 'unsafe',
-    settings: settingsAfter(session, undefined, node.options),
+    securityDefiner: false,
+    parallel: 'unsafe',
   }
+  const descriptor = withAttributes(session, plain, node.options)
   if (session.settings.on('check_function_bodies') && !node.sql_body) {
     if (languageName === 'plpgsql') parseBlock(body, node.is_procedure === true)
     else parse(body)
@@ -161,16 +159,31 @@ function replaced(
   return before
 }
 
-/** A function's own settings after the SET and RESET clauses among its options. */
-function settingsAfter(
+/** The function after the clauses that CREATE and ALTER have in common. */
+function withAttributes(
   session: Session,
-  before: readonly string[] | undefined,
-  options: readonly any[] | undefined,
-): readonly string[] | undefined {
-  let settings = before ?? []
-  for (const { defname, arg } of (options ?? []).map((o) => o.DefElem))
-    if (defname === 'set') settings = settingsWith(session, settings, arg.VariableSetStmt)
-  return settings.length === 0 ? undefined : settings
+  before: FunctionDescriptor,
+  clauses: readonly any[] = [],
+): FunctionDescriptor {
+  const f = { ...before }
+  for (const { defname, arg } of clauses.map((c) => c.DefElem)) {
+    if (f.prokind === 'p') requireAllowed(defname)
+    if (defname === 'strict') f.strict = arg.Boolean.boolval === true
+    else if (defname === 'security') f.securityDefiner = arg.Boolean.boolval === true
+    else if (defname === 'volatility') f.volatility = arg.String.sval[0]
+    else if (defname === 'parallel') f.parallel = arg.String.sval
+    else if (defname === 'cost') f.cost = Number(optionText(arg))
+    else if (defname === 'rows') f.rows = Number(optionText(arg))
+    else if (defname === 'set') f.settings = settingsWith(session, f.settings ?? [], arg.VariableSetStmt)
+  }
+  if (!['safe', 'restricted', 'unsafe'].includes(f.parallel))
+    throw new DbError('syntax_error', 'parameter "parallel" must be SAFE, RESTRICTED, or UNSAFE')
+  for (const name of ['cost', 'rows'] as const)
+    if ((f[name] ?? 1) <= 0) throw new DbError('invalid_parameter_value', `${name.toUpperCase()} must be positive`)
+  if (f.rows !== undefined && !f.returnsSet)
+    throw new DbError('invalid_parameter_value', 'ROWS is not applicable when function does not return a set')
+  if (f.settings?.length === 0) f.settings = undefined
+  return f
 }
 
 /** Arguments that may be left out are the last ones that are written. */
@@ -296,17 +309,8 @@ function* language(_session: Session, node: any): Command {
 
 function* alter(session: Session, node: any): Command {
   const kind: RoutineKind = node.objtype
-  let f = ownRoutine(session, node.func, kind)
-  for (const a of (node.actions ?? []) as any[]) {
-    const { defname, arg } = a.DefElem
-    if (f.prokind === 'p') requireAllowed(defname)
-    if (defname === 'strict') f = { ...f, strict: arg.Boolean.boolval === true }
-    else if (defname === 'volatility')
-      f = { ...f, volatility: arg.String.sval === 'immutable' ? 'i' : arg.String.sval === 'stable' ? 's' : 'v' }
-    else if (defname === 'security') f = { ...f, securityDefiner: arg.Boolean.boolval === true }
-  }
-  f = { ...f, settings: settingsAfter(session, f.settings, node.actions) }
-  session.change('function', f.oid, f)
+  const f = ownRoutine(session, node.func, kind)
+  session.change('function', f.oid, withAttributes(session, f, node.actions))
   return { tag: `ALTER ${wordOf(kind).toUpperCase()}` }
 }
 

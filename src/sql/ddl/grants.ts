@@ -23,6 +23,7 @@ import { functionsByName } from '../functions/registry.ts'
 import { relationWords } from '../plan/query-rights.ts'
 import { saved } from './constraints.ts'
 import { type Command, type CommandTable, columnNamed, contextOf, type Session } from './context.ts'
+import { databaseOf } from './databases.ts'
 import { requireMember } from './rights.ts'
 import { granteeOf, roleOf } from './roles.ts'
 import { partNamed, routineOf } from './routines.ts'
@@ -205,8 +206,7 @@ function* grant(session: Session, node: any): Command {
       return { tag }
     case 'OBJECT_DATABASE':
       for (const { String: name } of objects) {
-        const d = catalog.databaseNamed(name.sval)
-        if (d === undefined) throw new DbError('invalid_catalog_name', `database "${name.sval}" does not exist`)
+        const d = databaseOf(session, name.sval)
         const subject: Subject = { kind: 'database', owner: d.owner, acl: d.acl }
         const acl = change.of(subject, change.rights('database', 'database')!, `database ${d.name}`)
         session.change('database', d.oid, { ...d, acl })

@@ -26,6 +26,7 @@ import {
   requireFree,
   type Session,
 } from './context.ts'
+import { ownDatabase } from './databases.ts'
 import { ownedBy } from './grants.ts'
 import { renewHolders } from './held-rows.ts'
 import { giveRelation } from './ownership.ts'
@@ -34,7 +35,6 @@ import {
   requireCreate,
   requireDatabaseCreate,
   requireNewOwner,
-  requireOwner,
   requireSchemaOwner,
   requireTypeOwner,
 } from './rights.ts'
@@ -152,9 +152,7 @@ function* rename(session: Session, node: any): Command {
       return { tag: 'ALTER DOMAIN' }
     }
     case 'OBJECT_DATABASE': {
-      const database = session.catalog.databaseNamed(node.subname)
-      if (database === undefined) throw new DbError('invalid_catalog_name', `database "${node.subname}" does not exist`)
-      requireOwner(session, database.owner, `database ${database.name}`)
+      const database = ownDatabase(session, node.subname)
       if (!session.rights.superuser && !session.rights.role.createDatabase)
         throw new DbError('insufficient_privilege', 'permission denied to rename database')
       if (database.oid === session.databaseOid)
@@ -387,10 +385,7 @@ function* setOwner(session: Session, node: any): Command {
       break
     }
     case 'OBJECT_DATABASE': {
-      const database = session.catalog.databaseNamed(node.object.String.sval)
-      if (database === undefined)
-        throw new DbError('invalid_catalog_name', `database "${node.object.String.sval}" does not exist`)
-      requireOwner(session, database.owner, `database ${database.name}`)
+      const database = ownDatabase(session, node.object.String.sval)
       requireNewOwner(session, owner)
       if (!session.rights.superuser && !session.rights.role.createDatabase)
         throw new DbError('insufficient_privilege', 'permission denied to change owner of database')

@@ -1,24 +1,14 @@
-/** Schemas, databases, comments. */
+/** Schemas and comments. */
 import { DbError, END, type Step } from '../../base/index.ts'
 import { lookUpRelation } from '../bind/from.ts'
 import { formatType, nameParts, resolveTypeName } from '../bind/type-name.ts'
 import type { RelationDescriptor, SchemaDescriptor } from '../catalog/descriptors.ts'
 import { informationSchema, pgCatalog } from '../catalog/names.ts'
 import { systemSchemaNamed } from '../catalog/system-schema.ts'
-import { awaited } from '../local/waiting.ts'
-import { newDatabase, superuser, usersTopic } from '../session/database.ts'
+import { superuser } from '../session/database.ts'
 import { utilityPortal } from '../session/utility.ts'
-import {
-  type Command,
-  type CommandTable,
-  columnNamed,
-  contextOf,
-  Outdated,
-  objectTitle,
-  refuseInBlock,
-  type Session,
-} from './context.ts'
-import { copyDatabase } from './copy-database.ts'
+import { type Command, type CommandTable, columnNamed, contextOf, objectTitle, type Session } from './context.ts'
+import { ownDatabase } from './databases.ts'
 import { initialAcl } from './grants.ts'
 import { policyOf } from './policies.ts'
 import {
@@ -37,9 +27,6 @@ import { triggerOf } from './triggers.ts'
 
 export const schemaCommands: CommandTable = {
   CreateSchemaStmt: { transactional: 'inside', writes: true, run: createSchema },
-  CreatedbStmt: { transactional: 'inside', writes: true, run: createDatabase },
-  DropdbStmt: { transactional: 'inside', writes: true, run: dropDatabase },
-  AlterDatabaseStmt: { transactional: 'inside', writes: true, run: alterDatabase },
   CommentStmt: { transactional: 'inside', writes: true, run: comment },
 }
 
@@ -104,78 +91,6 @@ function* inside(
     if (step === END) return
     yield step
   }
-}
-
-function* createDatabase(session: Session, node: any): Command {
-  refuseInBlock(session, 'CREATE DATABASE')
-  if (!session.rights.superuser && !session.rights.role.createDatabase)
-    throw new DbError('insufficient_privilege', 'permission denied to create database')
-  if (session.catalog.databaseNamed(node.dbname) !== undefined)
-    throw new DbError('duplicate_database', `database "${node.dbname}" already exists`)
-  const option = (name: string): string | undefined => {
-    const arg = ((node.options ?? []) as any[]).find((o) => o.DefElem.defname === name)?.DefElem.arg
-    return arg?.String?.sval ?? (arg?.TypeName === undefined ? undefined : nameParts(arg.TypeName.names).at(-1))
-  }
-  const owner = option('owner')
-  const template = session.catalog.databaseNamed(option('template') ?? 'template1')
-  if (template === undefined)
-    throw new DbError('invalid_catalog_name', `template database "${option('template')}" does not exist`)
-  if (!template.isTemplate) requireOwner(session, template.owner, `database ${template.name}`)
-  const role = owner === undefined ? undefined : session.catalog.roleNamed(owner)
-  if (owner !== undefined && role === undefined) throw new DbError('undefined_object', `role "${owner}" does not exist`)
-  if (role !== undefined) requireMember(session, role.oid)
-  const oid = session.newOid()
-  for (const change of newDatabase(oid, node.dbname, role?.oid ?? session.role, option('is_template') === 'true'))
-    session.changeIn(change.database, change.kind, change.oid, change.descriptor)
-  yield* copyDatabase(session, template.oid, oid)
-  return { tag: 'CREATE DATABASE' }
-}
-
-function* dropDatabase(session: Session, node: any): Command {
-  if (session.block === 'explicit')
-    throw new DbError('active_sql_transaction', 'DROP DATABASE cannot run inside a transaction block')
-  const database = session.catalog.databaseNamed(node.dbname)
-  if (database === undefined) {
-    if (!node.missing_ok) throw new DbError('invalid_catalog_name', `database "${node.dbname}" does not exist`)
-    session.notice(`database "${node.dbname}" does not exist, skipping`)
-    return { tag: 'DROP DATABASE' }
-  }
-  requireOwner(session, database.owner, `database ${database.name}`)
-  if (database.oid === session.databaseOid)
-    throw new DbError('object_in_use', 'cannot drop the currently open database')
-  if (database.isTemplate) throw new DbError('wrong_object_type', 'cannot drop a template database')
-  const { cluster } = session.database
-  const answers = cluster && (yield* awaited(session, cluster.broadcast(usersTopic, database.oid)))
-  let users = session.database.usersOf(database.oid)
-  for (const count of answers?.values() ?? []) users += Number(count)
-  if (users > 0) {
-    throw new DbError('object_in_use', `database "${node.dbname}" is being accessed by other users`, {
-      detail:
-        users === 1
-          ? 'There is 1 other session using the database.'
-          : `There are ${users} other sessions using the database.`,
-    })
-  }
-  // Somebody else may have dropped it while the others were asked.
-  if (!session.database.knows(database.oid)) throw new Outdated()
-  const inner = session.database.catalog(database.oid)
-  for (const r of inner.relations()) {
-    session.dropStorage(r.storage)
-    session.changeIn(database.oid, 'relation', r.oid, undefined)
-  }
-  for (const t of inner.types()) session.changeIn(database.oid, 'type', t.oid, undefined)
-  for (const f of inner.functions()) session.changeIn(database.oid, 'function', f.oid, undefined)
-  for (const s of inner.schemas()) session.changeIn(database.oid, 'schema', s.oid, undefined)
-  for (const s of session.catalog.settings())
-    if (s.database === database.oid) session.change('setting', s.oid, undefined, s.database)
-  session.change('database', database.oid, undefined)
-  return { tag: 'DROP DATABASE' }
-}
-
-function* alterDatabase(session: Session, node: any): Command {
-  if (session.catalog.databaseNamed(node.dbname) === undefined)
-    throw new DbError('invalid_catalog_name', `database "${node.dbname}" does not exist`)
-  throw new DbError('feature_not_supported', 'ALTER DATABASE options are not supported')
 }
 
 /** Which catalog holds an object of a kind, as pg_description.classoid. */
@@ -247,9 +162,7 @@ function commentTarget(session: Session, node: any): { oid: number; sub: number;
       return { oid, sub: 0, classOid: classes.schema }
     }
     case 'OBJECT_DATABASE': {
-      const database = session.catalog.databaseNamed(parts[0])
-      if (database === undefined) throw new DbError('invalid_catalog_name', `database "${parts[0]}" does not exist`)
-      requireOwner(session, database.owner, `database ${database.name}`)
+      const database = ownDatabase(session, parts[0])
       return { oid: database.oid, sub: 0, classOid: classes.database }
     }
     case 'OBJECT_ROLE': {

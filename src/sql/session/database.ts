@@ -3,7 +3,7 @@
  *
  *   openDatabase: read the catalog, or make the first one → sessions connect
  */
-import { assert, DbError, END, type Step, type Timestamp, WAIT } from '../../base/index.ts'
+import { DbError, END, type Step, type Timestamp, WAIT } from '../../base/index.ts'
 import type { Io } from '../../io/index.ts'
 import { type ClusterStore, LockOwner, type TransactionStore } from '../../transaction/index.ts'
 import { Catalog, type Change } from '../catalog/catalog.ts'
@@ -43,7 +43,7 @@ import { registerPrivilegeFunctions } from './privilege-functions.ts'
 import { ParseQueue } from './reading.ts'
 import { RemotePrograms } from './remote-programs.ts'
 import { Session } from './session.ts'
-import { registerSessionFunctions } from './session-functions.ts'
+import { registerSessionFunctions, terminated } from './session-functions.ts'
 import { clearTemporaryFiles } from './spill-files.ts'
 import { StatementStatistics } from './statement-statistics.ts'
 import { registerTypeFacts } from './type-facts.ts'
@@ -67,8 +67,13 @@ const oidStep = 200
 const reclaimMs = 5_000
 /** Notifications of other nodes' sessions. */
 export const notifyTopic = 'notify'
-/** Asks how many sessions a database has. */
+/** Asks who is connected to a database. */
 export const usersTopic = 'users'
+export interface UsersRequest {
+  readonly database: number
+  /** Sessions of these roles are terminated. */
+  readonly ending: readonly number[]
+}
 const firstProcess = 1000
 /** Process ids tell which node a session is at. */
 const processesPerNode = 0x10_0000
@@ -147,7 +152,7 @@ export class Database implements SqlDatabase {
     options.cluster?.onBroadcast(notifyTopic, ({ database, process, messages }) =>
       this.deliver(database, process, messages),
     )
-    options.cluster?.onBroadcast(usersTopic, (database: number) => this.usersOf(database))
+    options.cluster?.onBroadcast(usersTopic, (request: UsersRequest) => this.users(request))
     this.#nextProcess = firstProcess + (options.cluster?.nodeId ?? 0) * processesPerNode
     this.startedMicros = options.io.clock.wallMicros()
     this.statistics = new StatementStatistics(this.startedMicros)
@@ -301,9 +306,14 @@ export class Database implements SqlDatabase {
     return this.#catalogs.has(database)
   }
 
-  /** How many sessions of this node are connected to a database. */
-  usersOf(database: number): number {
-    return [...this.sessions.values()].filter((s) => s.databaseOid === database).length
+  /** The role of each session that this node has in a database, once those that are to end have been told. */
+  users({ database, ending }: UsersRequest): number[] {
+    for (const s of this.#sessionsIn(database)) if (ending.includes(s.sessionRole)) s.events.terminate(terminated())
+    return this.#sessionsIn(database).map((s) => s.sessionRole)
+  }
+
+  #sessionsIn(database: number): Session[] {
+    return [...this.sessions.values()].filter((s) => s.databaseOid === database)
   }
 
   anyDatabase(): number {
@@ -314,10 +324,9 @@ export class Database implements SqlDatabase {
     return this.#catalogs.values().next().value!.databases()
   }
 
+  /** Who is still at work in a database that was dropped finds it empty. */
   catalog(database: number): Catalog {
-    const catalog = this.#catalogs.get(database)
-    assert(catalog !== undefined, 'a session is connected to a database')
-    return catalog
+    return this.#catalogs.get(database) ?? this.#emptyCatalog(database)
   }
 
   /** Lays committed changes over the current snapshots. */
@@ -329,7 +338,7 @@ export class Database implements SqlDatabase {
       for (const c of shared) {
         if (c.kind !== 'database') continue
         if (c.descriptor === undefined) this.#forget(c.oid)
-        else if (!this.#catalogs.has(c.oid)) this.#create(c.oid)
+        else if (!this.#catalogs.has(c.oid)) this.#catalogs.set(c.oid, this.#emptyCatalog(c.oid))
       }
     }
     // A database may have been dropped while a commit to it was on its way: statistics, or a session's temporary tables.
@@ -348,17 +357,19 @@ export class Database implements SqlDatabase {
     this.#catalogs.delete(oid)
     this.continuous?.changed(catalog, oid, gone)
     this.appliers?.changed(oid, gone)
+    // They have come while it was being committed, or this node was not asked.
+    for (const session of this.#sessionsIn(oid)) session.events.terminate(terminated())
   }
 
   /** The catalog of a database just created: the shared objects and its schema. */
-  #create(oid: number): void {
+  #emptyCatalog(oid: number): Catalog {
     const template = this.catalog(this.anyDatabase())
     const changes: Change[] = []
     for (const d of template.databases()) changes.push({ kind: 'database', oid: d.oid, sub: 0, descriptor: d })
     for (const r of template.roles()) changes.push({ kind: 'role', oid: r.oid, sub: 0, descriptor: r })
     for (const s of template.settings()) changes.push({ kind: 'setting', oid: s.oid, sub: s.database, descriptor: s })
     changes.push({ kind: 'schema', oid: publicOid, sub: 0, descriptor: publicSchemaOf(superuser) })
-    this.#catalogs.set(oid, Catalog.empty(oid).with(changes))
+    return Catalog.empty(oid).with(changes)
   }
 
   /** An object id, also used as storage id, that no object has had. */
@@ -431,6 +442,8 @@ export class Database implements SqlDatabase {
       throw new DbError('insufficient_privilege', `permission denied for database "${options.database}"`, {
         detail: 'User does not have CONNECT privilege.',
       })
+    if (!role.superuser && this.#sessionsIn(database.oid).length >= (database.connectionLimit ?? Infinity))
+      throw new DbError('too_many_connections', `too many connections for database "${database.name}"`)
     const session = new Session(this, this.#nextProcess++, database.oid, role.oid, options)
     this.sessions.set(session.processId, session)
     return session

@@ -18,7 +18,7 @@ import { SqlRecord } from '../types/record.ts'
 import { builtinType } from '../types/registry.ts'
 import type { TypeContext, Value } from '../types/type.ts'
 import type { Session } from './session.ts'
-import { sessionFunction, sessionOf, signalled } from './session-functions.ts'
+import { sessionFunction, sessionOf, signalled, terminated } from './session-functions.ts'
 
 export function registerInformationFunctions(): void {
   privileges()
@@ -342,7 +342,7 @@ function backends(): void {
   sessionFunction('pg_safe_snapshot_blocking_pids', () => arrayOf(23, []))
   sessionFunction('pg_terminate_backend', (s, pid: number) => {
     const other = signalled(s, pid, 'terminate')
-    other?.events.terminate(new DbError('admin_shutdown', 'terminating connection due to administrator command'))
+    other?.events.terminate(terminated())
     return other !== undefined
   })
 }

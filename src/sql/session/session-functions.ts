@@ -118,20 +118,29 @@ export function signalled(s: Session, pid: number, doing: 'cancel' | 'terminate'
     s.notice(`PID ${pid} is not a PostgreSQL backend process`, 'WARNING')
     return undefined
   }
-  if (s.rights.superuser) return other
+  requireSignal(s, other.sessionRole, doing)
+  return other
+}
+
+/** Raises insufficient_privilege unless the session may do that to those of the role. */
+export function requireSignal(s: Session, role: number, doing: 'cancel' | 'terminate'): void {
+  if (s.rights.superuser) return
   const [what, whose] =
     doing === 'cancel' ? ['cancel', 'query is being canceled'] : ['terminate', 'process is being terminated']
-  if (s.catalog.role(other.sessionRole)?.superuser === true)
+  if (s.catalog.role(role)?.superuser === true)
     throw new DbError(
       'insufficient_privilege',
       `must be a superuser to ${what} superuser ${doing === 'cancel' ? 'query' : 'process'}`,
     )
-  if (!s.rights.roles.has(other.sessionRole) && !s.rights.roles.has(signalBackend))
+  if (!s.rights.roles.has(role) && !s.rights.roles.has(signalBackend))
     throw new DbError(
       'insufficient_privilege',
       `must be a member of the role whose ${whose} or member of pg_signal_backend`,
     )
-  return other
+}
+
+export function terminated(): DbError {
+  return new DbError('admin_shutdown', 'terminating connection due to administrator command')
 }
 
 function settings(): void {

@@ -93,3 +93,5 @@ select values, nulls, round(frequency::numeric, 6), round(base_frequency::numeri
 alter statistics o set statistics 0; analyze odds; select count(*) from pg_statistic_ext_data;
 
 drop statistics o; drop table odds;
+
+select pg_mcv_list_items('{}');

@@ -150,7 +150,7 @@ export function defineCluster(): void {
         datlocprovider: 'c',
         datistemplate: d.isTemplate,
         datallowconn: d.allowConnections,
-        datconnlimit: -1,
+        datconnlimit: d.connectionLimit ?? -1,
         datfrozenxid: 3,
         datminmxid: 1,
         dattablespace: 1663,

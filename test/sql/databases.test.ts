@@ -39,6 +39,18 @@ test('FORCE ends them, whatever they are doing, for those who may', async () => 
   await assert.rejects(connect(cluster, 3), { code: '3D000' })
 })
 
+test('FORCE is not held up by pools that connect again at once', async () => {
+  await using cluster = await simCluster({ nodes: 3, seed: 1 })
+  const db = cluster.connect(1)
+  await db.query('create database used')
+  const pool = async (node: number) => {
+    for (;;) await (await connect(cluster, node)).ended
+  }
+  const refused = cluster.nodes.map((node) => assert.rejects(pool(node), { code: /55000|3D000/ }))
+  await cluster.advance('1s')
+  await Promise.all([db.query('drop database used with (force)'), ...refused])
+})
+
 test('a session at a node that could not be asked ends when that hears of it', async () => {
   await using cluster = await simCluster({ nodes: 3, seed: 1 })
   const db = cluster.connect(1)

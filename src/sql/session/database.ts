@@ -71,9 +71,10 @@ export const notifyTopic = 'notify'
 export const usersTopic = 'users'
 export interface UsersRequest {
   readonly database: number
-  /** Sessions of these roles are terminated. */
+  /** Sessions of these roles are terminated, and for a moment nobody is let in: pools would be back at once. */
   readonly ending: readonly number[]
 }
+const closedMicros = 1_000_000
 const firstProcess = 1000
 /** Process ids tell which node a session is at. */
 const processesPerNode = 0x10_0000
@@ -121,6 +122,8 @@ export class Database implements SqlDatabase {
   readonly startedMicros: number
   readonly statistics: StatementStatistics
   readonly #catalogs = new Map<number, Catalog>()
+  /** By database; see `UsersRequest`. Monotonic microseconds. */
+  readonly #closedUntil = new Map<number, number>()
   #nextOid = firstOid
   #oidLimit = firstOid
   #nextProcess: number
@@ -308,6 +311,7 @@ export class Database implements SqlDatabase {
 
   /** The role of each session that this node has in a database, once those that are to end have been told. */
   users({ database, ending }: UsersRequest): number[] {
+    if (ending.length > 0) this.#closedUntil.set(database, this.io.clock.monotonicMicros() + closedMicros)
     for (const s of this.#sessionsIn(database)) if (ending.includes(s.sessionRole)) s.events.terminate(terminated())
     return this.#sessionsIn(database).map((s) => s.sessionRole)
   }
@@ -355,6 +359,7 @@ export class Database implements SqlDatabase {
     if (catalog === undefined) return
     const gone = [...catalog.relations()].map((r) => ({ kind: r.kind, oid: r.oid, sub: 0, descriptor: undefined }))
     this.#catalogs.delete(oid)
+    this.#closedUntil.delete(oid)
     this.continuous?.changed(catalog, oid, gone)
     this.appliers?.changed(oid, gone)
     // They have come while it was being committed, or this node was not asked.
@@ -433,7 +438,7 @@ export class Database implements SqlDatabase {
     const database = any.databaseNamed(options.database)
     if (database === undefined)
       throw new DbError('invalid_catalog_name', `database "${options.database}" does not exist`)
-    if (!database.allowConnections)
+    if (!database.allowConnections || this.io.clock.monotonicMicros() < (this.#closedUntil.get(database.oid) ?? 0))
       throw new DbError(
         'object_not_in_prerequisite_state',
         `database "${options.database}" is not currently accepting connections`,

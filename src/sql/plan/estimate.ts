@@ -6,6 +6,7 @@
 import { DbError } from '../../base/index.ts'
 import { forEachChild } from '../bind/scope.ts'
 import type { ColumnStatistics } from '../catalog/descriptors.ts'
+import { sampledValue } from '../catalog/sampled-value.ts'
 import { systemRelation } from '../catalog/system-schema.ts'
 import type { Execution } from '../execute/execution.ts'
 import { isInverted } from '../execute/inverted.ts'
@@ -260,11 +261,8 @@ function presentTime(scope: PlanScope, e: Expr): Value {
 
 function sameText(scope: PlanScope, type: ReturnType<typeof typeOf>, text: string, value: Value): boolean {
   if (value === null || !type.hashable) return false
-  try {
-    return type.key(type.parse(text, -1, scope.builder.context.types)) === type.key(value)
-  } catch {
-    return false
-  }
+  const sampled = sampledValue(type, text, scope.builder.context.types)
+  return sampled !== null && type.key(sampled) === type.key(value)
 }
 
 function range(scope: PlanScope, left: Expr, right: Expr, less: boolean): number {

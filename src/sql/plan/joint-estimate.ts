@@ -11,6 +11,7 @@
  * Not here: single conditions and columns (estimate.ts).
  */
 import type { JointStatistics } from '../catalog/descriptors.ts'
+import { sampledValue } from '../catalog/sampled-value.ts'
 import { familiesOf, operatorByOid } from '../functions/registry.ts'
 import type { Expr } from '../query.ts'
 import type { Value } from '../types/type.ts'
@@ -103,8 +104,9 @@ function comparison(c: Condition, column: Expr, value: Expr & { kind: 'const' },
     return undefined
   }
   return (text: string | null) => {
-    if (text === null || right === null) return false
-    const order = type.compare(type.parse(text, -1, types), right)
+    const left = text === null ? null : sampledValue(type, text, types)
+    if (left === null || right === null) return false
+    const order = type.compare(left, right)
     return [order < 0, order <= 0, order === 0, order >= 0, order > 0][strategy - 1]
   }
 }

@@ -51,9 +51,14 @@ function* vacuum(session: Session, node: any): Command {
   if (isVacuum) refuseInBlock(session, 'VACUUM')
   const analyze = !isVacuum || ((node.options ?? []) as any[]).some((o) => o.DefElem.defname === 'analyze')
   const named = ((node.rels ?? []) as any[]).map((r) => lookUpRelation(contextOf(session), r.VacuumRelation.relation))
-  const relations = named.length > 0 ? named : [...session.catalog.relations()].filter(hasStatistics)
+  const isOurs = (r: RelationDescriptor) => r.persistence !== 't' || r.schema === session.temporarySchema
+  const relations = named.length > 0 ? named : [...session.catalog.relations()].filter(hasStatistics).filter(isOurs)
   const owned = relations.filter((r) => mayMaintain(session, r, isVacuum ? 'vacuum' : 'analyze'))
-  if (analyze) for (const r of owned) if (hasStatistics(r)) yield* analyzeTable(session, r)
+  for (const { oid } of analyze ? owned : []) {
+    // It may have been changed or dropped while the others were read.
+    const now = session.catalog.relation(oid)
+    if (now !== undefined && hasStatistics(now)) yield* analyzeTable(session, now)
+  }
   const { database, databaseOid } = session
   let over = false
   const background = { database, databaseOid, restMs: 0, stopped: () => over || database.io.dead }

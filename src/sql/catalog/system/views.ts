@@ -15,6 +15,7 @@ import { findZone, zoneNames } from '../../types/time-zone.ts'
 import type { RelationDescriptor } from '../descriptors.ts'
 import { schemaName } from '../names.ts'
 import { isSecured } from '../privileges.ts'
+import { sampledValue } from '../sampled-value.ts'
 import { factsOf } from './facts.ts'
 import { type Cells, define } from './relation.ts'
 
@@ -120,7 +121,7 @@ function* statistics(s: Session): Iterable<Cells> {
           ? null
           : arrayOf(
               column.type,
-              texts.map((t) => type.parse(t, -1, s.types)),
+              texts.map((t) => sampledValue(type, t, s.types)),
             )
       yield {
         schemaname: schema,

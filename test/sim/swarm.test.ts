@@ -5,8 +5,10 @@
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { SimRandom } from '../../src/testing/index.ts'
 import { describe } from './history.ts'
-import { replayCommand } from './swarm/options.ts'
+import { draw } from './swarm/draw.ts'
+import { parseOptions, replayCommand } from './swarm/options.ts'
 import { type RunResult, runSeed } from './swarm/run.ts'
 
 const seconds = 12
@@ -34,4 +36,11 @@ test('one seed is one run', async () => {
   const one = await run(first + 1)
   const two = await run(first + 1)
   assert.equal(two.hash, one.hash, replayCommand(String(first + 1), { seconds, wishes: {} }))
+})
+
+test('the command that replays a seed draws what the seed has drawn', () => {
+  for (let seed = 0; seed < 50; seed++) {
+    const { wishes } = parseOptions(['--seed', String(seed)])
+    assert.deepEqual(draw(new SimRandom(String(seed)), wishes), draw(new SimRandom(String(seed)), {}))
+  }
 })

@@ -89,7 +89,7 @@ export function draw(random: SimRandom, wishes: Wishes): Plan {
 
 /** Planted bugs have their own wishes. */
 function free(wishes: Wishes): boolean {
-  return Object.keys(wishes).length === 0
+  return Object.values(wishes).every((wish) => wish === undefined)
 }
 
 /** Small ones, so that segments are recycled, memtables flushed and logs cut short within a run; big rows fill any. */

@@ -48,7 +48,7 @@ import {
 import { heartbeatMs, isHeartbeat, livenessBytes, NodeLiveness } from './liveness.ts'
 import { LogWindow } from './log-window.ts'
 import { kindBase, kindSplit, type PartitionMachine } from './machine.ts'
-import { NodeStream, nodeStream } from './node-stream.ts'
+import { firstReplicaStream, NodeStream, nodeStream } from './node-stream.ts'
 import { fromLog, type Outcome, PartitionReplica } from './partition-replica.ts'
 import { overlap, type Route, Router } from './router.ts'
 import { SnapshotReceiver, SnapshotSender } from './snapshot.ts'
@@ -167,6 +167,7 @@ export class Host {
       else states.push({ stream, state: decodeReplicaState(value) })
     })
     for (const { stream, state } of states) await this.#open(stream, state)
+    this.#forgetStrays(new Set(states.map(({ stream }) => stream)))
     this.#opened = true
     for (const route of this.router.routes) {
       const own = this.replicas.get(route.partition.id)
@@ -176,6 +177,20 @@ export class Host {
     for (const replica of [...this.replicas.values()]) await replica.replay()
     this.#heartbeat()
     this.#wakeAll()
+  }
+
+  /**
+   * A crash just behind a snapshot or a removal leaves the former stream, which would hold the log, and keep its partition
+   * from coming here again. That of a cut which is still to be replayed has no state either, but nothing in tables.
+   */
+  #forgetStrays(owned: ReadonlySet<number>): void {
+    for (const stream of this.log.streams()) {
+      if (stream < firstReplicaStream || owned.has(stream)) continue
+      // A partition's first stream has its id.
+      if (this.engine.flushed(stream) === 0 && !this.replicas.has(stream) && !this.#tombstones.has(stream)) continue
+      this.log.forget(stream)
+      this.engine.forget(stream)
+    }
   }
 
   /** No replica has ever been here. */

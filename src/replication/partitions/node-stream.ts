@@ -7,8 +7,9 @@ import type { HybridClock } from '../../base/index.ts'
 import { type WriteSetBuilder, WriteSetReader } from '../../encoding/index.ts'
 import type { CommitLog, Engine } from '../../storage/index.ts'
 
-/** Partitions and replicas have other streams. */
 export const nodeStream = 1
+/** Those below are the node's own; replicas have object ids for theirs. */
+export const firstReplicaStream = 16
 
 export class NodeStream {
   readonly #log: CommitLog

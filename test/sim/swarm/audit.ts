@@ -3,12 +3,13 @@
  *
  *   convergence    every voter has applied what its leader has
  *   equality       replicas hold the same versions and the same log
- *   no leftovers   no prepared transaction, no commit record, no row lock, no open transaction
+ *   no leftovers   no prepared transaction, no commit record, no row lock, no open transaction, no log without its replica
  *
  * Not here: what clients saw (checkers/), what must hold all along (watch.ts).
  */
 import { crc32 } from 'node:zlib'
 import { addressedSpan, nodeOfReplica, type PartitionReplica, spanOf } from '../../../src/replication/index.ts'
+import { firstReplicaStream } from '../../../src/replication/partitions/node-stream.ts'
 import type { Engine, Span } from '../../../src/storage/index.ts'
 import type { TransactionMachine } from '../../../src/transaction/index.ts'
 import { checkEquality, type DumpedVersion, type ReplicaDump } from '../checkers/equality.ts'
@@ -32,7 +33,7 @@ export async function audit(nodes: SimNodes, storages: ReadonlySet<number>): Pro
   }
   let late: string[] = []
   const clean = () => {
-    late = leftovers(nodes)
+    late = [...leftovers(nodes), ...nodes.alive().flatMap(strayStreams)]
     return late.length === 0
   }
   if (!(await nodes.until(clean, leftoversMs))) say('leftover', late)
@@ -206,4 +207,15 @@ function leftovers(nodes: SimNodes): string[] {
     for (const one of store.active) out.push(`node ${node.id}: transaction ${one.id} has not ended`)
   }
   return out
+}
+
+/** Nobody would ever release their entries. */
+function strayStreams({ id, opened }: SimNode): string[] {
+  const { log, replicas } = opened!.opened.host
+  const owned = new Set([...replicas.values()].map(({ stream }) => stream))
+  const hasEntries = (stream: number) => log.lastIndex(stream) >= Math.max(1, log.firstIndex(stream))
+  return log
+    .streams()
+    .filter((stream) => stream >= firstReplicaStream && !owned.has(stream) && hasEntries(stream))
+    .map((stream) => `node ${id} has stream ${stream}, which is of no replica`)
 }

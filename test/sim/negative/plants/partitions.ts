@@ -114,6 +114,14 @@ export const partitionPlants: readonly Plant[] = [
     guards: /^(failed-write-visible|not-linearizable|duplicate)/,
   },
   {
+    name: 'stray-streams-stay',
+    breaks: 'a stream that a snapshot has replaced just before a crash is never forgotten',
+    edits: [{ file: 'replication/partitions/host.ts', find: 'owned.has(stream)) continue', replace: 'true) continue' }],
+    wishes: { nodes: 3, faults: ['relapse'], workloads: ['bank'], keptEntries: 2, memtableBytes: 64 * 1024 },
+    seconds: 15,
+    guards: /^leftover/,
+  },
+  {
     name: 'snapshot-keeps-what-was-there',
     breaks: 'a snapshot is laid over a follower’s rows instead of taking their place',
     edits: [

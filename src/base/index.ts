@@ -1,6 +1,7 @@
 export * from './assert.ts'
 export * from './effort.ts'
 export * from './error.ts'
+export * from './formats.ts'
 export * from './microtask.ts'
 export * from './step.ts'
 export * from './text-cache.ts'

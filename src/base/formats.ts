@@ -1,0 +1,111 @@
+/**
+ * The format registry: every disk and wire format, reserved storage id and reserved log stream.
+ *
+ * To change a format, raise its `current` here, keep reading from `oldest`, and add a fixture (test/formats/README.md).
+ * A data directory records the versions of all disk formats and peers exchange those of all peer formats, so a format
+ * needs no version field of its own to be checked.
+ */
+import { DbError } from './error.ts'
+
+export interface Format {
+  /** The format's name in error messages. */
+  readonly title: string
+  /** The newest version that this release reads and writes. */
+  readonly current: number
+  /** The oldest version that this release reads. Never raised for a stored format. */
+  readonly oldest: number
+  /** Where the bytes go: a data directory, other nodes of the cluster, sync clients, or a browser's storage. */
+  readonly media: readonly Medium[]
+}
+
+export type Medium = 'disk' | 'peer' | 'sync' | 'browser'
+
+export const formats = {
+  /** The set of files in a directory. Each version has a migration in storage/migrations.ts. */
+  directory: { title: 'data directory', current: 3, oldest: 3, media: ['disk'] },
+  commitLog: { title: 'commit log', current: 3, oldest: 3, media: ['disk'] },
+  sstable: { title: 'SSTable', current: 3, oldest: 3, media: ['disk'] },
+  manifest: { title: 'manifest', current: 3, oldest: 3, media: ['disk'] },
+  /** The NODE and PEERS files. */
+  identity: { title: 'node identity', current: 1, oldest: 1, media: ['disk'] },
+  /** Log entries of a standalone node, including the parts of large commits. */
+  standaloneLog: { title: 'standalone log entry', current: 1, oldest: 1, media: ['disk'] },
+
+  /** Write sets, row tuples, keys, index entries and sequence values. */
+  rows: { title: 'row', current: 1, oldest: 1, media: ['disk', 'peer'] },
+  /** Descriptors as JSON, including the bound queries and statistics in them. */
+  catalog: { title: 'catalog', current: 1, oldest: 1, media: ['disk', 'peer'] },
+  partitionLog: { title: 'partition log entry', current: 1, oldest: 1, media: ['disk', 'peer'] },
+  /** Replica records, prepares, commit records and chunks under storage id 0. */
+  partitionState: { title: 'partition state', current: 1, oldest: 1, media: ['disk', 'peer'] },
+  /** Outbox entries and bridge state. */
+  outbox: { title: 'outbox', current: 1, oldest: 1, media: ['disk', 'peer'] },
+
+  /** The handshake and frames between nodes. */
+  peer: { title: 'peer protocol', current: 1, oldest: 1, media: ['peer'] },
+  gossip: { title: 'gossip', current: 1, oldest: 1, media: ['peer'] },
+  /** Node heartbeats and the closed timestamps that follow them. */
+  heartbeat: { title: 'heartbeat', current: 1, oldest: 1, media: ['peer'] },
+  raft: { title: 'Raft message', current: 1, oldest: 1, media: ['peer'] },
+  snapshot: { title: 'Raft snapshot', current: 1, oldest: 1, media: ['peer'] },
+  transactionRpc: { title: 'transaction RPC', current: 1, oldest: 1, media: ['peer'] },
+  /** Requests to all other services in cluster/services.ts. */
+  serviceRpc: { title: 'service RPC', current: 1, oldest: 1, media: ['peer'] },
+  scanProgram: { title: 'scan program', current: 1, oldest: 1, media: ['peer'] },
+
+  eventStore: { title: 'event store', current: 3, oldest: 3, media: ['disk', 'browser'] },
+  eventViews: { title: 'event view', current: 1, oldest: 1, media: ['disk', 'browser'] },
+  mergedRow: { title: 'merged row', current: 1, oldest: 1, media: ['disk', 'browser'] },
+  /** The JSON events of local and bridged tables. */
+  rowEvent: { title: 'row event', current: 1, oldest: 1, media: ['disk', 'peer', 'sync'] },
+  eventSync: { title: 'event sync', current: 2, oldest: 2, media: ['peer', 'sync'] },
+  indexedDb: { title: 'IndexedDB layout', current: 1, oldest: 1, media: ['browser'] },
+} as const satisfies Record<string, Format>
+
+export type FormatName = keyof typeof formats
+
+/** Returns the formats that use a medium, by name. */
+export function formatsOn(medium: Medium): Map<string, Format> {
+  return new Map(Object.entries<Format>(formats).filter(([, format]) => format.media.includes(medium)))
+}
+
+/**
+ * Throws incompatible_format, naming both versions, unless this release reads version `found`.
+ * @param subject the holder of the data, such as "the directory ./data"
+ */
+export function checkVersion({ title, current, oldest }: Format, found: number, subject: string): void {
+  if (found >= oldest && found <= current) return
+  throw new DbError('incompatible_format', `${subject} has format ${found}, not format ${current}`, {
+    detail: `This release reads ${title} ${oldest === current ? 'format' : `formats ${oldest} to`} ${current}.`,
+    hint:
+      found > current
+        ? 'A newer release of LatticeDB wrote it. Use that release or a later one.'
+        : 'Use the release of LatticeDB that wrote it.',
+  })
+}
+
+/** The first four bytes of a key. Each id has one owner and is never reused. */
+export const storageIds = {
+  /** Replica records and transaction state. */
+  partitions: 0,
+  catalog: 1,
+  sequences: 2,
+  /** Node ids and the cluster version. */
+  cluster: 3,
+  events: 4,
+  bridges: 5,
+  outbox: 6,
+  /** Tables and indexes have ids from here on. */
+  firstUser: 16_384,
+} as const
+
+/** Streams of the commit log. Each has one writer and is never reused. */
+export const logStreams = {
+  /** A standalone node's commits, or a cluster node's replica records. */
+  node: 1,
+  events: 2,
+  /** The parts of a standalone node's large commits. */
+  commitParts: 3,
+  /** Partition replicas have streams from here on. */
+  firstReplica: 16,
+} as const

@@ -65,11 +65,11 @@ export async function runCert(
     await io.disk.syncDirectory(options.dir)
     return paths
   }
-  if (kind === 'authority') return save('ca', issueAuthority(name, options.days, io))
+  if (kind === 'authority') return save('ca', await issueAuthority(name, options.days, io))
   const authority = {
     certificate: await readText(io, join(options.dir, 'ca.crt')),
     key: await readText(io, join(options.dir, 'ca.key')),
   }
   const hosts = kind === 'node' ? (options.host ?? ['localhost', '127.0.0.1', '::1']) : []
-  return save(name, issueCertificate({ name, kind, hosts, days: options.days }, authority, io))
+  return save(name, await issueCertificate({ name, kind, hosts, days: options.days }, authority, io))
 }

@@ -19,9 +19,9 @@ const quiet = { debug() {}, info() {}, warn() {}, error() {}, child: () => quiet
 const io = nodeIo({ log: quiet })
 const database = new FakeDatabase()
 const directory = mkdtempSync(join(tmpdir(), 'lattice-remote-'))
-const authority = issueAuthority('Test', 1, io)
-const other = issueAuthority('Other', 1, io)
-const node = issueCertificate({ name: 'n', kind: 'node', hosts: ['localhost'], days: 1 }, authority, io)
+const authority = await issueAuthority('Test', 1, io)
+const other = await issueAuthority('Other', 1, io)
+const node = await issueCertificate({ name: 'n', kind: 'node', hosts: ['localhost'], days: 1 }, authority, io)
 let secure: PgServer
 let plain: PgServer
 

@@ -8,6 +8,7 @@
  */
 import { readIdentity } from '../cluster/index.ts'
 import { type Io, readText } from '../io/index.ts'
+import { checkAuthority, checkKeyPair } from '../security/index.ts'
 import type { PeerCertificates } from '../wire/index.ts'
 import type { ListenAddress } from './address.ts'
 import type { ClusterOptions } from './cluster.ts'
@@ -48,9 +49,12 @@ export async function clusterOptions(
 async function readCertificates(io: Io, { peerTls }: NodeConfig): Promise<PeerCertificates | undefined> {
   if (peerTls === undefined) return undefined
   const { certificate, key, authority } = peerTls
-  return {
+  const certificates = {
     certificate: await readText(io, certificate),
     key: await readText(io, key),
     authority: await readText(io, authority),
   }
+  checkKeyPair(certificates, `peerTls (${certificate}, ${key})`)
+  checkAuthority(certificates.authority, `peerTls (${authority})`)
+  return certificates
 }

@@ -132,8 +132,8 @@ test('addresses beyond this host need TLS, and clients then a password', async (
   await insecure.stop()
 
   const own = io()
-  const authority = issueAuthority('Test', 1, own)
-  const issued = issueCertificate({ name: 'n', kind: 'node', hosts: ['localhost'], days: 1 }, authority, own)
+  const authority = await issueAuthority('Test', 1, own)
+  const issued = await issueCertificate({ name: 'n', kind: 'node', hosts: ['localhost'], days: 1 }, authority, own)
   const files = { certificate: join(root, 'node.crt'), key: join(root, 'node.key') }
   writeFileSync(files.certificate, issued.certificate)
   writeFileSync(files.key, issued.key)

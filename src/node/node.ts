@@ -11,6 +11,7 @@
  */
 import { DbError } from '../base/index.ts'
 import { type Io, readText, type TlsServerOptions } from '../io/index.ts'
+import { checkAuthority, checkKeyPair } from '../security/index.ts'
 import { type EventPort, PgServer } from '../wire/index.ts'
 import { formatAddress } from './address.ts'
 import { registerClusterMetrics } from './cluster-metrics.ts'
@@ -94,6 +95,7 @@ class StartingNode {
     this.#http = await HttpServer.start(config.http, pages, this.#eventPort())
     const opened = await this.#open()
     this.#opened = opened
+    opened.database.maxConnections = config.limits.connections
     this.#events = await opened.events()
     registerNodeMetrics(metrics, opened.opened, this.#pg)
     if (this.#member !== undefined) registerClusterMetrics(metrics, this.#member.opened)
@@ -174,12 +176,15 @@ class StartingNode {
     const files = this.#config.tls
     if (files === undefined) return undefined
     const { io } = this.#options
-    return {
+    const tls: TlsServerOptions = {
       role: 'server',
       certificate: await readText(io, files.certificate),
       key: await readText(io, files.key),
       clientAuthority: files.authority === undefined ? undefined : await readText(io, files.authority),
     }
+    checkKeyPair(tls, `tls (${files.certificate}, ${files.key})`)
+    if (tls.clientAuthority !== undefined) checkAuthority(tls.clientAuthority, `tls (${files.authority})`)
+    return tls
   }
 
   #status(): Record<string, unknown> {

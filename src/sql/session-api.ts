@@ -17,6 +17,8 @@ export const shortText = 10_000
 
 /** The SQL side of a node: what a connection is opened on. */
 export interface SqlDatabase {
+  /** Limit on client sessions, shown as max_connections. */
+  maxConnections: number
   /** Raises invalid_catalog_name, invalid_authorization_specification, too_many_connections. */
   connect(options: ConnectOptions): SqlSession
   /** The stored SCRAM verifier of a role ("SCRAM-SHA-256$…" as in pg_authid.rolpassword), undefined without password or role. */

@@ -19,8 +19,8 @@ export const layers = [
   ['transaction'],
   ['jobs'],
   ['model'],
-  ['sql'],
   ['security'],
+  ['sql'],
   ['wire'],
   ['node'],
   ['cli', 'client', 'testing'],
@@ -53,13 +53,13 @@ export const packages: Record<string, readonly string[]> = {
     'node:zlib',
     'node:buffer',
   ],
-  security: ['node:crypto', 'node:tls', '@peculiar/x509'],
+  security: ['node:crypto', 'node:module', '@peculiar/x509', 'reflect-metadata', '@mongodb-js/saslprep'],
   // ajv compiles JSON Schemas of event stores.
   model: ['ajv', 'ajv-formats'],
   wire: ['node:crypto', 'node:stream', 'fastify', '@fastify/compress', '@fastify/cors', '@fastify/websocket', 'ws'],
   node: ['fastify', 'node:http', 'pino', 'prom-client', 'valibot', 'node:path'],
   client: ['node:crypto', 'node:path', 'node:url', 'react'],
-  cli: ['commander', '@clack/prompts', 'listr2', 'node:*'],
+  cli: ['commander', '@clack/prompts', 'listr2', 'string-width', 'node:*'],
   testing: ['node:path', 'node:crypto', 'node:stream', 'node:zlib'],
 }
 

@@ -3,9 +3,10 @@ import assert from 'node:assert/strict'
 import { spawn } from 'node:child_process'
 import { existsSync, mkdtempSync, readdirSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
-import { join } from 'node:path'
+import { join, relative } from 'node:path'
 import { after, test } from 'node:test'
 import type { Listener, Socket } from '../ports.ts'
+import { lockDirectory } from './directory-lock.ts'
 import { nodeIo } from './node-io.ts'
 
 const directory = mkdtempSync(join(tmpdir(), 'lattice-socket-'))
@@ -86,4 +87,20 @@ test('of many that come at once for a dead one, one gets it', async () => {
   // What is no socket at all is nobody's either.
   writeFileSync(path, '')
   await (await echo(path)).close()
+})
+
+test('a long relative path is locked on systems without /proc', async (t) => {
+  const { platform } = process
+  const path = mkdtempSync(join(directory, 'long'.repeat(30)))
+  const cwd = process.cwd()
+  const name = relative(directory, path)
+  process.chdir(directory)
+  Object.defineProperty(process, 'platform', { value: 'darwin' })
+  t.after(() => {
+    process.chdir(cwd)
+    Object.defineProperty(process, 'platform', { value: platform })
+  })
+  const lock = await lockDirectory(name)
+  await assert.rejects(lockDirectory(name), { code: 'lock_file_exists' })
+  await lock.release()
 })

@@ -16,7 +16,7 @@ import { randomBytes } from 'node:crypto'
 import * as fs from 'node:fs'
 import { connect, type Server } from 'node:net'
 import { tmpdir } from 'node:os'
-import { join } from 'node:path'
+import { join, resolve } from 'node:path'
 import type { DbError } from '../../base/index.ts'
 
 /** Rivals' names come and go: after so many tries somebody has it. */
@@ -133,8 +133,9 @@ function shortWay(directory: string): { path: string; close(): void } {
     const fd = fs.openSync(directory, 'r')
     return { path: `/proc/self/fd/${fd}`, close: () => fs.closeSync(fd) }
   }
-  const home = fs.mkdtempSync(join(tmpdir(), 'ldb'))
+  // The per-user temporary directory of macOS is itself too long.
+  const home = fs.mkdtempSync(join(Buffer.byteLength(tmpdir()) < 38 ? tmpdir() : '/tmp', 'ldb'))
   const path = join(home, 'd')
-  fs.symlinkSync(directory, path)
+  fs.symlinkSync(resolve(directory), path)
   return { path, close: () => fs.rmSync(home, { recursive: true, force: true }) }
 }

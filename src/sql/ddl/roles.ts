@@ -12,7 +12,7 @@ import { builtinType } from '../types/registry.ts'
 import { plainContext } from '../types/type.ts'
 import type { Command, CommandTable, Session } from './context.ts'
 import { refuseDependents } from './ownership.ts'
-import { makeVerifier } from './scram-verifier.ts'
+import { storedPassword } from './role-password.ts'
 
 export const roleCommands: CommandTable = {
   CreateRoleStmt: { transactional: 'inside', writes: true, run: create },
@@ -97,7 +97,7 @@ function roleOptions(session: Session, before: RoleDescriptor, options: readonly
       case 'password':
         role = {
           ...role,
-          password: arg === undefined ? undefined : makeVerifier(arg.String.sval, session.database.io.random),
+          password: arg === undefined ? undefined : storedPassword(session, role.name, arg.String.sval ?? ''),
         }
         break
       case 'validUntil':

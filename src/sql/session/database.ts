@@ -44,6 +44,7 @@ import { ParseQueue } from './reading.ts'
 import { RemotePrograms } from './remote-programs.ts'
 import { Session } from './session.ts'
 import { registerSessionFunctions, terminated } from './session-functions.ts'
+import { defaultMaxConnections } from './settings.ts'
 import { clearTemporaryFiles } from './spill-files.ts'
 import { StatementStatistics } from './statement-statistics.ts'
 import { registerTypeFacts } from './type-facts.ts'
@@ -127,7 +128,7 @@ export class Database implements SqlDatabase {
   #nextOid = firstOid
   #oidLimit = firstOid
   #nextProcess: number
-  maxConnections = 1000
+  maxConnections: number = defaultMaxConnections
   readonly #dead: number[] = []
   #closed = false
   #reclaiming: { cancel(): void } | undefined

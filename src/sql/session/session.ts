@@ -147,7 +147,7 @@ export class Session implements SqlSession, ExecutionSession {
     this.owner = new LockOwner(processId)
     if (database.sync !== undefined) this.owner.admission = (table, mode) => admission(this, table, mode)
     this.startedMicros = database.io.clock.wallMicros()
-    this.settings = new Settings((name, value) => this.#settingChanged(name, value))
+    this.settings = new Settings((name, value) => this.#settingChanged(name, value), database.maxConnections)
     this.types = this.#typeContext()
     this.tables = new Tables(
       () => this.types.types,

@@ -149,7 +149,6 @@ const overrides: Record<string, string> = {
   lc_numeric: 'C',
   lc_time: 'C',
   search_path: '"$user", public',
-  max_connections: '1000',
   integer_datetimes: 'on',
   in_hot_standby: 'off',
   is_superuser: 'on',
@@ -199,7 +198,8 @@ export class Settings {
   #changes = 0
   readonly #changed: (name: string, value: string) => void
 
-  constructor(changed: (name: string, value: string) => void) {
+  constructor(changed: (name: string, value: string) => void, maxConnections = defaultMaxConnections) {
+    this.#initial.set('max_connections', String(maxConnections))
     this.#changed = changed
   }
 
@@ -213,6 +213,11 @@ export class Settings {
   find(name: string): string | undefined {
     const key = name.toLowerCase()
     return this.#values.get(key) ?? this.#initial.get(key) ?? overrides[key] ?? facts.get(key)?.boot
+  }
+
+  /** Whether SET or set_config has overridden the session's default. */
+  isSet(name: string): boolean {
+    return this.#values.has(name.toLowerCase())
   }
 
   /** As SHOW prints it: with a unit where there is one. */
@@ -331,6 +336,9 @@ export class Settings {
     this.#changed(facts.get(key)?.name ?? key, after ?? '')
   }
 }
+
+/** The session limit of an embedded database. A server uses limits.connections. */
+export const defaultMaxConnections = 1000
 
 const customFacts: SettingFacts = {
   name: '',

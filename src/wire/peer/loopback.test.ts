@@ -113,16 +113,23 @@ test('an address beyond this host needs certificates', async () => {
   await peer.close()
 })
 
-const authority = issueAuthority('A cluster', 10, io)
+const authority = await issueAuthority('A cluster', 10, io)
 
-function certificates(name: string, kind: 'node' | 'client' = 'node', from = authority): PeerCertificates {
-  return { ...issueCertificate({ name, kind, hosts: [], days: 10 }, from, io), authority: authority.certificate }
+async function certificates(
+  name: string,
+  kind: 'node' | 'client' = 'node',
+  from = authority,
+): Promise<PeerCertificates> {
+  return {
+    ...(await issueCertificate({ name, kind, hosts: [], days: 10 }, from, io)),
+    authority: authority.certificate,
+  }
 }
 
 test('with certificates, both sides show one of the authority that names the node', async () => {
-  const one = await start(1, { certificates: certificates('node-1') })
+  const one = await start(1, { certificates: await certificates('node-1') })
   echo(one)
-  const two = await start(2, { certificates: certificates('node') })
+  const two = await start(2, { certificates: await certificates('node') })
   meet(one, two)
   assert.equal(await ask(two, 1), '1<2 x')
   const large = Buffer.alloc(3_000_000, 'abc')
@@ -139,11 +146,11 @@ test('with certificates, both sides show one of the authority that names the nod
     one.forget(node)
     await peer.close()
   }
-  await refused({ certificates: certificates('node-4') }, /the certificate is for "node-4", not for node 3/)
-  const strangers = issueAuthority('Another cluster', 10, io)
-  await refused({ certificates: certificates('node-5', 'node', strangers) }, /cannot be reached/, 5)
-  await refused({ certificates: certificates('node', 'client') }, /cannot be reached/, 6)
-  await refused({ certificates: certificates('ada') }, /cannot be reached/, 7)
+  await refused({ certificates: await certificates('node-4') }, /the certificate is for "node-4", not for node 3/)
+  const strangers = await issueAuthority('Another cluster', 10, io)
+  await refused({ certificates: await certificates('node-5', 'node', strangers) }, /cannot be reached/, 5)
+  await refused({ certificates: await certificates('node', 'client') }, /cannot be reached/, 6)
+  await refused({ certificates: await certificates('ada') }, /cannot be reached/, 7)
   await refused({}, /cannot be reached/, 8)
   assert.equal(await ask(two, 1, 'still'), '1<2 still')
   await Promise.all([one.close(), two.close()])
@@ -151,13 +158,13 @@ test('with certificates, both sides show one of the authority that names the nod
 
 test('a node joins through a seed', async () => {
   const reply: JoinReply = { clusterId: cluster, nodeId: 2, range: { first: 20_000, end: 30_000 }, members: [] }
-  const sponsor = await start(1, { certificates: certificates('node-1') })
+  const sponsor = await start(1, { certificates: await certificates('node-1') })
   const seeds = [
     { host, port: 1 },
     { host, port: sponsor.port },
   ]
   const options = { token: tokenOf(2), host, port: 1, attributes: { zone: 'a' }, timeoutMs: 10_000 }
-  const early = joinCluster(io, seeds, { ...options, timeoutMs: 0, certificates: certificates('node') })
+  const early = joinCluster(io, seeds, { ...options, timeoutMs: 0, certificates: await certificates('node') })
   await assert.rejects(early, { code: 'cannot_connect_now' })
   sponsor.sponsor(async (request) => {
     if (request.certificateNode === 9) throw new DbError('object_in_use', 'full', { hint: 'Wait.' })
@@ -167,10 +174,10 @@ test('a node joins through a seed', async () => {
     )
     return reply
   })
-  assert.deepEqual(await joinCluster(io, seeds, { ...options, certificates: certificates('node') }), reply)
-  const full = joinCluster(io, seeds, { ...options, timeoutMs: 0, certificates: certificates('node-9') })
+  assert.deepEqual(await joinCluster(io, seeds, { ...options, certificates: await certificates('node') }), reply)
+  const full = joinCluster(io, seeds, { ...options, timeoutMs: 0, certificates: await certificates('node-9') })
   await assert.rejects(full, { code: 'object_in_use', message: 'full', hint: 'Wait.' })
-  const unknown = joinCluster(io, seeds, { ...options, timeoutMs: 0, certificates: certificates('ada') })
+  const unknown = joinCluster(io, seeds, { ...options, timeoutMs: 0, certificates: await certificates('ada') })
   await assert.rejects(unknown, { code: 'connection_failure' })
   await sponsor.close()
 })

@@ -161,6 +161,7 @@ export class Conversation implements RowSink, SessionEvents {
   /** Deals with the frame's message. END: done. WAIT, YIELD: `resume` until END. */
   handle(frame: FrameReader): Step {
     try {
+      if (frame.oversized !== undefined) return this.#rejectOversized(frame.type, frame.oversized)
       return this.#doing === copying ? this.#duringCopy(frame) : this.#dispatch(frame)
     } catch (error) {
       return this.#failed(error)
@@ -195,6 +196,15 @@ export class Conversation implements RowSink, SessionEvents {
 
   /** An error that came out of `ready()`. */
   interrupted(error: unknown): Step {
+    return this.#failed(error)
+  }
+
+  /** Fails the statement and keeps the connection: libpq drops the error if the server closes while it is sending. */
+  #rejectOversized(type: number, error: DbError): Step {
+    if (this.#doing !== copying) {
+      if (this.#skipping || type === frontend.copyData) return END
+      this.#extended = type !== frontend.query && type !== frontend.functionCall
+    }
     return this.#failed(error)
   }
 

@@ -22,8 +22,8 @@ const directory = mkdtempSync(join(tmpdir(), 'lattice-doors-'))
 const quiet = { debug() {}, info() {}, warn() {}, error() {}, child: () => quiet }
 const io = nodeIo({ log: quiet })
 const fake = new FakeDatabase()
-const authority = issueAuthority('Test authority', 1, io)
-const issued = issueCertificate({ name: 'n', kind: 'node', hosts: ['localhost'], days: 1 }, authority, io)
+const authority = await issueAuthority('Test authority', 1, io)
+const issued = await issueCertificate({ name: 'n', kind: 'node', hosts: ['localhost'], days: 1 }, authority, io)
 const tls = { role: 'server', certificate: issued.certificate, key: issued.key } as const
 const cleanups: (() => Promise<void>)[] = []
 let server: PgServer

@@ -11,8 +11,12 @@ import { PgServer } from './pg-server.ts'
 const quiet = { debug() {}, info() {}, warn() {}, error() {}, child: () => quiet }
 const io = nodeIo({ log: quiet })
 const database = new FakeDatabase()
-const authority = issueAuthority('Test authority', 1, io)
-const node = issueCertificate({ name: 'node', kind: 'node', hosts: ['localhost', '127.0.0.1'], days: 1 }, authority, io)
+const authority = await issueAuthority('Test authority', 1, io)
+const node = await issueCertificate(
+  { name: 'node', kind: 'node', hosts: ['localhost', '127.0.0.1'], days: 1 },
+  authority,
+  io,
+)
 let server: PgServer
 
 before(async () => {

@@ -436,6 +436,7 @@ function field(name: string, slot: number, type: Type): Field {
 }
 
 export class FakeDatabase implements SqlDatabase {
+  maxConnections = 1000
   readonly sessions = new Map<number, FakeSession>()
   readonly verifiers = new Map<string, string>()
   lastCopy: Uint8Array[] = []

@@ -14,6 +14,8 @@ import { startupMessageBytes } from './protocol.ts'
 
 const none = Buffer.alloc(0)
 const reusableBytes = 64 * 1024
+/** No client sends a message this long, so such a length is fatal instead of being skipped. */
+const implausibleBytes = 1 << 30
 
 export class FrameReader {
   /** The message that `next` found: its type (0 for an untyped one) and its body, buffer[start, end). */
@@ -21,6 +23,8 @@ export class FrameReader {
   buffer: Buffer = none
   start = 0
   end = 0
+  /** Set if the message exceeds `limit`. It then has no body: its bytes are discarded as they arrive. */
+  oversized: DbError | undefined
 
   /** Longest message taken; bytes, as its length word says. */
   limit = startupMessageBytes
@@ -32,6 +36,8 @@ export class FrameReader {
   #partial: Buffer = none
   #filled = 0
   #needed = 0
+  /** Bytes of an oversized message that are still to be discarded. */
+  #discarding = 0
 
   /** From now on messages start with a type byte. */
   typed(): void {
@@ -53,6 +59,8 @@ export class FrameReader {
 
   /** Moves to the next whole message; false when more input is needed. Raises protocol_violation for a bad length. */
   next(): boolean {
+    if (this.#discarding > 0) return this.#discard()
+    this.oversized = undefined
     if (this.#filled > 0) return this.#gather()
     const input = this.#input
     const at = this.#at
@@ -63,6 +71,7 @@ export class FrameReader {
       return false
     }
     const needed = header - 4 + this.#lengthAt(input, at + header - 4)
+    if (this.oversized !== undefined) return this.#skip(input[at], needed)
     if (available < needed) {
       this.#stash(needed, available)
       return false
@@ -74,16 +83,31 @@ export class FrameReader {
     return true
   }
 
+  #skip(type: number, bytes: number): boolean {
+    this.type = type
+    this.start = this.end = this.#filled = 0
+    this.#discarding = bytes
+    return this.#discard()
+  }
+
+  #discard(): boolean {
+    const count = Math.min(this.#discarding, this.#input.length - this.#at)
+    this.#at += count
+    this.#discarding -= count
+    return this.#discarding === 0
+  }
+
   #lengthAt(bytes: Buffer, at: number): number {
     const length = (bytes[at] << 24) | (bytes[at + 1] << 16) | (bytes[at + 2] << 8) | bytes[at + 3]
     if (length < 4) throw new DbError('protocol_violation', 'invalid message length')
     if (length > this.limit) {
       if (this.limit <= startupMessageBytes) throw new DbError('protocol_violation', 'invalid message length')
-      throw new DbError(
+      this.oversized = new DbError(
         'program_limit_exceeded',
         `message of ${length} bytes exceeds the limit of ${this.limit} bytes`,
-        { hint: "Send less at once, or raise the limit on message length in the node's configuration." },
+        { hint: "Send less at once, or raise limits.messageBytes in the node's configuration." },
       )
+      if (length >= implausibleBytes) throw this.oversized
     }
     return length
   }
@@ -120,7 +144,9 @@ export class FrameReader {
       this.#needed = header
       if (!this.#fill()) return false
     }
-    this.#room(header - 4 + this.#lengthAt(this.#partial, header - 4))
+    const needed = header - 4 + this.#lengthAt(this.#partial, header - 4)
+    if (this.oversized !== undefined) return this.#skip(this.#partial[0], needed - this.#filled)
+    this.#room(needed)
     if (!this.#fill()) return false
     this.type = header === 5 ? this.#partial[0] : 0
     this.buffer = this.#partial

@@ -7,7 +7,6 @@ import { deparserOver, indexDefinition, ruleDefinition, viewDefinition } from '.
 import { deparse } from '../../deparse/expression.ts'
 import type { Expr } from '../../query.ts'
 import type { Session } from '../../session/session.ts'
-import { settingFacts } from '../../session/settings.ts'
 import { arrayOf } from '../../types/array.ts'
 import { Interval } from '../../types/interval.ts'
 import { builtinType } from '../../types/registry.ts'
@@ -154,11 +153,7 @@ function* settings(s: Session): Iterable<Cells> {
       short_desc: f.description,
       context: f.context,
       vartype: f.type,
-      source: same
-        ? 'default'
-        : settingFacts.has(f.name.toLowerCase()) && f.context !== 'user'
-          ? 'override'
-          : 'session',
+      source: s.settings.isSet(f.name) ? 'session' : same ? 'default' : 'override',
       min_val: f.min,
       max_val: f.max,
       enumvals: f.type === 'enum' ? arrayOf(25, f.values) : null,

@@ -1,0 +1,24 @@
+/** The PASSWORD clause of CREATE ROLE and ALTER ROLE. */
+import { createHash } from 'node:crypto'
+import { makeVerifier, parseVerifier, passwordMatches } from '../../security/index.ts'
+import type { Session } from './context.ts'
+
+/** Costlier verifiers are not tested for the empty password, because hashing blocks the event loop. */
+const maxCheckedIterations = 100_000
+
+/** Returns the value of pg_authid.rolpassword. Hashes are stored unchanged; an empty password, hashed or not, clears it. */
+export function storedPassword(session: Session, role: string, password: string): string | undefined {
+  const verifier = parseVerifier(password)
+  const empty =
+    verifier === undefined
+      ? password === '' || password === `md5${createHash('md5').update(role).digest('hex')}`
+      : verifier.iterations <= maxCheckedIterations && passwordMatches('', verifier)
+  if (empty) {
+    session.notice('empty string is not a valid password, clearing password')
+    return undefined
+  }
+  if (verifier !== undefined) return password
+  if (!/^md5[0-9a-f]{32}$/.test(password)) return makeVerifier(password, session.database.io.random)
+  session.notice(`role "${role}" cannot log in with an MD5 hash: set its password again to use SCRAM`, 'WARNING')
+  return password
+}

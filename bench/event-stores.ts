@@ -9,7 +9,7 @@ import { createServer, request as httpRequest, type Server } from 'node:http'
 import { createRequire } from 'node:module'
 import { type AddressInfo, connect, createServer as createTcpServer } from 'node:net'
 import { nodeIo } from '../src/io/node/index.ts'
-import { openEventDirectory } from '../src/model/events/directory.ts'
+import { openEventDirectory } from '../src/model/events/directory.harness.ts'
 import { answerSync, openEventStore, type SyncExchange, type SyncStore } from '../src/model/events/index.ts'
 import { formatUlid, UlidSource } from '../src/replication/sync/index.ts'
 

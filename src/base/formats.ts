@@ -54,6 +54,8 @@ export const formats = {
   scanProgram: { title: 'scan program', current: 1, oldest: 1, media: ['peer'] },
 
   eventStore: { title: 'event store', current: 3, oldest: 3, media: ['disk', 'browser'] },
+  /** The log stream and key prefix of embedded event stores; node/event-migration.ts migrates version 1. */
+  eventPlacement: { title: 'event store placement', current: 2, oldest: 1, media: ['disk'] },
   eventViews: { title: 'event view', current: 1, oldest: 1, media: ['disk', 'browser'] },
   mergedRow: { title: 'merged row', current: 1, oldest: 1, media: ['disk', 'browser'] },
   /** The JSON events of local and bridged tables. */

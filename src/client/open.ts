@@ -7,7 +7,6 @@
  *
  * Not here: sessions (the channels), building the database (node/).
  */
-import { nodeIo } from '../io/node/index.ts'
 import type { Client } from './client.ts'
 import { isConnectionString } from './connection-string.ts'
 import { EmbeddedChannel } from './embedded-channel.ts'
@@ -24,16 +23,21 @@ export async function open(target: string, options: OpenOptions = {}): Promise<C
 
 async function openEmbedded(directory: string, options: OpenOptions): Promise<Client> {
   // Loaded only here: a remote client has no use for a whole node.
-  const { openDatabase } = await import('../node/index.ts')
-  const io = nodeIo({ logLevel: 'warn' })
-  const opened = await openDatabase({ io, directory: directory === ':memory:' ? undefined : directory })
+  const { openStandaloneSql } = await import('../node/database.ts')
+  const { acquireDirectory } = await import('./shared-directory.ts')
+  const shared = await acquireDirectory(directory, 'sql')
+  const { io } = shared
+  const database = await openStandaloneSql(shared).catch(async (error: unknown) => {
+    await shared.release()
+    throw error
+  })
   const user = options.user ?? 'lattice'
   const connect = async () =>
-    new EmbeddedChannel(io, opened.database, user, options.database ?? 'lattice', options.applicationName ?? '')
+    new EmbeddedChannel(io, database, user, options.database ?? 'lattice', options.applicationName ?? '')
   const maxSessions = options.maxSessions ?? defaultSessions
   const onClose = async () => {
-    await opened.close()
-    await io.stop()
+    await database.close()
+    await shared.release()
   }
   return new SessionClient({ io, connect, maxSessions, onClose })
 }

@@ -78,6 +78,8 @@ export interface Tasks {
 }
 
 export interface Timer {
+  /** Lets the process exit while the timer is pending. Absent where timers hold no process. */
+  unref?(): void
   cancel(): void
 }
 

@@ -25,9 +25,8 @@ export async function openDatabase(options: StoreOptions): Promise<OpenedDatabas
   const opened = await openStore(options)
   try {
     const { io, directory } = options
-    const temporaryDirectory = directory === undefined ? undefined : `${directory}/temporary`
     const events = new NodeSqlEvents(io, opened)
-    const database = await openSql({ io, store: opened.store, temporaryDirectory, events })
+    const database = await openStandaloneSql({ io, directory, opened, events })
     const close = async () => {
       await database.close()
       await events.close()
@@ -38,6 +37,15 @@ export async function openDatabase(options: StoreOptions): Promise<OpenedDatabas
     await opened.close()
     throw error
   }
+}
+
+/** Starts SQL over a store and event databases that the caller closes afterwards. */
+export function openStandaloneSql(
+  options: StoreOptions & { readonly opened: OpenedStore; readonly events: NodeSqlEvents },
+): ReturnType<typeof openSql> {
+  const { io, directory, opened, events } = options
+  const temporaryDirectory = directory === undefined ? undefined : `${directory}/temporary`
+  return openSql({ io, store: opened.store, temporaryDirectory, events })
 }
 
 const pauseMs = 200

@@ -7,16 +7,17 @@
  *
  * Not here: routes (wire/http), where spaces are kept (the caller's `openMap`).
  */
-import { DbError } from '../base/index.ts'
+
+import { DbError, logStreams } from '../base/index.ts'
 import type { Io, Timer } from '../io/index.ts'
 import { EngineMaps } from '../model/events/engine-map.ts'
 import { memoryMap, type OrderedMap, openEventStore, type SyncReport, type SyncStore } from '../model/events/index.ts'
 import { compileJsonSchema, type JsonSchema } from '../model/events/typed-schema.ts'
 import { openViews } from '../model/events/views/index.ts'
+import type { CommitLog, Engine } from '../storage/index.ts'
 import type { DatabaseSettings, EventDatabase, EventDatabases } from '../wire/index.ts'
 import { checkPeer, type LivePorts, meetOnce } from '../wire/sync/index.ts'
 import { EventLinks } from './event-links.ts'
-import { eventStream } from './sql-events.ts'
 import type { OpenedStore } from './store.ts'
 
 export interface EventDatabasesOptions {
@@ -45,7 +46,7 @@ interface Opened {
 const housekeepingMs = 5_000
 const encoder = new TextEncoder()
 const decoder = new TextDecoder()
-/** Above every name, which is ASCII. */
+/** Above every name, which is UTF-8. */
 const end = new Uint8Array([255])
 
 export class NodeEventDatabases implements EventDatabases {
@@ -193,15 +194,20 @@ async function withSchema({ database, links }: Opened, schema: object | undefine
 /** Among the machinery's keys that are the node's own (replication/partitions/descriptor.ts). */
 const prefix = Uint8Array.of(0, 0, 0, 0, 2)
 
+export function openNodeMaps(io: Io, log: CommitLog, engine: Engine): Promise<EngineMaps> {
+  return EngineMaps.open({ log, engine, stream: logStreams.events, prefix, tasks: io.tasks })
+}
+
 /** Those of a node: durable where its storage is. */
 export async function openEventDatabases(io: Io, { log, engine }: OpenedStore): Promise<NodeEventDatabases> {
   const { web } = await import('../io/browser/index.ts')
-  const maps = log && (await EngineMaps.open({ log, engine, stream: eventStream, prefix, tasks: io.tasks }))
+  const maps = log && (await openNodeMaps(io, log, engine))
   const openMap = async (space: string) => maps?.map(space) ?? memoryMap()
   let housekeeping: Timer | undefined
   const keepHouse = () => {
     maps!.reclaim()
     housekeeping = io.tasks.after(housekeepingMs, keepHouse)
+    housekeeping.unref?.()
   }
   if (maps !== undefined) keepHouse()
   return NodeEventDatabases.open({ io, web, openMap, onClose: () => housekeeping?.cancel() })

@@ -5,8 +5,8 @@
  * Not here: tables (sql/local), the databases (event-databases.ts), keeping them alike (event-mesh.ts).
  */
 import type { Io } from '../io/index.ts'
-import type { LocalStore, SqlEvents } from '../sql/index.ts'
-import { checkName } from '../wire/http/event-databases.ts'
+import type { SqlEvents } from '../sql/index.ts'
+import { checkName, type EventDatabase } from '../wire/http/event-databases.ts'
 import type { OpenedCluster } from './cluster.ts'
 import type { NodeEventDatabases } from './event-databases.ts'
 import type { EventMesh } from './event-mesh.ts'
@@ -64,7 +64,7 @@ export class NodeSqlEvents implements SqlEvents {
     checkName(name)
   }
 
-  async open(name: string): Promise<LocalStore> {
+  async open(name: string): Promise<EventDatabase> {
     const databases = await this.databases()
     const there = await databases.open(name)
     if (there !== undefined) return there

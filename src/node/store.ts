@@ -5,6 +5,7 @@
  *
  * Not here: SQL on top (database.ts), doors (node.ts).
  */
+
 import { DbError } from '../base/index.ts'
 import { readIdentity } from '../cluster/index.ts'
 import type { Io } from '../io/index.ts'
@@ -12,6 +13,7 @@ import { SoloReplica } from '../replication/index.ts'
 import { type CommitLog, type Engine, MemoryEngine, openCommitLog, openEngine } from '../storage/index.ts'
 import { TransactionStore } from '../transaction/index.ts'
 import type { Failpoints } from './failpoints.ts'
+import { findLegacySpaces, isLegacyEventWrite } from './legacy-events.ts'
 import { VolatileReplica } from './volatile-replica.ts'
 
 /** The stream of the node's one partition, and the node's number in its group of one. */
@@ -77,15 +79,24 @@ async function openDurable(
     const engine = await openEngine({ io, directory, cacheBytes, holdFlush, ballast: log.ballast })
     opened.push(() => engine.close())
     const store = new TransactionStore(io, engine)
-    const replica = await SoloReplica.open({
-      log,
-      engine,
-      machine: store,
-      stream,
-      partStream,
-      nodeId,
-      progress: (done, total) => io.log.info('replaying-log', { done, total }),
-    })
+    const openReplica = () =>
+      SoloReplica.open({
+        log,
+        engine,
+        machine: store,
+        stream,
+        partStream,
+        nodeId,
+        isForeign: isLegacyEventWrite,
+        progress: (done, total) => io.log.info('replaying-log', { done, total }),
+      })
+    let replica = await openReplica()
+    const legacy = await findLegacySpaces(io, engine)
+    if (legacy.length > 0) {
+      await (await import('./event-migration.ts')).migrateEvents(io, log, engine, legacy)
+      // The migration may have appended to the replica's stream.
+      replica = await openReplica()
+    }
     store.attach(replica)
     // With nothing left to replay, only the tables tell how far time had come, or the threshold that took their newest.
     const reached = Math.max(engine.newestInTables, engine.collectedBefore)
@@ -126,6 +137,7 @@ function keepHouse(io: Io, store: TransactionStore, engine: Engine, log: CommitL
   let stopped = false
   let flushing = false
   let timer = io.tasks.after(housekeepingMs, tick)
+  timer.unref?.()
   function tick() {
     if (stopped || io.dead) return
     store.collect()
@@ -137,6 +149,7 @@ function keepHouse(io: Io, store: TransactionStore, engine: Engine, log: CommitL
       )
     }
     timer = io.tasks.after(housekeepingMs, tick)
+    timer.unref?.()
   }
   return () => {
     stopped = true

@@ -23,6 +23,8 @@ export interface SoloOptions {
   readonly stream: number
   readonly partStream: number
   readonly nodeId: number
+  /** Identifies entries that replay applies to the engine directly, bypassing the state machine. */
+  readonly isForeign?: (payload: Uint8Array, index: number) => boolean
   /** Called now and then while entries are replayed, with how many of how many are done. */
   readonly progress?: (done: number, total: number) => void
 }
@@ -73,7 +75,8 @@ export class SoloReplica implements Replica {
         let large: LogRecord | undefined
         await log.read(stream, at, to, (record) => {
           if (large !== undefined) return
-          if (machine.partsOf(record.payload) > 0) large = { ...record, payload: new Uint8Array(record.payload) }
+          if (options.isForeign?.(record.payload, record.index)) engine.apply(record.payload, stream, record.index)
+          else if (machine.partsOf(record.payload) > 0) large = { ...record, payload: new Uint8Array(record.payload) }
           else machine.apply(record.payload, stream, record.index)
         })
         if (large === undefined) at = to + 1

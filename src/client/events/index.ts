@@ -8,82 +8,62 @@
  *
  * Not here: what a store does (synced-store.ts), browsers (browser.ts).
  */
-import { resolve } from 'node:path'
+
 import { web } from '../../io/browser/index.ts'
 import { type NodeIo, nodeIo } from '../../io/node/index.ts'
-import { memoryMap, type OrderedMap, openEventStore } from '../../model/events/index.ts'
+import { memoryMap, openEventStore } from '../../model/events/index.ts'
 import type { InputOf, OutputOf, Schema } from '../../model/events/typed-schema.ts'
-import { OwnEvents } from './opened-events.ts'
+import { meetOnce, stayInTouch } from '../../wire/sync/index.ts'
+import { type OpenedEvents, OwnEvents } from './opened-events.ts'
+import { storeHandle } from './store-handle.ts'
 import { checkOf, type SchemaOption, SyncedStore } from './synced-store.ts'
 
 export * from './exports.ts'
 
 export interface OpenOptions extends SchemaOption {
-  /** A directory, of one process at a time; several stores may be in it. ':memory:' (default): gone when closed. */
+  /** A directory, of one process at a time; other stores and `open()` may share it. ':memory:' (default): gone when closed. */
   readonly at?: string
 }
 
-interface Place {
+interface Backend {
   readonly io: NodeIo
-  openMap(space: string): Promise<OrderedMap>
-  close(): Promise<void>
+  readonly opened: OpenedEvents
 }
 
-interface Shared {
-  readonly place: Promise<Place>
-  users: number
+async function openInMemory(name: string): Promise<Backend> {
+  const io = nodeIo({ logLevel: 'warn' })
+  const { clock, random, tasks } = io
+  const store = await openEventStore({ name, map: memoryMap(), clock, random })
+  return {
+    io,
+    opened: new OwnEvents(
+      store,
+      { web, tasks, random },
+      async () => memoryMap(),
+      () => io.stop(),
+    ),
+  }
 }
 
-/** Directories that this process has open: each is locked once, for all stores in it. */
-const directories = new Map<string, Shared>()
-
-async function openPlace(directory: string): Promise<Place> {
+/** Opens the directory's event database of that name, which SQL and a node's HTTP port also use. */
+async function openInDirectory(name: string, path: string): Promise<Backend> {
   // Loaded only here: a store in memory has no use for storage.
-  const { openEventDirectory } = await import('../../model/events/directory.ts')
-  const io = nodeIo({ logLevel: 'warn' })
-  try {
-    const opened = await openEventDirectory(io, directory)
-    const close = async () => {
-      await opened.close()
-      await io.stop()
-    }
-    return { io, openMap: (space) => opened.openMap(space), close }
-  } catch (error) {
-    await io.stop()
+  const { acquireDirectory } = await import('../shared-directory.ts')
+  const { io, events, release } = await acquireDirectory(path, 'events')
+  const { store, views } = await events.open(name).catch(async (error: unknown) => {
+    await release()
     throw error
+  })
+  const ports = { web, tasks: io.tasks, random: io.random }
+  const handle = storeHandle(store)
+  const opened: OpenedEvents = {
+    store: handle,
+    views,
+    meet: (url, options) => meetOnce(store, web, url, options),
+    stayInTouch: (url, options) => stayInTouch(store, ports, url, options),
+    close: () => handle.close().then(release),
   }
-}
-
-async function openMemory(): Promise<Place> {
-  const io = nodeIo({ logLevel: 'warn' })
-  return { io, openMap: async () => memoryMap(), close: () => io.stop() }
-}
-
-async function enter(at: string): Promise<{ place: Place; leave: () => Promise<void> }> {
-  if (at === ':memory:') {
-    const place = await openMemory()
-    return { place, leave: () => place.close() }
-  }
-  const directory = resolve(at)
-  let shared = directories.get(directory)
-  if (shared === undefined) {
-    shared = { place: openPlace(directory), users: 0 }
-    directories.set(directory, shared)
-  }
-  const { place } = shared
-  const own = shared
-  own.users++
-  const leave = async () => {
-    if (--own.users > 0) return
-    directories.delete(directory)
-    await (await place).close()
-  }
-  try {
-    return { place: await place, leave }
-  } catch (error) {
-    if (--own.users === 0) directories.delete(directory)
-    throw error
-  }
+  return { io, opened }
 }
 
 export class EventStore<Out = unknown, In = Out> extends SyncedStore<Out, In> {
@@ -95,17 +75,8 @@ export class EventStore<Out = unknown, In = Out> extends SyncedStore<Out, In> {
   static open<T = unknown>(name: string, options?: OpenOptions): Promise<EventStore<T>>
   static async open(name: string, options: OpenOptions = {}): Promise<EventStore<any>> {
     const check = await checkOf(options)
-    const { place, leave } = await enter(options.at ?? ':memory:')
-    const { io } = place
-    try {
-      const map = await place.openMap(`events/${name}`)
-      const store = await openEventStore({ name, map, clock: io.clock, random: io.random })
-      const ports = { web, tasks: io.tasks, random: io.random }
-      const opened = new OwnEvents(store, ports, () => place.openMap(`views/${name}`), leave)
-      return new EventStore(opened, io, check)
-    } catch (error) {
-      await leave()
-      throw error
-    }
+    const { at = ':memory:' } = options
+    const { io, opened } = await (at === ':memory:' ? openInMemory(name) : openInDirectory(name, at))
+    return new EventStore(opened, io, check)
   }
 }

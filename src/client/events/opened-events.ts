@@ -4,7 +4,9 @@
  *
  * Not here: values and types (event-store.ts).
  */
+
 import type { EventStore, OrderedMap, SyncReport, SyncStore } from '../../model/events/index.ts'
+import type { Views } from '../../model/events/views/index.ts'
 import { type LiveOptions, type LivePorts, type MeetingOptions, meetOnce, stayInTouch } from '../../wire/sync/index.ts'
 
 export interface OpenedEvents {
@@ -13,15 +15,15 @@ export interface OpenedEvents {
   meet(url: string, options: MeetingOptions): Promise<SyncReport>
   /** Stays in touch with another one until the signal is given. */
   stayInTouch(url: string, options: LiveOptions): Promise<void>
-  /** Where views keep what they know. */
-  openViewsMap(): Promise<OrderedMap>
+  /** Views that outlive this handle, or a function that opens the map for views of its own. */
+  readonly views: Views | (() => Promise<OrderedMap>)
   close(): Promise<void>
 }
 
 /** A store of this process's own. */
 export class OwnEvents implements OpenedEvents {
   readonly store: SyncStore
-  readonly openViewsMap: () => Promise<OrderedMap>
+  readonly views: () => Promise<OrderedMap>
   readonly #ports: LivePorts
   readonly #onClose: () => Promise<void>
 
@@ -32,7 +34,7 @@ export class OwnEvents implements OpenedEvents {
     onClose: () => Promise<void> = async () => {},
   ) {
     this.store = store
-    this.openViewsMap = openViewsMap
+    this.views = openViewsMap
     this.#ports = ports
     this.#onClose = onClose
   }

@@ -229,8 +229,8 @@ class SharedEvents implements OpenedEvents {
   }
 
   /** The tab that has the store when views are first asked for keeps what they know; the others' know it while they live. */
-  async openViewsMap(): Promise<OrderedMap> {
-    return this.#own?.openViewsMap() ?? memoryMap()
+  async views(): Promise<OrderedMap> {
+    return typeof this.#own?.views === 'function' ? this.#own.views() : memoryMap()
   }
 
   async close(): Promise<void> {

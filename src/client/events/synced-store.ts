@@ -78,7 +78,8 @@ export class SyncedStore<Out = unknown, In = Out> extends TypedStore<Out, In> {
 
   async #openViews(): Promise<Views> {
     const { clock, tasks } = this.#ports
-    return openViews({ map: await this.#opened.openViewsMap(), stores: [this.events], clock, tasks })
+    if (typeof this.#opened.views !== 'function') return this.#opened.views
+    return openViews({ map: await this.#opened.views(), stores: [this.events], clock, tasks })
   }
 
   /** Adds a view, or gives one its code again, and answers what reads it. */
@@ -103,7 +104,7 @@ export class SyncedStore<Out = unknown, In = Out> extends TypedStore<Out, In> {
     this.#ending.abort(new DbError('store_closed', 'the store is closed'))
     await Promise.all(this.#live)
     const views = await this.#views?.catch(() => undefined)
-    await views?.close()
+    if (views !== this.#opened.views) await views?.close()
     await this.#opened.close()
   }
 

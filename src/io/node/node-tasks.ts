@@ -61,6 +61,10 @@ class NodeTimer implements Timer {
     }, step)
   }
 
+  unref(): void {
+    this.#handle?.unref()
+  }
+
   cancel(): void {
     clearTimeout(this.#handle)
     this.#live.delete(this)

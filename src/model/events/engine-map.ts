@@ -10,7 +10,7 @@
  * The version of a key is the index of the entry that wrote it: it grows by itself and comes out the same when the log is
  * replayed. Readers always want the newest, so superseded versions go with the next compaction.
  *
- * Not here: what is in the maps, whose stream and prefix these are (the composition root), directories (directory.ts).
+ * Not here: what is in the maps, whose stream and prefix these are (the composition root).
  */
 import { DbError, END, maxTimestamp, ROW, WAIT } from '../../base/index.ts'
 import { WriteSetBuilder } from '../../encoding/index.ts'
@@ -257,7 +257,7 @@ class EngineMap implements OrderedMap {
   }
 }
 
-function spacePrefix(prefix: Uint8Array, number: number): Uint8Array {
+export function spacePrefix(prefix: Uint8Array, number: number): Uint8Array {
   const out = new Uint8Array(prefix.length + 1 + numberBytes)
   out.set(prefix)
   out[prefix.length] = entriesPart

@@ -1,7 +1,5 @@
 /**
- * A directory of event stores for a program of its own: storage, and a space for each name.
- *
- * Not here: the stores of a server, which live in its node's storage (node/), browsers (indexed-db-map.ts).
+ * Ordered maps alone in a directory, for tests and benchmarks. The layout is placement 1 (docs/formats/events.md).
  */
 import type { Io } from '../../io/index.ts'
 import { openStorage, type StorageOptions } from '../../storage/index.ts'

@@ -1,0 +1,70 @@
+/** Reference-counted data directories: `open()` and `EventStore.open()` in one process share a lock, log and engine. */
+import { resolve } from 'node:path'
+import { DbError } from '../base/index.ts'
+import { type NodeIo, nodeIo } from '../io/node/index.ts'
+import { NodeSqlEvents } from '../node/sql-events.ts'
+import { type OpenedStore, openStore } from '../node/store.ts'
+
+interface Resources {
+  readonly io: NodeIo
+  /** Absolute; undefined in memory. */
+  readonly directory: string | undefined
+  readonly opened: OpenedStore
+  readonly events: NodeSqlEvents
+}
+
+export interface DirectoryReference extends Resources {
+  /** Call once. The last release closes the directory. */
+  release(): Promise<void>
+}
+
+interface Entry {
+  readonly resources: Promise<Resources>
+  readonly users: Record<'sql' | 'events', number>
+  closing?: Promise<void>
+}
+
+const entries = new Map<string | symbol, Entry>()
+
+/** `:memory:` is never shared. Throws the errors of `openStore`, and lock_file_exists for a second SQL client. */
+export async function acquireDirectory(path: string, user: 'sql' | 'events'): Promise<DirectoryReference> {
+  const directory = path === ':memory:' ? undefined : resolve(path)
+  const key = directory ?? Symbol()
+  while (entries.get(key)?.closing !== undefined) await Promise.allSettled([entries.get(key)?.closing])
+  const entry = entries.get(key) ?? { resources: openResources(directory), users: { sql: 0, events: 0 } }
+  entries.set(key, entry)
+  const { users } = entry
+  if (user === 'sql' && users.sql > 0)
+    throw new DbError('lock_file_exists', `the directory ${path} is in use by another client of this process`, {
+      hint: 'Share the client that open() returned, or close it first.',
+    })
+  users[user]++
+  const resources = await entry.resources.catch((error: unknown) => {
+    if (entries.get(key) === entry) entries.delete(key)
+    throw error
+  })
+  const release = async (): Promise<void> => {
+    users[user]--
+    if (users.sql + users.events > 0) return
+    entry.closing = closeResources(resources).finally(() => entries.delete(key))
+    await entry.closing
+  }
+  return { ...resources, release }
+}
+
+async function openResources(directory: string | undefined): Promise<Resources> {
+  const io = nodeIo({ logLevel: 'warn' })
+  try {
+    const opened = await openStore({ io, directory })
+    return { io, directory, opened, events: new NodeSqlEvents(io, opened) }
+  } catch (error) {
+    await io.stop()
+    throw error
+  }
+}
+
+async function closeResources({ io, opened, events }: Resources): Promise<void> {
+  await events.close()
+  await opened.close()
+  await io.stop()
+}

@@ -1,0 +1,52 @@
+/**
+ * Writes directories.json.br: data directories that release 0.0.1 opened with both `open()` and `EventStore.open()`.
+ *
+ *   node test/events/released/write-directories.ts CHECKOUT_OF_THE_RELEASE
+ */
+import assert from 'node:assert/strict'
+import { mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join, resolve } from 'node:path'
+import { brotliCompressSync } from 'node:zlib'
+
+const { open } = await import(resolve(process.argv[2], 'src/client/index.ts'))
+const { EventStore } = await import(resolve(process.argv[2], 'src/client/events/index.ts'))
+const { viewFromDefinition } = await import(resolve(process.argv[2], 'src/model/events/views/index.ts'))
+
+const scripts = {
+  broken: 'select 1',
+  flushed: 'checkpoint',
+  sameName: `create table orders (cents int) with (replication = local); insert into orders values (4)`,
+}
+const directories: Record<string, unknown> = {}
+for (const [name, script] of Object.entries(scripts)) {
+  const at = mkdtempSync(join(tmpdir(), 'lattice-fixture-'))
+  const db = await open(at)
+  await db.script('create table account (id int primary key); insert into account values (1), (2)')
+  await db.script(script)
+  await db.close()
+  const orders = await EventStore.open('orders', { at })
+  await orders.append([{ cents: 1 }, { cents: 2 }])
+  const total = await orders.view(
+    viewFromDefinition({ name: 'total', version: 1, aggregates: { cents: { sum: '/cents' } } }),
+  )
+  await total.get()
+  await orders.close()
+  if (name !== 'flushed') await assert.rejects(open(at), /commits apply in timestamp order/)
+  const paths = readdirSync(at, { recursive: true, encoding: 'utf8' }).filter((path) =>
+    statSync(join(at, path)).isFile(),
+  )
+  const files = paths
+    .filter((path) => !/ballast/i.test(path))
+    .map((path) => {
+      const bytes = readFileSync(join(at, path))
+      return {
+        path,
+        size: bytes.length,
+        base64: bytes.toString('base64', 0, bytes.findLastIndex((byte) => byte !== 0) + 1),
+      }
+    })
+  directories[name] = { identity: orders.identity, files }
+  rmSync(at, { recursive: true })
+}
+writeFileSync(join(import.meta.dirname, 'directories.json.br'), brotliCompressSync(JSON.stringify(directories)))

@@ -61,6 +61,8 @@ export const formats = {
   /** The JSON events of local and bridged tables. */
   rowEvent: { title: 'row event', current: 1, oldest: 1, media: ['disk', 'peer', 'sync'] },
   eventSync: { title: 'event sync', current: 2, oldest: 2, media: ['peer', 'sync'] },
+  /** The WebSocket subprotocols of live sync. Version 2 adds hex-encoded tokens. */
+  syncHandshake: { title: 'live sync handshake', current: 2, oldest: 1, media: ['sync'] },
   indexedDb: { title: 'IndexedDB layout', current: 1, oldest: 1, media: ['browser'] },
 } as const satisfies Record<string, Format>
 

@@ -5,8 +5,7 @@
  */
 import { DbError } from '../base/index.ts'
 import { nodeIo } from '../io/node/index.ts'
-import { parseAddress } from '../node/index.ts'
-import { askJson } from './http-client.ts'
+import { askJson, parseHttpAddress } from './http-client.ts'
 
 const pollMs = 250
 
@@ -14,7 +13,7 @@ const pollMs = 250
 export async function runDecommission(node: number, http: string, write: (text: string) => void): Promise<void> {
   if (!Number.isSafeInteger(node) || node < 1)
     throw new DbError('invalid_parameter_value', 'the id of a node is a whole number from 1')
-  const address = parseAddress(http, '--http')
+  const address = parseHttpAddress(http)
   const io = nodeIo({ logLevel: 'silent' })
   await askJson(address, '/decommission', { node })
   let told = ''

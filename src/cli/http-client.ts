@@ -3,22 +3,36 @@
  *
  * Not here: what is asked.
  */
-import { request } from 'node:http'
 import { DbError, isErrorCode } from '../base/index.ts'
-import { formatAddress, type ListenAddress } from '../node/index.ts'
+import { formatAddress, type ListenAddress, parseAddress } from '../node/index.ts'
 
 const timeoutMs = 15_000
 
-/** Raises connection_failure when nobody answers, and what the node refuses a POST with. */
-export function askJson(address: ListenAddress, path: string, body?: object): Promise<Record<string, any>> {
+export interface HttpAddress extends ListenAddress {
+  readonly secure?: boolean
+}
+
+/** Parses HOST:PORT, optionally after http:// or https://. */
+export function parseHttpAddress(text: string): HttpAddress {
+  return { ...parseAddress(text.replace(/^https?:\/\/|\/$/g, ''), '--http'), secure: text.startsWith('https://') }
+}
+
+/** Sends LATTICE_TOKEN as the bearer token. Throws connection_failure, or the node's error. */
+export function askJson(address: HttpAddress, path: string, body?: object): Promise<Record<string, any>> {
   const options = { host: address.host, port: address.port, path, timeout: timeoutMs }
-  const headers = body === undefined ? {} : { 'content-type': 'application/json' }
+  const headers: Record<string, string> = body === undefined ? {} : { 'content-type': 'application/json' }
+  if (process.env.LATTICE_TOKEN) headers.authorization = `Bearer ${process.env.LATTICE_TOKEN.trim()}`
+  const scheme = address.secure ? 'https' : 'http'
+  const { request } = process.getBuiltinModule(`node:${scheme}` as const)
   return new Promise((resolve, reject) => {
     const fail = (cause: unknown) =>
       reject(
-        new DbError('connection_failure', `no node answers at http://${formatAddress(address)}`, {
+        new DbError('connection_failure', `no node answers at ${scheme}://${formatAddress(address)}`, {
           cause,
-          hint: 'Start one with: lattice start --data DIR',
+          detail: address.secure ? (cause as Error).message : undefined,
+          hint: address.secure
+            ? 'To trust a private authority, set NODE_EXTRA_CA_CERTS to its certificate file.'
+            : 'Start one with: lattice start --data DIR',
         }),
       )
     const method = body === undefined ? 'GET' : 'POST'
@@ -28,7 +42,8 @@ export function askJson(address: ListenAddress, path: string, body?: object): Pr
       response.on('end', () => {
         try {
           const answer = JSON.parse(Buffer.concat(chunks).toString())
-          if (body === undefined || response.statusCode! < 400) resolve(answer)
+          if (response.statusCode === 401) answer.hint = 'Set the environment variable LATTICE_TOKEN.'
+          if (answer.error === undefined || response.statusCode! < 400) resolve(answer)
           else reject(refusal(answer))
         } catch (error) {
           fail(error)

@@ -3,14 +3,13 @@
  *
  * Not here: what the node answers (node/node.ts).
  */
-import { parseAddress } from '../node/index.ts'
 import { formatBytes } from './format-bytes.ts'
-import { askJson } from './http-client.ts'
+import { askJson, parseHttpAddress } from './http-client.ts'
 import { formatTable, type TableStyle } from './shell/table.ts'
 
 /** Answers the exit status: 0 ready, 1 not ready. Raises connection_failure when nobody answers. */
 export async function runStatus(http: string, asJson: boolean, write: (text: string) => void): Promise<number> {
-  const address = parseAddress(http, '--http')
+  const address = parseHttpAddress(http)
   const status = await askJson(address, '/status')
   if (asJson) write(JSON.stringify(status) + '\n')
   else write(describe(status))

@@ -40,6 +40,9 @@ const filled = v.pipe(v.string(), v.minLength(1))
 const whole = (least: number, most: number) => v.pipe(v.number(), v.integer(), v.minValue(least), v.maxValue(most))
 const seconds = (least: number, most: number) => v.pipe(v.number(), v.minValue(least), v.maxValue(most))
 
+const isOrigin = (text: string): boolean =>
+  text === '*' || (/^https?:\/\/[^/@?#*]+\/?$/.test(text) && URL.canParse(text))
+
 const schema = v.strictObject({
   data: filled,
   pg: v.optional(v.string(), '127.0.0.1:7432'),
@@ -51,7 +54,7 @@ const schema = v.strictObject({
   init: v.optional(filled),
   /** Waive TLS and passwords for peers that are not on this host. */
   insecure: v.optional(v.boolean(), false),
-  /** Ask for passwords on this host too. */
+  /** Ask every client for a password, on this host too, and even with `insecure`. */
   loopbackPasswords: v.optional(v.boolean(), false),
   /** How long running statements may go on after SIGTERM. */
   graceSeconds: v.optional(seconds(0, 3600), 10),
@@ -76,13 +79,24 @@ const schema = v.strictObject({
       v.strictObject({
         name: filled,
         sha256: v.pipe(v.string(), v.regex(/^[0-9a-f]{64}$/, 'must be 64 hexadecimal digits in lower case')),
-        scopes: v.pipe(v.array(v.picklist(['read', 'write'])), v.minLength(1)),
+        scopes: v.pipe(v.array(v.picklist(['read', 'write', 'admin'])), v.minLength(1)),
       }),
     ),
     [],
   ),
   /** Origins of web pages that may use the event databases: "https://app.example", or "*" for all. */
   cors: v.optional(v.array(filled), []),
+  /** `certificate` and `key`, as PEM files: the HTTP port serves HTTPS. */
+  httpTls: v.optional(v.strictObject({ certificate: filled, key: filled })),
+  /** Host names that the HTTP port serves besides localhost and IP addresses: "db.example", or "*" for all. */
+  httpHosts: v.optional(
+    v.array(v.pipe(v.string(), v.regex(/^(\*|[\w.-]+)$/, 'must be a host name without a port, or "*"'))),
+    [],
+  ),
+  /** Origins that the node may sync with: "https://hub.example:7480", or "*" for all. See [outbound sync](http.md#outbound-sync). */
+  syncPeers: v.optional(
+    v.array(v.pipe(v.string(), v.check(isOrigin, 'must be like "https://hub.example:7480", or "*"'))),
+  ),
   peerTls: v.optional(v.strictObject({ certificate: filled, key: filled, authority: filled })),
   limits: v.optional(
     v.strictObject({
@@ -171,7 +185,7 @@ export async function readConfigFile(io: Io, path: string): Promise<Record<strin
   const base = dirname(resolve(path))
   const out: Record<string, unknown> = { ...settings }
   for (const name of ['data', 'socket', 'init']) if (typeof out[name] === 'string') out[name] = resolve(base, out[name])
-  for (const name of ['tls', 'peerTls']) {
+  for (const name of ['tls', 'peerTls', 'httpTls']) {
     const files = out[name]
     if (typeof files !== 'object' || files === null) continue
     const absolute = Object.entries(files).map(([use, file]) => [

@@ -9,7 +9,7 @@ import { openDatabase as openSql, type SqlDatabase } from '../sql/index.ts'
 import { type ClusterOptions, type OpenedCluster, openCluster } from './cluster.ts'
 import type { NodeEventDatabases } from './event-databases.ts'
 import { NodeSqlCluster } from './sql-cluster.ts'
-import { NodeSqlEvents } from './sql-events.ts'
+import { type EventOptions, NodeSqlEvents } from './sql-events.ts'
 import { type OpenedStore, openStore, type StoreOptions } from './store.ts'
 
 export interface OpenedDatabase {
@@ -21,11 +21,11 @@ export interface OpenedDatabase {
 }
 
 /** Raises what `openStore` raises. */
-export async function openDatabase(options: StoreOptions): Promise<OpenedDatabase> {
+export async function openDatabase(options: StoreOptions & EventOptions): Promise<OpenedDatabase> {
   const opened = await openStore(options)
   try {
     const { io, directory } = options
-    const events = new NodeSqlEvents(io, opened)
+    const events = new NodeSqlEvents(io, opened, options)
     const database = await openStandaloneSql({ io, directory, opened, events })
     const close = async () => {
       await database.close()
@@ -68,13 +68,13 @@ export interface OpenedClusterDatabase extends OpenedDatabase {
 }
 
 /** The same on a node of a cluster. Raises what `openCluster` raises. */
-export async function openClusterDatabase(options: ClusterOptions): Promise<OpenedClusterDatabase> {
+export async function openClusterDatabase(options: ClusterOptions & EventOptions): Promise<OpenedClusterDatabase> {
   const opened = await openCluster(options)
   try {
     const { io, directory } = options
     const cluster = new NodeSqlCluster(opened)
     const temporaryDirectory = `${directory}/temporary`
-    const events = new NodeSqlEvents(io, opened, opened)
+    const events = new NodeSqlEvents(io, opened, options, opened)
     const database = await openWhenReachable(io, () =>
       openSql({ io, store: opened.store, temporaryDirectory, cluster, events }),
     )

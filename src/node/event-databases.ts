@@ -12,15 +12,16 @@ import { DbError, logStreams } from '../base/index.ts'
 import type { Io, Timer } from '../io/index.ts'
 import { EngineMaps } from '../model/events/engine-map.ts'
 import { memoryMap, type OrderedMap, openEventStore, type SyncReport, type SyncStore } from '../model/events/index.ts'
-import { compileJsonSchema, type JsonSchema } from '../model/events/typed-schema.ts'
 import { openViews } from '../model/events/views/index.ts'
 import type { CommitLog, Engine } from '../storage/index.ts'
 import type { DatabaseSettings, EventDatabase, EventDatabases } from '../wire/index.ts'
-import { checkPeer, type LivePorts, meetOnce } from '../wire/sync/index.ts'
+import { checkPeer, cleanToken, type LivePorts, meetOnce, withoutCredentials } from '../wire/sync/index.ts'
 import { EventLinks } from './event-links.ts'
+import { checkNewSchema, compileBatchCheck } from './event-schema.ts'
+import type { EventOptions } from './sql-events.ts'
 import type { OpenedStore } from './store.ts'
 
-export interface EventDatabasesOptions {
+export interface EventDatabasesOptions extends EventOptions {
   readonly io: Pick<Io, 'clock' | 'random' | 'tasks' | 'log'>
   readonly web: LivePorts['web']
   /** The space of that name; the same name gives the same bytes, also after a restart. */
@@ -70,9 +71,7 @@ export class NodeEventDatabases implements EventDatabases {
   static async open(options: EventDatabasesOptions): Promise<NodeEventDatabases> {
     const register = await options.openMap('register')
     const entries = await register.scan({ from: new Uint8Array(0), to: end, limit: Number.MAX_SAFE_INTEGER })
-    const registered = entries.map(
-      ({ key, value }) => [decoder.decode(key), JSON.parse(decoder.decode(value))] as const,
-    )
+    const registered = entries.map(({ key, value }) => [decoder.decode(key), readRegistered(value)] as const)
     const databases = new NodeEventDatabases(options, register, new Map(registered))
     for (const [name, { peers = [] }] of registered) {
       if (peers.length > 0) await databases.#find(name)
@@ -92,13 +91,13 @@ export class NodeEventDatabases implements EventDatabases {
     return this.#inTurn(async () => {
       const present = this.#registered.get(name)
       if (present !== undefined && schema === undefined) return false
-      if (schema !== undefined) await compileJsonSchema(schema as JsonSchema)
+      if (schema !== undefined) await checkNewSchema(schema)
       await this.#write(name, { ...present, schema })
       const opened = this.#opened.get(name)
       if (opened !== undefined)
         this.#opened.set(
           name,
-          opened.then((o) => withSchema(o, schema)),
+          opened.then((o) => withSchema(o, schema, this.#options.io)),
         )
       return present === undefined
     })
@@ -125,26 +124,31 @@ export class NodeEventDatabases implements EventDatabases {
     const { clock, random, tasks, log } = io
     const store = await openEventStore({ name, map: await openMap(`events/${name}`), clock, random })
     const views = await openViews({ map: await openMap(`views/${name}`), stores: [store], clock, tasks })
-    const links = new EventLinks(store, { web, tasks, random }, log)
+    const links = new EventLinks(store, { web, tasks, random }, log, this.#options.syncPeers)
     const viewChanged = (view: string) => this.onView?.(name, view, views.definitions().get(view))
     const opened = { database: { store, views, settings: {}, links: () => links.list(), viewChanged }, links }
-    const complete = await withSchema(opened, schema)
+    const complete = await withSchema(opened, schema, io)
     for (const { peer, token } of peers) links.join(peer, token)
     return complete
   }
 
-  meet(store: SyncStore, peer: string, options: { token?: string; signal: AbortSignal }): Promise<SyncReport> {
-    return meetOnce(store, this.#options.web, peer, options)
+  async meet(store: SyncStore, peer: string, options: { token?: string; signal: AbortSignal }): Promise<SyncReport> {
+    const { web, io, syncPeers } = this.#options
+    checkPeer(peer, syncPeers)
+    return meetOnce(store, { web, tasks: io.tasks }, peer, options)
   }
 
-  async join(name: string, peer: string, token: string | undefined): Promise<void> {
-    checkPeer(peer)
+  async join(name: string, address: string, token: string | undefined): Promise<void> {
+    checkPeer(address, this.#options.syncPeers)
+    if (token !== undefined) cleanToken(token)
+    const peer = withoutCredentials(address)
     const opened = await this.#find(name)
     await this.#setPeers(name, (peers) => [...peers.filter((p) => p.peer !== peer), { peer, token }])
     opened?.links.join(peer, token)
   }
 
-  async part(name: string, peer: string): Promise<void> {
+  async part(name: string, address: string): Promise<void> {
+    const peer = withoutCredentials(address)
     const opened = await this.#find(name)
     await this.#setPeers(name, (peers) => {
       if (peers.some((p) => p.peer === peer)) return peers.filter((p) => p.peer !== peer)
@@ -185,10 +189,20 @@ export class NodeEventDatabases implements EventDatabases {
   }
 }
 
-async function withSchema({ database, links }: Opened, schema: object | undefined): Promise<Opened> {
+function readRegistered(value: Uint8Array): Registered {
+  const registered: Registered = JSON.parse(decoder.decode(value))
+  // Release 0.0.1 stored addresses with their credentials.
+  return { ...registered, peers: registered.peers?.map((link) => ({ ...link, peer: withoutCredentials(link.peer) })) }
+}
+
+async function withSchema(
+  { database, links }: Opened,
+  schema: object | undefined,
+  { tasks }: Pick<Io, 'tasks'>,
+): Promise<Opened> {
   if (schema === undefined) return { database, links }
-  const check = await compileJsonSchema(schema as JsonSchema)
-  return { database: { ...database, settings: { schema }, check: (value) => void check(value) }, links }
+  const check = await compileBatchCheck(schema, tasks)
+  return { database: { ...database, settings: { schema }, check }, links }
 }
 
 /** Among the machinery's keys that are the node's own (replication/partitions/descriptor.ts). */
@@ -199,8 +213,12 @@ export function openNodeMaps(io: Io, log: CommitLog, engine: Engine): Promise<En
 }
 
 /** Those of a node: durable where its storage is. */
-export async function openEventDatabases(io: Io, { log, engine }: OpenedStore): Promise<NodeEventDatabases> {
-  const { web } = await import('../io/browser/index.ts')
+export async function openEventDatabases(
+  io: Io,
+  { log, engine }: OpenedStore,
+  { syncPeers }: EventOptions = {},
+): Promise<NodeEventDatabases> {
+  const { nodeWeb: web } = await import('../io/node/node-web.ts')
   const maps = log && (await openNodeMaps(io, log, engine))
   const openMap = async (space: string) => maps?.map(space) ?? memoryMap()
   let housekeeping: Timer | undefined
@@ -210,5 +228,5 @@ export async function openEventDatabases(io: Io, { log, engine }: OpenedStore): 
     housekeeping.unref?.()
   }
   if (maps !== undefined) keepHouse()
-  return NodeEventDatabases.open({ io, web, openMap, onClose: () => housekeeping?.cancel() })
+  return NodeEventDatabases.open({ io, web, openMap, syncPeers, onClose: () => housekeeping?.cancel() })
 }

@@ -7,7 +7,7 @@ import { DbError } from '../base/index.ts'
 import type { Log } from '../io/index.ts'
 import type { SyncStore } from '../model/events/index.ts'
 import type { EventLink } from '../wire/index.ts'
-import { type LivePorts, type LiveStatus, stayInTouch } from '../wire/sync/index.ts'
+import { checkPeer, type LivePorts, type LiveStatus, stayInTouch } from '../wire/sync/index.ts'
 
 interface Link {
   readonly controller: AbortController
@@ -19,9 +19,11 @@ export class EventLinks {
   readonly #store: SyncStore
   readonly #ports: LivePorts
   readonly #log: Log
+  readonly #allowed: readonly string[] | undefined
   readonly #links = new Map<string, Link>()
 
-  constructor(store: SyncStore, ports: LivePorts, log: Log) {
+  constructor(store: SyncStore, ports: LivePorts, log: Log, allowed: readonly string[] | undefined) {
+    this.#allowed = allowed
     this.#store = store
     this.#ports = ports
     this.#log = log
@@ -54,9 +56,12 @@ export class EventLinks {
     const { signal } = controller
     const link: Link = { controller, status: { state: 'connecting' }, ended: Promise.resolve() }
     this.#links.set(peer, link)
-    Object.assign(link, {
-      ended: stayInTouch(this.#store, this.#ports, peer, { token, signal, onStatus }).catch(failed),
-    })
+    const run = async (): Promise<void> => {
+      // A stored link may be older than the allow-list.
+      checkPeer(peer, this.#allowed)
+      await stayInTouch(this.#store, this.#ports, peer, { token, signal, onStatus })
+    }
+    Object.assign(link, { ended: run().catch(failed) })
   }
 
   async part(peer: string): Promise<void> {

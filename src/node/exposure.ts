@@ -18,10 +18,27 @@ export function checkExposure(config: NodeConfig): void {
       hint: 'Give a certificate (lattice cert makes one) and set passwords, or say --insecure on a network that you trust.',
     })
   }
-  if (!isLoopback(config.http.host)) {
-    throw new DbError('config_file_error', `refusing to listen on ${formatAddress(config.http)} without TLS`, {
-      detail: 'The HTTP port serves health and metrics in clear text.',
-      hint: 'Listen on loopback behind a proxy, or say --insecure on a network that you trust.',
+  if (isHttpPublic(config) && (config.httpTls === undefined || config.tokens.length === 0)) {
+    const missing = config.httpTls === undefined ? 'TLS' : 'tokens'
+    throw new DbError('config_file_error', `refusing to listen on ${formatAddress(config.http)} without ${missing}`, {
+      detail: 'Other hosts could read and change every event database.',
+      hint: 'Set "httpTls" and "tokens", listen on loopback behind a proxy, or say --insecure on a network that you trust.',
     })
   }
+}
+
+/** Whether the HTTP port faces an untrusted network. */
+export function isHttpPublic({ http, insecure }: NodeConfig): boolean {
+  return !insecure && !isLoopback(http.host)
+}
+
+/** Host names that the HTTP port serves. A page that rebinds a name has no token, so tokens make the check optional. */
+export function allowedHosts({ httpHosts, tokens, http, peer, advertise }: NodeConfig): string[] {
+  if (tokens.length > 0 && httpHosts.length === 0) return ['*']
+  return [...httpHosts, ...[http, peer, advertise].flatMap((address) => address?.host ?? [])]
+}
+
+/** Origins that clients may make the node sync with. */
+export function allowedPeers(config: NodeConfig): readonly string[] {
+  return config.syncPeers ?? (isHttpPublic(config) ? [] : ['*'])
 }

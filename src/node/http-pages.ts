@@ -9,11 +9,17 @@
  *
  * Not here: /healthz and /readyz, the port (http-server.ts); what the answers hold.
  */
-import { type FastifyInstance, type FastifyReply, fastify } from 'fastify'
+
+import { type FastifyInstance, type FastifyReply, fastify, type RouteShorthandOptions } from 'fastify'
 import { DbError } from '../base/index.ts'
+import { checkToken, type Scope } from '../wire/http/access.ts'
 import { type EventPort, eventPort } from '../wire/http/index.ts'
+import { sendError } from '../wire/http/reply.ts'
+import { tokenOf } from '../wire/sync/bearer-token.ts'
 
 export interface HttpPages {
+  /** Whether /status and /metrics need a token. */
+  readonly privateStatus: boolean
   /** Why the node does not serve, undefined when it does. */
   unready(): string | undefined
   metrics(): Promise<{ text: string; contentType: string }>
@@ -48,23 +54,23 @@ export async function openPages(pages: HttpPages, events: EventPort): Promise<Fa
       }),
     ),
   )
-  app.get('/metrics', async (_request, reply) => {
+  const needs = (...scopes: Scope[]): RouteShorthandOptions => ({
+    onRequest: async ({ headers }) => checkToken(events.tokens, tokenOf(headers.authorization), ...scopes),
+    errorHandler: (error, _request, reply) => void sendError(error, reply, events.log),
+  })
+  const monitoring = pages.privateStatus ? needs('read', 'admin') : {}
+  app.get('/metrics', monitoring, async (_request, reply) => {
     const { text, contentType } = await pages.metrics()
     return reply.header('content-type', contentType).send(text)
   })
-  app.get('/status', async () => pages.status())
+  app.get('/status', monitoring, async () => pages.status())
   // Only JSON is taken: a form of some web page in a browser on this host must not be able to say it.
   app.removeContentTypeParser('text/plain')
-  app.post('/decommission', async (request, reply) => {
+  app.post('/decommission', needs('admin'), async (request, reply) => {
     const node = (request.body as { node?: unknown } | null | undefined)?.node
     if (!Number.isSafeInteger(node)) return reply.code(400).send({ error: 'say which node: {"node": 3}' })
-    try {
-      await pages.decommission(node as number)
-      return reply.code(202).send({ node })
-    } catch (error) {
-      if (!(error instanceof DbError)) throw error
-      return refuse(reply, error)
-    }
+    await pages.decommission(node as number)
+    return reply.code(202).send({ node })
   })
   await app.register(eventPort, events)
   await app.ready()

@@ -9,6 +9,7 @@
  *
  * Not here: signals and exit status (cli/).
  */
+
 import { DbError } from '../base/index.ts'
 import { type Io, readText, type TlsServerOptions } from '../io/index.ts'
 import { checkAuthority, checkKeyPair } from '../security/index.ts'
@@ -21,19 +22,20 @@ import { type OpenedClusterDatabase, type OpenedDatabase, openClusterDatabase, o
 import { Decommissioning } from './decommission.ts'
 import { drain } from './drain.ts'
 import type { NodeEventDatabases } from './event-databases.ts'
-import { checkExposure } from './exposure.ts'
+import { allowedHosts, allowedPeers, checkExposure, isHttpPublic } from './exposure.ts'
 import type { Failpoints } from './failpoints.ts'
 import { HttpServer } from './http-server.ts'
 import { clusterOptions, isMember } from './membership-mode.ts'
 import { PrometheusMetrics } from './metrics.ts'
 import { registerNodeMetrics } from './node-metrics.ts'
+import type { EventOptions } from './sql-events.ts'
 import type { StoreOptions } from './store.ts'
 
 export interface NodeOptions {
   readonly io: Io
   readonly failpoints?: Failpoints
   /** How the database is opened; tests put their own below the doors. */
-  readonly open?: (options: StoreOptions) => Promise<OpenedDatabase>
+  readonly open?: (options: StoreOptions & EventOptions) => Promise<OpenedDatabase>
   /** What is to be done with the database before clients are served. */
   readonly prepare?: (opened: OpenedDatabase) => Promise<void>
 }
@@ -83,16 +85,18 @@ class StartingNode {
   async start(): Promise<RunningNode> {
     const config = this.#config
     const { io } = this.#options
-    const tls = await this.#tls()
+    const tls = await this.#tls('tls')
     this.#pg = await this.#listen(tls)
     const metrics = new PrometheusMetrics()
     const pages = {
+      privateStatus: isHttpPublic(config),
       unready: () => this.#unready ?? (this.#member && lostMajority(this.#member.opened)),
       metrics: () => metrics.exposition(),
       status: () => this.#status(),
       decommission: (node: number) => this.#decommission(node),
     }
-    this.#http = await HttpServer.start(config.http, pages, this.#eventPort())
+    const listener = { ...config.http, hosts: allowedHosts(config), tls: await this.#tls('httpTls') }
+    this.#http = await HttpServer.start(listener, pages, this.#eventPort())
     const opened = await this.#open()
     this.#opened = opened
     opened.database.maxConnections = config.limits.connections
@@ -114,13 +118,14 @@ class StartingNode {
   async #open(): Promise<OpenedDatabase> {
     const { data, memory } = this.#config
     const { io, failpoints, open } = this.#options
+    const syncPeers = allowedPeers(this.#config)
     if (open === undefined && (await isMember(io, this.#config))) {
       const ports = { pg: this.#pg!.port, http: this.#http!.port }
-      this.#member = await openClusterDatabase(await clusterOptions(io, this.#config, ports))
+      this.#member = await openClusterDatabase({ ...(await clusterOptions(io, this.#config, ports)), syncPeers })
       this.#decommissioning = new Decommissioning(this.#member.opened)
       return this.#member
     }
-    return (open ?? openDatabase)({ io, directory: data, cacheBytes: memory.cache, failpoints })
+    return (open ?? openDatabase)({ io, directory: data, cacheBytes: memory.cache, failpoints, syncPeers })
   }
 
   #eventPort(): EventPort {
@@ -172,8 +177,8 @@ class StartingNode {
     }
   }
 
-  async #tls(): Promise<TlsServerOptions | undefined> {
-    const files = this.#config.tls
+  async #tls(setting: 'tls' | 'httpTls'): Promise<TlsServerOptions | undefined> {
+    const files: NodeConfig['tls'] = this.#config[setting]
     if (files === undefined) return undefined
     const { io } = this.#options
     const tls: TlsServerOptions = {
@@ -182,7 +187,7 @@ class StartingNode {
       key: await readText(io, files.key),
       clientAuthority: files.authority === undefined ? undefined : await readText(io, files.authority),
     }
-    checkKeyPair(tls, `tls (${files.certificate}, ${files.key})`)
+    checkKeyPair(tls, `${setting} (${files.certificate}, ${files.key})`)
     if (tls.clientAuthority !== undefined) checkAuthority(tls.clientAuthority, `tls (${files.authority})`)
     return tls
   }

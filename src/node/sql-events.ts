@@ -17,15 +17,22 @@ export const eventStream = 2
 /** Before the names of event databases in what the cluster's nodes tell each other. */
 export const eventTopic = 'events '
 
+export interface EventOptions {
+  /** Origins that outbound sync may reach; '*' allows all, the default. */
+  readonly syncPeers?: readonly string[]
+}
+
 export class NodeSqlEvents implements SqlEvents {
   readonly #io: Io
   readonly #opened: OpenedStore
+  readonly #options: EventOptions
   readonly #cluster: OpenedCluster | undefined
   #databases: Promise<NodeEventDatabases> | undefined
   #mesh: EventMesh | undefined
   #closed = false
 
-  constructor(io: Io, opened: OpenedStore, cluster?: OpenedCluster) {
+  constructor(io: Io, opened: OpenedStore, options: EventOptions = {}, cluster?: OpenedCluster) {
+    this.#options = options
     this.#io = io
     this.#opened = opened
     this.#cluster = cluster
@@ -53,7 +60,7 @@ export class NodeSqlEvents implements SqlEvents {
 
   async #open(): Promise<NodeEventDatabases> {
     const { openEventDatabases } = await import('./event-databases.ts')
-    const databases = await openEventDatabases(this.#io, this.#opened)
+    const databases = await openEventDatabases(this.#io, this.#opened, this.#options)
     if (this.#cluster === undefined) return databases
     const { EventMesh } = await import('./event-mesh.ts')
     if (!this.#closed) this.#mesh = new EventMesh(databases, this.#cluster)

@@ -10,7 +10,7 @@ export interface LocalStore {
   readonly store: EventStore
   readonly views: Views
   /** Of a database with a schema, as it is now: raises event_schema_violation. */
-  check?(value: unknown): void
+  check?(values: readonly unknown[]): Promise<void>
 }
 
 export interface SqlEvents {

@@ -1,5 +1,7 @@
 /** `latticedb/events` in tabs of real Chromium: one store for all of them, that outlives each, and meets a server. */
+
 import assert from 'node:assert/strict'
+import { createHash } from 'node:crypto'
 import { after, before, test } from 'node:test'
 import type { Browser, BrowserContext, Page } from 'playwright-core'
 import { importMap, type ModuleServer, serveModules } from '../../examples/module-server.ts'
@@ -106,4 +108,46 @@ test('two browsers meet at a server, once and live, whichever tab asks', { skip:
   assert.deepEqual((await values(second)).sort(), [1, 2, 3, 4])
   await ann.close()
   await bob.close()
+})
+
+test('persistence is requested, and a store outlives a quota error', { skip: withoutChromium }, async () => {
+  await using context = await browser.newContext()
+  await context.addInitScript('navigator.storage.persist = async () => (window.persistenceRequested = true)')
+  const devtools = await context.newCDPSession(await context.newPage())
+  await devtools.send('Storage.overrideQuotaForOrigin', { origin: server.url, quotaSize: 200_000 })
+  const page = await open(context)
+  assert.equal(await page.evaluate(() => window.persistenceRequested), true)
+  await append(page, 1)
+  const code = await page.evaluate(() =>
+    window.store
+      .append(Array.from({ length: 40_000 }, Math.random).join())
+      .catch((error: { code: string }) => error.code),
+  )
+  assert.equal(code, 'disk_full')
+  assert.deepEqual(await page.evaluate(() => window.values()), [1])
+  await devtools.send('Storage.overrideQuotaForOrigin', { origin: server.url })
+  await append(page, 2)
+  assert.equal(await page.evaluate(() => window.total()), 3)
+})
+
+test('live sync takes a base64 token and reports a wrong one', { skip: withoutChromium }, async (t) => {
+  const sha256 = createHash('sha256').update('ab/cd+e=').digest('hex')
+  const guarded = await openTestPort({ origins: [server.url], tokens: [{ name: 'app', sha256, scopes: ['write'] }] })
+  t.after(() => guarded.close())
+  await guarded.databases.create('numbers', {})
+  await using context = await browser.newContext()
+  const page = await open(context)
+  const outcome = (token: string) =>
+    page.evaluate(
+      ([url, token]) =>
+        new Promise((resolve) => {
+          const onStatus = ({ state }: { state: string }) => state === 'synced' && resolve(state)
+          window.store
+            .sync(url, { live: true, token, onStatus })
+            .catch((error: { code: string }) => resolve(error.code))
+        }),
+      [`${guarded.url}/db/numbers`, token],
+    )
+  assert.equal(await outcome('wrong'), 'invalid_authorization_specification')
+  assert.equal(await outcome('ab/cd+e='), 'synced')
 })

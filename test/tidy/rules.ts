@@ -35,7 +35,7 @@ const wider: Record<string, readonly string[]> = { cli: ['client'], testing: ['c
 export const packages: Record<string, readonly string[]> = {
   base: [],
   encoding: ['node:buffer'],
-  io: ['node:*', 'pino'],
+  io: ['node:*', 'pino', 'ws'],
   storage: ['node:zlib', 'lz4-napi', 'node:crypto', 'node:buffer', 'node:path', 'node:module'],
   cluster: ['node:zlib'],
   replication: ['@noble/hashes'],
@@ -55,7 +55,7 @@ export const packages: Record<string, readonly string[]> = {
   ],
   security: ['node:crypto', 'node:module', '@peculiar/x509', 'reflect-metadata', '@mongodb-js/saslprep'],
   // ajv compiles JSON Schemas of event stores.
-  model: ['ajv', 'ajv-formats'],
+  model: ['ajv', 'ajv-draft-04', 'ajv-formats'],
   wire: ['node:crypto', 'node:stream', 'fastify', '@fastify/compress', '@fastify/cors', '@fastify/websocket', 'ws'],
   node: ['fastify', 'node:http', 'pino', 'prom-client', 'valibot', 'node:path'],
   client: ['node:crypto', 'node:path', 'node:url', 'react'],

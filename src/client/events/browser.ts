@@ -3,7 +3,7 @@
  *
  * Not here: what a store does (synced-store.ts), which of the tabs has it open (shared-events.ts).
  */
-import { indexedFactory, sharedTabs, web, webIo } from '../../io/browser/index.ts'
+import { indexedFactory, requestPersistence, sharedTabs, web, webIo } from '../../io/browser/index.ts'
 import { memoryMap, openEventStore } from '../../model/events/index.ts'
 import { deleteIndexedDbMap, openIndexedDbMap } from '../../model/events/indexed-db-map.ts'
 import type { InputOf, OutputOf, Schema } from '../../model/events/typed-schema.ts'
@@ -41,6 +41,7 @@ export class EventStore<Out = unknown, In = Out> extends SyncedStore<Out, In> {
     const opened = inMemory
       ? await openOwn(name, true)
       : await openSharedEvents({ name, tabs: sharedTabs(), ports: io, openOwn: () => openOwn(name, false) })
+    if (!inMemory) requestPersistence()
     return new EventStore(opened, io, check)
   }
 

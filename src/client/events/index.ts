@@ -9,8 +9,8 @@
  * Not here: what a store does (synced-store.ts), browsers (browser.ts).
  */
 
-import { web } from '../../io/browser/index.ts'
 import { type NodeIo, nodeIo } from '../../io/node/index.ts'
+import { nodeWeb as web } from '../../io/node/node-web.ts'
 import { memoryMap, openEventStore } from '../../model/events/index.ts'
 import type { InputOf, OutputOf, Schema } from '../../model/events/typed-schema.ts'
 import { meetOnce, stayInTouch } from '../../wire/sync/index.ts'
@@ -59,7 +59,7 @@ async function openInDirectory(name: string, path: string): Promise<Backend> {
   const opened: OpenedEvents = {
     store: handle,
     views,
-    meet: (url, options) => meetOnce(store, web, url, options),
+    meet: (url, options) => meetOnce(store, ports, url, options),
     stayInTouch: (url, options) => stayInTouch(store, ports, url, options),
     close: () => handle.close().then(release),
   }

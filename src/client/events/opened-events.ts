@@ -40,7 +40,7 @@ export class OwnEvents implements OpenedEvents {
   }
 
   meet(url: string, options: MeetingOptions): Promise<SyncReport> {
-    return meetOnce(this.store, this.#ports.web, url, options)
+    return meetOnce(this.store, this.#ports, url, options)
   }
 
   stayInTouch(url: string, options: LiveOptions): Promise<void> {

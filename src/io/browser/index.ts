@@ -4,6 +4,7 @@ export {
   type IndexedStore,
   indexedFactory,
   keyBounds,
+  requestPersistence,
 } from './indexed-db.ts'
 export { sharedTabs, type TabChannel, type Tabs } from './tabs.ts'
 export { type LiveHandlers, type LiveSocket, type Web, type WebAnswer, type WebRequest, web } from './web.ts'

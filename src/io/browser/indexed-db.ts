@@ -54,6 +54,7 @@ export interface IndexedFactory {
 }
 
 interface Globals {
+  readonly navigator?: { readonly storage?: { persist?(): Promise<boolean> } }
   readonly indexedDB?: IndexedFactory
   readonly IDBKeyRange?: { bound(from: Uint8Array, to: Uint8Array, fromOpen: boolean, toOpen: boolean): unknown }
 }
@@ -70,4 +71,10 @@ export function indexedFactory(): IndexedFactory {
 /** from ≤ key < to. */
 export function keyBounds(from: Uint8Array, to: Uint8Array): unknown {
   return (globalThis as Globals).IDBKeyRange!.bound(from, to, false, true)
+}
+
+/** Asks the browser not to evict this origin's data. Does not wait, because the browser may prompt the user. */
+export function requestPersistence(): void {
+  const { navigator } = globalThis as Globals
+  navigator?.storage?.persist?.().catch(() => {})
 }

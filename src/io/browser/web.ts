@@ -44,14 +44,47 @@ interface Page {
   removeEventListener?(event: 'online', listener: () => void): void
 }
 
+/** The longest response body or WebSocket message, after decompression. */
+export const maxIncomingBytes = 8 << 20
+
+async function readBody({ body, url }: Response): Promise<Uint8Array> {
+  const chunks: Uint8Array[] = []
+  let length = 0
+  for (const reader = body?.getReader(); reader !== undefined; ) {
+    const { done, value } = await reader.read()
+    if (done) break
+    length += value.length
+    chunks.push(value)
+    if (length <= maxIncomingBytes) continue
+    await reader.cancel()
+    throw new DbError('protocol_violation', `the response of ${url} is longer than ${maxIncomingBytes} bytes`, {
+      hint: 'Check that the address is that of an event database.',
+    })
+  }
+  const bytes = new Uint8Array(length)
+  let offset = 0
+  for (const chunk of chunks) {
+    bytes.set(chunk, offset)
+    offset += chunk.length
+  }
+  return bytes
+}
+
 export const web: Web = {
   async request(url, { method, headers, body, signal }) {
     try {
-      const answer = await fetch(url, { method, headers, body: body as Uint8Array<ArrayBuffer> | undefined, signal })
-      const bytes = new Uint8Array(await answer.arrayBuffer())
+      const answer = await fetch(url, {
+        method,
+        headers,
+        body: body as Uint8Array<ArrayBuffer> | undefined,
+        signal,
+        redirect: 'manual',
+      })
+      const bytes = await readBody(answer)
       return { status: answer.status, contentType: answer.headers.get('content-type') ?? '', body: bytes }
     } catch (error) {
       if (signal?.aborted) throw signal.reason
+      if (error instanceof DbError) throw error
       const { cause, message } = error as Error
       const why = cause instanceof Error ? cause.message : message
       throw new DbError('connection_failure', `could not reach ${new URL(url).origin}: ${why}`, { cause: error })
@@ -65,11 +98,15 @@ export const web: Web = {
     socket.onmessage = ({ data }: { data: unknown }) =>
       handlers.onMessage(typeof data === 'string' ? data : new Uint8Array(data as ArrayBuffer))
     let closed = false
-    socket.onclose = ({ code, reason }: { code: number; reason: string }) => {
+    const end = (reason: string): void => {
       if (closed) return
       closed = true
-      handlers.onClose(reason === '' ? `the connection was closed (${code})` : reason)
+      handlers.onClose(reason)
     }
+    socket.onclose = ({ code, reason }: { code: number; reason: string }) =>
+      end(reason || `the connection was closed (${code})`)
+    // Not every runtime follows an error with a close event.
+    socket.onerror = () => end('the connection failed')
     return {
       send: (message) => socket.send(message as Uint8Array<ArrayBuffer>),
       close: () => socket.close(),

@@ -103,8 +103,8 @@ class IndexedDbMap implements OrderedMap {
       transaction.oncomplete = () => resolve(read())
       transaction.onabort = () => {
         const error = failure(mode === 'readwrite' ? 'could not write to' : 'could not read from', transaction.error)
-        // What was written is unknown to whoever asked: nothing may build on it.
-        if (mode === 'readwrite') this.#closed ??= error
+        // A quota error rolls the batch back. After any other error its fate is unknown, and nothing may build on it.
+        if (mode === 'readwrite' && error.code !== 'disk_full') this.#closed ??= error
         reject(error)
       }
       if (mode === 'readwrite') transaction.commit?.()
@@ -141,8 +141,12 @@ function compare(a: Uint8Array, b: Uint8Array): number {
 
 function failure(what: string, error: Error | null): DbError {
   const full = error?.name === 'QuotaExceededError'
-  return new DbError(full ? 'disk_full' : 'io_error', `${what} IndexedDB: ${error?.message ?? 'aborted'}`, {
-    cause: error,
-    hint: full ? 'Free some space, or ask for persistent storage with navigator.storage.persist().' : undefined,
-  })
+  return new DbError(
+    full ? 'disk_full' : 'io_error',
+    `${what} IndexedDB: ${error?.message || error?.name || 'aborted'}`,
+    {
+      cause: error,
+      hint: full ? 'Free some storage and retry. Reads still work.' : undefined,
+    },
+  )
 }

@@ -6,11 +6,12 @@
  *   schema: { type: 'object', properties: { item: { type: 'string' } },     { item: string }
  *             required: ['item'] } as const
  *
- * Source: standardschema.dev, json-schema.org (2020-12; draft-07 where $schema says so).
+ * Source: standardschema.dev.
  * Not here: when values are checked (typed-store.ts).
  */
-import type { ErrorObject, ValidateFunction } from 'ajv'
+
 import { DbError } from '../../base/index.ts'
+import { compileValidator, type JsonSchema } from './json-schema.ts'
 
 /** The part of the Standard Schema interface that is used here. */
 export interface StandardSchema<In = unknown, Out = In> {
@@ -30,7 +31,7 @@ interface StandardIssue {
   readonly path?: readonly (PropertyKey | { readonly key: PropertyKey })[] | undefined
 }
 
-export type JsonSchema = { readonly [keyword: string]: unknown }
+export type { JsonSchema }
 export type Schema = StandardSchema<any, any> | JsonSchema
 
 /** What is appended. */
@@ -104,30 +105,18 @@ function pointer(path: StandardIssue['path']): string {
 }
 
 /** Answers at once, with the value itself. Raises invalid_schema_definition. */
-export async function compileJsonSchema(schema: JsonSchema): Promise<(value: unknown) => unknown> {
-  // Loaded here: most stores have no JSON Schema, and a page in a browser may do without a compiler of them.
-  const old = typeof schema.$schema === 'string' && /draft-0[4-7]/.test(schema.$schema)
-  const { default: Ajv } = old ? await import('ajv') : await import('ajv/dist/2020.js')
-  const { default: addFormats } = await import('ajv-formats')
-  let validate: ValidateFunction
-  try {
-    const ajv = new Ajv.default({ strict: false, allErrors: true, logger: false })
-    addFormats.default(ajv as any)
-    validate = ajv.compile(schema)
-  } catch (error) {
-    throw new DbError('invalid_schema_definition', `this is no JSON Schema: ${(error as Error).message}`, {
-      cause: error,
-    })
-  }
+async function compileJsonSchema(schema: JsonSchema): Promise<ValueCheck> {
+  const validate = await compileValidator(schema)
   return (value) => {
-    if (validate(value)) return value
-    throw violation((validate.errors ?? []).map((e: ErrorObject) => `${e.instancePath || 'the value'}: ${e.message}`))
+    const problems = validate(value)
+    if (problems.length > 0) throw violation(problems)
+    return value
   }
 }
 
 const maxProblems = 20
 
-function violation(problems: readonly string[]): DbError {
+export function violation(problems: readonly string[]): DbError {
   return new DbError('event_schema_violation', 'the value is not what the schema asks for', {
     detail: problems.slice(0, maxProblems).join('\n'),
   })

@@ -12,14 +12,14 @@ const millis = 2000
 const context = createContext({ run: undefined })
 const script = new Script('run()')
 
-/** Raises program_limit_exceeded after two seconds. What `run` was changing then is half changed. */
-export function limited<T>(run: () => T): T {
+/** Raises program_limit_exceeded after two seconds, by default. What `run` was changing then is half changed. */
+export function limited<T>(run: () => T, timeoutMs = millis, timedOut: () => Error = tooMuchForOneCall): T {
   context.run = run
   try {
-    return script.runInContext(context, { timeout: millis })
+    return script.runInContext(context, { timeout: timeoutMs })
   } catch (error) {
     if ((error as { code?: unknown }).code !== 'ERR_SCRIPT_EXECUTION_TIMEOUT') throw error
-    throw tooMuchForOneCall()
+    throw timedOut()
   } finally {
     context.run = undefined
   }

@@ -79,7 +79,7 @@ export class LocalTables {
   /** Raises event_schema_violation for what the event database's schema, if it has one, does not allow. */
   async checkValues(name: string, texts: readonly (readonly [key: string, value: string])[]): Promise<void> {
     const { check } = await this.#events.open(name)
-    if (check !== undefined) for (const [, value] of texts) check(JSON.parse(value))
+    await check?.(texts.map(([, value]) => JSON.parse(value)))
   }
 
   /** Events of a store that was opened. */

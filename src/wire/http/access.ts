@@ -10,7 +10,7 @@
 import { createHash, timingSafeEqual } from 'node:crypto'
 import { DbError } from '../../base/index.ts'
 
-export type Scope = 'read' | 'write'
+export type Scope = 'read' | 'write' | 'admin'
 
 export interface AccessToken {
   readonly name: string
@@ -20,7 +20,7 @@ export interface AccessToken {
 }
 
 /** Raises invalid_authorization_specification (401) and insufficient_privilege (403). */
-export function checkToken(tokens: readonly AccessToken[], token: string | undefined, scope: Scope): void {
+export function checkToken(tokens: readonly AccessToken[], token: string | undefined, ...anyOf: Scope[]): void {
   if (tokens.length === 0) return
   if (token === undefined) {
     throw new DbError('invalid_authorization_specification', 'this needs a token', {
@@ -33,23 +33,18 @@ export function checkToken(tokens: readonly AccessToken[], token: string | undef
     if (timingSafeEqual(Buffer.from(one.sha256, 'hex'), hash)) found = one
   }
   if (found === undefined) throw new DbError('invalid_authorization_specification', 'the token is not known')
-  if (found.scopes.includes(scope)) return
-  throw new DbError('insufficient_privilege', `the token "${found.name}" may not ${scope}`, {
+  if (found.scopes.some((scope) => anyOf.includes(scope))) return
+  throw new DbError('insufficient_privilege', `the token "${found.name}" lacks the scope "${anyOf[0]}"`, {
     detail: `Its scopes are ${found.scopes.join(', ') || 'none'}.`,
   })
 }
 
-const bearerProtocol = 'lattice.bearer.'
-
-/**
- * Out of the Authorization header, or, since a browser's WebSocket sends none, out of the offered protocols
- * ("lattice.sync, lattice.bearer.TOKEN").
- */
-export function tokenOf(authorization: string | undefined, protocols: string | undefined): string | undefined {
-  const bearer = /^bearer +([\w.~+/=-]+) *$/i.exec(authorization ?? '')?.[1]
-  if (bearer !== undefined) return bearer
-  const offered = protocols?.split(',').map((p) => p.trim()) ?? []
-  return offered.find((p) => p.startsWith(bearerProtocol))?.slice(bearerProtocol.length)
+/** Guards against DNS rebinding: accepts IP addresses, localhost and the listed names, which no other site controls. */
+export function isAllowedHost(names: readonly string[], header: string | undefined): boolean {
+  if (header === undefined) return true
+  const host = header.toLowerCase().replace(/\.?(:\d*)?$/, '')
+  if (/^(\d+(\.\d+){3}|\[[\da-f:.]+\]|([\w.-]+\.)?localhost)$/.test(host)) return true
+  return names.some((name) => name === '*' || name.toLowerCase() === host)
 }
 
 /** Raises insufficient_privilege for a page of an origin that is neither ours nor listed. */

@@ -12,10 +12,12 @@
  *
  * Not here: appending, keys.
  */
+
 import type { Readable } from 'node:stream'
 import { DbError } from '../../base/index.ts'
 import { type NewEvent, tooManyEvents, usualBatchEvents } from '../../model/events/event-store.ts'
-import { elementsOf } from './json-slices.ts'
+import type { BatchCheck } from './event-databases.ts'
+import { elementsOf, losslessJson, memberOf } from './json-slices.ts'
 import { envelopeLines, envelopes, isJson, isNdjson, mediaType } from './media-type.ts'
 import { readTime } from './parameters.ts'
 
@@ -23,10 +25,16 @@ export interface BodyOptions {
   /** Longest body that is held at once, and longest line of a stream. Bytes. */
   readonly maxBytes: number
   /** Raises for a JSON value that the database's schema refuses. With it only JSON is taken. */
-  readonly check?: (value: unknown) => void
+  readonly check?: BatchCheck
   /** Key and time of the one event of the body, from the query. */
   readonly key?: string
   readonly atMs?: number
+}
+
+interface ParseOptions extends BodyOptions {
+  /** With a schema: the parsed values of the current batch, and their line numbers in a stream. */
+  readonly values?: unknown[]
+  readonly lines?: number[]
 }
 
 /** Of a stream of lines, appended at once. */
@@ -41,6 +49,22 @@ export async function* readEvents(
   body: Readable | undefined,
   options: BodyOptions,
 ): AsyncGenerator<NewEvent[]> {
+  if (options.check === undefined) return yield* parseEvents(contentType, body, options)
+  const values: unknown[] = []
+  const lines: number[] = []
+  for await (const batch of parseEvents(contentType, body, { ...options, values, lines })) {
+    await options.check(values, (index) => (lines.length > 0 ? `line ${lines[index]} of the body` : undefined))
+    values.length = 0
+    lines.length = 0
+    yield batch
+  }
+}
+
+async function* parseEvents(
+  contentType: string | undefined,
+  body: Readable | undefined,
+  options: ParseOptions,
+): AsyncGenerator<NewEvent[]> {
   const type = mediaType(contentType ?? '')
   if (type === '' || refused.includes(type)) throw unsupported(type)
   const own = options.key !== undefined || options.atMs !== undefined
@@ -52,54 +76,58 @@ export async function* readEvents(
   const bytes = await readWhole(body, options.maxBytes)
   if (type === envelopes) {
     if (own) throw manyWithOne()
-    const value = parse(decode(bytes))
+    const text = decode(bytes)
+    const value = parse(text)
     const all = Array.isArray(value) ? value : [value]
     if (all.length > usualBatchEvents) throw tooManyEvents(all.length, usualBatchEvents)
-    yield all.map((one) => fromEnvelope(one, options))
+    const texts = Array.isArray(value) ? elementsOf(text) : [text]
+    yield all.map((one, i) => fromEnvelope(one, texts[i], options))
   } else if (type === 'application/json') {
     const text = decode(bytes)
     const value = parse(text)
     if (!Array.isArray(value)) {
-      options.check?.(value)
+      options.values?.push(value)
       yield [{ value: bytes, contentType: type, key: options.key, atMs: options.atMs }]
       return
     }
     if (own) throw manyWithOne()
     // Taking a million of them apart would keep others waiting for seconds.
     if (value.length > usualBatchEvents) throw tooManyEvents(value.length, usualBatchEvents)
-    for (const one of value) options.check?.(one)
+    for (const one of value) options.values?.push(one)
     yield elementsOf(text).map((one) => ({ value: encoder.encode(one), contentType: type }))
   } else {
     yield [{ ...raw(bytes, contentType!, options), key: options.key, atMs: options.atMs }]
   }
 }
 
-function raw(value: Uint8Array, contentType: string, { check }: BodyOptions): NewEvent {
+function raw(value: Uint8Array, contentType: string, { check, values }: ParseOptions): NewEvent {
   if (!/^[ -~]{1,255}$/.test(contentType)) {
     throw new DbError('invalid_parameter_value', 'a content type has 1 to 255 printable ASCII characters')
   }
   if (isJson(mediaType(contentType))) {
     const json = parse(decode(value))
-    check?.(json)
+    values?.push(json)
   } else if (check !== undefined) {
     throw new DbError('event_schema_violation', `this database has a schema and takes only JSON, not ${contentType}`)
   }
   return { value, contentType }
 }
 
-function jsonEvent(line: Uint8Array, options: BodyOptions): NewEvent {
+function jsonEvent(line: Uint8Array, options: ParseOptions): NewEvent {
   const value = parse(decode(line))
-  options.check?.(value)
+  options.values?.push(value)
   return { value: line, contentType: 'application/json' }
 }
 
-function envelopeEvent(line: Uint8Array, options: BodyOptions): NewEvent {
-  return fromEnvelope(parse(decode(line)), options)
+function envelopeEvent(line: Uint8Array, options: ParseOptions): NewEvent {
+  const text = decode(line)
+  return fromEnvelope(parse(text), text, options)
 }
 
 const members = ['key', 'at', 'value', 'base64', 'contentType']
 
-function fromEnvelope(given: unknown, options: BodyOptions): NewEvent {
+/** @param text the JSON text of `given`; its numbers are stored digit for digit */
+function fromEnvelope(given: unknown, text: string, options: ParseOptions): NewEvent {
   const envelope = (given ?? {}) as Record<string, unknown>
   const { key, at, value, base64, contentType } = envelope
   const extra = typeof given === 'object' ? Object.keys(envelope).find((name) => !members.includes(name)) : undefined
@@ -119,15 +147,20 @@ function fromEnvelope(given: unknown, options: BodyOptions): NewEvent {
   }
   if (contentType !== undefined && !isJson(mediaType(contentType)))
     throw badEnvelope(`needs "base64" for ${contentType}`)
-  options.check?.(value)
-  return { value: encoder.encode(JSON.stringify(value)), contentType: contentType ?? 'application/json', key, atMs }
+  options.values?.push(value)
+  return {
+    value: encoder.encode(losslessJson(memberOf(text, 'value'), value)),
+    contentType: contentType ?? 'application/json',
+    key,
+    atMs,
+  }
 }
 
 /** Lines that each chunk completes; the number of a line that is wrong is said. */
 async function* readLines(
   body: Readable | undefined,
-  options: BodyOptions,
-  read: (line: Uint8Array, options: BodyOptions) => NewEvent,
+  options: ParseOptions,
+  read: (line: Uint8Array, options: ParseOptions) => NewEvent,
 ): AsyncGenerator<NewEvent[]> {
   let rest: Uint8Array = new Uint8Array(0)
   let number = 0
@@ -135,6 +168,7 @@ async function* readLines(
     number++
     const text = trimmed(line)
     if (text.length === 0) return []
+    options.lines?.push(number)
     try {
       return [read(text, options)]
     } catch (error) {

@@ -13,12 +13,18 @@ export interface DatabaseSettings {
   readonly schema?: object
 }
 
+/**
+ * Validates JSON values. Rejects with event_schema_violation or program_limit_exceeded.
+ * @param locate describes a value's position for the error
+ */
+export type BatchCheck = (values: readonly unknown[], locate?: (index: number) => string | undefined) => Promise<void>
+
 export interface EventDatabase {
   readonly store: SyncStore
   readonly views: Views
   readonly settings: DatabaseSettings
-  /** Raises event_schema_violation for a value that the schema refuses. Absent without a schema. */
-  readonly check?: (value: unknown) => void
+  /** Absent without a schema. */
+  readonly check?: BatchCheck
   links(): readonly EventLink[]
   /** To be told of every view that was added by its definition, or removed. */
   viewChanged(view: string): void

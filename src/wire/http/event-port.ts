@@ -8,13 +8,15 @@
  *
  * Not here: the server (node/http-server.ts), what stores do (model/events).
  */
+
 import compress from '@fastify/compress'
 import cors from '@fastify/cors'
 import websocket from '@fastify/websocket'
 import type { FastifyInstance } from 'fastify'
 import type { Log, Tasks } from '../../io/index.ts'
+import { tokenOf } from '../sync/bearer-token.ts'
 import { syncProtocol } from '../sync/peer-address.ts'
-import { type AccessToken, checkOrigin, checkToken, type Scope, tokenOf } from './access.ts'
+import { type AccessToken, checkOrigin, checkToken, type Scope } from './access.ts'
 import { databaseRoutes } from './database-routes.ts'
 import type { EventDatabases } from './event-databases.ts'
 import { eventRoutes } from './event-routes.ts'
@@ -58,10 +60,11 @@ export async function eventPort(app: FastifyInstance, port: EventPort): Promise<
     const { method, headers, raw } = request
     // It says that nothing was done to the body: there is nothing to undo.
     if (headers['content-encoding'] === 'identity') delete headers['content-encoding']
+    const webSocket = headers.upgrade?.toLowerCase() === 'websocket'
     // The server has given up such a connection: when it is answered instead of upgraded, nobody else ends it.
-    if (headers.upgrade !== undefined) reply.raw.once('finish', () => raw.socket.end())
+    if (webSocket) reply.raw.once('finish', () => raw.socket.end())
     // Over a WebSocket events come in: it is as good as writing.
-    const changing = (method !== 'GET' && method !== 'HEAD') || headers.upgrade !== undefined
+    const changing = (method !== 'GET' && method !== 'HEAD') || webSocket
     if (changing) checkOrigin(port.origins, headers.origin, headers.host)
     const scope = request.routeOptions.config.scope ?? (changing ? 'write' : 'read')
     if (scope === 'open') return

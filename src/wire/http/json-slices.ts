@@ -7,11 +7,11 @@
  * Not here: whether the text is JSON; the caller has parsed it.
  */
 
-/** @param array text of a JSON array, valid. */
+/** @param array valid text of a JSON array, or of an object, whose elements are `"name": value`. */
 export function elementsOf(array: string): string[] {
   const elements: string[] = []
   let depth = 0
-  let start = array.indexOf('[') + 1
+  let start = array.search(/[[{]/) + 1
   for (let i = start - 1; i < array.length; i++) {
     const c = array.charCodeAt(i)
     if (c === 0x22) {
@@ -26,9 +26,28 @@ export function elementsOf(array: string): string[] {
       start = i + 1
     }
   }
-  const last = array.slice(start, array.lastIndexOf(']')).trim()
+  const last = array.slice(start, array.trimEnd().length - 1).trim()
   if (last !== '') elements.push(last)
   return elements
+}
+
+/** Returns the text of a member that the object has. The last duplicate wins, as in JSON.parse. */
+export function memberOf(object: string, name: string): string {
+  const member = elementsOf(object).findLast((text) => JSON.parse(text.slice(0, endOfString(text, 0) + 1)) === name)!
+  return member.slice(member.indexOf(':', endOfString(member, 0)) + 1).trim()
+}
+
+/**
+ * Returns the compact form of `parsed`, so that a retry with other spacing is the same event; or `text` itself when the
+ * compact form would rewrite a number.
+ */
+export function losslessJson(text: string, parsed: unknown): string {
+  const token = /"|-?\d[\d.eE+-]*/g
+  for (let match = token.exec(text); match !== null; match = token.exec(text)) {
+    if (match[0] === '"') token.lastIndex = endOfString(text, match.index) + 1
+    else if (String(Number(match[0])) !== match[0]) return text
+  }
+  return JSON.stringify(parsed)
 }
 
 /** Where the string that opens at `open` closes. */

@@ -134,7 +134,10 @@ const oneEvent = {
 
 const erased = {
   summary: 'Erase values, here and wherever the store syncs',
-  parameters: [name, { ...query('keys', 'Keys, parted by commas.', { type: 'string' }), required: true }],
+  parameters: [
+    name,
+    { ...query('keys', 'At most 1,000 keys, separated by commas.', { type: 'string' }), required: true },
+  ],
   responses: { ...common, 204: { description: 'Erased.' } },
 }
 

@@ -18,8 +18,9 @@ export function answer(
   body: string | Uint8Array,
 ): FastifyReply {
   const tag = `W/"${createHash('sha1').update(type).update(body).digest('base64url')}"`
+  const vary = [reply.getHeader('vary') ?? [], 'accept', 'accept-encoding'].flat().join(', ')
   // Ask again each time; the tag makes that cheap.
-  reply.headers({ etag: tag, 'cache-control': 'private, no-cache', vary: 'accept, accept-encoding' })
+  reply.headers({ etag: tag, 'cache-control': 'private, no-cache', vary })
   if (known(request.headers['if-none-match'], tag)) return reply.code(304).send()
   return reply.type(type).send(body)
 }

@@ -16,7 +16,7 @@ import type { FastifyInstance } from 'fastify'
 import type { WebSocket } from 'ws'
 import { DbError } from '../../base/index.ts'
 import { answerSync, type SyncStore } from '../../model/events/index.ts'
-import { syncMessage } from '../sync/peer-address.ts'
+import { syncMessage, withoutCredentials } from '../sync/peer-address.ts'
 import { type DatabasePath, readJsonObject } from './database-routes.ts'
 import { readWhole } from './event-body.ts'
 import { mustOpen } from './event-databases.ts'
@@ -39,7 +39,7 @@ export function syncRoutes(app: FastifyInstance, port: EventPort): void {
     const { peer, token, live } = readPeer(readJsonObject(type, body))
     if (!live) return reply.send(await port.databases.meet(store, peer, { token, signal: closing(reply) }))
     await port.databases.join(store.name, peer, token)
-    return reply.code(202).send({ peer, live })
+    return reply.code(202).send({ peer: withoutCredentials(peer), live })
   })
 
   app.delete<DatabasePath>('/db/:name/sync', async (request, reply) => {

@@ -91,7 +91,7 @@ export class PgServer {
       authenticationTimeoutMs: options.authenticationTimeoutMs ?? 60_000,
       tls: options.tls && { ...options.tls, protocol: applicationProtocol },
       needsPassword: (address) =>
-        options.insecure !== true && (options.loopbackPasswords === true || !isLoopback(address)),
+        options.loopbackPasswords === true || (options.insecure !== true && !isLoopback(address)),
       needsTls: (address) => options.insecure !== true && !isLoopback(address),
       mockSecret: options.io.random.bytes(32),
       full: () => server!.#connections.size > maxConnections,

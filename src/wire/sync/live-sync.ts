@@ -11,11 +11,12 @@
  * Not here: the messages (model/events).
  */
 import { DbError } from '../../base/index.ts'
-import type { LiveSocket, Web, WebTasks } from '../../io/browser/index.ts'
+import type { LiveSocket } from '../../io/browser/index.ts'
 import type { Random } from '../../io/index.ts'
 import { type SyncReport, type SyncStore, syncWith } from '../../model/events/index.ts'
-import { errorOf } from './one-sync.ts'
-import { bearerProtocol, peerAddress, syncProtocol } from './peer-address.ts'
+import { tokenProtocol } from './bearer-token.ts'
+import { errorOf, postMessage, responseTimeoutMs, type SyncPorts, timedOut } from './one-sync.ts'
+import { peerAddress, syncProtocol } from './peer-address.ts'
 
 export interface LiveStatus {
   /** `synced`: each had what the other has, at that moment. `offline`: not reached; tried again by itself. */
@@ -33,14 +34,14 @@ export interface LiveOptions {
   readonly onStatus?: (status: LiveStatus) => void
 }
 
-export interface LivePorts {
-  readonly web: Web
-  readonly tasks: Pick<WebTasks, 'after'>
+export interface LivePorts extends SyncPorts {
   readonly random: Random
 }
 
 const firstDelayMs = 250
 const longestDelayMs = 30_000
+/** An idle connection syncs this often, as a ping: browsers cannot send ping frames. */
+const pingMs = 20_000
 const changed = 'changed'
 /** Trying again cannot help: somebody has to change something. */
 const final = ['invalid_authorization_specification', 'insufficient_privilege', 'invalid_catalog_name']
@@ -52,16 +53,21 @@ export async function stayInTouch(
   url: string,
   { token, signal = new AbortController().signal, onStatus = () => {} }: LiveOptions,
 ): Promise<void> {
-  const { webSocket } = peerAddress(url)
-  const protocols = token === undefined ? [syncProtocol] : [syncProtocol, bearerProtocol + token]
+  const { http, webSocket } = peerAddress(url)
+  const protocols = token === undefined ? [syncProtocol] : [syncProtocol, tokenProtocol(token)]
   let failures = 0
   while (!signal.aborted) {
     onStatus({ state: 'connecting' })
-    const meeting = new Meeting(store, ports.web, webSocket, protocols, signal, (status) => {
+    const meeting = new Meeting(store, ports, webSocket, protocols, signal, (status) => {
       if (status.state === 'synced') failures = 0
       onStatus(status)
     })
-    const error = await meeting.run()
+    let error = await meeting.run()
+    if (meeting.rejected) {
+      // Browsers hide the status of a failed handshake. An empty message over HTTP passes the same checks and changes nothing.
+      const cause = await postMessage(ports, http, new Uint8Array(0), { token, signal }).catch((e: unknown) => e)
+      if (cause instanceof DbError && final.includes(cause.code)) error = cause
+    }
     if (signal.aborted) return
     onStatus({ state: 'offline', error })
     if (final.includes(error.code)) throw error
@@ -87,20 +93,24 @@ function pause({ tasks, web }: LivePorts, delayMs: number, signal: AbortSignal):
 
 /** One connection, from its beginning to its end. */
 class Meeting {
+  /** The peer or the network closed the connection before the handshake completed. */
+  rejected = false
+  readonly #tasks: SyncPorts['tasks']
+  readonly #url: string
   readonly #store: SyncStore
   readonly #signal: AbortSignal
   readonly #onStatus: (status: LiveStatus) => void
   readonly #socket: LiveSocket
-  readonly #ended = Promise.withResolvers<never>()
-  readonly #opened = Promise.withResolvers<void>()
-  #answer: PromiseWithResolvers<Uint8Array> | undefined
+  #error: DbError | undefined
+  #open = false
+  #response: Uint8Array | undefined
   #wake: (() => void) | undefined
   #dirty = true
   #peer: string | undefined
 
   constructor(
     store: SyncStore,
-    web: Web,
+    { web, tasks }: SyncPorts,
     url: string,
     protocols: readonly string[],
     signal: AbortSignal,
@@ -109,11 +119,18 @@ class Meeting {
     this.#store = store
     this.#signal = signal
     this.#onStatus = onStatus
-    this.#ended.promise.catch(() => {})
+    this.#tasks = tasks
+    this.#url = url
     this.#socket = web.connect(url, protocols, {
-      onOpen: () => this.#opened.resolve(),
+      onOpen: () => {
+        this.#open = true
+        this.#wake?.()
+      },
       onMessage: (message) => this.#receive(message),
-      onClose: (reason) => this.#end(new DbError('connection_failure', `${url}: ${reason}`)),
+      onClose: (reason) => {
+        this.rejected = !this.#open && this.#error === undefined
+        this.#end(new DbError('connection_failure', `${url}: ${reason}`))
+      },
     })
   }
 
@@ -123,10 +140,11 @@ class Meeting {
     this.#signal.addEventListener('abort', stop)
     const unsubscribe = this.#store.subscribe(() => this.#mark())
     try {
-      await Promise.race([this.#opened.promise, this.#ended.promise])
+      if (this.#signal.aborted) stop()
+      await this.#expect(() => this.#open)
       for (;;) {
-        while (this.#dirty) await this.#sync()
-        await Promise.race([new Promise<void>((resolve) => (this.#wake = resolve)), this.#ended.promise])
+        await this.#waitFor(() => this.#dirty, pingMs)
+        await this.#sync()
       }
     } catch (error) {
       if (!(error instanceof DbError)) throw error
@@ -139,25 +157,46 @@ class Meeting {
   }
 
   async #sync(): Promise<void> {
+    const ping = !this.#dirty
     this.#dirty = false
-    this.#onStatus({ state: 'syncing' })
+    if (!ping) this.#onStatus({ state: 'syncing' })
     const exchange = (message: Uint8Array) => this.#exchange(message)
     const report = await syncWith(this.#store, exchange, { signal: this.#signal, peer: this.#peer })
     this.#peer = report.peer.store
-    this.#onStatus({ state: 'synced', report })
+    if (!ping) this.#onStatus({ state: 'synced', report })
   }
 
-  #exchange(message: Uint8Array): Promise<Uint8Array> {
-    const answer = Promise.withResolvers<Uint8Array>()
-    this.#answer = answer
+  async #exchange(message: Uint8Array): Promise<Uint8Array> {
+    this.#response = undefined
     this.#socket.send(message)
-    return Promise.race([answer.promise, this.#ended.promise])
+    await this.#expect(() => this.#response !== undefined)
+    return this.#response!
+  }
+
+  async #expect(condition: () => boolean): Promise<void> {
+    await this.#waitFor(condition, responseTimeoutMs)
+    if (condition()) return
+    this.#end(timedOut(this.#url))
+    throw this.#error
+  }
+
+  /** Resolves once the condition holds or the time is up. Throws when the connection has ended. */
+  async #waitFor(condition: () => boolean, timeoutMs: number): Promise<void> {
+    let expired = false
+    const timer = this.#tasks.after(timeoutMs, () => {
+      expired = true
+      this.#wake?.()
+    })
+    while (!condition() && !expired && this.#error === undefined)
+      await new Promise<void>((resolve) => (this.#wake = resolve))
+    timer.cancel()
+    if (this.#error !== undefined && !condition()) throw this.#error
   }
 
   #receive(message: Uint8Array | string): void {
     if (typeof message !== 'string') {
-      this.#answer?.resolve(message)
-      this.#answer = undefined
+      this.#response ??= message
+      this.#wake?.()
     } else if (message === changed) {
       this.#mark()
     } else {
@@ -168,10 +207,10 @@ class Meeting {
   #mark(): void {
     this.#dirty = true
     this.#wake?.()
-    this.#wake = undefined
   }
 
   #end(error: DbError): void {
-    this.#ended.reject(error)
+    this.#error ??= error
+    this.#wake?.()
   }
 }

@@ -95,7 +95,7 @@ function configuration(): string {
   const said = ['pg', 'http', 'locality', 'join', 'data', 'socket', 'peer', 'advertise', 'tls', 'peerTls', 'nodeId']
   const addresses: Record<string, string> = { pg: '127.0.0.1:7432', http: '127.0.0.1:7480' }
   const rows = [...body.matchAll(/(?: {2}\/\*\* (.*?) \*\/\n)?^ {2}(\w+): /gm)].map(([, comment = '', key]) => {
-    const value = said.includes(key) ? (addresses[key] ?? '') : JSON.stringify(defaults[key])
+    const value = said.includes(key) ? (addresses[key] ?? '') : (JSON.stringify(defaults[key]) ?? '')
     return [code(key), code(value), comment]
   })
   return table(['Key', 'Default', 'Meaning'], rows)

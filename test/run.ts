@@ -15,7 +15,7 @@ const root = resolve(import.meta.dirname, '..')
 /** In the order in which they start: long files first, so that no core is idle at the end. */
 const groups: Record<string, readonly string[]> = {
   tidy: ['test/tidy/*.test.ts'],
-  suites: ['test/{torture,sim,golden,conformance,sql,clients,bad-input,events}/**/*.test.ts'],
+  suites: ['test/{torture,sim,golden,conformance,sql,clients,bad-input,formats,events}/**/*.test.ts'],
   unit: ['src/**/*.test.ts'],
   cluster: ['test/cluster/*.test.ts'],
   pack: ['test/pack/pack.test.ts'],

@@ -7,13 +7,16 @@
  */
 import { DbError } from './error.ts'
 
-export interface Format {
-  /** The format's name in error messages. */
-  readonly title: string
+export interface VersionRange {
   /** The newest version that this release reads and writes. */
   readonly current: number
   /** The oldest version that this release reads. Never raised for a stored format. */
   readonly oldest: number
+}
+
+export interface Format extends VersionRange {
+  /** The format's name in error messages. */
+  readonly title: string
   /** Where the bytes go: a data directory, other nodes of the cluster, sync clients, or a browser's storage. */
   readonly media: readonly Medium[]
 }
@@ -21,13 +24,13 @@ export interface Format {
 export type Medium = 'disk' | 'peer' | 'sync' | 'browser'
 
 export const formats = {
-  /** The set of files in a directory. Each version has a migration in storage/migrations.ts. */
-  directory: { title: 'data directory', current: 3, oldest: 3, media: ['disk'] },
+  /** The set of files in a directory. storage/data-directory.ts migrates it. */
+  directory: { title: 'data directory', current: 4, oldest: 3, media: ['disk'] },
   commitLog: { title: 'commit log', current: 3, oldest: 3, media: ['disk'] },
   sstable: { title: 'SSTable', current: 3, oldest: 3, media: ['disk'] },
   manifest: { title: 'manifest', current: 3, oldest: 3, media: ['disk'] },
   /** The NODE and PEERS files. */
-  identity: { title: 'node identity', current: 1, oldest: 1, media: ['disk'] },
+  identity: { title: 'node identity', current: 2, oldest: 1, media: ['disk'] },
   /** Log entries of a standalone node, including the parts of large commits. */
   standaloneLog: { title: 'standalone log entry', current: 1, oldest: 1, media: ['disk'] },
 
@@ -38,11 +41,16 @@ export const formats = {
   partitionLog: { title: 'partition log entry', current: 1, oldest: 1, media: ['disk', 'peer'] },
   /** Replica records, prepares, commit records and chunks under storage id 0. */
   partitionState: { title: 'partition state', current: 1, oldest: 1, media: ['disk', 'peer'] },
-  /** Outbox entries and bridge state. */
-  outbox: { title: 'outbox', current: 1, oldest: 1, media: ['disk', 'peer'] },
+  /** Outbox entries and bridge state. Version 1 kept the outbox under the cluster's storage id. */
+  outbox: { title: 'outbox', current: 2, oldest: 1, media: ['disk', 'peer'] },
 
+  /**
+   * The cluster version (cluster/cluster-version.ts). A release that changes any peer format raises it, and writes the
+   * new format only once that cluster version is active.
+   */
+  cluster: { title: 'cluster', current: 2, oldest: 2, media: ['peer'] },
   /** The handshake and frames between nodes. */
-  peer: { title: 'peer protocol', current: 1, oldest: 1, media: ['peer'] },
+  peer: { title: 'peer protocol', current: 2, oldest: 2, media: ['peer'] },
   gossip: { title: 'gossip', current: 1, oldest: 1, media: ['peer'] },
   /** Node heartbeats and the closed timestamps that follow them. */
   heartbeat: { title: 'heartbeat', current: 1, oldest: 1, media: ['peer'] },
@@ -66,8 +74,6 @@ export const formats = {
   indexedDb: { title: 'IndexedDB layout', current: 1, oldest: 1, media: ['browser'] },
 } as const satisfies Record<string, Format>
 
-export type FormatName = keyof typeof formats
-
 /** Returns the formats that use a medium, by name. */
 export function formatsOn(medium: Medium): Map<string, Format> {
   return new Map(Object.entries<Format>(formats).filter(([, format]) => format.media.includes(medium)))
@@ -90,13 +96,12 @@ export function checkVersion({ title, current, oldest }: Format, found: number, 
 
 /** The first four bytes of a key. Each id has one owner and is never reused. */
 export const storageIds = {
-  /** Replica records and transaction state. */
-  partitions: 0,
+  /** Node-local data, by the fifth byte: 0 replica records, 1 transaction state (replicated), 2 event databases. */
+  internal: 0,
   catalog: 1,
   sequences: 2,
-  /** Node ids and the cluster version. */
+  /** The node id of each node that has joined. */
   cluster: 3,
-  events: 4,
   bridges: 5,
   outbox: 6,
   /** Tables and indexes have ids from here on. */

@@ -1,7 +1,7 @@
 /**
  * Who a node is, kept in its data directory as `NODE`: two lines of text.
  *
- *   {"format":1,"cluster":"…32 hex…","node":3,"token":"…32 hex…","incarnation":7,"ranges":[[16384,4294967296]]}
+ *   {"format":2,"cluster":"…32 hex…","node":3,"token":"…32 hex…","incarnation":7,"ranges":[[16384,4294967296]],"clusterVersion":2}
  *   crc32 5f1c0a2b            over the first line and its line feed
  *
  * The file is replaced as a whole: written beside, synced, renamed, the directory synced. The incarnation is raised and
@@ -9,13 +9,13 @@
  *
  * Not here: the data below (storage/data-directory.ts), what the ranges are for (identifiers.ts).
  */
-import { DbError } from '../base/index.ts'
+import { checkVersion, DbError, formats } from '../base/index.ts'
 import { type Io, readText } from '../io/index.ts'
 import { checksum } from './checksum.ts'
 import { type IdentifierRange, isRange } from './identifiers.ts'
 import type { NodeId } from './transport.ts'
 
-const format = 1
+const format = formats.identity.current
 const fileName = 'NODE'
 
 export interface NodeIdentity {
@@ -28,6 +28,8 @@ export interface NodeIdentity {
   readonly incarnation: number
   /** Identifiers that the node owns and has not begun to hand out. */
   readonly ranges: readonly IdentifierRange[]
+  /** The active cluster version. Absent in format 1 and until a joining node has learned it. */
+  readonly clusterVersion?: number
 }
 
 /** Draws 16 bytes as 32 hex digits: a cluster id or a node's token. */
@@ -81,7 +83,7 @@ export class IdentityFile {
   }
 
   /** Changes what is kept; durable when it returns. Changes are written in the order of the calls. */
-  save(change: Partial<Pick<NodeIdentity, 'incarnation' | 'ranges'>>): Promise<void> {
+  save(change: Partial<Pick<NodeIdentity, 'incarnation' | 'ranges' | 'clusterVersion'>>): Promise<void> {
     const saved = this.#saving.then(async () => {
       const next = { ...this.#identity, ...change }
       await this.#write(next)
@@ -93,9 +95,9 @@ export class IdentityFile {
 
   async #write(identity: NodeIdentity): Promise<void> {
     const { disk } = this.#io
-    const { clusterId: cluster, nodeId: node, token, incarnation } = identity
+    const { clusterId: cluster, nodeId: node, token, incarnation, clusterVersion } = identity
     const ranges = identity.ranges.map(({ first, end }) => [first, end])
-    const line = `${JSON.stringify({ format, cluster, node, token, incarnation, ranges })}\n`
+    const line = `${JSON.stringify({ format, cluster, node, token, incarnation, ranges, clusterVersion })}\n`
     const bytes = Buffer.from(`${line}crc32 ${checksumText(line)}\n`)
     const path = `${this.#directory}/${fileName}`
     const file = await disk.open(`${path}.new`, { create: true })
@@ -123,15 +125,13 @@ export async function readIdentity(io: Io, directory: string): Promise<NodeIdent
   const match = /^(\{.*\}\n)crc32 ([0-9a-f]{8})\n$/.exec(text)
   if (match === null || checksumText(match[1]) !== match[2]) throw corrupted(path)
   const found = JSON.parse(match[1])
-  if (found.format !== format) {
-    throw new DbError('incompatible_format', `${path} has format ${found.format}, not ${format}`)
-  }
+  checkVersion(formats.identity, found.format, path)
   const ranges = (found.ranges as [number, number][]).map(([first, end]) => ({ first, end }))
-  const { cluster: clusterId, node: nodeId, token, incarnation } = found
+  const { cluster: clusterId, node: nodeId, token, incarnation, clusterVersion } = found
   if (!ranges.every(isRange) || !Number.isSafeInteger(nodeId) || !Number.isSafeInteger(incarnation)) {
     throw corrupted(path)
   }
-  return { clusterId, nodeId, token, incarnation, ranges }
+  return { clusterId, nodeId, token, incarnation, ranges, ...(clusterVersion && { clusterVersion }) }
 }
 
 function checksumText(line: string): string {

@@ -1,4 +1,5 @@
 export * from './checksum.ts'
+export * from './cluster-version.ts'
 export { type Coordinate, predictedMs } from './coordinates.ts'
 export * from './identifier-allocator.ts'
 export * from './identifiers.ts'

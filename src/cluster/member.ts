@@ -26,7 +26,7 @@ export interface Member {
   readonly pgPort: number
   readonly httpPort: number
   readonly locality: Locality
-  /** The highest version of the protocol between nodes that it speaks. */
+  /** The highest cluster version that the node supports. */
   readonly protocol: number
   /** Wall clock. */
   readonly startedMicros: number

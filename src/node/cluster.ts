@@ -6,8 +6,19 @@
  *
  * Not here: SQL on top (database.ts), moving replicas (controller.ts), doors (node.ts).
  */
-import { assert, DbError, HybridClock, type Timestamp, WAIT } from '../base/index.ts'
 import {
+  assert,
+  checkVersion,
+  DbError,
+  formats,
+  HybridClock,
+  storageIds,
+  type Timestamp,
+  type VersionRange,
+  WAIT,
+} from '../base/index.ts'
+import {
+  ClusterVersion,
   drawToken,
   IdentifierAllocator,
   IdentityFile,
@@ -16,10 +27,11 @@ import {
   type Member,
   Membership,
   Relay,
+  readIdentity,
 } from '../cluster/index.ts'
 import { ByteWriter } from '../encoding/index.ts'
 import { type Io, readText, writeText } from '../io/index.ts'
-import { decodeRoute, encodeRoute, Host } from '../replication/index.ts'
+import { decodeRoute, encodeRoute, firstKey, Host } from '../replication/index.ts'
 import { type CommitLog, openCommitLog, openEngine } from '../storage/index.ts'
 import { ClusterStore, LockOwner, TransactionMachine } from '../transaction/index.ts'
 import {
@@ -37,7 +49,7 @@ import { searchSeeds } from './seed-search.ts'
 import type { OpenedStore } from './store.ts'
 
 /** Object ids of users begin here, as in PostgreSQL; the first node owns them all. */
-const identifiers = { first: 16_384, end: 0xffff_ff00 }
+const identifiers = { first: storageIds.firstUser, end: 0xffff_ff00 }
 /** The id of a cluster's first node. */
 const founder = 1
 const housekeepingMs = 5_000
@@ -45,8 +57,6 @@ const housekeepingMs = 5_000
 const snapshotTopic = 'snapshot '
 /** A node that was removed is talked to for so long. */
 const forgetAfterMs = 10_000
-/** Keys of the cluster itself: which token has which node id. */
-const clusterStorage = 3
 const peersFile = 'PEERS'
 /** Transactions numbered out of one identifier. */
 const transactionsPerIdentifier = 0x20_0000
@@ -81,6 +91,8 @@ export interface ClusterOptions {
   readonly allowSameHost?: boolean
   /** Partitions above this are cut. Bytes. */
   readonly splitBytes?: number
+  /** The cluster versions that this node supports. Tests override the format registry to simulate other releases. */
+  readonly clusterVersions?: VersionRange
 }
 
 export interface OpenedCluster extends OpenedStore {
@@ -91,6 +103,7 @@ export interface OpenedCluster extends OpenedStore {
   readonly controller: Controller
   readonly identifiers: IdentifierAllocator
   readonly clusterId: string
+  readonly version: ClusterVersion
   readonly peerPort: number
 }
 
@@ -114,15 +127,19 @@ class Opening {
   #store: ClusterStore | undefined
   #allocator!: IdentifierAllocator
   #membership!: Membership
+  #version!: ClusterVersion
+  readonly #supported: VersionRange
   #clusterId = ''
 
   constructor(options: ClusterOptions, opened: (() => Promise<void>)[]) {
     this.#options = options
     this.#opened = opened
+    this.#supported = options.clusterVersions ?? formats.cluster
   }
 
   async open(): Promise<OpenedCluster> {
     const { io, directory, cacheBytes, segmentBytes, memtableBytes, logBudgetBytes, keptEntries } = this.#options
+    await this.#checkClusterVersion()
     const log = await openCommitLog({ io, directory, segmentBytes, budgetBytes: logBudgetBytes })
     this.#opened.push(() => log.close())
     const engine = await openEngine({ io, directory, cacheBytes, memtableBytes, ballast: log.ballast })
@@ -130,6 +147,7 @@ class Opening {
     const { file, known, fresh } = await this.#identify(log)
     const { identity } = file
     this.#clusterId = identity.clusterId
+    this.#version = new ClusterVersion(io, file, this.#supported)
     this.#allocator = new IdentifierAllocator(file)
     await this.#allocator.ready()
     const transport = await this.#listen(identity)
@@ -192,9 +210,17 @@ class Opening {
       controller,
       identifiers: this.#allocator,
       clusterId: identity.clusterId,
+      version: this.#version,
       peerPort,
       close,
     }
+  }
+
+  async #checkClusterVersion(): Promise<void> {
+    const { io, directory } = this.#options
+    const found = (await readIdentity(io, directory))?.clusterVersion ?? 0
+    if (found > this.#supported.current)
+      checkVersion({ ...formats.cluster, ...this.#supported }, found, `the cluster of the directory ${directory}`)
   }
 
   /** Who we are: as the directory says, or new in a cluster, or the first of one. */
@@ -210,12 +236,18 @@ class Opening {
     }
     const token = drawToken(io)
     if (seeds.length === 0) {
-      const identity = { clusterId: drawToken(io), nodeId: founder, token, ranges: [identifiers] }
+      const identity = {
+        clusterId: drawToken(io),
+        nodeId: founder,
+        token,
+        ranges: [identifiers],
+        clusterVersion: this.#supported.current,
+      }
       return { file: await IdentityFile.create(io, directory, identity), known: [], fresh: true }
     }
     const attributes = { locality, node: this.#options.nodeId }
     const { host, port } = this.#options.advertise ?? peer
-    const joining = { token, host, port, attributes, certificates, insecure }
+    const joining = { token, host, port, attributes, certificates, insecure, clusterVersions: this.#supported }
     const { clusterId, nodeId, range, members } = await joinCluster(io, seeds, joining)
     if (range === undefined) throw new DbError('protocol_violation', 'the sponsor gave no identifiers')
     const file = await IdentityFile.create(io, directory, { clusterId, nodeId, token, ranges: [range] })
@@ -227,7 +259,18 @@ class Opening {
     const { io, peer, advertise, certificates, insecure } = this.#options
     const { host, port } = peer
     const join = (request: JoinRequest) => this.#sponsor(request)
-    const transport = await PeerServer.start({ io, host, port, advertise, identity, certificates, insecure, join })
+    const clusterVersions = () => ({ oldest: this.#version.active, current: this.#supported.current })
+    const transport = await PeerServer.start({
+      io,
+      host,
+      port,
+      advertise,
+      identity,
+      certificates,
+      insecure,
+      join,
+      clusterVersions,
+    })
     this.#opened.push(() => transport.close())
     return transport
   }
@@ -245,7 +288,7 @@ class Opening {
       pgPort: pg.port,
       httpPort,
       locality,
-      protocol: 1,
+      protocol: this.#supported.current,
       startedMicros: io.clock.wallMicros(),
     }
     const membership = Membership.start({ io, transport, self, known })
@@ -404,7 +447,15 @@ class Opening {
   #greeting({ clusterId, nodeId, token }: IdentityFile['identity']): JoinOptions {
     const { peer, advertise, certificates, insecure } = this.#options
     const { host, port } = advertise ?? peer
-    return { token, host, port, attributes: { cluster: clusterId, node: nodeId }, certificates, insecure }
+    return {
+      token,
+      host,
+      port,
+      attributes: { cluster: clusterId, node: nodeId },
+      certificates,
+      insecure,
+      clusterVersions: this.#supported,
+    }
   }
 
   /** Goes on looking, while the node starts and serves, for seeds that were not there or did not know us. */
@@ -451,6 +502,9 @@ class Opening {
     const tick = () => {
       if (stopped || io.dead) return
       store.collect()
+      const replicaNodes = host.router.routes.flatMap(({ nodes, learners }) => [...nodes, ...learners])
+      if (host.replicaFor(firstKey)?.serving) this.#version.advance(this.#membership, replicaNodes)
+      this.#version.sync(this.#membership)
       if (!flushing && host.log.laggards().length > 0) {
         flushing = true
         host.engine.flush().then(
@@ -488,7 +542,7 @@ export async function bookedNodes(store: ClusterStore): Promise<number[]> {
 
 function clusterKey(name: string): Uint8Array {
   const out = new ByteWriter(64)
-  out.u32(clusterStorage)
+  out.u32(storageIds.cluster)
   out.utf8(name)
   return out.copy()
 }

@@ -1,63 +1,100 @@
 /**
- * A data directory and the one line in it that says which formats its files have.
+ * A data directory: its layout, its format versions, and its migration from earlier releases.
  *
- *   DIR/FORMAT   "latticedb data format 3\n"
- *   DIR/BALLAST  room kept back for a full disk (ballast.ts)
- *   DIR/log/     commit log segments       (docs/formats/commit-log.md)
- *   DIR/store/   tables and the manifest   (docs/formats/table.md, manifest.md)
+ *   DIR/FORMAT    "latticedb data format 4\n": the version of this layout
+ *   DIR/VERSIONS  JSON: for each disk format of the registry, the newest version that the directory may contain
+ *   DIR/BALLAST   space reserved for a full disk (ballast.ts)
+ *   DIR/log/      commit log segments         (docs/formats/commit-log.md)
+ *   DIR/store/    SSTables and the manifest   (docs/formats/table.md, manifest.md)
  *
- * Not here: the lock on the directory, which the node takes before anything else.
+ * Versions are raised before anything else is written, so an older release never reads newer bytes.
  */
-import { DbError } from '../base/index.ts'
-import type { Io } from '../io/index.ts'
+import { checkVersion, DbError, formats, formatsOn } from '../base/index.ts'
+import { type Io, readText, writeText } from '../io/index.ts'
 
-/** The version of everything below a data directory. A change of any file format raises it. */
-export const formatVersion = 3
+const formatLine = /^latticedb data format ([0-9]{1,9})\n$/
+const diskFormats = formatsOn('disk')
+/** The first layout that has a VERSIONS file. */
+const versionedLayout = 4
 
-const pattern = /^latticedb data format ([0-9]{1,9})\n$/
+export interface DirectoryVersions {
+  readonly layout: number
+  /** By format name. Empty before layout 4. */
+  readonly recorded: Readonly<Record<string, number>>
+}
 
 export const logDirectory = (directory: string): string => `${directory}/log`
 export const storeDirectory = (directory: string): string => `${directory}/store`
 
-/** Makes a new data directory, or checks that an existing one has our format; incompatible_format otherwise. */
+/**
+ * Creates a data directory or migrates an existing one. The caller holds the directory lock. Each step is atomic and
+ * idempotent, so the next call resumes after a crash. Throws incompatible_format before writing anything.
+ */
 export async function openDataDirectory(io: Io, directory: string): Promise<void> {
-  const names = await io.disk.list(directory)
-  if (names.includes('FORMAT')) {
-    await checkFormat(io, directory)
-    return
-  }
-  for (const part of [logDirectory(directory), storeDirectory(directory)]) {
-    const files = await io.disk.list(part)
-    if (files.length === 0) continue
-    throw new DbError('incompatible_format', `the directory ${directory} holds data of an unknown format`, {
-      detail: `It has no FORMAT file; this program reads and writes format ${formatVersion}.`,
-    })
-  }
-  await io.disk.makeDirectory(directory)
-  await io.disk.makeDirectory(logDirectory(directory))
-  await io.disk.makeDirectory(storeDirectory(directory))
-  const line = Buffer.from(`latticedb data format ${formatVersion}\n`)
-  const file = await io.disk.open(`${directory}/FORMAT.new`, { create: true })
-  await file.truncate(0)
-  await file.write(line, 0, line.length, 0)
-  await file.sync()
-  await file.close()
+  const found = (await io.disk.list(directory)).includes('FORMAT') ? await checkFormat(io, directory) : undefined
+  if (found === undefined) await createLayout(io, directory)
+  const versions = [...diskFormats].map(([name, { current }]) => [name, current] as const)
+  if (versions.some(([name, current]) => found?.recorded[name] !== current))
+    await replaceFile(io, directory, 'VERSIONS', `${JSON.stringify(Object.fromEntries(versions))}\n`)
+  // Also covers a rename by an earlier process that was killed before it synced the directory.
   await io.disk.syncDirectory(directory)
-  await io.disk.rename(`${directory}/FORMAT.new`, `${directory}/FORMAT`)
+  const { current } = formats.directory
+  if (found?.layout === current) return
+  await replaceFile(io, directory, 'FORMAT', `latticedb data format ${current}\n`)
   await io.disk.syncDirectory(directory)
+  if (found !== undefined) io.log.info('directory-migrated', { directory, from: found.layout, to: current })
 }
 
-/** Throws incompatible_format unless the directory has our format. */
-export async function checkFormat(io: Io, directory: string): Promise<void> {
-  const file = await io.disk.open(`${directory}/FORMAT`, { readOnly: true })
-  const bytes = Buffer.alloc(64)
-  const count = await file.read(bytes, 0, 64, 0)
-  await file.close()
-  const found = pattern.exec(bytes.toString('latin1', 0, count))
-  if (found && Number(found[1]) === formatVersion) return
-  const theirs = found ? `format ${found[1]}` : 'an unknown format'
-  throw new DbError('incompatible_format', `the directory ${directory} has ${theirs}, not format ${formatVersion}`, {
-    detail: `This program reads and writes format ${formatVersion}.`,
-    hint: 'Use the version of the program that wrote the directory, or restore a backup into a new one.',
+/** Reads a directory's versions. Throws incompatible_format unless this release reads all of them. */
+export async function checkFormat(io: Io, directory: string): Promise<DirectoryVersions> {
+  const subject = `the directory ${directory}`
+  const line = formatLine.exec(await readText(io, `${directory}/FORMAT`))
+  if (line === null)
+    throw new DbError(
+      'incompatible_format',
+      `${subject} has an unknown format, not format ${formats.directory.current}`,
+      { hint: 'Its FORMAT file is damaged, or it is not a LatticeDB data directory.' },
+    )
+  const layout = Number(line[1])
+  checkVersion(formats.directory, layout, subject)
+  const recorded = layout < versionedLayout ? {} : await readVersions(io, `${directory}/VERSIONS`)
+  for (const [name, version] of Object.entries(recorded)) {
+    const format = diskFormats.get(name)
+    if (format === undefined)
+      throw new DbError('incompatible_format', `${subject} uses the unknown format "${name}", version ${version}`, {
+        hint: 'A newer release of LatticeDB wrote it. Use that release or a later one.',
+      })
+    checkVersion(format, version, `${subject} (${format.title})`)
+  }
+  return { layout, recorded }
+}
+
+async function readVersions(io: Io, path: string): Promise<Record<string, number>> {
+  try {
+    const versions: Record<string, number> | null = JSON.parse(await readText(io, path))
+    if (versions?.directory !== undefined && Object.values(versions).every(Number.isInteger)) return versions
+  } catch (error) {
+    if (error instanceof DbError && error.code !== 'undefined_file') throw error
+  }
+  throw new DbError('data_corrupted', `${path} is missing or damaged`, {
+    hint: 'Copy it from another directory that was last opened by the same release.',
   })
+}
+
+async function createLayout(io: Io, directory: string): Promise<void> {
+  const parts = [logDirectory(directory), storeDirectory(directory)]
+  for (const part of parts) {
+    if ((await io.disk.list(part)).length === 0) continue
+    throw new DbError('incompatible_format', `the directory ${directory} holds data of an unknown format`, {
+      detail: `It has no FORMAT file; this release writes format ${formats.directory.current}.`,
+    })
+  }
+  for (const part of [directory, ...parts]) await io.disk.makeDirectory(part)
+}
+
+/** Replaces a file atomically. The change is durable after the next sync of the directory. */
+async function replaceFile(io: Io, directory: string, name: string, text: string): Promise<void> {
+  await writeText(io, `${directory}/${name}.new`, text)
+  await io.disk.syncDirectory(directory)
+  await io.disk.rename(`${directory}/${name}.new`, `${directory}/${name}`)
 }

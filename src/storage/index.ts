@@ -1,7 +1,7 @@
 export { type Ballast, diskFull } from './ballast.ts'
 export * from './commit-log/commit-log.ts'
 export { type CommitLogOptions, maxPayloadBytes, openCommitLog } from './commit-log/segmented-commit-log.ts'
-export { checkFormat, formatVersion, openDataDirectory } from './data-directory.ts'
+export { checkFormat, openDataDirectory } from './data-directory.ts'
 export * from './engine.ts'
 export { batchCapacity } from './entry-batch.ts'
 export { inspectStorage, type StorageProblem, type StorageReport, type TableReport } from './inspect.ts'

@@ -8,7 +8,7 @@
 import { DbError, type Timestamp } from '../base/index.ts'
 import type { Io } from '../io/index.ts'
 import { recoverLog } from './commit-log/recovery.ts'
-import { checkFormat, formatVersion, logDirectory, storeDirectory } from './data-directory.ts'
+import { checkFormat, logDirectory, storeDirectory } from './data-directory.ts'
 import { compareKeys } from './key-order.ts'
 import { openBlock } from './lsm/block.ts'
 import { BlockCache } from './lsm/block-cache.ts'
@@ -75,7 +75,7 @@ export interface StorageReport {
 
 /** Errors: undefined_file when there is no data directory, incompatible_format; corruption is in the report. */
 export async function inspectStorage(io: Io, directory: string): Promise<StorageReport> {
-  await checkFormat(io, directory)
+  const { layout } = await checkFormat(io, directory)
   const problems: StorageProblem[] = []
   const log = await collecting(problems, () => recoverLog(io, logDirectory(directory)))
   const store = storeDirectory(directory)
@@ -116,7 +116,7 @@ export async function inspectStorage(io: Io, directory: string): Promise<Storage
   })
   return {
     directory,
-    formatVersion,
+    formatVersion: layout,
     segments,
     streams: streams.sort((a, b) => a.stream - b.stream),
     manifest: found?.path,

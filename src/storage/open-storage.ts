@@ -6,7 +6,6 @@
 import type { DirectoryLock, Io } from '../io/index.ts'
 import type { CommitLog } from './commit-log/commit-log.ts'
 import { openCommitLog } from './commit-log/segmented-commit-log.ts'
-import { openDataDirectory } from './data-directory.ts'
 import type { Engine } from './engine.ts'
 import { openEngine } from './lsm/lsm-engine.ts'
 import type { LsmOptions } from './lsm/lsm-options.ts'
@@ -29,7 +28,7 @@ export interface Storage {
 /** Errors: lock_file_exists, incompatible_format, data_corrupted, what the disk reports. */
 export async function openStorage(options: StorageOptions): Promise<Storage> {
   const { io, directory, segmentBytes, logBudgetBytes } = options
-  await openDataDirectory(io, directory)
+  await io.disk.makeDirectory(directory)
   const lock = await io.disk.lock(directory)
   try {
     const log = await openCommitLog({ io, directory, segmentBytes, budgetBytes: logBudgetBytes })

@@ -160,7 +160,7 @@ test('a directory that cannot be used keeps a node from starting, with the reaso
   assert.match(await failure(held), /ended with 1: .*(in use|another process|lock)/s)
   await holder.end()
   writeFileSync(join(held, 'FORMAT'), 'latticedb data format 0\n')
-  assert.match(await failure(held), /ended with 1: .*has format 0, not format 3/s)
+  assert.match(await failure(held), /ended with 1: .*has format 0, not format 4/s)
   const readOnly = mount('read-only', 'ro,size=1m')
   if (readOnly !== undefined) assert.match(await failure(join(readOnly, 'data')), /ended with 1: .*(read-only|EROFS)/s)
   writeFileSync(join(directory, 'file'), '')

@@ -9,12 +9,12 @@
  *
  * Not here: who of several tabs has the map (client/events/shared-events.ts).
  */
-import { DbError } from '../../base/index.ts'
+import { DbError, formats } from '../../base/index.ts'
 import { type IndexedDatabase, type IndexedFactory, type IndexedStore, keyBounds } from '../../io/browser/index.ts'
 import type { Change, Entry, OrderedMap, ScanOptions } from './ordered-map.ts'
 
 const entries = 'entries'
-const layoutVersion = 1
+const layoutVersion = formats.indexedDb.current
 
 /** Raises io_error, and object_in_use when another tab keeps an older version of the program open. */
 export function openIndexedDbMap(factory: IndexedFactory, name: string): Promise<OrderedMap> {

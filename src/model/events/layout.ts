@@ -12,7 +12,7 @@
  *
  * Not here: records (replication/sync/record.ts), when what is written (commit-group.ts).
  */
-import { DbError } from '../../base/index.ts'
+import { DbError, formats } from '../../base/index.ts'
 import {
   ByteInput,
   ByteOutput,
@@ -37,7 +37,7 @@ export const eventHeader = othersAt + 1
 const eventKeyBytes = 1 + ulidBytes
 const receptionKeyBytes = 9
 const receptionBytes = stampBytes + ulidBytes + hashBytes + 4
-const lifeFormat = 3
+const lifeFormat = formats.eventStore.current
 
 export const lifeKey = Uint8Array.of(0)
 export const peersFrom = Uint8Array.of(peerSpace)

@@ -3,13 +3,13 @@
  *
  * Not here: what partitions replicate.
  */
-import type { HybridClock } from '../../base/index.ts'
+import { type HybridClock, logStreams } from '../../base/index.ts'
 import { type WriteSetBuilder, WriteSetReader } from '../../encoding/index.ts'
 import type { CommitLog, Engine } from '../../storage/index.ts'
 
-export const nodeStream = 1
+export const nodeStream = logStreams.node
 /** Those below are the node's own; replicas have object ids for theirs. */
-export const firstReplicaStream = 16
+export const firstReplicaStream = logStreams.firstReplica
 
 export class NodeStream {
   readonly #log: CommitLog

@@ -11,13 +11,13 @@
  *
  * Not here: what cells mean (cells.ts, cell-row.ts).
  */
-import { DbError } from '../../base/index.ts'
+import { DbError, formats } from '../../base/index.ts'
 import { ByteInput } from './byte-input.ts'
 import { ByteOutput } from './byte-output.ts'
 import type { CellRow } from './cell-row.ts'
 import type { CellTime, Count, Presence, RowCell } from './cells.ts'
 
-const format = 1
+const format = formats.mergedRow.current
 const registerTag = 1
 const counterTag = 2
 const setTag = 3

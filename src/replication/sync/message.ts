@@ -16,7 +16,7 @@
  *
  * Not here: the conversation (model/events/sync.ts, answer-sync.ts).
  */
-import { DbError, type ErrorCode, isErrorCode } from '../../base/index.ts'
+import { DbError, type ErrorCode, formats, isErrorCode } from '../../base/index.ts'
 import { ByteInput, getU32, malformed } from './byte-input.ts'
 import { ByteOutput } from './byte-output.ts'
 import { checksum } from './checksum.ts'
@@ -26,7 +26,7 @@ import { fingerprintBytes, type RangePart } from './range-index.ts'
 import { hashBytes } from './record.ts'
 import { ulidBytes } from './ulid.ts'
 
-const version = 2
+const version = formats.eventSync.current
 export const maxMessageBytes = 8 << 20
 const idBytes = ulidBytes + hashBytes
 

@@ -2,13 +2,13 @@
  * The catalog's place in the store: descriptors under keys of storage id 1, read once at start, written by the
  * transaction that changes them.
  */
-import { DbError, type Timestamp } from '../../base/index.ts'
+import { DbError, storageIds, type Timestamp } from '../../base/index.ts'
 import { ByteWriter } from '../../encoding/index.ts'
 import type { TransactionStore } from '../../transaction/index.ts'
 import type { Change } from './catalog.ts'
 import { type Descriptor, type Kind, kinds } from './descriptors.ts'
 
-export const catalogStorage = 1
+export const catalogStorage = storageIds.catalog
 
 /** Kinds of objects that all databases share. */
 const sharedKinds = new Set<Kind>(['database', 'role', 'setting'])

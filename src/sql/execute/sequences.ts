@@ -7,7 +7,7 @@
  *
  *   key   u32 2 │ u32 storage id of the sequence        value   reserved value in text form │ ' ' │ t or f (was it handed out)
  */
-import { DbError, ROW, type Step, WAIT } from '../../base/index.ts'
+import { DbError, ROW, type Step, storageIds, WAIT } from '../../base/index.ts'
 import { ByteWriter } from '../../encoding/index.ts'
 import { forUpdate, LockOwner, type Transaction, type TransactionStore } from '../../transaction/index.ts'
 import type { Catalog } from '../catalog/catalog.ts'
@@ -15,7 +15,7 @@ import type { RelationDescriptor, SequenceInfo } from '../catalog/descriptors.ts
 import type { SqlCluster } from '../cluster-port.ts'
 import type { Execution } from './execution.ts'
 
-export const sequenceStorage = 2
+export const sequenceStorage = storageIds.sequences
 
 /** How many values a log record reserves. PostgreSQL's SEQ_LOG_VALS. */
 const step = 32n

@@ -12,7 +12,7 @@
  *
  * Not here: what a commit publishes (publishing.ts), applying (session/appliers.ts).
  */
-import { DbError, ROW, type Step, type Timestamp, WAIT } from '../../base/index.ts'
+import { DbError, ROW, type Step, storageIds, type Timestamp, WAIT } from '../../base/index.ts'
 import { ByteWriter } from '../../encoding/index.ts'
 import type { Io } from '../../io/index.ts'
 import { forUpdate, type Transaction } from '../../transaction/index.ts'
@@ -20,7 +20,7 @@ import type { Catalog } from '../catalog/catalog.ts'
 import type { RelationDescriptor } from '../catalog/descriptors.ts'
 import { isLocal, optionOf, storeName } from './local-table.ts'
 
-export const bridgeStorage = 5
+export const bridgeStorage = storageIds.bridges
 
 const encoder = new TextEncoder()
 const decoder = new TextDecoder()

@@ -2,7 +2,7 @@
  * Events of transactions that wrote elsewhere too, or very much: entries of the same commit, whose events are appended to their stores
  * afterwards, and again after a crash. Their keys and values are fixed, so appending twice is appending once.
  *
- *   key     storage id 3, u32 │ node u32 │ ULID 16
+ *   key     storage id 6, u32 │ node u32 │ ULID 16
  *   value   JSON: {"store": "orders", "events": [[key, JSON text of the value], …]}
  *           or with "origin": changes of bridged tables, which get their keys and ends by the entry's commit (change.ts)
  *
@@ -10,7 +10,7 @@
  *
  * Not here: who writes entries (local-commit.ts).
  */
-import { DbError, type Timestamp } from '../../base/index.ts'
+import { DbError, storageIds, type Timestamp } from '../../base/index.ts'
 import { ByteWriter } from '../../encoding/index.ts'
 import type { Io } from '../../io/index.ts'
 import type { NewEvent } from '../../model/events/index.ts'
@@ -20,7 +20,7 @@ import { readAll } from '../catalog/catalog-store.ts'
 import type { LocalStore } from '../local-port.ts'
 import { stamped } from './change.ts'
 
-export const outboxStorage = 3
+const keyBytes = 24
 export const jsonType = 'application/json'
 
 export interface OutboxPlace {
@@ -91,8 +91,8 @@ export class Outbox {
   }
 
   entryKey(ulid: string): Uint8Array {
-    const out = new ByteWriter(24)
-    out.u32(outboxStorage)
+    const out = new ByteWriter(keyBytes)
+    out.u32(storageIds.outbox)
     out.u32(this.#place.node)
     const id = parseUlid(ulid)
     out.range(id, 0, id.length)
@@ -106,11 +106,15 @@ export class Outbox {
   /** All entries of this node, in the order of their commits as far as that is known. */
   async drain(): Promise<void> {
     const found: [OutboxEntry, Timestamp][] = []
-    await readAll(this.#place.store, outboxStorage, (key, value, at) => {
+    const collect = (key: Uint8Array, value: Uint8Array, at: Timestamp): void => {
+      if (key.length !== keyBytes) return
       const node = new DataView(key.buffer, key.byteOffset, key.length).getUint32(4)
       if (node === this.#place.node)
         found.push([{ key: key.slice(), batch: JSON.parse(Buffer.from(value).toString()) as OutboxBatch }, at])
-    })
+    }
+    // Outbox format 1 shared the cluster's storage id. Delivering those entries deletes them, which migrates them.
+    await readAll(this.#place.store, storageIds.cluster, collect)
+    await readAll(this.#place.store, storageIds.outbox, collect)
     for (const [entry, at] of found) await this.#deliver(entry, at)
   }
 

@@ -374,9 +374,9 @@ test('an older, newer or unknown format is refused with both versions named', as
   await sim.run(async () => {
     await (await open(sim.io)).close()
     await rewrite('latticedb data format 0\n')
-    await assert.rejects(open(sim.io), refused(/format 0, not format 3/))
+    await assert.rejects(open(sim.io), refused(/format 0, not format 4/))
     await rewrite('hello')
-    await assert.rejects(open(sim.io), refused(/unknown format, not format 3/))
+    await assert.rejects(open(sim.io), refused(/unknown format, not format 4/))
     await sim.io.disk.remove(`${directory}/FORMAT`)
     await assert.rejects(open(sim.io), refused(/unknown format/))
   })

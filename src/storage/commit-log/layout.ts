@@ -3,9 +3,10 @@
  *
  * Not here: when they are written (segmented-commit-log.ts) or believed (recovery.ts).
  */
+
 import { crc32 } from 'node:zlib'
+import { formats } from '../../base/index.ts'
 import { getSafe, putSafe } from '../../encoding/index.ts'
-import { formatVersion } from '../data-directory.ts'
 
 export const segmentHeaderBytes = 64
 export const groupHeaderBytes = 32
@@ -48,7 +49,7 @@ export function encodeSegmentHeader(number: number, identity: Uint8Array): Buffe
   const header = Buffer.alloc(segmentHeaderBytes)
   const view = viewOf(header)
   header.set(segmentMagic, 0)
-  view.setUint32(8, formatVersion, true)
+  view.setUint32(8, formats.commitLog.current, true)
   putSafe(view, 16, number)
   header.set(identity, 24)
   view.setUint32(12, crc32(header.subarray(16)), true)

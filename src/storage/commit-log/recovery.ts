@@ -5,10 +5,9 @@
  * Not here: replaying entries into the engine (replication does it through `CommitLog.read`).
  */
 
-import { DbError } from '../../base/index.ts'
+import { checkVersion, DbError, formats } from '../../base/index.ts'
 import { getSafe } from '../../encoding/index.ts'
 import type { Io } from '../../io/index.ts'
-import { formatVersion } from '../data-directory.ts'
 import {
   alignGroup,
   alignRecord,
@@ -110,11 +109,7 @@ async function load(io: Io, directory: string, number: number): Promise<Candidat
   await file.close()
   if (count < size) throw corruptLog(path, count, 'the file ends early')
   const header = decodeSegmentHeader(bytes)
-  if (header && header.version !== formatVersion) {
-    throw new DbError('incompatible_format', `the commit log in ${directory} has format ${header.version}`, {
-      detail: `This program reads and writes format ${formatVersion}.`,
-    })
-  }
+  if (header) checkVersion(formats.commitLog, header.version, `the commit log in ${directory}`)
   // A header lies within one sector: it is whole, or what was there before it. Before it were zeros or a former life.
   if (header === undefined && bytes.subarray(0, segmentHeaderBytes).some((byte) => byte !== 0)) {
     throw corruptLog(path, 0, 'the segment header fails its checks')

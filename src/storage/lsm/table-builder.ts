@@ -6,9 +6,8 @@
  * Not here: writing the file, choosing what goes in.
  */
 import { crc32 } from 'node:zlib'
-import type { Timestamp } from '../../base/index.ts'
+import { formats, type Timestamp } from '../../base/index.ts'
 import { putSafe } from '../../encoding/index.ts'
-import { formatVersion } from '../data-directory.ts'
 import { BlockBuilder } from './block.ts'
 import { type Codec, codecs, encodeStored, sectionChecksum, sectionHeader } from './codec.ts'
 import { addToFilter, filterBytes, hashKey } from './hash.ts'
@@ -112,7 +111,7 @@ export class TableBuilder {
     this.#reserve(footerBytes)
     const footer = this.#out.subarray(this.#length, this.#length + footerBytes).fill(0)
     footer.set(tableMagic, 0)
-    footer.writeUInt32LE(formatVersion, 8)
+    footer.writeUInt32LE(formats.sstable.current, 8)
     const view = new DataView(footer.buffer, footer.byteOffset, footerBytes)
     putSafe(view, 16, this.#file)
     putSafe(view, 24, filterAt)

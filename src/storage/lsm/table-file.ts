@@ -6,10 +6,9 @@
  * Not here: which tables make up the store (version.ts), order across tables (table-feed.ts).
  */
 import { crc32 } from 'node:zlib'
-import { assert, DbError } from '../../base/index.ts'
+import { assert, checkVersion, DbError, formats } from '../../base/index.ts'
 import { getSafe } from '../../encoding/index.ts'
 import type { File, Io } from '../../io/index.ts'
-import { formatVersion } from '../data-directory.ts'
 import { openBlock } from './block.ts'
 import type { BlockCache } from './block-cache.ts'
 import { decodeSection, tableCorrupted } from './codec.ts'
@@ -225,11 +224,7 @@ async function readParts(file: File, number: number, size: number): Promise<Tabl
   const view = new DataView(footer.buffer)
   const sound = tableMagic.compare(footer, 0, 8) === 0 && view.getUint32(12, true) === crc32(footer.subarray(16))
   if (!sound || getSafe(view, 16) !== number) throw tableCorrupted(path, at, 'the footer fails its checks')
-  if (view.getUint32(8, true) !== formatVersion) {
-    throw new DbError('incompatible_format', `the table ${path} has format ${view.getUint32(8, true)}`, {
-      detail: `This program reads and writes format ${formatVersion}.`,
-    })
-  }
+  checkVersion(formats.sstable, view.getUint32(8, true), `the table ${path}`)
   const filterAt = getSafe(view, 24)
   const indexAt = getSafe(view, 32)
   const propertiesAt = getSafe(view, 40)

@@ -15,6 +15,7 @@ import { checkNodeCertificate } from '../../security/index.ts'
 import type { PeerTls } from './credentials.ts'
 import {
   agreeOnProtocol,
+  checkPeerVersions,
   encodePacket,
   encodeRefusal,
   type Hello,
@@ -60,6 +61,7 @@ export async function accept(context: AcceptorContext, raw: Socket): Promise<voi
     opening = await within(io, handshakeMs, secured, 'TLS', (late) => late.socket.destroy())
     const packet = await within(io, handshakeMs, opening.packet(), 'the handshake')
     const version = agreeOnProtocol(packet)
+    checkPeerVersions(packet, context.introduction().versions)
     if (packet.kind === packetHello) welcome(context, opening, packet, version)
     else if (packet.kind === packetJoin) await sponsor(context, opening, packet, version)
     else throw malformed('what it is for')

@@ -13,13 +13,13 @@
  *
  * Not here: who is let in (acceptor.ts), joining (join.ts).
  */
-import { DbError, type ErrorCode, isErrorCode } from '../../base/index.ts'
+import { DbError, type ErrorCode, formats, formatsOn, isErrorCode, type VersionRange } from '../../base/index.ts'
 import { checksum } from '../../cluster/index.ts'
 import { get32 } from './frame.ts'
 
 /** Versions of the protocol between nodes that this program speaks. */
-export const lowestProtocol = 1
-export const highestProtocol = 1
+export const lowestProtocol: number = formats.peer.oldest
+export const highestProtocol: number = formats.peer.current
 
 export const packetHello = 1
 export const packetJoin = 2
@@ -27,6 +27,7 @@ export const packetWelcome = 3
 export const packetRefusal = 4
 export const packetJoined = 5
 
+const upgradeHint = 'Upgrade the node with the older release of LatticeDB: see docs/operating/upgrading.md.'
 const magic = Buffer.from('LATTICEP')
 const headBytes = 24
 /** Of what strangers may send, and of a sponsor's answer. */
@@ -53,6 +54,8 @@ export interface Introduction {
   /** Where the node can be reached by its peers. */
   readonly host: string
   readonly port: number
+  /** Checked by the acceptor and not kept afterwards. */
+  readonly versions?: PeerVersions
 }
 
 export interface Hello extends Introduction {
@@ -108,8 +111,28 @@ export function agreeOnProtocol(packet: Packet): number {
     'incompatible_format',
     `this node speaks versions ${lowestProtocol} to ${highestProtocol} of the protocol between nodes, you ${packet.lowest} to ${packet.highest}`,
     undefined,
-    'Upgrade the nodes of a cluster one version at a time.',
+    upgradeHint,
   )
+}
+
+/** The versions that a node accepts, by format name. */
+export type PeerVersions = Readonly<Record<string, VersionRange>>
+
+/** @param cluster from the active cluster version to the highest supported one */
+export function peerVersions(cluster: VersionRange = formats.cluster): PeerVersions {
+  const all: [string, VersionRange][] = [...formatsOn('peer'), ['cluster', cluster]]
+  return Object.fromEntries(all.map(([name, { oldest, current }]) => [name, { oldest, current }]))
+}
+
+/** Throws the refusal to send unless every format that both nodes know has a version in common. */
+export function checkPeerVersions(packet: Packet, ours: PeerVersions = peerVersions()): void {
+  for (const [name, { title }] of formatsOn('peer')) {
+    const theirs = (packet.body.versions as PeerVersions | undefined)?.[name]
+    const { oldest, current } = ours[name]
+    if (!theirs || Math.max(oldest, theirs.oldest) <= Math.min(current, theirs.current)) continue
+    const message = `the contacted node accepts ${title} versions ${oldest} to ${current}, the connecting node ${theirs.oldest} to ${theirs.current}`
+    throw new Refusal('protocol', 'incompatible_format', message, undefined, upgradeHint)
+  }
 }
 
 /** Raises what a refusal reports; other packets pass. */

@@ -7,13 +7,13 @@
  *
  * Not here: how a sponsor decides (node/), what the joiner keeps (cluster/identity.ts).
  */
-import { DbError } from '../../base/index.ts'
+import { DbError, type VersionRange } from '../../base/index.ts'
 import type { IdentifierRange, Member } from '../../cluster/index.ts'
 import type { Io } from '../../io/index.ts'
 import type { NodeCertificate } from '../../security/index.ts'
 import { type PeerCertificates, peerTls } from './credentials.ts'
 import { exchange } from './dial.ts'
-import { encodePacket, malformed, packetJoin, packetJoined, Refusal } from './handshake.ts'
+import { encodePacket, malformed, packetJoin, packetJoined, peerVersions, Refusal } from './handshake.ts'
 
 export interface JoinRequest {
   /** 32 hex digits that the joiner drew and will keep. */
@@ -45,6 +45,8 @@ export interface JoinOptions {
   readonly attributes?: Readonly<Record<string, unknown>>
   readonly certificates?: PeerCertificates
   readonly insecure?: boolean
+  /** Default: those of the format registry. */
+  readonly clusterVersions?: VersionRange
   /** All attempts together. Default 30,000. */
   readonly timeoutMs?: number
 }
@@ -82,7 +84,13 @@ export async function joinCluster(io: Io, seeds: readonly SeedAddress[], options
 export async function askSeed(io: Io, seed: SeedAddress, options: JoinOptions): Promise<JoinReply> {
   const { token, host, port, attributes = {}, certificates, insecure } = options
   const context = { io, tls: certificates && peerTls(certificates), insecure: insecure === true, handshakeMs: 5000 }
-  const packet = encodePacket(packetJoin, { token, host, port, attributes })
+  const packet = encodePacket(packetJoin, {
+    token,
+    host,
+    port,
+    attributes,
+    versions: peerVersions(options.clusterVersions),
+  })
   const { opening, answer } = await exchange(context, seed.host, seed.port, packet)
   opening.socket.destroy()
   if (answer.kind !== packetJoined) throw new DbError('protocol_violation', 'the node does not answer a join')

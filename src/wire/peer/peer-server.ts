@@ -4,12 +4,12 @@
  *
  * Not here: membership (cluster/), what the messages mean.
  */
-import { assert, DbError, microtask } from '../../base/index.ts'
+import { assert, DbError, microtask, type VersionRange } from '../../base/index.ts'
 import type { NodeId, NodeIdentity, Transport } from '../../cluster/index.ts'
 import type { Io, Listener, Socket, Timer } from '../../io/index.ts'
 import { type AcceptorContext, accept } from './acceptor.ts'
 import { checkPeerExposure, type PeerCertificates, peerTls } from './credentials.ts'
-import type { Hello, Introduction } from './handshake.ts'
+import { type Hello, type Introduction, peerVersions } from './handshake.ts'
 import type { JoinHandler } from './join.ts'
 import type { Opening } from './opening.ts'
 import { type ConnectionOwner, PeerConnection, reported } from './peer-connection.ts'
@@ -28,6 +28,8 @@ export interface PeerServerOptions {
   readonly insecure?: boolean
   /** Takes new nodes in; absent, they are told to ask later. */
   readonly join?: JoinHandler
+  /** Returns the cluster versions that a peer must support one of. Default: those of the format registry. */
+  readonly clusterVersions?: () => VersionRange
   /** For each step of a handshake. Default 5,000. */
   readonly handshakeMs?: number
 }
@@ -214,6 +216,7 @@ export class PeerTransport implements Transport {
       run: this.#run,
       host: advertise?.host ?? host,
       port: advertise?.port ?? this.port,
+      versions: peerVersions(this.#options.clusterVersions?.()),
     }
   }
 

@@ -27,7 +27,7 @@ export const formats = {
   /** The set of files in a directory. storage/data-directory.ts migrates it. */
   directory: { title: 'data directory', current: 4, oldest: 3, media: ['disk'] },
   commitLog: { title: 'commit log', current: 3, oldest: 3, media: ['disk'] },
-  sstable: { title: 'SSTable', current: 3, oldest: 3, media: ['disk'] },
+  sstable: { title: 'SSTable', current: 4, oldest: 3, media: ['disk'] },
   manifest: { title: 'manifest', current: 3, oldest: 3, media: ['disk'] },
   /** The NODE and PEERS files. */
   identity: { title: 'node identity', current: 2, oldest: 1, media: ['disk'] },
@@ -53,7 +53,7 @@ export const formats = {
   peer: { title: 'peer protocol', current: 2, oldest: 2, media: ['peer'] },
   gossip: { title: 'gossip', current: 1, oldest: 1, media: ['peer'] },
   /** Node heartbeats and the closed timestamps that follow them. */
-  heartbeat: { title: 'heartbeat', current: 1, oldest: 1, media: ['peer'] },
+  heartbeat: { title: 'heartbeat', current: 2, oldest: 2, media: ['peer'] },
   raft: { title: 'Raft message', current: 1, oldest: 1, media: ['peer'] },
   snapshot: { title: 'Raft snapshot', current: 1, oldest: 1, media: ['peer'] },
   transactionRpc: { title: 'transaction RPC', current: 1, oldest: 1, media: ['peer'] },

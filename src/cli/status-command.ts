@@ -21,9 +21,9 @@ const numberType = 20
 const textType = 25
 
 function describe(status: Record<string, any>): string {
-  const { clients, transactions, engine, log, node } = status
+  const { clients, transactions, engine, log, node, underReplication } = status
   const lines: [string, string][] = [
-    ['state', status.ready ? 'ready' : `not ready: ${status.reason}`],
+    ['state', status.ready ? `ready${underReplication ? ', under-replicated' : ''}` : `not ready: ${status.reason}`],
     ['data', String(status.data ?? '')],
     ['up', `${status.uptimeSeconds} s`],
   ]
@@ -31,6 +31,8 @@ function describe(status: Record<string, any>): string {
     lines.push(['node', `${node.id}, ${node.state}${node.locality && `, ${node.locality}`}`])
     lines.push(['cluster', node.cluster])
   }
+  if (status.clusterVersion) lines.push(['version', `cluster version ${status.clusterVersion}`])
+  if (underReplication) lines.push(['warning', underReplication.message], ['hint', underReplication.hint])
   if (clients) lines.push(['clients', `${clients.connections} connected, ${clients.statements} statements`])
   if (transactions) {
     const { active, commits, rollbacks } = transactions

@@ -29,6 +29,8 @@ export interface RelayOptions {
   readonly peers: () => readonly NodeId[]
   /** Whether the node has answered us lately. */
   readonly hears: (node: NodeId) => boolean
+  /** Returns a reason if this node must not use a service now. The request then fails as if the network were down. */
+  readonly blocked?: (service: number) => string | undefined
 }
 
 export class Relay implements Transport {
@@ -37,17 +39,21 @@ export class Relay implements Transport {
   readonly #peers: () => readonly NodeId[]
   readonly #hears: (node: NodeId) => boolean
   readonly #services = new Map<number, Handler>()
+  readonly #blocked: RelayOptions['blocked']
   #turn = 0
 
-  constructor({ transport, peers, hears }: RelayOptions) {
+  constructor({ transport, peers, hears, blocked }: RelayOptions) {
     this.self = transport.self
     this.#direct = transport
     this.#peers = peers
     this.#hears = hears
+    this.#blocked = blocked
     transport.onRequest(serviceRelay, (from, body) => this.#serve(from, body))
   }
 
   request(to: NodeId, service: number, body: Uint8Array, timeoutMs: number): Promise<Uint8Array> {
+    const reason = this.#blocked?.(service)
+    if (reason !== undefined) return Promise.reject(new RemoteFailure('connection_failure', reason, false))
     const around = () => this.#around(to, service, body, timeoutMs)
     if (to !== this.self && !this.#hears(to)) return around()
     return this.#direct.request(to, service, body, timeoutMs).catch((error) => {

@@ -6,7 +6,10 @@
 import type { OpenedCluster } from './cluster.ts'
 import type { Metrics } from './metrics.ts'
 
-export function registerClusterMetrics(metrics: Metrics, { host, membership, transport }: OpenedCluster): void {
+export function registerClusterMetrics(
+  metrics: Metrics,
+  { host, membership, transport, controller, version }: OpenedCluster,
+): void {
   const count = (holds: (replica: ReturnType<typeof host.replicaFor> & object) => boolean) => {
     let n = 0
     for (const replica of host.replicas.values()) if (holds(replica)) n++
@@ -21,6 +24,17 @@ export function registerClusterMetrics(metrics: Metrics, { host, membership, tra
   )
   metrics.counter('lattice_raft_proposals_total', 'Entries proposed by leaders here.', () => host.proposals)
   metrics.gauge('lattice_partitions', 'Partitions that this node knows of.', () => host.router.routes.length)
+  metrics.gauge(
+    'lattice_partitions_under_replicated',
+    'Partitions with fewer live replicas than configured.',
+    () => controller.underReplication()?.partitions ?? 0,
+  )
+  metrics.gauge('lattice_cluster_version', 'The active cluster version.', () => version.active)
+  metrics.gauge(
+    'lattice_clock_offset_seconds',
+    'Wall clock of this node minus the median of its peers.',
+    () => host.clockGuard.offsetMicros / 1e6,
+  )
   metrics.gauges('lattice_members', 'Nodes of the cluster by state, as seen from here.', 'state', () => {
     const states = new Map<string, number>()
     for (const { state } of membership.members) states.set(state, (states.get(state) ?? 0) + 1)

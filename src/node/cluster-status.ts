@@ -39,6 +39,8 @@ export function clusterStatus(opened: OpenedCluster): Record<string, unknown> {
   const { nodeId, state, incarnation, locality } = membership.self
   return {
     node: { id: nodeId, cluster: clusterId, state, incarnation, locality: formatLocality(locality), peerPort },
+    clusterVersion: opened.version.active,
+    underReplication: opened.controller.underReplication(),
     members: memberStatus(opened),
     partitions: partitionStatus(opened),
   }
@@ -69,8 +71,13 @@ function partitionStatus({ host }: OpenedCluster): PartitionStatus[] {
   })
 }
 
+/** Returns why the node is not ready, or undefined. */
+export function unreadyReason(opened: OpenedCluster): string | undefined {
+  return opened.host.clockGuard.problem ?? lostMajority(opened)
+}
+
 /** Why SQL cannot be served in full: a partition has lost its majority, as far as is known here. */
-export function lostMajority({ host, membership }: OpenedCluster): string | undefined {
+function lostMajority({ host, membership }: OpenedCluster): string | undefined {
   for (const { partition, nodes } of host.router.routes) {
     const live = nodes.filter((node) => {
       const member = membership.get(node)

@@ -28,10 +28,11 @@ import {
   Membership,
   Relay,
   readIdentity,
+  serviceTransaction,
 } from '../cluster/index.ts'
 import { ByteWriter } from '../encoding/index.ts'
 import { type Io, readText, writeText } from '../io/index.ts'
-import { decodeRoute, encodeRoute, firstKey, Host } from '../replication/index.ts'
+import { ClockGuard, decodeRoute, encodeRoute, firstKey, Host } from '../replication/index.ts'
 import { type CommitLog, openCommitLog, openEngine } from '../storage/index.ts'
 import { ClusterStore, LockOwner, TransactionMachine } from '../transaction/index.ts'
 import {
@@ -105,6 +106,8 @@ export interface OpenedCluster extends OpenedStore {
   readonly clusterId: string
   readonly version: ClusterVersion
   readonly peerPort: number
+  /** Ends start-up. Until then a node with a wrong clock may read the catalog, so that it can start and report the fault. */
+  started(): void
 }
 
 /** Raises what opening a store raises, and what a seed refuses with. */
@@ -129,6 +132,7 @@ class Opening {
   #membership!: Membership
   #version!: ClusterVersion
   readonly #supported: VersionRange
+  #started = false
   #clusterId = ''
 
   constructor(options: ClusterOptions, opened: (() => Promise<void>)[]) {
@@ -151,7 +155,8 @@ class Opening {
     this.#allocator = new IdentifierAllocator(file)
     await this.#allocator.ready()
     const transport = await this.#listen(identity)
-    const clock = new HybridClock(() => io.clock.wallMicros(), engine.newestInTables)
+    const clockGuard = this.#guardClock(identity.nodeId, () => host)
+    const clock = new HybridClock(() => clockGuard.wallMicros(), engine.newestInTables)
     this.#membership = this.#startMembership(transport, identity, known)
     if (!fresh) this.#search(identity)
     const machine = new TransactionMachine(engine, clock, io)
@@ -159,12 +164,14 @@ class Opening {
       transport,
       peers: () => this.#peers(),
       hears: (node) => host.liveness.hears(node),
+      blocked: (service) => (this.#started && service === serviceTransaction ? clockGuard.problem : undefined),
     })
     const host: Host = new Host({
       io,
       log,
       engine,
       clock,
+      clockGuard,
       transport: relay,
       machine,
       keptEntries,
@@ -211,9 +218,27 @@ class Opening {
       identifiers: this.#allocator,
       clusterId: identity.clusterId,
       version: this.#version,
+      started: () => {
+        this.#started = true
+      },
       peerPort,
       close,
     }
+  }
+
+  #guardClock(self: number, host: () => Host): ClockGuard {
+    const voters = () => [...host().replicas.values()].map((replica) => replica.voterNodes())
+    return new ClockGuard({
+      io: this.#options.io,
+      self,
+      clusterSize: () => {
+        const members = this.#membership.members.filter(({ state }) => state !== 'left').map(({ nodeId }) => nodeId)
+        // A node that has joined is not alone, even if it knows no other node yet.
+        return Math.max(self === founder ? 1 : 2, new Set([...members, ...voters().flat()]).size)
+      },
+      isQuorum: (nodes) => voters().some((all) => all.filter((node) => nodes.includes(node)).length > all.length / 2),
+      suspended: () => host().dropLeases(),
+    })
   }
 
   async #checkClusterVersion(): Promise<void> {

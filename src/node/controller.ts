@@ -7,6 +7,7 @@
  *
  * Not here: how replicas change (replication/partitions/changes.ts), the rules of placement (cluster/placement.ts).
  */
+
 import { DbError, END, maxTimestamp, WAIT } from '../base/index.ts'
 import {
   type Member,
@@ -18,6 +19,7 @@ import {
 } from '../cluster/index.ts'
 import type { Io } from '../io/index.ts'
 import { Changes, decodeRoute, type Host, type PartitionReplica, type Route } from '../replication/index.ts'
+import { type UnderReplication, underReplication } from './under-replication.ts'
 
 export interface ControllerOptions {
   readonly io: Io
@@ -44,6 +46,8 @@ const replaceAfterMicros = 30_000_000
 const sizeTicks = 4
 /** How often leaders look for learners that nobody promotes, in ticks. */
 const learnerTicks = 20
+/** How often under-replication is checked for the log, in ticks. */
+const reportTicks = 10
 
 export class Controller {
   readonly changes: Changes
@@ -53,6 +57,8 @@ export class Controller {
   readonly #awaySince = new Map<number, number>()
   #timer: { cancel(): void } | undefined
   #ticks = 0
+  /** The remedy in the last under-replication warning; undefined while all partitions are fully replicated. */
+  #reportedHint: string | undefined
   #stopped = false
 
   constructor(options: ControllerOptions) {
@@ -86,11 +92,29 @@ export class Controller {
       this.#splitLarge()
     }
     if (host.log.full) this.#leave()
-    if (this.#ticks % learnerTicks === 0) this.#dropLearners()
+    if (this.#ticks % learnerTicks === 0) {
+      this.#dropLearners()
+      host.publishProgress()
+    }
+    if (this.#ticks % reportTicks === 0) this.#reportReplication()
     const first = host.router.routes[0]
     if (first === undefined || host.replicas.get(first.partition.id)?.serving !== true) return
     this.#remindLeaders()
     for (const move of this.plan()) this.#start(move)
+  }
+
+  underReplication(): UnderReplication | undefined {
+    const { host, membership } = this.#options
+    return underReplication(host.router.routes, membership.members, this.#options)
+  }
+
+  #reportReplication(): void {
+    const found = this.underReplication()
+    if (found?.hint === this.#reportedHint) return
+    this.#reportedHint = found?.hint
+    const { log } = this.#options.io
+    if (found === undefined) log.info('fully-replicated')
+    else log.warn('under-replicated', { reason: found.message, hint: found.hint })
   }
 
   /** A leader that a request did not find was forgotten and says nothing new of itself: take what it said last. */

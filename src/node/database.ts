@@ -78,6 +78,7 @@ export async function openClusterDatabase(options: ClusterOptions & EventOptions
     const database = await openWhenReachable(io, () =>
       openSql({ io, store: opened.store, temporaryDirectory, cluster, events }),
     )
+    opened.started()
     const close = async () => {
       await database.close()
       cluster.stop()

@@ -16,7 +16,7 @@ import { checkAuthority, checkKeyPair } from '../security/index.ts'
 import { type EventPort, PgServer } from '../wire/index.ts'
 import { formatAddress } from './address.ts'
 import { registerClusterMetrics } from './cluster-metrics.ts'
-import { clusterStatus, lostMajority } from './cluster-status.ts'
+import { clusterStatus, unreadyReason } from './cluster-status.ts'
 import type { NodeConfig } from './config.ts'
 import { type OpenedClusterDatabase, type OpenedDatabase, openClusterDatabase, openDatabase } from './database.ts'
 import { Decommissioning } from './decommission.ts'
@@ -90,7 +90,7 @@ class StartingNode {
     const metrics = new PrometheusMetrics()
     const pages = {
       privateStatus: isHttpPublic(config),
-      unready: () => this.#unready ?? (this.#member && lostMajority(this.#member.opened)),
+      unready: () => this.#unready ?? (this.#member && unreadyReason(this.#member.opened)),
       metrics: () => metrics.exposition(),
       status: () => this.#status(),
       decommission: (node: number) => this.#decommission(node),
@@ -195,7 +195,7 @@ class StartingNode {
   #status(): Record<string, unknown> {
     const { io } = this.#options
     const opened = this.#opened?.opened
-    const reason = this.#unready ?? (this.#member && lostMajority(this.#member.opened))
+    const reason = this.#unready ?? (this.#member && unreadyReason(this.#member.opened))
     return {
       ready: reason === undefined,
       reason,

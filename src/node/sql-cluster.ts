@@ -125,6 +125,15 @@ export class NodeSqlCluster implements SqlCluster {
     return own
   }
 
+  holds(span: Span): boolean {
+    const { host, store } = this.#opened
+    return store.splitSpan(span).every(({ start }) => host.replicaFor(start)?.state.initialized)
+  }
+
+  checkClock(): void {
+    this.#opened.host.clockGuard.check()
+  }
+
   leads(key: Uint8Array): boolean {
     return this.#opened.host.replicaFor(key)?.serving === true
   }

@@ -21,6 +21,10 @@ export interface SqlCluster {
   onBroadcast(topic: string, handler: (message: any, from: number) => unknown): void
   /** Approximate size of a span, wherever its replicas are. */
   estimate(span: Span): { bytes: number; entries: number }
+  /** Whether this node has replicas of the whole span. */
+  holds(span: Span): boolean
+  /** Throws cannot_connect_now while this node's clock is out of bounds. */
+  checkClock(): void
   /** Whether this node is the one to look after what begins at the key, such as its statistics. */
   leads(key: Uint8Array): boolean
   /** Takes a cluster-wide advisory lock for a session. False when it is not free and `wait` is false, or `signal` has given it up. */

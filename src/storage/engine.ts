@@ -154,6 +154,11 @@ export interface Engine {
   compact(): Promise<void>
   /** Approximate bytes, as they are stored, and entries of a span, from memtables and table metadata. */
   estimate(span: Span): { bytes: number; entries: number }
+  /**
+   * Estimates the keys that have a value, in the span of one whole storage id. A flush does not change the result. A key
+   * that is rewritten or deleted after a flush is overcounted until compaction merges its versions.
+   */
+  liveKeys(span: Span): number
   stats(): EngineStats
   close(): Promise<void>
 }

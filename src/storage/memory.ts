@@ -250,6 +250,16 @@ export class MemoryEngine implements Engine {
     return { bytes, entries }
   }
 
+  liveKeys(span: Span): number {
+    let keys = 0
+    this.#rows.ascend(span.start, false, (row) => {
+      if (!inSpan(span, row.key)) return false
+      if (row.versions[0].valueStart >= 0) keys++
+      return true
+    })
+    return keys
+  }
+
   stats(): EngineStats {
     return {
       memtables: 1,

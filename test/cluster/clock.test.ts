@@ -23,7 +23,7 @@ function set(number: number, seconds: number): void {
 
 const settings = ['FAKETIME_NO_CACHE=1', 'FAKETIME_DONT_FAKE_MONOTONIC=1', 'DONT_FAKE_MONOTONIC=1']
 
-test('a node whose clock is set far stops; the others go on; nothing acknowledged is lost', {
+test('a node whose clock is set far suspends and resumes; the others go on; nothing acknowledged is lost', {
   timeout: 120_000,
   skip: library !== undefined && existsSync(library) ? false : 'faketime: libfaketime is not installed',
 }, async (t) => {
@@ -56,15 +56,16 @@ test('a node whose clock is set far stops; the others go on; nothing acknowledge
     up.delete(victim)
     const node = cluster.node(victim)
     set(victim, seconds)
-    assert.equal(await node.ended, 70, node.log())
-    assert.match(node.log(), /the wall clock was set by -?[45]\d{3} ms/)
+    const reason = new RegExp(`is [45]\\d{3} ms ${seconds > 0 ? 'ahead of' : 'behind'} the other nodes`)
+    await until('the node to report its clock', 20_000, async () => reason.test(node.log()))
     await more(200)
+    const logged = node.log().length
     set(victim, 0)
-    await cluster.start(victim, [...up])
+    await until('the node to resume', 20_000, async () => node.log().includes('clock-verified', logged))
     up.add(victim)
     await cluster.replicated(3)
     await more(100)
-    t.diagnostic(`node ${victim}, clock set by ${seconds} s: it stopped and came back; ${writers.acknowledged} rows`)
+    t.diagnostic(`node ${victim}, clock set by ${seconds} s: it suspended and resumed; ${writers.acknowledged} rows`)
   }
   await writers.stop()
   const reader = await connect(cluster.node(2))

@@ -29,6 +29,8 @@ for (const name of fixtureNames()) {
     const directory = unpack(name, 'standalone')
     for (let start = 0; start < 2; start++) {
       await using db = await open(directory)
+      // Three rows were flushed; one of them is deleted in the log.
+      if (start === 0) assert.match(JSON.stringify((await db.query('explain table account')).rows), / rows=[34] /)
       await checkReads(db)
       await checkWrites(db)
       await db.query('checkpoint')

@@ -59,6 +59,7 @@ export class Changes {
     const replica = this.#host.replicas.get(change.partition)
     if (replica === undefined) throw notLeading(change.partition)
     if (change.kind === 'locks') {
+      this.#host.clockGuard.check()
       this.#host.machine.importLocks(replica, Buffer.from(change.locks, 'base64'))
       return undefined
     }

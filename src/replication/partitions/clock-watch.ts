@@ -21,12 +21,16 @@ export class ClockWatch {
 
   /** By how much the wall clock was set since the last call, when that is more than is tolerated; otherwise undefined. Microseconds. */
   jumpMicros(): number | undefined {
-    const before = this.#clock.monotonicMicros()
-    const wall = this.#clock.wallMicros()
-    if (this.#clock.monotonicMicros() - before > pairMicros) return undefined
-    const offset = wall - before
+    const offset = this.#read() ?? this.#read() ?? this.#read()
+    if (offset === undefined) return undefined
     const jump = this.#offset === undefined ? 0 : offset - this.#offset
     this.#offset = offset
     return Math.abs(jump) > maxSkewMicros ? jump : undefined
+  }
+
+  #read(): number | undefined {
+    const before = this.#clock.monotonicMicros()
+    const wall = this.#clock.wallMicros()
+    return this.#clock.monotonicMicros() - before > pairMicros ? undefined : wall - before
   }
 }

@@ -27,7 +27,7 @@ import {
   messageTimeoutNow,
   messageVote,
 } from '../raft/index.ts'
-import { ClockWatch } from './clock-watch.ts'
+import type { ClockGuard } from './clock-guard.ts'
 import { ClosedTimestamps, Closings } from './closed-timestamps.ts'
 import {
   addressedSpan,
@@ -70,6 +70,7 @@ export interface HostOptions {
   readonly log: CommitLog
   readonly engine: Engine
   readonly clock: HybridClock
+  readonly clockGuard: ClockGuard
   readonly transport: Transport
   readonly machine: PartitionMachine
   readonly incarnation: number
@@ -92,6 +93,7 @@ export class Host {
   readonly clock: HybridClock
   readonly transport: Transport
   readonly machine: PartitionMachine
+  readonly clockGuard: ClockGuard
   readonly liveness: NodeLiveness
   /** What this node promises not to commit below any more where it leads, and what others promised. */
   readonly closings: Closings
@@ -104,7 +106,6 @@ export class Host {
   proposals = 0
   readonly #options: HostOptions
   readonly #node: NodeStream
-  readonly #clockWatch: ClockWatch
   readonly #active = new Set<PartitionReplica>()
   readonly #timers: { cancel(): void }[] = []
   readonly #tombstones = new Map<number, number>()
@@ -127,6 +128,7 @@ export class Host {
     this.log = log
     this.engine = engine
     this.clock = clock
+    this.clockGuard = options.clockGuard
     this.transport = transport
     this.machine = options.machine
     this.nodeId = transport.self
@@ -136,16 +138,17 @@ export class Host {
       incarnation: options.incarnation,
       life: io.random.below(0xffff_ffff),
       clock,
+      guard: this.clockGuard,
+      wall: () => io.clock.wallMicros(),
       now: () => this.now(),
       fresh: options.fresh,
       durable: () => log.durableGroup,
       full: () => log.full,
       lost: () => this.#outdated(),
     })
-    this.closings = new Closings(options.incarnation, clock, () => io.clock.wallMicros())
+    this.closings = new Closings(options.incarnation, clock, () => this.clockGuard.wallMicros())
     this.closed = new ClosedTimestamps((partition) => this.#readable(partition)?.applied ?? -1)
     this.#node = new NodeStream(log, engine, clock)
-    this.#clockWatch = new ClockWatch(io.clock)
     this.#sender = new SnapshotSender(this)
     this.#receiver = new SnapshotReceiver(this)
     transport.onMessage(channelRaft, (from, bytes) => this.#receiveRaft(from, bytes))
@@ -327,6 +330,16 @@ export class Host {
       const change = Math.abs(bytes - (known?.bytes ?? 0))
       if (change > leastSizeChange && change > (known?.bytes ?? 0) / 5) this.learnOwn(replica)
     }
+  }
+
+  /**
+   * Republishes routes whose applied index has advanced. A learner added by an entry that was never committed gets no
+   * message from later leaders; it removes itself when a route without it passes that entry's index.
+   */
+  publishProgress(): void {
+    for (const replica of this.replicas.values())
+      if (replica.serving && this.router.find(replica.partition.start)?.index !== replica.applied)
+        this.learnOwn(replica)
   }
 
   routeOf(replica: PartitionReplica): Route {
@@ -537,6 +550,12 @@ export class Host {
     this.learnOwn(replica)
   }
 
+  /** Ends every lease of this node at once. */
+  dropLeases(): void {
+    this.liveness.dropSupports()
+    for (const replica of this.replicas.values()) replica.forgetLease()
+  }
+
   // ---- messages
 
   sendRaft(replica: PartitionReplica, message: Message): void {
@@ -629,14 +648,9 @@ export class Host {
 
   #heartbeat(): void {
     if (this.#stopped || this.io.dead) return
-    const jump = this.#clockWatch.jumpMicros()
-    if (jump !== undefined) {
-      const ms = Math.round(jump / 1000)
-      this.io.fatal(`the wall clock was set by ${ms} ms: no timestamp of this node can be relied on`)
-      return
-    }
+    this.clockGuard.evaluate()
     this.closings.close((at) => this.#closable(at))
-    this.closed.note({ wall: this.io.clock.wallMicros(), clock: this.clock.last })
+    this.closed.note({ wall: this.clockGuard.wallMicros(), clock: this.clock.last })
     for (const peer of this.#options.peers()) {
       const message = joined(this.liveness.heartbeat(peer), this.closings.messageTo(peer))
       this.transport.send(peer, channelLiveness, message)
@@ -666,7 +680,7 @@ export class Host {
    * none. Holds for this very step.
    */
   closedHere(partition: number): { readonly replica: PartitionReplica; readonly at: Timestamp } | undefined {
-    const replica = this.#readable(partition)
+    const replica = this.clockGuard.trusted ? this.#readable(partition) : undefined
     return replica === undefined ? undefined : { replica, at: this.closed.closedAt(partition, replica.applied) }
   }
 

@@ -1,4 +1,5 @@
 export { type Change, Changes } from './changes.ts'
+export { ClockGuard } from './clock-guard.ts'
 export * from './descriptor.ts'
 export { Host, type HostOptions } from './host.ts'
 export { heartbeatMs, leaseMicros, uncertaintyMicros } from './liveness.ts'

@@ -16,7 +16,8 @@
  *   heartbeat   u8 1 │ f64 sent micros │ f64 ceiling │ f64 micros since L heard S, -1: never │ f64 incarnation
  *               │ f64 life │ f64 log │ u8 1: its disk is full
  *   support     u8 2 │ f64 sent micros │ f64 ceiling │ f64 incarnation of the supporter │ f64 log of L's former lives
- *   echo        u8 3 │ f64 sent micros │ f64 ceiling │ f64 incarnation │ f64 log of L's former lives
+ *               │ f64 wall clock │ f64 hybrid clock │ u8 1: the wall clock is trusted
+ *   echo        u8 3 │ the same fields
  *
  * `life` is drawn anew by every process: a copy of a directory may begin the same incarnation once more.
  * `log` counts what the node has made durable. Nodes remember it of each other over restarts: one that comes back with less
@@ -26,8 +27,10 @@
  *
  * Not here: sending (host.ts), which partitions lean on which nodes (raft's quorum).
  */
+
 import { DbError, type HybridClock, maxSkewMicros, type Timestamp } from '../../base/index.ts'
 import { ByteWriter } from '../../encoding/index.ts'
+import type { ClockGuard } from './clock-guard.ts'
 
 /** How long a promise holds on the supporter's clock. */
 export const leaseMicros = 500_000
@@ -48,7 +51,7 @@ const heartbeatKind = 1
 const supportKind = 2
 const echoKind = 3
 const heartbeatBytes = 50
-const answerBytes = 33
+const answerBytes = 50
 
 export function isHeartbeat(bytes: Uint8Array): boolean {
   return bytes[0] === heartbeatKind
@@ -74,6 +77,9 @@ export interface LivenessOptions {
   /** Of this process: random. */
   readonly life: number
   readonly clock: HybridClock
+  readonly guard: ClockGuard
+  /** The wall clock as the system reports it, trusted or not. */
+  readonly wall: () => number
   /** Monotonic microseconds. */
   readonly now: () => number
   /** The node never ran before: it has promised nothing that a restart could have forgotten. */
@@ -101,6 +107,8 @@ export class NodeLiveness {
   readonly #self: number
   readonly #incarnation: number
   readonly #clock: HybridClock
+  readonly #guard: ClockGuard
+  readonly #wall: () => number
   readonly #now: () => number
   readonly #started: number
   readonly #fresh: boolean
@@ -122,10 +130,12 @@ export class NodeLiveness {
   /** What others promised to us. */
   readonly #supports = new Map<number, Support>()
 
-  constructor({ self, incarnation, life, clock, now, fresh, durable, full, lost }: LivenessOptions) {
+  constructor({ self, incarnation, life, clock, guard, wall, now, fresh, durable, full, lost }: LivenessOptions) {
     this.#self = self
     this.#incarnation = incarnation
     this.#clock = clock
+    this.#guard = guard
+    this.#wall = wall
     this.#now = now
     this.#started = now()
     this.#fresh = fresh
@@ -194,6 +204,8 @@ export class NodeLiveness {
   }
 
   get #restartCeiling(): Timestamp {
+    // No vote is cast before the clock is trusted, and a ceiling computed earlier would be too low.
+    if (!this.#guard.trusted) return this.#firstCeiling ?? 0
     this.#firstCeiling ??= this.#clock.next() + ceilingMicros + maxSkewMicros
     return this.#firstCeiling
   }
@@ -214,7 +226,8 @@ export class NodeLiveness {
   }
 
   heartbeat(to: number): Uint8Array {
-    const heard = this.#heard.get(to)
+    // A node with an untrusted clock asks for no promises, so its followers elect another leader.
+    const heard = this.#guard.trusted ? this.#heard.get(to) : undefined
     const out = new ByteWriter(heartbeatBytes)
     out.u8(heartbeatKind)
     out.f64(this.#now())
@@ -254,7 +267,17 @@ export class NodeLiveness {
     this.#measure(from, this.#now() - sent)
     const silent = this.#now() - (this.#heard.get(from) ?? Number.NEGATIVE_INFINITY) > leaseMicros
     this.#heard.set(from, this.#now())
-    if (kind === supportKind) this.#supported(from, sent, ceiling, incarnation, restarted)
+    this.#guard.record(from, sent, {
+      wallMicros: view.getFloat64(33),
+      hybrid: view.getFloat64(41),
+      trusted: bytes[49] === 1,
+    })
+    // After all wall clocks were set back, hybrid clocks no longer follow them and must follow each other.
+    const { groupClock } = this.#guard
+    if (this.#guard.trusted && groupClock > this.#guard.wallMicros() + uncertaintyMicros)
+      this.#clock.observe(groupClock)
+    if (kind === supportKind && sent >= this.#guard.resetMicros)
+      this.#supported(from, sent, ceiling, incarnation, restarted)
     // Now that we hear it, it may promise: without waiting for the next turn.
     return silent ? this.heartbeat(from) : undefined
   }
@@ -309,7 +332,15 @@ export class NodeLiveness {
     out.f64(ceiling)
     out.f64(this.#incarnation)
     out.f64(this.#logs.get(from)?.before ?? 0)
+    out.f64(this.#wall())
+    out.f64(this.#clock.last)
+    out.u8(this.#guard.trusted ? 1 : 0)
     return out.copy()
+  }
+
+  /** Stops relying on the promises of other nodes: they may have expired while this machine slept. */
+  dropSupports(): void {
+    for (const support of this.#supports.values()) support.until = 0
   }
 
   /** Nodes whose promise from us has run out since it was last asked. */

@@ -104,7 +104,7 @@ export class PartitionReplica {
       liveness: {
         supporting: (replica) => liveness.supporting(nodeOfReplica(replica)),
         supportedBy: (replica) => liveness.supportedBy(nodeOfReplica(replica)),
-        mayVote: () => liveness.mayVote(),
+        mayVote: () => liveness.mayVote() && host.clockGuard.trusted,
       },
       hardState: { ...hardState, commit: Math.max(applied, Math.min(hardState.commit, window.lastIndex())) },
       applied,
@@ -158,6 +158,7 @@ export class PartitionReplica {
   holdsLease(at: Timestamp): boolean {
     const { raft } = this
     if (raft.role !== 'leader' || !this.serving || raft.transferring !== 0) return false
+    if (!this.#host.clockGuard.trusted) return false
     if (this.#host.now() < this.#leaseUntil && at <= this.#ceiling) return true
     if (!raft.leaseHolds()) return false
     this.#measureLease()
@@ -280,6 +281,8 @@ export class PartitionReplica {
 
   tick(): void {
     if (this.installing) return
+    // Even a sole voter needs a trusted clock to start its term above earlier reads.
+    if (this.raft.role !== 'leader' && !this.#host.clockGuard.trusted) return
     this.raft.tick()
     this.process()
   }

@@ -75,13 +75,14 @@ export class AutoAnalyze {
   #outdated(databaseOid: number, relation: RelationDescriptor): boolean {
     const rows = this.#database.catalog(databaseOid).statistics(relation.oid)?.rows
     const entries = this.#entriesOf(relation)
-    if (rows === undefined) return entries > threshold
+    // Nodes without a replica know a table's size only from its statistics.
+    if (rows === undefined) return entries > (this.#database.cluster === undefined ? threshold : 0)
     const known = Math.max(rows, this.#entries.get(relation.storage) ?? 0)
     return entries - known > threshold + scale * known
   }
 
   #entriesOf(relation: RelationDescriptor): number {
-    return this.#database.store.engine.estimate(storageSpan(relation.storage)).entries
+    return (this.#database.cluster ?? this.#database.store.engine).estimate(storageSpan(relation.storage)).entries
   }
 
   async #analyze(databaseOid: number, relation: RelationDescriptor): Promise<void> {

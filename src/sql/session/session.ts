@@ -309,7 +309,7 @@ export class Session implements SqlSession, ExecutionSession {
   }
   #sliceEnd = 0
 
-  /** Rows of a table, roughly, by the engine's metadata. */
+  /** Rows of a table, roughly, by the engine's metadata; by ANALYZE where this node lacks a replica. */
   readonly tableRows = (oid: number): number | undefined => {
     const relation = this.catalog.relation(oid)
     if (relation === undefined || relation.storage === 0) return undefined
@@ -320,7 +320,9 @@ export class Session implements SqlSession, ExecutionSession {
     if (known !== undefined && now - known.at < sizeMicros) return known.entries
     // Storages come and go.
     if (this.#sizes.size >= 1000) this.#sizes.clear()
-    const { entries } = (this.database.cluster ?? this.database.store.engine).estimate(storageSpan(relation.storage))
+    const span = storageSpan(relation.storage)
+    if (this.database.cluster?.holds(span) === false) return this.catalog.statistics(oid)?.rows
+    const entries = this.database.store.engine.liveKeys(span)
     this.#sizes.set(relation.storage, { entries, at: now })
     return entries
   }
@@ -546,6 +548,7 @@ export class Session implements SqlSession, ExecutionSession {
   /** The transaction that statements run in, begun when there is none. */
   transaction(): Transaction {
     if (this.tx === undefined) {
+      this.database.cluster?.checkClock()
       const isolation = this.nextIsolation ?? this.#defaultIsolation
       this.tx = this.database.store.begin(this.owner, isolation, this.nextReadOnly ?? this.#defaultReadOnly)
       this.types.transactionMicros = this.tx.startMicros - microsTo2000

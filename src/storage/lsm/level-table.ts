@@ -22,6 +22,37 @@ export class LevelTable {
     this.end = boundView(meta.end)
   }
 
+  /** Bytes and versions of the visible blocks that overlap the span. */
+  estimate(span: Span): { bytes: number; entries: number } {
+    if (!this.overlaps(span)) return { bytes: 0, entries: 0 }
+    const { start, end } = this.meta
+    return this.#blocks({
+      start: compareKeys(span.start, start) > 0 ? span.start : start,
+      end: span.end !== undefined && compareKeys(span.end, end) < 0 ? span.end : end,
+    })
+  }
+
+  /** Live keys of a storage id with the given span, scaled down if only a part of them is visible. */
+  liveKeys(storage: number, span: Span): number {
+    const visible = this.estimate(span).entries
+    const counted = this.file.keyCounts?.get(storage)
+    return visible === 0 || counted === undefined
+      ? visible
+      : Math.round((counted * visible) / this.#blocks(span).entries)
+  }
+
+  #blocks({ start, end }: Span): { bytes: number; entries: number } {
+    const { file } = this
+    const blockOf = (key: Uint8Array) => file.blockOf(boundView(key).view, 0, key.length, Number.MAX_SAFE_INTEGER)
+    const last = end === undefined ? file.index.count - 1 : blockOf(end)
+    const sum = { bytes: 0, entries: 0 }
+    for (let block = blockOf(start); block <= last; block++) {
+      sum.bytes += file.index.stored[block]
+      sum.entries += file.index.entries[block]
+    }
+    return sum
+  }
+
   overlaps(span: Span): boolean {
     return (
       compareKeys(this.meta.end, span.start) > 0 &&

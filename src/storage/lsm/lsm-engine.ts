@@ -358,19 +358,23 @@ export class LsmEngine implements Engine {
     }
     for (const tables of this.#set.version.levels) {
       for (const table of tables) {
-        if (!table.overlaps(span)) continue
-        const { index } = table.file
-        const low = compareKeys(span.start, table.meta.start) > 0 ? boundView(span.start) : table.start
-        const high = end !== undefined && compareKeys(span.end!, table.meta.end) < 0 ? end : table.end
-        const first = table.file.blockOf(low.view, 0, low.length, Number.MAX_SAFE_INTEGER)
-        const last = table.file.blockOf(high.view, 0, high.length, Number.MAX_SAFE_INTEGER)
-        for (let block = first; block <= last; block++) {
-          bytes += index.stored[block]
-          entries += index.entries[block]
-        }
+        const part = table.estimate(span)
+        bytes += part.bytes
+        entries += part.entries
       }
     }
     return { bytes, entries }
+  }
+
+  liveKeys(span: Span): number {
+    const start = new SearchKey()
+    start.set(span.start)
+    const storage = start.view.getUint32(0)
+    let keys = 0
+    for (const memtable of this.#memtables)
+      keys += memtable.keyCounts.get(storage) ?? memtable.measure(start, span.end && boundView(span.end)).entries
+    for (const tables of this.#set.version.levels) for (const table of tables) keys += table.liveKeys(storage, span)
+    return keys
   }
 
   stats(): EngineStats {

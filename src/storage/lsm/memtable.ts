@@ -16,10 +16,12 @@
  *
  * Not here: more than one memtable (lsm-engine.ts), reading in order (memtable-feed.ts).
  */
+
 import { assert, type Timestamp } from '../../base/index.ts'
 import type { WriteSetReader } from '../../encoding/index.ts'
 import type { Slab } from '../engine.ts'
 import { checkKeyLength } from '../key-order.ts'
+import { KeyCounts } from './key-counts.ts'
 import { type BoundView, commonPrefix, compareAt, keyWord, type SearchKey } from './order.ts'
 
 export const fanout = 64
@@ -46,6 +48,7 @@ export class Memtable implements Slab {
   /** Bytes of the arena in use. */
   used = 64
   entries = 0
+  readonly keyCounts = new KeyCounts()
   oldest: Timestamp = Number.MAX_SAFE_INTEGER
   newest: Timestamp = 0
   /** Raised by every change: positions taken earlier must be found again. */
@@ -305,9 +308,11 @@ export class Memtable implements Slab {
     const { slot } = this
     const count = words[leaf]
     const word = this.#word
+    if (words[at32 + 4] !== 0) this.keyCounts.add(view, keyStart, keyLength, 1)
     if (slot < count) {
       const next = words[leaf + slotsAt + slot]
       if (words[leaf + wordsAt + slot] === word && this.#sameKey(next, keyStart, keyLength)) {
+        if (words[(next >>> 2) + 4] !== 0) this.keyCounts.add(view, keyStart, keyLength, -1)
         if (this.doubles[next >>> 3] === timestamp) {
           // The same timestamp again replaces, in place: headers are as old as their versions, which pictures rely on.
           words[(next >>> 2) + 2] = keyStart
@@ -322,6 +327,7 @@ export class Memtable implements Slab {
         const next = words[nextLeaf + slotsAt]
         if (this.#sameKey(next, keyStart, keyLength)) {
           assert(this.doubles[next >>> 3] < timestamp, 'a replaced version is found where it is')
+          if (words[(next >>> 2) + 4] !== 0) this.keyCounts.add(view, keyStart, keyLength, -1)
           words[(next >>> 2) + 3] |= supersededBit
         }
       }

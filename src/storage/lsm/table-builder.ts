@@ -5,12 +5,14 @@
  *
  * Not here: writing the file, choosing what goes in.
  */
+
 import { crc32 } from 'node:zlib'
 import { formats, type Timestamp } from '../../base/index.ts'
 import { putSafe } from '../../encoding/index.ts'
 import { BlockBuilder } from './block.ts'
 import { type Codec, codecs, encodeStored, sectionChecksum, sectionHeader } from './codec.ts'
 import { addToFilter, filterBytes, hashKey } from './hash.ts'
+import { KeyCounts } from './key-counts.ts'
 import { deletionBit, keyLengthMask, sameKeyBit } from './run.ts'
 import type { TableProperties } from './table-meta.ts'
 
@@ -42,6 +44,7 @@ export class TableBuilder {
   readonly #format: TableFormat
   readonly #block = new BlockBuilder()
   readonly #index: IndexRow[] = []
+  readonly #keyCounts = new KeyCounts()
   #out: Buffer
   #length = 0
   #hashes = new Uint32Array(4096)
@@ -107,7 +110,7 @@ export class TableBuilder {
     }
     const filterAt = this.#section(filter, 'none')
     const indexAt = this.#section(encodeIndex(this.#index), 'none')
-    const propertiesAt = this.#section(encodeProperties(properties), 'none')
+    const propertiesAt = this.#section(Buffer.concat([encodeProperties(properties), this.#keyCounts.encode()]), 'none')
     this.#reserve(footerBytes)
     const footer = this.#out.subarray(this.#length, this.#length + footerBytes).fill(0)
     footer.set(tableMagic, 0)
@@ -137,6 +140,7 @@ export class TableBuilder {
         this.#hashes = grown
       }
       this.#hashes[this.#keys++] = hashKey(view, start, info & keyLengthMask)
+      if ((info & deletionBit) === 0) this.#keyCounts.add(view, start, info & keyLengthMask, 1)
     }
     if ((info & deletionBit) !== 0) {
       this.#deletions++

@@ -5,6 +5,7 @@
  *
  * Not here: which tables make up the store (version.ts), order across tables (table-feed.ts).
  */
+
 import { crc32 } from 'node:zlib'
 import { assert, checkVersion, DbError, formats } from '../../base/index.ts'
 import { getSafe } from '../../encoding/index.ts'
@@ -12,8 +13,9 @@ import type { File, Io } from '../../io/index.ts'
 import { openBlock } from './block.ts'
 import type { BlockCache } from './block-cache.ts'
 import { decodeSection, tableCorrupted } from './codec.ts'
+import { KeyCounts, storageIdBytes } from './key-counts.ts'
 import { commonPrefix, compareAt, keyWord } from './order.ts'
-import type { Run } from './run.ts'
+import { keyLengthMask, type Run } from './run.ts'
 import { footerBytes, tableMagic } from './table-builder.ts'
 import { tableName } from './table-meta.ts'
 
@@ -42,6 +44,8 @@ export class TableFile {
   readonly index: TableIndex
   readonly filter: Uint8Array
   readonly lastKey: Uint8Array
+  /** Undefined only if a file of format 3 could not be counted. */
+  keyCounts: KeyCounts | undefined
   readonly slots: (Run | undefined)[]
   /** Versions and cursors that use the file. */
   references = 0
@@ -62,6 +66,7 @@ export class TableFile {
     this.index = parts.index
     this.filter = parts.filter
     this.lastKey = parts.lastKey
+    this.keyCounts = parts.keyCounts
     this.slots = new Array(parts.index.count).fill(undefined)
   }
 
@@ -193,6 +198,7 @@ interface TableParts {
   readonly index: TableIndex
   readonly filter: Uint8Array
   readonly lastKey: Uint8Array
+  readonly keyCounts: KeyCounts | undefined
 }
 
 /** Opens a table and checks its footer, index, filter and properties. */
@@ -208,11 +214,34 @@ export async function openTable(io: Io, directory: string, number: number, cache
   try {
     const size = await file.size()
     const parts = await readParts(file, number, size)
-    return new TableFile(io, number, file, cache, size, parts)
+    const table = new TableFile(io, number, file, cache, size, parts)
+    // A damaged block is reported when a query reads it.
+    table.keyCounts ??= await countKeys(table).catch(() => undefined)
+    return table
   } catch (error) {
     await file.close()
     throw error
   }
+}
+
+/** Format 3 stores no key counts. Reads the blocks in which a storage id ends, and takes other blocks as all live. */
+async function countKeys(table: TableFile): Promise<KeyCounts | undefined> {
+  const { view, keyStart, count, entries, offset } = table.index
+  const counts = new KeyCounts()
+  const lengthOf = (block: number) => keyStart[block + 1] - keyStart[block]
+  const storageOf = (block: number) => (lengthOf(block) > storageIdBytes ? view.getUint32(keyStart[block]) : -1)
+  for (let block = 0; block < count && !counts.full; block++) {
+    if (block + 1 < count && storageOf(block) >= 0 && storageOf(block) === storageOf(block + 1)) {
+      counts.add(view, keyStart[block], lengthOf(block), entries[block])
+      continue
+    }
+    const run = openBlock(
+      decodeSection(await table.readStored(block, block + 1), 0, table.path, table.number, offset[block]),
+    )
+    for (let i = 0; i < run.count; i++)
+      if (run.info[i] <= keyLengthMask) counts.add(run.view, run.start[i], run.info[i], 1)
+  }
+  return counts.full ? undefined : counts
 }
 
 async function readParts(file: File, number: number, size: number): Promise<TableParts> {
@@ -237,7 +266,8 @@ async function readParts(file: File, number: number, size: number): Promise<Tabl
   const properties = section(propertiesAt)
   const propertiesView = new DataView(properties.buffer, properties.byteOffset, properties.byteLength)
   const lastKey = Uint8Array.prototype.slice.call(properties, 60, 60 + propertiesView.getUint32(56, true))
-  return { index: openIndex(section(indexAt)), filter: Uint8Array.from(section(filterAt)), lastKey }
+  const keyCounts = view.getUint32(8, true) < 4 ? undefined : KeyCounts.decode(propertiesView, 60 + lastKey.length)
+  return { keyCounts, index: openIndex(section(indexAt)), filter: Uint8Array.from(section(filterAt)), lastKey }
 }
 
 function openIndex(raw: Uint8Array): TableIndex {

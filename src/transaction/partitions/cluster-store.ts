@@ -461,7 +461,7 @@ export class ClusterStore extends TransactionStore {
 
   /** Behind the retention window and behind every snapshot in use, those that other nodes have told of too. */
   override collect(): void {
-    const now = this.io.clock.wallMicros()
+    const now = this.host.clockGuard.wallMicros()
     let own = Number.POSITIVE_INFINITY
     for (const { oldestSnapshot } of this.active) if (oldestSnapshot > 0) own = Math.min(own, oldestSnapshot)
     // Long before it would be collected.

@@ -141,7 +141,8 @@ export class Leaseholder implements MachineEvents {
   }
 
   #observe(at: Timestamp): void {
-    if (at > this.host.io.clock.wallMicros() + uncertaintyMicros + maxSkewMicros) {
+    if (!this.host.clockGuard.trusted) return
+    if (at > Math.max(this.host.io.clock.wallMicros(), this.clock.last) + uncertaintyMicros + maxSkewMicros) {
       throw new DbError('operator_intervention', 'a request is stamped too far ahead of this node’s clock', {
         hint: 'Check the clocks of the nodes (NTP).',
       })

@@ -81,7 +81,10 @@ export function draw(random: SimRandom, wishes: Wishes): Plan {
   }
   const some = workloadNames.filter((name) => (apart[name] ?? random).chance(0.6))
   const workloads = wishes.workloads ?? (some.length > 1 ? some : [...some, 'lists', 'bank'])
-  const drawn = faultNames.filter((name) => (isCompound(name) ? more.chance(0.2) : random.chance(0.5)))
+  const clocks = random.fork('clocks')
+  const drawn = faultNames.filter((name) =>
+    isCompound(name) ? more.chance(0.2) : (name === 'wrongClock' ? clocks : random).chance(0.5),
+  )
   const faults = wishes.faults ?? (drawn.length > 2 ? drawn : ([...drawn, 'crash', 'cut', 'pause'] as const))
   const clients = wishes.clients ?? 4 + random.below(8)
   return { nodes, shape, workloads, faults, clients, pauseMs: wishes.pauseMs ?? clients * operationMs }

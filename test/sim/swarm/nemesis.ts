@@ -30,6 +30,7 @@ const machineFaults = [
   'slowDisk',
   'failSync',
   'fillDisk',
+  'wrongClock',
 ] as const
 const structuralFaults = ['transfer', 'split', 'move', 'replace'] as const
 /** Of the first lane, seldom: each makes a sequence that random ones hardly ever hit (compound-faults.ts). */
@@ -188,6 +189,22 @@ export class Nemesis {
     const node = this.#any()
     node.skewMicros = this.#random.between(-200, 200) * 1_000
     node.io.clock.wallOffsetMicros = node.skewMicros
+    return true
+  }
+
+  /** A node starts with its clock beyond the bound, or the clock steps there; later it is corrected. */
+  async wrongClock(): Promise<boolean> {
+    if (this.#nodes.members().length < 3) return false
+    const node = this.#any()
+    const correct = node.skewMicros
+    node.skewMicros = this.#random.pick([1_200, 5_000, 3_600_000]) * this.#random.pick([-1_000, 1_000])
+    node.io.clock.wallOffsetMicros = node.skewMicros
+    if (this.#random.chance(0.7)) this.#nodes.crash(node, false)
+    const started = this.#nodes.restart(node)
+    await this.#while(500, 4_000)
+    node.skewMicros = correct
+    node.io.clock.wallOffsetMicros = correct
+    await started
     return true
   }
 

@@ -7,9 +7,10 @@
  *   votes                 a replica that has told others of its vote knows it, and its term, also in a later life, and gives
  *                         no other in that term
  *   prepares              lie in the partition that keeps them: nobody would resolve them in another
+ *   clocks                a wall clock beyond the bound advances no hybrid clock, and its node holds no lease
  *   state machine safety  whoever applies the entry at an index applies the same entry
  *
- * The first five are sampled between events, the last sees every entry.
+ * The first six are sampled between events, the last sees every entry.
  *
  * Not here: what must hold once all is calm (audit.ts).
  */
@@ -92,6 +93,9 @@ export class Watch {
       const { host, store } = node.opened.opened
       // While a node starts again, what is left of its former life says nothing.
       if (host.io.dead) continue
+      const { epochMicros, nowMicros } = this.#nodes.world
+      if (host.clock.last > epochMicros + nowMicros + 4_000_000)
+        this.#say('clock-ahead', `the hybrid clock of node ${node.id} is more than 4 s ahead`)
       for (const replica of host.replicas.values()) {
         if (replica.removed) continue
         this.#remembers(replica)
@@ -103,6 +107,8 @@ export class Watch {
         else if (known !== replica.id)
           this.#say('two-leaders', `partition ${id} has two leaders in term ${replica.raft.term}`)
         if (!replica.holdsLease(host.clock.last)) continue
+        if (Math.abs(node.skewMicros) > 1_000_000)
+          this.#say('skewed-lease', `node ${node.id} holds a lease with a wrong clock`)
         this.#completes(replica)
         for (const { transaction, firstKey } of store.machine.state(replica).prepared.values())
           if (!covers(replica.partition, firstKey))

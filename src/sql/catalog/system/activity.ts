@@ -135,7 +135,7 @@ function* locks(s: Session): Iterable<Cells> {
 
 /** Live rows by the engine's metadata. */
 function liveRows(s: Session, storage: number): number {
-  return storage === 0 ? 0 : s.database.store.engine.estimate(storageSpan(storage)).entries
+  return storage === 0 ? 0 : s.database.store.engine.liveKeys(storageSpan(storage))
 }
 
 const tableCounters = [

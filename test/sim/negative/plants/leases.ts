@@ -5,6 +5,33 @@ import type { Plant } from '../plant.ts'
 
 export const leasePlants: readonly Plant[] = [
   {
+    name: 'clock-offset-unchecked',
+    breaks: 'a node trusts its clock although the majority disagrees: stale reads, timestamps in the future',
+    edits: [
+      {
+        file: 'replication/partitions/clock-guard.ts',
+        find: "group.includes(own) ? 'trusted' : 'skewed'",
+        replace: "'trusted'",
+      },
+    ],
+    wishes: { nodes: 3, faults: ['wrongClock', 'transfer', 'split'], workloads: ['registers', 'sessions'] },
+    guards: /^(clock-ahead|skewed-lease|not-linearizable)/,
+  },
+  {
+    name: 'lease-with-a-wrong-clock',
+    breaks: 'a leaseholder keeps serving after its clock has stepped',
+    edits: [
+      {
+        file: 'replication/partitions/partition-replica.ts',
+        find: 'if (!this.#host.clockGuard.trusted) return false',
+        replace: '',
+      },
+      { file: 'node/cluster.ts', find: 'host().dropLeases()', replace: '{}' },
+    ],
+    wishes: { nodes: 3, faults: ['wrongClock', 'transfer', 'split'], workloads: ['registers', 'sessions'] },
+    guards: /^skewed-lease/,
+  },
+  {
     name: 'stale-lease',
     breaks: 'a lease that was had once is had for ever: reads at a leader that has been replaced',
     edits: [

@@ -112,6 +112,7 @@ const table = {
   reserved_name: ['42939', 400, false],
   datatype_mismatch: ['42804', 400, false],
   indeterminate_datatype: ['42P18', 400, false],
+  indeterminate_collation: ['42P22', 400, false],
   collation_mismatch: ['42P21', 400, false],
   wrong_object_type: ['42809', 400, false],
   generated_always: ['428C9', 400, false],

@@ -37,7 +37,7 @@ export const formats = {
   /** Write sets, row tuples, keys, index entries and sequence values. */
   rows: { title: 'row', current: 1, oldest: 1, media: ['disk', 'peer'] },
   /** Descriptors as JSON, including the bound queries and statistics in them. */
-  catalog: { title: 'catalog', current: 1, oldest: 1, media: ['disk', 'peer'] },
+  catalog: { title: 'catalog', current: 2, oldest: 1, media: ['disk', 'peer'] },
   partitionLog: { title: 'partition log entry', current: 1, oldest: 1, media: ['disk', 'peer'] },
   /** Replica records, prepares, commit records and chunks under storage id 0. */
   partitionState: { title: 'partition state', current: 1, oldest: 1, media: ['disk', 'peer'] },
@@ -59,7 +59,7 @@ export const formats = {
   transactionRpc: { title: 'transaction RPC', current: 1, oldest: 1, media: ['peer'] },
   /** Requests to all other services in cluster/services.ts. */
   serviceRpc: { title: 'service RPC', current: 1, oldest: 1, media: ['peer'] },
-  scanProgram: { title: 'scan program', current: 1, oldest: 1, media: ['peer'] },
+  scanProgram: { title: 'scan program', current: 2, oldest: 1, media: ['peer'] },
 
   eventStore: { title: 'event store', current: 3, oldest: 3, media: ['disk', 'browser'] },
   /** The log stream and key prefix of embedded event stores; node/event-migration.ts migrates version 1. */

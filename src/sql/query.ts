@@ -380,6 +380,8 @@ export interface EntryColumn {
   readonly name: string
   readonly type: number
   readonly typmod: number
+  /** Of a relation's column, unless it is the default. Other columns derive theirs (bind/collation.ts). */
+  readonly collation?: number
   /** A dropped column of a relation: keeps its place, is never named. */
   readonly dropped?: boolean
   /** Has a name, and is no part of `*`. */

@@ -25,6 +25,8 @@ export class ParameterTypes {
   readonly fields: ((number: number) => readonly ParameterField[]) | undefined
   /** Names mean parameters before they mean columns. */
   readonly first: boolean
+  /** Returns the collation of a function's parameter or variable, if it is not that of its type. */
+  collationOf: ((number: number) => number | undefined) | undefined
   /** Where a plan is made for one execution. */
   values: readonly Value[] | undefined
 
@@ -40,6 +42,11 @@ export class ParameterTypes {
     this.names = names
     this.fields = fields
     this.first = first
+  }
+
+  withCollations(collationOf: (number: number) => number | undefined): this {
+    this.collationOf = collationOf
+    return this
   }
 
   use(number: number): number {

@@ -3,6 +3,7 @@
  *
  * Not here: calls with their clauses (function-call.ts), subscripts (subscript.ts), sub-queries' insides (select.ts).
  */
+
 import type { A_Expr, Node, SubLink as RawSubLink, RowExpr, TypeCast } from '@pgsql/types'
 import { DbError } from '../../base/index.ts'
 import type { Expr, Query, RowCompare, SubLink } from '../query.ts'
@@ -10,6 +11,7 @@ import { isTrueArray } from '../types/array.ts'
 import * as oid from '../types/oids.ts'
 import { operatorCall } from './calls.ts'
 import { baseType, coerce, coerceBoolean, commonType, tryCoerce, unify, untyped } from './coerce.ts'
+import { declaredCollation } from './collation.ts'
 import { bindColumnRef } from './column-ref.ts'
 import { errorAt, notePlace, placeOf, typeOf } from './context.ts'
 import { bounded, isBounded } from './effort.ts'
@@ -183,27 +185,12 @@ const binders: Record<string, (scope: QueryScope, node: any) => Expr> = {
   SQLValueFunction: bindSqlValue,
   CollateClause: (scope, node) => {
     const arg = settleUnknown(scope, bindExpr(scope, node.arg))
-    const name = nameParts(node.collname).at(-1)!
-    const collation = collationNamed(name)
-    if (collation === undefined) {
-      throw errorAt(
-        scope.context,
-        node.location,
-        new DbError('undefined_object', `collation "${name}" for encoding "UTF8" does not exist`),
-      )
+    try {
+      const collation = declaredCollation(scope.context, arg.type, node.collname)
+      return { kind: 'collate', arg, collation, type: arg.type, typmod: arg.typmod }
+    } catch (error) {
+      throw error instanceof DbError ? errorAt(scope.context, node.location, error) : error
     }
-    const category = typeOf(scope.context, arg.type).category
-    if (category !== 'S' && category !== 'A') {
-      throw errorAt(
-        scope.context,
-        node.location,
-        new DbError(
-          'datatype_mismatch',
-          `collations are not supported by type ${formatType(scope.context, arg.type, -1)}`,
-        ),
-      )
-    }
-    return { kind: 'collate', arg, collation, type: arg.type, typmod: arg.typmod }
   },
   GroupingFunc: bindGrouping,
   // No node of the parser: what `t.*` or DEFAULT stands for in a list.
@@ -214,14 +201,6 @@ const binders: Record<string, (scope: QueryScope, node: any) => Expr> = {
   CurrentOfExpr: () => {
     throw new DbError('feature_not_supported', 'WHERE CURRENT OF is not supported')
   },
-}
-
-/** The collations there are: all order by code point. */
-export function collationNamed(name: string): number | undefined {
-  if (name === 'default') return 100
-  if (name === 'C') return 950
-  if (name === 'POSIX') return 951
-  return name === 'ucs_basic' || name === 'C.UTF-8' || name === 'C.utf8' ? 950 : undefined
 }
 
 export function locationOf(node: Node | undefined): number | undefined {

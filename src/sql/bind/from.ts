@@ -2,8 +2,10 @@
  * The FROM clause: tables, sub-queries, functions, VALUES, common tables and joins become range table entries and a
  * join tree; which names each part sees is set on the way.
  */
+
 import type { JoinExpr, Node, RangeFunction, RangeSubselect, RangeVar } from '@pgsql/types'
 import { DbError } from '../../base/index.ts'
+import { defaultCollation } from '../catalog/collations.ts'
 import type { RelationDescriptor } from '../catalog/descriptors.ts'
 import { findRelation } from '../catalog/names.ts'
 import { systemRelation } from '../catalog/system-schema.ts'
@@ -109,6 +111,7 @@ export function relationColumns(relation: RelationDescriptor): EntryColumn[] {
     name: c.name,
     type: c.type,
     typmod: c.typmod,
+    collation: c.collation > defaultCollation ? c.collation : undefined,
     dropped: c.dropped || undefined,
   }))
 }

@@ -227,6 +227,8 @@ export interface Partitioning {
   /** Attribute numbers of the key; 0 stands for an expression, the next one of `exprs`. */
   readonly columns: readonly number[]
   readonly exprs?: readonly Expr[]
+  /** The collation of each key part. Absent in tables of release 0.0.1, which are partitioned in code point order. */
+  readonly collations?: readonly number[]
   /** Its partitions, in the order in which they came. */
   readonly parts: readonly number[]
 }
@@ -295,6 +297,8 @@ export interface TypeDescriptor extends Named {
   readonly array: number
   readonly labels?: readonly { readonly oid: number; readonly label: string; readonly order: number }[]
   readonly base?: number
+  /** Of a domain that declares one. */
+  readonly collation?: number
   readonly typmod?: number
   readonly notNull?: boolean
   readonly default?: Expr
@@ -317,6 +321,8 @@ export interface FunctionDescriptor extends Named {
   readonly kind: 'function'
   readonly schema: number
   readonly prokind: 'f' | 'p' | 'a'
+  /** Never stored: in the copy for one call, the ICU collation that its parameters take from the arguments. */
+  readonly inputCollation?: number
   readonly language: string
   readonly args: readonly {
     readonly name: string

@@ -9,8 +9,12 @@
  *
  * Not here: where rows go (execute/partition-router.ts), reading (plan/partition-paths.ts), DDL (ddl/partitions.ts).
  */
+
 import type { Expr } from '../query.ts'
+import type { Type, TypeLookup } from '../types/type.ts'
 import type { Catalog } from './catalog.ts'
+import { collatedOrder, withOrder } from './collated-type.ts'
+import { isIcu } from './collations.ts'
 import type { RelationDescriptor, TriggerDescriptor } from './descriptors.ts'
 
 /** Something that a table is partitioned by. */
@@ -18,15 +22,26 @@ export interface KeyPart {
   /** Attribute number, or 0 when it is computed. */
   readonly column: number
   readonly expr: Expr
+  /** The ICU collation that orders the partitions, if any. */
+  readonly icuOrder: number | undefined
 }
 
 export function partitionKeyOf({ columns, partitioning }: RelationDescriptor): KeyPart[] {
   const exprs = [...(partitioning!.exprs ?? [])]
-  return partitioning!.columns.map((column) => {
-    if (column === 0) return { column, expr: exprs.shift()! }
+  return partitioning!.columns.map((column, i) => {
+    const collation = partitioning!.collations?.[i] ?? 0
+    const icuOrder = isIcu(collation) ? collation : undefined
+    if (column === 0) return { column, icuOrder, expr: exprs.shift()! }
     const { type, typmod } = columns[column - 1]
-    return { column, expr: { kind: 'var', up: 0, entry: 0, column, type, typmod } }
+    return { column, icuOrder, expr: { kind: 'var', up: 0, entry: 0, column, type, typmod } }
   })
+}
+
+/** The types of the partition key, each with the order of its collation. */
+export function partitionKeyTypes(catalog: Catalog, types: TypeLookup, table: RelationDescriptor): Type[] {
+  return partitionKeyOf(table).map(({ expr, icuOrder }) =>
+    withOrder(types.type(expr.type), collatedOrder(catalog, types, expr.type, icuOrder ?? 0)),
+  )
 }
 
 /** The tables that hold a table's rows: itself, when it is not partitioned. */

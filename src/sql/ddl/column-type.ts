@@ -6,10 +6,12 @@
 
 import { DbError, type Step } from '../../base/index.ts'
 import { tryCoerce } from '../bind/coerce.ts'
+import { declaredCollation } from '../bind/collation.ts'
 import { bindExpr } from '../bind/expression.ts'
 import { columnsOf } from '../bind/scope.ts'
 import { formatType, resolveTypeName } from '../bind/type-name.ts'
 import type { Catalog } from '../catalog/catalog.ts'
+import { sameOrder } from '../catalog/collations.ts'
 import type { Column, RelationDescriptor, TriggerDescriptor } from '../catalog/descriptors.ts'
 import { withHeirs } from '../catalog/inheritance.ts'
 import { leavesOf, withParts } from '../catalog/partitions.ts'
@@ -85,10 +87,14 @@ function targetOf(
   table: RelationDescriptor,
   cmd: any,
 ): Pick<Column, 'type' | 'typmod' | 'collation'> {
-  const { collation } = columnNamed(table, cmd.name)
   const { type, typmod } = resolveTypeName(contextOf(session), cmd.def.ColumnDef.typeName)
   refuseSelfHolding(session, table, type)
-  return { type, typmod, collation: columnType(session, cmd.name, type).category === 'S' ? collation || 100 : 0 }
+  columnType(session, cmd.name, type)
+  return {
+    type,
+    typmod,
+    collation: declaredCollation(contextOf(session), type, cmd.def.ColumnDef.collClause?.collname),
+  }
 }
 
 /** Without what made it fit the old type: a serial that becomes a bigint must not go through an integer. */
@@ -149,7 +155,9 @@ function retyping(session: Session, table: RelationDescriptor, cmd: any): Retypi
       `${what} for column "${column.name}" cannot be cast automatically to type ${formatType(context, target.type, -1)}`,
     )
   }
-  const rowsStay = !def.raw_default && unchangedBytes(session, column, { ...column, ...target })
+  // Checks, index expressions and index predicates may depend on the order.
+  const reordered = !sameOrder(column.collation, target.collation)
+  const rowsStay = !def.raw_default && !reordered && unchangedBytes(session, column, { ...column, ...target })
   const changed: Column = {
     ...column,
     ...target,

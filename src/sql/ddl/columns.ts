@@ -2,8 +2,9 @@
 
 import { DbError } from '../../base/index.ts'
 import { coerce, tryCoerce } from '../bind/coerce.ts'
+import { declaredCollation } from '../bind/collation.ts'
 import { type BindContext, errorAt } from '../bind/context.ts'
-import { bindExpr, collationNamed } from '../bind/expression.ts'
+import { bindExpr } from '../bind/expression.ts'
 import { columnsOf, QueryScope, systemColumn } from '../bind/scope.ts'
 import { formatType, nameParts, resolveTypeName } from '../bind/type-name.ts'
 import type { Column, RelationDescriptor, SequenceInfo } from '../catalog/descriptors.ts'
@@ -54,8 +55,7 @@ export function defineColumn(session: Session, place: Place, def: any, number: n
   const typeName = nameParts(def.typeName.names)
   const serial = typeName.length === 1 && !def.typeName.arrayBounds ? serials[typeName[0]] : undefined
   const resolved = serial === undefined ? resolveTypeName(context, def.typeName) : { type: serial, typmod: -1 }
-  const type = columnType(session, def.colname, resolved.type)
-  const collation = def.collClause ? collationNamed(nameParts(def.collClause.collname).at(-1)!) : undefined
+  columnType(session, def.colname, resolved.type)
   let column: Column = {
     number,
     name: def.colname,
@@ -63,7 +63,7 @@ export function defineColumn(session: Session, place: Place, def: any, number: n
     typmod: resolved.typmod,
     notNull: def.is_not_null === true || serial !== undefined,
     dropped: false,
-    collation: collation ?? (type.category === 'S' ? 100 : 0),
+    collation: declaredCollation(context, resolved.type, def.collClause?.collname),
   }
   if (serial !== undefined) column = { ...column, default: serialDefault(session, place, column) }
   const constraints = ((def.constraints ?? []) as any[]).map((n) => n.Constraint)

@@ -2,9 +2,10 @@
 
 import { DbError, END, ROW, type Step, WAIT, YIELD } from '../../base/index.ts'
 import { shareRowExclusive } from '../../transaction/index.ts'
-import { bindExpr, collationNamed } from '../bind/expression.ts'
+import { bindExpr } from '../bind/expression.ts'
 import { figureName } from '../bind/target.ts'
 import { formatType, nameParts } from '../bind/type-name.ts'
+import { collationNamed } from '../catalog/collations.ts'
 import type { IndexColumn, IndexInfo, RelationDescriptor } from '../catalog/descriptors.ts'
 import { extensionOf, schemaOfFact } from '../catalog/extensions.ts'
 import { classInput } from '../catalog/type-lookup.ts'

@@ -7,9 +7,11 @@
  *
  * Not here: partitions (partitions.ts), reading and changing rows (plan/members.ts).
  */
+
 import { DbError, type Step } from '../../base/index.ts'
 import { exprKey } from '../bind/scope.ts'
 import { formatType } from '../bind/type-name.ts'
+import { collationName, defaultCollation, sameOrder } from '../catalog/collations.ts'
 import type { Column, Constraint, RelationDescriptor } from '../catalog/descriptors.ts'
 import {
   columnParents,
@@ -36,6 +38,21 @@ function typeText(session: Session, c: Column): string {
 
 function sameType(a: Column, b: Column): boolean {
   return a.type === b.type && a.typmod === b.typmod
+}
+
+function requireMergeableCollation(a: Column, b: Column, subject: string): void {
+  if (sameOrder(a.collation, b.collation)) return
+  throw new DbError('collation_mismatch', `${subject} "${a.name}" has a collation conflict`, {
+    detail: `"${collationName(a.collation || defaultCollation)}" versus "${collationName(b.collation || defaultCollation)}"`,
+  })
+}
+
+export function requireParentCollation(child: RelationDescriptor, own: Column, parents: Column): void {
+  if (sameOrder(own.collation, parents.collation)) return
+  throw new DbError(
+    'collation_mismatch',
+    `child table "${child.name}" has different collation for column "${own.name}"`,
+  )
 }
 
 // ---- CREATE TABLE
@@ -119,6 +136,7 @@ export class NewColumns {
           `inherited column "${c.name}" has a type conflict`,
           `${typeText(this.#session, known)} versus ${typeText(this.#session, c)}`,
         )
+      requireMergeableCollation(known, c, 'inherited column')
       if ((known.generated === undefined) !== (c.generated === undefined))
         throw mismatch(`inherited column "${c.name}" has a generation conflict`)
       if (known.default !== undefined && c.default !== undefined && exprKey(known.default) !== exprKey(c.default))
@@ -182,6 +200,7 @@ export class NewColumns {
         `column "${name}" has a type conflict`,
         `${typeText(this.#session, inherited)} versus ${typeText(this.#session, column)}`,
       )
+    requireMergeableCollation(inherited, column, 'column')
     const hasDefault = given === 'default' || column.default !== undefined
     if (inherited.generated !== undefined) {
       if (given === 'generated')
@@ -251,6 +270,7 @@ export function* addParent(session: Session, table: RelationDescriptor, name: an
     const c = liveColumn(table, p.name)
     if (c === undefined) throw mismatch(`child table is missing column "${p.name}"`)
     if (!sameType(c, p)) throw mismatch(`child table "${table.name}" has different type for column "${p.name}"`)
+    requireParentCollation(table, c, p)
     if (p.notNull && !c.notNull) throw mismatch(`column "${p.name}" in child table must be marked NOT NULL`)
     if (p.generated !== undefined && c.generated === undefined)
       throw mismatch(`column "${p.name}" in child table must be a generated column`)
@@ -433,6 +453,7 @@ function* spreadColumn(session: Session, table: RelationDescriptor, cmd: any, st
     if (own !== undefined) {
       if (!sameType(own, column))
         throw mismatch(`child table "${heir.name}" has different type for column "${column.name}"`)
+      requireParentCollation(heir, own, column)
       session.notice(`merging definition of column "${column.name}" for child "${heir.name}"`)
       continue
     }

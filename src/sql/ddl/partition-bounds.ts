@@ -8,7 +8,7 @@ import { errorAt, placeOf } from '../bind/context.ts'
 import { QueryScope } from '../bind/scope.ts'
 import { formatType } from '../bind/type-name.ts'
 import type { PartitionBound, RangeEnd, RelationDescriptor } from '../catalog/descriptors.ts'
-import { partitionKeyOf } from '../catalog/partitions.ts'
+import { partitionKeyOf, partitionKeyTypes } from '../catalog/partitions.ts'
 import { deparserOver } from '../deparse/definitions.ts'
 import { deparse } from '../deparse/expression.ts'
 import { compareEnds, parseEnd } from '../execute/partition-router.ts'
@@ -109,7 +109,7 @@ export function requireRoom(
     const written = node === undefined ? undefined : Object.values<any>(node)[0].location
     return errorAt(contextOf(session, session.currentText), written ?? spec.location, error)
   }
-  const types = partitionKeyOf(parent).map((k) => session.types.types.type(k.expr.type))
+  const types = partitionKeyTypes(session.catalog, session.types.types, parent)
   const ends = (list: readonly RangeEnd[]) => list.map((e, i) => parseEnd(types[i], e, session.types))
   const text = (list: readonly RangeEnd[]) =>
     `(${list.map((e) => (e === -1 ? 'MINVALUE' : e === 1 ? 'MAXVALUE' : `'${e}'`)).join(', ')})`

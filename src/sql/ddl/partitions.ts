@@ -11,7 +11,9 @@
 
 import { DbError, type Step } from '../../base/index.ts'
 import { shareRowExclusive } from '../../transaction/index.ts'
+import { commonCollation, declaredCollation } from '../bind/collation.ts'
 import { errorAt } from '../bind/context.ts'
+import { relationEntry } from '../bind/from.ts'
 import { columnsOf, exprKey, forEachChild, systemColumn } from '../bind/scope.ts'
 import { formatType } from '../bind/type-name.ts'
 import type { Column, Constraint, IndexInfo, Partitioning, RelationDescriptor } from '../catalog/descriptors.ts'
@@ -41,7 +43,7 @@ import {
   type Session,
 } from './context.ts'
 import { columnNames, createIndex, forEachRow } from './indexes.ts'
-import { refuseTwice } from './inheritance.ts'
+import { refuseTwice, requireParentCollation } from './inheritance.ts'
 import { boundOf, requireRoom } from './partition-bounds.ts'
 import { renumberLike } from './renumbering.ts'
 import { checkRows } from './rewriting.ts'
@@ -63,8 +65,13 @@ export function partitioningOf(session: Session, table: RelationDescriptor, spec
   if (strategy === 'list' && spec.partParams.length > 1)
     throw invalid('cannot use "list" partition strategy with more than one column')
   const exprs: Expr[] = []
+  const collations: number[] = []
+  const level = { query: { entries: [relationEntry(table, undefined)], ctes: [] }, parent: undefined }
   const columns = (spec.partParams as any[]).map(({ PartitionElem: e }, i) => {
-    const key = e.expr === undefined ? columnOfKey(session, table, e) : expressionOfKey(session, table, e.expr, i + 1)
+    let key = e.expr === undefined ? columnOfKey(session, table, e) : expressionOfKey(session, table, e.expr, i + 1)
+    const declared = declaredCollation(contextOf(session), key.type, e.collation)
+    collations.push(e.collation || declared === 0 ? declared : commonCollation(contextOf(session), level, [key]))
+    while (key.kind === 'collate') key = key.arg
     const generated = columnsOf(key).find((c) => table.columns[c - 1].generated !== undefined)
     if (generated !== undefined)
       throw errorAt(
@@ -90,7 +97,7 @@ export function partitioningOf(session: Session, table: RelationDescriptor, spec
     exprs.push(key)
     return 0
   })
-  return { strategy, columns, exprs: exprs.length === 0 ? undefined : exprs, parts: [] }
+  return { strategy, columns, exprs: exprs.length === 0 ? undefined : exprs, collations, parts: [] }
 }
 
 function columnOfKey(session: Session, table: RelationDescriptor, { name, location }: any): Expr {
@@ -107,8 +114,7 @@ function columnOfKey(session: Session, table: RelationDescriptor, { name, locati
 
 function expressionOfKey(session: Session, table: RelationDescriptor, node: any, place: number): Expr {
   const context = contextOf(session, session.currentText)
-  let key = stripped(session, bindOver(context, table, node, 'partition key'))
-  while (key.kind === 'collate') key = key.arg
+  const key = stripped(session, bindOver(context, table, node, 'partition key'))
   refuseSubqueries(key, 'PARTITION')
   if (session.types.types.type(key.type).kind === 'p')
     throw unfit(`partition key column ${place} has pseudo-type ${formatType(context, key.type, -1)}`)
@@ -325,6 +331,7 @@ function requireColumns(session: Session, parent: RelationDescriptor, part: Rela
     if (c === undefined) throw mismatch(`child table is missing column "${p.name}"`)
     const type = (x: Column) => formatType(contextOf(session), x.type, x.typmod)
     if (type(c) !== type(p)) throw mismatch(`child table "${part.name}" has different type for column "${p.name}"`)
+    requireParentCollation(part, c, p)
     if (p.notNull && !c.notNull) throw mismatch(`column "${p.name}" in child table must be marked NOT NULL`)
     if (p.generated === undefined) continue
     if (c.generated === undefined) throw mismatch(`column "${p.name}" in child table must be a generated column`)

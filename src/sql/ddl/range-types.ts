@@ -6,8 +6,11 @@
  *
  * Not here: what ranges can do (types/range.ts, functions/ranges.ts).
  */
+
 import { DbError } from '../../base/index.ts'
+import { declaredCollation } from '../bind/collation.ts'
 import { formatType, nameParts, resolveTypeName } from '../bind/type-name.ts'
+import { isIcu } from '../catalog/collations.ts'
 import type { FunctionDescriptor } from '../catalog/descriptors.ts'
 import { typeIn } from '../catalog/names.ts'
 import { textOid } from '../types/oids.ts'
@@ -43,6 +46,10 @@ export function* createRange(session: Session, node: any): Command {
         hint: 'You must specify an operator class for the range type or define a default operator class for the subtype.',
       },
     )
+  if (isIcu(declaredCollation(context, subtype, options.get('collation')?.TypeName?.names)))
+    throw new DbError('feature_not_supported', 'range types with an ICU collation are not supported', {
+      hint: 'Use collation = "C".',
+    })
   const several = severalOf(session, schema, name, options.get('multirange_type_name'))
   const multirange = session.newOid()
   const type = { kind: 'type', owner: session.role, schema } as const

@@ -3,6 +3,7 @@
 import { DbError, type Step } from '../../base/index.ts'
 import { shareRowExclusive } from '../../transaction/index.ts'
 import { coerceBoolean, tryCoerce } from '../bind/coerce.ts'
+import { declaredCollation } from '../bind/collation.ts'
 import { bindExpr } from '../bind/expression.ts'
 import { QueryScope } from '../bind/scope.ts'
 import { findType, formatType, nameParts, resolveTypeName } from '../bind/type-name.ts'
@@ -146,7 +147,7 @@ function* createComposite(session: Session, node: any): Command {
       typmod: t.typmod,
       notNull: false,
       dropped: false,
-      collation: 0,
+      collation: declaredCollation(context, t.type, d.ColumnDef.collClause?.collname),
     }
   })
   const oid = session.newOid()
@@ -193,6 +194,7 @@ function* createDomain(session: Session, node: any): Command {
     array,
     base: base.type,
     typmod: base.typmod,
+    collation: node.collClause && declaredCollation(context, base.type, node.collClause.collname),
     notNull,
     default: defaultExpr,
     checks,

@@ -1,9 +1,12 @@
 /** Views, materialized views, CREATE TABLE AS and SELECT INTO. */
+
 import { DbError, END, ROW, type Step, YIELD } from '../../base/index.ts'
+import { commonCollation, typeCollation } from '../bind/collation.ts'
 import { type BindContext, ParameterTypes } from '../bind/context.ts'
 import { bindSelectNode } from '../bind/select.ts'
 import { formatType } from '../bind/type-name.ts'
 import { checkOption, obstacle } from '../bind/view-target.ts'
+import { collationName, defaultCollation, sameOrder } from '../catalog/collations.ts'
 import type { Column, RelationDescriptor } from '../catalog/descriptors.ts'
 import { runChecks } from '../execute/checks.ts'
 import { Execution, suspended } from '../execute/execution.ts'
@@ -88,10 +91,11 @@ function outputs(query: Query): Target[] {
 function columnsOf(session: Session, query: Query, names: readonly string[], tooMany: string): Column[] {
   const targets = outputs(query)
   if (names.length > targets.length) throw new DbError('syntax_error', tooMany)
+  const context = contextOf(session)
   const columns = targets.map((t, i): Column => {
     const type = t.expr.type === unknownOid ? textOid : t.expr.type
     const name = names[i] ?? t.name
-    const { category } = columnType(session, name, type)
+    columnType(session, name, type)
     return {
       number: i + 1,
       name,
@@ -99,7 +103,7 @@ function columnsOf(session: Session, query: Query, names: readonly string[], too
       typmod: t.expr.typmod,
       notNull: false,
       dropped: false,
-      collation: category === 'S' ? 100 : 0,
+      collation: typeCollation(context, type) && commonCollation(context, { query, parent: undefined }, [t.expr]),
     }
   })
   const seen = new Set<string>()
@@ -188,6 +192,13 @@ function checkReplace(session: Session, before: RelationDescriptor, columns: rea
       throw new DbError(
         'invalid_table_definition',
         `cannot change data type of view column "${c.name}" from ${formatType(context, c.type, c.typmod)} to ${formatType(context, columns[i].type, columns[i].typmod)}`,
+      )
+    }
+    if (!sameOrder(c.collation, columns[i].collation)) {
+      const [from, to] = [c, columns[i]].map(({ collation }) => collationName(collation || defaultCollation))
+      throw new DbError(
+        'invalid_table_definition',
+        `cannot change collation of view column "${c.name}" from "${from}" to "${to}"`,
       )
     }
   })

@@ -4,12 +4,14 @@
  *
  * Not here: expressions (expression.ts), queries (query.ts), the functions' registration (session/catalog-functions.ts).
  */
+
 import { DbError } from '../../base/index.ts'
 import { ParameterTypes } from '../bind/context.ts'
 import { relationEntry } from '../bind/from.ts'
 import { emptyQuery } from '../bind/select.ts'
 import { quoteIdentifier } from '../bind/type-name.ts'
 import type { Catalog } from '../catalog/catalog.ts'
+import { collationName, defaultCollation } from '../catalog/collations.ts'
 import {
   type Constraint,
   type ForeignAction,
@@ -199,9 +201,8 @@ export function indexDefinition(s: Session, oid: number, column: number, pretty:
   }
   const columns = index.columns.map((c) => {
     let out = keyColumn(s, table, c, pretty)
-    const natural = c.column > 0 ? table.columns[c.column - 1].collation : c.collation
-    if (c.collation !== 0 && c.collation !== natural)
-      out += ` COLLATE "${c.collation === 950 ? 'C' : c.collation === 951 ? 'POSIX' : 'default'}"`
+    const natural = c.column > 0 ? table.columns[c.column - 1].collation : defaultCollation
+    if (c.collation !== 0 && c.collation !== natural) out += ` COLLATE "${collationName(c.collation)}"`
     out += operatorClassText(s, c, index.method)
     if (index.method !== 'btree') return out
     if (c.descending) out += ` DESC${c.nullsFirst ? '' : ' NULLS LAST'}`

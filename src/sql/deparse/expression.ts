@@ -12,6 +12,7 @@ import { functionRow } from '../bind/calls.ts'
 import type { BindContext } from '../bind/context.ts'
 import { rowCtid } from '../bind/scope.ts'
 import { formatType, quoteIdentifier } from '../bind/type-name.ts'
+import { collationName } from '../catalog/collations.ts'
 import { schemaOfFact } from '../catalog/extensions.ts'
 import { effectivePath, pgCatalog, schemaName, schemaOfFunction } from '../catalog/names.ts'
 import { operatorByOid } from '../functions/registry.ts'
@@ -133,10 +134,7 @@ export function deparse(d: Deparser, e: Expr, implicit = false): string {
     case 'nextval':
       return `nextval('${relationName(d, e.sequence).replaceAll("'", "''")}'::regclass)`
     case 'collate':
-      return around(
-        d,
-        `${nested(d, e.arg, e, true)} COLLATE "${e.collation === 950 ? 'C' : e.collation === 951 ? 'POSIX' : 'default'}"`,
-      )
+      return around(d, `${nested(d, e.arg, e, true)} COLLATE "${collationName(e.collation)}"`)
   }
 }
 

@@ -3,6 +3,7 @@
  * pg_get_partition_constraintdef.
  */
 
+import { collationName, defaultCollation } from '../catalog/collations.ts'
 import type { PartitionBound, RangeEnd, RelationDescriptor } from '../catalog/descriptors.ts'
 import { partitionKeyOf } from '../catalog/partitions.ts'
 import { compareEnds, parseEnd } from '../execute/partition-router.ts'
@@ -15,7 +16,14 @@ import { deparse, quoteLiteral } from './expression.ts'
 /** LIST (kind). */
 export function partitionKey(s: Session, table: RelationDescriptor): string | null {
   if (table.partitioning === undefined) return null
-  const parts = partitionKeyOf(table).map((k) => keyColumn(s, table, k, false))
+  const parts = partitionKeyOf(table).map((k, i) => {
+    const collation = table.partitioning!.collations?.[i]
+    const natural = k.column > 0 ? table.columns[k.column - 1].collation : defaultCollation
+    return (
+      keyColumn(s, table, k, false) +
+      (collation && collation !== natural ? ` COLLATE "${collationName(collation)}"` : '')
+    )
+  })
   return `${table.partitioning.strategy.toUpperCase()} (${parts.join(', ')})`
 }
 

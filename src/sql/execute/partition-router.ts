@@ -12,7 +12,7 @@ import { columnsOf, exprKey } from '../bind/scope.ts'
 import { quoteIdentifier } from '../bind/type-name.ts'
 import type { Catalog } from '../catalog/catalog.ts'
 import type { PartitionBound, RangeEnd, RelationDescriptor } from '../catalog/descriptors.ts'
-import { partitionKeyOf } from '../catalog/partitions.ts'
+import { partitionKeyOf, partitionKeyTypes } from '../catalog/partitions.ts'
 import { hashCode } from '../functions/hash.ts'
 import type { Expr } from '../query.ts'
 import { plainContext, type Type, type TypeContext, type Value } from '../types/type.ts'
@@ -128,7 +128,7 @@ export class PartitionRouter {
     this.#schema = catalog.schema(table.schema)?.name
     const { parts, strategy } = table.partitioning!
     const key = partitionKeyOf(table)
-    const types = key.map((k) => context.types.type(k.expr.type))
+    const types = partitionKeyTypes(catalog, context.types, table)
     this.#types = types
     this.#computed = key.map((k) => (k.column > 0 ? undefined : compile?.(table, k.expr)))
     this.#names = key.map((k) => exprKey(k.expr))

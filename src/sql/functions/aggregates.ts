@@ -209,7 +209,7 @@ interface Extreme {
 function extreme(sign: 1 | -1): AggregateCode<Extreme> {
   return {
     strict: true,
-    init: (site, context) => ({ type: context.types.type(site.argTypes[0]), value: null }),
+    init: (site, context) => ({ type: site.orderedType ?? context.types.type(site.argTypes[0]), value: null }),
     step(state, value) {
       if (state.value === null || state.type.compare(value, state.value) * sign >= 0) state.value = value
       return state

@@ -183,7 +183,7 @@ export function splitText(text: string, delimiter: string | null, nullText: stri
   return nullText === null ? parts : parts.map((part) => (part === nullText ? null : part))
 }
 
-function bucketOf(value: Value, thresholds: SqlArray, type: Type): number {
+export function bucketOf(value: Value, thresholds: SqlArray, type: Pick<Type, 'compare'>): number {
   if (thresholds.dimensions.length > 1)
     throw new DbError('array_subscript_error', 'thresholds must be one-dimensional array')
   if (thresholds.items.includes(null)) {

@@ -15,7 +15,7 @@ type Compare = (a: any, b: any) => number
 const suffixes = ['eq', 'ne', 'lt', 'le', 'gt', 'ge', 'cmp', 'larger', 'smaller'] as const
 
 /** The functions named `prefix` + suffix, by a compare function. */
-function family(prefix: string, compare: Compare): Record<string, FunctionCode> {
+export function family(prefix: string, compare: Compare): Record<string, FunctionCode> {
   return {
     [`${prefix}eq`]: (a, b) => compare(a, b) === 0,
     [`${prefix}ne`]: (a, b) => compare(a, b) !== 0,

@@ -4,7 +4,7 @@
  * Code is registered by `prosrc`, the name that pg_proc gives an implementation ("int4pl", "textcat", …), so that
  * operators, casts and functions that share one in PostgreSQL share it here.
  */
-import type { TypeContext, Value } from '../types/type.ts'
+import type { Type, TypeContext, Value } from '../types/type.ts'
 
 export interface FunctionRow {
   readonly oid: number
@@ -35,6 +35,8 @@ export interface CallSite {
   readonly argTypes: readonly number[]
   readonly resultType: number
   readonly typmod: number
+  /** For min and max: the argument's type with the order of its collation. */
+  readonly orderedType?: Type
   /** The last argument is an array given with the word VARIADIC to a function of VARIADIC "any". */
   readonly variadicArray?: boolean
   /** The column definition list of a call that returns record: … AS t(a int, b text). */

@@ -15,6 +15,7 @@ import { aggregateOf, aggregateRow } from '../functions/registry.ts'
 import type { Aggregate, Expr, Grouping, Query, SortItem } from '../query.ts'
 import { int4Oid } from '../types/oids.ts'
 import { aggregateProgram } from './batch-plan.ts'
+import { minMaxType, orderedType } from './collation.ts'
 import { compile, computeBelow, typeOf } from './compile.ts'
 import { sortsGroups } from './distinct.ts'
 import { distinctCount } from './estimate.ts'
@@ -219,7 +220,7 @@ export function planCall(scope: PlanScope, a: Aggregate, waiting: Computation[])
   const orderBy = ordered ? a.args.map((expr) => ({ expr, descending: false, nullsFirst: false })) : a.orderBy
   const order = orderBy.map((o, i) => ({
     register: i,
-    type: typeOf(scope, o.expr.type),
+    type: orderedType(scope, o.expr),
     descending: o.descending,
     nullsFirst: o.nullsFirst,
     text: exprText(scope, o.expr),
@@ -228,7 +229,7 @@ export function planCall(scope: PlanScope, a: Aggregate, waiting: Computation[])
     a.direct === undefined ? a.args.map((e) => e.type) : [...a.args, ...a.orderBy.map((o) => o.expr)].map((e) => e.type)
   return {
     code,
-    site: { argTypes, resultType: a.type, typmod: a.typmod },
+    site: { argTypes, resultType: a.type, typmod: a.typmod, orderedType: minMaxType(scope, a) },
     args: a.args.map((e) => evaluate(e, filter)),
     filter,
     distinct: a.distinct,

@@ -136,6 +136,8 @@ function understand(registers: Columns, inputs: BatchInputs, scope: PlanScope, e
       const same = expr.type === expr.arg.type || (form === 'text' && arg?.form === 'text')
       return arg !== undefined && same ? arg : undefined
     }
+    case 'collate':
+      return sub(expr.arg)
     case 'anyall':
       return among(inputs, scope, expr, sub(expr.left))
     default:
@@ -186,7 +188,7 @@ function call(
   if (inline !== undefined && inline.form === form && args.every((a) => a.form === 'number' || a.form === 'boolean'))
     return { kind: 'inline', form, name: row.source, args }
   const types = expr.args.map((a) => a.type)
-  const code = callable(scope, expr.func, types, expr.type, expr.typmod)
+  const code = callable(scope, expr.func, types, expr.type, expr.typmod, { args: expr.args })
   return { kind: 'call', form, call: inputs.calls.push(code) - 1, args }
 }
 

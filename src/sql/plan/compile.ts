@@ -6,6 +6,7 @@
  *
  * Not here: sub-queries (sublink.ts) and calls of user functions (routine.ts).
  */
+
 import { DbError, WAIT } from '../../base/index.ts'
 import { functionRow, operatorCall } from '../bind/calls.ts'
 import { errorAt } from '../bind/context.ts'
@@ -26,6 +27,7 @@ import { isRelativeTime } from '../types/datetime-types.ts'
 import { recordOid } from '../types/oids.ts'
 import { CompositeType } from '../types/record.ts'
 import type { Type, Value } from '../types/type.ts'
+import { collatedCode, orderedType, withInputCollation } from './collation.ts'
 import { callNode, checkingDomains, compileChain, routineCall } from './compile-call.ts'
 import { compileArray, compileField, compileRow, compileSubscript, recordAs } from './compile-composite.ts'
 import { isFixed, isImmutable, withCaseValue } from './folding.ts'
@@ -216,7 +218,7 @@ function buildKind(scope: PlanScope, expr: Expr, c: Collector, sub: Build): Node
     }
     case 'minmax': {
       const args = expr.args.map((a) => sub(a).eval)
-      const type = typeOf(scope, expr.type)
+      const type = orderedType(scope, expr)
       const sign = expr.greatest ? 1 : -1
       return {
         eval: (x) => {
@@ -234,13 +236,7 @@ function buildKind(scope: PlanScope, expr: Expr, c: Collector, sub: Build): Node
     case 'row':
       return compileRow(scope, expr, sub)
     case 'rowcompare': {
-      const test = rowComparison(
-        scope,
-        expr.test,
-        expr.funcs,
-        expr.left.map((e) => e.type),
-        expr.right.map((e) => e.type),
-      )
+      const test = rowComparison(scope, expr.test, expr.funcs, expr.left, expr.right)
       const l = expr.left.map((e) => sub(e).eval)
       const r = expr.right.map((e) => sub(e).eval)
       return {
@@ -465,14 +461,14 @@ function currentRow(x: Execution, { cursor, parameter, relation }: CurrentRow): 
   return x.suspend(WAIT)
 }
 
-/** The code of a function for these argument types. Raises feature_not_supported when there is none. */
+/** The code of a function for these argument types. Raises feature_not_supported when there is none. `more.args` give the collation. */
 export function callable(
   scope: PlanScope,
   func: number,
   argTypes: readonly number[],
   resultType: number,
   typmod = -1,
-  more?: Pick<CallSite, 'variadicArray' | 'columns'>,
+  more?: Pick<CallSite, 'variadicArray' | 'columns'> & { readonly args?: readonly Expr[] },
 ): FunctionCode {
   const { context } = scope.builder
   const row = functionRow(context, func)
@@ -480,8 +476,11 @@ export function callable(
   if (row.volatility === 'v') scope.builder.unsteady++
   const user = context.names.catalog.function(func)
   // A constructor of a range type is the system's code.
-  if (user !== undefined && user.language !== 'internal') return compileRoutine(scope, user, argTypes, more?.columns)
-  const code = codeOf(row, { argTypes, resultType, typmod, ...more }, context.types)
+  if (user !== undefined && user.language !== 'internal')
+    return compileRoutine(scope, withInputCollation(scope, user, more?.args ?? []), argTypes, more?.columns)
+  const code =
+    (more?.args && collatedCode(scope, row.source, more.args)) ??
+    codeOf(row, { argTypes, resultType, typmod, ...more }, context.types)
   if (code === undefined)
     throw new DbError('feature_not_supported', `function ${row.name} is not supported`, { hint: missingHint(row.name) })
   const slow = slowCode.get(row.source)
@@ -495,7 +494,7 @@ function buildCall(scope: PlanScope, expr: Func, sub: Build, c: Collector): Node
   if (row === undefined) throw new DbError('undefined_function', `function with OID ${expr.func} does not exist`)
   const args = expr.args.map(sub)
   // VARIADIC array given to a function of VARIADIC "any": the binder says so by `variadic: false`.
-  const site = { variadicArray: expr.variadic === false ? true : undefined, columns: expr.columns }
+  const site = { variadicArray: expr.variadic === false ? true : undefined, columns: expr.columns, args: expr.args }
   const plain = callable(
     scope,
     expr.func,
@@ -634,7 +633,7 @@ function buildAnyAll(scope: PlanScope, expr: Expr & { kind: 'anyall' }, sub: Bui
   const left = sub(expr.left)
   const right = sub(expr.right)
   const element = typeOf(scope, expr.right.type).element
-  const code = callable(scope, expr.func, [expr.left.type, element], 16)
+  const code = callable(scope, expr.func, [expr.left.type, element], 16, -1, { args: [expr.left, expr.right] })
   const decisive = expr.any
   const l = left.eval
   const r = right.eval
@@ -690,10 +689,12 @@ export function rowComparison(
   scope: PlanScope,
   test: string,
   funcs: readonly number[],
-  left: readonly number[],
-  right: readonly number[],
+  left: readonly Expr[],
+  right: readonly Expr[],
 ): (l: readonly Value[], r: readonly Value[], x: Execution) => boolean | null {
-  const codes = funcs.map((f, i) => callable(scope, f, [left[i], right[i]], 16))
+  const codes = funcs.map((f, i) =>
+    callable(scope, f, [left[i].type, right[i].type], 16, -1, { args: [left[i], right[i]] }),
+  )
   if (test === '=' || test === '<>') {
     const decisive = test === '<>'
     return (l, r, x) => {
@@ -707,7 +708,7 @@ export function rowComparison(
     }
   }
   // Row order: the first unequal pair decides; rows equal throughout satisfy <= and >=.
-  const equal = left.map((t, i) => equalityBetween(scope, t, right[i]))
+  const equal = left.map((e, i) => equalityBetween(scope, e.type, right[i].type))
   const orEqual = test.endsWith('=')
   return (l, r, x) => {
     for (let i = 0; i < codes.length; i++) {

@@ -3,11 +3,13 @@
  *
  *   SELECT max(x) FROM t WHERE c   →   SELECT (SELECT x FROM t WHERE c AND x IS NOT NULL ORDER BY x DESC LIMIT 1)
  */
+
 import { functionRow } from '../bind/calls.ts'
 import { exprKey, forEachChild, mapChildren, queryUsesLevel } from '../bind/scope.ts'
 import { emptyQuery } from '../bind/select.ts'
 import { systemRelation } from '../catalog/system-schema.ts'
 import type { Aggregate, Expr, Query } from '../query.ts'
+import { orderOf } from './collation.ts'
 import { columnOf, isIndexed } from './estimate.ts'
 import { type PlanScope, refersOut } from './scope.ts'
 
@@ -72,7 +74,7 @@ function extreme(scope: PlanScope, a: Aggregate): Expr | undefined {
     return undefined
   const arg = a.args[0]
   if (arg.kind !== 'var' || arg.up !== 0 || arg.column <= 0) return undefined
-  if (!isIndexed(scope, columnOf(scope, arg)!)) return undefined
+  if (!isIndexed(scope, columnOf(scope, arg)!) || orderOf(scope, [arg]) !== undefined) return undefined
   const present: Expr = { kind: 'isnull', arg, negated: true, row: false, type: 16, typmod: -1 }
   const sub: Query = {
     ...emptyQuery(),

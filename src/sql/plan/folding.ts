@@ -178,7 +178,7 @@ function partsAhead(scope: PlanScope, expr: Expr): Ahead {
 function immutableCode(scope: PlanScope, expr: Func): FunctionCode | undefined {
   if (!isImmutable(scope, expr)) return undefined
   const types = expr.args.map((a) => a.type)
-  const site = { variadicArray: expr.variadic === false ? true : undefined, columns: expr.columns }
+  const site = { variadicArray: expr.variadic === false ? true : undefined, columns: expr.columns, args: expr.args }
   return callable(scope, expr.func, types, expr.type, expr.typmod, site)
 }
 

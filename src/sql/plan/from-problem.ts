@@ -34,6 +34,7 @@ import type { Value } from '../types/type.ts'
 import { built, cheapest, compileAll, type Path, relationPaths, rowCost } from './access-path.ts'
 import { withAutomaticIndex } from './automatic-path.ts'
 import { addBarrier, isDiscreet } from './barrier.ts'
+import { withInputCollation } from './collation.ts'
 import { compile, typeOf } from './compile.ts'
 import { checkingDomains } from './compile-call.ts'
 import { acts, hasVolatile } from './effects.ts'
@@ -561,7 +562,10 @@ export function iterator(
     columns: record,
     variadicArray,
   }
-  const code = user === undefined ? setCodeOf(row, site, context.types) : setRoutine(scope, user, site.argTypes, record)
+  const code =
+    user === undefined
+      ? setCodeOf(row, site, context.types)
+      : setRoutine(scope, withInputCollation(scope, user, call.args), site.argTypes, record)
   if (code === undefined) throw notSupported(row.name)
   const checking = user === undefined ? checkingDomains(context, row, call.type, record, code) : undefined
   const journal = new Journal()

@@ -10,12 +10,14 @@ import { functionRow } from '../bind/calls.ts'
 import { baseType } from '../bind/coerce.ts'
 import { spend } from '../bind/effort.ts'
 import { conjuncts, exprKey, mapVars } from '../bind/scope.ts'
+import { isIcu } from '../catalog/collations.ts'
 import type { Eval } from '../execute/execution.ts'
 import { familiesOf, operatorByOid } from '../functions/registry.ts'
 import type { Expr } from '../query.ts'
 import { arrayOf } from '../types/array.ts'
 import { boolOid, firstUserOid, textOid, varcharOid } from '../types/oids.ts'
 import type { Value } from '../types/type.ts'
+import { icuCollationOf, orderOf, usesCollation } from './collation.ts'
 import { type Compiled, compile, typeOf } from './compile.ts'
 import { exprText } from './expr-text.ts'
 import { constantOf } from './folding.ts'
@@ -28,6 +30,8 @@ import type { PlanScope } from './scope.ts'
 export interface KeyColumn {
   readonly column: number
   readonly expr?: Expr | undefined
+  /** The ICU collation that orders a partition key. Index keys never have one. */
+  readonly icuOrder?: number | undefined
 }
 
 /** Strategies of btree. */
@@ -48,6 +52,22 @@ export interface Bound {
 }
 
 export function boundsOf(rel: Rel, condition: Condition, key: KeyColumn): Bound[] {
+  return candidateBounds(rel, condition, key).filter((b) => b.strategy === equal || inKeyOrder(condition, key))
+}
+
+/** Whether the condition compares in the order in which the key is stored. */
+function inKeyOrder({ expr: e, scope }: Condition, key: KeyColumn): boolean {
+  const sides =
+    e.kind === 'rowcompare'
+      ? [e.left[0], e.right[0]]
+      : e.kind === 'func' && usesCollation(scope, e.func)
+        ? e.args
+        : undefined
+  if (sides === undefined || orderOf(scope, sides) === undefined) return key.icuOrder === undefined
+  return key.icuOrder !== undefined && key.icuOrder === icuCollationOf(scope, sides)
+}
+
+function candidateBounds(rel: Rel, condition: Condition, key: KeyColumn): Bound[] {
   spend(1)
   const { expr: e, scope } = condition
   if (condition.volatile) return []
@@ -158,6 +178,7 @@ export function bare(expr: Expr): Expr {
 /** Whether an expression, read in a scope, is this relation's column. */
 export function isColumn(rel: Rel, scope: PlanScope, expr: Expr, column: number): boolean {
   const e = bare(expr)
+  if (e.kind === 'collate') return isColumn(rel, scope, e.arg, column)
   if (e.kind !== 'var' || column <= 0) return false
   const owner = scope.outer(e.up)
   const source = owner.sources[e.entry]
@@ -172,7 +193,11 @@ export function matchesKey(rel: Rel, scope: PlanScope, expr: Expr, key: KeyColum
 
 /** A cast that changes nothing of a value may change its order: citext as text. */
 export function sortsAs(rel: Rel, scope: PlanScope, expr: Expr, key: KeyColumn): boolean {
-  return matchesKey(rel, scope, expr, key) && sameKeys(keyType(rel, key), baseType(scope.builder.context, expr.type))
+  return (
+    matchesKey(rel, scope, expr, key) &&
+    sameKeys(keyType(rel, key), baseType(scope.builder.context, expr.type)) &&
+    orderOf(scope, [expr]) === undefined
+  )
 }
 
 /** The expression as the table's own are kept: over entry 0, through any opened sub-queries. Other columns are of no entry. */
@@ -206,11 +231,14 @@ function followsFromBound(rel: Rel, p: Expr, c: Condition): boolean {
   // Only where equal values are the same: 1.0 and 1.00 can be told apart.
   const type = keyType(rel, column)
   if (!(textLike.has(type) || isInteger(type) || /[BE]/.test(typeOf(c.scope, type).category))) return false
+  // A value in the column's place would not compare by the column's collation.
+  if (isIcu(rel.scope.entry(rel.entry).columns[column.column - 1].collation ?? 0)) return false
   return boundsOf(rel, c, column).some(({ strategy, value, list, convert }) => {
     if (strategy !== equal || convert !== undefined) return false
     const items = !list ? [value] : value.kind === 'array' && !value.nested ? value.items : undefined
     return items?.every(
       (item) =>
+        icuCollationOf(c.scope, [item]) === undefined &&
         constantOf(
           c.scope,
           mapVars(p, (v) => (v.column === column.column ? item : v)),

@@ -68,7 +68,10 @@ function pruning(
   // Partitions may be divided by something else again.
   const divided = [table, ...members.flatMap(({ access }) => ancestorsOf(catalog, access.descriptor))]
   const keys = new Map(divided.flatMap(partitionKeyOf).map((k) => [exprKey(k.expr), k]))
-  const tests = (): KeyCondition[] => [...keys.values()].flatMap((key) => keyConditions(rel, usable, key))
+  // Levels that order one key by different collations share only its equality conditions.
+  const mixed = divided.flatMap(partitionKeyOf).some((k) => keys.get(exprKey(k.expr))!.icuOrder !== k.icuOrder)
+  const tests = (): KeyCondition[] =>
+    [...keys.values()].flatMap((key) => keyConditions(rel, usable, key)).filter((t) => !mixed || t.strategy === 3)
   const fixed = new Set(tests().flatMap((t) => (t.strategy === 3 && !t.list ? [t.part] : [])))
   return {
     // With the key given only one partition is read.

@@ -27,6 +27,7 @@ import type { Expr, Query, SortItem, Target } from '../query.ts'
 import type { Type } from '../types/type.ts'
 import { type Path, sortCost } from './access-path.ts'
 import { planAggregation } from './aggregate-plan.ts'
+import { orderedType } from './collation.ts'
 import { compile, typeOf } from './compile.ts'
 import { distinctRows } from './distinct.ts'
 import { acts } from './effects.ts'
@@ -273,7 +274,7 @@ function contains(scope: PlanScope, args: readonly Expr[]): boolean {
 export function sortKeys(scope: PlanScope, items: readonly SortItem[], computations: Computation[]): SortKey[] {
   return items.map((o) => ({
     register: computeOnce(scope, o.expr, computations),
-    type: typeOf(scope, o.expr.type),
+    type: orderedType(scope, o.expr),
     descending: o.descending,
     nullsFirst: o.nullsFirst,
     text: `${exprText(scope, o.expr)}${o.descending ? ' DESC' : ''}`,

@@ -13,6 +13,7 @@ import { conjunction } from '../bind/view-target.ts'
 import { familiesOf } from '../functions/registry.ts'
 import type { Expr, Query } from '../query.ts'
 import { varcharOid } from '../types/oids.ts'
+import { icuCollationOf, orderOf } from './collation.ts'
 import { columnOf, distinctCount, isIndexed } from './estimate.ts'
 import { isFixed } from './folding.ts'
 import { asStored, bare, equal } from './key-bounds.ts'
@@ -51,6 +52,7 @@ function comparison(rel: Rel, { expr: e, scope, hasSublink, volatile }: Conditio
   const family = familiesOf(e.operator ?? 0).find((f) => f.method === 403)
   if (family === undefined) return undefined
   const sides = e.kind === 'func' ? e.args : [e.left, e.right]
+  if (family.strategy !== equal && orderOf(scope, sides) !== undefined) return undefined
   const [side, value] = relsOf(scope, sides[0]).has(rel) ? sides : sides.toReversed()
   const stored = asStored(rel, scope, side)
   const column = bare(stored)
@@ -83,6 +85,8 @@ function narrowedBy(outer: PlanScope, query: Query, test: Comparison, levels: nu
   }
   const source = query.targets.filter((t) => !t.junk)[test.column - 1]?.expr
   if (source === undefined || bare(source).kind !== 'var') return undefined
+  // A branch of a set operation may have another collation than the result.
+  if (!test.equality && icuCollationOf(scope, [source]) !== undefined) return undefined
   const keys = query.windows.map((w) => w.partitionBy)
   if (query.hasAggregates || query.groupBy.length > 0) keys.push(query.groupBy)
   if (query.distinct?.length) keys.push(query.distinct)

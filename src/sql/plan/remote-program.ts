@@ -46,6 +46,7 @@ const kinds = new Set([
   'minmax',
   'relabel',
   'anyall',
+  'collate',
 ])
 
 export interface RemoteProgram {
@@ -164,8 +165,10 @@ export function isPortable(scope: PlanScope, entry: number, expr: Expr): boolean
   if (!kinds.has(expr.kind) || expr.type >= firstUserOid) return false
   switch (expr.kind) {
     case 'const':
-    case 'param':
       return plainTypes.has(expr.type)
+    case 'param':
+      // A value is sent without the collation of its variable.
+      return plainTypes.has(expr.type) && scope.builder.context.parameters.collationOf?.(expr.number) === undefined
     case 'var':
       return expr.up === 0 && expr.entry === entry && expr.column > 0
     case 'func': {

@@ -145,7 +145,7 @@ function bodyContext(outer: BindContext, catalog: Catalog, f: FunctionDescriptor
       inputs.map((a) => a.type),
       true,
       inputs.map((a) => a.name),
-    ),
+    ).withCollations(() => f.inputCollation),
   }
 }
 

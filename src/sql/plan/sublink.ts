@@ -14,7 +14,7 @@ import { queryUsesLevel } from '../bind/scope.ts'
 import type { Eval, Execution, Operator } from '../execute/execution.ts'
 import { rowBytes } from '../execute/row-bytes.ts'
 import { operatorByOid } from '../functions/registry.ts'
-import type { SubLink } from '../query.ts'
+import type { Expr, SubLink } from '../query.ts'
 import { arrayOf, isTrueArray } from '../types/array.ts'
 import type { Type, Value } from '../types/type.ts'
 import { type Build, callable, type Node, rowComparison, typeOf } from './compile.ts'
@@ -290,8 +290,11 @@ function tooManyRows(x: Execution, plan: SubPlan): DbError {
 type RowTest = (l: readonly Value[], r: readonly Value[], x: Execution) => boolean | null
 
 function comparison(scope: PlanScope, expr: SubLink): RowTest {
-  const left = expr.left!.map((e) => e.type)
-  const right = expr.query.targets.filter((t) => !t.junk).map((t) => t.expr.type)
+  const left = expr.left!
+  // Each output as a scalar subquery, which has its type and its collation.
+  const right = expr.query.targets
+    .filter((t) => !t.junk)
+    .map((t): Expr => ({ ...expr, link: 'scalar', type: t.expr.type, query: { ...expr.query, targets: [t] } }))
   return left.length === 1
     ? single(scope, expr, left[0], right[0])
     : rowComparison(scope, expr.test!, expr.funcs!, left, right)
@@ -300,10 +303,10 @@ function comparison(scope: PlanScope, expr: SubLink): RowTest {
 function single(
   scope: PlanScope,
   expr: SubLink,
-  left: number,
-  right: number,
+  left: Expr,
+  right: Expr,
 ): (l: readonly Value[], r: readonly Value[], x: Execution) => boolean | null {
-  const code = callable(scope, expr.funcs![0], [left, right], 16)
+  const code = callable(scope, expr.funcs![0], [left.type, right.type], 16, -1, { args: [left, right] })
   return (l, r, x) => (l[0] === null || r[0] === null ? null : code(l[0], r[0], x.types))
 }
 

@@ -1,4 +1,5 @@
 /** Window functions: one sort and one operator per window; results are read by the targets above. */
+
 import { DbError } from '../../base/index.ts'
 import { functionRow } from '../bind/calls.ts'
 import { exprKey, forEachChild } from '../bind/scope.ts'
@@ -7,6 +8,7 @@ import type { Eval, Operator } from '../execute/execution.ts'
 import { type WindowFunction, WindowOperator } from '../execute/window.ts'
 import { aggregateOf, windowOf } from '../functions/registry.ts'
 import type { Expr, FrameBound, SortItem, WindowCall } from '../query.ts'
+import { minMaxType } from './collation.ts'
 import { callable, compile, computeBelow, typeOf } from './compile.ts'
 import { computeOnce, planSort, sortKeys } from './plan-query.ts'
 import { userAggregate } from './routine.ts'
@@ -98,7 +100,12 @@ function planFunction(scope: PlanScope, call: WindowCall, below: Computation[]):
   return {
     window,
     aggregate,
-    site: { argTypes: call.args.map((a) => a.type), resultType: call.type, typmod: call.typmod },
+    site: {
+      argTypes: call.args.map((a) => a.type),
+      resultType: call.type,
+      typmod: call.typmod,
+      orderedType: minMaxType(scope, call),
+    },
     args: call.args.map((a) => evaluate(a, filter)),
     filter,
     output: scope.builder.allocate(typeOf(scope, call.type)),

@@ -16,6 +16,9 @@ export class Frame {
   readonly names: string[]
   readonly types: number[]
   readonly typmods: (number | undefined)[]
+  /** Declared with COLLATE. Other variables have `inputCollation`, that of the call's arguments. */
+  readonly collations: (number | undefined)[] = []
+  readonly inputCollation: number | undefined
   readonly values: Value[]
   /** What has declared the newest variable: where it is the same, so are all names and types. */
   scope: object
@@ -26,7 +29,15 @@ export class Frame {
   /** Variables with several names: all their positions. */
   readonly #aliases = new Map<number, number[]>()
 
-  constructor(session: Session, scope: object, names: readonly string[], types: readonly number[], values: Value[]) {
+  constructor(
+    session: Session,
+    scope: object,
+    names: readonly string[],
+    types: readonly number[],
+    values: Value[],
+    inputCollation?: number,
+  ) {
+    this.inputCollation = inputCollation
     this.#session = session
     this.scope = scope
     this.names = [...names]
@@ -35,18 +46,19 @@ export class Frame {
     this.values = values
   }
 
-  declare(name: string, type: number, typmod: number, value: Value): number {
+  declare(name: string, type: number, typmod: number, value: Value, collation?: number): number {
     const at = this.names.length
     this.names.push(name)
     this.types.push(type)
     this.typmods[at] = typmod
+    this.collations[at] = collation
     this.values.push(value)
     return at
   }
 
   /** Gives a variable another name. */
   alias(name: string, of: number): void {
-    const at = this.declare(name, this.types[of], this.typmods[of] ?? -1, this.values[of])
+    const at = this.declare(name, this.types[of], this.typmods[of] ?? -1, this.values[of], this.collations[of])
     const all = [...(this.#aliases.get(of) ?? [of]), at]
     for (const place of all) this.#aliases.set(place, all)
   }

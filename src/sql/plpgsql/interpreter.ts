@@ -5,12 +5,14 @@
  *
  * Not here: SQL and its plans (queries.ts), variables (frame.ts), who calls (procedures.ts), RAISE (raise.ts).
  */
+
 import { DbError, YIELD } from '../../base/index.ts'
 import { outputsOf } from '../bind/call-statement.ts'
 import { lookUpRelation } from '../bind/from.ts'
 import { bindSelectNode } from '../bind/select.ts'
 import { resolveTypeName } from '../bind/type-name.ts'
 import type { Catalog } from '../catalog/catalog.ts'
+import { collationNamed } from '../catalog/collations.ts'
 import type { FunctionDescriptor } from '../catalog/descriptors.ts'
 import { parse } from '../parse/parser.ts'
 import type { Cursor } from '../session/cursor.ts'
@@ -120,9 +122,9 @@ export class Interpreter {
         frame.scope = v
         continue
       }
-      const { type, typmod } = this.#type(v)
+      const { type, typmod, collation } = this.#type(v)
       const first = v.value === undefined ? undefined : yield* this.#typed(v.value, type)
-      const at = frame.declare(v.name, type, typmod, null)
+      const at = frame.declare(v.name, type, typmod, null, v.collation ? collationNamed(v.collation) : collation)
       frame.scope = v
       if (first !== undefined) yield* this.#set(at, first.value, first.type)
       else if (frame.typeOf(type).kind === 'd') yield* this.#set(at, null, frame.typeOf(textOid))
@@ -710,7 +712,11 @@ export class Interpreter {
 
   // ---- types
 
-  #type(declared: { readonly type: string }): { readonly type: number; readonly typmod: number } {
+  #type(declared: { readonly type: string }): {
+    readonly type: number
+    readonly typmod: number
+    readonly collation?: number
+  } {
     const code = this.#code
     if (code.catalog !== this.#session.catalog) {
       code.types.clear()
@@ -724,7 +730,7 @@ export class Interpreter {
     return known
   }
 
-  #resolveType(text: string): { type: number; typmod: number } {
+  #resolveType(text: string): { type: number; typmod: number; collation?: number } {
     const context = this.#queries.context('')
     if (/^record$/i.test(text)) return { type: recordOid, typmod: -1 }
     const copied = /^(.+?)\s*%\s*(type|rowtype)$/i.exec(text)
@@ -741,11 +747,17 @@ export class Interpreter {
     }
     if (copied[1] === '$0' && this.#function !== undefined) return { type: this.#function.result, typmod: -1 }
     const at = text.startsWith('$') ? this.#frame.at(copied[1]) : this.#frame.names.lastIndexOf(identifier(copied[1]))
-    if (at >= 0) return { type: this.#frame.types[at], typmod: this.#frame.typmods[at] ?? -1 }
+    if (at >= 0)
+      return {
+        type: this.#frame.types[at],
+        typmod: this.#frame.typmods[at] ?? -1,
+        collation: this.#frame.collations[at],
+      }
     const dot = copied[1].lastIndexOf('.')
     const [raw] = parse(`SELECT ${copied[1].slice(dot + 1)} FROM ${copied[1].slice(0, dot)}`)
-    const [{ expr }] = bindSelectNode(context, undefined, raw.node, true).targets
-    return { type: expr.type, typmod: expr.typmod }
+    const { targets, entries } = bindSelectNode(context, undefined, raw.node, true)
+    const [{ expr }] = targets
+    return (expr.kind === 'var' && entries[0].columns[expr.column - 1]) || { type: expr.type, typmod: expr.typmod }
   }
 }
 

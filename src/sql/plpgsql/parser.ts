@@ -153,6 +153,7 @@ export interface Variable {
   readonly name: string
   readonly type: string
   readonly notNull: boolean
+  readonly collation?: string
   readonly constant: boolean
   readonly value: string | undefined
   readonly cursor?: BoundCursor
@@ -275,11 +276,12 @@ class BlockParser {
           text,
         )
       if (m === null) throw new DbError('syntax_error', `syntax error in DECLARE: "${text}"`)
-      const type = splitWord(m[3], 'collate')?.[0] ?? m[3].trim()
+      const [type, collation] = splitWord(m[3], 'collate') ?? [m[3].trim()]
       out.push({
         line,
         name: identifier(m[1]),
         type,
+        collation: collation && identifier(collation.trim().replace(/^pg_catalog\./i, '')),
         constant: m[2] !== undefined,
         notNull: m[4] !== undefined,
         value: m[5]?.trim(),

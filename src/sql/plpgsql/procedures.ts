@@ -198,7 +198,7 @@ export class Procedures {
   #argumentsOf(f: FunctionDescriptor, args: readonly Value[]): Frame {
     const inputs = f.args.filter((a) => a.mode !== 'o')
     const [names, types] = [inputs.map((a) => a.name), inputs.map((a) => a.type)]
-    return new Frame(this.#session, f, names, types, [...args])
+    return new Frame(this.#session, f, names, types, [...args], f.inputCollation)
   }
 
   /** Runs the statements of a body in SQL one after the other; what the last one has answered. */
@@ -284,7 +284,14 @@ export class Procedures {
     const types = f.args.map((a) => a.type)
     let given = 0
     const values = f.args.map((a) => (a.mode === 'o' || a.mode === 't' ? null : (args[given++] ?? null)))
-    return new Frame(this.#session, code, [...names, 'found'], [...types, boolOid], [...values, false])
+    return new Frame(
+      this.#session,
+      code,
+      [...names, 'found'],
+      [...types, boolOid],
+      [...values, false],
+      f.inputCollation,
+    )
   }
 
   /** Calls a function: its result, or for a set-returning one all its rows. */

@@ -225,14 +225,16 @@ export class Queries {
     records: { at: number; row: SqlRecord }[],
   ): ParameterTypes {
     if (using !== undefined) return new ParameterTypes(using.map((u) => u.type))
-    const { names, types, values } = this.#frame
+    const { names, types, values, collations, inputCollation } = this.#frame
     const fields = (number: number) => {
       const row = values[number - 1]
       if (!(row instanceof SqlRecord)) throw unassigned(names[number - 1])
       records.push({ at: number - 1, row })
       return row.types.map((t, i) => ({ name: row.names?.[i] ?? `f${i + 1}`, type: t.oid, typmod: -1 }))
     }
-    return new ParameterTypes(types, true, names, fields, this.#places.variablesFirst)
+    return new ParameterTypes(types, true, names, fields, this.#places.variablesFirst).withCollations(
+      (number) => collations[number - 1] ?? inputCollation,
+    )
   }
 
   #isCurrent(place: Place, wanted: number | undefined): boolean {

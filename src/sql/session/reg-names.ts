@@ -1,8 +1,10 @@
 /** What reg* types ask: names to oids and back, by this session's search path. */
+
 import { DbError } from '../../base/index.ts'
 import { candidatesNamed, functionRow, operatorsNamed } from '../bind/calls.ts'
 import { ParameterTypes } from '../bind/context.ts'
 import { findType, formatType, quoteIdentifier, resolveTypeName } from '../bind/type-name.ts'
+import { collationName, collationNamed } from '../catalog/collations.ts'
 import { schemaOfFact } from '../catalog/extensions.ts'
 import {
   effectivePath,
@@ -70,7 +72,7 @@ export class RegNames implements CatalogNames {
         return found.oid
       }
       case 'regcollation':
-        return text.includes('default') ? 100 : 950
+        return collationNamed(text.replace(/^pg_catalog\./, '').replaceAll('"', ''))
       case 'regconfig':
       case 'regdictionary': {
         const parts = splitName(text)
@@ -147,7 +149,7 @@ export class RegNames implements CatalogNames {
         return `${schema}${row.name}(${row.left === 0 ? 'NONE' : formatType(context, row.left, -2)},${formatType(context, row.right, -2)})`
       }
       case 'regcollation':
-        return oid === 100 ? '"default"' : oid === 950 ? '"C"' : oid === 951 ? '"POSIX"' : String(oid)
+        return collationName(oid) === undefined ? String(oid) : `"${collationName(oid)}"`
       case 'regconfig':
       case 'regdictionary': {
         const schema = schemaOfFact(names.catalog, oid)

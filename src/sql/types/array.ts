@@ -77,7 +77,7 @@ export function formatArray(value: SqlArray, element: Type, context: TypeContext
 }
 
 /** NULL items come last, a shorter array before its continuation; then dimensions, sizes and bounds decide. */
-function compareArrays(a: SqlArray, b: SqlArray, element: Type): number {
+export function compareArrays(a: SqlArray, b: SqlArray, element: Pick<Type, 'compare'>): number {
   const count = Math.min(a.items.length, b.items.length)
   for (let i = 0; i < count; i++) {
     const x = a.items[i]

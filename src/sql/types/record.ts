@@ -72,7 +72,7 @@ function readRecord(text: string): (string | null)[] {
 }
 
 /** Columns in order, NULL last in each; raises datatype_mismatch for rows of different shapes. */
-function compareRecords(a: SqlRecord, b: SqlRecord): number {
+export function compareRecords(a: SqlRecord, b: SqlRecord, orders?: readonly (Type['compare'] | undefined)[]): number {
   const count = Math.min(a.values.length, b.values.length)
   for (let i = 0; i < count; i++) {
     if (a.types[i].oid !== b.types[i].oid) {
@@ -85,7 +85,7 @@ function compareRecords(a: SqlRecord, b: SqlRecord): number {
       if (x !== y) return x === null ? 1 : -1
       continue
     }
-    const order = a.types[i].compare(x, y)
+    const order = orders?.[i]?.(x, y) ?? a.types[i].compare(x, y)
     if (order !== 0) return order
   }
   if (a.values.length !== b.values.length) {

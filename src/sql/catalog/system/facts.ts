@@ -7,6 +7,7 @@
  */
 
 import { type CatalogFile, catalogCells } from '../../types/catalog-table.ts'
+import { icuCollations } from '../collations.ts'
 import pgAggregate from '../data/pg_aggregate.json' with { type: 'json' }
 import pgAm from '../data/pg_am.json' with { type: 'json' }
 import pgAmop from '../data/pg_amop.json' with { type: 'json' }
@@ -41,7 +42,13 @@ const files: Record<string, CatalogFile> = {
   pg_amproc: pgAmproc,
   pg_cast: pgCast,
   pg_class: pgClass,
-  pg_collation: pgCollation,
+  pg_collation: {
+    columns: pgCollation.columns,
+    rows: [
+      ...pgCollation.rows,
+      ...icuCollations.map(({ oid, name, locale }) => `${oid}\t${name}\t11\ti\tt\t-1\t\\N\t\\N\t${locale}\t\\N`),
+    ],
+  },
   pg_conversion: pgConversion,
   pg_index: pgIndex,
   pg_keywords: pgKeywords,

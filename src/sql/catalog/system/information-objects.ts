@@ -122,6 +122,7 @@ function* domains(s: Session): Iterable<Cells> {
     if (t.form !== 'domain') continue
     yield {
       ...typedCells(s, t.oid, -1),
+      ...(t.collation && collationCells(s, t.collation)),
       domain_catalog: s.databaseName,
       domain_schema: schemaName(s.names, t.schema),
       domain_name: t.name,

@@ -45,7 +45,7 @@ export function layoutOf(s: Session, type: number): TypeLayout {
     case 'enum':
       return { length: 4, byValue: true, align: 'i', storage: 'p', collation: 0 }
     case 'domain':
-      return layoutOf(s, d.base!)
+      return { ...layoutOf(s, d.base!), ...(d.collation && { collation: d.collation }) }
     case 'composite':
       return { length: -1, byValue: false, align: 'd', storage: 'x', collation: 0 }
     default: {
@@ -531,7 +531,8 @@ export function defineRelations(): void {
         ),
         partcollation: vector(
           26,
-          keys.map((k) => (k.column > 0 ? r.columns[k.column - 1].collation : layoutOf(s, k.expr.type).collation)),
+          r.partitioning!.collations?.slice() ??
+            keys.map((k) => (k.column > 0 ? r.columns[k.column - 1].collation : layoutOf(s, k.expr.type).collation)),
         ),
         partexprs: exprs === undefined ? null : nodeTree(exprs),
       }

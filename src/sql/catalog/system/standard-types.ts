@@ -3,9 +3,11 @@
  *
  * Not here: which relations have such columns (information-schema.ts).
  */
+
 import { ParameterTypes } from '../../bind/context.ts'
 import { formatType } from '../../bind/type-name.ts'
 import type { Session } from '../../session/session.ts'
+import { collationName, defaultCollation } from '../collations.ts'
 import { schemaName, schemaOfType } from '../names.ts'
 import type { Cells } from './relation.ts'
 
@@ -80,7 +82,7 @@ export function typedCells(s: Session, type: number, typmod: number): Cells {
 
 /** The collation of a column, where it is not the default one. */
 export function collationCells(s: Session, collation: number): Cells {
-  const name = collation === 950 ? 'C' : collation === 951 ? 'POSIX' : null
+  const name = collation === defaultCollation ? null : (collationName(collation) ?? null)
   return name === null
     ? {}
     : { collation_catalog: s.databaseName, collation_schema: 'pg_catalog', collation_name: name }

@@ -1,0 +1,51 @@
+/** Applies a collation to a type's order: to texts, the elements of arrays and the fields of rows. */
+import { compareArrays } from '../types/array.ts'
+import { lowerCase } from '../types/letter-case.ts'
+import { bpcharOid, citextOid } from '../types/oids.ts'
+import { compareRecords } from '../types/record.ts'
+import { trimBlanks } from '../types/text.ts'
+import type { Type, TypeLookup } from '../types/type.ts'
+import type { Catalog } from './catalog.ts'
+import { icuCompare, isIcu } from './collations.ts'
+
+export type Compare = Type['compare']
+
+/** Returns undefined if the order is the type's own, which is also the order of index keys. */
+export function collatedOrder(
+  catalog: Catalog,
+  types: TypeLookup,
+  oid: number,
+  collation: number,
+): Compare | undefined {
+  const type = types.type(oid)
+  if (type.kind === 'd') return collatedOrder(catalog, types, type.base, collation)
+  if (type.kind === 'c') {
+    const columns = catalog.relation(type.relation)?.columns.filter(({ dropped }) => !dropped) ?? []
+    return fieldOrder(columns.map((column) => collatedOrder(catalog, types, column.type, column.collation)))
+  }
+  if (type.category === 'A' && type.element !== 0) {
+    const compare = collatedOrder(catalog, types, type.element, collation)
+    const element = compare && { compare }
+    return element && ((a, b) => compareArrays(a, b, element))
+  }
+  if (type.category !== 'S' || !isIcu(collation)) return undefined
+  const compare = icuCompare(collation)
+  const normalize = oid === bpcharOid ? trimBlanks : oid === citextOid ? lowerCase : undefined
+  if (normalize === undefined) return (a, b) => compare(a, b) || type.compare(a, b)
+  return (a, b) => compare(normalize(a), normalize(b)) || type.compare(a, b)
+}
+
+/** The order of rows whose fields have the given orders; undefined if all are their types' own. */
+export function fieldOrder(fields: readonly (Compare | undefined)[]): Compare | undefined {
+  return fields.some(Boolean) ? (a, b) => compareRecords(a, b, fields) : undefined
+}
+
+const methods = ['parse', 'format', 'writeText', 'encode', 'decode', 'coerce', 'key', 'encodeKey', 'skipKey'] as const
+
+/** Returns the type with another `compare`. Its key encoding is then valid for equality only. */
+export function withOrder(type: Type, compare: Compare | undefined): Type {
+  if (compare === undefined) return type
+  // Bound, because types have private fields.
+  const bound = Object.fromEntries(methods.map((name) => [name, type[name].bind(type)]))
+  return Object.assign(Object.create(type), bound, { compare })
+}

@@ -64,6 +64,8 @@ export const formats = {
   eventStore: { title: 'event store', current: 3, oldest: 3, media: ['disk', 'browser'] },
   /** The log stream and key prefix of embedded event stores; node/event-migration.ts migrates version 1. */
   eventPlacement: { title: 'event store placement', current: 2, oldest: 1, media: ['disk'] },
+  /** The settings of event databases, stored and gossiped. Version 2 adds `bySql`. */
+  eventRegister: { title: 'event database register', current: 2, oldest: 1, media: ['disk', 'peer'] },
   eventViews: { title: 'event view', current: 1, oldest: 1, media: ['disk', 'browser'] },
   mergedRow: { title: 'merged row', current: 1, oldest: 1, media: ['disk', 'browser'] },
   /** The JSON events of local and bridged tables. */

@@ -2,7 +2,7 @@
  * The event databases of a node: a register of names and settings, and a store with its views for each, opened when
  * somebody asks, or at once when it stays in touch with others.
  *
- *   register      name → {"schema"?, "peers"?: [{"peer", "token"?}]}
+ *   register      name → {"schema"?, "bySql"?, "peers"?: [{"peer", "token"?}]}
  *   events/NAME   the store         views/NAME   what its views keep
  *
  * Not here: routes (wire/http), where spaces are kept (the caller's `openMap`).
@@ -36,6 +36,8 @@ interface Peer {
 }
 
 export interface Registered extends DatabaseSettings {
+  /** SQL created it, rather than HTTP or `EventStore.open()`. */
+  readonly bySql?: boolean
   readonly peers?: readonly Peer[]
 }
 
@@ -87,12 +89,12 @@ export class NodeEventDatabases implements EventDatabases {
     return [...this.#registered.keys()].sort()
   }
 
-  create(name: string, { schema }: DatabaseSettings): Promise<boolean> {
+  create(name: string, { schema, bySql }: Registered): Promise<boolean> {
     return this.#inTurn(async () => {
       const present = this.#registered.get(name)
       if (present !== undefined && schema === undefined) return false
       if (schema !== undefined) await checkNewSchema(schema)
-      await this.#write(name, { ...present, schema })
+      await this.#write(name, { ...(present ?? { bySql }), schema })
       const opened = this.#opened.get(name)
       if (opened !== undefined)
         this.#opened.set(

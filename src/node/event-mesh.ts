@@ -16,7 +16,7 @@ import type { Timer } from '../io/index.ts'
 import { answerSync, type SyncStore, syncWith } from '../model/events/index.ts'
 import { viewFromDefinition } from '../model/events/views/index.ts'
 import type { OpenedCluster } from './cluster.ts'
-import type { NodeEventDatabases } from './event-databases.ts'
+import type { NodeEventDatabases, Registered } from './event-databases.ts'
 import { eventTopic } from './sql-events.ts'
 
 const viewTopic = 'view '
@@ -84,17 +84,17 @@ export class EventMesh {
   #learn(name: string, value: unknown): void {
     if (typeof value !== 'string') return
     this.#inBackground(async () => {
-      const schema = (JSON.parse(value) as { schema?: object }).schema
+      const { schema, bySql }: Registered = JSON.parse(value)
       const known = this.#databases.registered().get(name)
       if (known !== undefined && JSON.stringify(known.schema) === JSON.stringify(schema)) return
-      await this.#databases.create(name, { schema })
+      await this.#databases.create(name, { schema, bySql })
     })
   }
 
-  #registered(name: string, { schema }: { readonly schema?: object }): void {
+  #registered(name: string, { schema, bySql }: Registered): void {
     if (this.#stopped) return
     const { membership } = this.#opened
-    const value = JSON.stringify({ schema })
+    const value = JSON.stringify({ schema, bySql })
     if (membership.info(eventTopic + name) !== value) membership.publish(eventTopic + name, value)
     if (this.#meetings.has(name)) return
     const meetings = new Map<number, Meeting>()

@@ -71,11 +71,17 @@ export class NodeSqlEvents implements SqlEvents {
     checkName(name)
   }
 
-  async open(name: string): Promise<EventDatabase> {
+  async isUnused(name: string): Promise<boolean> {
+    const databases = await this.databases()
+    const found = await databases.open(name)
+    return found === undefined || (found.store.count === 0 && databases.registered().get(name)?.bySql === true)
+  }
+
+  async open(name: string, bySql = true): Promise<EventDatabase> {
     const databases = await this.databases()
     const there = await databases.open(name)
     if (there !== undefined) return there
-    await databases.create(name, {})
+    await databases.create(name, { bySql })
     return (await databases.open(name))!
   }
 

@@ -16,6 +16,8 @@ export interface LocalStore {
 export interface SqlEvents {
   /** Raises invalid_name or reserved_name. */
   checkName(name: string): void
+  /** True when there is no such event database, or only an empty one that SQL created, as a rollback leaves it. */
+  isUnused(name: string): Promise<boolean>
   /** The event database of that name, made when it is not there; the same one for as long as the node runs. */
   open(name: string): Promise<LocalStore>
 }

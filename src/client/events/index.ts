@@ -50,7 +50,7 @@ async function openInDirectory(name: string, path: string): Promise<Backend> {
   // Loaded only here: a store in memory has no use for storage.
   const { acquireDirectory } = await import('../shared-directory.ts')
   const { io, events, release } = await acquireDirectory(path, 'events')
-  const { store, views } = await events.open(name).catch(async (error: unknown) => {
+  const { store, views } = await events.open(name, false).catch(async (error: unknown) => {
     await release()
     throw error
   })

@@ -11,7 +11,7 @@ import { type Descriptor, type Kind, kinds } from './descriptors.ts'
 export const catalogStorage = storageIds.catalog
 
 /** Kinds of objects that all databases share. */
-const sharedKinds = new Set<Kind>(['database', 'role', 'setting'])
+const sharedKinds = new Set<Kind>(['database', 'role', 'setting', 'eventDatabase'])
 
 export function isShared(kind: Kind): boolean {
   return sharedKinds.has(kind)

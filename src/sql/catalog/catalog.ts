@@ -9,11 +9,14 @@
  *
  * Not here: names and search path (names.ts), storing (catalog-store.ts), pg_catalog (system/).
  */
+
 import { DbError } from '../../base/index.ts'
+import { firstUserOid } from '../types/oids.ts'
 import type {
   CommentDescriptor,
   DatabaseDescriptor,
   Descriptor,
+  EventDatabaseDescriptor,
   ExtensionDescriptor,
   FunctionDescriptor,
   Kind,
@@ -48,6 +51,7 @@ function identity(kind: Kind, oid: number, sub: number): Identity {
   return kind === 'comment' || kind === 'setting' ? `${oid}.${sub}` : oid
 }
 
+const isSystem: Test = (d) => d.oid < firstUserOid
 const isEnum: Test = (d) => d.kind === 'type' && d.form === 'enum'
 
 export class Catalog {
@@ -109,6 +113,8 @@ export class Catalog {
   sameRoles(other: Catalog): boolean {
     const { role, schema } = this.#tables
     if (role !== other.#tables.role) return false
+    const [grants, otherGrants] = [this.systemGrants(), other.systemGrants()]
+    if (grants.length !== otherGrants.length || grants.some((r, i) => r !== otherGrants[i])) return false
     if (schema === other.#tables.schema) return true
     const [own, others] = [this.#lastingSchemas(), other.#lastingSchemas()]
     return own.length === others.length && own.every((s, i) => s === others[i])
@@ -137,6 +143,12 @@ export class Catalog {
   databases(): Iterable<DatabaseDescriptor> {
     return this.#tables.database.values() as Iterable<DatabaseDescriptor>
   }
+  eventDatabases(): Iterable<EventDatabaseDescriptor> {
+    return this.#tables.eventDatabase.values() as Iterable<EventDatabaseDescriptor>
+  }
+  eventDatabaseNamed(name: string): EventDatabaseDescriptor | undefined {
+    return this.#tables.eventDatabase.named(name) as EventDatabaseDescriptor | undefined
+  }
   roles(): Iterable<RoleDescriptor> {
     return this.#tables.role.values() as Iterable<RoleDescriptor>
   }
@@ -144,7 +156,16 @@ export class Catalog {
     return this.#tables.schema.values() as Iterable<SchemaDescriptor>
   }
   relations(): Iterable<RelationDescriptor> {
-    return this.#tables.relation.values() as Iterable<RelationDescriptor>
+    const all = this.#tables.relation.values() as Iterable<RelationDescriptor>
+    return this.systemGrants().length === 0 ? all : [...all].filter((r) => !isSystem(r))
+  }
+  /** Copies of system relations, stored for the access lists that GRANT and REVOKE gave them. Not among `relations`. */
+  systemGrants(): readonly RelationDescriptor[] {
+    return this.relationsWhere(isSystem)
+  }
+  /** Returns the descriptor that holds a relation's access lists. */
+  withGrants(relation: RelationDescriptor): RelationDescriptor {
+    return isSystem(relation) ? (this.relation(relation.oid) ?? relation) : relation
   }
   /** The few that a test holds for, always the same function: a change to a catalog of many objects asks few again. */
   relationsWhere(test: (r: RelationDescriptor) => boolean): readonly RelationDescriptor[] {

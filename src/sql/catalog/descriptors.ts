@@ -21,6 +21,7 @@ export const kinds = [
   'extension',
   'trigger',
   'statistics',
+  'eventDatabase',
 ] as const
 export type Kind = (typeof kinds)[number]
 
@@ -37,6 +38,11 @@ export interface DatabaseDescriptor extends Named {
   /** Sessions at one node, superusers apart; undefined: any number. */
   readonly connectionLimit?: number
   readonly acl?: readonly string[]
+}
+
+/** Records the owner; see ddl/event-owners.ts. */
+export interface EventDatabaseDescriptor extends Named {
+  readonly kind: 'eventDatabase'
 }
 
 export interface RoleDescriptor extends Named {
@@ -93,6 +99,8 @@ export interface Column {
   readonly statisticsTarget?: number
   readonly options?: readonly string[]
   readonly storage?: string
+  /** From SET COMPRESSION; kept for pg_dump. */
+  readonly compression?: string
   /** What was granted on the column alone. */
   readonly acl?: readonly string[]
   /** It is there since the table inherits it, and was not declared for the table itself. */
@@ -273,6 +281,8 @@ export interface RelationDescriptor extends Named {
   readonly view?: Query
   /** A materialized view that was made or refreshed WITH NO DATA: it cannot be read. */
   readonly unpopulated?: boolean
+  /** A continuous view's name in the event database, when a view of another SQL database has the usual one. */
+  readonly eventView?: string
   readonly options?: readonly string[]
   /** Replication mode and its parameters, from WITH (…). */
   readonly acl?: readonly string[]
@@ -452,6 +462,7 @@ export interface StatisticsDescriptor {
 
 export type Descriptor =
   | DatabaseDescriptor
+  | EventDatabaseDescriptor
   | RoleDescriptor
   | SchemaDescriptor
   | RelationDescriptor

@@ -98,3 +98,20 @@ export function seenFromAbove(
   const layouts = heir.layouts.map((layout) => layout.map((n) => numbers[n - 1]))
   return { ...heir, columns, layouts, constraints: [] }
 }
+
+const hasHeirs = (table: RelationDescriptor): boolean => table.heirs !== undefined
+
+/** Unlinks dropped children: temporary tables go at the end of a session, without a write to their parents. */
+export function withoutHeirs(catalog: Catalog, isDropped: (oid: number) => boolean): Catalog {
+  const changes = catalog.relationsWhere(hasHeirs).flatMap((parent) => {
+    const heirs = parent.heirs!.filter((oid) => !isDropped(oid))
+    if (heirs.length === parent.heirs!.length) return []
+    return {
+      kind: parent.kind,
+      oid: parent.oid,
+      sub: 0,
+      descriptor: { ...parent, heirs: heirs.length > 0 ? heirs : undefined },
+    }
+  })
+  return changes.length === 0 ? catalog : catalog.with(changes)
+}

@@ -236,7 +236,9 @@ export class Rights {
     if (this.superuser) return true
     let held = this.#held.get(object)
     if (held === undefined) {
-      held = this.lettersOn(object.kind === 'schema' ? schemaSubject(object) : relationSubject(object))
+      held = this.lettersOn(
+        object.kind === 'schema' ? schemaSubject(object) : relationSubject(this.catalog.withGrants(object)),
+      )
       this.#held.set(object, held)
     }
     return [...letters].some((letter) => held.includes(letter))
@@ -252,7 +254,7 @@ export class Rights {
   /** As `mayWith`, for a column: rights on the table count, and those on the column alone. */
   mayWithColumn(relation: RelationDescriptor, column: number, letters: string): boolean {
     if (this.mayWith(relation, letters)) return true
-    const acl = relation.columns[column - 1]?.acl
+    const acl = this.catalog.withGrants(relation).columns[column - 1]?.acl
     if (acl === undefined) return false
     const held = this.lettersOn({ kind: 'column', owner: relation.owner, acl })
     return [...letters].some((letter) => held.includes(letter))

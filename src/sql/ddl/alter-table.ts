@@ -43,6 +43,7 @@ import {
   viewsOver,
   viewsReading,
 } from './drop.ts'
+import { recordEventOwners } from './event-owners.ts'
 import { bodiesUsing, withReaders } from './function-users.ts'
 import { refuseSelfHolding, renewHolders, viewsOfField, withoutField } from './held-rows.ts'
 import { containsNull, forEachRow, isEmpty, rewriteTable } from './indexes.ts'
@@ -57,6 +58,7 @@ import {
   sparesParts,
 } from './partitions.ts'
 import { policiesReading, policyWords, removePolicy } from './policies.ts'
+import { settlePendingKey, suspendKey } from './restored-key.ts'
 import { checkRows, recompute } from './rewriting.ts'
 import { requireNewOwner } from './rights.ts'
 import { roleOf } from './roles.ts'
@@ -182,6 +184,7 @@ function* action(session: Session, oid: number, cmd: any): Generator<Step, void,
     const detail = `This operation is not supported for ${otherKinds[relkind]}.`
     throw new DbError('wrong_object_type', message, { detail })
   }
+  if (cmd.subtype === 'AT_DropConstraint' && suspendKey(session, table, cmd.name) && isLocalTable(table)) return
   checkLocalAlteration(table, cmd)
   const cascade = cmd.behavior === 'DROP_CASCADE'
   switch (cmd.subtype) {
@@ -204,9 +207,13 @@ function* action(session: Session, oid: number, cmd: any): Generator<Step, void,
       return dropNotNull(session, table, cmd.name)
     case 'AT_AddConstraint':
     case 'AT_AddIndexConstraint':
-      return yield* addAndCheck(session, table, { node: cmd.def.Constraint, column: undefined })
+      if (settlePendingKey(session, table, cmd.def.Constraint) && isLocalTable(table)) return
+      return yield* addAndCheck(session, session.catalog.relationOf(oid), {
+        node: cmd.def.Constraint,
+        column: undefined,
+      })
     case 'AT_DropConstraint':
-      return yield* dropConstraint(session, table, cmd, cascade)
+      return yield* dropConstraint(session, session.catalog.relationOf(oid), cmd, cascade)
     case 'AT_ValidateConstraint':
       return yield* validate(session, table, cmd.name)
     case 'AT_AlterConstraint': {
@@ -282,8 +289,9 @@ function* action(session: Session, oid: number, cmd: any): Generator<Step, void,
       const column = columnNamed(table, cmd.name)
       return replaceColumn(session, oid, { ...column, options: changedOptions(column.options, cmd, 'column') })
     }
-    case 'AT_SetStorage':
     case 'AT_SetCompression':
+      return replaceColumn(session, table.oid, { ...columnNamed(table, cmd.name), compression: cmd.def.String.sval })
+    case 'AT_SetStorage':
       return replaceColumn(session, table.oid, { ...columnNamed(table, cmd.name), storage: cmd.def.String.sval })
     case 'AT_SetRelOptions':
     case 'AT_ResetRelOptions':
@@ -667,8 +675,9 @@ function dropIdentity(session: Session, table: RelationDescriptor, cmd: any): vo
 }
 
 function* setOptions(session: Session, table: RelationDescriptor, cmd: any): Generator<Step, void, void> {
+  recordEventOwners(session, table)
   const next = saved(session, { ...table, options: changedOptions(table.options, cmd, kindOf(table)) })
-  if (cmd.subtype === 'AT_SetRelOptions') yield* bridge(session, next)
+  if (cmd.subtype === 'AT_SetRelOptions') yield* bridge(session, next, table)
 }
 
 // ---- constraints

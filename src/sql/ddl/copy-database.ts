@@ -7,6 +7,7 @@
  * Tables are locked against writers meanwhile; who reads, or is connected, is in nobody's way. Oids that rows hold as
  * values, in columns of type oid or regclass, stay as they are.
  */
+
 import { DbError, ROW, type Step, WAIT, YIELD } from '../../base/index.ts'
 import { share } from '../../transaction/index.ts'
 import type { Catalog } from '../catalog/catalog.ts'
@@ -15,6 +16,7 @@ import { storageSpan } from '../execute/tables.ts'
 import { isLocal } from '../local/local-table.ts'
 import { firstUserOid } from '../types/oids.ts'
 import { lockRelation, Outdated, type Session } from './context.ts'
+import { claimEventDatabase, eventDatabasesOf } from './event-owners.ts'
 
 /** Where descriptors and bound trees name objects by their oids; other numbers may look the same. */
 const naming = new Set(
@@ -39,7 +41,7 @@ export function* objectsOf(catalog: Catalog, spared: ReadonlySet<number>): Itera
       .map((descriptor) => ({ kind, oid: descriptor.oid, sub: 0, descriptor }))
   yield* of('schema', catalog.schemas())
   const relations = [...catalog.relations()].filter((r) => !spared.has(r.schema))
-  yield* of('relation', relations)
+  yield* of('relation', [...relations, ...catalog.systemGrants()])
   yield* of('type', catalog.types())
   yield* of('function', catalog.functions())
   yield* of(
@@ -64,6 +66,8 @@ export function* copyDatabase(session: Session, source: number, target: number):
         'feature_not_supported',
         `table "${r.name}" keeps its rows in an event database, which is not copied`,
       )
+  for (const r of catalog.relations())
+    for (const name of eventDatabasesOf(catalog, r)) yield* claimEventDatabase(session, name, r)
   // As others leave them: their definitions stay while they are locked.
   for (const r of catalog.relations()) if (r.relkind === 'r') yield* lockRelation(session, r.oid, share)
   // With the rows of those that were waited for.

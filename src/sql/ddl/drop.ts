@@ -26,6 +26,7 @@ import {
   requireUser,
   type Session,
 } from './context.ts'
+import { recordEventOwners } from './event-owners.ts'
 import { dropExtension } from './extensions.ts'
 import {
   bodiesUsing,
@@ -284,6 +285,7 @@ export function* dropRelation(
 ): Generator<Step, void, void> {
   const { catalog } = session
   if (relation.relkind === 'i') return yield* dropIndexWithKeys(session, relation, cascade)
+  recordEventOwners(session, relation)
   if (isLocalTable(relation))
     session.notice(`the events of "${relation.name}" stay in the event database "${storeName(catalog, relation)}"`)
   const views = viewsOver(session, relation.oid).filter((v) => v.oid !== relation.oid)

@@ -1,6 +1,6 @@
 /** CREATE, ALTER and DROP EXTENSION: the extension's row, its comment. What it brings is there with it. */
 import { DbError, type Step } from '../../base/index.ts'
-import { type Extension, extensions } from '../catalog/extensions.ts'
+import { type Extension, extensionOf, extensions } from '../catalog/extensions.ts'
 import { functionsByName } from '../functions/registry.ts'
 import { builtinTypeNamed } from '../types/registry.ts'
 import type { Command, CommandTable, Session } from './context.ts'
@@ -92,6 +92,8 @@ export function* dropExtension(
   }
   requireOwner(session, extension.owner, `extension ${name}`)
   yield* dropExtensionUsers(session, extension, cascade)
+  for (const { oid } of session.catalog.systemGrants())
+    if (extensionOf(oid) === name) session.change('relation', oid, undefined)
   if (session.catalog.comment(extension.oid) !== undefined) session.change('comment', extension.oid, undefined)
   session.change('extension', extension.oid, undefined)
 }

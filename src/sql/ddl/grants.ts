@@ -233,7 +233,7 @@ function* grant(session: Session, node: any): Command {
       const relations = all
         ? [...catalog.relations()].filter((r) => schemas.has(r.schema) && kinds.includes(r.relkind))
         : objects.map((o) => lookUpRelation(contextOf(session), o.RangeVar))
-      for (const r of relations) grantOnRelation(session, r, change, node)
+      for (const r of relations) grantOnRelation(session, catalog.withGrants(r), change, node)
       return { tag }
     }
     case 'OBJECT_TYPE':
@@ -388,7 +388,7 @@ export function withoutGrants(session: Session, role: RoleDescriptor): void {
   const granted = (acl: readonly string[] | undefined) => mentions(session, acl, oid)
   const others = (acl: readonly string[] | undefined) =>
     acl && formatAcl(parseAcl(catalog, acl).filter((g) => g.grantee !== oid && g.grantor !== oid))
-  for (const r of [...catalog.relations()]) {
+  for (const r of [...catalog.relations(), ...catalog.systemGrants()]) {
     if (r.owner === oid || !(granted(r.acl) || r.columns.some((c) => granted(c.acl)))) continue
     const columns = r.columns.map((c) => {
       const acl = granted(c.acl) ? others(c.acl) : c.acl

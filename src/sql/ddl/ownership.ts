@@ -4,10 +4,12 @@
  *
  * Not here: ALTER … OWNER TO (rename.ts, alter-table.ts).
  */
+
 import { DbError, type Step } from '../../base/index.ts'
 import type { RelationDescriptor, RoleDescriptor } from '../catalog/descriptors.ts'
 import type { Command, CommandTable, Session } from './context.ts'
 import { describeRelation, dropRelation } from './drop.ts'
+import { transferEventDatabase } from './event-owners.ts'
 import { mentions, ownedBy, withoutGrants } from './grants.ts'
 import { policyWords, withoutRole } from './policies.ts'
 import { roleOf } from './roles.ts'
@@ -39,6 +41,7 @@ function* reassign(session: Session, node: any): Command {
     if (roles.has(s.owner)) session.change('schema', s.oid, ownedBy(session, s, owner))
   for (const d of [...catalog.databases()])
     if (roles.has(d.owner)) session.change('database', d.oid, ownedBy(session, d, owner))
+  for (const e of [...catalog.eventDatabases()]) if (roles.has(e.owner)) session.change(e.kind, e.oid, { ...e, owner })
   return { tag: 'REASSIGN OWNED' }
 }
 
@@ -48,6 +51,7 @@ export function giveRelation(session: Session, relation: RelationDescriptor, own
   const parts = relation.indexes.map((oid) => catalog.relationOf(oid))
   for (const r of catalog.relations()) if (r.sequence?.ownedTable === relation.oid) parts.push(r)
   for (const r of [relation, ...parts]) session.change('relation', r.oid, ownedBy(session, r, owner))
+  transferEventDatabase(session, relation, owner)
   const row = catalog.type(relation.rowType)
   for (const t of [row, row && catalog.type(row.array)])
     if (t !== undefined) session.change('type', t.oid, { ...t, owner })
@@ -118,7 +122,8 @@ export function refuseDependents(session: Session, role: RoleDescriptor): void {
         found.push({ oid: p.oid, text: `target of ${policyWords(session, { table: r, policy: p })}` })
   for (const { object } of session.catalog.statisticsObjects()) note(object, statisticsWords(session, object))
   const onColumns = (r: RelationDescriptor) => r.columns.some((c) => granted(c.acl))
-  for (const r of catalog.relations()) if (r.relkind !== 'i') note(r, describeRelation(session, r), onColumns(r))
+  for (const r of [...catalog.relations(), ...catalog.systemGrants()])
+    if (r.relkind !== 'i') note(r, describeRelation(session, r), onColumns(r))
   for (const s of catalog.schemas()) note(s, `schema ${s.name}`)
   for (const f of catalog.functions()) note(f, `function ${session.types.names.display('regprocedure', f.oid)}`)
   for (const d of catalog.databases()) note(d, `database ${d.name}`)
@@ -129,7 +134,7 @@ export function refuseDependents(session: Session, role: RoleDescriptor): void {
   for (const d of catalog.databases()) {
     if (d.oid === session.databaseOid || !session.database.knows(d.oid)) continue
     const other = session.database.catalog(d.oid)
-    const relations = [...other.relations()].filter((r) => r.relkind !== 'i')
+    const relations = [...other.relations(), ...other.systemGrants()].filter((r) => r.relkind !== 'i')
     const count =
       relations.filter((r) => r.owner === role.oid || granted(r.acl) || onColumns(r)).length +
       [...other.functions(), ...other.schemas()].filter((o) => o.owner === role.oid || granted(o.acl)).length

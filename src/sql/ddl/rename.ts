@@ -132,6 +132,8 @@ function* rename(session: Session, node: any): Command {
       requireDatabaseCreate(session)
       if (session.catalog.schemaNamed(to) !== undefined)
         throw new DbError('duplicate_schema', `schema "${to}" already exists`)
+      // The schema's name is part of the names of event databases.
+      for (const r of session.catalog.relations()) if (r.schema === schema.oid) checkLocalRename(r)
       session.change('schema', schema.oid, { ...schema, name: to })
       return { tag: 'ALTER SCHEMA' }
     }

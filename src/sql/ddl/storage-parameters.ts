@@ -97,7 +97,9 @@ export function checkParameters(options: readonly string[], kind: Parametrised):
       if (kind === 'view') checkViewOption(name, option.slice(name.length + 1))
       continue
     }
-    if (kind !== 'table' || !name.startsWith('merge.'))
+    const needsKey = options.some((o) => /^(replication=local$|publish\.to=|apply\.from=)/.test(o))
+    if (kind === 'table' && name === 'primary_key' && needsKey) continue
+    if (kind !== 'table' || !/^(merge|missing)\./.test(name))
       throw new DbError('invalid_parameter_value', `unrecognized parameter "${name}"`, { hint: ours[kind] })
     if (options.includes('replication=local')) continue
     throw new DbError('invalid_parameter_value', `"${name}" is for tables WITH (replication = local)`, {

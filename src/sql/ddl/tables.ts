@@ -1,4 +1,5 @@
 /** CREATE TABLE, CREATE TABLE AS, DROP, TRUNCATE. */
+
 import { DbError, type Step, YIELD } from '../../base/index.ts'
 import { accessExclusive } from '../../transaction/index.ts'
 import { errorAt } from '../bind/context.ts'
@@ -7,8 +8,9 @@ import { tablesNamed } from '../catalog/inheritance.ts'
 import { leavesOf } from '../catalog/partitions.ts'
 import { referencesToRows } from '../execute/foreign-keys.ts'
 import { applySource, checkBridged, isBridged, makeOrigin, publishTarget } from '../local/bridge.ts'
-import { checkLocalTable, localElements, refuseLocal, replicationOf } from '../local/definition.ts'
-import { isLocalTable, isMerging, storeName } from '../local/local-table.ts'
+import { checkLocalTable, declaresKey, localElements, refuseLocal, replicationOf } from '../local/definition.ts'
+import { isLocalTable, isMerging, pendingKey, storeName } from '../local/local-table.ts'
+import { withMissingValues, withoutPendingKey } from '../local/pending-key.ts'
 import { awaited, requireLocal } from '../local/waiting.ts'
 import { bindGenerated, defineColumn, type Place, refuseNestedGeneration, refuseSystemName } from './columns.ts'
 import { addConstraint, ConstraintNames, saved, type WrittenConstraint } from './constraints.ts'
@@ -24,10 +26,12 @@ import {
   type Session,
   targetSchema,
 } from './context.ts'
+import { claimEventDatabase } from './event-owners.ts'
 import { initialAcl } from './grants.ts'
 import { joinParents, NewColumns, openParents, refuseTwice } from './inheritance.ts'
 import { type Like, likeChecks, likeColumns, likeIndexes } from './like.ts'
 import { createPartition, partitioningOf } from './partitions.ts'
+import { restoresDefaultKey } from './restored-key.ts'
 import { requireRelationOwner, requireRight } from './rights.ts'
 import { restarted } from './sequences.ts'
 import { checkParameters, optionsOf } from './storage-parameters.ts'
@@ -56,8 +60,11 @@ function* create(session: Session, node: any, text: string): Command {
   }
   if (node.inhRelations && node.partspec && !node.partbound)
     throw new DbError('invalid_object_definition', 'cannot create partitioned table as inheritance child')
-  if (node.partbound) yield* createPartition(session, node, schema.oid, temporary)
-  else if (node.ofTypename) {
+  if (node.partbound) {
+    const partition = yield* createPartition(session, node, schema.oid, temporary)
+    refuseLocal(partition, 'PARTITION OF', 'Leave the option replication out.')
+    yield* bridge(session, partition)
+  } else if (node.ofTypename) {
     const { ofType, tableElts } = typedDefinition(session, node)
     const table = yield* createTable(session, { ...node, tableElts }, schema.oid, temporary)
     saved(session, { ...table, ofType })
@@ -89,7 +96,9 @@ function* createTable(
       hint: 'Use CREATE TABLE … (LIKE …).',
     })
   const elements: any[] = node.tableElts ?? []
-  for (const element of local ? localElements(elements, temporary) : elements) {
+  if (local && pendingKey({ options }) === undefined && restoresDefaultKey(session, elements))
+    options.push('primary_key=key')
+  for (const element of local ? localElements(elements, temporary, pendingKey({ options })) : elements) {
     if (element.Constraint) written.push({ node: element.Constraint, column: undefined })
     else if (element.TableLikeClause) likes.push(likeColumns(session, place, element.TableLikeClause, columns))
     else if (element.ColumnDef) {
@@ -108,6 +117,7 @@ function* createTable(
   if (columns.list.length > maxColumns)
     throw new DbError('too_many_columns', `tables can have at most ${maxColumns} columns`)
   let table = newTable(session, oid, name, schema, columns.list, temporary, node)
+  if (local) table = withMissingValues({ ...table, options }, session.types)
   if (parents.length > 0) table = { ...table, parents: parents.map((p) => p.oid), constraints: columns.checks }
   for (const g of generated) {
     const expr = bindGenerated(session, table, g.column, g.node)
@@ -129,18 +139,24 @@ function* createTable(
   for (const like of likes) yield* likeIndexes(session, oid, like)
   table = yield* addConstraints(session, session.catalog.relationOf(oid), foreign)
   if (isLocalTable(table)) yield* openLocal(session, table)
+  if (pendingKey(table) !== undefined && declaresKey(elements)) table = saved(session, withoutPendingKey(table))
   yield* bridge(session, table)
   return table
 }
 
 /** Sees to the event databases of a table's options, which are there from now on. */
-export function* bridge(session: Session, table: RelationDescriptor): Generator<Step, void, void> {
+export function* bridge(
+  session: Session,
+  table: RelationDescriptor,
+  before?: RelationDescriptor,
+): Generator<Step, void, void> {
   if (!isBridged(table)) return
   checkBridged(table)
   const { tables } = requireLocal({ session })
-  for (const name of new Set([publishTarget(table), applySource(table)])) {
-    if (name === undefined) continue
-    tables.checkName(name)
+  for (const option of [publishTarget, applySource]) {
+    const name = option(table)
+    if (name === undefined || name === (before && option(before))) continue
+    yield* claimEventDatabase(session, name, table)
     yield* awaited(session, tables.open(name, false))
   }
   yield* makeOrigin(session, session.transaction(), session.database.io)
@@ -151,7 +167,7 @@ function* openLocal(session: Session, table: RelationDescriptor): Generator<Step
   checkLocalTable(table, session.types.types)
   const { tables } = requireLocal({ session })
   const name = storeName(session.catalog, table)
-  tables.checkName(name)
+  yield* claimEventDatabase(session, name, table)
   yield* awaited(session, tables.open(name, isMerging(table)))
 }
 
@@ -233,7 +249,9 @@ function* truncate(session: Session, node: any): Command {
   for (const n of node.relations as any[]) {
     const relation = yield* openRelation(session, n.RangeVar, accessExclusive, 'D')
     if (relation.relkind !== 'r') throw new DbError('wrong_object_type', `"${relation.name}" is not a table`)
-    refuseLocal(relation, 'TRUNCATE', 'DELETE its rows, or erase its events over HTTP.')
+    // A parallel pg_restore truncates each table that it has just created. The events stay.
+    if (pendingKey(relation) === undefined)
+      refuseLocal(relation, 'TRUNCATE', 'DELETE its rows, or erase its events over HTTP.')
     tables.push(relation)
   }
   for (const [i, table] of [...tables].entries()) {

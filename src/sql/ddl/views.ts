@@ -10,11 +10,11 @@ import { collationName, defaultCollation, sameOrder } from '../catalog/collation
 import type { Column, RelationDescriptor } from '../catalog/descriptors.ts'
 import { runChecks } from '../execute/checks.ts'
 import { Execution, suspended } from '../execute/execution.ts'
-import { checkBridged } from '../local/bridge.ts'
 import { replicationOf } from '../local/definition.ts'
 import { isContinuous, isContinuousView, storeName } from '../local/local-table.ts'
 import { awaited, requireLocal } from '../local/waiting.ts'
 import type { Node } from '../parse/parser.ts'
+import { checkRights } from '../plan/query-rights.ts'
 import type { Variables } from '../plpgsql/context.ts'
 import type { Query, Target } from '../query.ts'
 import { makePlan, relyOnWritten } from '../session/plan.ts'
@@ -40,7 +40,7 @@ import { initialAcl } from './grants.ts'
 import { insertRow, relay, writerFor } from './indexes.ts'
 import { requireRelationOwner } from './rights.ts'
 import { checkParameters, optionsOf } from './storage-parameters.ts'
-import { emptyTable, newTable } from './tables.ts'
+import { bridge, emptyTable, newTable } from './tables.ts'
 
 export const viewCommands: CommandTable = {
   ViewStmt: { transactional: 'inside', writes: true, run: createView },
@@ -237,29 +237,30 @@ function* createTableAs(session: Session, node: any, text: string): Command {
   if (materialized && readsTemporary(session, query))
     throw new DbError('feature_not_supported', 'materialized views must not use temporary tables or views')
   const continuous = materialized && isContinuous(optionsOf(into))
-  if (continuous) yield* checkContinuous(session, schema.oid, name, query, temporary)
   const oid = session.newOid()
+  const eventView = continuous ? yield* checkContinuous(session, schema.oid, name, query, temporary) : undefined
   let table = newTable(session, oid, name, schema.oid, columns, temporary, { ...into, relation: into.rel })
-  if (materialized) table = { ...table, relkind: 'm', view: query, unpopulated: into.skipData === true }
-  checkBridged(saved(session, table))
+  if (materialized) table = { ...table, relkind: 'm', view: query, eventView, unpopulated: into.skipData === true }
+  yield* bridge(session, saved(session, table))
   if (continuous) return { tag: what }
   const rows = into.skipData ? 0 : yield* fill(session, table, query, source)
   return { tag: into.skipData ? what : `SELECT ${rows}` }
 }
 
-/** Raises feature_not_supported for what cannot be kept as events come. */
+/** Raises feature_not_supported for what cannot be kept as events come. Returns the descriptor's `eventView`. */
 function* checkContinuous(
   session: Session,
   schema: number,
   name: string,
   query: Query,
   temporary: boolean,
-): Generator<Step, void, void> {
+): Generator<Step, string | undefined, void> {
   if (temporary) throw new DbError('feature_not_supported', 'a continuous view cannot be temporary')
   requireLocal({ session })
+  checkRights(session.rights, query)
   const viewName = storeName(session.catalog, { name, schema } as RelationDescriptor)
   const { continuous } = session.database
-  yield* awaited(session, continuous!.check(session.databaseOid, viewName, query, session.catalog))
+  return yield* awaited(session, continuous!.check(session.databaseOid, viewName, query, session.catalog))
 }
 
 /** Runs the query and writes its rows to the table. */
@@ -324,7 +325,8 @@ function* refresh(session: Session, node: any, text: string): Command {
   const view = yield* openRelation(session, node.relation)
   if (view.relkind !== 'm') throw new DbError('wrong_object_type', `"${view.name}" is not a materialized view`)
   if (isContinuousView(view)) {
-    session.notice(`"${view.name}" is kept up to date as events come: there is nothing to refresh`)
+    if (view.unpopulated && !node.skipData) saved(session, { ...view, unpopulated: false })
+    else session.notice(`"${view.name}" is kept up to date as events come: there is nothing to refresh`)
     return { tag: 'REFRESH MATERIALIZED VIEW' }
   }
   emptyTable(session, { ...view, unpopulated: node.skipData === true }, false)

@@ -96,8 +96,15 @@ export function deparse(d: Deparser, e: Expr, implicit = false): string {
       return `${e.greatest ? 'GREATEST' : 'LEAST'}(${list(d, e.args)})`
     case 'array':
       return `ARRAY[${list(d, e.items)}]${e.items.length === 0 ? `::${typeName(d, e.type, -1)}` : ''}`
-    case 'row':
-      return `ROW(${e.items.map((item) => valueText(d, item)).join(', ')})${e.type !== oid.recordOid ? `::${typeName(d, e.type, -1)}` : ''}`
+    case 'row': {
+      const items = e.items.map((item) => valueText(d, item))
+      if (e.type === oid.recordOid) return `ROW(${items.join(', ')})`
+      // The type may have gained columns since.
+      const { catalog } = d.context.names
+      const columns = catalog.relation(catalog.type(e.type)?.relation ?? 0)?.columns.filter((c) => !c.dropped) ?? []
+      for (const c of columns.slice(items.length)) items.push(`NULL::${typeName(d, c.type, c.typmod)}`)
+      return `ROW(${items.join(', ')})::${typeName(d, e.type, -1)}`
+    }
     case 'rowcompare':
       return `(ROW(${list(d, e.left)}) ${e.test} ROW(${list(d, e.right)}))`
     case 'subscript':

@@ -18,7 +18,7 @@ import type { Io } from '../../io/index.ts'
 import { forUpdate, type Transaction } from '../../transaction/index.ts'
 import type { Catalog } from '../catalog/catalog.ts'
 import type { RelationDescriptor } from '../catalog/descriptors.ts'
-import { isLocal, optionOf, storeName } from './local-table.ts'
+import { isLocal, optionOf, pendingKey, storeName } from './local-table.ts'
 
 export const bridgeStorage = storageIds.bridges
 
@@ -60,7 +60,7 @@ export function checkBridged(table: RelationDescriptor): void {
     throw refused(`"${table.name}" cannot ${what} an event database`, 'Only tables of the cluster can.')
   if (table.partitioning !== undefined)
     throw refused(`"${table.name}" cannot ${what} an event database: it is partitioned`, 'Its partitions can.')
-  if (primaryColumns(table) === undefined)
+  if (primaryColumns(table) === undefined && pendingKey(table) === undefined)
     throw refused(
       `"${table.name}" cannot ${what} an event database: it has no primary key`,
       'Add one: changes name their rows by it.',
@@ -70,6 +70,7 @@ export function checkBridged(table: RelationDescriptor): void {
 /** Raises feature_not_supported for a change of definition after which rows could not be told from one another. */
 export function checkBridgedChange(before: RelationDescriptor, after: RelationDescriptor): void {
   if (!isBridged(before) || !isBridged(after) || primaryColumns(before) === undefined) return
+  if (pendingKey(before) !== undefined) return
   const sameKey = String(primaryColumns(before)) === String(primaryColumns(after))
   if (before.storage === after.storage && sameKey) return
   const what = sameKey ? 'TRUNCATE, and ALTER TABLE that writes all rows anew, are' : 'changing the primary key is'

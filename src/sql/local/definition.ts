@@ -10,7 +10,7 @@ import { parse } from '../parse/parser.ts'
 import type { Modify } from '../query.ts'
 import { int2Oid, int4Oid, int8Oid, textOid } from '../types/oids.ts'
 import type { TypeLookup } from '../types/type.ts'
-import { isLocal, isLocalTable, isMerging, keyColumn, mergeKind } from './local-table.ts'
+import { isLocal, isLocalTable, isMerging, keyColumn, mergeKind, pendingKey } from './local-table.ts'
 
 const mergeKinds = ['lww', 'counter', 'set']
 const integers = [int2Oid, int4Oid, int8Oid]
@@ -33,19 +33,28 @@ export function replicationOf(options: readonly string[]): 'consensus' | 'local'
  * The elements of a local table: with a key when none is written, the last, so that INSERT … VALUES without names means
  * the columns that were written. Raises feature_not_supported for what no store can see to by itself.
  */
-export function localElements(elements: readonly any[], temporary: boolean): any[] {
+export function localElements(elements: readonly any[], temporary: boolean, key: string | undefined): any[] {
   if (temporary) throw refused('a temporary table cannot be replicated', 'Leave TEMPORARY or the option out.')
-  const constraints = checkElements(elements)
-  if (constraints.some((c) => c.contype === 'CONSTR_PRIMARY')) return [...elements]
-  return [...elements, ...keyElements()]
+  checkElements(elements)
+  if (declaresKey(elements)) return [...elements]
+  if (key === undefined) return [...elements, ...keyElements()]
+  return [...elements, { Constraint: { contype: 'CONSTR_PRIMARY', keys: [{ String: { sval: key } }] } }]
+}
+
+export function declaresKey(elements: readonly unknown[]): boolean {
+  return constraintsOf(elements).some((c) => c.contype === 'CONSTR_PRIMARY')
+}
+
+function constraintsOf(elements: readonly any[]): any[] {
+  return elements.flatMap((e) => [
+    ...(e.Constraint === undefined ? [] : [e.Constraint]),
+    ...((e.ColumnDef?.constraints ?? []) as any[]).map((c) => c.Constraint),
+  ])
 }
 
 /** The constraints among the elements. */
 function checkElements(elements: readonly any[]): any[] {
-  const constraints = elements.flatMap((e) => [
-    ...(e.Constraint === undefined ? [] : [e.Constraint]),
-    ...((e.ColumnDef?.constraints ?? []) as any[]).map((c) => c.Constraint),
-  ])
+  const constraints = constraintsOf(elements)
   for (const { contype } of constraints) {
     const what = beyondOneStore[contype]
     if (what !== undefined) {
@@ -101,6 +110,8 @@ function checkMerging(table: RelationDescriptor, types: TypeLookup): void {
     if (name === undefined) continue
     const wrong = (what: string, hint: string) => new DbError('invalid_parameter_value', what, { hint })
     const column = table.columns.find((c) => c.name === name && !c.dropped)
+    // A dump keeps the options of dropped columns.
+    if (column === undefined && pendingKey(table) !== undefined) continue
     if (column === undefined)
       throw wrong(`"merge.${name}": there is no column "${name}"`, 'Name a column of the table.')
     if (column === key) throw wrong(`"merge.${name}": the key does not change`, 'Leave the option out.')
@@ -145,18 +156,27 @@ export function checkLocalChange(table: RelationDescriptor, command: string, { c
 }
 
 /** What ALTER TABLE may do to a table whose rows are in other stores as well. */
-const alterations = ['AT_AddColumn', 'AT_DropColumn', 'AT_ColumnDefault', 'AT_DropNotNull', 'AT_ChangeOwner']
+const alterations = [
+  'AT_AddColumn',
+  'AT_DropColumn',
+  'AT_ColumnDefault',
+  'AT_DropNotNull',
+  'AT_ChangeOwner',
+  'AT_DisableTrigAll',
+  'AT_EnableTrigAll',
+]
 
 /** Raises feature_not_supported. @param command an AlterTableCmd, as parsed. */
 export function checkLocalAlteration(table: RelationDescriptor, { subtype, def, name }: any): void {
   if (!isLocal(table)) {
     const options = subtype === 'AT_SetRelOptions' ? (def.List.items as any[]) : []
-    if (!options.some((o) => ['replication', 'continuous'].includes(o.DefElem.defname))) return
+    if (!options.some((o) => ['replication', 'continuous', 'primary_key'].includes(o.DefElem.defname))) return
     throw refused(
       `"${table.name}" keeps the way in which it is replicated`,
       'Make another table WITH (replication = …) and INSERT … SELECT.',
     )
   }
+  if (def?.Constraint?.contype === 'CONSTR_PRIMARY' && pendingKey(table) !== undefined) return
   const dropsKey = subtype === 'AT_DropColumn' && isLocalTable(table) && name === keyColumn(table).name
   if (alterations.includes(subtype) && !dropsKey) {
     const constraints = subtype === 'AT_AddColumn' ? checkElements([{ ColumnDef: def }]) : []

@@ -15,7 +15,7 @@ import { type ConflictingRow, RowWriter, type WriterOptions, type Writing } from
 import { jsonForm } from '../functions/json-output.ts'
 import type { SqlArray } from '../types/array.ts'
 import { plainContext, type Type, type Value } from '../types/type.ts'
-import { isMerging, keyColumn, mergeKind, registerGroups } from './local-table.ts'
+import { isMerging, keyColumn, mergeKind, pendingKey, registerGroups } from './local-table.ts'
 import { RowJson } from './row-json.ts'
 import { eventsByKey, mergedByKey } from './row-source.ts'
 import { awaited, requireLocal } from './waiting.ts'
@@ -26,6 +26,7 @@ const decoder = new TextDecoder()
 export class LocalRowWriter extends RowWriter {
   readonly #store: string
   readonly #merging: boolean
+  readonly #restoring: boolean
   readonly #key: Column
   readonly #keyType: Type
   readonly #groups: readonly { readonly cell: string; readonly columns: readonly Column[] }[]
@@ -40,6 +41,7 @@ export class LocalRowWriter extends RowWriter {
     const table = options.access.descriptor
     this.#store = store
     this.#merging = isMerging(table)
+    this.#restoring = pendingKey(table) !== undefined
     this.#key = keyColumn(table)
     this.#keyType = options.access.types[this.#key.number - 1]
     const groups = this.#merging ? registerGroups(table) : []
@@ -62,7 +64,14 @@ export class LocalRowWriter extends RowWriter {
     // A counter begins at nothing, and a set with no elements, wherever a row is begun.
     for (const { column, kind } of this.#counted)
       if (kind === 'counter' && (values[column.number - 1] ?? null) === null) values[column.number - 1] = 0
-    super.complete(x, values)
+    try {
+      super.complete(x, values)
+    } catch (error) {
+      // Events that came by HTTP or sync bypassed the constraints, and so may the rows of a dump.
+      const violation =
+        error instanceof DbError && (error.code === 'not_null_violation' || error.code === 'check_violation')
+      if (!violation || !this.#restoring || (values[at] ?? null) === null) throw error
+    }
   }
 
   /** The text of the key. */
@@ -93,6 +102,8 @@ export class LocalRowWriter extends RowWriter {
     const { writes, tables } = requireLocal(x)
     const own = writes.find(this.#store, text)
     if (own !== undefined && own.values !== undefined) throw this.#duplicate(text)
+    // Events outlast their tables: a restore on the same cluster finds its rows in place.
+    if (this.#restoring && tables.countOf(this.#store) !== 0 && (yield* this.#taken(x, [text])).length > 0) return
     if (own === undefined && tables.newestKey !== text) this.#lookUp(x, text, values)
     this.put(x, values, key)
   }

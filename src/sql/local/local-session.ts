@@ -18,6 +18,8 @@ import { type PublishingSession, writesBridged } from './publishing.ts'
 export class LocalSession {
   readonly tables: LocalTables
   readonly writes = new LocalWrites()
+  /** Tables whose restore this transaction completes. Their rows are not changes, and are not published. */
+  readonly restored = new Set<number>()
   readonly #bounds = new Map<string, number>()
   readonly #openView: (relation: RelationDescriptor) => Promise<OpenTable>
   readonly #session: PublishingSession
@@ -83,6 +85,7 @@ export class LocalSession {
     this.#commit?.end()
     this.#commit = undefined
     this.writes.clear()
+    if (this.restored.size > 0) this.restored.clear()
     if (this.#bounds.size > 0) this.#bounds.clear()
   }
 }

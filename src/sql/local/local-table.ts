@@ -13,8 +13,13 @@ import type { Column, RelationDescriptor } from '../catalog/descriptors.ts'
 
 export type MergeKind = 'lww' | 'counter' | 'set'
 
-export function optionOf(relation: RelationDescriptor, name: string): string | undefined {
+export function optionOf(relation: Pick<RelationDescriptor, 'options'>, name: string): string | undefined {
   return relation.options?.find((o) => o.startsWith(`${name}=`))?.slice(name.length + 1)
+}
+
+/** Returns the key columns of a table that is being restored, separated by commas; see pending-key.ts. */
+export function pendingKey(table: Pick<RelationDescriptor, 'options'>): string | undefined {
+  return optionOf(table, 'primary_key')
 }
 
 export function isLocalTable(relation: RelationDescriptor | undefined): boolean {
@@ -46,6 +51,7 @@ export function mergeKind(relation: RelationDescriptor, column: Column): MergeKi
 
 /** The event database of a table: of its name, and of its schema where that is not public. */
 export function storeName(catalog: Catalog, table: RelationDescriptor): string {
+  if (table.eventView !== undefined) return table.eventView
   const schema = catalog.schema(table.schema)?.name
   return schema === undefined || schema === 'public' ? table.name : `${schema}-${table.name}`
 }

@@ -57,6 +57,10 @@ export class LocalTables {
     this.#events.checkName(name)
   }
 
+  isUnused(name: string): Promise<boolean> {
+    return this.#events.isUnused(name)
+  }
+
   open(name: string, merging: boolean): Promise<OpenTable> {
     const key = `${merging ? 'm' : 'e'} ${name}`
     let opened = this.#opened.get(key)

@@ -27,6 +27,7 @@ import { RowJson } from './row-json.ts'
 
 export interface PublishingSession {
   readonly catalog: Catalog
+  readonly local: { readonly restored: ReadonlySet<number> } | undefined
   readonly tables: Tables
   readonly types: TypeContext
 }
@@ -51,6 +52,7 @@ export async function changesOf(session: PublishingSession, tx: Transaction): Pr
   try {
     const out: OutboxBatch[] = []
     for (const table of writtenTables(session.catalog, tx)) {
+      if (session.local?.restored.has(table.oid)) continue
       const events = await tableChanges(session, tx, before, table, origin)
       const store = publishTarget(table)
       if (store !== undefined && events.length > 0) out.push({ store, events, origin })

@@ -10,6 +10,7 @@
  *
  * Not here: functions (compile.ts asks for EXECUTE), sequences (session/session-functions.ts), DDL (ddl/rights.ts).
  */
+
 import { DbError } from '../../base/index.ts'
 import { spend } from '../bind/effort.ts'
 import { forEachChild, forEachQueryExpr, rowCtid, rowKey } from '../bind/scope.ts'
@@ -18,6 +19,7 @@ import type { Catalog } from '../catalog/catalog.ts'
 import type { FunctionDescriptor, RelationDescriptor } from '../catalog/descriptors.ts'
 import { Rights } from '../catalog/privileges.ts'
 import { systemRelation } from '../catalog/system-schema.ts'
+import { isContinuousView } from '../local/local-table.ts'
 import type { Entry, Expr, Modify, Query } from '../query.ts'
 
 /** What is asked of one relation: letters as in access control lists, and the columns that they are about. */
@@ -147,6 +149,8 @@ class Check {
   #ask(need: Need, byWay: boolean): Need {
     this.#needs.push(need)
     const { relation, letters, inserted, updated, reads } = need
+    // A continuous view keeps reading its table, so its owner must keep the privilege.
+    if (isContinuousView(relation)) this.#open(need, false)
     if (relation.relkind !== 'v' || relation.oid < firstUser) return need
     if (byWay) {
       const outputs = relation

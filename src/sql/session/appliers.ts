@@ -15,7 +15,7 @@
 import type { Change } from '../catalog/catalog.ts'
 import type { RelationDescriptor } from '../catalog/descriptors.ts'
 import { storageSpan } from '../execute/tables.ts'
-import { applySource, entry, isBridged, positionKey, put } from '../local/bridge.ts'
+import { applySource, entry, isBridged, positionKey, primaryColumns, put } from '../local/bridge.ts'
 import type { LocalTables, OpenTable } from '../local/local-tables.ts'
 import { TableChanges } from './apply-change.ts'
 import type { Database } from './database.ts'
@@ -49,7 +49,7 @@ export class Appliers {
   }
 
   #see(database: number, oid: number, table: RelationDescriptor | undefined): void {
-    const source = table && isBridged(table) ? applySource(table) : undefined
+    const source = table && isBridged(table) && primaryColumns(table) ? applySource(table) : undefined
     const running = this.#running.get(oid)
     if (running?.source === source) return running?.wake()
     running?.stop()

@@ -57,13 +57,22 @@ export class ContinuousViews {
     })
   }
 
-  /** Raises feature_not_supported for a query that cannot be kept, duplicate_object for a name that its store has. */
-  check(database: number, name: string, query: Query, catalog: Catalog): Promise<void> {
+  /**
+   * Raises feature_not_supported for a query that cannot be kept, duplicate_object for a name that its store has.
+   * Returns another name when a view of another SQL database has this one, as after a restore beside the original.
+   */
+  check(database: number, name: string, query: Query, catalog: Catalog): Promise<string | undefined> {
     return this.#after(async () => {
       const table = groupedTable(query, catalog)
       checkGroupQuery(this.#scope(database, query))
       const { views } = await this.#tables.open(storeName(catalog, table), false)
-      if (!views.list().some((v) => v.name === name)) return
+      const taken = views.list().find((v) => v.name === name)
+      if (taken === undefined) return undefined
+      // A continuous view's version is its object id.
+      if (this.#added.has(taken.version) && catalog.relation(taken.version) === undefined) {
+        const droppedHere = this.#database.catalog(database).relation(taken.version) !== undefined
+        return droppedHere ? undefined : `${name}-${this.#database.newOid()}`
+      }
       throw new DbError('duplicate_object', `the event database of "${table.name}" has a view "${name}" already`, {
         hint: 'Choose another name.',
       })

@@ -3,6 +3,7 @@
  *
  *   openDatabase: read the catalog, or make the first one → sessions connect
  */
+
 import { DbError, END, type Step, type Timestamp, WAIT } from '../../base/index.ts'
 import type { Io } from '../../io/index.ts'
 import { type ClusterStore, LockOwner, type TransactionStore } from '../../transaction/index.ts'
@@ -16,6 +17,7 @@ import {
   type StoredChange,
 } from '../catalog/catalog-store.ts'
 import type { DatabaseDescriptor, Descriptor, RoleDescriptor, SchemaDescriptor } from '../catalog/descriptors.ts'
+import { withoutHeirs } from '../catalog/inheritance.ts'
 import { Rights } from '../catalog/privileges.ts'
 import { registerSystemCatalogs } from '../catalog/system/index.ts'
 import { CatalogTypes } from '../catalog/type-lookup.ts'
@@ -190,7 +192,11 @@ export class Database implements SqlDatabase {
     for (const s of shared) {
       if (s.kind !== 'database') continue
       const own = stored.filter((o) => !isShared(o.kind) && o.database === s.oid)
-      this.#catalogs.set(s.oid, Catalog.empty(s.oid).with([...shared, ...own]))
+      const catalog = Catalog.empty(s.oid).with([...shared, ...own])
+      this.#catalogs.set(
+        s.oid,
+        withoutHeirs(catalog, (oid) => catalog.relation(oid) === undefined),
+      )
     }
   }
 
@@ -349,7 +355,9 @@ export class Database implements SqlDatabase {
     // A database may have been dropped while a commit to it was on its way: statistics, or a session's temporary tables.
     const before = this.#catalogs.get(database)
     if (own.length === 0 || before === undefined) return
-    this.#catalogs.set(database, before.with(own))
+    const after = before.with(own)
+    const isDropped = (oid: number): boolean => after.relation(oid) === undefined && before.relation(oid) !== undefined
+    this.#catalogs.set(database, withoutHeirs(after, isDropped))
     this.continuous?.changed(before, database, own)
     this.appliers?.changed(database, own)
   }
@@ -373,6 +381,7 @@ export class Database implements SqlDatabase {
     const changes: Change[] = []
     for (const d of template.databases()) changes.push({ kind: 'database', oid: d.oid, sub: 0, descriptor: d })
     for (const r of template.roles()) changes.push({ kind: 'role', oid: r.oid, sub: 0, descriptor: r })
+    for (const e of template.eventDatabases()) changes.push({ kind: e.kind, oid: e.oid, sub: 0, descriptor: e })
     for (const s of template.settings()) changes.push({ kind: 'setting', oid: s.oid, sub: s.database, descriptor: s })
     changes.push({ kind: 'schema', oid: publicOid, sub: 0, descriptor: publicSchemaOf(superuser) })
     return Catalog.empty(oid).with(changes)

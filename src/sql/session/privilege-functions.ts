@@ -71,11 +71,11 @@ function fixed(everybody: string): Test {
 }
 
 function relationOf(s: Session, object: Named): RelationDescriptor | undefined {
-  if (typeof object === 'number') return systemRelation(object)?.descriptor ?? s.catalog.relation(object)
+  if (typeof object === 'number') return s.catalog.relation(object) ?? systemRelation(object)?.descriptor
   const parts = splitName(object)
   const r = findRelation(s.names, parts.length > 1 ? parts[parts.length - 2] : undefined, parts[parts.length - 1])
   if (r === undefined) throw new DbError('undefined_table', `relation "${object}" does not exist`)
-  return r
+  return s.catalog.withGrants(r)
 }
 
 function relationTest(s: Session, object: Named): Test {

@@ -236,6 +236,15 @@ export function defineDependencies(): void {
       if (isConstructor(f)) yield row(['proc', f.oid], ['type', f.result], 'i')
       for (const type of new Set([f.result, ...f.args.map((a) => a.type)]))
         if (type >= firstExtensionOid) yield row(['proc', f.oid], ['type', type], 'n')
+      yield* ofTree(
+        s,
+        ['proc', f.oid],
+        f.args.map((a) => a.default),
+        undefined,
+        'n',
+      )
+      for (const part of [f.aggregate?.step ?? 0, f.aggregate?.final ?? 0])
+        if (part >= firstExtensionOid) yield row(['proc', f.oid], ['proc', part], 'n')
       if (f.sqlBody !== undefined) yield* ofTree(s, ['proc', f.oid], f.sqlBody.statements, undefined, 'n')
     }
     for (const t of s.catalog.triggers()) {

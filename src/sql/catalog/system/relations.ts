@@ -6,9 +6,11 @@
  *
  * Not here: constraints (constraints.ts), types (types.ts).
  */
+
 import { functionRow } from '../../bind/calls.ts'
 import { ParameterTypes } from '../../bind/context.ts'
 import { defaultOperatorClass } from '../../functions/registry.ts'
+import { dumpedOptions } from '../../local/pending-key.ts'
 import type { Expr } from '../../query.ts'
 import type { Session } from '../../session/session.ts'
 import { arrayOf } from '../../types/array.ts'
@@ -21,6 +23,8 @@ import { builtinLayout, factsOf, type TypeLayout } from './facts.ts'
 import { aclArray, type Cells, define, textArray, vector } from './relation.ts'
 
 const heap = 2
+const storageCodes: Record<string, string> = { plain: 'p', external: 'e', extended: 'x', main: 'm' }
+const compressionCodes: Record<string, string> = { pglz: 'p', lz4: 'l' }
 
 /** An index method's object id. */
 export function accessMethod(method: string): number {
@@ -95,7 +99,7 @@ function classRow(s: Session, r: RelationDescriptor, referenced: ReadonlySet<num
     relfrozenxid: table ? 3 : 0,
     relminmxid: table ? 1 : 0,
     relacl: aclArray(s, r.acl),
-    reloptions: textArray(r.options),
+    reloptions: textArray(dumpedOptions(r)),
   }
 }
 
@@ -129,7 +133,7 @@ function* classes(s: Session): Iterable<Cells> {
       reltablespace: f.relisshared === 't' ? 1664 : 0,
       relfrozenxid: view ? 0 : 3,
       relminmxid: view ? 0 : 1,
-      relacl: aclArray(s, systemAcl(f.relname!)),
+      relacl: aclArray(s, s.catalog.relation(Number(f.oid))?.acl ?? systemAcl(f.relname!)),
     }
   }
   for (const f of factsOf('pg_index')) {
@@ -198,8 +202,8 @@ function attribute(s: Session, relation: number, c: Column, named: string): Cell
     atttypmod: c.typmod,
     attbyval: layout.byValue,
     attalign: layout.align,
-    attstorage: c.storage ?? layout.storage,
-    attcompression: '',
+    attstorage: storageCodes[c.storage ?? ''] ?? layout.storage,
+    attcompression: compressionCodes[c.compression ?? ''] ?? '',
     attnotnull: c.notNull && !c.dropped,
     atthasdef: !c.dropped && (c.default !== undefined || c.generated !== undefined),
     atthasmissing: c.missing !== undefined,
@@ -346,7 +350,11 @@ function systemCatalogAttributes(): readonly Cells[] {
 }
 
 function* attributes(s: Session): Iterable<Cells> {
-  for (const row of systemCatalogAttributes()) if (schemaOfFact(s.catalog, row.attrelid) !== undefined) yield row
+  for (const row of systemCatalogAttributes()) {
+    if (schemaOfFact(s.catalog, row.attrelid) === undefined) continue
+    const acl = s.catalog.relation(row.attrelid)?.columns[row.attnum - 1]?.acl
+    yield acl === undefined ? row : { ...row, attacl: aclArray(s, acl) }
+  }
   yield* userAttributes(s)
 }
 

@@ -1,0 +1,57 @@
+/** How a dump creates, drops and adds the primary keys of local and bridged tables (local/pending-key.ts). */
+import { DbError } from '../../base/index.ts'
+import type { RelationDescriptor } from '../catalog/descriptors.ts'
+import { pendingKey } from '../local/local-table.ts'
+import { withoutPendingKey, withPendingKey } from '../local/pending-key.ts'
+import { saved } from './constraints.ts'
+import { requireFree, type Session } from './context.ts'
+
+/** Every script of pg_dump turns this setting off. */
+function isRestoring(session: Session): boolean {
+  return !session.settings.on('check_function_bodies')
+}
+
+/** Whether CREATE TABLE comes from a dump and lists a local table's default key column. */
+export function restoresDefaultKey(
+  session: Session,
+  elements: readonly { ColumnDef?: { colname: string } }[],
+): boolean {
+  return isRestoring(session) && elements.some((element) => element.ColumnDef?.colname === 'key')
+}
+
+/** `pg_restore --clean` drops keys before tables. Returns whether the constraint is such a key, which is now pending. */
+export function suspendKey(session: Session, table: RelationDescriptor, constraint: string): boolean {
+  if (!isRestoring(session) || !table.constraints.some((c) => c.type === 'p' && c.name === constraint)) return false
+  const pending = withPendingKey(table)
+  if (pendingKey(pending) === undefined) return false
+  saved(session, pending)
+  return true
+}
+
+interface ConstraintNode {
+  readonly contype: string
+  readonly conname?: string
+  readonly keys?: readonly { readonly String: { readonly sval: string } }[]
+}
+
+/** Returns whether the constraint is the pending key. A local table has had that key all along; it now gets its name. */
+export function settlePendingKey(
+  session: Session,
+  table: RelationDescriptor,
+  { contype, conname: name, keys = [] }: ConstraintNode,
+): boolean {
+  if (contype !== 'CONSTR_PRIMARY' || pendingKey(table) === undefined) return false
+  if (keys.map((key) => key.String.sval).join() !== pendingKey(table))
+    throw new DbError('invalid_table_definition', `the primary key of "${table.name}" must be (${pendingKey(table)})`, {
+      hint: 'Name the columns of the option primary_key.',
+    })
+  session.local?.restored.add(table.oid)
+  const constraints = table.constraints.map((key) => {
+    if (key.type !== 'p' || name === undefined || name === key.name) return key
+    requireFree(session, table.schema, name)
+    saved(session, { ...session.catalog.relationOf(key.index!), name })
+    return { ...key, name }
+  })
+  saved(session, { ...withoutPendingKey(table), constraints })
+  return true
+}

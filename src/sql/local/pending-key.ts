@@ -1,0 +1,49 @@
+/**
+ * Restoring local and bridged tables. They need a primary key from the start, but pg_dump adds keys after the rows. So
+ * pg_class shows the key as the option `primary_key`, which pg_dump copies into CREATE TABLE.
+ *
+ * The catalog stores the option only while the key is pending: from that CREATE TABLE until ALTER TABLE … ADD PRIMARY KEY.
+ */
+import { DbError } from '../../base/index.ts'
+import type { RelationDescriptor } from '../catalog/descriptors.ts'
+import { plainContext, type TypeContext } from '../types/type.ts'
+import { isBridged, primaryColumns } from './bridge.ts'
+import { isLocalTable, optionOf, pendingKey } from './local-table.ts'
+
+/** Returns the value of pg_class.reloptions. */
+export function dumpedOptions(table: RelationDescriptor): readonly string[] | undefined {
+  if (!isLocalTable(table)) return withPendingKey(table).options
+  const missing = table.columns
+    .filter((c) => !c.dropped && c.missing !== undefined)
+    .map((c) => `missing.${c.name}=${c.missing}`)
+  // A restore recognises the default key by its name.
+  return [...(keyNames(table) === 'key' ? table : withPendingKey(table)).options!, ...missing]
+}
+
+/** Moves the dumped `missing.COLUMN` options into the columns. Events older than a column read as that value. */
+export function withMissingValues(table: RelationDescriptor, context: TypeContext): RelationDescriptor {
+  const columns = table.columns.map((column) => {
+    const missing = optionOf(table, `missing.${column.name}`)
+    if (missing === undefined) return column
+    context.types.type(column.type).parse(missing, column.typmod, plainContext(context))
+    return { ...column, missing }
+  })
+  const options = table.options!.filter((o) => !columns.some((c) => o.startsWith(`missing.${c.name}=`)))
+  const unknown = options.find((o) => o.startsWith('missing.'))
+  if (unknown !== undefined) throw new DbError('undefined_column', `the option ${unknown} names no column`)
+  return { ...table, columns, options }
+}
+
+function keyNames(table: RelationDescriptor): string {
+  return (primaryColumns(table) ?? []).map((number) => table.columns[number - 1].name).join()
+}
+
+/** Returns the table itself unless it is local or bridged. */
+export function withPendingKey(table: RelationDescriptor): RelationDescriptor {
+  if (!(isLocalTable(table) || isBridged(table)) || pendingKey(table) !== undefined) return table
+  return { ...table, options: [...table.options!, `primary_key=${keyNames(table)}`] }
+}
+
+export function withoutPendingKey(table: RelationDescriptor): RelationDescriptor {
+  return { ...table, options: table.options?.filter((option) => !option.startsWith('primary_key=')) }
+}

@@ -1,0 +1,75 @@
+/** Every kind of object survives the real pg_dump and pg_restore. */
+import assert from 'node:assert/strict'
+import { execFile, spawnSync } from 'node:child_process'
+import { mkdtempSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { test } from 'node:test'
+import { promisify } from 'node:util'
+import { startMember, startTestServer } from '../../clients/server.ts'
+
+const env = { ...process.env, PATH: `/usr/lib/postgresql/15/bin:${process.env.PATH}` }
+const skip = spawnSync('pg_dump', ['--version'], { env }).status !== 0 && 'pg_dump is not installed'
+const run = async (program: string, ...args: string[]): Promise<string> =>
+  (await promisify(execFile)(program, args, { env })).stdout
+const psql = (url: string, ...args: string[]) => run('psql', '-XqAt', '-v', 'ON_ERROR_STOP=1', ...args, url)
+const dump = async (url: string) => (await run('pg_dump', url)).replace(/^\\(un)?restrict .*/gm, '').split('\n')
+const roles = 'create role ann; create role anon'
+
+/** Statements on the restored database, and their output. */
+const behaviour = [
+  [`insert into orders values ('ann', 1)`, ''],
+  ['table spent', 'ann|9007199254740995.10\n'],
+  ['update shop.todo set votes = votes + 1 returning *', '1|a|4|{x}\n'],
+  ['insert into shop.account values (1, 2, 0)', ''],
+  [`create table changes ("row" jsonb) with (replication = local); select "row"->'id' from changes`, '2\n'],
+  [`select attstorage, attcompression from pg_attribute where attname = 'notes'`, 'x|p\n'],
+  [`select has_table_privilege('anon', 'addons.pg_stat_statements_info', 'select')`, 'f\n'],
+  [`set role anon; select rolname from pg_authid where rolname = 'ann'`, 'ann\n'],
+  ['set role ann; create table shop.feed (id int primary key) with ("apply.from" = "shop-todo")', ''],
+]
+
+test('dump and restore', { skip }, async (t) => {
+  const directory = mkdtempSync(join(tmpdir(), 'lattice-dump-'))
+  t.after(() => rmSync(directory, { recursive: true }))
+  const source = await startTestServer('dump')
+  t.after(() => source.close())
+  await psql(source.url, '-c', roles, '-f', join(import.meta.dirname, 'objects.sql'))
+  const [plain, custom] = [join(directory, 'plain'), join(directory, 'custom')]
+  await run('pg_dump', '-f', plain, source.url)
+  await run('pg_dump', '-Fc', '-f', custom, source.url)
+  const expected = await dump(source.url)
+
+  for (const [name, start, restore] of [
+    ['plain', startTestServer, (url: string) => psql(url, '-f', plain)],
+    ['custom, in one transaction', startTestServer, (url: string) => run('pg_restore', '-1', '-d', url, custom)],
+    ['custom, in parallel, into a cluster', startMember, (url: string) => run('pg_restore', '-j2', '-d', url, custom)],
+  ] as const)
+    await t.test(name, async (t) => {
+      const { url, close } = await start('restore')
+      t.after(close)
+      await psql(url, '-c', roles)
+      await restore(url)
+      assert.deepEqual(await dump(url), expected)
+      assert.equal(
+        await psql(url, ...behaviour.flatMap(([sql]) => ['-c', sql])),
+        behaviour.map(([, out]) => out).join(''),
+      )
+      await assert.rejects(psql(url, '-c', 'insert into shop.todo values (1)'), /unique constraint "todo_key"/)
+      await assert.rejects(psql(url, '-c', 'insert into loose values (null)'), /not-null/)
+    })
+
+  await t.test('beside the original, and over that copy', async () => {
+    const url = source.url.replace(/lattice$/, 'postgres')
+    await run('pg_restore', '-d', url, custom)
+    assert.deepEqual(await dump(url), expected)
+    await run('pg_restore', '--clean', '-n', 'shop', '-d', url, custom)
+    assert.deepEqual(await dump(url), expected)
+    assert.equal(
+      await psql(url, '-c', 'table spent', '-c', 'drop materialized view spent'),
+      await psql(source.url, '-c', 'table spent'),
+    )
+    await psql(url, '-c', 'revoke select (rolname) on pg_authid from anon')
+    assert.notDeepEqual(await dump(url), expected, 'the comparison notices a lost grant')
+  })
+})

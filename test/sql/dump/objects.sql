@@ -1,0 +1,75 @@
+-- One object of every kind. The roles ann and anon exist.
+create schema addons; create schema shop authorization ann;
+create extension pg_stat_statements schema addons; create extension citext schema addons;
+create extension vector; create extension btree_gist; create extension pg_trgm; create extension hstore;
+grant usage on schema addons to anon;
+grant select on addons.pg_stat_statements to anon;
+revoke select on addons.pg_stat_statements_info from public;
+grant select (rolname) on pg_authid to anon;
+alter default privileges for role ann in schema shop grant select on tables to anon;
+
+create type mood as enum ('sad', 'glad');
+create type pair as (a int, b mood);
+create type span as range (subtype = float8);
+create domain positive as int default 1 not null check (value > 0);
+create sequence ticket start 5 increment 5 cycle maxvalue 100; select nextval('ticket');
+
+create function z_add(a int, b int default 1) returns int immutable strict return a + b;
+create aggregate a_total(int) (sfunc = z_add, stype = int, initcond = '0');
+create function a_default(n int default z_add(1)) returns int language sql as 'select n';
+create function touch() returns trigger language plpgsql security definer set search_path = public, pg_temp as 'begin return new; end';
+revoke execute on function touch from public;
+
+create table author (
+  id int generated always as identity primary key, n serial, name addons.citext unique, feels mood[], p pair, size positive,
+  twice int generated always as (id * 2) stored, gone int, bio text collate "C", notes text, v vector(2), h hstore, s span
+) with (fillfactor = 70);
+alter table author drop gone, alter bio set statistics 50, alter bio set storage external, alter notes set compression pglz,
+  replica identity full, cluster on author_pkey;
+insert into author (name, feels, p, bio, v, h, s) values ('Ann', '{sad}', '(1,glad)', e'a\tb\\', '[1,2]', 'a=>b', '[1,2)');
+create index on author (lower(bio) desc) include (n) where n > 0;
+create index on author using gin (bio gin_trgm_ops);
+create index on author using hnsw (v vector_l2_ops) with (m = 8);
+create statistics author_stats on n, size from author;
+create unlogged table booking (
+  author int references author on delete cascade deferrable, during int4range, exclude using gist (author with =, during with &&)
+);
+insert into booking values (1, '[1,5)');
+alter table booking add check (author > 1) not valid, enable row level security;
+create policy own on booking to anon using (author = 1);
+create trigger touched before update of bio on author for each row when (new.n > 0) execute function touch('x');
+create constraint trigger checked after insert on booking deferrable for each row execute function touch();
+create rule keep as on delete to booking do instead nothing;
+create procedure book(n int) begin atomic insert into booking values (n, 'empty'); end;
+create table typed of pair;
+create type grown as (a int); create table holder (g grown default row(1)::grown); alter type grown add attribute b int;
+create table parent (a int check (a > 0)); create table child (b int) inherits (parent); insert into child values (1, 2);
+create temporary table passing () inherits (parent);
+create table reading (day int primary key, author int references author) partition by range (day);
+create table early partition of reading for values from (minvalue) to (10) with ("publish.to" = 'readings');
+create table late partition of reading default;
+create index on reading (author);
+create trigger touched after insert on reading for each row execute function touch();
+insert into reading values (1, 1), (11, 1);
+create view named with (security_barrier) as select id, bio from author where bio is not null with check option;
+create view grouped as select id, name, a_total(n) from author group by id;
+create materialized view counted as select count(*) from author; create unique index on counted (count);
+grant select (name), update (bio) on author to anon with grant option;
+comment on table author is 'a'; comment on column author.bio is 'b'; comment on constraint author_pkey on author is 'c';
+comment on function touch is 'd'; comment on type mood is 'e'; comment on trigger touched on author is 'f';
+comment on policy own on booking is 'g'; comment on rule keep on booking is 'h'; comment on schema shop is 'i';
+
+create table orders (customer text, cents numeric check (cents > 0)) with (replication = local);
+insert into orders values ('ann', 1.10), ('ann', 9007199254740993);
+alter table orders add note text default 'none';
+create materialized view spent with (continuous) as select customer, sum(cents) from orders group by 1;
+create table shop.todo ("Id, 'x'" int constraint todo_key primary key, key text, votes int, tags text[], old int)
+  with (replication = local, "merge.votes" = 'counter', "merge.tags" = 'set', "merge.old" = 'lww');
+insert into shop.todo values (1, 'a', 2, '{x}'), (2, 'b', 0, '{}');
+update shop.todo set votes = votes + 1; delete from shop.todo where key = 'b';
+alter table shop.todo drop old, owner to ann;
+-- An event that violates its table's constraint, as HTTP and sync can bring.
+create table loose (n int) with (replication = local); insert into loose values (null); drop table loose;
+create table loose (n int not null) with (replication = local);
+create table shop.account (bank int, id int, cents int, primary key (bank, id)) with ("publish.to" = 'changes', "apply.from" = 'changes');
+insert into shop.account values (1, 1, 5);

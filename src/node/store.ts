@@ -93,6 +93,7 @@ async function openDurable(
     let replica = await openReplica()
     const legacy = await findLegacySpaces(io, engine)
     if (legacy.length > 0) {
+      await (await import('./skipped-commits.ts')).recoverSkippedCommits(log, store, replica)
       await (await import('./event-migration.ts')).migrateEvents(io, log, engine, legacy)
       // The migration may have appended to the replica's stream.
       replica = await openReplica()

@@ -153,7 +153,10 @@ export class SoloReplica implements Replica {
 }
 
 /** What an entry stands for. Raises data_corrupted when some of it is not there. */
-async function partsOf(entry: LogRecord, { log, machine, partStream }: SoloOptions): Promise<Uint8Array[]> {
+export async function partsOf(
+  entry: LogRecord,
+  { log, machine, partStream }: Pick<SoloOptions, 'log' | 'machine' | 'partStream'>,
+): Promise<Uint8Array[]> {
   const parts: Uint8Array[] = []
   const { term, transactionId } = entry
   if (log.lastIndex(partStream) > 0)

@@ -95,6 +95,9 @@ for (const [name, { identity, files }] of Object.entries<Fixture>(JSON.parse(arc
     assert.deepEqual(await (await orders.views()).get('total'), { cents: merged ? 17 : 13 })
     if (!merged) assert.deepEqual(orders.identity, identity)
     assert.equal(await addRow(at), 4)
+    if (name !== 'skipped') return
+    await using db = await open(at)
+    assert.deepEqual((await db.query('select count(*), min(g) from large')).rows, [{ count: 39, min: 2 }])
   })
 
 test('the migration resumes after a crash at any disk operation', async () => {

@@ -16,6 +16,7 @@ const { viewFromDefinition } = await import(resolve(process.argv[2], 'src/model/
 const scripts = {
   broken: 'select 1',
   flushed: 'checkpoint',
+  skipped: `create table large as select g, repeat('x', 30000) body from generate_series(1, 40) g`,
   sameName: `create table orders (cents int) with (replication = local); insert into orders values (4)`,
 }
 const directories: Record<string, unknown> = {}
@@ -24,6 +25,7 @@ for (const [name, script] of Object.entries(scripts)) {
   const db = await open(at)
   await db.script('create table account (id int primary key); insert into account values (1), (2)')
   await db.script(script)
+  if (name === 'skipped') await db.query('delete from large where g = 1')
   await db.close()
   const orders = await EventStore.open('orders', { at })
   await orders.append([{ cents: 1 }, { cents: 2 }])
@@ -32,7 +34,17 @@ for (const [name, script] of Object.entries(scripts)) {
   )
   await total.get()
   await orders.close()
-  if (name !== 'flushed') await assert.rejects(open(at), /commits apply in timestamp order/)
+  if (name === 'skipped') {
+    // A small memtable flushes as 32 MiB of events would.
+    const io = (await import(resolve(process.argv[2], 'src/io/node/index.ts'))).nodeIo()
+    const { openEventDirectory } = await import(resolve(process.argv[2], 'src/model/events/directory.ts'))
+    const directory = await openEventDirectory(io, at, { memtableBytes: 1 << 18 })
+    const map = await directory.openMap('views/filler')
+    for (let i = 0; i < 40; i++) await map.write([{ key: Uint8Array.of(i), value: new Uint8Array(100_000) }])
+    await directory.close()
+    await io.stop()
+  }
+  if (name === 'broken' || name === 'sameName') await assert.rejects(open(at), /commits apply in timestamp order/)
   const paths = readdirSync(at, { recursive: true, encoding: 'utf8' }).filter((path) =>
     statSync(join(at, path)).isFile(),
   )

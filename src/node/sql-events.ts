@@ -4,6 +4,7 @@
  *
  * Not here: tables (sql/local), the databases (event-databases.ts), keeping them alike (event-mesh.ts).
  */
+import { logStreams } from '../base/index.ts'
 import type { Io } from '../io/index.ts'
 import type { SqlEvents } from '../sql/index.ts'
 import { checkName, type EventDatabase } from '../wire/http/event-databases.ts'
@@ -13,7 +14,7 @@ import type { EventMesh } from './event-mesh.ts'
 import type { OpenedStore } from './store.ts'
 
 /** The stream of the log that all event databases of a node share: replicas have higher numbers, the node itself has 1. */
-export const eventStream = 2
+export const eventStream = logStreams.events
 /** Before the names of event databases in what the cluster's nodes tell each other. */
 export const eventTopic = 'events '
 

@@ -6,7 +6,7 @@
  * Not here: SQL on top (database.ts), doors (node.ts).
  */
 
-import { DbError } from '../base/index.ts'
+import { DbError, logStreams } from '../base/index.ts'
 import { readIdentity } from '../cluster/index.ts'
 import type { Io } from '../io/index.ts'
 import { SoloReplica } from '../replication/index.ts'
@@ -17,9 +17,9 @@ import { findLegacySpaces, isLegacyEventWrite } from './legacy-events.ts'
 import { VolatileReplica } from './volatile-replica.ts'
 
 /** The stream of the node's one partition, and the node's number in its group of one. */
-const stream = 1
+const stream = logStreams.node
 /** The stream of what is too large for one entry of it; events have the one between (sql-events.ts). */
-const partStream = 3
+const partStream = logStreams.commitParts
 const nodeId = 1
 /** How often superseded versions and log segments are looked at. */
 const housekeepingMs = 5_000

@@ -75,8 +75,12 @@ export class AutoAnalyze {
   #outdated(databaseOid: number, relation: RelationDescriptor): boolean {
     const rows = this.#database.catalog(databaseOid).statistics(relation.oid)?.rows
     const entries = this.#entriesOf(relation)
-    // Nodes without a replica know a table's size only from its statistics.
-    if (rows === undefined) return entries > (this.#database.cluster === undefined ? threshold : 0)
+    if (rows === undefined) {
+      const { cluster, store } = this.#database
+      const span = storageSpan(relation.storage)
+      // Nodes without a replica know a table's size only from its statistics.
+      return cluster?.holds(span) === false || store.engine.liveKeys(span) > (cluster === undefined ? threshold : 0)
+    }
     const known = Math.max(rows, this.#entries.get(relation.storage) ?? 0)
     return entries - known > threshold + scale * known
   }

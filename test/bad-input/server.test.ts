@@ -253,10 +253,16 @@ test('the HTTP port survives garbage', { timeout: 20_000 }, async () => {
   assert.match(await http('\x16\x03\x01\x02\0\x01\0\x01\xfc\x03\x03garbage\r\n\r\n'), /^HTTP\/1.1 400/)
   assert.match(await http(hello), /^(HTTP\/1.1 400|$)/)
   assert.match(await http(`GET / HTTP/1.1\r\nx: ${'y'.repeat(100_000)}\r\n\r\n`), /^HTTP\/1.1 431/)
-  assert.match(await http('GET /../../etc/passwd HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n'), /^HTTP\/1.1 404/)
-  assert.match(await http('GET /%ff%zz HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n'), /^HTTP\/1.1 (400|404)/)
   assert.match(
-    await http('POST /readyz HTTP/1.1\r\nHost: x\r\nConnection: close\r\nContent-Length: 2\r\n\r\n{{'),
+    await http('GET /../../etc/passwd HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n'),
+    /^HTTP\/1.1 404/,
+  )
+  assert.match(
+    await http('GET /%ff%zz HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n'),
+    /^HTTP\/1.1 (400|404)/,
+  )
+  assert.match(
+    await http('POST /readyz HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\nContent-Length: 2\r\n\r\n{{'),
     /^HTTP\/1.1 4/,
   )
   assert.equal((await fetch(`http://127.0.0.1:${node.httpPort}/readyz`)).status, 200)

@@ -1,11 +1,13 @@
 /** A node's HTTP listener: TLS, scopes, host names, upgrades, and clients of release 0.0.1. */
+
 import assert from 'node:assert/strict'
 import { execFile } from 'node:child_process'
 import { createHash } from 'node:crypto'
+import { subscribe, unsubscribe } from 'node:diagnostics_channel'
 import { once } from 'node:events'
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { type RequestOptions, request } from 'node:http'
-import { connect } from 'node:net'
+import { connect, type Socket } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
@@ -68,13 +70,19 @@ async function send(url: string, options: RequestOptions, body?: string): Promis
 test('a connection reset during an upgrade leaves the node running', async (t) => {
   const { node, db } = await start(t)
   const headers = Object.entries(webSocket).map(([name, value]) => `${name}: ${value}\r\n`)
-  for (let i = 0; i < 20; i++) {
-    const socket = connect(node.httpPort, '127.0.0.1')
-    await once(socket, 'connect')
-    socket.write(`GET /db/orders/sync HTTP/1.1\r\nhost: localhost\r\n${headers.join('')}\r\n`)
-    await ask(`http://127.0.0.1:${node.httpPort}/healthz`)
-    socket.resetAndDestroy()
+  // The error must arrive between Node's upgrade event and the lazily loaded routes; a real reset rarely hits that window.
+  const closed = Promise.withResolvers<unknown>()
+  const inject = (message: unknown): void => {
+    const { socket } = message as { socket: Socket }
+    unsubscribe('net.server.socket', inject)
+    socket.once('close', closed.resolve)
+    socket.once('data', () => socket.emit('error', new Error('read ECONNRESET')))
   }
+  subscribe('net.server.socket', inject)
+  const client = connect(node.httpPort, '127.0.0.1').on('error', () => {})
+  t.after(() => client.destroy())
+  client.write(`GET /db/orders/sync HTTP/1.1\r\nhost: localhost\r\n${headers.join('')}\r\n`)
+  await closed.promise
   assert.equal((await ask(db)).status, 200)
 })
 

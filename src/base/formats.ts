@@ -56,7 +56,7 @@ export const formats = {
   heartbeat: { title: 'heartbeat', current: 2, oldest: 2, media: ['peer'] },
   raft: { title: 'Raft message', current: 1, oldest: 1, media: ['peer'] },
   snapshot: { title: 'Raft snapshot', current: 1, oldest: 1, media: ['peer'] },
-  transactionRpc: { title: 'transaction RPC', current: 1, oldest: 1, media: ['peer'] },
+  transactionRpc: { title: 'transaction RPC', current: 2, oldest: 2, media: ['peer'] },
   /** Requests to all other services in cluster/services.ts. */
   serviceRpc: { title: 'service RPC', current: 1, oldest: 1, media: ['peer'] },
   scanProgram: { title: 'scan program', current: 2, oldest: 1, media: ['peer'] },

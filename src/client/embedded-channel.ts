@@ -173,6 +173,7 @@ export class EmbeddedChannel implements Channel {
     for (let waits = false; ; ) {
       try {
         if (waits) await this.#session.ready()
+        this.#session.syncFollows = repeats
         const result = await body()
         await this.#sync()
         return result

@@ -35,7 +35,7 @@ export async function recoverSkippedCommits(
     const { timestamp } = new WriteSetReader(commit.payload)
     // Below the GC threshold an absent key may have been deleted.
     if (timestamp <= engine.collectedBefore) break
-    for (const part of await partsOf(commit, { log, machine: store, partStream })) {
+    for await (const part of partsOf(commit, { log, machine: store, partStream })) {
       const writes = await missingWrites(engine, part, timestamp)
       if (writes.count > 0)
         await new Promise<void>((applied) => replica.propose(writes.finish(clock.next()), 0, applied))

@@ -94,7 +94,7 @@ test('a key that is on its way to the log without a lock is not given twice', as
     return transaction
   }
   const copy = begin(1)
-  assert.equal(copy.claimTail(key), ROW)
+  assert.equal(copy.claimTail(0x4001), ROW)
   assert.ok(copy.append(key, key.length, Buffer.from('copied'), 6))
   const insert = begin(2)
   assert.equal(insert.lockRow(key, 2), ROW)
@@ -102,30 +102,7 @@ test('a key that is on its way to the log without a lock is not given twice', as
   insert.put(key, Buffer.from('inserted'))
   assert.equal(copy.commit(), WAIT)
   assert.throws(() => insert.commit(), { code: 'serialization_failure' })
-  await copy.ready()
+  await copy.blocker!.ready()
   assert.equal(get(opened, key.toString('latin1')), 'copied')
-  await opened.close()
-})
-
-test('transactions that hold more rows than there is memory for are refused, others go on', async () => {
-  const opened = await openStore({ io, directory: undefined })
-  const { store } = opened
-  const writes = (session: number, rows: number) => {
-    const transaction = store.begin(new LockOwner(session), 'read committed')
-    transaction.startStatement()
-    const write = () => {
-      for (let i = 0; i < rows; i++) transaction.put(Buffer.from([0, 0, 0x40, session, i >> 8, i]), Buffer.from('x'))
-    }
-    return { transaction, write }
-  }
-  store.mostHeld = 40_000
-  const [small, large] = [writes(1, 10), writes(2, 60_000)]
-  assert.throws(large.write, { code: 'program_limit_exceeded' })
-  small.write()
-  large.transaction.rollback()
-  const next = writes(3, 30_000)
-  next.write()
-  for (const { transaction } of [small, next]) while (transaction.commit() === WAIT) await transaction.blocker!.ready()
-  assert.equal(store.held, 0)
   await opened.close()
 })

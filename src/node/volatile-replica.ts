@@ -4,6 +4,7 @@
  * Not here: durability, of which there is none.
  */
 import { microtask } from '../base/index.ts'
+import type { Parts } from '../replication/index.ts'
 import { ApplyQueue, type Replica, type StateMachine } from '../replication/index.ts'
 
 export class VolatileReplica implements Replica {
@@ -19,7 +20,7 @@ export class VolatileReplica implements Replica {
 
   makeRoom(): undefined {}
 
-  propose(payload: Uint8Array, _transactionId: number, applied: () => void, parts?: readonly Uint8Array[]): void {
+  propose(payload: Uint8Array, _transactionId: number, applied: () => void, parts?: Parts): void {
     const index = ++this.#index
     microtask(() => this.#queue.apply(payload, index, applied, parts))
   }

@@ -4,13 +4,13 @@
  *
  * Not here: when an entry is committed (solo.ts).
  */
-import type { StateMachine } from './state-machine.ts'
+import type { Parts, StateMachine } from './state-machine.ts'
 
 interface Entry {
   readonly payload: Uint8Array
   readonly index: number
   readonly applied: () => void
-  readonly parts: readonly Uint8Array[] | undefined
+  readonly parts: Parts | undefined
 }
 
 export class ApplyQueue {
@@ -25,7 +25,7 @@ export class ApplyQueue {
     this.#stream = stream
   }
 
-  apply(payload: Uint8Array, index: number, applied: () => void, parts: readonly Uint8Array[] | undefined): void {
+  apply(payload: Uint8Array, index: number, applied: () => void, parts: Parts | undefined): void {
     if (this.#behind !== undefined) this.#behind.push({ payload, index, applied, parts })
     else if (parts !== undefined) this.#underWay = this.#applyParts(parts, payload, index, applied)
     else {
@@ -34,12 +34,7 @@ export class ApplyQueue {
     }
   }
 
-  async #applyParts(
-    parts: readonly Uint8Array[],
-    payload: Uint8Array,
-    index: number,
-    applied: () => void,
-  ): Promise<void> {
+  async #applyParts(parts: Parts, payload: Uint8Array, index: number, applied: () => void): Promise<void> {
     const behind: Entry[] = []
     this.#behind = behind
     if (!(await this.#machine.applyParts(parts, payload, this.#stream, index))) return

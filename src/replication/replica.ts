@@ -3,6 +3,8 @@
  *
  * Not here: what payloads mean.
  */
+import type { Parts } from './state-machine.ts'
+
 export interface Replica {
   readonly stream: number
   /** The disk is full: what can wait for room is not proposed. */
@@ -15,7 +17,7 @@ export interface Replica {
    *
    * @param parts what `addPart` was given for the transaction, when the entry stands for that.
    */
-  propose(payload: Uint8Array, transactionId: number, applied: () => void, parts?: readonly Uint8Array[]): void
+  propose(payload: Uint8Array, transactionId: number, applied: () => void, parts?: Parts): void
   /**
    * Keeps a part of a transaction that is too large for one entry: nothing comes of it unless an entry that stands for the
    * parts is committed. Resolves when it is durable; the caller leaves it unchanged. Raises disk_full, at once.

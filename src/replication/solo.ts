@@ -14,7 +14,7 @@ import { assert, DbError } from '../base/index.ts'
 import { type CommitLog, diskFull, type Engine, type LogRecord } from '../storage/index.ts'
 import { ApplyQueue } from './apply-queue.ts'
 import type { Replica } from './replica.ts'
-import type { StateMachine } from './state-machine.ts'
+import type { Parts, StateMachine } from './state-machine.ts'
 
 export interface SoloOptions {
   readonly log: CommitLog
@@ -28,6 +28,8 @@ export interface SoloOptions {
   /** Called now and then while entries are replayed, with how many of how many are done. */
   readonly progress?: (done: number, total: number) => void
 }
+
+const partsPerRead = 256
 
 /** A transaction in parts. */
 interface Large {
@@ -81,7 +83,7 @@ export class SoloReplica implements Replica {
         })
         if (large === undefined) at = to + 1
         else {
-          if (!(await machine.applyParts(await partsOf(large, options), large.payload, stream, large.index))) break
+          if (!(await machine.applyParts(partsOf(large, options), large.payload, stream, large.index))) break
           at = large.index + 1
         }
         options.progress?.(at - 1 - applied, last - applied)
@@ -103,7 +105,7 @@ export class SoloReplica implements Replica {
     return this.#log.makeRoom(bytes)
   }
 
-  propose(payload: Uint8Array, transactionId: number, applied: () => void, parts?: readonly Uint8Array[]): void {
+  propose(payload: Uint8Array, transactionId: number, applied: () => void, parts?: Parts): void {
     // The next start has to fit.
     if (!this.#log.leavesRoom(payload.length)) throw diskFull()
     const index = ++this.#lastIndex
@@ -153,18 +155,22 @@ export class SoloReplica implements Replica {
 }
 
 /** What an entry stands for. Raises data_corrupted when some of it is not there. */
-export async function partsOf(
+export async function* partsOf(
   entry: LogRecord,
   { log, machine, partStream }: Pick<SoloOptions, 'log' | 'machine' | 'partStream'>,
-): Promise<Uint8Array[]> {
-  const parts: Uint8Array[] = []
+): AsyncGenerator<Uint8Array> {
   const { term, transactionId } = entry
-  if (log.lastIndex(partStream) > 0)
-    await log.read(partStream, log.firstIndex(partStream), log.lastIndex(partStream), (part) => {
+  const last = log.lastIndex(partStream)
+  let found = 0
+  for (let from = log.firstIndex(partStream); last > 0 && from <= last; from += partsPerRead) {
+    const parts: Uint8Array[] = []
+    await log.read(partStream, from, Math.min(last, from + partsPerRead - 1), (part) => {
       if (part.transactionId === transactionId && part.term === term) parts.push(new Uint8Array(part.payload))
     })
+    found += parts.length
+    yield* parts
+  }
   const count = machine.partsOf(entry.payload)
-  if (parts.length !== count)
-    throw new DbError('data_corrupted', `the log has ${parts.length} of ${count} parts of entry ${entry.index}`)
-  return parts
+  if (found !== count)
+    throw new DbError('data_corrupted', `the log has ${found} of ${count} parts of entry ${entry.index}`)
 }

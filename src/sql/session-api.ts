@@ -94,6 +94,8 @@ export interface SqlSession {
    * take back all that it has said of it. True: await `ready()`, then bind the statement and run it again.
    */
   repeat(error: unknown): boolean
+  /** Set by a driver that will call `sync` right after the portal that it is about to run. `sync` clears it. */
+  syncFollows: boolean
   /** An error reached the driver: aborts the implicit transaction, or marks the explicit one failed. */
   fail(): void
 

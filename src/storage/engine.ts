@@ -165,6 +165,8 @@ export interface Engine {
 
 /** A write set on its way in; see `Engine.beginApply`. */
 export interface ApplyTask {
+  /** Queues another write set. Call it before the last step of those that are queued. */
+  add(writeSet: Uint8Array): void
   /** Applies at most so many more entries of one set; true when those were the last and the index counts as applied. */
   step(maxEntries: number): boolean
 }

@@ -94,25 +94,18 @@ test('parameters, own writes, errors, and tables that change', async () => {
   assert.equal(await count("a = '5'"), 177)
 })
 
+async function remoteBytes(cluster: SimCluster, node: number, sql: string): Promise<number> {
+  const { rows } = await cluster.connect(node).query<any>(`explain (analyze, format json) ${sql}`)
+  return rows[0]['QUERY PLAN'][0]['Remote Bytes']
+}
+
 test('what a condition leaves out does not travel', async () => {
-  const { cluster, remote, leader } = await withTable(9)
+  const { cluster, remote } = await withTable(9)
   await using _cluster = cluster
-  cluster.slow(remote, leader, '20ms')
-  // Round trips of other matters delay some of them.
-  const took = async (sql: string) => {
-    let best = Number.POSITIVE_INFINITY
-    for (let i = 0; i < 5; i++) {
-      const before = cluster.now
-      await cluster.connect(remote).query(sql)
-      best = Math.min(best, cluster.now - before)
-    }
-    return best
-  }
-  await took('select 1 from things where f < 0')
-  // Three thousand rows are three answers and more; of these there is one.
-  const filtered = await took('select id from things where f < 0')
-  const plain = await took('select id from things where f + random() * 0 < 0')
-  assert.ok(filtered < 60 && plain > 100, `${filtered} ms, ${plain} ms`)
+  await remoteBytes(cluster, remote, 'select 1 from things where f < 0')
+  const filtered = await remoteBytes(cluster, remote, 'select id from things where f < 0')
+  const plain = await remoteBytes(cluster, remote, 'select id from things where f + random() * 0 < 0')
+  assert.ok(10 * filtered < plain, `${filtered} bytes, ${plain} bytes`)
 })
 
 /** A random query over groups; some aggregates and keys cannot be made elsewhere. */
@@ -205,20 +198,13 @@ test('groups: own writes, errors, parameters, tables that change, and what trave
   assert.equal(await sum('select sum(g)::int as s from things'), 21_000)
   // By then this node knows how large the table is.
   await cluster.advance('2s')
-  cluster.slow(remote, leader, '20ms')
-  const took = async (sql: string) => {
-    const times: number[] = []
-    for (let i = 0; i < 5; i++) {
-      const before = cluster.now
-      await cluster.connect(remote).query(sql)
-      times.push(cluster.now - before)
-    }
-    return Math.min(...times)
-  }
-  // Three thousand rows are three answers and more; of groups there is one.
-  const gathered = await took('select a, count(*), sum(c) from things group by a')
-  const plain = await took('select a, count(*), sum(c), count(distinct b) from things group by a')
-  assert.ok(gathered < 60 && plain > 100, `${gathered} ms, ${plain} ms`)
+  const gathered = await remoteBytes(cluster, remote, 'select a, count(*), sum(c) from things group by a')
+  const plain = await remoteBytes(
+    cluster,
+    remote,
+    'select a, count(*), sum(c), count(distinct b) from things group by a',
+  )
+  assert.ok(10 * gathered < plain, `${gathered} bytes, ${plain} bytes`)
 })
 
 test('large rows come a few at a time, and too large ones are refused', async () => {

@@ -7,21 +7,23 @@
  */
 import { END, ROW, type Step, WAIT } from '../base/index.ts'
 import type { EngineCursor, EntryBatch, Slab, Span } from '../storage/index.ts'
-import { type Overlay, storageId } from './overlay.ts'
-import type { KeyWalk } from './sorted-keys.ts'
+import { type Overlay, storageId } from './buffer/overlay.ts'
+import type { KeyWalk } from './buffer/sorted-keys.ts'
 
 export const batchCapacity = 1024
 const capacity = batchCapacity
+/** Most scans are short, and V8 allocates arrays of up to 64 bytes much faster than larger ones. */
+const firstCapacity = 8
 
 export class MergedBatch implements EntryBatch {
   count = 0
   readonly slabs: Slab[] = []
-  readonly slab = new Uint16Array(capacity)
-  readonly keyStart = new Int32Array(capacity)
-  readonly keyEnd = new Int32Array(capacity)
-  readonly valueStart = new Int32Array(capacity)
-  readonly valueEnd = new Int32Array(capacity)
-  readonly timestamps = new Float64Array(capacity)
+  slab = new Uint16Array(firstCapacity)
+  keyStart = new Int32Array(firstCapacity)
+  keyEnd = new Int32Array(firstCapacity)
+  valueStart = new Int32Array(firstCapacity)
+  valueEnd = new Int32Array(firstCapacity)
+  timestamps = new Float64Array(firstCapacity)
 
   reset(): void {
     this.count = 0
@@ -32,6 +34,7 @@ export class MergedBatch implements EntryBatch {
     const n = this.slabs.length
     if (n === 0 || this.slabs[n - 1] !== slab) this.slabs.push(slab)
     const i = this.count++
+    if (i === this.slab.length) this.#grow()
     this.slab[i] = this.slabs.length - 1
     this.keyStart[i] = keyStart
     this.keyEnd[i] = keyEnd
@@ -39,6 +42,20 @@ export class MergedBatch implements EntryBatch {
     this.valueEnd[i] = valueEnd
     this.timestamps[i] = timestamp
   }
+
+  #grow(): void {
+    this.slab = filled(new Uint16Array(capacity), this.slab)
+    this.keyStart = filled(new Int32Array(capacity), this.keyStart)
+    this.keyEnd = filled(new Int32Array(capacity), this.keyEnd)
+    this.valueStart = filled(new Int32Array(capacity), this.valueStart)
+    this.valueEnd = filled(new Int32Array(capacity), this.valueEnd)
+    this.timestamps = filled(new Float64Array(capacity), this.timestamps)
+  }
+}
+
+function filled<T extends Uint16Array | Int32Array | Float64Array>(to: T, from: T): T {
+  to.set(from)
+  return to
 }
 
 /**
@@ -49,13 +66,12 @@ export class MergedBatch implements EntryBatch {
 export function withOwnWrites(
   cursor: EngineCursor,
   overlay: Overlay,
-  { start, end }: Span,
+  span: Span,
   before: number,
   reverse: boolean,
 ): EngineCursor {
-  const storage = storageId(start)
-  if (!overlay.hasStorage(storage)) return cursor
-  const own = overlay.walk(storage, keyText(start, 0, start.length), end && keyText(end, 0, end.length), reverse)
+  const storage = storageId(span.start)
+  const own = overlay.walk(storage, span, reverse)
   return own === undefined ? cursor : new MergedCursor(cursor, overlay, storage, own, before)
 }
 
@@ -67,11 +83,15 @@ class MergedCursor implements EngineCursor {
   readonly #before: number
   readonly #own: KeyWalk
   #engineAt = 0
-  #engineKey: string | undefined
+  #engineCount = 0
+  /** Grows, because own deletions may hide any number of the engine's entries. */
+  #engineLimit = 16
+  #blocker: { ready(): Promise<void> }
   #engineDone = false
 
   constructor(engine: EngineCursor, overlay: Overlay, storage: number, own: KeyWalk, before: number) {
     this.#engine = engine
+    this.#blocker = engine
     this.#overlay = overlay
     this.#storage = storage
     this.#own = own
@@ -82,93 +102,60 @@ class MergedCursor implements EngineCursor {
     const out = this.batch
     out.reset()
     const most = Math.min(limit, capacity)
+    const own = this.#own
     while (out.count < most) {
-      if (this.#engineKey === undefined && !this.#engineDone) {
-        if (this.#engineAt >= this.#engine.batch.count) {
-          // The engine's next batch overwrites the last: hand out first what refers to it.
-          if (out.count > 0) return ROW
-          const step = this.#engine.next()
-          if (step === WAIT) return WAIT
-          this.#engineAt = 0
-          if (step === END) {
-            this.#engineDone = true
-            this.#engine.batch.count = 0
-          }
-        }
-        if (!this.#engineDone) this.#engineKey = this.#readEngineKey()
+      if (this.#engineAt === this.#engineCount && !this.#engineDone) {
+        // The engine's next batch overwrites the last: hand out first what refers to it.
+        if (out.count > 0) return ROW
+        this.#blocker = this.#engine
+        const step = this.#engine.next(Math.max(most, this.#engineLimit))
+        if (step === WAIT) return WAIT
+        this.#engineLimit = Math.min(capacity, 8 * this.#engineLimit)
+        this.#engineAt = 0
+        this.#engineDone = step === END
+        this.#engineCount = step === END ? 0 : this.#engine.batch.count
       }
-      const own = this.#own.key
-      const theirs = this.#engineKey
-      if (own === undefined && theirs === undefined) break
-      if (own !== undefined && (theirs === undefined || own === theirs || own < theirs !== this.#own.reverse)) {
-        this.#own.advance()
-        const version = this.#overlay.version(this.#storage, own, this.#before)
-        // Not written before this statement: the engine's version, if any, shows.
-        if (version === undefined) continue
-        if (own === theirs) this.#skipEngine()
-        if (version.valueStart >= 0) {
-          out.add(
-            version.slab,
-            version.keyStart,
-            version.keyEnd,
-            version.valueStart,
-            version.valueEnd,
-            Number.MAX_SAFE_INTEGER,
-          )
-        }
-        continue
-      }
+      if (own.id < 0 && this.#engineDone) break
       const b = this.#engine.batch
       const i = this.#engineAt
-      out.add(b.slabs[b.slab[i]], b.keyStart[i], b.keyEnd[i], b.valueStart[i], b.valueEnd[i], b.timestamps[i])
-      this.#skipEngine()
+      let order = own.id < 0 ? 1 : -1
+      if (own.id >= 0 && !this.#engineDone)
+        order = own.direction * own.keys.compare(own.id, b.slabs[b.slab[i]].bytes, b.keyStart[i], b.keyEnd[i])
+      if (order > 0) {
+        out.add(b.slabs[b.slab[i]], b.keyStart[i], b.keyEnd[i], b.valueStart[i], b.valueEnd[i], b.timestamps[i])
+        this.#engineAt++
+        continue
+      }
+      const version = this.#overlay.versionOf(this.#storage, own.id, this.#before)
+      // Without a version from before this statement, the engine's version shows.
+      if (version >= 0) {
+        const entry = this.#overlay.read(version)
+        if (entry === undefined) {
+          this.#blocker = this.#overlay
+          return out.count > 0 ? ROW : WAIT
+        }
+        const { slab, keyStart, keyEnd, valueEnd } = entry
+        if (valueEnd >= 0) out.add(slab, keyStart, keyEnd, keyEnd, valueEnd, Number.MAX_SAFE_INTEGER)
+        if (order === 0) this.#engineAt++
+      }
+      own.advance()
     }
     return out.count > 0 ? ROW : END
   }
 
   seek(key: Uint8Array): void {
-    this.#own.seek(keyText(key, 0, key.length))
+    this.#own.seek(key)
     this.#engine.seek(key)
     this.#engineAt = 0
-    this.#engine.batch.count = 0
-    this.#engineKey = undefined
+    this.#engineCount = 0
     this.#engineDone = false
   }
 
   ready(): Promise<void> {
-    return this.#engine.ready()
+    return this.#blocker.ready()
   }
 
   close(): void {
     this.#engine.close()
   }
-
-  #readEngineKey(): string {
-    const b = this.#engine.batch
-    const i = this.#engineAt
-    return keyText(b.slabs[b.slab[i]].bytes, b.keyStart[i], b.keyEnd[i])
-  }
-
-  #skipEngine(): void {
-    this.#engineAt++
-    this.#engineKey = undefined
-  }
-}
-
-/** Memory of a short array, which V8 keeps among its objects, has to move before Node may read it: that takes longer. */
-const short = Buffer.allocUnsafeSlow(64)
-
-/** A key as a string of its bytes: what maps are keyed by; compares as the bytes do. */
-export function keyText(bytes: Uint8Array, start: number, end: number): string {
-  const length = end - start
-  if (length <= short.length) {
-    for (let i = 0; i < length; i++) short[i] = bytes[start + i]
-    return short.toString('latin1', 0, length)
-  }
-  return Buffer.from(bytes.buffer, bytes.byteOffset + start, end - start).toString('latin1')
-}
-
-/** The key that a text stands for. */
-export function textKey(text: string): Uint8Array {
-  return Buffer.from(text, 'latin1')
 }

@@ -8,6 +8,7 @@
  * Not here: when locks are released (the transaction), the wire's cancel (the session aborts its owner's wait).
  */
 import { assert, DbError } from '../base/index.ts'
+import type { LockSet } from './buffer/lock-set.ts'
 
 /** Row lock modes, weakest first. */
 export const forKeyShare = 0
@@ -156,6 +157,8 @@ export class LockTable {
   readonly #locks = new Map<string, Lock>()
   /** Keys that ACCESS EXCLUSIVE was asked of, and perhaps still is. */
   readonly #closed = new Set<string>()
+  /** Owners of many row locks. Their locks are implicit: one gets an entry in `#locks` only when another owner asks for it. */
+  readonly #implicit = new Map<LockOwner, LockSet>()
   readonly #conflicts: readonly number[]
   readonly #describe: (key: string) => string
 
@@ -221,6 +224,19 @@ export class LockTable {
       for (let mode = 0; modes >>> mode !== 0; mode++) if (modes & (1 << mode)) out.push({ key: lock.key, mode })
     }
     return out
+  }
+
+  /** From now on the set stands for the owner's locks. The caller adds each lock to it in the step that acquires it. */
+  keepImplicit(owner: LockOwner, locks: LockSet): void {
+    this.#implicit.set(owner, locks)
+  }
+
+  /** Releases all locks of the set. */
+  releaseSet(owner: LockOwner, locks: LockSet): void {
+    if (locks.large) {
+      this.#implicit.delete(owner)
+      this.releaseAll(owner)
+    } else for (let id = 0; id < locks.size; id++) if (locks.mode(id) >= 0) this.release(owner, locks.text(id))
   }
 
   /** Gives up everything that the owner holds. */
@@ -304,16 +320,29 @@ export class LockTable {
   /** Grants what conflicts with no holder, and with nobody who would wait before it. */
   #take(owner: LockOwner, key: string, mode: number): boolean {
     if (mode === accessExclusive) this.#closed.add(key)
-    const lock = this.#locks.get(key)
+    const lock = this.#locks.get(key) ?? (this.#implicit.size === 0 ? undefined : this.#makeExplicit(owner, key))
     if (lock === undefined) {
-      this.#locks.set(key, new Lock(key, owner, 1 << mode))
+      if (!this.#implicit.has(owner)) this.#locks.set(key, new Lock(key, owner, 1 << mode))
       return true
     }
     const conflicts = this.#conflicts[mode]
     if (lock.othersHold(owner, conflicts)) return false
-    for (let i = this.#placeOf(lock, owner) - 1; i >= 0; i--) if (conflicts & (1 << lock.queue[i].mode)) return false
+    // As in PostgreSQL, a row lock waits only for holders.
+    if (this.#conflicts !== rowConflicts)
+      for (let i = this.#placeOf(lock, owner) - 1; i >= 0; i--) if (conflicts & (1 << lock.queue[i].mode)) return false
     lock.add(owner, 1 << mode)
     return true
+  }
+
+  /** Creates the entry of a key that another owner has locked implicitly. An entry always lists all holders. */
+  #makeExplicit(owner: LockOwner, key: string): Lock | undefined {
+    let lock: Lock | undefined
+    for (const holder of this.#implicit.keys()) {
+      const mode = holder === owner ? -1 : this.#implicit.get(holder)!.modeOf(key)
+      if (mode >= 0) lock = new Lock(key, holder, 1 << mode)
+    }
+    if (lock !== undefined) this.#locks.set(key, lock)
+    return lock
   }
 
   /** Where the owner joins the queue: at its end, but before the first who waits for what it holds already. */

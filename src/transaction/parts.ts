@@ -1,52 +1,43 @@
 /**
- * Writes that are too many for one entry of the log: before their transaction commits they go there in parts, a little at
- * a time, among what others commit.
+ * A standalone transaction that is too large for one log entry writes its rows to the log in parts before it commits.
  *
- * Not here: the entry that stands for them (store.ts), clusters (partitions/chunks.ts).
+ * Not here: the entry that commits them (store.ts), clusters (partitions/chunks.ts).
  */
-import { WriteSetBuilder } from '../encoding/index.ts'
-import type { Overlay } from './overlay.ts'
-import type { TransactionStore } from './store.ts'
+import type { Parts } from '../replication/index.ts'
+import { sortedWrites } from './buffer/sorted-writes.ts'
+import type { TransactionState } from './transaction-state.ts'
 
-/** Parts lie together in few pieces of memory: each new one makes the garbage collector do some of its work at once. */
-const slabBytes = 16 * 1024 * 1024
-/** How many may be on their way to the disk. */
-const partsAhead = 16
+const maxPartsInFlight = 16
 
-/** The parts, once the log has taken them all; fewer when the transaction has ended meanwhile. Raises disk_full. */
-export async function addParts(
-  store: TransactionStore,
-  overlay: Overlay,
-  transaction: { readonly id: number; readonly ended: boolean },
-): Promise<readonly Uint8Array[]> {
-  const parts: Uint8Array[] = []
-  const underWay: Promise<void>[] = []
-  const set = new WriteSetBuilder()
-  const partBytes = store.largeBytes / 4
-  let slab = new Uint8Array(0)
-  let used = 0
-  const cut = async () => {
-    const writes = set.finish(0)
-    if (used + writes.length > slab.length) {
-      slab = new Uint8Array(Math.max(writes.length, Math.min(slabBytes, overlay.bytes)))
-      used = 0
-    }
-    const part = slab.subarray(used, (used += writes.length))
-    part.set(writes)
-    set.reset()
-    parts.push(part)
+export interface LoggedParts {
+  readonly count: number
+  readonly parts: Parts
+}
+
+/** Resolves when the log has taken all parts, or the transaction has ended. Throws disk_full. */
+export async function addParts(transaction: TransactionState): Promise<LoggedParts> {
+  const { store, overlay, id } = transaction
+  const kept: Uint8Array[] = []
+  const inFlight: Promise<void>[] = []
+  let count = 0
+  for await (const part of partsOf(transaction)) {
     for (let room = store.makeRoom(part.length); room; room = store.makeRoom(part.length)) await room
-    if (transaction.ended) return
-    underWay.push(store.addPart(part, transaction.id))
-    await (underWay.length > partsAhead ? underWay.shift() : store.io.tasks.yield())
+    if (transaction.ended) break
+    count++
+    if (!overlay.spilled) kept.push(part)
+    inFlight.push(store.addPart(part, id))
+    await (inFlight.length > maxPartsInFlight ? inFlight.shift() : store.io.tasks.yield())
   }
-  for (const { bytes, keyStart, keyEnd, valueStart, valueEnd } of overlay.newest()) {
-    if (valueStart < 0) set.deleteRange(bytes, keyStart, keyEnd)
-    else set.putRange(bytes, keyStart, keyEnd, valueStart, valueEnd)
-    if (set.writer.length < partBytes) continue
-    await cut()
-    if (transaction.ended) return parts
+  return { count, parts: overlay.spilled ? partsOf(transaction) : kept }
+}
+
+async function* partsOf(transaction: TransactionState): AsyncGenerator<Uint8Array> {
+  const { store, overlay } = transaction
+  try {
+    for await (const { writes } of sortedWrites(overlay, store.io.tasks, store.largeBytes / 4)) yield writes
+  } catch (error) {
+    if (!transaction.committing) throw error
+    // The commit is in the log, and the next start applies it from there.
+    store.io.fatal('reading a spilled write set failed', error)
   }
-  if (set.count > 0) await cut()
-  return parts
 }

@@ -10,27 +10,23 @@
 import { assert, DbError, HybridClock, type Timestamp } from '../base/index.ts'
 import { stampSet, WriteSetBuilder, WriteSetReader, writeSetHeader } from '../encoding/index.ts'
 import type { Io } from '../io/index.ts'
-import type { Replica, StateMachine } from '../replication/index.ts'
+import type { Parts, Replica, StateMachine } from '../replication/index.ts'
 import { diskFull, type Engine, type Span, visitAll } from '../storage/index.ts'
 import { ActiveTransactions } from './active.ts'
+import type { SpillSpace } from './buffer/spill-file.ts'
 import { needsRoom } from './full-disk.ts'
 import type { LockOwner } from './lock-table.ts'
 import { advisoryConflicts, LockTable, rowConflicts, tableConflicts } from './lock-table.ts'
-import type { Isolation } from './transaction.ts'
-import { Transaction } from './transaction.ts'
+import { applyInSlices } from './sliced-apply.ts'
+import { StandaloneTransaction } from './standalone-transaction.ts'
+import type { Isolation, Transaction } from './transaction.ts'
+import type { TransactionState } from './transaction-state.ts'
 
-/** What is applied of parts in one turn of the loop. */
-const sliceEntries = 2048
 /** An entry that stands for parts: a write set's header without entries, and how many parts there are, u32. */
 const standInBytes = writeSetHeader + 4
 
 /** How long superseded versions are kept for reads in the past. */
 const defaultRetentionMs = 60_000
-
-/** What a row that a transaction has changed, or has locked, takes of the heap, about; and the share of it for these. */
-const heldBytes = 270
-const heldShare = 0.6
-export const heldStep = 16_384
 
 export class TransactionStore implements StateMachine {
   readonly io: Io
@@ -41,13 +37,15 @@ export class TransactionStore implements StateMachine {
   readonly advisory = new LockTable(advisoryConflicts, (key) => `advisory lock [${key}]`)
   /** Everything committed at or below this is applied; reads start here. */
   visible: Timestamp = 0
-  readonly active = new ActiveTransactions<Transaction>()
+  readonly active = new ActiveTransactions<TransactionState>()
   retentionMs = defaultRetentionMs
   /** Transactions that write more go into the log in parts, which are smaller. Bytes. */
   largeBytes = 1024 * 1024
-  /** How many rows transactions under way have changed and locked, counted by `heldStep`, and may have. */
-  held = 0
-  mostHeld: number
+  /** A transaction's writes above this size go to a temporary file in `spill`. Bytes. */
+  spillBytes = 128 * 1024 * 1024
+  spill: SpillSpace | undefined
+  /** For each large commit that is being validated: the transactions that have committed since it began. */
+  readonly watchers = new Set<TransactionState[]>()
   /** How many of those in flight have added rows without a lock. */
   appending = 0
   /** How many transactions committed and rolled back, for pg_stat_database and metrics. */
@@ -62,17 +60,6 @@ export class TransactionStore implements StateMachine {
     this.engine = engine
     this.clock = clock
     this.#nextTransactionId = io.clock.wallMicros()
-    this.mostHeld = (io.tasks.heapBytes * heldShare) / heldBytes
-  }
-
-  /** Counts another `heldStep` rows. Raises program_limit_exceeded before the process dies of too many. */
-  hold(): void {
-    this.held += heldStep
-    if (this.held <= this.mostHeld) return
-    throw new DbError('program_limit_exceeded', 'too many rows changed by transactions under way', {
-      detail: `They have changed and locked ${this.held} rows, counted with those of indexes.`,
-      hint: 'Change fewer rows in one transaction, or set NODE_OPTIONS=--max-old-space-size=… (MiB) for the node.',
-    })
   }
 
   /** Wires the replica in once it has replayed the log into this store. */
@@ -97,22 +84,16 @@ export class TransactionStore implements StateMachine {
     return new DataView(payload.buffer, payload.byteOffset).getUint32(writeSetHeader)
   }
 
-  async applyParts(parts: readonly Uint8Array[], payload: Uint8Array, stream: number, index: number): Promise<boolean> {
+  async applyParts(parts: Parts, payload: Uint8Array, stream: number, index: number): Promise<boolean> {
     const { timestamp } = new WriteSetReader(payload)
-    for (const part of parts) stampSet(new DataView(part.buffer, part.byteOffset), 0, timestamp)
-    const { engine, io } = this
-    const task = engine.beginApply(parts, stream, index)
-    while (!task.step(sliceEntries)) {
-      if (engine.stalled) await engine.unstalled()
-      else await io.tasks.yield()
-      if (io.dead) return false
-    }
+    const target = { engine: this.engine, io: this.io, stream, index, timestamp, cancelled: () => this.io.dead }
+    if (!(await applyInSlices(target, parts))) return false
     this.#show(timestamp)
     return true
   }
 
   begin(owner: LockOwner, isolation: Isolation, readOnly = false): Transaction {
-    const transaction = new Transaction(this, owner, this.#nextTransactionId++, isolation, readOnly)
+    const transaction = new StandaloneTransaction(this, owner, this.#nextTransactionId++, isolation, readOnly)
     this.active.add(transaction)
     return transaction
   }
@@ -183,12 +164,12 @@ export class TransactionStore implements StateMachine {
   }
 
   /** As `commit`, of all that `addPart` was given for the transaction. */
-  commitParts(parts: readonly Uint8Array[], transactionId: number, applied: () => void): Timestamp {
+  commitParts(parts: Parts, count: number, transactionId: number, applied: () => void): Timestamp {
     const timestamp = this.clock.next()
     const entry = new Uint8Array(standInBytes)
     const view = new DataView(entry.buffer)
     stampSet(view, 0, timestamp)
-    view.setUint32(writeSetHeader, parts.length)
+    view.setUint32(writeSetHeader, count)
     this.#replica!.propose(entry, transactionId, applied, parts)
     return timestamp
   }
@@ -199,7 +180,7 @@ export class TransactionStore implements StateMachine {
   }
 
   /** Committed but not yet applied. */
-  inFlight(): Transaction[] {
+  inFlight(): TransactionState[] {
     return [...this.active].filter((transaction) => transaction.committing)
   }
 

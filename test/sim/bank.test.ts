@@ -11,7 +11,7 @@ import { EmbeddedChannel } from '../../src/client/embedded-channel.ts'
 import { SessionClient } from '../../src/client/session-client.ts'
 import { openDatabase } from '../../src/node/database.ts'
 import { SimWorld } from '../../src/testing/index.ts'
-import { Transaction } from '../../src/transaction/index.ts'
+import { StandaloneTransaction } from '../../src/transaction/standalone-transaction.ts'
 
 const accounts = 8
 const total = accounts * 100
@@ -136,7 +136,7 @@ test('planted: a disk that lies about syncs is found', async () => {
 })
 
 test('planted: validation and conflict checks left out are found', async () => {
-  const prototype = Transaction.prototype as unknown as { newest(key: Uint8Array): number }
+  const prototype = StandaloneTransaction.prototype as unknown as { newest(key: Uint8Array): number }
   const { newest } = prototype
   // As if no row ever changed after a snapshot: updates are lost.
   prototype.newest = () => 0

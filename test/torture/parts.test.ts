@@ -64,7 +64,7 @@ async function write(opened: OpenedStore, writer: number, random: SimRandom, led
   const givenUp = random.chance(0.2) ? random.below(4) : -1
   ledger.tried[writer] = number
   for (let turn = 0; transaction.commit() === WAIT; turn++) {
-    if (turn === givenUp && transaction.blocker !== transaction) {
+    if (turn === givenUp && !transaction.committing) {
       transaction.rollback()
       return
     }

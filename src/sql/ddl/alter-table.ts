@@ -1,6 +1,7 @@
 /** ALTER TABLE: columns and constraints of tables, in one pass over the written actions. */
 
 import { DbError, type Step } from '../../base/index.ts'
+import { shareUpdateExclusive } from '../../transaction/index.ts'
 import { domainDefault } from '../bind/modify.ts'
 import { columnsOf } from '../bind/scope.ts'
 import type { Column, Constraint, RelationDescriptor } from '../catalog/descriptors.ts'
@@ -86,9 +87,10 @@ const tags: Record<string, string> = {
 function* alter(session: Session, node: any): Command {
   const tag = tags[node.objtype] ?? 'ALTER TABLE'
   if (isSkipped(session, node)) return { tag }
-  const relation = yield* openRelation(session, node.relation)
-  const only = node.relation.inh !== true
   const cmds = (node.cmds as any[]).map((n) => n.AlterTableCmd)
+  const validates = cmds.every((cmd) => cmd.subtype === 'AT_ValidateConstraint')
+  const relation = yield* openRelation(session, node.relation, validates ? shareUpdateExclusive : undefined)
+  const only = node.relation.inh !== true
   const retyped = cmds.filter((cmd) => cmd.subtype === 'AT_AlterColumnType')
   const { catalog } = session
   for (const cmd of inOrder(cmds, retyped)) yield* actionWithOthers(session, relation.oid, cmd, only)

@@ -18,10 +18,14 @@ import { extensionOf } from '../catalog/extensions.ts'
 import { nameOf } from '../catalog/layer.ts'
 import { parseAcl } from '../catalog/privileges.ts'
 import { usesOf } from '../catalog/system/dependencies.ts'
+import { Execution } from '../execute/execution.ts'
+import { forEachPrefetched } from '../execute/prefetch.ts'
+import { lock } from '../execute/row-locks.ts'
 import { awaited } from '../local/waiting.ts'
 import { lastOf } from '../session/catalog-sync.ts'
 import { firstUserOid } from '../types/oids.ts'
 import { type Command, granted, Outdated, type Session } from './context.ts'
+import { relay } from './indexes.ts'
 
 /** Runs a command that changes the catalog, as if it came after all that have committed. */
 export function* withClaims(session: Session, run: () => Command): Command {
@@ -59,13 +63,16 @@ function* lockWritten(session: Session, { written, names }: Claims): Generator<S
   const tx = session.transaction()
   const { sync } = session.database
   const texts = [...written].sort()
-  for (const [i, text] of texts.entries()) {
+  const x = new Execution(0, [], tx, session)
+  x.deadline = Number.POSITIVE_INFINITY
+  yield* relay(
+    session,
+    x,
+    forEachPrefetched(x, texts.map(textKey), (key) => lock(x, key, forUpdate)),
+  )
+  if (sync === undefined) return
+  for (const text of texts) {
     const key = textKey(text)
-    // The first has decided between commands that are alike; the others take one request.
-    if (i === 1 && tx.locksElsewhere(key))
-      yield* granted(session, () => tx.lockAhead(texts.map(textKey), forUpdate, false))
-    yield* granted(session, () => tx.lockRow(key, forUpdate))
-    if (sync === undefined) continue
     // Nothing is stored under a name, but a deletion has a timestamp, too: it tells a node that has missed this commit.
     if (names.has(text)) tx.delete(key)
     let at = tx.newest(key)

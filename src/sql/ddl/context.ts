@@ -57,7 +57,7 @@ export function* lockTable(session: Session, oid: number, mode: number, wait = t
   const tx = session.transaction()
   // Each node locks its own table first, and would then wait for the other's: they take turns at one place before. Not who
   // has a lock already, for which the one whose turn it is may be waiting.
-  if (wait && tx.asksOthers && mode > share && tx.store.tables.modesOf(session.owner, String(oid)) === 0) {
+  if (wait && tx.batch !== undefined && mode > share && tx.store.tables.modesOf(session.owner, String(oid)) === 0) {
     const turn = nameKey(session.databaseOid, 'relation', String(oid))
     yield* granted(session, () => tx.lockRow(turn, forUpdate))
   }

@@ -7,6 +7,7 @@ import { DbError, type Step } from '../../base/index.ts'
 import type { Constraint, RelationDescriptor } from '../catalog/descriptors.ts'
 import { type Eval, Execution } from '../execute/execution.ts'
 import { checkParent } from '../execute/foreign-keys.ts'
+import { forEachPrefetched, windowRows } from '../execute/prefetch.ts'
 import { compile } from '../plan/compile.ts'
 import { retarget, standaloneWriter } from '../plan/plan-modify.ts'
 import type { Expr } from '../query.ts'
@@ -86,5 +87,14 @@ export function* checkRows(session: Session, table: RelationDescriptor, c: Const
     return
   }
   const x = new Execution(0, [], session.transaction(), session)
-  yield* forEachRow(session, access, (_key, values) => relay(session, x, checkParent(x, table, c, values)))
+  x.deadline = Number.POSITIVE_INFINITY
+  const rows: Value[][] = []
+  const check = () =>
+    relay(
+      session,
+      x,
+      forEachPrefetched(x, rows.splice(0), (values) => checkParent(x, table, c, values)),
+    )
+  yield* forEachRow(session, access, (_key, values) => (rows.push(values) < windowRows ? undefined : check()))
+  yield* check()
 }

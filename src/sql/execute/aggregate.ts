@@ -183,6 +183,9 @@ export class Aggregation extends Operator {
   override inputs(): readonly Operator[] {
     return [this.input]
   }
+  protected override pipelinedInputs(): readonly Operator[] {
+    return []
+  }
   require(): void {
     const all = new Set<number>(this.options.carried)
     for (const k of this.options.keys) for (const u of k.uses) all.add(u)

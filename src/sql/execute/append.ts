@@ -3,10 +3,11 @@
  * from it. Of partitions those are read that may hold rows with the key that is asked for. Values of parameters and of
  * outer relations count: it is looked at each time.
  */
-import { END, type Step } from '../../base/index.ts'
+import type { Step } from '../../base/index.ts'
 import type { Eval, Execution, NodeDescription } from './execution.ts'
 import { Operator } from './execution.ts'
 import type { KeyTest, PartitionRouter } from './partition-router.ts'
+import { Concatenation } from './prefetch.ts'
 
 /** A condition on a part of the key; `list`: the value is an array of which one will do. */
 export interface KeyCondition {
@@ -36,9 +37,8 @@ export interface AppendOptions {
 export class Append extends Operator {
   readonly options: AppendOptions
   readonly #all: readonly Operator[]
-  /** Undefined: not chosen yet. */
-  #chosen: readonly Operator[] | undefined
-  #at = 0
+  readonly #rows = new Concatenation()
+  #chosen = false
 
   constructor(options: AppendOptions) {
     super()
@@ -55,22 +55,13 @@ export class Append extends Operator {
     for (const scan of this.#all) scan.require(needed)
   }
   open(): void {
-    this.#chosen = undefined
-    this.#at = 0
+    this.#chosen = false
   }
   next(x: Execution): Step {
-    if (this.#chosen === undefined) {
-      // A value may have to be waited for: then this is called again.
-      this.#chosen = this.#choose(x)
-      this.#chosen[0]?.open(x)
-    }
-    while (this.#at < this.#chosen.length) {
-      const step = this.#chosen[this.#at].next(x)
-      if (step !== END) return step
-      this.#chosen[this.#at++].close(x)
-      this.#chosen[this.#at]?.open(x)
-    }
-    return END
+    // A value may have to be waited for: then this is called again.
+    if (!this.#chosen) this.#rows.start(x, this.#choose(x))
+    this.#chosen = true
+    return this.#rows.next(x)
   }
   #choose(x: Execution): readonly Operator[] {
     const { pruning, scans } = this.options
@@ -80,8 +71,7 @@ export class Append extends Operator {
     return leaves.flatMap((leaf) => scans.get(leaf.oid) ?? [])
   }
   close(x: Execution): void {
-    this.#chosen?.[this.#at]?.close(x)
-    this.#chosen = []
+    this.#rows.close(x)
   }
   describe(): NodeDescription {
     return { name: 'Append' }

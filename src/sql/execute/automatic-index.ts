@@ -15,6 +15,7 @@ import { type Condition, Filter, union } from './basic.ts'
 import { type Execution, type NodeDescription, Operator } from './execution.ts'
 import { type KeyPart, keyValue } from './join.ts'
 import { JoinTable } from './join-table.ts'
+import { requireRealRun } from './speculation.ts'
 
 export interface AutomaticIndexOptions {
   /** All rows, whatever is asked for. */
@@ -68,6 +69,9 @@ export class AutomaticIndex extends Operator {
   override inputs(): readonly Operator[] {
     return [this.#options.all]
   }
+  protected override pipelinedInputs(): readonly Operator[] {
+    return []
+  }
   require(needed: ReadonlySet<number>): void {
     const { search, all, test, had } = this.#options
     const read = had.reduce((all, k) => union(all, k.uses), union(needed, test.uses))
@@ -102,6 +106,7 @@ export class AutomaticIndex extends Operator {
   }
   /** END: the table is there, or was given up and the search is open. */
   #fill(x: Execution, table: JoinTable): Step {
+    requireRealRun(x)
     const { all, had, kept } = this.#options
     for (;;) {
       const step = all.next(x)

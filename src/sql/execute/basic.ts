@@ -4,6 +4,8 @@ import type { Type, Value } from '../types/type.ts'
 import { type Eval, type Execution, type NodeDescription, Operator } from './execution.ts'
 import { allOf } from './journal.ts'
 import { KeptRows } from './kept-rows.ts'
+import { lookaheadFor } from './lookahead.ts'
+import { Concatenation } from './prefetch.ts'
 
 /** One empty row: a query without FROM. */
 export class OneRow extends Operator {
@@ -83,7 +85,7 @@ export class Filter extends OneInput {
   #held = false
 
   constructor(input: Operator, condition: Condition) {
-    super(input)
+    super(lookaheadFor(input, [condition.eval]))
     this.condition = condition
   }
   require(needed: ReadonlySet<number>): void {
@@ -160,7 +162,12 @@ export class Project extends OneInput {
   #at = -1
 
   constructor(input: Operator, computations: readonly Computation[]) {
-    super(input)
+    super(
+      lookaheadFor(
+        input,
+        computations.map((c) => c.eval),
+      ),
+    )
     this.computations = computations
     this.#evals = computations.map((c) => c.eval)
     this.#registers = computations.map((c) => c.register)
@@ -280,6 +287,9 @@ export class Limit extends OneInput {
     this.offset = offset
     this.#bounds = boundsOf(offset, count)
   }
+  protected override pipelinedInputs(): readonly Operator[] {
+    return []
+  }
   require(needed: ReadonlySet<number>): void {
     this.input.require(needed)
   }
@@ -290,6 +300,7 @@ export class Limit extends OneInput {
   next(x: Execution): Step {
     if (!this.#started) {
       ;[this.#skip, this.#left] = this.#bounds(x)
+      if (x.tx.batch !== undefined) this.input.expect(this.#skip + Math.min(this.#left, this.rowGoal))
       this.#started = true
     }
     if (this.#left <= 0) return END
@@ -366,6 +377,7 @@ export class LimitWithTies extends OneInput {
   next(x: Execution): Step {
     if (!this.#started) {
       ;[this.#skip, this.#left] = this.#bounds(x)
+      if (x.tx.batch !== undefined) this.input.expect(this.#skip + Math.min(this.#left, this.rowGoal))
       this.#started = true
       if (this.#left <= 0) return END
     }
@@ -502,7 +514,7 @@ export class ValuesScan extends Operator {
 export class Append extends Operator {
   readonly parts: readonly Operator[]
   readonly registers: readonly number[]
-  #at = 0
+  readonly #rows = new Concatenation()
 
   constructor(parts: readonly Operator[], registers: readonly number[]) {
     super()
@@ -519,22 +531,13 @@ export class Append extends Operator {
     for (const p of this.parts) p.require(needed)
   }
   open(x: Execution): void {
-    this.#at = 0
-    this.parts[0]?.open(x)
+    this.#rows.start(x, this.parts)
   }
   next(x: Execution): Step {
-    while (this.#at < this.parts.length) {
-      const step = this.parts[this.#at].next(x)
-      if (step !== END) return step
-      this.parts[this.#at].close(x)
-      this.#at++
-      if (this.#at < this.parts.length) this.parts[this.#at].open(x)
-    }
-    return END
+    return this.#rows.next(x)
   }
   close(x: Execution): void {
-    if (this.#at < this.parts.length) this.parts[this.#at].close(x)
-    this.#at = this.parts.length
+    this.#rows.close(x)
   }
   describe(): NodeDescription {
     return { name: 'Append' }

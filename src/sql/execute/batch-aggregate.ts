@@ -47,6 +47,9 @@ export class BatchAggregation extends Operator {
     return this.rowTier.produces()
   }
 
+  protected override pipelinedInputs(): readonly Operator[] {
+    return []
+  }
   require(): void {
     this.rowTier.require()
   }

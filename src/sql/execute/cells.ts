@@ -25,6 +25,7 @@ import type { Value } from '../types/type.ts'
 import type { Execution } from './execution.ts'
 import { latest } from './row-locks.ts'
 import type { CompiledIndex, RowWriter, Writing } from './row-writer.ts'
+import { isDry } from './speculation.ts'
 import type { IndexAccess } from './tables.ts'
 
 export type Vector = Float32Array
@@ -278,7 +279,7 @@ export function indexedVector(
 /** Looks where the row's vector belongs, for `putVector`, which cannot wait. */
 export function* prepareVector(x: Execution, writer: RowWriter, index: CompiledIndex, row: readonly Value[]): Writing {
   const v = indexedVector(x, writer, index, row)
-  if (v !== undefined) yield* findCell(x, x.session.cells, index.access, v)
+  if (v !== undefined && !isDry(x)) yield* findCell(x, x.session.cells, index.access, v)
 }
 
 export function putVector(
@@ -289,7 +290,7 @@ export function putVector(
   rowKey: Uint8Array,
 ): void {
   const v = indexedVector(x, writer, index, row)
-  if (v === undefined) return
+  if (v === undefined || isDry(x)) return
   const { info, codec } = index.access
   const { cells } = x.session
   const cell = cells.find(codec.storage, v, scaleOf(metricOf(info), v))

@@ -25,6 +25,7 @@ export class ChildScan {
   readonly #cursor: EngineCursor
   #at = 0
   #count = 0
+  #ended = false
 
   constructor(x: Execution, table: TableAccess, columns: readonly number[], key: readonly Value[]) {
     this.#x = x
@@ -45,6 +46,7 @@ export class ChildScan {
     return { start, end: after(start) }
   }
 
+  /** Returns the next candidate. Only `stillHas` shows that the row has the values now. */
   *next(): Writing<{ key: Uint8Array } | undefined> {
     const x = this.#x
     const table = this.#table
@@ -68,14 +70,22 @@ export class ChildScan {
         out.reset()
         out.u32(table.descriptor.storage)
         out.range(slab.bytes, batch.valueStart[i], batch.valueEnd[i])
-        const key = out.copy()
-        // The entry may be older than an own write: the row decides.
-        if (yield* this.stillHas(key)) return { key }
-        continue
+        return { key: out.copy() }
       }
       if (this.#matches(slab.bytes, slab.view, batch.valueStart[i]))
         return { key: copyOf(slab.bytes, batch.keyStart[i], batch.keyEnd[i]) }
     }
+  }
+
+  /** Returns the keys of the next candidates, up to `count`. */
+  *take(count: number): Writing<Uint8Array[]> {
+    const keys: Uint8Array[] = []
+    while (keys.length < count && !this.#ended) {
+      const row = yield* this.next()
+      if (row === undefined) this.#ended = true
+      else keys.push(row.key)
+    }
+    return keys
   }
 
   /** Whether the newest version of a row has the values; it is the transaction's `found` then. */

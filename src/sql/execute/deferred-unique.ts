@@ -6,7 +6,10 @@
  */
 import { END, ROW, WAIT } from '../../base/index.ts'
 import { forUpdate } from '../../transaction/index.ts'
+import { byteaOid } from '../types/oids.ts'
+import { builtinType } from '../types/registry.ts'
 import type { Value } from '../types/type.ts'
+import { queueCheck } from './checks.ts'
 import type { Execution } from './execution.ts'
 import { lock } from './row-locks.ts'
 import type { CompiledIndex, RowWriter, Writing } from './row-writer.ts'
@@ -21,10 +24,18 @@ export function checkLater(
   values: readonly Value[],
 ): void {
   const constraint = writer.options.access.descriptor.constraints.find((c) => c.index === access.descriptor.oid)
-  const check = function* (y: Execution): Writing {
-    if ((yield* count(y, alone)) > 1) throw writer.duplicate(y, values, access)
-  }
-  if (constraint === undefined || !x.session.defer(constraint, check)) x.afterStatement.push(check)
+  queueCheck(x, {
+    constraint,
+    values: [alone, ...values],
+    prefetches: true,
+    *run(y, [prefix, ...row]) {
+      if ((yield* count(y, new Uint8Array(prefix))) > 1) throw writer.duplicate(y, row, access)
+    },
+    shape: () => ({
+      name: `unique ${access.descriptor.oid}`,
+      types: [builtinType(byteaOid), ...writer.options.access.types],
+    }),
+  })
 }
 
 /** How many rows there are now, up to two. Others who write an equal one wait for the lock. */

@@ -15,8 +15,11 @@ import { END, ROW, WAIT } from '../../base/index.ts'
 import { ByteWriter } from '../../encoding/index.ts'
 import { forUpdate } from '../../transaction/index.ts'
 import { readI32 } from '../types/base-type.ts'
+import { byteaOid } from '../types/oids.ts'
 import type { RangeType, SqlRange } from '../types/range.ts'
+import { builtinType } from '../types/registry.ts'
 import type { Type, Value } from '../types/type.ts'
+import { queueCheck } from './checks.ts'
 import type { Execution } from './execution.ts'
 import { latest, lock } from './row-locks.ts'
 import type { CompiledIndex, RowWriter, Writing } from './row-writer.ts'
@@ -106,15 +109,23 @@ export function putExcluded(
   x.tx.put(entry, out.buffer, 0, out.length)
   x.tx.put(guardOf(e, values), nothing)
   if (!e.deferrable) return
-  const check = function* (y: Execution): Writing {
-    // The row may be gone by now, or be another one.
-    if ((yield* latest(y, entry)) !== ROW) return
-    const there = yield* findExcluding(y, writer, e, values, key)
-    if (there !== undefined) throw writer.duplicate(y, row, e.access, there.values)
-  }
-  const { constraints } = writer.options.access.descriptor
-  const constraint = constraints.find((c) => c.index === e.access.descriptor.oid)
-  if (constraint === undefined || !x.session.defer(constraint, check)) x.afterStatement.push(check)
+  const { descriptor, types } = writer.options.access
+  queueCheck(x, {
+    constraint: descriptor.constraints.find((c) => c.index === e.access.descriptor.oid),
+    values: [key, ...values, ...row],
+    prefetches: true,
+    *run(y, [rowKey, ...rest]) {
+      const indexed = rest.splice(0, e.holds.length)
+      // The row may be gone by now, or be another one.
+      if ((yield* latest(y, entryOf(e, indexed, rowKey))) !== ROW) return
+      const there = yield* findExcluding(y, writer, e, indexed, rowKey)
+      if (there !== undefined) throw writer.duplicate(y, rest, e.access, there.values)
+    },
+    shape: () => ({
+      name: `exclusion ${e.access.descriptor.oid}`,
+      types: [builtinType(byteaOid), ...e.holds.map((_, i) => typeAt(e, i)), ...types],
+    }),
+  })
 }
 
 export function deleteExcluded(

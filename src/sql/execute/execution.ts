@@ -13,6 +13,7 @@ import type { Transaction } from '../../transaction/index.ts'
 import type { TypeContext, Value } from '../types/type.ts'
 import type { Check } from './checks.ts'
 import type { ExecutionSession } from './session.ts'
+import type { Draws } from './speculation.ts'
 import type { NamedTransition } from './transition-tables.ts'
 
 export type Eval = (x: Execution) => Value
@@ -76,6 +77,13 @@ export class Execution extends Account {
   readonly depth: number
   /** Checks to run when the statement ends; undefined once they have begun. */
   readonly afterStatement: (Check | undefined)[] = []
+  queuedChecks = 0
+  /** The values generated ahead for the current row, and whether more may be added (speculation.ts). */
+  draws: Draws | undefined = undefined
+  recordsDraws = false
+  /** In a cluster: volatile calls and explicit row locks so far, and the calls among them that touched tables. */
+  volatileCalls = 0
+  tableCalls = 0
 
   constructor(registers: number, parameters: readonly Value[], tx: Transaction, session: ExecutionSession, depth = 0) {
     super(session)
@@ -205,6 +213,17 @@ export abstract class Operator {
   /** Inputs, outermost first, for EXPLAIN. */
   inputs(): readonly Operator[] {
     return []
+  }
+  /** In a cluster: the rows after which the consumer may stop. It bounds how far the operator reads and locks ahead. */
+  rowGoal = Number.POSITIVE_INFINITY
+  expect(rows: number): void {
+    if (rows === this.rowGoal) return
+    this.rowGoal = rows
+    for (const input of this.pipelinedInputs()) input.expect(rows)
+  }
+  /** The inputs that are read only as far as this operator is. */
+  protected pipelinedInputs(): readonly Operator[] {
+    return this.inputs()
   }
   /**
    * Undefined where the kind of node says it all (plan/plan-estimates.ts). An object of its own: numbers that are whole at

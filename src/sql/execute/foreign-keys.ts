@@ -6,7 +6,7 @@
  */
 import { DbError, ROW } from '../../base/index.ts'
 import { ByteWriter } from '../../encoding/index.ts'
-import { forKeyShare, forNoKeyUpdate, forUpdate } from '../../transaction/index.ts'
+import { forKeyShare, forNoKeyUpdate, forUpdate, keyText } from '../../transaction/index.ts'
 import type { Catalog } from '../catalog/catalog.ts'
 import type { Constraint, RelationDescriptor } from '../catalog/descriptors.ts'
 import { ancestorsOf, indexOfPart } from '../catalog/partitions.ts'
@@ -15,8 +15,10 @@ import { queueCheck } from './checks.ts'
 import { ChildScan } from './child-scan.ts'
 import { type Execution, evaluate, patiently } from './execution.ts'
 import { PartitionRouter } from './partition-router.ts'
-import { concurrent, latest, lock, newest } from './row-locks.ts'
+import { forEachPrefetched, windowRows } from './prefetch.ts'
+import { concurrent, latest, latestEntry, lock, newest } from './row-locks.ts'
 import { equalBytes, type RowWriter, type Writing } from './row-writer.ts'
+import { isDry, requireRealRun } from './speculation.ts'
 import type { TableAccess } from './tables.ts'
 import type { TableTriggers } from './triggers.ts'
 import { checkedInput } from './user-calls.ts'
@@ -105,20 +107,26 @@ export function checkParentsLater(
   if (descriptor.foreignKeysDisabled) return
   for (const c of descriptor.constraints) {
     if (c.type !== 'f' || (before !== undefined && sameKey(child, c.columns, before, values))) continue
-    const key = keyValues(c.columns, values)
-    queueCheck(x, c, (y) => checkRemaining(y, descriptor, c, key))
+    queueCheck(x, {
+      constraint: c,
+      values: keyValues(c.columns, values),
+      prefetches: true,
+      run: (y, key) => checkRemaining(y, descriptor, c, key),
+      shape: () => ({ name: `parent ${c.oid}`, types: c.columns.map((n) => child.types[n - 1]) }),
+    })
   }
 }
 
 /** By now the row may be gone or have another parent, and the constraint may be dropped. */
 function* checkRemaining(x: Execution, child: RelationDescriptor, c: Constraint, key: readonly Value[]): Writing {
   const now = tableWith(x, child, c)
-  if (now === undefined || (yield* hasParent(x, child, c, key))) return
+  if (now === undefined || (yield* hasParent(x, child, c, key)) || isDry(x)) return
   const wanted = keyAs(x, key, child, c.columns, now, c.columns)
   if (wanted === undefined) return
   const scan = new ChildScan(x, x.session.tables.access(x.session.catalog, now), c.columns, wanted)
   try {
-    if ((yield* scan.next()) !== undefined) throw noParent(x, child, c, key)
+    for (let row = yield* scan.next(); row !== undefined; row = yield* scan.next())
+      if (yield* scan.stillHas(row.key)) throw noParent(x, child, c, key)
   } finally {
     scan.close()
   }
@@ -138,7 +146,7 @@ export function* checkParent(
   values: readonly Value[],
 ): Writing {
   const key = keyValues(c.columns, values)
-  if (!(yield* hasParent(x, child, c, key))) throw noParent(x, child, c, key)
+  if (!(yield* hasParent(x, child, c, key)) && !isDry(x)) throw noParent(x, child, c, key)
 }
 
 /** Locks the parent; true also when the key needs none. */
@@ -205,18 +213,19 @@ function* lockByIndex(
   for (;;) {
     let rowKey = entry
     if (index !== table.primary) {
-      const step = yield* latest(x, entry)
+      const step = yield* latest(x, entry, 0)
       if (step !== ROW) return false
       rowKey = tail(table, x)
     }
     yield* lock(x, rowKey, forKeyShare)
-    const step = yield* latest(x, entry)
+    const step = yield* rowKey === entry ? latest(x, entry) : latestEntry(x, entry, rowKey)
     if (step !== ROW) {
       // The snapshot may show it: who tries again sees why it is refused.
       if (x.tx.isolation !== 'read committed' && (yield* newest(x, entry)) > x.tx.snapshot) throw concurrent('delete')
       return false
     }
     if (index === table.primary || equalBytes(tail(table, x), rowKey)) return true
+    requireRealRun(x)
   }
 }
 
@@ -243,31 +252,47 @@ export function checkChildrenLater(
   for (const ref of referencesToRows(x.session.catalog, parent.descriptor)) {
     const { columns, onDelete, onUpdate } = ref.constraint.foreign!
     if (values !== undefined && sameKey(parent, columns, before, values)) continue
-    const check = (y: Execution) => parentChanged(y, parent, before, values, ref, writerOf)
-    // Only NO ACTION may be put off to the commit.
-    if ((values === undefined ? onDelete : onUpdate) === 'a') queueCheck(x, ref.constraint, check)
-    else x.afterStatement.push(check)
+    const deleted = values === undefined
+    queueCheck(x, {
+      // Only NO ACTION may be put off to the commit.
+      constraint: (deleted ? onDelete : onUpdate) === 'a' ? ref.constraint : undefined,
+      values: [...keyValues(columns, before), ...keyValues(columns, values ?? [])],
+      prefetches: true,
+      run: (y, keys) =>
+        parentChanged(
+          y,
+          parent,
+          keys.slice(0, columns.length),
+          deleted ? undefined : keys.slice(columns.length),
+          ref,
+          writerOf,
+        ),
+      shape: () => ({
+        name: `children ${parent.descriptor.oid} ${ref.constraint.oid} ${deleted}`,
+        types: [...columns, ...columns].map((n) => parent.types[n - 1]),
+      }),
+    })
   }
 }
 
+/** @param values the parent's new key, or undefined if it was deleted */
 function* parentChanged(
   x: Execution,
   parent: TableAccess,
-  before: readonly Value[],
+  oldKey: readonly Value[],
   values: readonly Value[] | undefined,
   ref: Reference,
   writerOf: WriterOf,
 ): Writing {
   const { constraint, child } = ref
   const foreign = constraint.foreign!
-  const oldKey = keyValues(foreign.columns, before)
   const now = tableWith(x, child, constraint)
   if (now === undefined || oldKey.includes(null)) return
   const action = values === undefined ? foreign.onDelete : foreign.onUpdate
   x.session.relyOn(child.oid)
   const table = x.session.tables.access(x.session.catalog, now)
   const writer = writerOf(child.oid)
-  const triggers = action === 'a' || action === 'r' ? undefined : statementTriggers(x, ref, writerOf)
+  const triggers = action === 'a' || action === 'r' || isDry(x) ? undefined : statementTriggers(x, ref, writerOf)
   if (triggers === undefined) return yield* eachChild(x, parent, values, ref, writerOf, oldKey, table, writer)
   const event = action === 'c' && values === undefined ? 'delete' : 'update'
   yield* triggers.begin(x, event, constraint.columns)
@@ -301,27 +326,36 @@ function* eachChild(
   const wanted = keyAs(x, oldKey, parent.descriptor, constraint.foreign!.columns, table.descriptor, constraint.columns)
   if (wanted === undefined) return
   const refuses = action === 'a' || action === 'r'
-  const scan = new ChildScan(x, table, constraint.columns, wanted)
-  try {
-    for (;;) {
-      const row = yield* scan.next()
-      if (row === undefined) return
-      // Another parent row with the key may have come in its place.
-      if (action === 'a' && (yield* parentStillThere(x, parent, constraint, oldKey))) return
-      yield* lock(
-        x,
-        row.key,
-        refuses ? forKeyShare : action === 'c' && values === undefined ? forUpdate : forNoKeyUpdate,
-      )
-      // Who was waited for may have deleted the child, or given it another parent.
-      if (!(yield* scan.stillHas(row.key))) continue
-      if (refuses) throw stillReferenced(x, parent, ref, oldKey)
-      // What the snapshot does not show is not to be changed behind its back.
-      if (x.tx.isolation !== 'read committed' && (yield* newest(x, row.key)) > x.tx.snapshot) throw concurrent('update')
-      yield* applyAction(x, table, writer, row.key, ref, action, values, writerOf)
+  const mode = refuses ? forKeyShare : action === 'c' && values === undefined ? forUpdate : forNoKeyUpdate
+  let scan: ChildScan
+  /** Children that were found and then were not there. One may have moved to a key that the scan has passed. */
+  const vanished = new Set<string>()
+  function* visit(key: Uint8Array): Writing {
+    yield* lock(x, key, mode)
+    // Who was waited for may have deleted the child, or given it another parent.
+    if (!(yield* scan.stillHas(key))) {
+      if (!isDry(x) && x.tx.writtenBy(key) < 0) vanished.add(keyText(key, 0, key.length))
+      return
     }
-  } finally {
-    scan.close()
+    if (refuses) throw stillReferenced(x, parent, ref, oldKey)
+    // What the snapshot does not show is not to be changed behind its back.
+    if (x.tx.isolation !== 'read committed' && (yield* newest(x, key)) > x.tx.snapshot) throw concurrent('update')
+    yield* applyAction(x, table, writer, key, ref, action, values, writerOf)
+  }
+  for (let known = -1; vanished.size > known; ) {
+    if (known >= 0) x.tx.batch?.forgetScans()
+    known = vanished.size
+    scan = new ChildScan(x, table, constraint.columns, wanted)
+    try {
+      for (let keys: Uint8Array[]; (keys = yield* scan.take(refuses ? 1 : windowRows)).length > 0; ) {
+        // Another parent row with the key may have come in its place.
+        if (action === 'a' && (yield* parentStillThere(x, parent, constraint, oldKey))) return
+        yield* forEachPrefetched(x, keys, visit)
+        if (isDry(x)) return
+      }
+    } finally {
+      scan.close()
+    }
   }
 }
 
@@ -341,7 +375,7 @@ function* applyAction(
   key: Uint8Array,
   ref: Reference,
   action: string,
-  parentValues: readonly Value[] | undefined,
+  newKey: readonly Value[] | undefined,
   writerOf: WriterOf,
 ): Writing {
   const { constraint } = ref
@@ -352,7 +386,7 @@ function* applyAction(
   )
   const { triggers } = writer.options
   const keeper = statementTriggers(x, ref, writerOf)
-  if (action === 'c' && parentValues === undefined) {
+  if (action === 'c' && newKey === undefined) {
     if (triggers !== undefined && !(yield* triggers.row(x, 'before', 'delete', before, undefined))) return
     yield* writer.delete(x, key, before)
     checkChildrenLater(x, table, before, undefined, writerOf)
@@ -361,12 +395,12 @@ function* applyAction(
     return
   }
   let values: Value[] | undefined = [...before]
-  const setColumns = parentValues === undefined && foreign.setColumns?.length ? foreign.setColumns : constraint.columns
+  const setColumns = newKey === undefined && foreign.setColumns?.length ? foreign.setColumns : constraint.columns
   for (const [i, column] of constraint.columns.entries()) {
     if (action === 'c') {
       const from = x.session.catalog.relationOf(foreign.table).columns[foreign.columns[i] - 1]
       const to = table.descriptor.columns[column - 1]
-      const cast = () => x.session.casts.assigned(parentValues![from.number - 1] ?? null, from.type, to.type, to.typmod)
+      const cast = () => x.session.casts.assigned(newKey![i] ?? null, from.type, to.type, to.typmod)
       values[column - 1] = yield* patiently(x, () => checkedInput(x, cast, cast))
     } else if (setColumns.includes(column))
       values[column - 1] = action === 'n' ? null : (yield* evaluate(x, [x.session.defaultOf(table, column)]))[0]

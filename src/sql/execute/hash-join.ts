@@ -57,6 +57,9 @@ export class HashJoin extends Join {
     this.#leftKey = keys.map((k) => k.left)
     this.#rightKey = keys.map((k) => k.right)
   }
+  protected override pipelinedInputs(): readonly Operator[] {
+    return [this.left]
+  }
   require(needed: ReadonlySet<number>): void {
     this.#needed = needed
     this.requireKeyed(needed, this.keys, this.condition)

@@ -4,10 +4,12 @@
  */
 import { END, ROW, type Step, WAIT, YIELD } from '../../base/index.ts'
 import { ByteWriter, copyOf } from '../../encoding/index.ts'
-import type { EngineCursor } from '../../storage/index.ts'
+import type { EngineCursor, EntryBatch } from '../../storage/index.ts'
+import type { BatchedAccess } from '../../transaction/index.ts'
 import type { Value } from '../types/type.ts'
 import { EntryReader } from './entry-reader.ts'
 import type { Eval, Execution, NodeDescription } from './execution.ts'
+import { fetchWanted, windowRows } from './prefetch.ts'
 import { BatchedScan, type ScanOptions } from './scan.ts'
 import { SharedEntries } from './shared-entries.ts'
 import { after, type IndexAccess, type KeyCodec, storageSpan } from './tables.ts'
@@ -56,6 +58,8 @@ export class IndexScan extends BatchedScan {
   #span = 0
   #cursor: Omit<EngineCursor, 'seek'> | undefined
   #limit = 16
+  /** Set where other nodes lead. A missing key or span is then fetched together with those after it. */
+  #remote: BatchedAccess | undefined
   readonly #rowKey = new ByteWriter(64)
   /** The mode in which the statement locks each row it finds; −1: it does not, or tests more than the key before. */
   lockMode = -1
@@ -90,7 +94,8 @@ export class IndexScan extends BatchedScan {
     this.close()
     this.#pseudo = this.wantsPseudo
     this.#span = 0
-    this.#limit = 16
+    this.#remote = x.tx.batch?.remote ? x.tx.batch : undefined
+    this.#limit = this.#remote === undefined ? 16 : this.firstBatch
     this.#fetching = false
     this.#bound = false
     this.startBatches(x)
@@ -131,12 +136,66 @@ export class IndexScan extends BatchedScan {
     this.#cursor = undefined
   }
 
+  #spanAt(i: number): KeySpan {
+    return this.#spans[this.options.reverse ? this.#spans.length - 1 - i : i]
+  }
+
+  #nextSpans(): KeySpan[] {
+    const length = Math.min(this.#spans.length - this.#span, windowRows, 8 * (this.rowGoal + this.#span))
+    return Array.from({ length }, (_, i) => this.#spanAt(this.#span + i))
+  }
+
+  /** Fetches the next keys of a list, then the rows that their index entries point to. */
+  #prefetchUnique(x: Execution, remote: BatchedAccess): Step {
+    const wantsRow = (entry: Uint8Array): boolean => {
+      if (this.options.index === undefined || x.tx.get(entry) !== ROW) return false
+      const { slab, valueStart, valueEnd } = x.tx.found
+      return remote.wantRead(this.#rowKeyOf(slab.bytes, valueStart, valueEnd))
+    }
+    const wants = ({ start }: KeySpan): boolean => remote.wantRead(start) || wantsRow(start)
+    if (!wants(this.#spanAt(this.#span))) return ROW
+    this.#nextSpans().forEach(wants)
+    return fetchWanted(x)
+  }
+
+  /** Fetches the first entries of the next spans of a list. */
+  #prefetchSpans(x: Execution, remote: BatchedAccess): Step {
+    const current = this.#spanAt(this.#span)
+    if (this.#spans.length === 1 && current.others === undefined) return ROW
+    const wants = (span: KeySpan): boolean => remote.wantScan(span, this.options.reverse, this.#limit)
+    if (!wants(current)) return ROW
+    for (const span of this.#nextSpans()) for (const one of [span, ...(span.others ?? [])]) wants(one)
+    return fetchWanted(x)
+  }
+
+  /** Wants the rows of the batch's remaining entries, and of the later spans whose entries are at hand. */
+  #wantLaterRows(x: Execution, remote: BatchedAccess): void {
+    let left = windowRows
+    const want = ({ slabs, slab, valueStart, valueEnd, count }: EntryBatch, from: number): void => {
+      for (let i = from; i < count; i++, left--)
+        remote.wantRead(this.#rowKeyOf(slabs[slab[i]].bytes, valueStart[i], valueEnd[i]))
+    }
+    want(this.batch, this.at + 1)
+    for (const span of this.#nextSpans()) {
+      if (left <= 0 || remote.wantScan(span, this.options.reverse, this.#limit)) break
+      const cursor = x.tx.cursor(span, this.options.reverse)
+      try {
+        const step = cursor.next(Math.min(left, this.#limit))
+        if (step === WAIT) break
+        if (step === ROW) want(cursor.batch, 0)
+      } finally {
+        cursor.close()
+      }
+    }
+  }
+
   /** One look-up a span, without a cursor. */
   #nextUnique(x: Execution): Step {
     for (;;) {
       if (this.#pending === undefined) {
         if (this.#span >= this.#spans.length) return END
-        this.#pending = this.#spans[this.options.reverse ? this.#spans.length - 1 - this.#span : this.#span].start
+        if (this.#remote !== undefined && this.#prefetchUnique(x, this.#remote) === WAIT) return WAIT
+        this.#pending = this.#spanAt(this.#span).start
         this.#span++
         this.#fetching = false
       }
@@ -148,8 +207,7 @@ export class IndexScan extends BatchedScan {
           continue
         }
         const { found } = x.tx
-        this.#setRowKey(found.slab.bytes, found.valueStart, found.valueEnd)
-        this.#pending = this.#rowKey.copy()
+        this.#pending = this.#rowKeyOf(found.slab.bytes, found.valueStart, found.valueEnd)
         this.#fetching = true
       }
       const step = this.lockMode < 0 ? x.tx.get(this.#pending) : x.tx.getLocked(this.#pending, this.lockMode)
@@ -164,7 +222,7 @@ export class IndexScan extends BatchedScan {
 
   #nextEntry(x: Execution): Step {
     for (;;) {
-      if (!this.#fetching && this.at >= this.count) {
+      if (this.at >= this.count) {
         const step = this.refill(x)
         if (step !== ROW) return step
       }
@@ -180,14 +238,10 @@ export class IndexScan extends BatchedScan {
         this.at++
         return ROW
       }
-      if (!this.#fetching) {
-        this.#setRowKey(batch.slabs[batch.slab[i]].bytes, batch.valueStart[i], batch.valueEnd[i])
-        this.#fetching = true
-      }
-      const key = this.#rowKey.copy()
+      const key = this.#rowKeyOf(batch.slabs[batch.slab[i]].bytes, batch.valueStart[i], batch.valueEnd[i])
+      if (this.#remote?.wantRead(key)) this.#wantLaterRows(x, this.#remote)
       const step = x.tx.get(key)
       if (step === WAIT) return this.#wait(x)
-      this.#fetching = false
       this.at++
       if (step === END) continue
       this.#loadFound(x, key)
@@ -201,7 +255,8 @@ export class IndexScan extends BatchedScan {
     for (;;) {
       if (this.#cursor === undefined) {
         if (this.#span >= this.#spans.length) return END
-        const span = this.#spans[this.options.reverse ? this.#spans.length - 1 - this.#span : this.#span]
+        if (this.#remote !== undefined && this.#prefetchSpans(x, this.#remote) === WAIT) return WAIT
+        const span = this.#spanAt(this.#span)
         this.#span++
         this.#cursor = this.#open(x, span)
       }
@@ -249,10 +304,11 @@ export class IndexScan extends BatchedScan {
     if (this.#pseudo) this.pseudo(x, () => key, found.timestamp)
   }
 
-  #setRowKey(bytes: Uint8Array, start: number, end: number): void {
+  #rowKeyOf(bytes: Uint8Array, start: number, end: number): Uint8Array {
     this.#rowKey.reset()
     this.#rowKey.u32(this.options.access.descriptor.storage)
     this.#rowKey.range(bytes, start, end)
+    return this.#rowKey.copy()
   }
 
   /** The key of the one row that a unique look-up may find; undefined: a value is NULL. */

@@ -2,8 +2,9 @@
  * Rows that any of several index scans finds, each once: what OR over several indexed columns comes to. Rows are told
  * apart by their keys.
  */
-import { END, ROW, type Step } from '../../base/index.ts'
+import { ROW, type Step } from '../../base/index.ts'
 import { type Execution, type NodeDescription, Operator } from './execution.ts'
+import { Concatenation } from './prefetch.ts'
 
 export class IndexUnion extends Operator {
   readonly scans: readonly Operator[]
@@ -11,7 +12,7 @@ export class IndexUnion extends Operator {
   readonly key: number
   readonly label: string
   readonly condition: string
-  #at = 0
+  readonly #rows = new Concatenation()
   #seen = new Set<string>()
   #bytes = 0
 
@@ -33,21 +34,13 @@ export class IndexUnion extends Operator {
   }
   open(x: Execution): void {
     this.#forget(x)
-    this.#at = 0
-    this.scans[0].open(x)
+    this.#rows.start(x, this.scans)
   }
   next(x: Execution): Step {
-    while (this.#at < this.scans.length) {
-      const step = this.scans[this.#at].next(x)
-      if (step === ROW) {
-        if (this.#isNew(x)) return ROW
-        continue
-      }
-      if (step !== END) return step
-      this.scans[this.#at++].close(x)
-      if (this.#at < this.scans.length) this.scans[this.#at].open(x)
+    for (;;) {
+      const step = this.#rows.next(x)
+      if (step !== ROW || this.#isNew(x)) return step
     }
-    return END
   }
   #isNew(x: Execution): boolean {
     const bytes: Uint8Array = x.r[this.key]
@@ -64,8 +57,7 @@ export class IndexUnion extends Operator {
     this.#seen = new Set()
   }
   close(x: Execution): void {
-    if (this.#at < this.scans.length) this.scans[this.#at].close(x)
-    this.#at = this.scans.length
+    this.#rows.close(x)
     this.#forget(x)
   }
   describe(): NodeDescription {

@@ -147,6 +147,9 @@ export class NestedLoop extends Join {
     this.rightUses = rightUses
     this.#keepsRight = right instanceof Materialize
   }
+  protected override pipelinedInputs(): readonly Operator[] {
+    return [this.left]
+  }
   require(needed: ReadonlySet<number>): void {
     const all = this.condition === undefined ? needed : union(needed, this.condition.uses)
     this.requireSides(all, this.rightUses, none)
@@ -154,6 +157,7 @@ export class NestedLoop extends Join {
   open(x: Execution): void {
     this.#inRight = false
     this.#held = false
+    if (x.tx.batch !== undefined) this.right.expect(this.type === 'semi' || this.type === 'anti' ? 1 : this.rowGoal)
     this.left.open(x)
   }
   next(x: Execution): Step {

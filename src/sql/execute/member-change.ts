@@ -7,25 +7,15 @@
  * Not here: writing a row (modify.ts).
  */
 import { DbError } from '../../base/index.ts'
-import { forNoKeyUpdate, forUpdate } from '../../transaction/index.ts'
+import { forNoKeyUpdate } from '../../transaction/index.ts'
 import type { RelationDescriptor } from '../catalog/descriptors.ts'
 import type { Value } from '../types/type.ts'
-import { type Eval, type Execution, evaluate, type NodeDescription, type Operator, patiently } from './execution.ts'
+import { type Eval, type Execution, evaluate, type NodeDescription, patiently } from './execution.ts'
 import { referencesToRows } from './foreign-keys.ts'
-import {
-  changeOf,
-  type Delete,
-  type Insert,
-  lockFound,
-  Modify,
-  type ModifyOptions,
-  type Recheck,
-  show,
-  type Update,
-} from './modify.ts'
+import { lockFound, type Recheck } from './lock-rows.ts'
+import { changeOf, type Delete, type Insert, Modify, type ModifyOptions, show, type Update } from './modify.ts'
 import type { PartitionRouter } from './partition-router.ts'
 import type { Writing } from './row-writer.ts'
-import { changedRows, RowsAhead } from './rows-ahead.ts'
 import { relationOf } from './scan.ts'
 import { storageOfKey } from './tables.ts'
 import type { TriggerEvent } from './triggers.ts'
@@ -95,10 +85,6 @@ export interface MemberChangeOptions extends MemberOptions {
 }
 
 export class MemberChange extends MemberModify<MemberChangeOptions> {
-  protected override ahead(input: Operator): RowsAhead<Value[]> {
-    const { key, on, uses } = this.options
-    return new RowsAhead(input, changedRows(key, on === 'Delete' ? forUpdate : forNoKeyUpdate, uses))
-  }
   *write(x: Execution): Writing<boolean> {
     const { parts, moving, rowRegisters } = this.options
     const key: Uint8Array = x.r[this.options.key]

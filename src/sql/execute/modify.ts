@@ -2,25 +2,26 @@
  * INSERT, UPDATE and DELETE. Each input row is written by a generator that may wait for locks; the operator hands its
  * steps on. With RETURNING each written row comes out, else the rows are only counted.
  *
- * READ COMMITTED, as PostgreSQL: a row that changed while its lock was waited for is read again in its newest version
- * and the condition tested again; a join is run again as a whole (`rerunStatement`). Above that level it is 40001.
+ * Not here: locking the rows that were found (lock-rows.ts).
  */
 import { DbError, END, ROW, type Step, WAIT, YIELD } from '../../base/index.ts'
-import { forNoKeyUpdate, forUpdate, rerunStatement } from '../../transaction/index.ts'
+import { forNoKeyUpdate, forUpdate } from '../../transaction/index.ts'
 import type { Value } from '../types/type.ts'
 import type { Computation } from './basic.ts'
-import type { RowDecoder } from './decoder.ts'
 import { type Eval, type Execution, evaluate, type NodeDescription, Operator, patiently } from './execution.ts'
 import { checkChildrenLater, checkParentsLater, type WriterOf } from './foreign-keys.ts'
 import { IndexScan } from './index-scan.ts'
-import { rowBytes } from './row-bytes.ts'
+import { lockFound, type Recheck } from './lock-rows.ts'
+import { Lookahead } from './lookahead.ts'
+import { markMoved } from './moved-rows.ts'
 import { concurrent, latest, newest } from './row-locks.ts'
 import type { RowWriter, Writing } from './row-writer.ts'
-import { changedRows, RowsAhead } from './rows-ahead.ts'
 import { relationOf } from './scan.ts'
+import { requireRealRun } from './speculation.ts'
 import type { RowKeeper, TableTriggers, TriggerEvent } from './triggers.ts'
 
 export interface ModifyOptions {
+  readonly writer?: RowWriter
   readonly triggers: TableTriggers | undefined
   readonly returning: readonly Computation[] | undefined
   /** Registers of the written row's columns by attribute number − 1, for RETURNING. */
@@ -53,10 +54,6 @@ export interface WriteOptions extends ModifyOptions {
   readonly rowKey: number | undefined
 }
 
-interface RowSource {
-  next(x: Execution): Step
-}
-
 /** What EXPLAIN shows of a change. */
 export function changeOf(operation: string, on: NodeDescription['on']): NodeDescription {
   return { name: operation, on, alias: on?.name, properties: { 'Node Type': 'ModifyTable', Operation: operation } }
@@ -70,8 +67,8 @@ export abstract class Modify<Options extends ModifyOptions> extends Operator {
   #count = 0
   /** The next RETURNING expression of a row that is written; past the last one when there is no such row. */
   #returned = Number.POSITIVE_INFINITY
-  /** The input, or its rows ahead of their writing. */
-  #rows: RowSource
+  /** The input; in a cluster, behind a Lookahead. */
+  #rows: Operator
 
   constructor(input: Operator, options: Options) {
     super()
@@ -85,6 +82,9 @@ export abstract class Modify<Options extends ModifyOptions> extends Operator {
   override inputs(): readonly Operator[] {
     return [this.input]
   }
+  protected override pipelinedInputs(): readonly Operator[] {
+    return []
+  }
   require(_needed: ReadonlySet<number>): void {
     this.input.require(this.options.uses)
   }
@@ -93,14 +93,18 @@ export abstract class Modify<Options extends ModifyOptions> extends Operator {
     this.#running = triggers === undefined ? undefined : this.#begin(x, triggers)
     this.#finished = false
     this.#returned = Number.POSITIVE_INFINITY
-    this.#rows = x.tx.asksOthers ? this.ahead(this.input) : this.input
-    this.input.open(x)
+    if (x.tx.batch !== undefined && this.#rows === this.input && this.options.writer?.locks !== false) {
+      const single = this.options.writer?.locksSeveralKeys
+      this.#rows = new Lookahead(this.input, { kind: 'write', single, work: [(y) => this.#dryRun(y)] })
+    }
+    this.#rows.open(x)
   }
-  /** The input's rows, with their locks where these are asked for at other nodes. */
-  protected ahead(input: Operator): RowSource {
-    return input
+  *#dryRun(x: Execution): Writing {
+    if (!(yield* this.write(x))) return
+    for (const c of this.options.returning ?? []) if (c.suspends) yield* patiently(x, c.eval)
   }
   next(x: Execution): Step {
+    requireRealRun(x)
     const { returning } = this.options
     // A sub-query in RETURNING had to wait: the row is written, its answer is not finished.
     if (returning !== undefined && this.#returned < returning.length) return this.#answer(x, returning)
@@ -135,7 +139,7 @@ export abstract class Modify<Options extends ModifyOptions> extends Operator {
   close(x: Execution): void {
     this.#running?.return(false)
     this.#running = undefined
-    this.input.close(x)
+    this.#rows.close(x)
   }
   /** Statement triggers before the first row: nothing is written by that. */
   *#begin(x: Execution, triggers: TableTriggers): Writing<boolean> {
@@ -237,23 +241,18 @@ export interface ConflictAction {
   readonly policies: readonly RowRule[] | undefined
 }
 
-interface Proposal {
-  readonly values: Value[]
-  readonly key: Uint8Array
-}
-
 export class Insert extends Write<InsertOptions> {
-  /** The row that is written next, where it was taken ahead. */
-  #proposed: Proposal | undefined;
-
   *write(x: Execution): Writing<boolean> {
-    const { writer, conflict, returning, triggers, checks, keeper, moves } = this.options
-    const proposal = this.#proposed ?? (yield* this.#propose(x))
-    this.#proposed = undefined
-    if (proposal === undefined) return false
-    const { values, key } = proposal
+    const { writer, conflict, returning, triggers, checks, policies, keeper, moves, bulk } = this.options
+    let values: Value[] | undefined = yield* evaluate(x, this.options.values)
+    if (triggers !== undefined) values = yield* triggers.row(x, 'before', 'insert', undefined, values)
+    if (values === undefined) return false
+    yield* writer.completing(x, values)
+    if (policies !== undefined) yield* this.checkPolicies(x, values, policies)
+    const key = writer.keyOf(x, values)
     if (conflict === undefined) {
-      if (!this.#bulk || !(yield* this.#append(x, values, key))) yield* writer.insert(x, values, key)
+      while (bulk && writer.claimTail(x) === WAIT) yield WAIT
+      if (!bulk || !writer.append(x, values, key)) yield* writer.insert(x, values, key)
     } else {
       const there = yield* writer.findConflict(x, values, key, conflict.indexes, conflict.update)
       if (there !== undefined) {
@@ -275,68 +274,13 @@ export class Insert extends Write<InsertOptions> {
     return true
   }
 
-  /** The row as it shall be written; undefined: a trigger has left it out. */
-  *#propose(x: Execution): Writing<Proposal | undefined> {
-    const { writer, triggers, policies } = this.options
-    let values: Value[] | undefined = yield* evaluate(x, this.options.values)
-    if (triggers !== undefined) values = yield* triggers.row(x, 'before', 'insert', undefined, values)
-    if (values === undefined) return undefined
-    yield* writer.completing(x, values)
-    if (policies !== undefined) yield* this.checkPolicies(x, values, policies)
-    return { values, key: writer.keyOf(x, values) }
-  }
-
-  /** Triggers may look for the rows before theirs: with them, each is written before the next is made. */
-  protected override ahead(input: Operator): RowSource {
-    const { triggers, writer, conflict } = this.options
-    if (triggers !== undefined) return input
-    const propose = (x: Execution) => this.#propose(x)
-    const ahead = new RowsAhead<Proposal & { readonly claims: readonly Uint8Array[] }>(input, {
-      mode: forNoKeyUpdate,
-      free: true,
-      *take(x) {
-        const proposal = (yield* propose(x))!
-        const claims = yield* patiently(x, () => writer.claimsOf(x, proposal.values, proposal.key, conflict?.indexes))
-        return { ...proposal, claims }
-      },
-      keysOf: (row) => row.claims,
-      bytesOf: (row) => rowBytes(row.values),
-      give: (_x, row) => {
-        this.#proposed = row
-      },
-    })
-    return { next: (x) => (this.#bulk ? input : ahead).next(x) }
-  }
-
-  #bulk = false
-  #claimed = false
-  override open(x: Execution): void {
-    super.open(x)
-    this.#bulk = this.options.bulk && this.options.conflict === undefined
-    this.#claimed = false
-  }
-
-  *#append(x: Execution, values: readonly Value[], key: Uint8Array): Writing<boolean> {
-    if (!this.#claimed) {
-      let step = x.tx.claimTail(key)
-      for (; step === WAIT; step = x.tx.claimTail(key)) {
-        x.blocker = x.tx.blocker
-        yield WAIT
-      }
-      this.#claimed = step === ROW
-    }
-    this.#bulk = this.#claimed && this.options.writer.append(x, values, key)
-    return this.#bulk
-  }
-
   *#resolve(x: Execution, proposed: readonly Value[], key: Uint8Array): Writing<boolean> {
     const { writer, rowRegisters, returning, triggers, checks, keeper } = this.options
     const conflict = this.options.conflict!
     const { access } = writer.options
     if ((yield* latest(x, key)) !== ROW) return false
     if (x.tx.isolation !== 'read committed' && (yield* newest(x, key)) > x.tx.snapshot) throw concurrent('update')
-    const own = x.tx.own(key)
-    if (own !== undefined && own.statement === x.tx.statement) {
+    if (x.tx.writtenBy(key) === x.tx.statement) {
       throw new DbError('cardinality_violation', 'ON CONFLICT DO UPDATE command cannot affect row a second time', {
         hint: 'Ensure that no rows proposed for insertion within the same command have duplicate constrained values.',
       })
@@ -378,47 +322,6 @@ export class Insert extends Write<InsertOptions> {
   }
 }
 
-/** How a locked row is looked at again. */
-export interface Recheck {
-  /** Only one relation is read: its newest version can be tested by itself. */
-  readonly single: boolean
-  /** @param key of the row: a partition may have other layouts than the next. */
-  readonly decoder: (key: Uint8Array) => RowDecoder
-  readonly condition: Eval | undefined
-}
-
-/** Locks a row the statement found, and brings the registers up to date. False: the row no longer qualifies. */
-export function* lockFound(
-  x: Execution,
-  key: Uint8Array,
-  mode: number,
-  recheck: Recheck,
-  policy: 'wait' | 'nowait' | 'skip' = 'wait',
-): Writing<boolean> {
-  const locks = x.tx.lockCount
-  for (;;) {
-    const step = x.tx.lockRow(key, mode, policy)
-    if (step === ROW) break
-    if (step === END) return false
-    x.blocker = x.tx.blocker
-    yield WAIT
-  }
-  if (x.tx.store.visible === x.tx.snapshot) return true
-  const at = yield* newest(x, key)
-  if (at <= x.tx.snapshot) return true
-  if ((yield* latest(x, key)) !== ROW) {
-    if (x.tx.isolation !== 'read committed') throw concurrent('delete')
-    // Another one may want to add it again.
-    x.tx.unlockSince(locks)
-    return false
-  }
-  if (x.tx.isolation !== 'read committed') throw concurrent('update')
-  if (!recheck.single) throw rerunStatement
-  const { found } = x.tx
-  recheck.decoder(key).decode(x.r, found.slab.bytes, found.slab.view, found.valueStart)
-  return recheck.condition === undefined || (yield* patiently(x, recheck.condition)) === true
-}
-
 export interface ChangeOptions extends WriteOptions {
   /** Register of the row's key. */
   readonly key: number
@@ -432,9 +335,6 @@ export class Update extends Write<ChangeOptions> {
   constructor(input: Operator, options: ChangeOptions) {
     super(input, options)
     lockAsFound(input, forNoKeyUpdate)
-  }
-  protected override ahead(input: Operator): RowSource {
-    return new RowsAhead(input, changedRows(this.options.key, forNoKeyUpdate, this.options.uses))
   }
 
   /** @param decided the locked row as BEFORE triggers have left it, where they have run already */
@@ -498,9 +398,6 @@ export class Delete extends Write<ChangeOptions> {
     super(input, options)
     lockAsFound(input, forUpdate)
   }
-  protected override ahead(input: Operator): RowSource {
-    return new RowsAhead(input, changedRows(this.options.key, forUpdate, this.options.uses))
-  }
 
   *write(x: Execution): Writing<boolean> {
     const { writer, key: keyRegister, recheck, rowRegisters, triggers, keeper, moves } = this.options
@@ -513,6 +410,7 @@ export class Delete extends Write<ChangeOptions> {
       if (kept === undefined || writer.wrote(x, key, 'deleted')) return false
     }
     yield* writer.delete(x, key, before)
+    if (moves) markMoved(x, key, 'partition')
     this.checkForeignKeys(x, before, undefined)
     if (keeper !== undefined) yield* keeper.keep(x, moves ? 'update' : 'delete', before, undefined)
     if (triggers !== undefined) yield* triggers.after(x, 'delete', before, undefined)
@@ -523,68 +421,5 @@ export class Delete extends Write<ChangeOptions> {
   }
   describe(): NodeDescription {
     return changeOf('Delete', relationOf(this.options.writer.options.access.descriptor))
-  }
-}
-
-/** SELECT … FOR UPDATE and the weaker forms: rows go on once they are locked. */
-export interface RowLock {
-  readonly key: number
-  readonly mode: number
-  readonly policy: 'wait' | 'nowait' | 'skip'
-  readonly recheck: Recheck
-}
-
-export class LockRows extends Operator {
-  readonly input: Operator
-  readonly locks: readonly RowLock[]
-  #running: Writing<boolean> | undefined
-
-  constructor(input: Operator, locks: readonly RowLock[]) {
-    super()
-    this.input = input
-    this.locks = locks
-  }
-  produces(): readonly number[] {
-    return this.input.produces()
-  }
-  override inputs(): readonly Operator[] {
-    return [this.input]
-  }
-  require(needed: ReadonlySet<number>): void {
-    this.input.require(new Set([...needed, ...this.locks.map((l) => l.key)]))
-  }
-  open(x: Execution): void {
-    this.#running = undefined
-    this.input.open(x)
-  }
-  next(x: Execution): Step {
-    for (;;) {
-      if (this.#running === undefined) {
-        const step = this.input.next(x)
-        if (step !== ROW) return step
-        this.#running = this.#lock(x)
-      }
-      const result = this.#running.next()
-      if (!result.done) return result.value
-      this.#running = undefined
-      if (result.value) return ROW
-    }
-  }
-  *#lock(x: Execution): Writing<boolean> {
-    for (const l of this.locks) {
-      const key: Uint8Array | null = x.r[l.key]
-      // The missing side of an outer join has no row to lock.
-      if (key === null || key === undefined) continue
-      if (!(yield* lockFound(x, key, l.mode, l.recheck, l.policy))) return false
-    }
-    return true
-  }
-  close(x: Execution): void {
-    this.#running?.return(false)
-    this.#running = undefined
-    this.input.close(x)
-  }
-  describe(): NodeDescription {
-    return { name: 'LockRows' }
   }
 }

@@ -16,6 +16,7 @@ import { keyText } from '../../transaction/index.ts'
 import { limitOf } from './basic.ts'
 import { childrenMark, fullCell, type Metric, readVector, remoteness, rootCell, scaleOf, type Vector } from './cells.ts'
 import type { Eval, Execution, NodeDescription, Operator } from './execution.ts'
+import { windowRows } from './prefetch.ts'
 import { type ScanOptions, TableScan } from './scan.ts'
 import { type IndexAccess, prefixSpan } from './tables.ts'
 
@@ -149,6 +150,7 @@ export class NeighbourScan extends TableScan {
         return ROW
       }
       this.#cell = next
+      this.#wantCells(x, next)
       this.#cursor = x.tx.cursor(prefixSpan(next.key))
       this.#hasChildren = false
       this.#entriesInCell = 0
@@ -166,6 +168,22 @@ export class NeighbourScan extends TableScan {
       if (this.#entriesInCell > (this.#hasChildren ? 0 : fullCell)) this.#wear(x, this.#cell!)
     }
     return ROW
+  }
+
+  /** A remote cell is fetched together with the next nearest ones. */
+  #wantCells({ tx: { batch } }: Execution, cell: OpenCell): void {
+    if (!batch?.remote || !batch.wantScan(prefixSpan(cell.key), false, windowRows)) return
+    const count = Math.ceil((8 * (this.#effort - this.#seen)) / fullCell)
+    for (const { key } of this.#open.toSorted((a, b) => a.remoteness - b.remoteness).slice(0, count))
+      batch.wantScan(prefixSpan(key), false, windowRows)
+  }
+
+  /** A remote row is fetched together with the next candidates; more of them while the filter rejects rows. */
+  #wantRows({ tx: { batch } }: Execution, key: Uint8Array): void {
+    if (!batch?.remote || !batch.wantRead(key)) return
+    const count = Math.min(windowRows, this.#wanted + 8 * this.#at)
+    for (const entry of this.#order!.subarray(this.#at, this.#at + count))
+      batch.wantRead(this.#keyOf(this.options.access.descriptor.storage, entry))
   }
 
   #takeNearest(): OpenCell | undefined {
@@ -228,6 +246,7 @@ export class NeighbourScan extends TableScan {
       const entry = order[this.#at]
       const key = this.#keyOf(access.descriptor.storage, entry)
       if (!this.held) {
+        this.#wantRows(x, key)
         const step = this.#fetch(x, key)
         if (step === WAIT) return WAIT
         if (step === END || !Object.is(distance(x), this.#distances[entry])) {

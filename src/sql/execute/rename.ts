@@ -77,6 +77,9 @@ export class LateRegisters extends Operator {
   produces(): readonly number[] {
     return [...this.#byColumn.values()]
   }
+  protected override pipelinedInputs(): readonly Operator[] {
+    return [this.source]
+  }
   require(_needed: ReadonlySet<number>): void {}
   open(x: Execution): void {
     this.#presence = this.#byColumn.get(presence) ?? -1

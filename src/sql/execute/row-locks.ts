@@ -17,9 +17,9 @@ export function* lock(x: Execution, key: Uint8Array, mode: number, policy?: 'ski
   }
 }
 
-export function* latest(x: Execution, key: Uint8Array): Writing<Step> {
+export function* latest(x: Execution, key: Uint8Array, since?: number): Writing<Step> {
   for (;;) {
-    const step = x.tx.getLatest(key)
+    const step = x.tx.getLatest(key, since)
     if (step !== WAIT) return step
     x.blocker = x.tx.blocker
     yield WAIT
@@ -27,13 +27,18 @@ export function* latest(x: Execution, key: Uint8Array): Writing<Step> {
 }
 
 /** The timestamp of the newest committed version, deletions too. */
-export function* newest(x: Execution, key: Uint8Array): Writing<number> {
+export function* newest(x: Execution, key: Uint8Array, since?: number): Writing<number> {
   for (;;) {
-    const at = x.tx.newest(key)
+    const at = x.tx.newest(key, since)
     if (at >= 0) return at
     x.blocker = x.tx.blocker
     yield WAIT
   }
+}
+
+/** Reads an index entry again after its row was locked. The row's writers change the entry without locking it. */
+export function* latestEntry(x: Execution, entry: Uint8Array, row: Uint8Array): Writing<Step> {
+  return yield* latest(x, entry, x.tx.batch === undefined ? 0 : yield* newest(x, row))
 }
 
 export function concurrent(what: 'update' | 'delete'): DbError {

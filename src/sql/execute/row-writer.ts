@@ -10,7 +10,7 @@
 import { DbError, END, ROW, type Step } from '../../base/index.ts'
 import { ByteWriter } from '../../encoding/index.ts'
 import { maxKeyBytes } from '../../storage/index.ts'
-import { forNoKeyUpdate, forShare, forUpdate } from '../../transaction/index.ts'
+import { forNoKeyUpdate, forShare, forUpdate, conflict as serializationFailure } from '../../transaction/index.ts'
 import { quoteIdentifier } from '../bind/type-name.ts'
 import type { Value } from '../types/type.ts'
 import { indexedVector, prepareVector, putVector, sameVector } from './cells.ts'
@@ -26,7 +26,9 @@ import {
 import { type Execution, patiently } from './execution.ts'
 import { entryTokens, type Tokens } from './inverted.ts'
 import type { RowEval } from './journal.ts'
-import { latest, lock } from './row-locks.ts'
+import { markMoved } from './moved-rows.ts'
+import { latest, latestEntry, lock, newest } from './row-locks.ts'
+import { isDry, requireRealRun } from './speculation.ts'
 import type { IndexAccess, TableAccess } from './tables.ts'
 import type { TableTriggers } from './triggers.ts'
 
@@ -119,9 +121,8 @@ export class RowWriter {
    * triggered_data_change_violation when a function or trigger that it has called did.
    */
   wrote(x: Execution, key: Uint8Array, verb: 'updated' | 'deleted'): boolean {
-    const own = x.tx.own(key)
-    if (own === undefined || own.statement < x.tx.statement) return false
-    if (own.statement === x.tx.statement) return true
+    const statement = x.tx.writtenBy(key)
+    if (statement <= x.tx.statement) return statement === x.tx.statement
     throw new DbError(
       'triggered_data_change_violation',
       `tuple to be ${verb} was already modified by an operation triggered by the current command`,
@@ -157,6 +158,7 @@ export class RowWriter {
       values[g.column - 1] = g.value(x, values)
       x.r[this.options.registers[g.column - 1]] = values[g.column - 1]
     }
+    if (isDry(x)) return
     const { columns } = access.descriptor
     for (let i = 0; i < columns.length; i++) {
       if (columns[i].notNull && (values[i] === null || values[i] === undefined) && !columns[i].dropped)
@@ -240,24 +242,6 @@ export class RowWriter {
     }
   }
 
-  /** Unique keys that a new row claims; `only` as for `findConflict`. May be suspended. */
-  claimsOf(
-    x: Execution,
-    values: readonly Value[],
-    key: Uint8Array,
-    only: ReadonlySet<number> | undefined,
-  ): Uint8Array[] {
-    const { access, indexes } = this.options
-    const wanted = ({ descriptor: { oid } }: IndexAccess) => only === undefined || only.has(oid)
-    const out = access.primary !== undefined && wanted(access.primary) ? [key] : []
-    for (const index of indexes) {
-      if (!index.access.info.unique || !wanted(index.access)) continue
-      const entry = this.indexEntry(x, index, values, key)
-      if (entry?.unique) out.push(entry.key)
-    }
-    return out
-  }
-
   /**
    * Claims a unique key for a new row, unless a row has it, which is locked if it is to be changed. Who adds, changes or takes
    * away a row with the key is waited for, who refers to it is not. `locks`: see `#lockAlone`.
@@ -288,7 +272,9 @@ export class RowWriter {
     if (!toChange && x.tx.hasLocked(row)) return row
     // Who moves or deletes the row has not locked its entry.
     if (!(yield* this.#lockAlone(x, row, toChange ? forNoKeyUpdate : forShare, locks))) return 'again'
-    return (yield* latest(x, entry)) === ROW && equalBytes(this.#rowFound(x), row) ? row : 'again'
+    if ((yield* latestEntry(x, entry, row)) === ROW && equalBytes(this.#rowFound(x), row)) return row
+    requireRealRun(x)
+    return 'again'
   }
 
   /**
@@ -319,12 +305,26 @@ export class RowWriter {
     // A row id is new: nobody else can have it.
     if (this.options.access.keyColumns.length === 0 && this.appendable && this.append(x, values, key)) return
     const conflict = yield* this.findConflict(x, values, key, undefined)
-    if (conflict !== undefined) throw this.duplicate(x, values, conflict.index, conflict.excluding)
+    if (conflict !== undefined) throw yield* this.#violation(x, values, conflict)
     this.put(x, values, key)
   }
 
+  /** A serializable transaction that has looked for the key, and could not see the row, gets an error that it can retry. */
+  *#violation(x: Execution, values: readonly Value[], { key, index, excluding }: ConflictingRow): Writing<DbError> {
+    requireRealRun(x)
+    const looked = [this.options.access, index].some((one) => one !== undefined && x.tx.hasRead(one.descriptor.storage))
+    if (looked && (yield* newest(x, key)) > x.tx.snapshot)
+      return serializationFailure('another transaction inserted a key that it had looked for')
+    return this.duplicate(x, values, index, excluding)
+  }
+
+  /** Whether a row has more than one key to lock. */
+  get locksSeveralKeys(): boolean {
+    return this.options.indexes.some((i) => i.access.info.unique)
+  }
+
   /**
-   * Appends a row above all others of the table, without a lock: true when done. Only for tables without other unique
+   * Appends a row above all committed ones, without a lock: true when done. Only for tables without other unique
    * keys, whose tail the transaction has claimed (a table of row ids needs no claim).
    */
   append(x: Execution, values: readonly Value[], key: Uint8Array): boolean {
@@ -332,6 +332,14 @@ export class RowWriter {
     if (!x.tx.append(key, key.length, row.buffer, row.length)) return false
     this.#putEntries(x, values, key)
     return true
+  }
+
+  /** Call before `append`: ROW or WAIT. */
+  claimTail(x: Execution): Step {
+    const { keyColumns, descriptor } = this.options.access
+    const step = keyColumns.length === 0 ? ROW : x.tx.claimTail(descriptor.storage)
+    if (step !== ROW) x.blocker = x.tx.blocker
+    return step
   }
 
   /** Whether `append` may be used at all. */
@@ -357,6 +365,7 @@ export class RowWriter {
 
   /** Writes the row and its index entries, unchecked: after `findConflict`, unless the table is `appendable`. */
   put(x: Execution, values: readonly Value[], key: Uint8Array): void {
+    if (isDry(x)) return
     this.#putRow(x, values, key)
     this.#putEntries(x, values, key)
   }
@@ -425,7 +434,7 @@ export class RowWriter {
       const locks = x.tx.lockCount
       let claim: Claim = 'again'
       while (claim === 'again') claim = yield* this.#claim(x, key, false, locks)
-      if (claim === 'taken') throw this.duplicate(x, values, access.primary)
+      if (claim === 'taken') throw yield* this.#violation(x, values, { key, index: access.primary })
     }
     for (const index of indexes) {
       const before = this.indexEntry(x, index, oldValues, oldKey)
@@ -437,12 +446,14 @@ export class RowWriter {
         let owner: Uint8Array | 'free' | 'again' = 'again'
         while (owner === 'again') owner = yield* this.#claimEntry(x, after.key, false, locks)
         // The entry may be this row's own, when only its case or the like changed and back.
-        if (owner !== 'free' && !equalBytes(owner, oldKey)) throw this.duplicate(x, values, index.access)
+        if (owner !== 'free' && !equalBytes(owner, oldKey))
+          throw yield* this.#violation(x, values, { key: owner, index: index.access })
       }
       if (moved && before !== undefined) x.tx.delete(before.key)
       if (after !== undefined && (moved || keyChanged)) this.#putEntry(x, index, after, values, key)
     }
-    for (const index of this.options.inverted) this.#changeInverted(x, index, oldKey, oldValues, key, values)
+    if (!isDry(x))
+      for (const index of this.options.inverted) this.#changeInverted(x, index, oldKey, oldValues, key, values)
     for (const index of this.options.neighbours) {
       const before = indexedVector(x, this, index, oldValues)
       if (!keyChanged && sameVector(before, indexedVector(x, this, index, values))) continue
@@ -451,11 +462,15 @@ export class RowWriter {
     }
     for (const e of this.options.exclusions)
       yield* updateExcluded(x, this, e, { key: oldKey, row: oldValues }, { key, row: values })
-    if (keyChanged) x.tx.delete(oldKey)
+    if (keyChanged) {
+      x.tx.delete(oldKey)
+      markMoved(x, oldKey, 'key')
+    }
     this.#putRow(x, values, key)
   }
 
   *delete(x: Execution, key: Uint8Array, values: readonly Value[]): Writing {
+    if (isDry(x)) return
     if (this.#suspending.length > 0) yield* this.#indexing(x, values)
     for (const index of this.options.indexes) {
       const entry = this.indexEntry(x, index, values, key)

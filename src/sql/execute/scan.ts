@@ -9,7 +9,7 @@
 import { END, ROW, type Step, WAIT, YIELD } from '../../base/index.ts'
 import { copyOf } from '../../encoding/index.ts'
 import type { EngineCursor, EntryBatch } from '../../storage/index.ts'
-import { gathered } from '../../transaction/index.ts'
+import { batchCapacity, gathered } from '../../transaction/index.ts'
 import type { RelationDescriptor } from '../catalog/descriptors.ts'
 import type { RemoteWork } from '../plan/remote-program.ts'
 import type { BatchFilter } from './batch-filter.ts'
@@ -126,6 +126,11 @@ export abstract class BatchedScan extends TableScan {
   /** Puts row `i` of the batch into the registers. */
   abstract load(x: Execution, i: number): void
 
+  /** The entries to ask for first, by the row goal. */
+  protected get firstBatch(): number {
+    return Math.min(batchCapacity, Math.max(16, this.rowGoal))
+  }
+
   /** To be called by `open`. */
   protected startBatches(x: Execution): void {
     const { batch } = this.options
@@ -190,6 +195,7 @@ export class SeqScan extends BatchedScan {
   #ended = false
   #pseudo = false
   #gathers = false
+  #limit = batchCapacity
 
   open(x: Execution): void {
     this.prepare()
@@ -200,6 +206,7 @@ export class SeqScan extends BatchedScan {
     this.gathered = undefined
     const program = remote === undefined || remote.empty ? undefined : () => remote.program(x)
     this.#cursor = x.tx.cursor(storageSpan(access.descriptor.storage), false, program)
+    this.#limit = this.firstBatch
     this.#ended = false
     this.startBatches(x)
   }
@@ -240,11 +247,12 @@ export class SeqScan extends BatchedScan {
     if (this.#ended) return END
     if (x.spent) return YIELD
     const cursor = this.#cursor!
-    const step = cursor.next()
+    const step = cursor.next(this.#limit)
     if (step === WAIT) {
       x.blocker = cursor
       return WAIT
     }
+    this.#limit = batchCapacity
     this.batch = cursor.batch
     this.at = 0
     this.count = step === ROW ? this.batch.count : 0

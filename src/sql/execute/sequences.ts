@@ -14,11 +14,13 @@ import type { Catalog } from '../catalog/catalog.ts'
 import type { RelationDescriptor, SequenceInfo } from '../catalog/descriptors.ts'
 import type { SqlCluster } from '../cluster-port.ts'
 import type { Execution } from './execution.ts'
+import { isDry, speculationOf } from './speculation.ts'
 
 export const sequenceStorage = storageIds.sequences
 
 /** How many values a log record reserves. PostgreSQL's SEQ_LOG_VALS. */
 const step = 32n
+const maxReservation = 16_384
 const rowIdStep = 10_000
 /** Values of a sequence that nodes have set aside are void: it was set anew. */
 const forgetTopic = 'sequence'
@@ -222,15 +224,29 @@ export class Sequences {
     const state = this.#states.get(storage)
     // What ALTER SEQUENCE has changed counts at once.
     if (state === undefined || state.info !== info || (state.called && state.last === state.reserved)) {
-      this.#wait(x, storage, 'reserve', () => this.#reserveShared(relation, info))
+      this.#wait(x, storage, 'reserve', () =>
+        this.#reserveShared(relation, info, this.#reservationSize(x.session, storage)),
+      )
       return this.#nextShared(x, relation)
     }
     state.last = state.called ? state.last + BigInt(info.increment) : state.last
     state.called = true
     const out = safe(state.last)
-    x.session.noteSequence(relation.oid, out)
+    speculationOf(x.session).sequences?.push([relation.oid, out])
+    if (x.session.running === undefined || !isDry(x.session.running)) x.session.noteSequence(relation.oid, out)
     return out
   }
+
+  /** A transaction that uses up its own reservation gets a larger one next. */
+  #reservationSize(session: Execution['session'], storage: number): bigint {
+    const tx = session.running?.tx ?? session
+    const sizes = this.#reservedBy.get(tx) ?? new Map<number, number>()
+    const grown = Math.min(maxReservation, Number(step) * (sizes.get(storage) ?? 1))
+    const size = Math.max(grown, speculationOf(session).rowsAhead)
+    this.#reservedBy.set(tx, sizes.set(storage, size))
+    return BigInt(size)
+  }
+  readonly #reservedBy = new WeakMap<object, Map<number, number>>()
 
   /** Suspends the statement until the work is done; it calls again then. Raises what the work raised. */
   #wait(x: Execution, storage: number, what: string, work: () => Promise<void>): void {
@@ -262,7 +278,7 @@ export class Sequences {
   }
   readonly #working = new Map<string, Working>()
 
-  async #reserveShared(relation: RelationDescriptor, info: SequenceInfo): Promise<void> {
+  async #reserveShared(relation: RelationDescriptor, info: SequenceInfo, size: bigint): Promise<void> {
     const { storage } = relation
     const own = this.#states.get(storage)
     this.#states.delete(storage)
@@ -277,7 +293,7 @@ export class Sequences {
           : stored.called
             ? advance(relation.name, info, unused ? own.last : stored.value)
             : stored.value
-      let last = first + increment * (step - 1n)
+      let last = first + increment * (size - 1n)
       if (increment > 0n && last > BigInt(info.max)) last = first + ((BigInt(info.max) - first) / increment) * increment
       if (increment < 0n && last < BigInt(info.min)) last = first + ((BigInt(info.min) - first) / increment) * increment
       reserved = { last: first, called: false, reserved: last, info }

@@ -10,6 +10,7 @@ import type { Type, Value } from '../types/type.ts'
 import { keyPart } from './aggregate.ts'
 import { type Execution, type NodeDescription, Operator } from './execution.ts'
 import { KeptRows } from './kept-rows.ts'
+import { isDry, requireRealRun } from './speculation.ts'
 
 interface SharedState {
   readonly rows: KeptRows
@@ -20,6 +21,8 @@ export class SharedRows {
   readonly plan: Operator
   readonly outputs: readonly number[]
   readonly types: readonly (Type | undefined)[]
+  /** A dry run may compute only the rows of a WITH that it has opened itself. */
+  #resetInDryRun = false
 
   constructor(plan: Operator, outputs: readonly number[], types: readonly (Type | undefined)[]) {
     this.plan = plan
@@ -41,6 +44,7 @@ export class SharedRows {
     const { rows } = state
     while (rows.count <= at) {
       if (state.complete) return END
+      if (!this.#resetInDryRun) requireRealRun(x)
       if (rows.waiting) return waitFor(x, rows)
       // Only the main statement's rows count in its tag.
       const { affected } = x
@@ -62,6 +66,7 @@ export class SharedRows {
   }
   /** Forgets the rows: the next reader computes them anew. */
   reset(x: Execution): void {
+    this.#resetInDryRun = isDry(x)
     const state: SharedState | undefined = x.shared.get(this)
     if (state === undefined) return
     x.shared.delete(this)
@@ -99,6 +104,9 @@ export class CteScan extends Operator {
   }
   produces(): readonly number[] {
     return this.registers.filter((r) => r >= 0)
+  }
+  protected override pipelinedInputs(): readonly Operator[] {
+    return [this.rowsOf.plan]
   }
   require(): void {}
   open(): void {

@@ -123,6 +123,9 @@ export class Sort extends Operator {
   override inputs(): readonly Operator[] {
     return [this.input]
   }
+  protected override pipelinedInputs(): readonly Operator[] {
+    return []
+  }
   require(needed: ReadonlySet<number>): void {
     const all = union(needed, new Set(this.keys.map((k) => k.register)))
     const produced = this.input.produced()

@@ -6,16 +6,9 @@
  * Cells go through their type's binary form. Files are removed when the statement ends and at start-up.
  */
 import type { ByteWriter } from '../../encoding/index.ts'
-import type { File } from '../../io/index.ts'
 import type { Type, Value } from '../types/type.ts'
 
-export interface SpillSpace {
-  /** False where there is no disk for it: nothing may be spilled. */
-  readonly available: boolean
-  /** A new temporary file; its name is unknown to others. */
-  create(): Promise<File>
-  remove(file: File): Promise<void>
-}
+export type { SpillSpace } from '../../transaction/index.ts'
 
 /** Rows of fixed types to bytes and back. */
 export class RowSerializer {

@@ -10,8 +10,10 @@ import type { Step } from '../../base/index.ts'
 import type { Deferrable, RelationDescriptor, TriggerDescriptor } from '../catalog/descriptors.ts'
 import type { CompositeType, SqlRecord } from '../types/record.ts'
 import type { Value } from '../types/type.ts'
+import { queueCheck } from './checks.ts'
 import { type Eval, type Execution, patiently } from './execution.ts'
 import type { Writing } from './row-writer.ts'
+import { isDry } from './speculation.ts'
 import { systemTriggers } from './system-triggers.ts'
 import { type NamedTransition, TransitionTable } from './transition-tables.ts'
 
@@ -110,6 +112,7 @@ export class TableTriggers implements RowKeeper {
     values: Row,
     columns?: readonly number[],
   ): Writing<Value[] | undefined> {
+    if (isDry(x)) return [...(values ?? old!)]
     // Generated columns are computed from what the triggers return: until then they are NULL.
     const { columns: all } = this.#options.table
     let current = timing === 'before' ? values?.map((v, i) => (all[i].generated === undefined ? v : null)) : values
@@ -124,12 +127,22 @@ export class TableTriggers implements RowKeeper {
 
   /** Queues the AFTER triggers of a row that has been written. */
   *after(x: Execution, event: TriggerEvent, old: Row, values: Row, columns?: readonly number[]): Writing {
+    if (isDry(x)) return
     for (const one of this.#of('after', event, true, columns)) {
       if (!(yield* this.#applies(x, one, old, values))) continue
       const what = this.#call(one, event, old, values, this.#changes(x, event))
-      const run = (y: Execution) => call(y, what) as Writing<unknown> as Writing
-      const { deferral } = one.trigger
-      if (deferral?.deferrable !== true || !x.session.defer(deferralOf(one.trigger), run)) x.afterStatement.push(run)
+      queueCheck(x, {
+        constraint: one.trigger.deferral?.deferrable ? deferralOf(one.trigger) : undefined,
+        values: [what.old, what.new],
+        prefetches: false,
+        *run(y, [before, after]) {
+          yield* call(y, { ...what, old: before, new: after })
+        },
+        shape: () => ({
+          name: `trigger ${what.table.oid} ${event} ${one.trigger.name}`,
+          types: [what.rowType, what.rowType],
+        }),
+      })
     }
   }
 
@@ -139,6 +152,7 @@ export class TableTriggers implements RowKeeper {
 
   /** Keeps a row that a statement on the table has written, where triggers ask for transition tables. */
   *keep(x: Execution, event: TriggerEvent, old: Row, values: Row): Writing {
+    if (isDry(x)) return
     const changes = this.#changes(x, event)
     if (old !== undefined && changes?.old !== undefined) yield* changes.old.add(old)
     if (values !== undefined && changes?.new !== undefined) yield* changes.new.add(values)

@@ -65,6 +65,11 @@ export class LocalSession {
     return this.#commit?.blocker
   }
 
+  /** Whether `prepare` has anything to do. */
+  hasWork(tx: Transaction): boolean {
+    return this.writes.mark > 0 || writesBridged(this.#session, tx)
+  }
+
   /** Before the transaction commits; see LocalCommit. */
   prepare(tx: Transaction): Step {
     if (tx.ended) return END

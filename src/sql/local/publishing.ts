@@ -4,7 +4,7 @@
  *
  * Not here: the outbox, which carries changes to their event databases (local-commit.ts, outbox.ts).
  */
-import { ROW } from '../../base/index.ts'
+import { DbError, ROW } from '../../base/index.ts'
 import { LockOwner, type Transaction } from '../../transaction/index.ts'
 import type { Catalog } from '../catalog/catalog.ts'
 import type { RelationDescriptor } from '../catalog/descriptors.ts'
@@ -24,6 +24,9 @@ import {
 import { type ChangeOp, type Unstamped, unstamped } from './change.ts'
 import type { OutboxBatch } from './outbox.ts'
 import { RowJson } from './row-json.ts'
+
+/** The heap allowed for each change while a transaction publishes. */
+const eventHeapBytes = 1024
 
 export interface PublishingSession {
   readonly catalog: Catalog
@@ -83,16 +86,22 @@ async function tableChanges(
     return values
   }
   const out: Unstamped[] = []
-  for (const keyText of overlay.keys(table.storage)) {
-    const version = overlay.version(table.storage, keyText, Number.POSITIVE_INFINITY)
-    const key = new Uint8Array(Buffer.from(keyText, 'latin1'))
+  for (const walk = overlay.walk(table.storage); walk !== undefined && walk.id >= 0; walk.advance()) {
+    const version = overlay.versionOf(table.storage, walk.id)
+    const key = walk.keys.bytes.slice(walk.keys.start(walk.id), walk.keys.end(walk.id))
+    if (out.length * eventHeapBytes > tx.store.io.tasks.heapBytes)
+      throw new DbError(
+        'program_limit_exceeded',
+        `the transaction publishes more than ${out.length} rows of "${table.name}"`,
+        { hint: 'Split the work into smaller transactions.' },
+      )
     // The bare storage id is the table's fence.
-    if (version === undefined || key.length <= 4) continue
+    if (version < 0 || key.length <= 4) continue
     const there = (await settled(before, () => before.get(key))) === ROW
     let values: Value[]
     let op: ChangeOp
-    if (version.valueStart >= 0) {
-      values = row(version.slab.bytes, version.slab.view, version.valueStart)
+    if ((await settled(tx, () => tx.getLatest(key))) === ROW) {
+      values = row(tx.found.slab.bytes, tx.found.slab.view, tx.found.valueStart)
       op = there ? 'update' : 'insert'
     } else {
       if (!there) continue

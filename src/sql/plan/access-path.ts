@@ -6,14 +6,17 @@
 import { conjuncts, exprKey } from '../bind/scope.ts'
 import type { KeyPart } from '../catalog/partitions.ts'
 import type { KeyCondition } from '../execute/append.ts'
+import { Filter } from '../execute/basic.ts'
 import { CurrentRowScan } from '../execute/current-row.ts'
 import type { Eval, Operator } from '../execute/execution.ts'
 import { type IndexRange, IndexScan, nullKey } from '../execute/index-scan.ts'
 import { Journal } from '../execute/journal.ts'
+import { readingExpressions } from '../execute/lookahead.ts'
 import { SeqScan } from '../execute/scan.ts'
 import type { IndexAccess, TableAccess } from '../execute/tables.ts'
 import type { Func, SortItem } from '../query.ts'
 import { batchFilter } from './batch-plan.ts'
+import { readsPerRow, remoteCost } from './cluster-planning.ts'
 import { compile } from './compile.ts'
 import { listLength, relationRows, selectivity } from './estimate.ts'
 import { conjunctionText, exprText } from './expr-text.ts'
@@ -103,12 +106,16 @@ export function relationPaths(
   const rows = Math.max(1e-6, total * combinedSelectivity(usable))
   const out: Path[] = []
   const penalty = scope.builder.penalty('seqscan')
+  const repeated = isRepeated(rel, usable)
   out.push({
     rows,
     startup: penalty,
-    cost: penalty + total * rowCost * (1 + 0.25 * usable.length),
+    cost:
+      penalty +
+      total * rowCost * (1 + 0.25 * usable.length) +
+      remoteCost(scope.builder, { rounds: 1, keys: 0, spans: 1, rows: repeated ? total : rows }, repeated),
     ordered: false,
-    build: () => wholeScan(rel, access, usable, total),
+    build: () => withReadsAbove(usable, (own) => wholeScan(rel, access, own, total)),
   })
   out.push(...indexPaths(rel, access, usable, total, rows, order))
   if (access.inverted.length > 0) out.push(...invertedPaths(rel, access, usable, total, rows))
@@ -126,6 +133,21 @@ export function relationPaths(
   if (order === undefined && cheapest(out).cost > planningCost)
     scope.builder.wantsValues ||= usable.some((c) => wantsValues(rel, access, c))
   return out
+}
+
+/** Whether a scan runs again for each row of another relation or query. */
+function isRepeated(rel: Rel, conditions: readonly Condition[]): boolean {
+  return rel.scope.builder.clustered && (rel.scope.correlated || conditions.some((c) => c.rels.size > 1))
+}
+
+/** Conditions that read other tables go into a Filter above the operator, where their reads are batched. The order stays. */
+export function withReadsAbove(
+  conditions: readonly Condition[],
+  build: (own: readonly Condition[]) => Operator,
+): Operator {
+  const first = conditions.findIndex((c) => readsPerRow(c.scope, c.expr))
+  if (first < 0) return build(conditions)
+  return new Filter(build(conditions.slice(0, first)), compileAll(conditions.slice(first)))
 }
 
 /** @param total rows of the table */
@@ -211,7 +233,9 @@ export function compileAll(conditions: readonly Condition[]): {
   if (!suspends) return { eval: allTrue(parts.map((p) => p.eval)), uses, suspends, text }
   const journal = new Journal()
   const evals = parts.map((p) => (p.suspends || p.volatile ? journal.part(p.eval) : p.eval))
-  return { eval: journal.whole(allTrue(evals)), uses, suspends, text }
+  const whole = journal.whole(allTrue(evals))
+  if (parts.some((p) => readingExpressions.has(p.eval))) readingExpressions.add(whole)
+  return { eval: whole, uses, suspends, text }
 }
 
 function allTrue(evals: readonly Eval[]): Eval {
@@ -291,21 +315,35 @@ function indexPath(
   const { batchRows } = rel.scope.builder
   const penalty = rel.scope.builder.penalty('indexscan')
   const perRow = way === undefined ? rowCost * 1.2 : rowCost + fetchCost
+  const reads = {
+    rounds: way === undefined ? 1 : 2,
+    keys: (unique ? lookups : 0) + (way === undefined ? 0 : selected),
+    spans: unique ? 0 : lookups,
+    rows: unique ? 0 : selected,
+  }
   return {
     rows: Math.min(rows, selected),
-    cost: penalty + lookupCost * lookups + selected * perRow * (1 + 0.25 * rest.length),
+    cost:
+      penalty +
+      lookupCost * lookups +
+      selected * perRow * (1 + 0.25 * rest.length) +
+      remoteCost(rel.scope.builder, reads, isRepeated(rel, conditions)),
     startup: penalty,
     ordered: ordered !== undefined,
     build: () =>
-      new IndexScan({
-        ...scanOptions(rel, access, rest),
-        index: way,
-        unique,
-        // A key range of the table itself brings rows in batches.
-        batch: way === undefined && !unique && selected >= batchRows ? batchFilter(rel, access, rest) : undefined,
-        reverse: ordered === 'reverse',
-        range: makeRange(search),
-      }),
+      withReadsAbove(
+        rest,
+        (own) =>
+          new IndexScan({
+            ...scanOptions(rel, access, own),
+            index: way,
+            unique,
+            // A key range of the table itself brings rows in batches.
+            batch: way === undefined && !unique && selected >= batchRows ? batchFilter(rel, access, own) : undefined,
+            reverse: ordered === 'reverse',
+            range: makeRange(search),
+          }),
+      ),
   }
 }
 

@@ -18,6 +18,7 @@ import { missingHint } from '../catalog/extensions.ts'
 import type { Computation } from '../execute/basic.ts'
 import type { Eval, Execution } from '../execute/execution.ts'
 import { Journal } from '../execute/journal.ts'
+import { readingExpressions } from '../execute/lookahead.ts'
 import { checkedInput } from '../execute/user-calls.ts'
 import type { CallSite, FunctionCode } from '../functions/function.ts'
 import { castBetween, codeOf, operatorByOid, slowCode } from '../functions/registry.ts'
@@ -27,6 +28,7 @@ import { isRelativeTime } from '../types/datetime-types.ts'
 import { recordOid } from '../types/oids.ts'
 import { CompositeType } from '../types/record.ts'
 import type { Type, Value } from '../types/type.ts'
+import { readsPerRow, volatileCall } from './cluster-planning.ts'
 import { collatedCode, orderedType, withInputCollation } from './collation.ts'
 import { callNode, checkingDomains, compileChain, routineCall } from './compile-call.ts'
 import { compileArray, compileField, compileRow, compileSubscript, recordAs } from './compile-composite.ts'
@@ -67,8 +69,10 @@ export function compile(scope: PlanScope, expr: Expr): Compiled {
   const c = new Collector()
   const node = build(scope, expr, c)
   scope.builder.noteUses(c.uses)
+  const whole = c.suspends && c.journal !== undefined ? c.journal.whole(node.eval) : node.eval
+  if (c.suspends && readsPerRow(scope, expr)) readingExpressions.add(whole)
   return {
-    eval: c.suspends && c.journal !== undefined ? c.journal.whole(node.eval) : node.eval,
+    eval: whole,
     uses: c.uses,
     constant: node.constant,
     register: node.register,
@@ -272,7 +276,7 @@ function buildKind(scope: PlanScope, expr: Expr, c: Collector, sub: Build): Node
       const sequence = expr.sequence
       c.volatile = true
       c.suspends = true
-      return c.once({ eval: (x) => x.session.sequences.next(x, sequence) })
+      return c.once({ eval: volatileCall(scope, expr, 'nextval', (x) => x.session.sequences.next(x, sequence)) })
     }
     case 'current':
       c.suspends = true
@@ -513,13 +517,15 @@ function buildCall(scope: PlanScope, expr: Func, sub: Build, c: Collector): Node
   if (row.volatility !== 'i' && !builtIn) scope.builder.reuse = 'never'
   else if (row.volatility !== 'i') sameCatalog(scope)
   const routine = builtIn ? checkingDomains(context, row, expr.type, expr.columns, code) : code
+  const guarded = (node: Node): Node =>
+    row.volatility === 'v' ? { ...node, eval: volatileCall(scope, expr, row.name, node.eval) } : node
   if (routine !== undefined) {
     c.suspends = true
-    return c.once(routineCall(row, routine, args))
+    return c.once(guarded(routineCall(row, routine, args)))
   }
   const fixed = expr.args.map((a) => isFixed(scope, a))
   const node = callNode(row, code, args, fixed)
-  return row.volatility === 'v' ? c.once(node) : node
+  return row.volatility === 'v' ? c.once(guarded(node)) : node
 }
 
 function buildRelabel(scope: PlanScope, expr: Expr & { kind: 'relabel' }, sub: Build): Node {

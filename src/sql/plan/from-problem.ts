@@ -34,6 +34,7 @@ import type { Value } from '../types/type.ts'
 import { built, cheapest, compileAll, type Path, relationPaths, rowCost } from './access-path.ts'
 import { withAutomaticIndex } from './automatic-path.ts'
 import { addBarrier, isDiscreet } from './barrier.ts'
+import { volatileCall } from './cluster-planning.ts'
 import { withInputCollation } from './collation.ts'
 import { compile, typeOf } from './compile.ts'
 import { checkingDomains } from './compile-call.ts'
@@ -574,7 +575,8 @@ export function iterator(
     const values = valuesOf(x)
     return row.strict && values.includes(null) ? [] : (checking ?? code)(...values, x.types, x)
   })
-  return { uses, iterate: journal.whole(rowsOf) }
+  const iterate = journal.whole(rowsOf)
+  return { uses, iterate: row.volatility === 'v' ? volatileCall(scope, call, row.name, iterate) : iterate }
 }
 
 function systemPaths(rel: Rel): Item['paths'] {

@@ -9,10 +9,12 @@ import { type Computation, Materialize, Project } from '../execute/basic.ts'
 import type { Operator } from '../execute/execution.ts'
 import { HashJoin } from '../execute/hash-join.ts'
 import { type JoinType, type KeyPart, NestedLoop } from '../execute/join.ts'
+import { Lookahead } from '../execute/lookahead.ts'
 import { MergeJoin } from '../execute/merge-join.ts'
+import { drain } from '../execute/prefetch.ts'
 import { Sort } from '../execute/sort.ts'
 import type { Type } from '../types/type.ts'
-import { built, cheapest, compileAll, type Order, type Path, rowCost } from './access-path.ts'
+import { built, cheapest, compileAll, type Order, type Path, rowCost, withReadsAbove } from './access-path.ts'
 import { compile, computeBelow, typeOf } from './compile.ts'
 import { selectivity } from './estimate.ts'
 import { conjunctionText, exprText } from './expr-text.ts'
@@ -362,7 +364,10 @@ export function joinWays(
         right.rows * rowCost * 1.8 +
         left.rows * rowCost +
         rows * rowCost,
-      build: () => hashJoin(type, built(left), built(right), keys, rest, builder),
+      build: () => {
+        const join = (own: readonly Condition[]) => hashJoin(type, built(left), built(right), keys, own, builder)
+        return type === 'inner' ? withReadsAbove(rest, join) : join(rest)
+      },
     })
   }
   if (keys.length > 0 && (type === 'inner' || type === 'left') && builder.disabled('hashjoin')) {
@@ -415,7 +420,8 @@ export function nestedLoop(
   const uses = new Set<number>()
   const inner = builder === undefined ? right() : builder.recording(uses, right)
   const condition = conditions.length === 0 ? undefined : compileAll(conditions)
-  return new NestedLoop(type, left, inner, condition, uses)
+  const outer = builder?.clustered ? new Lookahead(left, { kind: 'read', work: [(x) => drain(x, inner)] }) : left
+  return new NestedLoop(type, outer, inner, condition, uses)
 }
 
 function mergeWay(

@@ -13,7 +13,8 @@ import { RowDecoder } from '../execute/decoder.ts'
 import type { Eval } from '../execute/execution.ts'
 import { tokensOf } from '../execute/inverted.ts'
 import { oncePerRow, type RowEval } from '../execute/journal.ts'
-import { type ChangeOptions, type ConflictAction, Delete, Insert, type Recheck, Update } from '../execute/modify.ts'
+import type { Recheck } from '../execute/lock-rows.ts'
+import { type ChangeOptions, type ConflictAction, Delete, Insert, Update } from '../execute/modify.ts'
 import { partitionTest } from '../execute/partition-router.ts'
 import { type CompiledIndex, type CompiledInverted, RowWriter } from '../execute/row-writer.ts'
 import { type IndexAccess, storageOfKey, type TableAccess } from '../execute/tables.ts'
@@ -222,7 +223,7 @@ function planInsert(scope: PlanScope, modify: Modify, access: TableAccess): Plan
       uses,
       values: given,
       conflict: conflict === undefined ? undefined : conflictIn(scope, table, conflict),
-      bulk: from.rows >= bulkRows && writer.appendable && table.descriptor.constraints.every((c) => c.type !== 'f'),
+      bulk: from.rows >= bulkRows && writer.appendable && table === access,
     })
   }
   const operator =
@@ -346,14 +347,17 @@ export function recheckOf(scope: PlanScope, entry: number, access: TableAccess):
   const conditions = parts.map((e) => condition(scope, e))
   const single = only && !conditions.some((c) => c.hasSublink)
   if (!single) scope.builder.reruns = true
+  scope.builder.locksRows = true
   const members = membersOf(scope, entry)
   const tables = members && byStorage(members)
   const decoders = new Map<TableAccess, RowDecoder>()
+  const tableOf = (key: Uint8Array) => tables?.get(storageOfKey(key))?.seen ?? access
   return {
     single,
+    table: tableOf,
     condition: single && conditions.length > 0 ? compileAll(conditions).eval : undefined,
     decoder: (key) => {
-      const table = tables?.get(storageOfKey(key))?.seen ?? access
+      const table = tableOf(key)
       let decoder = decoders.get(table)
       if (decoder === undefined) {
         const source = scope.source(entry)

@@ -4,7 +4,7 @@ import { rowKey } from '../bind/scope.ts'
 import { checkLocking } from '../bind/select.ts'
 import { systemRelation } from '../catalog/system-schema.ts'
 import type { Operator } from '../execute/execution.ts'
-import { LockRows, type RowLock } from '../execute/modify.ts'
+import { LockRows, type RowLock } from '../execute/lock-rows.ts'
 import { refuseLocal } from '../local/definition.ts'
 import type { Query } from '../query.ts'
 import { recheckOf } from './plan-modify.ts'
@@ -30,7 +30,7 @@ export function planRowLocks(scope: PlanScope, input: Operator): Operator {
   for (const mark of scope.query.marks) {
     for (const entry of mark.entries) addLock(scope, entry, mark, locks)
   }
-  return locks.length === 0 ? input : new LockRows(input, locks)
+  return locks.length === 0 ? input : new LockRows(input, locks, scope.builder.clustered)
 }
 
 function addLock(

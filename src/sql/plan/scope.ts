@@ -51,6 +51,8 @@ export class PlanBuilder {
   wantsValues = false
   /** A row that has changed while its lock was waited for makes the plan start over. */
   reruns = false
+  /** The plan locks rows, so one whose primary key has changed makes it start over. */
+  locksRows = false
   /** Something that the plan writes to has triggers that ask for transition tables. */
   keepsTransitions = false
   /** Counts what was planned that may differ while the registers are the same: volatile calls, locks, common tables that start anew. */
@@ -94,6 +96,10 @@ export class PlanBuilder {
     this.pace = rows
   }
   pace = usualPace
+
+  get clustered(): boolean {
+    return this.context.fenceOf !== undefined
+  }
 
   disabled(way: PlanWay): boolean {
     return this.context.planning?.disabled.has(way) ?? false

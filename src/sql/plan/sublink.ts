@@ -11,8 +11,9 @@
  */
 import { DbError, END, ROW } from '../../base/index.ts'
 import { queryUsesLevel } from '../bind/scope.ts'
-import type { Eval, Execution, Operator } from '../execute/execution.ts'
+import { type Eval, type Execution, type Operator, suspended } from '../execute/execution.ts'
 import { rowBytes } from '../execute/row-bytes.ts'
+import { isDry, requireRealRun } from '../execute/speculation.ts'
 import { operatorByOid } from '../functions/registry.ts'
 import type { Expr, SubLink } from '../query.ts'
 import { arrayOf, isTrueArray } from '../types/array.ts'
@@ -35,14 +36,34 @@ class SubPlan {
   readonly operator: Operator
   running = false
   partial: Value
+  readonly #correlated: boolean
+  readonly #rowGoal: number
 
-  constructor(operator: Operator) {
+  constructor(operator: Operator, correlated: boolean, rowGoal: number) {
+    this.#correlated = correlated
+    this.#rowGoal = rowGoal
     this.operator = operator
   }
 
   /** Calls `row` for each row until it answers false. */
   run(x: Execution, start: () => void, row: () => boolean): void {
+    if (!isDry(x)) {
+      this.#run(x, start, row)
+      return
+    }
+    // The first real row computes it for all.
+    if (!this.#correlated) requireRealRun(x)
+    try {
+      this.#run(x, start, row)
+    } catch (error) {
+      if (error !== suspended) this.reset(x)
+      throw error
+    }
+  }
+
+  #run(x: Execution, start: () => void, row: () => boolean): void {
     if (!this.running) {
+      if (x.tx.batch !== undefined) this.operator.expect(this.#rowGoal)
       this.operator.open(x)
       this.running = true
       start()
@@ -72,7 +93,7 @@ function planSub(scope: PlanScope, expr: SubLink, uses: Set<number>): Planned & 
   const planned = scope.builder.recording(uses, () => planQuery(scope.builder, query, scope))
   const correlated = refersOut(scope, (level) => queryUsesLevel(expr.query, level))
   scope.builder.complete(planned.operator, planned.outputs)
-  const plan = new SubPlan(planned.operator)
+  const plan = new SubPlan(planned.operator, correlated, expr.link === 'exists' ? 1 : Number.POSITIVE_INFINITY)
   scope.builder.resets.push((x) => plan.reset(x))
   scope.builder.subplans.push({
     name: correlated ? `SubPlan ${scope.builder.subplans.length + 1}` : `InitPlan ${scope.builder.subplans.length + 1}`,

@@ -5,6 +5,7 @@
  * Not here: reading (session/cursor.ts), syntax (cursor-clauses.ts).
  */
 import { DbError, WAIT } from '../../base/index.ts'
+import { requireFinalRun } from '../execute/speculation.ts'
 import { type Cursor, cursorNamed } from '../session/cursor.ts'
 import type { Session } from '../session/session.ts'
 import { textOid } from '../types/oids.ts'
@@ -30,6 +31,7 @@ export class Cursors {
 
   /** Opens what `make` gives under the name that the variable holds, or a new one. Raises duplicate_cursor. */
   *open(variable: string, make: () => Running<Cursor>): Running<Cursor> {
+    requireFinalRun(this.#session.tx)
     const { portals } = this.#session
     const frame = this.#frame
     const at = frame.at(variable)
@@ -66,6 +68,7 @@ export class Cursors {
   }
 
   #name(variable: string): string {
+    requireFinalRun(this.#session.tx)
     const name = this.#frame.values[this.#frame.at(variable)]
     if (name === null) throw new DbError('null_value_not_allowed', `cursor variable "${variable}" is null`)
     return name

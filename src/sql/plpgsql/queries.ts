@@ -12,6 +12,7 @@ import { type BindContext, ParameterTypes } from '../bind/context.ts'
 import { bindExpr } from '../bind/expression.ts'
 import { QueryScope } from '../bind/scope.ts'
 import type { FunctionDescriptor } from '../catalog/descriptors.ts'
+import { requireFinalRun } from '../execute/speculation.ts'
 import { type Node, parse } from '../parse/parser.ts'
 import { containsSublink } from '../plan/rel.ts'
 import type { Expr, ProcedureCall, Query } from '../query.ts'
@@ -311,6 +312,7 @@ export class Queries {
 
   /** What is not a query, and may answer with rows even so: SHOW, EXPLAIN, EXECUTE. */
   *#command(text: string, node: Node, variables: Variables): Running<Answer> {
+    requireFinalRun(this.#session.tx)
     const portal = utilityPortal(this.#session, node, text, false, text)
     const rows: Value[][] = []
     const sink = { row: (values: readonly Value[]) => rows.push([...values]) > 0, copyOut: () => true }

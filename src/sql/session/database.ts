@@ -47,7 +47,7 @@ import { RemotePrograms } from './remote-programs.ts'
 import { Session } from './session.ts'
 import { registerSessionFunctions, terminated } from './session-functions.ts'
 import { defaultMaxConnections } from './settings.ts'
-import { clearTemporaryFiles } from './spill-files.ts'
+import { clearTemporaryFiles, DiskSpill } from './spill-files.ts'
 import { StatementStatistics } from './statement-statistics.ts'
 import { registerTypeFacts } from './type-facts.ts'
 
@@ -140,6 +140,7 @@ export class Database implements SqlDatabase {
     this.io = options.io
     this.store = options.store
     this.temporaryDirectory = options.temporaryDirectory
+    options.store.spill = new DiskSpill(options.io, options.temporaryDirectory)
     this.cluster = options.cluster
     this.sync = options.cluster && new CatalogSync(this, options.cluster)
     if (this.sync !== undefined) {

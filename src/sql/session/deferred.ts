@@ -72,8 +72,10 @@ export class DeferredChecks {
       entry.due = false
       this.#done.push(entry)
       x.afterStatement.push(entry.check)
-      yield* runChecks(x)
+      // Constraint checks add no entries, so they can run together.
+      if (!entry.check.prefetches) yield* runChecks(x)
     }
+    yield* runChecks(x)
   }
 
   /** Runs all that are due, for the commit: END or WAIT. */

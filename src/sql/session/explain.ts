@@ -99,7 +99,13 @@ export function* explainCommand(session: Session, node: any, text: string): Comm
   const planned = session.clock.monotonicMicros()
   const roots = [plan.operator, ...plan.builder.subplans.map((s) => s.plan)]
   const measured = options.analyze ? instrument(roots, session.clock) : undefined
+  const traffic = measured && session.transaction().batch?.traffic
+  const before = { requests: 0, bytes: 0, ...traffic }
   if (measured !== undefined) yield* runPlan(session, plan, [], values)
+  const remote =
+    traffic && options.summary
+      ? { 'Remote Requests': traffic.requests - before.requests, 'Remote Bytes': traffic.bytes - before.bytes }
+      : {}
   const done = session.clock.monotonicMicros()
   const report = new PlanReport(plan.operator, plan.builder, measured, options)
   const settings = options.settings ? planSettings(session) : []
@@ -107,13 +113,14 @@ export function* explainCommand(session: Session, node: any, text: string): Comm
   if (options.summary) times.push(['Planning Time', (planned - started) / 1000])
   if (options.summary && options.analyze) times.push(['Execution Time', (done - planned) / 1000])
   if (options.format === 'json') {
-    const all: Record<string, unknown> = { Plan: report.json() }
+    const all: Record<string, unknown> = { Plan: report.json(), ...remote }
     if (options.settings) all.Settings = Object.fromEntries(settings)
     for (const [label, time] of times) all[label] = Number(time.toFixed(3))
     return { tag: 'EXPLAIN', rows: [[JSON.stringify([all], undefined, 2)]] }
   }
   const lines = report.text()
   if (settings.length > 0) lines.push(`Settings: ${settings.map(([name, value]) => `${name} = '${value}'`).join(', ')}`)
+  for (const [label, count] of Object.entries(remote)) lines.push(`${label}: ${count}`)
   for (const [label, time] of times) lines.push(`${label}: ${time.toFixed(3)} ms`)
   return { tag: 'EXPLAIN', rows: lines.map((l) => [l]) }
 }

@@ -10,6 +10,7 @@ import { LateRegisters } from '../execute/rename.ts'
 import { TableScan } from '../execute/scan.ts'
 import { Sort } from '../execute/sort.ts'
 import { SystemScan } from '../execute/sources.ts'
+import { isDry } from '../execute/speculation.ts'
 import { LocalScan } from '../local/local-scan.ts'
 
 export interface Counts {
@@ -45,11 +46,13 @@ export function instrument(roots: readonly Operator[], clock: Clock): Measured {
       }
     }
     operator.open = (x: Execution) => {
+      if (isDry(x)) return open(x)
       c.loops++
       starting = true
       timed(() => open(x))
     }
     operator.next = (x: Execution) => {
+      if (isDry(x)) return next(x)
       const step = timed(() => next(x))
       if (step === ROW) c.rows++
       if (step === ROW || step === END) starting = false
@@ -69,7 +72,7 @@ function countRejected(operator: Operator, c: Counts): void {
     (test: Eval): Eval =>
     (x) => {
       const pass = test(x)
-      if (pass !== true) c.rejected++
+      if (pass !== true && !isDry(x)) c.rejected++
       return pass
     }
   const test =

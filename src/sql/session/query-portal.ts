@@ -7,9 +7,11 @@ import { DbError, END, ROW, type Step, WAIT, YIELD } from '../../base/index.ts'
 import { rerunStatement } from '../../transaction/index.ts'
 import { runChecks } from '../execute/checks.ts'
 import { Execution, suspended } from '../execute/execution.ts'
+import { rowBytes } from '../execute/row-bytes.ts'
 import type { Field, Portal, RowSink } from '../session-api.ts'
 import type { Value } from '../types/type.ts'
 import { Effects } from './effects.ts'
+import { commitOptimistically, needsNormalRun, runsOptimistically } from './optimistic-run.ts'
 import { type Plan, relyOnWritten, requireWritable } from './plan.ts'
 import type { Session } from './session.ts'
 import { boundStaleness } from './staleness.ts'
@@ -18,9 +20,12 @@ import type { PreparedStatement } from './statements.ts'
 /** Characters of a statement that takes so long to bind and to plan that others are served in between. */
 const longStatement = 10_000
 
+/** A plan that starts over only for a changed primary key holds back this much of its result, and then streams. */
+const maxHeldBytes = 4 * 1024 * 1024
+
 const tags = { select: 'SELECT', insert: 'INSERT 0', update: 'UPDATE', delete: 'DELETE', merge: 'MERGE' }
 
-type State = 'new' | 'bound' | 'locking' | 'running' | 'checking' | 'delivering' | 'committing' | 'done'
+type State = 'new' | 'bound' | 'locking' | 'running' | 'checking' | 'validating' | 'delivering' | 'committing' | 'done'
 
 export class QueryPortal implements Portal {
   readonly copy = undefined
@@ -45,8 +50,10 @@ export class QueryPortal implements Portal {
   #reported = 0
   /** Rows that leave when all are there: of a change that the client takes some at a time, of a plan that may start over. */
   #kept: Value[][] | undefined
+  #heldBytes = 0
   #lock = 0
   #waited = false
+  #optimistic = false
   #effects: Effects | undefined
   /** Gives the transaction this statement's snapshot again. */
   #resume: (() => void) | undefined
@@ -123,6 +130,10 @@ export class QueryPortal implements Portal {
       else if (step === ROW) this.#setAside()
       return step
     } catch (error) {
+      if (this.#optimistic && needsNormalRun(error, this.#state === 'validating')) {
+        this.#restart()
+        return this.run(sink, maxRows)
+      }
       this.#release()
       if (session.cancelled !== undefined && error === session.cancelled) session.cancelled = undefined
       throw error
@@ -165,18 +176,26 @@ export class QueryPortal implements Portal {
         this.#lock = 0
         this.#renew()
       }
-      this.#start()
+      this.#start(maxRows)
     }
     if (this.#state === 'running') {
       const { writes, fields, builder } = this.#plan!
-      if ((maxRows > 0 ? writes : builder.reruns) && fields !== undefined && this.#rows === 0) this.#kept ??= []
-      const step = this.#kept === undefined ? this.#pull(sink, maxRows) : this.#pull(this.#keeping(), 0)
+      const keepsAll = this.#optimistic || (maxRows > 0 ? writes : builder.reruns)
+      if ((keepsAll || (maxRows === 0 && builder.locksRows)) && fields !== undefined && this.#rows === 0)
+        this.#kept ??= []
+      const step =
+        this.#kept === undefined ? this.#pull(sink, maxRows) : this.#pull(this.#keeping(keepsAll ? undefined : sink), 0)
       if (step !== END) return step
       this.#state = 'checking'
     }
     if (this.#state === 'checking') {
       const step = this.#afterStatement()
       if (step !== END) return step
+      this.#state = 'validating'
+    }
+    if (this.#state === 'validating') {
+      if (this.#optimistic && commitOptimistically(session, this.#plan!) === WAIT) return WAIT
+      this.#endOptimism()
       this.#finish()
       this.#state = this.#kept === undefined ? 'committing' : 'delivering'
     }
@@ -199,14 +218,20 @@ export class QueryPortal implements Portal {
     return END
   }
 
-  #keeping(): RowSink {
+  /** @param overflow takes the rows once there are too many to hold back */
+  #keeping(overflow: RowSink | undefined): RowSink {
     return {
       row: (r) => {
         const row: Value[] = []
         for (const { slot } of this.#fields ?? this.#plan!.fields!) row[slot] = r[slot]
         this.#kept!.push(row)
         this.#x!.grow(48 + 16 * row.length)
-        return true
+        if (overflow === undefined) return true
+        this.#heldBytes += rowBytes(row)
+        if (this.#heldBytes < maxHeldBytes) return true
+        for (const held of this.#kept!) overflow.row(held)
+        this.#kept = undefined
+        return false
       },
       copyOut: () => true,
     }
@@ -237,7 +262,7 @@ export class QueryPortal implements Portal {
     return ROW
   }
 
-  #start(): void {
+  #start(maxRows: number): void {
     const session = this.#session
     const plan = this.#plan!
     session.startStatement()
@@ -254,8 +279,22 @@ export class QueryPortal implements Portal {
     for (const reset of plan.resets) reset(x)
     this.#x = x
     this.#rows = 0
+    if (tx.batch !== undefined) {
+      plan.operator.expect(maxRows || Number.POSITIVE_INFINITY)
+      this.#optimistic = x.recordsDraws = runsOptimistically(
+        session,
+        plan,
+        maxRows === 0 && (this.#last || session.syncFollows),
+      )
+      if (this.#optimistic) tx.batch.mode = 'optimistic'
+    }
     plan.operator.open(x)
     this.#state = 'running'
+  }
+
+  #endOptimism(): void {
+    if (this.#optimistic) this.#x!.tx.batch!.mode = 'normal'
+    this.#optimistic = false
   }
 
   #pull(sink: RowSink, maxRows: number): Step {
@@ -306,6 +345,10 @@ export class QueryPortal implements Portal {
     const session = this.#session
     const tx = session.transaction()
     const x = this.#x!
+    const draws = this.#optimistic ? x.draws : undefined
+    this.#endOptimism()
+    this.#checks = undefined
+    this.#state = 'running'
     this.#plan!.operator.close(x)
     session.procedures.abandon()
     this.#effects!.takeBack()
@@ -313,6 +356,7 @@ export class QueryPortal implements Portal {
     this.#rows = 0
     tx.refreshSnapshot()
     const fresh = new Execution(this.#plan!.registers, this.#values, tx, session)
+    fresh.draws = draws
     fresh.startSlice()
     for (const reset of this.#plan!.resets) reset(fresh)
     this.#plan!.builder.running = fresh
@@ -337,6 +381,7 @@ export class QueryPortal implements Portal {
   }
 
   #release(): void {
+    this.#endOptimism()
     this.#timer?.cancel()
     this.#timer = undefined
     this.#checks?.return()

@@ -33,7 +33,9 @@ export class PlanRun {
   /** The loop has had its turn since the last step. */
   #rested = true
 
-  constructor(session: Session, plan: Plan, values: readonly Value[]) {
+  /** @param rowGoal see `Operator.rowGoal`; a cursor may stop after any row */
+  constructor(session: Session, plan: Plan, values: readonly Value[], rowGoal = 1) {
+    if (plan.builder.clustered) plan.operator.expect(rowGoal)
     this.#session = session
     this.#plan = plan
     this.#values = values
@@ -125,7 +127,7 @@ export function* runPlan(
   const tx = session.transaction()
   if (looks) tx.startStatement()
   const effects = new Effects(session)
-  const run = new PlanRun(session, plan, values)
+  const run = new PlanRun(session, plan, values, most)
   try {
     for (;;) {
       try {

@@ -21,6 +21,7 @@ import type { Eval, Execution } from '../execute/execution.ts'
 import type { Writing } from '../execute/row-writer.ts'
 import type { Sequences } from '../execute/sequences.ts'
 import type { ExecutionSession, Terms } from '../execute/session.ts'
+import { requireFinalRun } from '../execute/speculation.ts'
 import type { SpillSpace } from '../execute/spill.ts'
 import { storageSpan, type TableAccess, Tables } from '../execute/tables.ts'
 import { LocalSession } from '../local/local-session.ts'
@@ -260,6 +261,7 @@ export class Session implements SqlSession, ExecutionSession {
       .toUpperCase()
       .replace(/^DEBUG.*/, 'DEBUG')
     if (severity !== 'INFO' && order.indexOf(severity) < (least === 'ERROR' ? 9 : order.indexOf(least))) return
+    requireFinalRun(this.tx)
     this.events.notice({
       severity,
       error: new DbError(
@@ -441,7 +443,9 @@ export class Session implements SqlSession, ExecutionSession {
     this.timeouts.busy()
     this.cancelled = undefined
   }
+  syncFollows = false
   sync(): Step {
+    this.syncFollows = false
     if (this.block !== 'explicit') {
       const step = this.finishImplicit()
       if (step !== END) return step

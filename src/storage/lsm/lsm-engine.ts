@@ -140,16 +140,17 @@ export class LsmEngine implements Engine {
 
   beginApply(writeSets: readonly Uint8Array[], stream: number, index: number): ApplyTask {
     this.#checkNext(stream, index)
-    let at = 0
-    let reader = new WriteSetReader(writeSets[at])
+    const queued = [...writeSets]
+    let reader = new WriteSetReader(queued.shift()!)
     const task: ApplyTask = {
+      add: (writeSet) => void queued.push(writeSet),
       step: (maxEntries) => {
         assert(!this.#closed, 'a closed engine is not written to')
         assert(this.#unfinished.get(stream) === task, 'a task that is done or void takes no step')
         this.#applySlices(reader, Math.min(maxEntries, reader.left))
         if (reader.left > 0) return false
-        if (++at < writeSets.length) {
-          reader = new WriteSetReader(writeSets[at])
+        if (queued.length > 0) {
+          reader = new WriteSetReader(queued.shift()!)
           return false
         }
         this.#unfinished.delete(stream)

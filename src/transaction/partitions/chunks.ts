@@ -14,7 +14,8 @@
 import type { Timestamp } from '../../base/index.ts'
 import { ByteReader, ByteWriter, type WriteSetBuilder, WriteSetReader, writeSetHeader } from '../../encoding/index.ts'
 import { addressedKey } from '../../replication/index.ts'
-import { keyText } from '../cursor.ts'
+import type { KeyTable } from '../buffer/key-table.ts'
+import { borrowKey, keyText } from '../buffer/key-text.ts'
 
 export const kindChunk = 22
 export const chunkMark = 0x43
@@ -105,10 +106,9 @@ export function decodePointer(set: Uint8Array): Pointer {
 export interface Part {
   readonly low: string
   readonly high: string
-  readonly bytes: number
   readonly entries: number
   /** The keys, once they matter; without, every key between the bounds counts. */
-  keys: ReadonlySet<string> | undefined
+  keys: KeyTable | undefined
 }
 
 /** The chunks of one transaction in one partition. */
@@ -129,12 +129,10 @@ export class Chunked {
   }
 
   add(number: number, { low, high, writes }: Pick<Chunk, 'low' | 'high' | 'writes'>, at: Timestamp, now: number): void {
-    const bytes = writes.length - writeSetHeader
     const { count: entries } = new WriteSetReader(writes)
     const part = {
       low: keyText(low, 0, low.length),
       high: keyText(high, 0, high.length),
-      bytes,
       entries,
       keys: undefined,
     }
@@ -150,7 +148,8 @@ export class Chunked {
 
   has(text: string): boolean {
     for (const { low, high, keys } of this.parts.values())
-      if (text >= low && text <= high && (keys === undefined || keys.has(text))) return true
+      if (text >= low && text <= high && (keys === undefined || keys.find(borrowKey(text), 0, text.length) >= 0))
+        return true
     return false
   }
 

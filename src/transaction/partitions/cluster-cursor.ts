@@ -1,160 +1,218 @@
 /**
- * A scan over partitions, wherever their leaseholders are: the engine's own cursor where this node holds the lease, else
- * batches that were asked for.
+ * A scan across partitions: the engine's cursor where this node holds the lease, fetched pages elsewhere.
  *
  *   span  ├── partition (ours) ──┤├── partition (node 3) ──┤├── …
- *            engine cursor           scan requests
+ *            engine cursor           page, page, …
  *
- * Not here: the transaction's own writes (MergedCursor), choosing timestamps (ClusterTransaction).
+ * A scan that is likely to reach later partitions fetches their first pages in the same round trip.
+ *
+ * Not here: the transaction's own writes (../cursor.ts).
  */
-import { END, ROW, type Step, WAIT } from '../../base/index.ts'
+import { END, maxTimestamp, ROW, type Step, type Timestamp, WAIT } from '../../base/index.ts'
+import { ByteReader } from '../../encoding/index.ts'
 import type { EngineCursor, EntryBatch, Slab, Span } from '../../storage/index.ts'
-import { batchCapacity as capacity, MergedBatch } from '../cursor.ts'
-import type { ScanAnswer } from './requests.ts'
+import { deferred } from '../batched-access.ts'
+import { compareRanges } from '../buffer/key-table.ts'
+import { keyText } from '../buffer/key-text.ts'
+import { slabOf } from '../buffer/spill-file.ts'
+import { batchCapacity, MergedBatch } from '../cursor.ts'
+import type { ScanProgram } from '../transaction.ts'
+import { ByteCache } from './byte-cache.ts'
+import type { ClusterTransaction } from './cluster-transaction.ts'
+import type { ScanAnswer, ScanItem } from './requests.ts'
+import { rest } from './scan-part.ts'
 
-/** What the cursor asks of its transaction. */
-export interface ScanSource {
-  /** A cursor of this node's engine over the first part of the span, and what is left after it; undefined: not ours; WAIT. */
-  openLocal(span: Span, reverse: boolean): { cursor: EngineCursor; rest: Span | undefined } | undefined | typeof WAIT
-  /** Asks the leaseholder of the span's first part; raises what a statement raises. Moves nothing. */
-  askScan(span: Span, reverse: boolean, limit: number): Promise<ScanAnswer>
-  /** Takes an answer in: false when the snapshot had to move and the part must be asked for again. */
-  accept(answer: ScanAnswer, span: Span): boolean | Promise<void>
-  blocker: { ready(): Promise<void> } | undefined
+/** A fetched part of a scan. */
+export interface Page {
+  readonly answer: ScanAnswer
+  /** A dry run has used the page, so it will be read again. */
+  reused: boolean
+}
+
+/** The page size of a caller that asks for full batches. Pages are also bounded in bytes. */
+const fullPageEntries = 32_768
+const maxPartitionsAhead = 16
+/** A larger page leaves the cache once it is read. */
+const maxKeptPageBytes = 16 * 1024
+
+export function pageName({ span: { start, end }, reverse, program }: Omit<ScanItem, 'limit' | 'latest'>): string {
+  const text = (bytes: Uint8Array | undefined): string =>
+    bytes ? `${bytes.length}:${keyText(bytes, 0, bytes.length)}` : '-'
+  return `${reverse ? '<' : '>'}${text(start)}${text(end)}${text(program)}`
 }
 
 export class ClusterCursor implements EngineCursor {
-  readonly #source: ScanSource
-  readonly #reverse: boolean
+  /** The lowest timestamp that any part was read at. */
+  readonly read: { at: Timestamp } = { at: maxTimestamp }
+  readonly #transaction: ClusterTransaction
   readonly #span: Span
-  /** What is not read yet. */
+  readonly #reverse: boolean
+  /** Reads the newest committed versions instead of the snapshot's. */
+  readonly #latest: boolean
+  #makeProgram: ScanProgram | undefined
+  #program: Uint8Array | undefined
+  /** The span after the current part. */
   #rest: Span | undefined
   #local: EngineCursor | undefined
-  readonly #remote = new MergedBatch()
-  #waiting: Promise<void> | undefined
-  #failure: unknown
-  #failed = false
-  #answer: ScanAnswer | undefined
-  #closed = false
+  #remote: MergedBatch | undefined
+  #page: { readonly entries: ByteReader; readonly slab: Slab; readonly start: Uint8Array } | undefined
+  /** Entries of the page below this key are skipped. */
+  #skipTo: Uint8Array | undefined
+  #latestPages: ByteCache<Page> | undefined
+  /** Counts parts and seeks. A scan that goes on asks for more at a time. */
+  #parts = 0
 
-  constructor(source: ScanSource, span: Span, reverse: boolean) {
-    this.#source = source
+  constructor(transaction: ClusterTransaction, span: Span, reverse: boolean, latest: boolean, program?: ScanProgram) {
+    this.#transaction = transaction
     this.#span = span
     this.#rest = span
     this.#reverse = reverse
+    this.#latest = latest
+    this.#makeProgram = program
   }
 
   get batch(): EntryBatch {
-    return this.#local?.batch ?? this.#remote
+    return this.#local?.batch ?? (this.#remote ??= new MergedBatch())
   }
 
-  next(limit = capacity): Step {
+  next(limit = batchCapacity): Step {
     for (;;) {
       if (this.#local !== undefined) {
         const step = this.#local.next(limit)
-        if (step === WAIT) {
-          const local = this.#local
-          this.#waiting = local.ready()
-          return WAIT
-        }
-        if (step === ROW) return ROW
-        this.#local.close()
-        this.#local = undefined
-        this.#remote.reset()
+        if (step !== END) return step === WAIT ? this.#transaction.waitFor(this.#local) : step
+        this.#closePart()
       }
-      const step = this.#advance(limit)
-      if (step !== undefined) return step
+      if (this.#page !== undefined && this.#fill(Math.min(limit, batchCapacity))) return ROW
+      if (this.#rest === undefined) return END
+      if ((this.#openLocal(this.#rest) ?? this.#openPage(this.#rest, limit)) === WAIT) return WAIT
     }
   }
 
-  /** Goes on to the next part: a step to answer, or undefined when there is a local cursor to read or more to ask. */
-  #advance(limit: number): Step | undefined {
-    if (this.#failed) {
-      this.#failed = false
-      throw this.#failure
+  /** Returns undefined if this node cannot serve the first part of the span. */
+  #openLocal(span: Span): Step | undefined {
+    const transaction = this.#transaction
+    const { store, current: snapshot } = transaction
+    const { leaseholder, engine } = store
+    const reverse = this.#reverse
+    const latest = this.#latest
+    let part = leaseholder.localPart(span, reverse, latest ? 0 : snapshot.at)
+    if (snapshot.stale && !latest) part ??= leaseholder.followers.localPart(span, reverse, snapshot.at)
+    if (part === undefined) return undefined
+    if (!latest) snapshot.chooseHere()
+    const at = latest ? store.clock.next() : snapshot.at
+    const blocking = leaseholder.blockingSpan(part.span, at, 0)
+    if (blocking !== undefined) return transaction.waitFor(blocking)
+    if (!latest) {
+      const uncertain = snapshot.uncertainIn(part.span)
+      if (uncertain !== 0) return uncertain < 0 ? WAIT : snapshot.moveUp(uncertain)
+      snapshot.trackSpan(part.span)
     }
-    const answer = this.#answer
-    if (answer !== undefined) {
-      this.#answer = undefined
-      const accepted = this.#source.accept(answer, this.#rest!)
-      if (accepted instanceof Promise) return this.#await(accepted)
-      if (!accepted) return undefined
-      this.#rest = answer.resume
-      if (answer.keys.length > 0) {
-        this.#fill(answer)
-        return ROW
-      }
-    }
-    if (this.#rest === undefined || this.#closed) return END
-    const opened = this.#source.openLocal(this.#rest, this.#reverse)
-    if (opened === WAIT) {
-      this.#waiting = this.#source.blocker!.ready()
-      return WAIT
-    }
-    if (opened !== undefined) {
-      this.#local = opened.cursor
-      this.#rest = opened.rest
-      return undefined
-    }
-    return this.#await(
-      this.#source.askScan(this.#rest, this.#reverse, Math.min(limit, capacity)).then((a) => {
-        this.#answer = a
-      }),
-    )
+    this.#startPart(at, part.rest)
+    this.#local = engine.cursor(part.span, at, reverse ? { reverse } : undefined)
+    return ROW
   }
 
-  #await(promise: Promise<void>): Step {
-    this.#waiting = promise.catch((error) => {
-      this.#failed = true
-      this.#failure = error
-    })
-    return WAIT
+  #openPage(span: Span, limit: number): Step {
+    const { batch, locks, current: snapshot } = this.#transaction
+    const dry = batch.mode === 'dry'
+    this.#program ??= this.#makeProgram?.()
+    this.#makeProgram = undefined
+    // A scan of the newest versions is valid only after the lock that guards its span is granted.
+    if (this.#latest && dry && batch.assumed) throw deferred
+    const guarded = this.#latest ? locks.guardedPages : undefined
+    const cache = this.#latest ? (dry && guarded) || (this.#latestPages ??= new ByteCache()) : snapshot.pages
+    const name = pageName({ span, reverse: this.#reverse, program: this.#program })
+    const page = cache.get(name) ?? guarded?.get(name)
+    if (page === undefined) {
+      this.#want(span, limit, cache)
+      return batch.flush()
+    }
+    const { at, uncertain, entries, resume } = page.answer
+    if (uncertain > 0) return snapshot.moveUp(uncertain)
+    if (!this.#latest && !page.reused) snapshot.trackSpan(covered(span, resume, this.#reverse))
+    page.reused ||= dry
+    if (!page.reused && entries.length > maxKeptPageBytes) cache.delete(name, entries.length)
+    this.#startPart(at, resume)
+    this.#page = { entries: new ByteReader(entries), slab: slabOf(entries), start: span.start }
+    return ROW
   }
 
-  #fill({ keys, values, timestamps }: ScanAnswer): void {
-    const out = this.#remote
+  #want(span: Span, asked: number, cache: ByteCache<Page>): void {
+    const { batch, store } = this.#transaction
+    const reverse = this.#reverse
+    const limit = asked >= batchCapacity ? fullPageEntries : Math.min(fullPageEntries, asked * 16 ** this.#parts)
+    const item = { span, reverse, limit, latest: this.#latest, program: this.#program }
+    batch.wantPage(item, cache)
+    if (limit < fullPageEntries && this.#parts === 0 && !this.#latest) return
+    const parts = store.splitSpan(span)
+    for (const part of (reverse ? parts.reverse() : parts).slice(0, maxPartitionsAhead)) {
+      const later = rest(span, reverse, part, undefined)
+      if (later !== undefined && store.leaseholder.serves(store.edge(later, reverse), 0) === undefined)
+        batch.wantPage({ ...item, span: later }, cache)
+    }
+  }
+
+  #startPart(at: Timestamp, after: Span | undefined): void {
+    this.#closePart()
+    this.read.at = Math.min(this.read.at, at)
+    this.#rest = after
+    this.#parts++
+  }
+
+  #fill(limit: number): boolean {
+    const { entries, slab } = this.#page!
+    const out = (this.#remote ??= new MergedBatch())
+    const skipTo = this.#skipTo
     out.reset()
-    // Keys and values are views into the answer, or copies of their own: one slab for each run of the same memory.
-    let slab: Slab | undefined
-    for (let i = 0; i < keys.length; i++) {
-      const key = keys[i]
-      const value = values[i]
-      if (key.buffer !== value.buffer) {
-        const bytes = new Uint8Array(key.length + value.length)
-        bytes.set(key)
-        bytes.set(value, key.length)
-        slab = { bytes, view: new DataView(bytes.buffer) }
-        out.add(slab, 0, key.length, key.length, bytes.length, timestamps[i])
-        continue
-      }
-      if (slab === undefined || slab.bytes.buffer !== key.buffer) {
-        slab = { bytes: new Uint8Array(key.buffer), view: new DataView(key.buffer) }
-      }
-      const k = key.byteOffset
-      const v = value.byteOffset
-      out.add(slab, k, k + key.length, v, v + value.length, timestamps[i])
+    while (out.count < limit && !entries.done) {
+      const timestamp = entries.i64()
+      const keyLength = entries.varint()
+      const valueLength = entries.varint()
+      const start = entries.at
+      const keyEnd = start + keyLength
+      entries.at = keyEnd + valueLength
+      if (skipTo === undefined || compareRanges(slab.bytes, start, keyEnd, skipTo, 0, skipTo.length) >= 0)
+        out.add(slab, start, keyEnd, keyEnd, entries.at, timestamp)
     }
+    return out.count > 0
   }
 
   seek(key: Uint8Array): void {
-    this.#local?.close()
-    this.#local = undefined
-    this.#answer = undefined
-    this.#remote.reset()
-    const { start, end } = this.#span
-    if (this.#reverse)
-      this.#rest = { start, end: end !== undefined && Buffer.compare(end, key) < 0 ? end : key.slice() }
-    else this.#rest = { start: Buffer.compare(start, key) > 0 ? start : key.slice(), end }
-    if (this.#rest.end !== undefined && Buffer.compare(this.#rest.start, this.#rest.end) >= 0) this.#rest = undefined
+    const page = this.#page
+    const own = new Uint8Array(key)
+    const beforeRest = this.#rest === undefined || Buffer.compare(key, this.#rest.start) <= 0
+    if (page !== undefined && !this.#reverse && beforeRest && Buffer.compare(page.start, key) <= 0) {
+      page.entries.at = 0
+      this.#skipTo = own
+      return
+    }
+    this.#closePart()
+    this.#parts++
+    let { start, end } = this.#span
+    if (this.#reverse && (end === undefined || Buffer.compare(key, end) < 0)) end = own
+    if (!this.#reverse && Buffer.compare(key, start) > 0) start = own
+    this.#rest = end === undefined || Buffer.compare(start, end) < 0 ? { start, end } : undefined
   }
 
-  async ready(): Promise<void> {
-    await this.#waiting
+  ready(): Promise<void> {
+    return this.#transaction.blocker!.ready()
   }
 
   close(): void {
-    this.#closed = true
+    this.#closePart()
+    this.#rest = undefined
+  }
+
+  #closePart(): void {
     this.#local?.close()
     this.#local = undefined
+    this.#page = undefined
+    this.#skipTo = undefined
   }
+}
+
+/** The part of a span that comes before `resume`. */
+function covered(span: Span, resume: Span | undefined, reverse: boolean): Span {
+  if (resume === undefined) return span
+  return reverse ? { start: resume.end!, end: span.end } : { start: span.start, end: resume.start }
 }

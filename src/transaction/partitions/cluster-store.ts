@@ -13,7 +13,7 @@ import { ByteReader, ByteWriter, type WriteSetBuilder, WriteSetReader } from '..
 import type { Io } from '../../io/index.ts'
 import type { Host, Route } from '../../replication/index.ts'
 import { type Engine, type Span, visitAll } from '../../storage/index.ts'
-import { keyText } from '../cursor.ts'
+import type { Traffic } from '../batched-access.ts'
 import { endWait, LockOwner } from '../lock-table.ts'
 import { TransactionStore } from '../store.ts'
 import type { Isolation } from '../transaction.ts'
@@ -24,7 +24,7 @@ import { Leaseholder } from './leaseholder.ts'
 import type { TransactionMachine } from './machine.ts'
 import { Regroup } from './misrouted.ts'
 import type { Prepared } from './partition-state.ts'
-import { latestTimestamp, type OwnerId, type SpanCheck, undecided } from './requests.ts'
+import { latestTimestamp, type OwnerId, type ReadAnswer, type SpanCheck, undecided } from './requests.ts'
 import { type Operation, outcomeOperation, Routing, readOperation, validateOperation } from './routing.ts'
 import { scanEdge } from './scan-part.ts'
 
@@ -61,6 +61,8 @@ export class ClusterStore extends TransactionStore {
   readonly routing: Routing
   readonly nodeId: number
   readonly newTransactionId: () => number
+  /** The ids of the commit attempts that this node is coordinating. */
+  readonly coordinating = new Set<number>()
   /** Told before table locks go that their gateway has not released: its DDL may have been committed unheard of. */
   onAbandoned: (() => void) | undefined
   readonly #snapshots: ClusterStoreOptions['snapshots']
@@ -83,6 +85,7 @@ export class ClusterStore extends TransactionStore {
     this.leaseholder = new Leaseholder(options.host, options.machine, this.rows, options.roundTripMs)
     options.machine.events = this.leaseholder
     this.routing = new Routing(options.host, this.leaseholder)
+    this.leaseholder.fences.read = async (key) => (await this.#readLatest(key)).timestamp
     // Nothing is compared with it: there is no one timestamp up to which all is applied.
     this.visible = -1
     options.host.transport.onRequest(serviceTableLocks, (from, body) => this.#answerTableLock(from, body))
@@ -128,8 +131,11 @@ export class ClusterStore extends TransactionStore {
 
   /** The node that leads the key's partition, found by asking. Raises connection_failure. */
   async findLeader(key: Uint8Array): Promise<number> {
-    const request = { key, at: latestTimestamp, uncertainTo: 0, chosenBy: 0 }
-    return (await this.routing.ask(readOperation, key, request)).node
+    return (await this.#readLatest(key)).node
+  }
+
+  #readLatest(key: Uint8Array): Promise<ReadAnswer> {
+    return this.routing.ask(readOperation, key, { key, at: latestTimestamp, uncertainTo: 0, chosenBy: 0 })
   }
 
   /** The partitions that spans lie in, as far as is known. */
@@ -145,12 +151,18 @@ export class ClusterStore extends TransactionStore {
   }
 
   /** Asks the nearest node that can answer for a timestamp in the past, in the end the leaseholder. */
-  async askNear<Q, A>(near: Operation<Q, A>, operation: Operation<Q, A>, key: Uint8Array, request: Q): Promise<A> {
+  async askNear<Q, A>(
+    near: Operation<Q, A>,
+    operation: Operation<Q, A>,
+    key: Uint8Array,
+    request: Q,
+    traffic: Traffic,
+  ): Promise<A> {
     for (const node of this.leaseholder.followers.near(key)) {
-      const answer = await this.routing.askOnce(near, node, request)
+      const answer = await this.routing.askOnce(near, node, request, traffic)
       if (answer !== undefined) return answer
     }
-    return this.routing.ask(operation, key, request)
+    return this.routing.ask(operation, key, request, traffic)
   }
 
   edge(span: Span, reverse: boolean): Uint8Array {
@@ -184,12 +196,6 @@ export class ClusterStore extends TransactionStore {
       }
     }
     return [...groups.values()]
-  }
-
-  *keysOf(set: WriteSetBuilder): Iterable<string> {
-    const bytes = set.finish(0)
-    const read = new WriteSetReader(bytes)
-    while (read.next()) yield keyText(bytes, read.keyStart, read.keyEnd)
   }
 
   // ---- waiting
@@ -285,7 +291,7 @@ export class ClusterStore extends TransactionStore {
   // ---- table locks
 
   /**
-   * Takes the lock at every node that can be reached; the nodes where it was taken. Against the rest stand schema fences,
+   * Takes the lock at every node that can be reached; returns the nodes that may hold it. Against the rest stand schema fences,
    * and the check of what was scanned (`cursorRelied`).
    */
   async lockTableEverywhere(owner: OwnerId, table: string, mode: number, wait: boolean): Promise<number[]> {
@@ -296,19 +302,18 @@ export class ClusterStore extends TransactionStore {
     out.u8(wait ? 1 : 0)
     out.text(table)
     const body = out.copy()
-    const taken: number[] = []
-    for (const node of [...this.host.peers()].sort((a, b) => a - b)) {
-      try {
-        await this.host.transport.request(node, serviceTableLocks, body, tableLockMs)
-        taken.push(node)
-      } catch (error) {
-        if (!(error instanceof DbError) || error.code !== 'connection_failure') {
-          this.releaseTables(taken, owner)
-          throw error
-        }
-      }
+    const nodes = [...this.host.peers()].sort((a, b) => a - b)
+    const lockAt = (node: number) =>
+      this.host.transport.request(node, serviceTableLocks, body, tableLockMs).catch((error) => {
+        if (!(error instanceof DbError) || error.code !== 'connection_failure') throw error
+      })
+    try {
+      await Promise.all(nodes.map(lockAt))
+    } catch (error) {
+      this.releaseTables(nodes, owner)
+      throw error
     }
-    return taken
+    return nodes
   }
 
   releaseTables(nodes: Iterable<number>, owner: OwnerId): void {
@@ -394,7 +399,10 @@ export class ClusterStore extends TransactionStore {
       for (const { transaction, gateway, first, sinceMicros } of state.chunks.values()) {
         const left = this.#isGone(gateway) || now - sinceMicros > chunksAfterMicros
         if (!left || this.leaseholder.large.commits(transaction)) continue
-        this.#once(`${transaction} in ${id}`, () => this.leaseholder.resolve({ transaction, timestamp: 0, key: first }))
+        this.#once(`${transaction} in ${id}`, async () => {
+          if (await this.#isAbandoned(gateway, transaction))
+            await this.leaseholder.resolve({ transaction, timestamp: 0, key: first })
+        })
       }
       for (const record of state.records.values()) {
         if (this.clock.last - record.timestamp < giveUpAfterMicros) continue
@@ -430,7 +438,7 @@ export class ClusterStore extends TransactionStore {
   }
 
   #ended(body: Uint8Array): Uint8Array {
-    const active = new Set<number>()
+    const active = new Set(this.coordinating)
     for (const transaction of this.active) active.add(transaction.id)
     const read = new ByteReader(body)
     const out = new ByteWriter(64)
@@ -451,9 +459,18 @@ export class ClusterStore extends TransactionStore {
       .finally(() => this.#sweeping.delete(what))
   }
 
+  /** A large commit takes long, so age alone does not show that its coordinator has stopped. */
+  async #isAbandoned(gateway: number, transaction: number): Promise<boolean> {
+    if (this.#isGone(gateway) || !this.host.liveness.hears(gateway)) return true
+    const out = new ByteWriter(8)
+    out.i64(transaction)
+    return (await this.host.transport.request(gateway, serviceEnded, out.copy(), sweepMs * 4)).length > 0
+  }
+
   /** Asks for the outcome where the transaction is anchored, and applies it here. */
-  async #recover(prepared: Prepared, fence: boolean): Promise<void> {
-    const { transaction, anchor, firstKey } = prepared
+  async #recover(prepared: Prepared, overdue: boolean): Promise<void> {
+    const { transaction, gateway, anchor, firstKey } = prepared
+    const fence = overdue && (await this.#isAbandoned(gateway, transaction))
     const outcome = await this.routing.ask(outcomeOperation, anchor, { transaction, key: anchor, fence })
     if (outcome === undecided) return
     await this.leaseholder.resolve({ transaction, timestamp: outcome, key: firstKey })

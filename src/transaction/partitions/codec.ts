@@ -12,11 +12,13 @@ import type { Span } from '../../storage/index.ts'
 import { type Chunk, readChunk, writeChunk } from './chunks.ts'
 import { readRecord, writeRecord } from './entry.ts'
 import type {
+  BatchAnswer,
+  BatchRequest,
   Checks,
   CommitRequest,
   KeyCheck,
   LockAnswer,
-  LockManyRequest,
+  LockItem,
   LockRequest,
   OutcomeRequest,
   OwnerId,
@@ -27,7 +29,7 @@ import type {
   ReleaseRequest,
   ResolveRequest,
   ScanAnswer,
-  ScanRequest,
+  ScanItem,
   SpanCheck,
   ValidateRequest,
 } from './requests.ts'
@@ -39,7 +41,7 @@ export interface Codec<T> {
   read(from: ByteReader): T
 }
 
-const span = {
+export const span = {
   write(out: ByteWriter, { start, end }: Span): void {
     out.block(start)
     out.u8(end === undefined ? 0 : 1)
@@ -79,10 +81,11 @@ const ownerId = {
 const checks = {
   write(out: ByteWriter, { keys, spans, tails }: Checks): void {
     out.varint(keys.length)
-    for (const { key, at, mode } of keys) {
+    for (const { key, at, mode, optimistic } of keys) {
       out.block(key)
       out.i64(at)
       out.u8(mode === undefined ? 255 : mode)
+      out.u8(optimistic ? 1 : 0)
     }
     for (const list of [spans, tails]) {
       out.varint(list.length)
@@ -98,7 +101,7 @@ const checks = {
       const key = from.block()
       const at = from.i64()
       const mode = from.u8()
-      keys.push({ key, at, mode: mode === 255 ? undefined : mode })
+      keys.push({ key, at, mode: mode === 255 ? undefined : mode, optimistic: from.u8() === 1 })
     }
     const lists: SpanCheck[][] = [[], []]
     for (const list of lists)
@@ -149,55 +152,33 @@ export const readAnswer: Codec<ReadAnswer> = {
   },
 }
 
-export const scanRequest: Codec<ScanRequest> = {
+const scanItem: Codec<ScanItem> = {
   write(out, r) {
     span.write(out, r.span)
-    out.i64(r.at)
-    out.i64(r.uncertainTo)
-    out.u32(r.chosenBy)
+    out.u8(r.latest ? 1 : 0)
     out.u8(r.reverse ? 1 : 0)
     out.varint(r.limit)
     optional.write(out, r.program)
   },
-  read(from) {
-    const s = span.read(from)
-    const at = from.i64()
-    const uncertainTo = from.i64()
-    const chosenBy = from.u32()
-    const reverse = from.u8() === 1
-    const limit = from.varint()
-    return { span: s, at, uncertainTo, chosenBy, reverse, limit, program: optional.read(from) }
-  },
+  read: (from) => ({
+    span: span.read(from),
+    latest: from.u8() === 1,
+    reverse: from.u8() === 1,
+    limit: from.varint(),
+    program: optional.read(from),
+  }),
 }
 
-export const scanAnswer: Codec<ScanAnswer> = {
+const maybeSpan = maybe(span)
+
+const scanAnswer: Codec<ScanAnswer> = {
   write(out, a) {
     out.i64(a.at)
-    out.u32(a.node)
     out.i64(a.uncertain)
-    out.varint(a.keys.length)
-    for (let i = 0; i < a.keys.length; i++) {
-      out.block(a.keys[i])
-      out.i64(a.timestamps[i])
-      out.block(a.values[i])
-    }
-    out.u8(a.resume === undefined ? 0 : 1)
-    if (a.resume !== undefined) span.write(out, a.resume)
+    out.block(a.entries)
+    maybeSpan.write(out, a.resume)
   },
-  read(from) {
-    const at = from.i64()
-    const node = from.u32()
-    const uncertain = from.i64()
-    const keys: Uint8Array[] = []
-    const values: Uint8Array[] = []
-    const timestamps: number[] = []
-    for (let n = from.varint(); n > 0; n--) {
-      keys.push(from.block())
-      timestamps.push(from.i64())
-      values.push(from.block())
-    }
-    return { at, node, uncertain, keys, values, timestamps, resume: from.u8() === 0 ? undefined : span.read(from) }
-  },
+  read: (from) => ({ at: from.i64(), uncertain: from.i64(), entries: from.block(), resume: maybeSpan.read(from) }),
 }
 
 export const lockRequest: Codec<LockRequest> = {
@@ -236,36 +217,87 @@ export const lockAnswer: Codec<LockAnswer> = {
   },
 }
 
-export const lockManyRequest: Codec<LockManyRequest> = {
-  write(out, r) {
-    ownerId.write(out, r.owner)
-    out.i64(r.transaction)
-    out.u8(r.mode)
-    out.u8(r.free ? 1 : 0)
-    out.varint(r.keys.length)
-    for (const key of r.keys) out.block(key)
-  },
-  read(from) {
-    const owner = ownerId.read(from)
-    const transaction = from.i64()
-    const mode = from.u8()
-    const free = from.u8() === 1
-    const keys: Uint8Array[] = []
-    for (let n = from.varint(); n > 0; n--) keys.push(from.block())
-    return { owner, transaction, keys, mode, free }
-  },
+function maybe<T>(codec: Codec<T>): Codec<T | undefined> {
+  return {
+    write(out, value) {
+      out.u8(value === undefined ? 0 : 1)
+      if (value !== undefined) codec.write(out, value)
+    },
+    read: (from) => (from.u8() === 0 ? undefined : codec.read(from)),
+  }
 }
 
-export const lockManyAnswer: Codec<readonly LockAnswer[]> = {
-  write(out, answers) {
-    out.varint(answers.length)
-    for (const answer of answers) lockAnswer.write(out, answer)
+function listOf<T>(codec: Codec<T>): Codec<readonly T[]> {
+  return {
+    write(out, items) {
+      out.varint(items.length)
+      for (const item of items) codec.write(out, item)
+    },
+    read(from) {
+      const items: T[] = []
+      for (let n = from.varint(); n > 0; n--) items.push(codec.read(from))
+      return items
+    },
+  }
+}
+
+const maybeNumber = maybe(number)
+const lockItems = listOf<LockItem>({
+  write(out, { key, mode }) {
+    out.block(key)
+    out.u8(mode)
   },
-  read(from) {
-    const answers: LockAnswer[] = []
-    for (let n = from.varint(); n > 0; n--) answers.push(lockAnswer.read(from))
-    return answers
+  read: (from) => ({ key: from.block(), mode: from.u8() }),
+})
+const readItems = listOf<{ readonly key: Uint8Array }>({
+  write: (out, { key }) => out.block(key),
+  read: (from) => ({ key: from.block() }),
+})
+const scanItems = listOf(scanItem)
+const lockAnswers = listOf(maybe(lockAnswer))
+const readAnswers = listOf(maybe(readAnswer))
+const scanAnswers = listOf(maybe(scanAnswer))
+
+export const batchRequest: Codec<BatchRequest> = {
+  write(out, r) {
+    ownerId.write(out, r.owner)
+    out.i64(r.at)
+    out.i64(r.uncertainTo)
+    out.u32(r.chosenBy)
+    out.u32(r.maxBytes)
+    maybeNumber.write(out, r.quota)
+    lockItems.write(out, r.locks)
+    readItems.write(out, r.reads)
+    scanItems.write(out, r.scans)
   },
+  read: (from) => ({
+    owner: ownerId.read(from),
+    at: from.i64(),
+    uncertainTo: from.i64(),
+    chosenBy: from.u32(),
+    maxBytes: from.u32(),
+    quota: maybeNumber.read(from),
+    locks: lockItems.read(from),
+    reads: readItems.read(from),
+    scans: scanItems.read(from),
+  }),
+}
+
+export const batchAnswer: Codec<BatchAnswer> = {
+  write(out, a) {
+    out.i64(a.at)
+    out.u32(a.node)
+    lockAnswers.write(out, a.locks)
+    readAnswers.write(out, a.reads)
+    scanAnswers.write(out, a.scans)
+  },
+  read: (from) => ({
+    at: from.i64(),
+    node: from.u32(),
+    locks: lockAnswers.read(from),
+    reads: readAnswers.read(from),
+    scans: scanAnswers.read(from),
+  }),
 }
 
 export const commitRequest: Codec<CommitRequest> = {

@@ -12,7 +12,7 @@
 import { ROW, type Timestamp, WAIT } from '../../base/index.ts'
 import { covers, type Host, type PartitionReplica, type Route } from '../../replication/index.ts'
 import type { Span } from '../../storage/index.ts'
-import { keyText } from '../cursor.ts'
+import { keyText } from '../buffer/key-text.ts'
 import type { Leaseholder } from './leaseholder.ts'
 import type { TransactionMachine } from './machine.ts'
 import { Misrouted } from './misrouted.ts'
@@ -147,7 +147,7 @@ export class FollowerReads {
     if (part === undefined || this.blockingSpan(part, at) !== undefined) throw new Misrouted(undefined)
     const cursor = host.engine.cursor(part, at, reverse ? { reverse: true } : undefined)
     try {
-      return await collect(cursor, request, part, at, host.nodeId, this.#leaseholder.programOf(request.program))
+      return await collect(cursor, request, part, at, this.#leaseholder.programOf(request.program))
     } finally {
       cursor.close()
     }

@@ -14,7 +14,8 @@ import { maxTimestamp, ROW, type Timestamp, WAIT } from '../../base/index.ts'
 import { stampSet, WriteSetReader } from '../../encoding/index.ts'
 import { covers, type PartitionReplica } from '../../replication/index.ts'
 import type { Found, Span } from '../../storage/index.ts'
-import { keyText } from '../cursor.ts'
+import { KeyTable } from '../buffer/key-table.ts'
+import { keyText } from '../buffer/key-text.ts'
 import { type Chunk, type Chunked, decodePointer, encodeChunk, type Part, type Pointer } from './chunks.ts'
 import { encodePrepare, stampWrite, writeHeader } from './entry.ts'
 import { type Blocking, mayWait } from './in-flight.ts'
@@ -228,10 +229,10 @@ export class LargeCommits {
     const bounds = tails.map(boundsOf)
     for (const [number, part] of chunked.parts) {
       if (part.keys !== undefined || bounds.some(({ start, end }) => part.low >= start && part.high < end)) continue
-      const keys = new Set<string>()
+      const keys = new KeyTable()
       const there = await machine.readChunk(replica, chunked, number, (writes) => {
         const read = new WriteSetReader(writes)
-        while (read.next()) keys.add(keyText(writes, read.keyStart, read.keyEnd))
+        while (read.next()) keys.intern(writes, read.keyStart, read.keyEnd)
       })
       if (!there) return false
       part.keys = keys
@@ -259,7 +260,7 @@ export class LargeCommits {
     for (let i = 0; i < checks.keys.length; i++) {
       const { key, at, mode } = checks.keys[i]
       const text = keyText(key, 0, key.length)
-      if (this.#at.locks.hasKept(owner, text, mode, at)) continue
+      if (this.#at.locks.hasKept(this.#at.locks.heldBy(owner), text, mode, at)) continue
       const met = this.#at.blocking(text, maxTimestamp, transaction)
       if (met !== undefined) return met
       while (engine.get(key, maxTimestamp, found) === WAIT) await found.ready()

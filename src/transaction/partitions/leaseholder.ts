@@ -20,7 +20,7 @@ import {
   type Timestamp,
   WAIT,
 } from '../../base/index.ts'
-import { stampSet, WriteSetReader } from '../../encoding/index.ts'
+import { copyOf, stampSet, WriteSetReader } from '../../encoding/index.ts'
 import {
   covers,
   coversSpan,
@@ -30,9 +30,10 @@ import {
   uncertaintyMicros,
 } from '../../replication/index.ts'
 import { type Engine, type Found, type Span, snapshotTooOld } from '../../storage/index.ts'
-import { keyText, textKey } from '../cursor.ts'
+import { keyText, textKey } from '../buffer/key-text.ts'
 import { needsRoom } from '../full-disk.ts'
 import { endWait, type LockOwner, type LockTable } from '../lock-table.ts'
+import { rowLockNotAvailable } from '../transaction.ts'
 import { CatalogLeases } from './catalog-leases.ts'
 import { type Chunked, isPointer } from './chunks.ts'
 import {
@@ -45,6 +46,7 @@ import {
   stampWrite,
   writeHeader,
 } from './entry.ts'
+import { FenceCache, isCachedFence } from './fence-cache.ts'
 import { FollowerReads } from './follower-reads.ts'
 import { type Blocking, InFlight, mayWait } from './in-flight.ts'
 import { LargeCommits } from './large-commits.ts'
@@ -55,11 +57,12 @@ import {
   type Checks,
   type CommitRequest,
   chooseTimestamp,
+  type KeyCheck,
   type LockAnswer,
-  type LockManyRequest,
   type LockRequest,
   latestTimestamp,
   type OutcomeRequest,
+  type OwnerId,
   type PrepareRequest,
   type ReadAnswer,
   type ReadRequest,
@@ -73,8 +76,6 @@ import {
 } from './requests.ts'
 import { collect, intersect, rest, scanEdge } from './scan-part.ts'
 
-/** Of rows that are locked together. */
-const mostAnsweredBytes = 1 << 20
 const superseded = new DbError('query_canceled', 'the transaction asks for another lock')
 
 export class Leaseholder implements MachineEvents {
@@ -86,8 +87,7 @@ export class Leaseholder implements MachineEvents {
   readonly locks: LockOwners
   /** What this node's other replicas answer. */
   readonly followers: FollowerReads
-  /** Told of committed write sets on partitions of this node, in apply order. */
-  onApplied: ((set: Uint8Array) => void) | undefined
+  readonly fences = new FenceCache()
   /** Writes that came in chunks, on their way to their commit. */
   readonly large: LargeCommits
   readonly catalogLeases = new CatalogLeases(this)
@@ -163,7 +163,7 @@ export class Leaseholder implements MachineEvents {
   leaseLost(replica: PartitionReplica): void {
     const lost = new Misrouted(undefined)
     const covered = (text: string) => covers(replica.partition, textKey(text))
-    this.locks.lose(covered)
+    this.locks.lose(replica.partition)
     this.rows.abortWaits(covered, lost)
     for (const one of this.#inFlight) if (one.replica === replica) one.wake()
     this.large.leaseLost(replica)
@@ -176,10 +176,6 @@ export class Leaseholder implements MachineEvents {
   }
 
   split(): void {}
-
-  applied(_replica: PartitionReplica, set: Uint8Array): void {
-    this.onApplied?.(set)
-  }
 
   // ---- what stands in the way
 
@@ -246,34 +242,39 @@ export class Leaseholder implements MachineEvents {
     return timestamp > at || (timestamp === 0 && at > 0 && at < this.engine.collectedBefore)
   }
 
+  /** Returns undefined if this node does not hold the lease, or the read would have to wait. */
+  readNow(request: ReadRequest): ReadAnswer | undefined {
+    if (this.serves(request.key, request.at) === undefined) return undefined
+    const result = this.#tryRead(request, this.#found)
+    return 'ready' in result ? undefined : result
+  }
+
   async read(request: ReadRequest): Promise<ReadAnswer> {
-    const node = this.host.nodeId
     const found = this.engine.found()
-    const text = keyText(request.key, 0, request.key.length)
     for (;;) {
       this.serving(request.key, request.at)
-      this.requireKept(request.at)
-      const at = this.chosen(request.at)
-      const to = this.#uncertainTo(request, at)
-      const blocking = this.blocking(text, at, 0)
-      if (blocking !== undefined) {
-        await blocking.ready()
-        continue
-      }
-      const step = this.engine.get(request.key, to, found)
-      if (step === WAIT) {
-        await found.ready()
-        continue
-      }
-      if (found.timestamp > at) return { at, node, uncertain: found.timestamp, timestamp: 0, value: undefined }
-      const value = step === ROW ? found.slab.bytes.slice(found.valueStart, found.valueEnd) : undefined
-      return { at, node, uncertain: 0, timestamp: found.timestamp, value }
+      const result = this.#tryRead(request, found)
+      if (!('ready' in result)) return result
+      await result.ready()
     }
+  }
+
+  #tryRead(request: ReadRequest, found: Found): ReadAnswer | { ready(): Promise<void> } {
+    const { key } = request
+    const node = this.host.nodeId
+    this.requireKept(request.at)
+    const at = this.chosen(request.at)
+    const blocking = this.busy ? this.blocking(keyText(key, 0, key.length), at, 0) : undefined
+    if (blocking !== undefined) return blocking
+    const step = this.engine.get(key, this.#uncertainTo(request, at), found)
+    if (step === WAIT) return found
+    if (found.timestamp > at) return { at, node, uncertain: found.timestamp, timestamp: 0, value: undefined }
+    const value = step === ROW ? copyOf(found.slab.bytes, found.valueStart, found.valueEnd) : undefined
+    return { at, node, uncertain: 0, timestamp: found.timestamp, value }
   }
 
   async scan(request: ScanRequest): Promise<ScanAnswer> {
     const { span, reverse } = request
-    const node = this.host.nodeId
     for (;;) {
       const edge = scanEdge(this.host.router, span, reverse)
       if (edge === undefined) throw new Misrouted(undefined)
@@ -293,12 +294,11 @@ export class Leaseholder implements MachineEvents {
           await this.#found.ready()
           continue
         }
-        if (step === ROW)
-          return { at, node, uncertain: this.#found.timestamp, keys: [], values: [], timestamps: [], resume: span }
+        if (step === ROW) return { at, uncertain: this.#found.timestamp, entries: new Uint8Array(0), resume: span }
       }
       const cursor = this.engine.cursor(part, at, reverse ? { reverse: true } : undefined)
       try {
-        return await collect(cursor, request, part, at, node, this.programOf(request.program))
+        return await collect(cursor, request, part, at, this.programOf(request.program))
       } finally {
         cursor.close()
       }
@@ -326,7 +326,7 @@ export class Leaseholder implements MachineEvents {
     const text = keyText(key, 0, key.length)
     if (this.blocking(text, maxTimestamp, request.transaction) !== undefined) return undefined
     if (!this.rows.tryAcquire(owner, text, mode)) return undefined
-    return this.#lockAnswer(key, this.#found, this.locks.hold(owner, text, this.clock.next()))
+    return this.#lockAnswer(key, this.#found, this.locks.hold(owner, text, mode, this.clock.next()))
   }
 
   /** Raises lock_not_available, deadlock_detected, Misrouted. */
@@ -340,24 +340,6 @@ export class Leaseholder implements MachineEvents {
     }
   }
 
-  /** Answers for the first of the keys, as many as are led here and as there is room for; nothing is waited for but the disk. */
-  async lockMany({ keys, free, ...rest }: LockManyRequest): Promise<LockAnswer[]> {
-    this.serving(keys[0], 0)
-    const owner = this.locks.of(rest.owner)
-    const answers: LockAnswer[] = []
-    let bytes = 0
-    for (const key of keys) {
-      if (bytes > mostAnsweredBytes || this.serves(key, 0) === undefined) break
-      const request = { ...rest, key, policy: 'skip' as const }
-      const answer = this.lockNow(request, owner) ?? (await this.lock(request))
-      const taken = free && answer.value !== undefined
-      if (taken && answer.granted) this.locks.release({ owner: rest.owner, keys: [key] })
-      answers.push(taken ? notGranted(this.host.nodeId) : answer)
-      bytes += answer.value?.length ?? 0
-    }
-    return answers
-  }
-
   async #lock(request: LockRequest, owner: LockOwner): Promise<LockAnswer> {
     const { key, mode, policy } = request
     const name = ownerName(request.owner)
@@ -369,7 +351,7 @@ export class Leaseholder implements MachineEvents {
       if (this.serving(key, 0).frozen) throw new Misrouted(undefined)
       const blocking = this.blocking(text, maxTimestamp, request.transaction)
       if (blocking !== undefined) {
-        if (policy === 'nowait') throw lockNotAvailable()
+        if (policy === 'nowait') throw rowLockNotAvailable()
         if (policy === 'skip') return notGranted(this.host.nodeId)
         await blocking.ready()
         continue
@@ -385,10 +367,10 @@ export class Leaseholder implements MachineEvents {
           continue
         }
       } else if (!this.rows.tryAcquire(owner, text, mode)) {
-        if (policy === 'nowait') throw lockNotAvailable()
+        if (policy === 'nowait') throw rowLockNotAvailable()
         return notGranted(this.host.nodeId)
       }
-      const since = this.locks.hold(owner, text, this.clock.next())
+      const since = this.locks.hold(owner, text, mode, this.clock.next())
       const found = this.engine.found()
       const answer = this.#lockAnswer(key, found, since)
       if (answer !== undefined) return answer
@@ -399,14 +381,14 @@ export class Leaseholder implements MachineEvents {
   #lockAnswer(key: Uint8Array, found: Found, since: Timestamp): LockAnswer | undefined {
     const step = this.engine.get(key, maxTimestamp, found)
     if (step === WAIT) return undefined
-    const value = step === ROW ? found.slab.bytes.slice(found.valueStart, found.valueEnd) : undefined
+    const value = step === ROW ? copyOf(found.slab.bytes, found.valueStart, found.valueEnd) : undefined
     return { granted: true, node: this.host.nodeId, at: this.clock.next(), since, timestamp: found.timestamp, value }
   }
 
   exportLocks({ partition }: PartitionReplica): Uint8Array {
     const covered = (text: string) => covers(partition, textKey(text))
     this.rows.abortWaits(covered, new Misrouted(undefined))
-    return this.locks.export(covered)
+    return this.locks.export(partition)
   }
 
   importLocks(_replica: PartitionReplica, locks: Uint8Array): void {
@@ -415,7 +397,7 @@ export class Leaseholder implements MachineEvents {
 
   // ---- commit
 
-  /** Commits a transaction whose writes and checks all lie in one partition: one Raft round. */
+  /** Commits a transaction that writes one partition: one Raft round. */
   async commit(request: CommitRequest): Promise<Timestamp> {
     const { payload, transaction } = request
     if (isPointer(payload, writeHeader)) return await this.large.commit(request)
@@ -423,12 +405,13 @@ export class Leaseholder implements MachineEvents {
     const owner = this.locks.of(request.owner)
     for (;;) {
       const replica = this.#writable(first, keys)
-      this.inside(replica, request.checks)
+      const checks = this.#reachable(replica, request.checks)
       if (this.engine.stalled) {
         await this.engine.unstalled()
         continue
       }
-      const wait = this.#check(request, keys, maxTimestamp)
+      const wait =
+        this.#checkCachedFence(replica, request.checks) ?? this.#check({ ...request, checks }, keys, maxTimestamp)
       if (wait !== undefined) {
         await wait
         continue
@@ -442,6 +425,34 @@ export class Leaseholder implements MachineEvents {
       this.locks.releaseAll(owner)
       return timestamp
     }
+  }
+
+  /**
+   * Returns the checks without a cached fence. All of a node's leases share one clock, so it can check keys of any
+   * partition that it leads. Raises Regroup for other keys.
+   */
+  #reachable(replica: PartitionReplica, { keys, spans, tails }: Checks): Checks {
+    const own = keys.filter(({ key }) => !isCachedFence(replica.partition, key))
+    this.inside(replica, { keys: own.filter(({ key }) => this.serves(key, 0) === undefined), spans, tails })
+    return { keys: own, spans, tails }
+  }
+
+  #checkCachedFence(replica: PartitionReplica, { keys }: Checks): Promise<void> | undefined {
+    const check = keys.find(({ key }) => isCachedFence(replica.partition, key))
+    if (check === undefined) return undefined
+    const { version, loading } = this.fences.get(replica, check.key)
+    if (version === undefined) return loading
+    if (version > check.at) throw aborted('the definition of a table that it writes was changed')
+    this.clock.observe(version)
+    return undefined
+  }
+
+  /** Returns a timestamp above every commit that has used the partition's cached fence. */
+  revokeFence(span: Span): Timestamp {
+    const replica = this.serving(span.start, 0)
+    if (!coversSpan(replica.partition, span)) throw new Regroup(this.host.routeOf(replica))
+    this.fences.revoke(replica)
+    return this.clock.next()
   }
 
   async prepare(request: PrepareRequest): Promise<Timestamp> {
@@ -658,16 +669,21 @@ export class Leaseholder implements MachineEvents {
       if (wait || mayWait(transaction, blocking)) return blocking.ready()
       throw aborted('a row that it changes is being changed by another transaction')
     }
-    for (const { key, at, mode } of checks.keys) {
+    const held = this.locks.heldBy(owner)
+    for (const check of checks.keys) {
+      const { key, at, mode, optimistic } = check
       const text = keyText(key, 0, key.length)
-      if (this.locks.hasKept(owner, text, mode, at)) continue
-      const blocking = this.blocking(text, upTo, transaction)
+      if (optimistic) this.#lockLate(owner, check, text, upTo)
+      else if (this.locks.hasKept(held, text, mode, at) || at === upTo) continue
+      const limit = optimistic ? maxTimestamp : upTo
+      const blocking = this.blocking(text, limit, transaction)
       if (blocking !== undefined) {
         if (wait || mayWait(transaction, blocking)) return blocking.ready()
         throw aborted('a row that it relied on is being changed by another transaction')
       }
-      if (this.engine.get(key, upTo, this.#found) === WAIT) return this.#found.ready()
-      if (this.keyChanged(this.#found, at)) throw aborted('a row that it relied on was changed by another transaction')
+      if (this.engine.get(key, limit, this.#found) === WAIT) return this.#found.ready()
+      if (optimistic ? this.#found.timestamp !== at : this.keyChanged(this.#found, at))
+        throw aborted('a row that it relied on was changed by another transaction')
     }
     for (const span of checks.spans) {
       const blocking = this.blockingSpan(span, upTo, transaction)
@@ -685,6 +701,16 @@ export class Leaseholder implements MachineEvents {
       if (pending !== undefined) return pending
     }
     return undefined
+  }
+
+  /** Takes the lock that an optimistic run went without. Raises serialization_failure instead of waiting. */
+  #lockLate(id: OwnerId, { key, at, mode }: KeyCheck, text: string, upTo: Timestamp): void {
+    if (at > upTo) throw aborted('it read a version above its commit timestamp')
+    if (mode === undefined) return
+    const owner = this.locks.of(id)
+    if (this.serving(key, 0).frozen || !this.rows.tryAcquire(owner, text, mode))
+      throw aborted('a row that it needs is locked')
+    this.locks.hold(owner, text, mode, this.clock.next())
   }
 
   #checkTail(
@@ -722,10 +748,4 @@ function keysOf(bytes: Uint8Array, at: number): { keys: string[]; first: Uint8Ar
 
 function notGranted(node: number): LockAnswer {
   return { granted: false, node, at: 0, since: 0, timestamp: 0, value: undefined }
-}
-
-function lockNotAvailable(): DbError {
-  return new DbError('lock_not_available', 'could not obtain lock on row', {
-    hint: 'Another transaction holds the row; retry later.',
-  })
 }

@@ -6,10 +6,15 @@
  * Not here: granting (leaseholder.ts), who waits for whom (lock-table.ts).
  */
 import { DbError, maxTimestamp, type Timestamp } from '../../base/index.ts'
-import { keyText } from '../cursor.ts'
+import type { Span } from '../../storage/index.ts'
+import { keyText } from '../buffer/key-text.ts'
+import { LockSet } from '../buffer/lock-set.ts'
 import { endWait, forKeyShare, LockOwner, type LockTable } from '../lock-table.ts'
 import { aborted } from './misrouted.ts'
 import type { OwnerId, ReleaseRequest } from './requests.ts'
+
+/** A lease transfer carries the partition's locks in one message. */
+const maxExportedLocks = 200_000
 
 export function ownerName({ node, session }: OwnerId): string {
   return `${node}:${session}`
@@ -19,7 +24,7 @@ export class LockOwners {
   readonly #rows: LockTable
   readonly #owners = new Map<string, LockOwner>()
   /** What they hold, and since when without a break; nobody knows that of what a former leader has told of. */
-  readonly #held = new Map<LockOwner, Map<string, Timestamp>>()
+  readonly #held = new Map<LockOwner, LockSet>()
 
   constructor(rows: LockTable) {
     this.#rows = rows
@@ -45,12 +50,19 @@ export class LockOwners {
   }
 
   /** Notes a lock that the table has given; the answer is since when the owner has had one on the row. */
-  hold(owner: LockOwner, text: string, now: Timestamp): Timestamp {
-    let keys = this.#held.get(owner)
-    if (keys === undefined) this.#held.set(owner, (keys = new Map()))
-    const since = keys.get(text) ?? now
-    keys.set(text, since)
+  hold(owner: LockOwner, text: string, mode: number, now: Timestamp): Timestamp {
+    let locks = this.#held.get(owner)
+    if (locks === undefined) this.#held.set(owner, (locks = new LockSet()))
+    const id = locks.intern(text)
+    const since = locks.mode(id) < 0 ? now : locks.timestamp(id)
+    locks.set(id, Math.max(mode, locks.mode(id)), since)
+    if (locks.large) this.#rows.keepImplicit(owner, locks)
     return since
+  }
+
+  heldBy(id: OwnerId): LockSet | undefined {
+    const owner = this.#owners.get(ownerName(id))
+    return owner && this.#held.get(owner)
   }
 
   /**
@@ -58,10 +70,10 @@ export class LockOwners {
    * leader told of may be late, when others have had the row since. Raises serialization_failure when the lock is gone: it died
    * with a leader, and others may have relied on there being none.
    */
-  hasKept(id: OwnerId, text: string, mode: number | undefined, at: Timestamp): boolean {
+  hasKept(held: LockSet | undefined, text: string, mode: number | undefined, at: Timestamp): boolean {
     if (mode === undefined) return false
-    const owner = this.#owners.get(ownerName(id))
-    const since = owner === undefined ? undefined : this.#held.get(owner)?.get(text)
+    const id = held?.find(text) ?? -1
+    const since = id < 0 ? undefined : held!.timestamp(id)
     if (since === undefined) throw aborted('a lock that it had on a row was lost with the leader that kept it')
     return mode === forKeyShare && since <= at
   }
@@ -76,28 +88,29 @@ export class LockOwners {
       this.#owners.delete(name)
       return
     }
+    const locks = this.#held.get(owner)
     for (const key of keys) {
-      const text = keyText(key, 0, key.length)
-      if (this.#held.get(owner)?.delete(text)) this.#rows.release(owner, text)
+      const lock = locks?.find(keyText(key, 0, key.length)) ?? -1
+      if (lock >= 0) this.#releaseOne(owner, locks!, lock)
     }
+  }
+
+  #releaseOne(owner: LockOwner, locks: LockSet, id: number): void {
+    locks.release(id)
+    this.#rows.release(owner, locks.text(id))
   }
 
   releaseAll(owner: LockOwner): void {
-    const keys = this.#held.get(owner)
-    if (keys === undefined) return
+    const locks = this.#held.get(owner)
+    if (locks === undefined) return
     this.#held.delete(owner)
-    for (const text of keys.keys()) this.#rows.release(owner, text)
+    this.#rows.releaseSet(owner, locks)
   }
 
   /** Releases what lies in a partition that this node no longer leads. */
-  lose(covered: (text: string) => boolean): void {
-    for (const [owner, keys] of this.#held) {
-      for (const text of [...keys.keys()]) {
-        if (!covered(text)) continue
-        keys.delete(text)
-        this.#rows.release(owner, text)
-      }
-    }
+  lose({ start, end }: Span): void {
+    for (const [owner, locks] of this.#held)
+      for (let id = 0; id < locks.size; id++) if (locks.isHeldIn(id, start, end)) this.#releaseOne(owner, locks, id)
   }
 
   /** Transactions that hold or wait for locks here, by node. */
@@ -122,12 +135,23 @@ export class LockOwners {
     }
   }
 
-  /** What the next leader is told. */
-  export(covered: (text: string) => boolean): Uint8Array {
+  /** Encodes a partition's locks for its next leader. Throws object_in_use if they are too many. */
+  export({ start, end }: Span): Uint8Array {
     const out: [string, string, number][] = []
-    for (const [name, owner] of this.#owners)
-      for (const text of this.#held.get(owner)?.keys() ?? [])
-        if (covered(text)) out.push([name, text, this.#rows.modesOf(owner, text)])
+    for (const [name, owner] of this.#owners) {
+      const locks = this.#held.get(owner)
+      for (let id = 0; locks !== undefined && id < locks.size; id++) {
+        if (!locks.isHeldIn(id, start, end)) continue
+        if (out.push([name, locks.text(id), 1 << locks.mode(id)]) > maxExportedLocks)
+          throw new DbError(
+            'object_in_use',
+            `the lease cannot move while more than ${maxExportedLocks} rows are locked`,
+            {
+              hint: 'Retry when the large transaction has ended.',
+            },
+          )
+      }
+    }
     return Buffer.from(JSON.stringify(out))
   }
 
@@ -136,7 +160,7 @@ export class LockOwners {
       const [node, session] = name.split(':').map(Number)
       const owner = this.of({ node, session })
       for (let mode = 0; mode < 4; mode++)
-        if (modes & (1 << mode) && this.#rows.tryAcquire(owner, text, mode)) this.hold(owner, text, maxTimestamp)
+        if (modes & (1 << mode) && this.#rows.tryAcquire(owner, text, mode)) this.hold(owner, text, mode, maxTimestamp)
     }
   }
 }

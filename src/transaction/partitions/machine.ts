@@ -29,8 +29,10 @@ import {
   kindSplit,
   type PartitionMachine,
   type PartitionReplica,
+  type Parts,
 } from '../../replication/index.ts'
 import { type Engine, visitAll } from '../../storage/index.ts'
+import { applyInSlices } from '../sliced-apply.ts'
 import { Chunked, chunkHeader, chunkKey, decodePointer, isPointer, kindChunk, readChunk } from './chunks.ts'
 import {
   decodeAnchor,
@@ -53,9 +55,6 @@ import { PreparedKeys } from './prepared-keys.ts'
 
 /** Write sets above this are applied over several turns of the loop. Bytes. */
 const slicedBytes = 128 * 1024
-/** What one turn takes of them: about 2 ms of work. */
-const sliceEntries = 1024
-const sliceBytes = 256 * 1024
 
 /** What an entry came to. A timestamp, 0 for an aborted transaction, or that it was made for another generation. */
 export type Applied = Timestamp | 'stale'
@@ -68,8 +67,6 @@ export interface MachineEvents {
   split(left: PartitionReplica, right: PartitionReplica): void
   exportLocks(replica: PartitionReplica): Uint8Array
   importLocks(replica: PartitionReplica, locks: Uint8Array): void
-  /** Committed rows have been written; `set` is the write set. */
-  applied(replica: PartitionReplica, set: Uint8Array): void
 }
 
 export class TransactionMachine implements PartitionMachine {
@@ -243,9 +240,8 @@ export class TransactionMachine implements PartitionMachine {
     const set = payload.subarray(writeHeader)
     const timestamp = setTimestamp(set)
     this.#clock.observe(timestamp)
-    if (!(await this.#applyInSlices(replica, set, 0, index))) return 0
+    if (!(await this.#applyInSlices(replica, [set], new WriteSetBuilder(), timestamp, index))) return 0
     if (transaction !== 0) this.state(replica).note(transaction, timestamp, index)
-    this.events.applied(replica, set)
     return timestamp
   }
 
@@ -258,17 +254,13 @@ export class TransactionMachine implements PartitionMachine {
   ): Promise<Applied> {
     const { transaction, chunked } = prepared
     const ends = this.#endsOf(prepared, record)
-    const rows =
-      chunked === undefined
-        ? withRows(prepared.writes, ends, timestamp)
-        : await this.#assemble(replica, chunked, ends, timestamp)
+    const rows = chunked === undefined ? [new Uint8Array(prepared.writes)] : this.#chunksOf(replica, chunked)
     this.#clock.observe(timestamp)
-    if (rows === undefined || !(await this.#applyInSlices(replica, rows, ends.count, index))) return 0
+    if (!(await this.#applyInSlices(replica, rows, ends, timestamp, index))) return 0
     const state = this.state(replica)
     if (record !== undefined) state.records.set(transaction, record)
     state.note(transaction, timestamp, index)
     this.#drop(state, prepared)
-    this.events.applied(replica, rows)
     return timestamp
   }
 
@@ -282,44 +274,21 @@ export class TransactionMachine implements PartitionMachine {
     this.#clock.observe(timestamp)
     const ends = new WriteSetBuilder()
     chunked.deleteFrom(ends)
-    const rows = await this.#assemble(replica, chunked, ends, timestamp)
-    if (rows === undefined || !(await this.#applyInSlices(replica, rows, ends.count, index))) return 0
+    const rows = this.#chunksOf(replica, chunked)
+    if (!(await this.#applyInSlices(replica, rows, ends, timestamp, index))) return 0
     const state = this.state(replica)
     state.chunks.delete(chunked.transaction)
     state.note(chunked.transaction, timestamp, index)
-    this.events.applied(replica, rows)
     return timestamp
   }
 
-  /** One write set of all chunks and of what ends them; undefined: the replica went. */
-  async #assemble(
-    replica: PartitionReplica,
-    chunked: Chunked,
-    ends: WriteSetBuilder,
-    timestamp: Timestamp,
-  ): Promise<Uint8Array | undefined> {
-    const end = ends.finish(0).slice(writeSetHeader)
-    let length = writeSetHeader + end.length
-    let { count } = ends
-    for (const { bytes, entries } of chunked.parts.values()) {
-      length += bytes
-      count += entries
-    }
-    const out = Buffer.allocUnsafeSlow(length)
-    stampSet(new DataView(out.buffer), 0, timestamp)
-    out.writeUInt32BE(count, 8)
-    let at = writeSetHeader
+  /** Copies of the chunks' write sets. Ends early if the replica is removed. */
+  async *#chunksOf(replica: PartitionReplica, chunked: Chunked): AsyncGenerator<Uint8Array> {
     for (let number = 0; number < chunked.parts.size; number++) {
-      const there = await this.readChunk(replica, chunked, number, (writes) => {
-        out.set(writes.subarray(writeSetHeader), at)
-        at += writes.length - writeSetHeader
-      })
-      if (!there) return undefined
-      await this.#io.tasks.yield()
+      const sets: Uint8Array[] = []
+      if (!(await this.readChunk(replica, chunked, number, (writes) => sets.push(new Uint8Array(writes))))) return
+      yield* sets
     }
-    out.set(end, at)
-    assert(at + end.length === length, 'chunks are as long as they were')
-    return out
   }
 
   /** Visits a chunk's write set, which is valid during the call; false: the replica went. */
@@ -344,17 +313,21 @@ export class TransactionMachine implements PartitionMachine {
     }
   }
 
-  /** Applies a write set a little at a time, its last `together` entries in one step with the index; false: the replica went. */
-  async #applyInSlices(replica: PartitionReplica, set: Uint8Array, together: number, index: number): Promise<boolean> {
-    const { count } = new WriteSetReader(set)
-    const most = Math.max(1, Math.min(sliceEntries, Math.floor((count * sliceBytes) / set.length)))
-    const task = this.#engine.beginApply([set], replica.stream, index)
-    for (let left = count - together; ; left -= most) {
-      if (task.step(left > 0 ? Math.min(most, left) : together)) return true
-      if (this.#engine.stalled) await this.#engine.unstalled()
-      else await this.#io.tasks.yield()
-      if (this.#io.dead || replica.removed) return false
-    }
+  /** Returns false if the replica is removed. `ends` is applied in one step with the index. */
+  #applyInSlices(
+    replica: PartitionReplica,
+    sets: Parts,
+    ends: WriteSetBuilder,
+    timestamp: Timestamp,
+    index: number,
+  ): Promise<boolean> {
+    const io = this.#io
+    const cancelled = (): boolean => io.dead || replica.removed
+    return applyInSlices(
+      { engine: this.#engine, io, stream: replica.stream, index, timestamp, cancelled },
+      sets,
+      ends.finish(0),
+    )
   }
 
   #applyWrite(replica: PartitionReplica, payload: Uint8Array, transaction: number, index: number): Applied {
@@ -369,7 +342,6 @@ export class TransactionMachine implements PartitionMachine {
     const timestamp = setTimestamp(set)
     this.#clock.observe(timestamp)
     if (transaction !== 0) state.note(transaction, timestamp, index)
-    this.events.applied(replica, set)
     return timestamp
   }
 
@@ -469,7 +441,6 @@ export class TransactionMachine implements PartitionMachine {
     this.#clock.observe(at)
     state.note(transaction, timestamp, index)
     this.#drop(state, prepared)
-    if (timestamp > 0) this.events.applied(replica, bytes)
     return timestamp
   }
 

@@ -40,7 +40,8 @@ test('what nobody has heard of is refused, and not answered wrongly', async () =
   const gateway = cluster.nodes.find((n) => n !== leader)!
   const others = cluster.nodes.filter((n) => n !== gateway)
   const tx = await cluster.connect(gateway).begin({ isolation: 'repeatable read' })
-  const before = (await tx.query(read)).rows
+  // Another scan of the same rows: the gateway would answer a repeated one from its cache.
+  const before = (await tx.query(`${read} where n >= 0`)).rows
   {
     using _cut = cluster.partition([gateway], others)
     await change(cluster, leader)

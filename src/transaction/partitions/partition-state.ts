@@ -10,7 +10,7 @@
 import type { Timestamp } from '../../base/index.ts'
 import { ByteReader, ByteWriter, WriteSetReader } from '../../encoding/index.ts'
 import { addressedKey } from '../../replication/index.ts'
-import { keyText } from '../cursor.ts'
+import { keyText } from '../buffer/key-text.ts'
 import { type Chunked, chunkMark } from './chunks.ts'
 import type { PrepareEntry, RecordEntry } from './entry.ts'
 

@@ -27,22 +27,28 @@ export interface ReadRequest {
   readonly chosenBy: number
 }
 
-export interface ReadAnswer {
+export interface Version {
+  /** Deletions included; 0 when there is no version. */
+  readonly timestamp: Timestamp
+  readonly value: Uint8Array | undefined
+}
+
+export interface ReadAnswer extends Version {
   readonly at: Timestamp
   /** The node that answered. */
   readonly node: number
   /** A version in the uncertain interval: the reader must move up to it. 0: none. */
   readonly uncertain: Timestamp
-  /** Of the version found, deletions included; 0 when there is none. */
-  readonly timestamp: Timestamp
-  readonly value: Uint8Array | undefined
 }
 
-export interface ScanRequest {
+export interface ScanRequest extends ScanItem, Omit<ReadRequest, 'key'> {
+  readonly maxBytes: number
+}
+
+export interface ScanItem {
   readonly span: Span
-  readonly at: Timestamp
-  readonly uncertainTo: Timestamp
-  readonly chosenBy: number
+  /** Reads at `latestTimestamp` instead of the batch's timestamp. */
+  readonly latest: boolean
   readonly reverse: boolean
   readonly limit: number
   /** What is to be done with rows, in a form that whoever asks and whoever answers agree on above this layer; a hint: see RowProgram. */
@@ -73,11 +79,9 @@ export const gathered = 0
 
 export interface ScanAnswer {
   readonly at: Timestamp
-  readonly node: number
   readonly uncertain: Timestamp
-  readonly keys: readonly Uint8Array[]
-  readonly values: readonly Uint8Array[]
-  readonly timestamps: readonly Timestamp[]
+  /** For each entry: i64 timestamp │ varint key length │ varint value length │ key │ value. */
+  readonly entries: Uint8Array
   /** Where to go on; undefined: the request's span is read to its end. */
   readonly resume: Span | undefined
 }
@@ -90,14 +94,26 @@ export interface LockRequest {
   readonly policy: 'wait' | 'nowait' | 'skip'
 }
 
-/** For rows that are locked one by one after. */
-export interface LockManyRequest {
+export type LockItem = Pick<LockRequest, 'key' | 'mode'>
+
+/** Locks, point reads and scans for any partitions that one node serves. */
+export interface BatchRequest extends Omit<ReadRequest, 'key'> {
   readonly owner: OwnerId
-  readonly transaction: number
-  readonly keys: readonly Uint8Array[]
-  readonly mode: number
-  /** Keys that a row has are not to be locked. */
-  readonly free: boolean
+  readonly maxBytes: number
+  /** The most locks to grant. With a quota, commits in flight count as conflicts instead of being waited for. */
+  readonly quota: number | undefined
+  readonly locks: readonly LockItem[]
+  readonly reads: readonly { readonly key: Uint8Array }[]
+  readonly scans: readonly ScanItem[]
+}
+
+/** Responses by position in the request. A list may end early, and undefined marks an unanswered item. */
+export interface BatchAnswer {
+  readonly at: Timestamp
+  readonly node: number
+  readonly locks: readonly (LockAnswer | undefined)[]
+  readonly reads: readonly (ReadAnswer | undefined)[]
+  readonly scans: readonly (ScanAnswer | undefined)[]
 }
 
 export interface LockAnswer {
@@ -117,6 +133,8 @@ export interface KeyCheck {
   readonly at: Timestamp
   /** In which the transaction locked the row; undefined: it relied on the key without a lock. */
   readonly mode: number | undefined
+  /** `at` is the version that an optimistic run saw. It must be the newest, and the lock is still to be taken. */
+  readonly optimistic?: boolean
 }
 
 export interface SpanCheck extends Span {

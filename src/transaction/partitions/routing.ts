@@ -12,13 +12,14 @@ import { DbError } from '../../base/index.ts'
 import { RemoteFailure, serviceTransaction, type Transport } from '../../cluster/index.ts'
 import { ByteReader, ByteWriter } from '../../encoding/index.ts'
 import { decodeRoute, encodeRoute, type Host, nodeOfReplica } from '../../replication/index.ts'
+import type { Traffic } from '../batched-access.ts'
 import {
+  batchAnswer,
+  batchRequest,
   type Codec,
   chunkRequest,
   commitRequest,
   lockAnswer,
-  lockManyAnswer,
-  lockManyRequest,
   lockRequest,
   nothing,
   number,
@@ -29,27 +30,28 @@ import {
   recordRequest,
   releaseRequest,
   resolveRequest,
-  scanAnswer,
-  scanRequest,
+  span,
   validateRequest,
 } from './codec.ts'
 import type { Leaseholder } from './leaseholder.ts'
 import { Misrouted, OutcomeUnknown, Regroup } from './misrouted.ts'
 import type { ReleaseRequest } from './requests.ts'
+import { serveBatch } from './serve-batch.ts'
 
 /** How long a statement waits for a partition to have a leaseholder. */
 const patienceMs = 5_000
-/** How long one node is waited for before another is asked. */
+/** The timeout of a request to a node that is not answering heartbeats. */
 const attemptMs = 2_000
 /** How long a node that is one of several is waited for. */
 const nearMs = 1_000
-/** Lock waits last; the request is repeated. */
-const lockAttemptMs = 10_000
-const largeMs = 120_000
+/** The timeout while the node answers heartbeats: the request may be waiting for a lock or a large commit. */
+const liveAttemptMs = 120_000
 /** How long a node is waited for that is asked though another is known to lead. */
 const guessMs = 500
 /** How often those who wait look who leads. */
 const watchMs = 100
+/** The transport lets later requests overtake a larger one, and the next may lock the same key again. */
+const maxReleaseBytes = 32 * 1024
 const pauseMs: readonly [number, number] = [5, 40]
 
 export interface Operation<Q, A> {
@@ -59,7 +61,6 @@ export interface Operation<Q, A> {
   readonly run: (at: Leaseholder, request: Q) => A | Promise<A>
   /** Asked twice it does what it does asked once. */
   readonly repeatable: boolean
-  readonly attemptMs: number
 }
 
 const forgetRequest: Codec<{ transaction: number; anchor: Uint8Array }> = {
@@ -79,15 +80,14 @@ function operation<Q, A>(
   answer: Codec<A>,
   run: (at: Leaseholder, request: Q) => A | Promise<A>,
   repeatable = true,
-  ms = attemptMs,
 ): Operation<Q, A> {
-  return { code, request, answer, run, repeatable, attemptMs: ms }
+  return { code, request, answer, run, repeatable }
 }
 
 export const readOperation = operation(1, readRequest, readAnswer, (at, r) => at.read(r))
-export const scanOperation = operation(2, scanRequest, scanAnswer, (at, r) => at.scan(r), true, patienceMs)
-export const lockOperation = operation(3, lockRequest, lockAnswer, (at, r) => at.lock(r), true, lockAttemptMs)
-export const lockManyOperation = operation(15, lockManyRequest, lockManyAnswer, (at, r) => at.lockMany(r), true)
+export const batchOperation = operation(2, batchRequest, batchAnswer, (at, r) => serveBatch(at, at, r))
+export const lockOperation = operation(3, lockRequest, lockAnswer, (at, r) => at.lock(r))
+export const revokeFenceOperation = operation(15, span, number, (at, r) => at.revokeFence(r))
 export const commitOperation = operation(4, commitRequest, number, (at, r) => at.commit(r), false)
 export const prepareOperation = operation(5, prepareRequest, number, (at, r) => at.prepare(r), false)
 export const validateOperation = operation(6, validateRequest, nothing, (at, r) => at.validate(r), true)
@@ -96,24 +96,18 @@ export const resolveOperation = operation(8, resolveRequest, nothing, (at, r) =>
 export const outcomeOperation = operation(9, outcomeRequest, number, (at, r) => at.outcome(r))
 export const forgetOperation = operation(10, forgetRequest, nothing, (at, r) => at.forget(r.transaction, r.anchor))
 /** The same of nodes that need not lead: see FollowerReads. */
-export const nearReadOperation = operation(12, readRequest, readAnswer, (at, r) => at.followers.read(r), true, nearMs)
-export const nearScanOperation = operation(13, scanRequest, scanAnswer, (at, r) => at.followers.scan(r), true, nearMs)
-export const chunkOperation = operation(14, chunkRequest, number, (at, r) => at.large.chunk(r), true, lockAttemptMs)
+export const nearBatchOperation = operation(12, batchRequest, batchAnswer, (at, r) => serveBatch(at, at.followers, r))
+export const chunkOperation = operation(14, chunkRequest, number, (at, r) => at.large.chunk(r))
 export const grantOperation = operation(16, number, nothing, (at, node) => at.catalogLeases.grant(node))
 export const leaseLeftOperation = operation(17, number, number, (at, node) => at.catalogLeases.leftMs(node))
 const releaseOperation = operation(11, releaseRequest, nothing, (at, r) => at.locks.release(r))
 
-/** The same, of what chunks have brought: there is more to check and to apply. */
-export function patient<Q, A>(op: Operation<Q, A>): Operation<Q, A> {
-  return { ...op, attemptMs: largeMs }
-}
-
 const operations = new Map<number, Operation<any, any>>(
   [
     readOperation,
-    scanOperation,
+    batchOperation,
     lockOperation,
-    lockManyOperation,
+    revokeFenceOperation,
     commitOperation,
     prepareOperation,
     validateOperation,
@@ -122,8 +116,7 @@ const operations = new Map<number, Operation<any, any>>(
     outcomeOperation,
     forgetOperation,
     releaseOperation,
-    nearReadOperation,
-    nearScanOperation,
+    nearBatchOperation,
     chunkOperation,
     grantOperation,
     leaseLeftOperation,
@@ -161,16 +154,18 @@ export class Routing {
    * Asks for the key's partition. Raises what the leaseholder raises; connection_failure when none answers in time;
    * OutcomeUnknown when a request that must not be repeated got no answer.
    */
-  async ask<Q, A>(op: Operation<Q, A>, key: Uint8Array, request: Q): Promise<A> {
-    const { io } = this.#host
-    const deadline = this.#host.now() + patienceMs * 1000
+  async ask<Q, A>(op: Operation<Q, A>, key: Uint8Array, request: Q, traffic?: Traffic): Promise<A> {
+    const { io, liveness } = this.#host
+    let deadline = this.#host.now() + patienceMs * 1000
     let failed = 0
     for (let turn = 0; ; turn++) {
       const node = this.#target(key, turn, failed)
       failed = node
+      const began = this.#host.now()
       try {
         if (node === this.#host.nodeId) return await op.run(this.#leaseholder, request)
-        const answer = await this.#whileLeading(key, node, op.repeatable, this.#askNode(op, node, request))
+        const sent = this.#askNode(op, node, request, liveness.hears(node) ? liveAttemptMs : attemptMs, traffic)
+        const answer = await this.#whileLeading(key, node, op.repeatable, sent)
         if (turn > 0) this.#noteLeader(key, node)
         return answer
       } catch (error) {
@@ -184,6 +179,8 @@ export class Routing {
           this.#forgetLeader(key, node)
         } else throw error
       }
+      // A long wait at a live leaseholder is not time spent looking for one.
+      if (this.#host.now() - began > patienceMs * 1000) deadline = this.#host.now() + patienceMs * 1000
       if (this.#host.now() > deadline) throw unavailable()
       // The first failure is mostly a stale route; afterwards an election is under way.
       if (turn > 0) await this.#pause()
@@ -289,20 +286,30 @@ export class Routing {
   }
 
   /** Asks one node, once; undefined when it cannot answer or does not. Raises what is raised there. */
-  async askOnce<Q, A>(op: Operation<Q, A>, node: number, request: Q): Promise<A | undefined> {
+  async askOnce<Q, A>(op: Operation<Q, A>, node: number, request: Q, traffic: Traffic): Promise<A | undefined> {
     try {
-      return await this.#askNode(op, node, request)
+      return await this.#askNode(op, node, request, nearMs, traffic)
     } catch (error) {
       if (this.#host.io.dead || !(error instanceof Misrouted || error instanceof RemoteFailure)) throw error
       return undefined
     }
   }
 
-  async #askNode<Q, A>(op: Operation<Q, A>, node: number, request: Q): Promise<A> {
+  async #askNode<Q, A>(
+    op: Operation<Q, A>,
+    node: number,
+    request: Q,
+    timeoutMs: number,
+    traffic?: Traffic,
+  ): Promise<A> {
     const out = new ByteWriter(256)
     out.u8(op.code)
     op.request.write(out, request)
-    const read = new ByteReader(await this.#transport.request(node, serviceTransaction, out.copy(), op.attemptMs))
+    const read = new ByteReader(await this.#transport.request(node, serviceTransaction, out.copy(), timeoutMs))
+    if (traffic !== undefined) {
+      traffic.requests++
+      traffic.bytes += out.length + read.bytes.length
+    }
     const status = read.u8()
     if (status === 0) return op.answer.read(read)
     if (status === 2) throw new Regroup(decodeRoute(read.block()))
@@ -328,10 +335,16 @@ export class Routing {
   }
 
   /** Tells nodes to release locks; nobody waits for it. */
-  release(nodes: Iterable<number>, request: ReleaseRequest): void {
+  release(nodes: ReadonlySet<number>, request: ReleaseRequest): void {
+    const { owner, keys } = request
+    if (keys !== undefined && keys.length > 1 && keys.reduce((sum, key) => sum + key.length + 2, 0) > maxReleaseBytes) {
+      this.release(nodes, { owner, keys: keys.slice(0, keys.length >> 1) })
+      this.release(nodes, { owner, keys: keys.slice(keys.length >> 1) })
+      return
+    }
     for (const node of nodes) {
       if (node === this.#host.nodeId) this.#leaseholder.locks.release(request)
-      else this.#askNode(releaseOperation, node, request).catch(() => {})
+      else this.#askNode(releaseOperation, node, request, attemptMs).catch(() => {})
     }
   }
 }

@@ -7,12 +7,13 @@
  * Not here: who may answer (leaseholder.ts, follower-reads.ts), going on (cluster-cursor.ts).
  */
 import { END, type Timestamp, WAIT } from '../../base/index.ts'
+import { ByteWriter, copyOf } from '../../encoding/index.ts'
 import type { Router } from '../../replication/index.ts'
 import type { EngineCursor, Span } from '../../storage/index.ts'
 import { gathered, type RowProgram, type ScanAnswer, type ScanRequest } from './requests.ts'
 
 /** What one answer holds at most. */
-const scanBytes = 256 * 1024
+const scanBytes = 1024 * 1024
 /** What one answer looks at, at most, where most is filtered out: a few milliseconds of work. */
 const examinedRows = 16_384
 const examinedBytes = 4 * 1024 * 1024
@@ -26,21 +27,19 @@ export async function collect(
   request: ScanRequest,
   part: Span,
   at: Timestamp,
-  node: number,
   program: RowProgram | undefined,
 ): Promise<ScanAnswer> {
-  const keys: Uint8Array[] = []
-  const values: Uint8Array[] = []
-  const timestamps: number[] = []
+  const out = new ByteWriter(128)
+  const maxBytes = Math.min(scanBytes, request.maxBytes)
   const gatherer = program?.gatherer?.()
   const limit = gatherer === undefined ? request.limit : Math.max(1, request.limit - maxGathered)
-  let bytes = 0
+  let count = 0
   let examined = 0
   let seen = 0
   let last: Uint8Array | undefined
   let more = false
   while (!more) {
-    const step = cursor.next(Math.min(1024, program === undefined ? limit - keys.length : 1024))
+    const step = cursor.next(Math.min(1024, program === undefined ? limit - count : 1024))
     if (step === WAIT) {
       await cursor.ready()
       continue
@@ -48,7 +47,7 @@ export async function collect(
     if (step === END) break
     const b = cursor.batch
     let i = 0
-    for (; i < b.count && keys.length < limit && bytes < scanBytes; i++) {
+    for (; i < b.count && count < limit && out.length < maxBytes; i++) {
       const { bytes: from, view } = b.slabs[b.slab[i]]
       seen += b.valueEnd[i] - b.keyStart[i]
       if (program !== undefined && !program.test(from, view, b.valueStart[i])) continue
@@ -57,28 +56,29 @@ export async function collect(
         i++
         break
       }
-      keys.push(from.slice(b.keyStart[i], b.keyEnd[i]))
-      values.push(from.slice(b.valueStart[i], b.valueEnd[i]))
-      timestamps.push(b.timestamps[i])
-      bytes += b.valueEnd[i] - b.keyStart[i]
+      out.i64(b.timestamps[i])
+      out.varint(b.keyEnd[i] - b.keyStart[i])
+      out.varint(b.valueEnd[i] - b.valueStart[i])
+      out.range(from, b.keyStart[i], b.keyEnd[i])
+      out.range(from, b.valueStart[i], b.valueEnd[i])
+      count++
     }
     examined += i
-    last = b.slabs[b.slab[i - 1]].bytes.slice(b.keyStart[i - 1], b.keyEnd[i - 1])
-    const full = keys.length >= limit || (gatherer !== undefined && gatherer.size >= maxGathered)
-    more = full || bytes >= scanBytes || examined >= examinedRows || seen >= examinedBytes
+    last = copyOf(b.slabs[b.slab[i - 1]].bytes, b.keyStart[i - 1], b.keyEnd[i - 1])
+    const full = count >= limit || (gatherer !== undefined && gatherer.size >= maxGathered)
+    more = full || out.length >= maxBytes || examined >= examinedRows || seen >= examinedBytes
   }
   for (const value of gatherer?.finish() ?? []) {
-    keys.push(last!)
-    values.push(value)
-    timestamps.push(gathered)
+    out.i64(gathered)
+    out.varint(last!.length)
+    out.varint(value.length)
+    out.raw(last!)
+    out.raw(value)
   }
   return {
     at,
-    node,
     uncertain: 0,
-    keys,
-    values,
-    timestamps,
+    entries: out.bytes,
     resume: rest(request.span, request.reverse, part, more ? last : undefined),
   }
 }

@@ -231,6 +231,7 @@ export class Conversation implements RowSink, SessionEvents {
         return this.#bind(body)
       case frontend.execute:
         this.#extended = true
+        this.#session.syncFollows = frame.nextType === frontend.sync
         return this.#execute(body)
       case frontend.sync:
         this.#extended = false

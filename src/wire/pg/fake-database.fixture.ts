@@ -149,6 +149,7 @@ interface FakePrepared extends Prepared {
 }
 
 class FakeSession implements SqlSession {
+  syncFollows = false
   readonly processId: number
   readonly secretKey = -294_967_296
   readonly database: FakeDatabase

@@ -39,6 +39,11 @@ export class FrameReader {
   /** Bytes of an oversized message that are still to be discarded. */
   #discarding = 0
 
+  /** The type of the following message, or 0 if it has not arrived. */
+  get nextType(): number {
+    return this.#at < this.#input.length ? this.#input[this.#at] : 0
+  }
+
   /** From now on messages start with a type byte. */
   typed(): void {
     this.#header = 5

@@ -27,8 +27,8 @@ export const sqlPlants: readonly Plant[] = [
     edits: [
       {
         file: 'transaction/partitions/cluster-transaction.ts',
-        find: 'const keys: KeyCheck[] = [...this.#required.values()]',
-        replace: 'const keys: KeyCheck[] = []',
+        find: '[...this.#fences.values(), ...optimistic]',
+        replace: 'optimistic',
       },
     ],
     wishes: unlocked,
@@ -125,8 +125,8 @@ export const sqlPlants: readonly Plant[] = [
     edits: [
       {
         file: 'sql/execute/foreign-keys.ts',
-        find: '    yield* lock(x, rowKey, forKeyShare)\n    const step = yield* latest(x, entry)',
-        replace: '    const step = yield* latest(x, entry)',
+        find: '    yield* lock(x, rowKey, forKeyShare)\n',
+        replace: '',
       },
     ],
     wishes: { nodes: 3, isolation: 'read committed', faults: ['split', 'slow'], workloads: ['orders'], pauseMs: 20 },

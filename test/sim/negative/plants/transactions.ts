@@ -46,8 +46,8 @@ export const transactionPlants: readonly Plant[] = [
     edits: [
       {
         file: coordinator,
-        find: 'await allOf(shares.map((s) => validate(store, owner, transaction, s, timestamp)))',
-        replace: 'await allOf(shares.map((s) => validate(store, owner, transaction, s, 1)))',
+        find: 'await allOf(shares.map((s) => validate(attempt, s, timestamp)))',
+        replace: 'await allOf(shares.map((s) => validate(attempt, s, 1)))',
       },
     ],
     wishes: { ...spread, isolation: 'serializable', faults: ['split', 'transfer'], workloads: ['lists'] },
@@ -273,11 +273,6 @@ export const transactionPlants: readonly Plant[] = [
         file: 'transaction/partitions/machine.ts',
         find: 'for (let number = 0; number < chunked.parts.size; number++) {',
         replace: 'for (let number = 0; number < Math.min(1, chunked.parts.size); number++) {',
-      },
-      {
-        file: 'transaction/partitions/machine.ts',
-        find: "assert(at + end.length === length, 'chunks are as long as they were')\n    return out",
-        replace: 'out.writeUInt32BE(new WriteSetReader(out).count, 8)\n    return out.subarray(0, at + end.length)',
       },
     ],
     wishes: { ...spread, largeBytes: 2_000, faults: ['split', 'transfer'], workloads: ['large', 'bank'] },

@@ -1,11 +1,14 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'
+import { KeyTable } from './key-table.ts'
+import { keyText, textKey } from './key-text.ts'
 import { type KeyWalk, SortedKeys } from './sorted-keys.ts'
 
 function rest(walk: KeyWalk): string[] {
   const out: string[] = []
-  for (; walk.key !== undefined; walk.advance()) out.push(walk.key)
+  for (; walk.id >= 0; walk.advance())
+    out.push(keyText(walk.keys.bytes, walk.keys.start(walk.id), walk.keys.end(walk.id)))
   return out
 }
 
@@ -20,23 +23,28 @@ test('walks give what was there at their start, in order and once, whatever is a
   })
   fc.assert(
     fc.property(fc.array(step, { size: 'medium' }), (steps) => {
-      const keys = new SortedKeys()
+      const table = new KeyTable()
+      const keys = new SortedKeys(table)
       const model = new Set<string>()
       const walks = steps.map(({ added, start, end, reverse, sought }) => {
         for (const one of added) {
-          keys.add(one)
+          table.intern(textKey(one), 0, one.length)
           model.add(one)
         }
         const within = [...model].filter((k) => k >= start && (end === undefined || k < end)).sort()
-        return { walk: keys.walk(start, end, reverse), expected: reverse ? within.reverse() : within, sought }
+        return {
+          walk: keys.walk(textKey(start), end === undefined ? undefined : textKey(end), reverse),
+          expected: reverse ? within.reverse() : within,
+          sought,
+        }
       })
-      assert.deepEqual(keys.all(), [...model].sort())
+      assert.deepEqual(rest(keys.walk(undefined, undefined, false)), [...model].sort())
       for (const { walk, expected, sought } of walks) {
         assert.deepEqual(rest(walk), expected)
-        walk.seek(sought)
+        walk.seek(textKey(sought))
         assert.deepEqual(
           rest(walk),
-          expected.filter((k) => k < sought === walk.reverse),
+          expected.filter((k) => k < sought === walk.direction < 0),
         )
       }
     }),

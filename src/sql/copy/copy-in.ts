@@ -1,0 +1,643 @@
+/** COPY FROM: splits the client's stream into records and converts them to rows. */
+import { DbError, END, type Step, WAIT, YIELD } from '../../base/index.ts'
+import { ByteWriter } from '../../encoding/index.ts'
+import type { Timer } from '../../io/index.ts'
+import { rowExclusive, rowShare } from '../../transaction/index.ts'
+import { ParameterTypes } from '../bind/context.ts'
+import { inputSuspends } from '../bind/domain-calls.ts'
+import { lookUpRelation } from '../bind/from.ts'
+import { insertColumns } from '../bind/modify.ts'
+import type { Catalog } from '../catalog/catalog.ts'
+import type { Column, RelationDescriptor } from '../catalog/descriptors.ts'
+import { leavesOf } from '../catalog/partitions.ts'
+import { isSecured } from '../catalog/privileges.ts'
+import { bindCondition, contextOf, lockTable } from '../ddl/context.ts'
+import { runChecks } from '../execute/checks.ts'
+import { type Eval, Execution, suspended } from '../execute/execution.ts'
+import { checkParentsLater } from '../execute/foreign-keys.ts'
+import { oncePerRow, type RowEval } from '../execute/journal.ts'
+import { PartitionRouter } from '../execute/partition-router.ts'
+import { forEachPrefetched, windowBytes, windowRows } from '../execute/prefetch.ts'
+import { rowBytes } from '../execute/row-bytes.ts'
+import type { RowWriter } from '../execute/row-writer.ts'
+import { isDry, type SequenceValue, speculationOf } from '../execute/speculation.ts'
+import { closeTransitions } from '../execute/transition-tables.ts'
+import type { TableTriggers } from '../execute/triggers.ts'
+import { checkedInput } from '../execute/user-calls.ts'
+import { compile } from '../plan/compile.ts'
+import { keyCompiler } from '../plan/partition-key.ts'
+import { compileDefault, standaloneWriter } from '../plan/plan-modify.ts'
+import { denied } from '../plan/query-rights.ts'
+import type { Session } from '../session/session.ts'
+import type { Portal, RowSink } from '../session-api.ts'
+import { bpcharOid, textOid, varcharOid } from '../types/oids.ts'
+import { TextSlice, TextType } from '../types/text.ts'
+import type { Type, Value } from '../types/type.ts'
+import { BinaryReader } from './binary-reader.ts'
+import { type CopyOptions, CsvReader, maxRecordBytes, type RecordReader, recordTooLong, TextReader } from './format.ts'
+
+/** Shorter records are read as soon as they are complete. */
+const longRecordBytes = 16 * 1024
+
+const passesAsciiOn: ReadonlySet<number> = new Set([textOid, varcharOid, bpcharOid])
+
+/** A converted row that needs locks, and waits for a window of such rows to fill. */
+interface QueuedRow {
+  readonly values: Value[]
+  readonly writer: RowWriter
+  readonly line: number
+  /** For tables with triggers: the record's text for errors, and what currval() shows to the triggers. */
+  readonly record: string
+  readonly sequences: readonly SequenceValue[] | undefined
+}
+
+interface Cells {
+  readonly values: (string | null)[] | undefined
+  readonly binary: (Value | null)[] | undefined
+}
+
+export class CopyIn implements Portal {
+  readonly fields = undefined
+  readonly copy: Portal['copy']
+  tag = ''
+  readonly #session: Session
+  readonly #node: any
+  readonly #options: CopyOptions
+  readonly #last: boolean
+  #columns: readonly Column[]
+  #relation: RelationDescriptor
+  #reader: RecordReader | undefined
+  /** The reader, when records may be taken without unescaping. */
+  #plain: TextReader | undefined
+  #integers: readonly boolean[] = []
+  /** Of columns whose text goes into the row as it stands. */
+  #slices: readonly (TextSlice | undefined)[] = []
+  #binary: BinaryReader | undefined
+  #state: 'new' | 'reading' | 'ending' | 'checking' | 'committing' = 'new'
+  #writer!: RowWriter
+  /** Of a partitioned table: each row has the writer of the partition that it goes to. */
+  #parts: { readonly router: PartitionRouter; readonly writers: ReadonlyMap<number, RowWriter> } | undefined
+  #x!: Execution
+  /** The triggers of the table that was named. */
+  #begun: TableTriggers | undefined
+  #types: readonly Type[] = []
+  #defaults: readonly (Eval | undefined)[] = []
+  #where: RowEval | undefined
+  #inputSuspends = false
+  #running: Generator<Step, void, void> | undefined
+  #locking: Generator<Step, void, void> | undefined
+  #checks: Generator<Step, void, void> | undefined
+  #timer: Timer | undefined
+  #rows = 0
+  #headerDone = false
+  /** Rows above the table's committed ones are written at once, without locks or look-ups. */
+  #appends = false
+  #queue: QueuedRow[] = []
+  #queuedBytes = 0
+
+  constructor(session: Session, node: any, options: CopyOptions, last: boolean) {
+    this.#session = session
+    this.#node = node
+    this.#options = options
+    this.#last = last
+    const context = contextOf(session)
+    this.#relation = lookUpRelation(context, node.relation)
+    if (this.#relation.relkind !== 'r')
+      throw new DbError(
+        'wrong_object_type',
+        `cannot copy to ${this.#relation.relkind === 'v' ? 'view' : 'relation'} "${this.#relation.name}"`,
+      )
+    if (this.#relation.oid < 16384)
+      throw new DbError('insufficient_privilege', `permission denied for table ${this.#relation.name}`)
+    this.#columns = columnsOf(session, this.#relation, node)
+    this.#requireRight()
+    // Before the client is asked for data.
+    if (node.whereClause) bindCondition(context, this.#relation, node.whereClause, 'copy', 'WHERE')
+    this.#openReader()
+    session.requireWritable('COPY FROM', this.#relation)
+    this.copy = { direction: 'in', binary: options.format === 'binary', columns: this.#columns.length }
+  }
+
+  #requireRight(): void {
+    const { rights } = this.#session
+    if (!this.#columns.every((c) => rights.mayWithColumn(this.#relation, c.number, 'a'))) throw denied(this.#relation)
+    if (isSecured(rights, this.#relation))
+      throw new DbError('feature_not_supported', 'COPY FROM not supported with row-level security', {
+        hint: 'Use INSERT statements instead.',
+      })
+  }
+
+  /** Locks what is written, and what that refers to; once more when a wait has let others change it. */
+  *#lockTables(): Generator<Step, void, void> {
+    const session = this.#session
+    let tables: RelationDescriptor[] = []
+    for (let catalog: Catalog | undefined; catalog !== session.catalog; ) {
+      catalog = session.catalog
+      this.#relation = lookUpRelation(contextOf(session), this.#node.relation)
+      tables = [this.#relation, ...leavesOf(catalog, this.#relation)]
+      for (const { oid, constraints } of tables) {
+        yield* lockTable(session, oid, rowExclusive)
+        for (const { foreign } of constraints) if (foreign) yield* lockTable(session, foreign.table, rowShare)
+      }
+    }
+    for (const { oid } of tables) session.relyOn(oid)
+  }
+
+  #begin(): Step {
+    const session = this.#session
+    const tx = session.transaction()
+    session.requireWritable('COPY FROM', this.#relation)
+    this.#timer ??= session.limitStatement()
+    this.#locking ??= this.#lockTables()
+    if (!this.#locking.next().done) return WAIT
+    session.startStatement()
+    this.#columns = columnsOf(session, this.#relation, this.#node)
+    this.#requireRight()
+    const builder = session.planBuilder(session.bindContext('', new ParameterTypes([], false)))
+    const { writer, scope } = standaloneWriter(builder, this.#relation)
+    const { access } = writer.options
+    const given = new Set(this.#columns.map((c) => c.number))
+    this.#defaults = this.#relation.columns.map((c) =>
+      given.has(c.number) ? undefined : compileDefault(scope, access, c.number),
+    )
+    if (this.#node.whereClause)
+      this.#where = oncePerRow(
+        compile(scope, bindCondition(contextOf(session), this.#relation, this.#node.whereClause, 'copy', 'WHERE')),
+      )
+    this.#inputSuspends = this.#columns.some((c) => inputSuspends(builder.context, c.type))
+    this.#types = this.#columns.map((c) => session.types.types.type(c.type))
+    this.#writer = writer
+    this.#integers = this.#columns.map((c) => c.type === 23 || c.type === 20)
+    this.#x = new Execution(builder.registers, [], tx, session)
+    this.#x.slowDown(builder.pace)
+    builder.running = this.#x
+    this.#openReader()
+    this.#slices = this.#passedOn()
+    if (this.#relation.partitioning !== undefined) {
+      const leaves = leavesOf(session.catalog, this.#relation)
+      const made = leaves.map((leaf) => [leaf.oid, standaloneWriter(builder, leaf).writer] as const)
+      const router = new PartitionRouter(session.catalog, this.#relation, session.types, keyCompiler(builder))
+      this.#parts = { router, writers: new Map(made) }
+    }
+    const { triggers } = writer.options
+    this.#begun = triggers
+    this.#appends = writer.appendable && triggers === undefined && this.#parts === undefined
+    this.#running = this.#statement(triggers)
+    this.#state = 'reading'
+    return END
+  }
+
+  #openReader(): void {
+    const names = this.#columns.map((c) => c.name)
+    if (this.#options.format === 'binary') this.#binary = new BinaryReader(this.#types)
+    else if (this.#options.format === 'csv') this.#reader = new CsvReader(this.#options, names)
+    else {
+      const reader = new TextReader(this.#options)
+      this.#reader = reader
+      if (this.#options.header === false && this.#options.null !== '') this.#plain = reader
+    }
+  }
+
+  /** Texts that nobody looks at on their way into the row need not become strings. */
+  #passedOn(): (TextSlice | undefined)[] {
+    const { generated, checks, indexes, inverted, neighbours, exclusions, belongs, triggers, access } =
+      this.#writer.options
+    const seen =
+      [generated, checks, indexes, inverted, neighbours, exclusions].some((list) => list.length > 0) ||
+      belongs !== undefined ||
+      this.#relation.constraints.some((c) => c.type === 'f') ||
+      triggers !== undefined ||
+      this.#where
+    // Any other text for NULL could stand among plain ones.
+    if (seen || this.#options.null !== '\\N') return []
+    return this.#columns.map((c, i) =>
+      this.#types[i] instanceof TextType && passesAsciiOn.has(c.type) && !access.keyColumns.includes(c.number)
+        ? new TextSlice()
+        : undefined,
+    )
+  }
+
+  /** Makes strings of the slices, for all that looks at values; tells whether there were any. */
+  #settle(values: Value[]): boolean {
+    let found = false
+    for (const c of this.#columns) {
+      const value = values[c.number - 1]
+      if (!(value instanceof TextSlice)) continue
+      values[c.number - 1] = value.toString()
+      found = true
+    }
+    return found
+  }
+
+  *#statement(triggers: TableTriggers | undefined): Generator<Step, void, void> {
+    if (triggers !== undefined) yield* triggers.begin(this.#x, 'insert')
+    while (this.#appends && this.#writer.claimTail(this.#x) === WAIT) yield WAIT
+  }
+
+  copyIn(chunk: Uint8Array): Step {
+    if (this.#state === 'new') {
+      const step = this.#begin()
+      if (step !== END) {
+        this.#hold(chunk)
+        return step
+      }
+    }
+    if ((this.#held?.length ?? 0) + chunk.length < this.#wantedBytes) {
+      this.#hold(chunk)
+      return END
+    }
+    this.#push(chunk)
+    return this.#drain()
+  }
+
+  /** Input that the reader has not been given yet, and how much of it is worth another look. */
+  #held: ByteWriter | undefined
+  #wantedBytes = 0
+
+  #hold(chunk: Uint8Array): void {
+    this.#held ??= new ByteWriter()
+    this.#held.raw(chunk)
+  }
+
+  #push(chunk: Uint8Array): void {
+    this.#held?.raw(chunk)
+    const bytes = this.#held?.bytes ?? chunk
+    this.#held = undefined
+    this.#wantedBytes = 0
+    if (bytes.length > 0) (this.#binary ?? this.#reader!).push(bytes)
+  }
+
+  /** Readers copy and search an incomplete record anew with each piece: a long one gets as much again at once. */
+  #wantMore(): Step {
+    const { unread, line } = this.#binary ?? this.#reader!
+    if (unread > maxRecordBytes) throw recordTooLong(`COPY ${this.#relation.name}, line ${line + 1}`)
+    if (unread > longRecordBytes) this.#wantedBytes = Math.min(unread, maxRecordBytes - unread)
+    return END
+  }
+
+  /** Writes the complete records: END when more data is needed. */
+  #drain(): Step {
+    const x = this.#x
+    x.startSlice()
+    const speculation = x.tx.batch && speculationOf(this.#session)
+    for (;;) {
+      const step = this.#running?.next().value
+      if (step !== undefined) {
+        this.#session.blocker = x.blocker
+        return step
+      }
+      this.#running = undefined
+      if (x.tick()) return YIELD
+      const sequences = this.#appends || speculation === undefined ? undefined : []
+      let values: Value[] | undefined
+      let kept = false
+      try {
+        values = this.#unfinished ??= this.#inputSuspends ? this.#takeChecked() : this.#take()
+        if (speculation !== undefined) {
+          speculation.sequences = sequences
+          speculation.rowsAhead = (this.#binary ?? this.#reader!).unread > windowRows ? windowRows : 0
+        }
+        kept = values !== undefined && this.#finishRow(values)
+      } catch (error) {
+        if (error !== suspended) throw error
+        this.#session.blocker = x.blocker
+        return x.suspendedStep
+      } finally {
+        if (speculation !== undefined) {
+          speculation.sequences = undefined
+          speculation.rowsAhead = 0
+        }
+      }
+      this.#unfinished = undefined
+      this.#defaulted = 0
+      if (kept) this.#add(values!, sequences)
+      if (values !== undefined) continue
+      if (this.#state === 'reading' || this.#queue.length === 0) return this.#wantMore()
+      this.#writeQueue()
+    }
+  }
+
+  #add(values: Value[], sequences: readonly SequenceValue[] | undefined): void {
+    const x = this.#x
+    const writer = this.#writer
+    if (this.#appends && writer.append(x, values, writer.keyView(x, values))) {
+      checkParentsLater(x, writer.options.access, values, undefined)
+      this.#rows++
+      return
+    }
+    this.#settle(values)
+    const record = writer.options.triggers === undefined ? '' : this.#record()
+    const row = { values, writer, line: this.#line, record, sequences }
+    // A default that reads tables must see the rows before its own.
+    const batches = x.tx.batch?.remote && x.tableCalls === 0
+    if (!batches && this.#queue.length === 0) this.#running = this.#write(row)
+    else if (this.#queue.push(row) >= windowRows || (this.#queuedBytes += rowBytes(values)) > windowBytes || !batches)
+      this.#writeQueue()
+  }
+
+  #writeQueue(): void {
+    this.#running = forEachPrefetched(this.#x, this.#queue, (row) => this.#write(row))
+    this.#queue = []
+    this.#queuedBytes = 0
+  }
+
+  /** The values of the next complete record. */
+  #take(): Value[] | undefined {
+    if (this.#plain?.scan()) return this.#readPlain(this.#plain)
+    const cells = this.#nextCells()
+    return cells === undefined ? undefined : this.#convert(cells)
+  }
+  #takeChecked(): Value[] | undefined {
+    try {
+      return checkedInput(this.#x, this, () => this.#take())
+    } catch (error) {
+      throw error instanceof DbError && !error.where?.startsWith('COPY') ? this.#locate(error, this.#record()) : error
+    }
+  }
+  /** A row with a default or a condition that waits, for the next values of a sequence, say; and how many defaults it has. */
+  #unfinished: Value[] | undefined
+  #defaulted = 0
+
+  #nextCells(): Cells | undefined {
+    if (this.#binary !== undefined) {
+      const binary = this.#binary.next(this.#decodeCell)
+      return binary === undefined ? undefined : { values: undefined, binary }
+    }
+    const values = this.#cellsOfText()
+    if (values === undefined) return undefined
+    if (this.#options.header !== false && !this.#headerDone) {
+      this.#headerDone = true
+      if (this.#options.header === 'match') this.#matchHeader(values)
+      return this.#nextCells()
+    }
+    return { values, binary: undefined }
+  }
+
+  #cellsOfText(): (string | null)[] | undefined {
+    try {
+      return this.#reader!.next()
+    } catch (error) {
+      throw error instanceof DbError ? this.#locate(error, this.#record()) : error
+    }
+  }
+
+  #matchHeader(names: readonly (string | null)[]): void {
+    this.#columns.forEach((c, i) => {
+      if (names[i] !== c.name)
+        throw this.#locate(
+          new DbError(
+            'bad_copy_file_format',
+            `column name mismatch in header line field ${i + 1}: got "${names[i]}", expected "${c.name}"`,
+          ),
+          this.#record(),
+        )
+    })
+  }
+
+  /** The values of a record whose cells stand in the input as they are; small integers need no string. */
+  #readPlain(reader: TextReader): Value[] {
+    const columns = this.#columns
+    const values: Value[] = new Array(this.#relation.columns.length)
+    for (let i = 0; i < values.length; i++) values[i] = null
+    if (reader.cells !== columns.length) {
+      throw this.#locate(
+        new DbError(
+          'bad_copy_file_format',
+          reader.cells > columns.length
+            ? 'extra data after last expected column'
+            : `missing data for column "${columns[reader.cells].name}"`,
+        ),
+        this.#record(),
+      )
+    }
+    const { bytes, starts, ends } = reader
+    for (let i = 0; i < columns.length; i++) {
+      const c = columns[i]
+      const start = starts[i]
+      const end = ends[i]
+      if (this.#integers[i]) {
+        const n = digits(bytes, start, end)
+        if (n >= 0) {
+          values[c.number - 1] = n
+          continue
+        }
+      }
+      const slice = this.#slices[i]
+      if (slice !== undefined && (this.#types[i] as TextType).fits(end - start, c.typmod)) {
+        slice.bytes = bytes
+        slice.start = start
+        slice.end = end
+        values[c.number - 1] = slice
+        continue
+      }
+      const cell = bytes.toString('latin1', start, end)
+      values[c.number - 1] = this.#parseCell(i, c, cell === this.#options.null ? null : cell)
+    }
+    return values
+  }
+
+  #parseCell(i: number, c: Column, cell: string | null): Value {
+    if (cell === null) return this.#types[i].kind === 'd' ? this.#fitted(c, null) : null
+    try {
+      return this.#types[i].parse(cell, c.typmod, this.#session.types)
+    } catch (error) {
+      throw error instanceof DbError ? this.#locate(error, `, column ${c.name}${quoted(cell)}`) : error
+    }
+  }
+
+  readonly #decodeCell = (i: number, bytes: Buffer, start: number, end: number): Value => {
+    try {
+      return this.#types[i].decode(bytes, start, end, this.#session.types)
+    } catch (error) {
+      throw error instanceof DbError ? this.#locate(error, `, column ${this.#columns[i].name}`) : error
+    }
+  }
+
+  #convert(cells: Cells): Value[] {
+    const columns = this.#columns
+    const values: Value[] = new Array(this.#relation.columns.length).fill(null)
+    if (cells.binary !== undefined)
+      for (let i = 0; i < columns.length; i++) values[columns[i].number - 1] = this.#fitted(columns[i], cells.binary[i])
+    else this.#parse(cells.values!, values)
+    return values
+  }
+
+  /** Binary values and NULLs have passed no input function, which heeds lengths, scales and domains. */
+  #fitted({ type, typmod, name }: Column, value: Value): Value {
+    const { casts } = this.#session
+    try {
+      return casts.assigned(value, casts.baseOf(type), type, typmod)
+    } catch (error) {
+      throw error instanceof DbError
+        ? this.#locate(error, `, column ${name}${this.#binary ? '' : ': null input'}`)
+        : error
+    }
+  }
+
+  /** Defaults, WHERE, generated columns and constraints. False when WHERE leaves the row out. */
+  #finishRow(values: Value[]): boolean {
+    const x = this.#x
+    this.#session.running = x
+    for (; this.#defaulted < this.#defaults.length; this.#defaulted++) {
+      const d = this.#defaults[this.#defaulted]
+      if (d !== undefined) values[this.#defaulted] = d(x)
+    }
+    if (this.#where !== undefined) {
+      this.#writer.load(x, values)
+      if (this.#where(x, values) !== true) return false
+    }
+    if (this.#parts !== undefined) {
+      this.#settle(values)
+      this.#writer = this.#parts.writers.get(this.#parts.router.leafOf(x, values).oid)!
+    }
+    // Triggers come before constraints.
+    if (this.#writer.options.triggers === undefined) this.#complete(values)
+    return true
+  }
+
+  #complete(values: Value[]): void {
+    try {
+      this.#writer.complete(this.#x, values)
+    } catch (error) {
+      if (!(error instanceof DbError)) throw error
+      // Once more, for an error that shows the row.
+      if (!this.#settle(values)) throw this.#locate(error, this.#record())
+      this.#complete(values)
+    }
+  }
+
+  #parse(cells: readonly (string | null)[], values: Value[]): void {
+    const columns = this.#columns
+    if (cells.length > columns.length)
+      throw this.#locate(new DbError('bad_copy_file_format', 'extra data after last expected column'), this.#record())
+    if (cells.length < columns.length)
+      throw this.#locate(
+        new DbError('bad_copy_file_format', `missing data for column "${columns[cells.length].name}"`),
+        this.#record(),
+      )
+    for (let i = 0; i < columns.length; i++) {
+      const cell = cells[i]
+      const c = columns[i]
+      values[c.number - 1] = this.#parseCell(i, c, cell)
+    }
+  }
+
+  /** The record at hand, for the context of an error; binary ones have no text. */
+  #record(): string {
+    return this.#reader === undefined ? '' : quoted(this.#reader.record())
+  }
+
+  get #line(): number {
+    return (this.#reader ?? this.#binary!).line
+  }
+
+  #locate(error: DbError, place = '', line = this.#line): DbError {
+    error.where = `COPY ${this.#relation.name}, line ${line}${place}`
+    return error
+  }
+
+  *#write({ writer, line, record, sequences, values: given }: QueuedRow): Generator<Step, void, void> {
+    const x = this.#x
+    const { triggers } = writer.options
+    let values: Value[] | undefined = given
+    for (const [sequence, value] of sequences ?? []) this.#session.noteSequence(sequence, value)
+    if (triggers !== undefined) {
+      values = yield* triggers.row(x, 'before', 'insert', undefined, values)
+      if (values === undefined) return
+      try {
+        yield* writer.completing(x, values)
+      } catch (error) {
+        throw error instanceof DbError ? this.#locate(error, record, line) : error
+      }
+    }
+    const key = writer.keyOf(x, values)
+    try {
+      yield* writer.insert(x, values, key)
+    } catch (error) {
+      throw error instanceof DbError ? this.#locate(error, '', line) : error
+    }
+    checkParentsLater(x, writer.options.access, values, undefined)
+    if (this.#begun?.keeps) yield* this.#begun.keep(x, 'insert', undefined, values)
+    if (triggers !== undefined) yield* triggers.after(x, 'insert', undefined, values)
+    if (!isDry(x)) this.#rows++
+  }
+
+  copyDone(): Step {
+    if (this.#state === 'new') {
+      const step = this.copyIn(new Uint8Array(0))
+      if (step !== END) return step
+    }
+    if (this.#state === 'reading') {
+      this.#push(new Uint8Array(0))
+      this.#reader?.end()
+      this.#state = 'ending'
+    }
+    return this.#drain()
+  }
+
+  copyFail(message: string): void {
+    throw new DbError('query_canceled', `COPY from stdin failed: ${message}`, {
+      where: `COPY ${this.#relation.name}, line ${(this.#reader?.line ?? 0) + 1}`,
+    })
+  }
+
+  run(_sink: RowSink): Step {
+    if (this.#state === 'new') {
+      const step = this.#begin()
+      if (step !== END) return step
+    }
+    if (this.#state === 'reading' || this.#state === 'ending') {
+      this.#binary?.finish()
+      this.#begun?.finish(this.#x, 'insert')
+      this.#state = 'checking'
+    }
+    if (this.#state === 'checking') {
+      this.#checks ??= runChecks(this.#x)
+      const { done, value } = this.#checks.next()
+      if (!done) return value
+      this.#timer?.cancel()
+      this.tag = `COPY ${this.#rows}`
+      this.#state = 'committing'
+    }
+    if (this.#last && this.#session.finishImplicit() === WAIT) return WAIT
+    return END
+  }
+
+  ready(): Promise<void> {
+    return this.#session.ready()
+  }
+  close(): void {
+    this.#timer?.cancel()
+    this.#checks?.return()
+    this.#running?.return()
+    if (this.#begun?.keeps) closeTransitions(this.#x)
+  }
+}
+
+/** Input as the context of an error shows it. */
+function quoted(text: string): string {
+  return `: "${text.length > 100 ? `${text.slice(0, 100)}...` : text}"`
+}
+
+/** A short run of digits as a number, -1 for anything else (signs, spaces, what may not fit). */
+function digits(bytes: Uint8Array, start: number, end: number): number {
+  if (end === start || end - start > 9) return -1
+  let n = 0
+  for (let i = start; i < end; i++) {
+    const c = bytes[i] - 48
+    if (c < 0 || c > 9) return -1
+    n = n * 10 + c
+  }
+  return n
+}
+
+export function columnsOf(session: Session, relation: RelationDescriptor, node: any): Column[] {
+  const columns = insertColumns(contextOf(session), relation, node.attlist)
+  if (node.attlist === undefined) return columns.filter((c) => c.generated === undefined)
+  const generated = columns.find((c) => c.generated !== undefined)
+  if (generated !== undefined)
+    throw new DbError('invalid_column_reference', `column "${generated.name}" is a generated column`, {
+      detail: 'Generated columns cannot be used in COPY.',
+    })
+  return columns
+}

@@ -1,0 +1,169 @@
+/**
+ * Locking the rows that a statement has found, for UPDATE, DELETE and SELECT … FOR UPDATE.
+ *
+ * Under READ COMMITTED, a row that changed after the snapshot is read again and the condition is tested again, as in
+ * PostgreSQL. A join, or a row whose primary key changed, restarts the statement. Higher levels raise 40001.
+ */
+import { DbError, END, ROW, type Step, WAIT } from '../../base/index.ts'
+import { forKeyShare, rerunStatement } from '../../transaction/index.ts'
+import type { RowDecoder } from './decoder.ts'
+import { type Eval, type Execution, type NodeDescription, Operator, patiently } from './execution.ts'
+import { Lookahead } from './lookahead.ts'
+import { movedAt } from './moved-rows.ts'
+import { windowRows } from './prefetch.ts'
+import { concurrent, latest, newest } from './row-locks.ts'
+import type { Writing } from './row-writer.ts'
+import { requireRealRun } from './speculation.ts'
+import type { TableAccess } from './tables.ts'
+
+/** SKIP LOCKED offers this many candidates beyond its row goal in one request. */
+const spareCandidates = 32
+
+/** How a locked row is looked at again. */
+export interface Recheck {
+  /** Only one relation is read: its newest version can be tested by itself. */
+  readonly single: boolean
+  /** @param key of the row: a partition may have other layouts than the next. */
+  readonly decoder: (key: Uint8Array) => RowDecoder
+  readonly table: (key: Uint8Array) => TableAccess
+  readonly condition: Eval | undefined
+}
+
+/** Locks a row the statement found, and brings the registers up to date. False: the row no longer qualifies. */
+export function* lockFound(
+  x: Execution,
+  key: Uint8Array,
+  mode: number,
+  recheck: Recheck,
+  policy: 'wait' | 'nowait' | 'skip' = 'wait',
+): Writing<boolean> {
+  const locks = x.tx.lockCount
+  for (;;) {
+    const step = x.tx.lockRow(key, mode, policy)
+    if (step === ROW) break
+    if (step === END) return false
+    x.blocker = x.tx.blocker
+    yield WAIT
+  }
+  if (x.tx.store.visible === x.tx.snapshot) return true
+  const at = yield* newest(x, key)
+  if (at <= x.tx.snapshot) return true
+  const table = recheck.table(key)
+  if (table.descriptor.partitionOf !== undefined && (yield* movedAt(x, key, 'partition')) > x.tx.snapshot)
+    throw new DbError(
+      'serialization_failure',
+      'tuple to be locked was already moved to another partition due to concurrent update',
+    )
+  if (table.primary !== undefined && (yield* movedAt(x, key, 'key')) > x.tx.snapshot) {
+    if (x.tx.isolation !== 'read committed') throw concurrent('update')
+    x.tx.unlockSince(locks)
+    throw rerunStatement
+  }
+  if ((yield* latest(x, key)) !== ROW) {
+    if (x.tx.isolation !== 'read committed') throw concurrent('delete')
+    // Another one may want to add it again.
+    x.tx.unlockSince(locks)
+    return false
+  }
+  if (x.tx.isolation !== 'read committed') {
+    if (mode === forKeyShare && (yield* keepsKeys(x, table, key))) return true
+    throw concurrent('update')
+  }
+  if (!recheck.single) throw rerunStatement
+  const { found } = x.tx
+  recheck.decoder(key).decode(x.r, found.slab.bytes, found.slab.view, found.valueStart)
+  return recheck.condition === undefined || (yield* patiently(x, recheck.condition)) === true
+}
+
+/** Whether the version in `found` has the same unique keys as the snapshot's. */
+function* keepsKeys(x: Execution, table: TableAccess, key: Uint8Array): Writing<boolean> {
+  const unique = table.indexes.filter(({ info }) => info.unique && info.predicate === undefined)
+  const columns = unique.flatMap(({ info }) => info.columns.map((c) => c.column)).filter((n) => n > 0)
+  if (columns.length === 0) return true
+  const read = (): unknown[] =>
+    columns.map((n) => {
+      const { slab, valueStart } = x.tx.found
+      const value = table.read(n, slab.bytes, slab.view, valueStart)
+      return value === null ? null : table.types[n - 1].key(value)
+    })
+  const now = read()
+  while (x.tx.get(key) === WAIT) {
+    x.blocker = x.tx.blocker
+    yield WAIT
+  }
+  return read().every((value, i) => value === now[i])
+}
+
+/** SELECT … FOR UPDATE and the weaker forms: rows go on once they are locked. */
+export interface RowLock {
+  readonly key: number
+  readonly mode: number
+  readonly policy: 'wait' | 'nowait' | 'skip'
+  readonly recheck: Recheck
+}
+
+export class LockRows extends Operator {
+  readonly input: Operator
+  readonly locks: readonly RowLock[]
+  #running: Writing<boolean> | undefined
+  #returned = 0
+
+  constructor(input: Operator, locks: readonly RowLock[], clustered: boolean) {
+    super()
+    const quota = (): number => locks.length * Math.min(windowRows, Math.max(1, this.rowGoal - this.#returned))
+    this.input = clustered ? new Lookahead(input, { kind: 'lock', quota, work: [(x) => this.#lock(x)] }) : input
+    this.locks = locks
+  }
+  produces(): readonly number[] {
+    return this.input.produces()
+  }
+  override inputs(): readonly Operator[] {
+    return [this.input]
+  }
+  override expect(rows: number): void {
+    this.rowGoal = rows
+    this.input.expect(rows + (this.locks.some((l) => l.policy === 'skip') ? spareCandidates : 0))
+  }
+  require(needed: ReadonlySet<number>): void {
+    this.input.require(new Set([...needed, ...this.locks.map((l) => l.key)]))
+  }
+  open(x: Execution): void {
+    this.#running = undefined
+    this.#returned = 0
+    this.input.open(x)
+  }
+  next(x: Execution): Step {
+    requireRealRun(x)
+    for (;;) {
+      if (this.#running === undefined) {
+        const step = this.input.next(x)
+        if (step !== ROW) return step
+        this.#running = this.#lock(x)
+      }
+      const result = this.#running.next()
+      if (!result.done) return result.value
+      this.#running = undefined
+      if (!result.value) continue
+      this.#returned++
+      x.volatileCalls++
+      return ROW
+    }
+  }
+  *#lock(x: Execution): Writing<boolean> {
+    for (const l of this.locks) {
+      const key: Uint8Array | null = x.r[l.key]
+      // The missing side of an outer join has no row to lock.
+      if (key === null || key === undefined) continue
+      if (!(yield* lockFound(x, key, l.mode, l.recheck, l.policy))) return false
+    }
+    return true
+  }
+  close(x: Execution): void {
+    this.#running?.return(false)
+    this.#running = undefined
+    this.input.close(x)
+  }
+  describe(): NodeDescription {
+    return { name: 'LockRows' }
+  }
+}

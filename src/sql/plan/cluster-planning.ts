@@ -1,0 +1,66 @@
+/** Planning for a cluster: the price of requests to other nodes, and the guards that make expressions safe to dry-run. */
+import { forEachChild, queryUsesLevel } from '../bind/scope.ts'
+import type { Eval } from '../execute/execution.ts'
+import { guardVolatile, type Volatility } from '../execute/speculation.ts'
+import type { Expr } from '../query.ts'
+import { type PlanBuilder, type PlanScope, refersOut } from './scope.ts'
+
+/** In PostgreSQL's cost units, where a local row costs 0.01. */
+const requestCost = 1
+const keyCost = 0.04
+const spanCost = 0.15
+const shippedRowCost = 0.01
+const itemsPerRequest = 1024
+
+export interface RemoteReads {
+  /** Requests that must follow each other. */
+  readonly rounds: number
+  readonly keys: number
+  readonly spans: number
+  /** Entries that scans send back. */
+  readonly rows: number
+}
+
+/**
+ * The cost of reading through another node. A cached plan outlives leases, so a cluster prices every table as remote.
+ * @param repeated the path runs once per outer row, and a window of those shares its requests
+ */
+export function remoteCost(
+  { clustered }: PlanBuilder,
+  { rounds, keys, spans, rows }: RemoteReads,
+  repeated: boolean,
+): number {
+  if (!clustered) return 0
+  const requests = (repeated ? 0 : rounds) + (keys + spans) / itemsPerRequest
+  return requests * requestCost + keys * keyCost + spans * spanCost + rows * shippedRowCost
+}
+
+/** Whether the expression may read tables for each row: it has a correlated subquery, or calls a user's stable function. */
+export function readsPerRow(scope: PlanScope, expr: Expr): boolean {
+  if (!scope.builder.clustered) return false
+  if (expr.kind === 'sublink' && refersOut(scope, (level) => queryUsesLevel(expr.query, level))) return true
+  if (expr.kind === 'func' && scope.builder.context.names.catalog.function(expr.func)?.volatility === 's') return true
+  let found = false
+  forEachChild(expr, (child) => {
+    found ||= readsPerRow(scope, child)
+  })
+  return found
+}
+
+const generators = /^(nextval|random|gen_random_\w+|gen_salt|uuid_generate_\w+|clock_timestamp|timeofday)$/
+
+/** Guards a call of a volatile function. */
+export function volatileCall(scope: PlanScope, call: Expr, name: string, compute: Eval): Eval {
+  if (!scope.builder.clustered) return compute
+  let kind: Volatility = generators.test(name) ? 'generator' : /^(currval|lastval)$/.test(name) ? 'currval' : 'effect'
+  if ('func' in call && scope.builder.context.names.catalog.function(call.func) !== undefined) kind = 'routine'
+  return guardVolatile(compute, kind, scope.query.modify !== undefined && call.kind !== 'srf' && !dependsOnRow(call))
+}
+
+function dependsOnRow(expr: Expr): boolean {
+  let found = expr.kind === 'var' || expr.kind === 'sublink'
+  forEachChild(expr, (child) => {
+    found ||= dependsOnRow(child)
+  })
+  return found
+}

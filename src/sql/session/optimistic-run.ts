@@ -1,0 +1,46 @@
+/**
+ * Decides when an autocommit write runs optimistically (transaction/batched-access.ts): from the local replica, with its
+ * commit as the only request. If anything but that commit happens, the statement runs again the normal way.
+ */
+import { DbError, type Step } from '../../base/index.ts'
+import { abandoned, rerunStatement } from '../../transaction/index.ts'
+import type { Plan } from './plan.ts'
+import type { Session } from './session.ts'
+
+const maxBackoff = 64
+
+/** A failed commit wastes a round trip, so a plan that conflicts sits out twice as many executions each time. */
+const backoffs = new WeakMap<Plan, { length: number; left: number }>()
+
+/** @param alone nothing follows the statement in its transaction */
+export function runsOptimistically(session: Session, plan: Plan, alone: boolean): boolean {
+  const tx = session.transaction()
+  if (!tx.batch?.remote || !alone || plan.query.modify === undefined || session.block === 'explicit') return false
+  if (tx.statement !== 1 || !tx.overlay.empty || tx.isolation !== 'read committed' || session.temporarySchema !== 0)
+    return false
+  const backoff = backoffs.get(plan)
+  return backoff === undefined || backoff.left-- <= 0
+}
+
+/** END or WAIT. Throws `abandoned` on a conflict, and if the session has commit work of its own. */
+export function commitOptimistically(session: Session, plan: Plan): Step {
+  const tx = session.transaction()
+  const sent = tx.committing
+  if (!sent && (session.deferred.mark.entries > 0 || session.local?.hasWork(tx))) throw abandoned
+  try {
+    const step = tx.batch!.commitOptimistic()
+    session.blocker = tx.blocker
+    if (tx.ended) backoffs.delete(plan)
+    return step
+  } catch (error) {
+    const length = Math.min(maxBackoff, 2 * (backoffs.get(plan)?.length ?? 0.5))
+    if (sent) backoffs.set(plan, { length, left: length - 1 })
+    throw error
+  }
+}
+
+/** Whether an error of an optimistic run may be due to the lag of the replica that it read. */
+export function needsNormalRun(error: unknown, committing: boolean): boolean {
+  if (error === abandoned || error === rerunStatement) return true
+  return !committing && error instanceof DbError && !error.sqlstate.startsWith('57')
+}

@@ -1,0 +1,63 @@
+/**
+ * Batched access: how a statement reads and locks many remote keys with one request per node.
+ *
+ * An operator that knows its keys names them with `wantRead` and `wantScan`. Any other work is done first as a dry run, in
+ * which the transaction records what it lacks instead of requesting it:
+ *
+ *   a read or scan   is recorded and throws `deferred`
+ *   a row lock       is recorded and assumed granted, with no row under the key
+ *   a write          is dropped
+ *
+ * `flush` then requests all recorded items in parallel, within a byte budget, and the real run finds them cached. The cache
+ * only saves requests: whatever it lacks, the real run requests by itself.
+ */
+import type { Step } from '../base/index.ts'
+import type { Span } from '../storage/index.ts'
+
+/** Thrown by a dry run that can get further after the next `flush`. */
+export const deferred = Symbol('deferred')
+/** Thrown by a dry or optimistic run that has reached work which only a normal run may do. */
+export const abandoned = Symbol('abandoned')
+
+/** Requests to other nodes, and their bytes in both directions. */
+export interface Traffic {
+  requests: number
+  bytes: number
+}
+
+export interface BatchedAccess {
+  /** Whether other nodes lead any partition. */
+  readonly remote: boolean
+  readonly traffic: Readonly<Traffic>
+  /** Counts the transaction's reads, locks and writes, local ones included. */
+  readonly accesses: number
+  /**
+   * An optimistic run reads the local replica and takes no locks. Its commit takes the locks and checks the versions, so a
+   * short write needs one request. It must be the transaction's only work.
+   */
+  mode: 'normal' | 'dry' | 'optimistic'
+  /** Set when a dry run assumes a lock. The caller clears it before each row. */
+  assumed: boolean
+  /** Whether the last `flush` contradicted such an assumption. */
+  readonly mispredicted: boolean
+
+  /** Records a key for `get`. Returns false if it needs no request. */
+  wantRead(key: Uint8Array): boolean
+  /** Records the first `limit` entries of a span for `cursor`. Returns false if they need no request. */
+  wantScan(span: Span, reverse: boolean, limit: number): boolean
+  /** Requests the recorded items: ROW or WAIT. In a dry run it throws `deferred` and leaves them to the outer batch. */
+  flush(): Step
+
+  /**
+   * Dry runs that lock, and their real runs, go between these calls. Prefetched locks never wait for another lock. Unused
+   * ones are released at the end, and before any lock wait, so they cause no deadlock.
+   * @param quota for SELECT … FOR UPDATE: the number of locks that it needs
+   */
+  beginLocking(quota?: number): void
+  endLocking(): void
+  /** Makes the next `cursorLatest` read again instead of using prefetched entries. */
+  forgetScans(): void
+
+  /** Commits an optimistic run: END or WAIT. On a conflict it throws `abandoned`, and the transaction stays open. */
+  commitOptimistic(): Step
+}

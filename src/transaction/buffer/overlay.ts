@@ -1,0 +1,333 @@
+/**
+ * A transaction's write buffer. Every read of the transaction is merged with it.
+ *
+ * A version carries the number of the statement that wrote it: a statement sees only earlier statements' writes, and
+ * rollback to a savepoint drops the later versions.
+ *
+ *   key id ──► newest version ──► older version ──► …
+ *                   └─► slab │ key │ value │
+ *
+ * No write creates a heap object. Above `spillBytes`, each full slab is sorted and moved to a temporary file; keys and
+ * version records stay in memory.
+ *
+ * Not here: merging with the engine (../cursor.ts), locks.
+ */
+import { DbError } from '../../base/index.ts'
+import { copyBytes, type WriteSetBuilder } from '../../encoding/index.ts'
+import { maxKeyBytes, type Slab, type Span } from '../../storage/index.ts'
+import { growInts, type IntColumn } from './columns.ts'
+import { KeyTable } from './key-table.ts'
+import { fullRun, type KeyWalk, SortedKeys } from './sorted-keys.ts'
+import { SpillFile, type SpillSpace, slabOf } from './spill-file.ts'
+
+const minSlabBytes = 16 * 1024
+const maxSlabBytes = 1024 * 1024
+const blockBytes = 32 * 1024
+/** Small transactions take their first bytes from a shared slab, because allocating one costs more than their writes. */
+const smallBytes = 1024
+const sharedBytes = 64 * 1024
+let shared = slabOf(new Uint8Array(sharedBytes))
+let sharedAt = 0
+
+/** The fields of a version record. */
+const storageField = 0
+const keyField = 1
+/** An index into the slabs, or the complement of a block number in the spill file. */
+const slabField = 2
+const startField = 3
+/** -1 for a deletion. */
+const valueLengthField = 4
+const statementField = 5
+const olderField = 6
+const fields = 7
+
+export interface SpillPolicy {
+  readonly spill: SpillSpace | undefined
+  readonly spillBytes: number
+}
+
+/** The bytes of a version. The value follows the key. */
+export interface OverlayEntry {
+  slab: Slab
+  keyStart: number
+  keyEnd: number
+  /** -1 for a deletion. */
+  valueEnd: number
+}
+
+const entry: OverlayEntry = { slab: shared, keyStart: 0, keyEnd: 0, valueEnd: 0 }
+
+/** The keys written under one storage id. */
+class StorageWrites {
+  readonly place: number
+  readonly keys = new KeyTable()
+  /** By key id; -1 once all versions of the key are rolled back. */
+  newest: IntColumn = []
+  versions = 0
+  #order: SortedKeys | undefined
+
+  constructor(place: number) {
+    this.place = place
+  }
+
+  get order(): SortedKeys {
+    this.#order ??= new SortedKeys(this.keys)
+    return this.#order
+  }
+}
+
+/** Shared by all transactions that have not written. */
+const noStorages = new Map<number, StorageWrites>()
+
+/** Versions are identified by numbers; -1 means none. */
+export class Overlay {
+  /** Bytes written, superseded versions included. */
+  bytes = 0
+  readonly #policy: SpillPolicy
+  #storages = noStorages
+  readonly #places: StorageWrites[] = []
+  #records: IntColumn = []
+  /** The next version, which is also its offset in `#records`. */
+  #next = 0
+  #discarded = 0
+  readonly #slabs: Slab[] = []
+  /** The last slab's first version, and its free range. */
+  #firstInSlab = 0
+  #at = 0
+  #end = 0
+  #file: SpillFile | undefined
+
+  constructor(policy: SpillPolicy) {
+    this.#policy = policy
+  }
+
+  get empty(): boolean {
+    return this.#next <= this.#discarded * fields
+  }
+
+  get spilled(): boolean {
+    return this.#file !== undefined
+  }
+
+  /** The position to roll back to. */
+  get mark(): number {
+    return this.#next
+  }
+
+  hasStorage(id: number): boolean {
+    return this.#storages.has(id)
+  }
+
+  /** Storage ids with writes. */
+  storages(): Iterable<number> {
+    return this.#storages.keys()
+  }
+
+  /** Returns the newest version of a key that was written before statement `before`. */
+  find(key: Uint8Array, before = Number.POSITIVE_INFINITY): number {
+    if (this.#next === 0) return -1
+    const writes = this.#storages.get(storageId(key))
+    const id = writes === undefined ? -1 : writes.keys.find(key, 0, key.length)
+    return id < 0 ? -1 : this.#visible(writes!.newest[id], before)
+  }
+
+  /** Walks the keys of a storage in order, rolled-back ones included. Returns undefined if there are none in the span. */
+  walk(storage: number, span?: Span, reverse = false): KeyWalk | undefined {
+    const walk = this.#storages.get(storage)?.order.walk(span?.start, span?.end, reverse)
+    return walk === undefined || walk.id < 0 ? undefined : walk
+  }
+
+  /** As `find`, for the key id of a walk. */
+  versionOf(storage: number, id: number, before = Number.POSITIVE_INFINITY): number {
+    return this.#visible(this.#storages.get(storage)?.newest[id] ?? -1, before)
+  }
+
+  statementOf(version: number): number {
+    return this.#records[version + statementField]
+  }
+
+  /** Returns a version's bytes in an object that the next call reuses, or undefined: await `ready()` and call again. */
+  read(version: number): OverlayEntry | undefined {
+    const records = this.#records
+    const number = records[version + slabField]
+    const slab = number >= 0 ? this.#slabs[number] : this.#file!.read(~number)
+    if (slab === undefined) return undefined
+    const { keys } = this.#places[records[version + storageField]]
+    const id = records[version + keyField]
+    const valueLength = records[version + valueLengthField]
+    entry.slab = slab
+    entry.keyStart = records[version + startField]
+    entry.keyEnd = entry.keyStart + keys.end(id) - keys.start(id)
+    entry.valueEnd = valueLength < 0 ? -1 : entry.keyEnd + valueLength
+    return entry
+  }
+
+  ready(): Promise<void> {
+    return this.#file!.ready()
+  }
+
+  /**
+   * Writes a version; an undefined value deletes. With `ifNew`, returns false instead if the key has a version.
+   * Throws program_limit_exceeded, disk_full.
+   */
+  write(
+    key: Uint8Array,
+    keyLength: number,
+    value: Uint8Array | undefined,
+    valueStart: number,
+    valueEnd: number,
+    statement: number,
+    ifNew: boolean,
+  ): boolean {
+    if (keyLength > maxKeyBytes)
+      throw new DbError('program_limit_exceeded', `a key of ${keyLength} bytes is above the limit of ${maxKeyBytes}`)
+    const length = keyLength + valueEnd - valueStart
+    if (this.#at + length > this.#end) this.#addSlab(length)
+    const writes = this.#writesOf(storageId(key))
+    const { size } = writes.keys
+    const id = writes.keys.intern(key, 0, keyLength)
+    const older = id === size ? -1 : writes.newest[id]
+    if (ifNew && older >= 0) return false
+    if (id === size) {
+      writes.newest = growInts(writes.newest, id + 1)
+      if ((id + 1) % fullRun === 0) writes.order.seal()
+    }
+    const slab = this.#slabs.length - 1
+    const { bytes } = this.#slabs[slab]
+    copyBytes(key, 0, keyLength, bytes, this.#at)
+    if (value !== undefined) copyBytes(value, valueStart, valueEnd, bytes, this.#at + keyLength)
+    const version = this.#next
+    this.#next += fields
+    const records = (this.#records = growInts(this.#records, this.#next))
+    records[version + storageField] = writes.place
+    records[version + keyField] = id
+    records[version + slabField] = slab
+    records[version + startField] = this.#at
+    records[version + valueLengthField] = value === undefined ? -1 : valueEnd - valueStart
+    records[version + statementField] = statement
+    records[version + olderField] = older
+    writes.newest[id] = version
+    writes.versions++
+    this.#at += length
+    this.bytes += length
+    return true
+  }
+
+  /** Drops every version written since `mark`. */
+  rollback(mark: number): void {
+    const records = this.#records
+    while (this.#next > mark) {
+      this.#next -= fields
+      const writes = this.#places[records[this.#next + storageField]]
+      writes.newest[records[this.#next + keyField]] = records[this.#next + olderField]
+      if (writes.versions > 0) writes.versions--
+      else this.#discarded--
+    }
+    this.#firstInSlab = Math.min(this.#firstInSlab, this.#next)
+  }
+
+  /** Drops all writes to a storage. Rollback does not restore them. */
+  discard(storage: number): void {
+    const writes = this.#storages.get(storage)
+    if (writes === undefined) return
+    this.#storages.delete(storage)
+    this.#discarded += writes.versions
+    writes.versions = 0
+  }
+
+  /** Whether both overlays write some key of the storage. */
+  intersects(other: Overlay, storage: number): boolean {
+    const ours = this.#storages.get(storage)
+    const theirs = other.#storages.get(storage)
+    if (ours === undefined || theirs === undefined) return false
+    const { keys } = ours
+    if (keys.size > theirs.keys.size) return other.intersects(this, storage)
+    for (let id = 0; id < keys.size; id++) {
+      const match = ours.newest[id] < 0 ? -1 : theirs.keys.find(keys.bytes, keys.start(id), keys.end(id))
+      if (match >= 0 && theirs.newest[match] >= 0) return true
+    }
+    return false
+  }
+
+  /** Visits the newest version of each key, in no particular order. The overlay must not have spilled. */
+  forEach<T>(visit: (entry: OverlayEntry, context: T) => void, context: T): void {
+    for (const { keys, newest } of this.#storages.values())
+      for (let id = 0; id < keys.size; id++) if (newest[id] >= 0) visit(this.read(newest[id])!, context)
+  }
+
+  close(): void {
+    this.#file?.close()
+  }
+
+  #visible(newest: number, before: number): number {
+    let version = newest
+    while (version >= 0 && this.statementOf(version) >= before) version = this.#records[version + olderField]
+    return version
+  }
+
+  #writesOf(storage: number): StorageWrites {
+    let writes = this.#storages.get(storage)
+    if (writes === undefined) {
+      writes = new StorageWrites(this.#places.length)
+      this.#places.push(writes)
+      if (this.#storages === noStorages) this.#storages = new Map()
+      this.#storages.set(storage, writes)
+    }
+    return writes
+  }
+
+  #addSlab(length: number): void {
+    if (this.#slabs.length === 0 && length <= smallBytes) {
+      if (sharedAt === sharedBytes) {
+        shared = slabOf(new Uint8Array(sharedBytes))
+        sharedAt = 0
+      }
+      this.#slabs.push(shared)
+      this.#at = sharedAt
+      this.#end = sharedAt += smallBytes
+      return
+    }
+    const { spill, spillBytes } = this.#policy
+    if (this.bytes > spillBytes && spill?.available) this.#spillLastSlab((this.#file ??= new SpillFile(spill)))
+    this.#firstInSlab = this.#next
+    this.#at = 0
+    this.#end = Math.max(length, Math.min(maxSlabBytes, spillBytes, Math.max(minSlabBytes, this.bytes)))
+    this.#slabs.push(slabOf(new Uint8Array(this.#end)))
+  }
+
+  #spillLastSlab(file: SpillFile): void {
+    file.check()
+    const records = this.#records
+    const versions: number[] = []
+    for (let version = this.#firstInSlab; version < this.#next; version += fields) versions.push(version)
+    versions.sort(
+      (a, b) =>
+        records[a + storageField] - records[b + storageField] ||
+        this.#places[records[a + storageField]].keys.compareIds(records[a + keyField], records[b + keyField]),
+    )
+    const run = new Uint8Array(this.#at)
+    const ends: number[] = []
+    let blockStart = 0
+    let at = 0
+    for (const version of versions) {
+      if (at - blockStart >= blockBytes) ends.push((blockStart = at))
+      const { slab, keyStart, keyEnd, valueEnd } = this.read(version)!
+      const end = Math.max(keyEnd, valueEnd)
+      copyBytes(slab.bytes, keyStart, end, run, at)
+      records[version + slabField] = ~(file.blockCount + ends.length)
+      records[version + startField] = at - blockStart
+      at += end - keyStart
+    }
+    if (at > 0) file.append(run.subarray(0, at), [...ends, at])
+    this.#slabs.pop()
+  }
+}
+
+export function addToWriteSet({ slab, keyStart, keyEnd, valueEnd }: OverlayEntry, set: WriteSetBuilder): void {
+  if (valueEnd < 0) set.deleteRange(slab.bytes, keyStart, keyEnd)
+  else set.putRange(slab.bytes, keyStart, keyEnd, keyEnd, valueEnd)
+}
+
+export function storageId(key: Uint8Array, at = 0): number {
+  return ((key[at] << 24) | (key[at + 1] << 16) | (key[at + 2] << 8) | key[at + 3]) >>> 0
+}

@@ -1,0 +1,102 @@
+/** The temporary file of a large write set: blocks are written in the background and read back through a FIFO cache. */
+import { DbError } from '../../base/index.ts'
+import type { File } from '../../io/index.ts'
+import type { Slab } from '../../storage/index.ts'
+
+/** A directory of temporary files, emptied at start-up. */
+export interface SpillSpace {
+  /** False without a disk: nothing may be spilled. */
+  readonly available: boolean
+  create(): Promise<File>
+  remove(file: File): Promise<void>
+}
+
+interface Block {
+  readonly position: number
+  readonly length: number
+  /** Set until the block is written, and while it is cached. */
+  slab: Slab | undefined
+}
+
+const minCachedBlocks = 64
+
+/** The slab's bytes are never a Buffer, whose `slice` does not copy. */
+export function slabOf({ buffer, byteOffset, length }: Uint8Array): Slab {
+  return { bytes: new Uint8Array(buffer, byteOffset, length), view: new DataView(buffer, byteOffset, length) }
+}
+
+export class SpillFile {
+  readonly #space: SpillSpace
+  readonly #blocks: Block[] = []
+  readonly #cached: Block[] = []
+  #file: File | undefined
+  #length = 0
+  #runs = 0
+  /** The last queued I/O. Never rejects: `#failure` is thrown by the next call. */
+  #queue: Promise<void> = Promise.resolve()
+  #failure: unknown
+
+  constructor(space: SpillSpace) {
+    this.#space = space
+  }
+
+  /** The number of the next block. */
+  get blockCount(): number {
+    return this.#blocks.length
+  }
+
+  /** Throws the error of an earlier read or write, such as disk_full. */
+  check(): void {
+    if (this.#failure !== undefined) throw this.#failure
+  }
+
+  /** Appends a sorted run, as blocks that end at the given offsets. */
+  append(run: Uint8Array, ends: readonly number[]): void {
+    const position = this.#length
+    const blocks = ends.map((end, i): Block => {
+      const start = ends[i - 1] ?? 0
+      return { position: position + start, length: end - start, slab: slabOf(run.subarray(start, end)) }
+    })
+    this.#blocks.push(...blocks)
+    this.#length += run.length
+    this.#runs++
+    this.#enqueue(async (file) => {
+      await file.write(run, 0, run.length, position)
+      for (const block of blocks) block.slab = undefined
+    })
+  }
+
+  /** Returns a block, or undefined: await `ready()` and call again. */
+  read(number: number): Slab | undefined {
+    const block = this.#blocks[number]
+    if (block.slab !== undefined) return block.slab
+    this.check()
+    this.#enqueue(async (file) => {
+      if (block.slab !== undefined) return
+      const bytes = new Uint8Array(block.length)
+      if ((await file.read(bytes, 0, bytes.length, block.position)) < bytes.length)
+        throw new DbError('data_corrupted', `temporary file ${file.path} is truncated`)
+      block.slab = slabOf(bytes)
+      // A scan in key order reads from all runs at once.
+      if (this.#cached.push(block) > minCachedBlocks + 2 * this.#runs) this.#cached.shift()!.slab = undefined
+    })
+    return undefined
+  }
+
+  ready(): Promise<void> {
+    return this.#queue
+  }
+
+  /** Removes the file. If that fails, the next start does. */
+  close(): void {
+    this.#queue = this.#queue.then(() => this.#file && this.#space.remove(this.#file)).catch(() => {})
+  }
+
+  #enqueue(work: (file: File) => Promise<void>): void {
+    this.#queue = this.#queue
+      .then(async () => work((this.#file ??= await this.#space.create())))
+      .catch((error: unknown) => {
+        this.#failure = error
+      })
+  }
+}

@@ -1,0 +1,200 @@
+/**
+ * A cluster transaction's row locks at its gateway, and the newest versions that come with them.
+ *
+ * A spare lock is granted at the leaseholder but is not yet, or no longer, among the transaction's locks. Prefetching
+ * acquires spare locks, the real run takes those that it needs, and the rest are released together.
+ */
+import { END, ROW, type Step, type Timestamp, WAIT } from '../../base/index.ts'
+import { abandoned } from '../batched-access.ts'
+import { textKey } from '../buffer/key-text.ts'
+import { forKeyShare } from '../lock-table.ts'
+import type { LockPolicy } from '../transaction.ts'
+import { ByteCache } from './byte-cache.ts'
+import type { Page } from './cluster-cursor.ts'
+import type { ClusterTransaction } from './cluster-transaction.ts'
+import type { WantedLock } from './request-batch.ts'
+import { type LockAnswer, type LockRequest, latestTimestamp, type Version } from './requests.ts'
+import { lockOperation, readOperation } from './routing.ts'
+
+const maxSpare = 32_768
+const absent: Version = { timestamp: 0, value: undefined }
+
+interface Spare {
+  readonly mode: number
+  /** Undefined if it has left the cache. The lock then only awaits its release. */
+  readonly answer: LockAnswer | undefined
+}
+
+export class GatewayLocks {
+  /** Nodes that may hold row locks of the transaction. */
+  readonly nodes = new Set<number>()
+  /** How many more locks the current batch may acquire. */
+  quota: number | undefined
+  /** Rises when spare locks are released. */
+  epoch = 0
+  /** The response to the last lock that was taken. */
+  last: LockAnswer | undefined
+  #lastText: string | undefined
+  readonly #transaction: ClusterTransaction
+  readonly #versions = new ByteCache<LockAnswer>()
+  readonly #spare = new Map<string, Spare>()
+  /** The mode in which prefetching could not lock a key. */
+  readonly #refused = new Map<string, number>()
+  #guarded: { readonly statement: number; readonly depth: number; readonly pages: ByteCache<Page> } | undefined
+  #batches = 0
+
+  constructor(transaction: ClusterTransaction) {
+    this.#transaction = transaction
+  }
+
+  /** Scans of the newest versions that the current batch made under its locks. Nested statements must not use them. */
+  get guardedPages(): ByteCache<Page> | undefined {
+    const { statement, batch } = this.#transaction
+    if (this.#guarded?.statement === statement) return this.#guarded.pages
+    if (batch.mode !== 'dry' || this.#batches === 0) return undefined
+    this.#guarded = { statement, depth: this.#batches, pages: new ByteCache() }
+    return this.#guarded.pages
+  }
+
+  forgetScans(): void {
+    this.#guarded = undefined
+  }
+
+  begin(quota: number | undefined): void {
+    this.#batches++
+    this.quota = quota
+  }
+
+  end(): void {
+    this.quota = undefined
+    if (this.#guarded !== undefined && this.#guarded.depth >= this.#batches) this.#guarded = undefined
+    if (--this.#batches === 0 || this.#spare.size > maxSpare) this.releaseSpare()
+  }
+
+  /** Call before a request. The node must hear of the transaction's end even if the response never arrives. */
+  noteLeaderOf(key: Uint8Array): void {
+    const node = this.#transaction.store.routing.leaderOf(key)
+    if (node !== 0) this.nodes.add(node)
+  }
+
+  prefetched({ text, mode }: WantedLock, answer: LockAnswer, epoch: number): void {
+    this.nodes.add(answer.node)
+    if (answer.granted) {
+      this.#spare.set(text, { mode, answer: epoch === this.epoch ? answer : undefined })
+      if (this.quota !== undefined) this.quota--
+    } else if (epoch === this.epoch) this.#refused.set(text, mode)
+  }
+
+  lock(key: Uint8Array, mode: number, policy: LockPolicy): Step {
+    const transaction = this.#transaction
+    const { rowLocks, batch } = transaction
+    const text = transaction.text(key)
+    const held = rowLocks.find(text)
+    if (held >= 0 && rowLocks.mode(held) >= mode) return ROW
+    const spare = this.#spare.get(text)
+    let answer = spare !== undefined && spare.mode >= mode ? spare.answer : undefined
+    if (answer === undefined && policy === 'skip' && this.#refused.get(text) === mode) return END
+    if (batch.mode === 'dry') return answer === undefined ? this.#lockDry(key, text, mode) : ROW
+    answer ??= this.#acquire(key, text, mode, policy)
+    if (answer === undefined) return WAIT
+    this.nodes.add(answer.node)
+    if (!answer.granted) return END
+    this.#refused.delete(text)
+    if (spare !== undefined && spare.mode <= mode) this.#spare.delete(text)
+    this.last = answer
+    this.#lastText = text
+    if (answer.node !== transaction.store.nodeId) this.#versions.set(text, answer, answer.value?.length ?? 0)
+    else if (held >= 0) this.#versions.delete(text)
+    // An upgrade counts from now only if the weaker lock was never lost.
+    const before = held < 0 ? answer.at : rowLocks.timestamp(held)
+    transaction.noteRowLock(text, mode, answer.since > before ? before : answer.at)
+    return ROW
+  }
+
+  #request(key: Uint8Array, mode: number, policy: LockPolicy): LockRequest {
+    return { owner: this.#transaction.ownerId, transaction: this.#transaction.id, key, mode, policy }
+  }
+
+  #lockDry(key: Uint8Array, text: string, mode: number): Step {
+    const { store, owner, batch } = this.#transaction
+    if (this.#refused.has(text) || (this.quota ?? 1) <= 0) throw abandoned
+    const answer = store.leaseholder.lockNow(this.#request(key, mode, 'skip'), owner)
+    if (answer === undefined) batch.wantLock(key, text, mode)
+    else this.prefetched({ key, text, mode, assumedAbsent: false }, answer, this.epoch)
+    return ROW
+  }
+
+  #acquire(key: Uint8Array, text: string, mode: number, policy: LockPolicy): LockAnswer | undefined {
+    const { store, owner, pending, batch } = this.#transaction
+    const name = `lock ${text}`
+    // The lock may guard a span that was scanned without it.
+    if (this.guardedPages !== undefined) this.#guarded = undefined
+    if (pending.byName.size === 0 || !pending.byName.has(name)) {
+      const answer = store.leaseholder.lockNow(this.#request(key, mode, policy), owner)
+      if (answer !== undefined) return answer
+    }
+    if (policy === 'wait' && this.#refused.has(text)) this.releaseSpare()
+    const tries = policy === 'wait' && this.#spare.size > 0
+    const ask = (): Promise<LockAnswer> => {
+      const request = this.#request(new Uint8Array(key), mode, tries ? 'skip' : policy)
+      this.noteLeaderOf(key)
+      return store.routing.ask(lockOperation, request.key, request, batch.traffic)
+    }
+    const answer = pending.get(name, ask, 'lock')?.value
+    if (answer === undefined || answer.granted || policy !== 'wait') return answer
+    // Spare locks were taken out of turn. Holding them while waiting could deadlock.
+    this.releaseSpare()
+    return this.#acquire(key, text, mode, policy)
+  }
+
+  /** Returns the newest committed version, or undefined for WAIT. See `Transaction.getLatest` for `since`. */
+  latest(key: Uint8Array, since: Timestamp | undefined, readsValue: boolean): Version | undefined {
+    const transaction = this.#transaction
+    const { store, batch, pending } = transaction
+    const text = transaction.text(key)
+    const spare = this.#spare.get(text)
+    const usable = spare !== undefined && (spare.mode > forKeyShare || since !== undefined || batch.mode === 'dry')
+    const known = (usable ? spare.answer : undefined) ?? this.#heldVersion(text, spare)
+    if (known !== undefined && known.at >= (since ?? 0)) return known
+    if (known !== undefined) this.#forgetVersion(text)
+    const request = { key, at: latestTimestamp, uncertainTo: 0, chosenBy: 0 }
+    const name = `latest ${text}`
+    const local = pending.byName.has(name) ? undefined : store.leaseholder.readNow(request)
+    if (local !== undefined) return local
+    if (batch.mode !== 'dry')
+      return pending.get(name, () => store.routing.ask(readOperation, key, request, batch.traffic))?.value
+    if (this.#refused.has(text) || this.#batches === 0) throw abandoned
+    // The weakest lock brings the version along.
+    batch.wantLock(key, text, forKeyShare).assumedAbsent ||= readsValue
+    return absent
+  }
+
+  #heldVersion(text: string, spare: Spare | undefined): LockAnswer | undefined {
+    if (text === this.#lastText) return this.last
+    return this.#versions.get(text) ?? (spare && this.#transaction.rowLocks.find(text) >= 0 ? spare.answer : undefined)
+  }
+
+  #forgetVersion(text: string): void {
+    this.#versions.delete(text)
+    this.#lastText = undefined
+    if (this.#spare.has(text)) this.#spare.set(text, { mode: forKeyShare, answer: undefined })
+  }
+
+  /** Turns a held lock into a spare one. */
+  release(text: string, mode: number, last: boolean): void {
+    const answer = this.#heldVersion(text, undefined)
+    this.#forgetVersion(text)
+    this.#spare.set(text, { mode, answer })
+    if ((last && this.#batches === 0) || this.#spare.size > maxSpare) this.releaseSpare()
+  }
+
+  releaseSpare(): void {
+    const { store, ownerId, rowLocks, ended } = this.#transaction
+    const keys = [...this.#spare.keys()].filter((text) => rowLocks.find(text) < 0).map(textKey)
+    this.epoch++
+    this.#guarded = undefined
+    this.#spare.clear()
+    this.#refused.clear()
+    if (keys.length > 0 && !ended) store.routing.release(this.nodes, { owner: ownerId, keys })
+  }
+}

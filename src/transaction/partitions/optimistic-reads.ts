@@ -1,0 +1,61 @@
+/**
+ * The reads and locks of an optimistic run. It reads this node's engine, which may lag or lack the partition, and records
+ * the versions that it saw. The leaseholder takes the locks and compares the versions when it commits.
+ */
+import { maxTimestamp, ROW, type Step, WAIT } from '../../base/index.ts'
+import { copyOf } from '../../encoding/index.ts'
+import type { Found } from '../../storage/index.ts'
+import { abandoned } from '../batched-access.ts'
+import type { ClusterTransaction } from './cluster-transaction.ts'
+import type { KeyCheck, Version } from './requests.ts'
+
+/** A statement that touches more keys is more likely to conflict, and gains less. */
+const maxKeys = 32
+
+interface Seen extends Version {
+  readonly key: Uint8Array
+  mode: number | undefined
+}
+
+export class OptimisticReads {
+  readonly #transaction: ClusterTransaction
+  readonly #seen = new Map<string, Seen>()
+  readonly #found: Found
+
+  constructor(transaction: ClusterTransaction) {
+    this.#transaction = transaction
+    this.#found = transaction.store.engine.found()
+  }
+
+  /** Returns the same version for a key each time, or undefined for WAIT. */
+  read(key: Uint8Array): Seen | undefined {
+    const transaction = this.#transaction
+    const text = transaction.text(key)
+    let seen = this.#seen.get(text)
+    if (seen !== undefined) return seen
+    if (this.#seen.size === maxKeys) throw abandoned
+    const found = this.#found
+    const step = transaction.store.engine.get(key, maxTimestamp, found)
+    if (step === WAIT) return void transaction.waitFor(found)
+    const value = step === ROW ? copyOf(found.slab.bytes, found.valueStart, found.valueEnd) : undefined
+    seen = { key: new Uint8Array(key), timestamp: found.timestamp, value, mode: undefined }
+    this.#seen.set(text, seen)
+    return seen
+  }
+
+  lock(key: Uint8Array, mode: number): Step {
+    const seen = this.read(key)
+    if (seen === undefined) return WAIT
+    seen.mode = Math.max(seen.mode ?? mode, mode)
+    return ROW
+  }
+
+  checks(): KeyCheck[] {
+    return Array.from(this.#seen.values(), ({ key, timestamp, mode }) => ({
+      key,
+      at: timestamp,
+      mode,
+      optimistic: true,
+    }))
+  }
+}

@@ -1,0 +1,204 @@
+/** The gateway's side of batched access: collects reads, scans and locks, and sends one request to each leaseholder. */
+import { ROW, type Step, WAIT } from '../../base/index.ts'
+import type { Span } from '../../storage/index.ts'
+import { type BatchedAccess, deferred, type Traffic } from '../batched-access.ts'
+import type { ByteCache } from './byte-cache.ts'
+import { type Page, pageName } from './cluster-cursor.ts'
+import type { ClusterTransaction } from './cluster-transaction.ts'
+import type { BatchRequest, LockItem, ScanItem } from './requests.ts'
+import { batchOperation, nearBatchOperation } from './routing.ts'
+import type { Snapshot } from './snapshot.ts'
+
+/** The responses to one fetch hold this much, plus at most one row each. Unanswered items are wanted again later. */
+const fetchBytes = 4 * 1024 * 1024
+const maxItems = 16_384
+
+interface WantedKey {
+  readonly key: Uint8Array
+  readonly text: string
+}
+
+export interface WantedLock extends WantedKey, LockItem {
+  mode: number
+  /** A dry run has gone on as if no row had the key. */
+  assumedAbsent: boolean
+}
+
+interface WantedPage extends ScanItem {
+  readonly name: string
+  readonly cache: ByteCache<Page>
+}
+
+/** The items for one node. It is addressed by the key of the first. */
+interface Group {
+  readonly key: Uint8Array
+  readonly locks: WantedLock[]
+  readonly reads: WantedKey[]
+  readonly scans: WantedPage[]
+}
+
+class Wanted {
+  readonly locks = new Map<string, WantedLock>()
+  readonly reads = new Map<string, WantedKey>()
+  readonly scans = new Map<string, WantedPage>()
+}
+
+export class RequestBatch implements BatchedAccess {
+  readonly traffic: Traffic = { requests: 0, bytes: 0 }
+  accesses = 0
+  mode: BatchedAccess['mode'] = 'normal'
+  assumed = false
+  mispredicted = false
+  readonly #transaction: ClusterTransaction
+  #wanted: Wanted | undefined
+
+  constructor(transaction: ClusterTransaction) {
+    this.#transaction = transaction
+  }
+
+  get remote(): boolean {
+    const { host, nodeId } = this.#transaction.store
+    return this.mode !== 'optimistic' && !(host.router.oneLeader && host.router.routes[0]?.leader === nodeId)
+  }
+
+  wantRead(key: Uint8Array): boolean {
+    const transaction = this.#transaction
+    const { current, overlay, statement } = transaction
+    const text = transaction.text(key)
+    if (current.rows.get(text) !== undefined || current.isLocal(key) || overlay.find(key, statement) >= 0) return false
+    const { reads } = (this.#wanted ??= new Wanted())
+    if (reads.size < maxItems) reads.set(text, { key, text })
+    return true
+  }
+
+  wantScan(span: Span, reverse: boolean, limit: number): boolean {
+    const { current, store } = this.#transaction
+    if (current.isLocal(store.edge(span, reverse))) return false
+    return this.wantPage({ span, reverse, limit, latest: false, program: undefined }, current.pages)
+  }
+
+  wantPage(item: ScanItem, cache: ByteCache<Page>): boolean {
+    const name = pageName(item)
+    if (cache.get(name) !== undefined) return false
+    const { scans } = (this.#wanted ??= new Wanted())
+    if (scans.size < maxItems) scans.set(name, { ...item, name, cache })
+    return true
+  }
+
+  wantLock(key: Uint8Array, text: string, mode: number): WantedLock {
+    const { locks } = (this.#wanted ??= new Wanted())
+    let lock = locks.get(text)
+    if (lock === undefined) {
+      if (locks.size >= maxItems) throw deferred
+      locks.set(text, (lock = { key, text, mode, assumedAbsent: false }))
+    }
+    lock.mode = Math.max(lock.mode, mode)
+    this.assumed = true
+    return lock
+  }
+
+  beginLocking(quota?: number): void {
+    this.#transaction.locks.begin(quota)
+  }
+
+  endLocking(): void {
+    this.#transaction.locks.end()
+  }
+
+  forgetScans(): void {
+    this.#transaction.locks.forgetScans()
+  }
+
+  commitOptimistic(): Step {
+    return this.#transaction.commitOptimistic()
+  }
+
+  /** Forgets the items of a statement that has failed. */
+  clear(): void {
+    this.#wanted = undefined
+  }
+
+  flush(): Step {
+    if (this.mode === 'dry') throw deferred
+    const { pending } = this.#transaction
+    // A caller that finds its items cached does not come back for the result, so the first one may be an earlier fetch's.
+    while (this.#wanted !== undefined || pending.byName.has('batch'))
+      if (pending.get('batch', () => this.#send()) === undefined) return WAIT
+    return ROW
+  }
+
+  async #send(): Promise<void> {
+    const { current: snapshot, store } = this.#transaction
+    const groups = this.#group(this.#wanted!, snapshot.stale)
+    const maxBytes = Math.ceil(fetchBytes / groups.length)
+    this.#wanted = undefined
+    this.mispredicted = false
+    if (snapshot.chosenBy === 0 && groups.filter(readsSnapshot).length > 1) {
+      // Parallel reads need one timestamp. A single leader has to choose it, because reads are not tracked then.
+      if (store.oneLeader) await this.#ask(groups.splice(groups.findIndex(readsSnapshot), 1)[0], snapshot, maxBytes)
+      snapshot.chooseHere()
+    }
+    await Promise.all(groups.map((group) => this.#ask(group, snapshot, maxBytes)))
+  }
+
+  #group({ locks, reads, scans }: Wanted, byPartition: boolean): Group[] {
+    const { store } = this.#transaction
+    const groups = new Map<number, Group>()
+    const groupOf = (key: Uint8Array): Group => {
+      const id = (!byPartition && store.routing.leaderOf(key)) || -store.partitionOf(key)
+      let group = groups.get(id)
+      if (group === undefined) groups.set(id, (group = { key, locks: [], reads: [], scans: [] }))
+      return group
+    }
+    for (const lock of locks.values()) groupOf(lock.key).locks.push(lock)
+    for (const read of reads.values()) groupOf(read.key).reads.push(read)
+    for (const scan of scans.values()) groupOf(store.edge(scan.span, scan.reverse)).scans.push(scan)
+    return [...groups.values()]
+  }
+
+  async #ask(group: Group, snapshot: Snapshot, maxBytes: number): Promise<void> {
+    const { store, ownerId: owner, locks } = this.#transaction
+    const { at, uncertainTo, chosenBy } = snapshot
+    const { key, reads, scans } = group
+    const { quota, epoch } = locks
+    const request: BatchRequest = {
+      owner,
+      at,
+      uncertainTo,
+      chosenBy,
+      maxBytes,
+      quota,
+      locks: group.locks,
+      reads,
+      scans,
+    }
+    if (group.locks.length > 0) locks.noteLeaderOf(key)
+    const answer = await (snapshot.stale && !scans.some((scan) => scan.latest)
+      ? store.askNear(nearBatchOperation, batchOperation, key, request, this.traffic)
+      : store.routing.ask(batchOperation, key, request, this.traffic))
+    if (readsSnapshot(group)) snapshot.choose(answer.at, answer.node)
+    group.locks.forEach((wanted, i) => {
+      const lock = answer.locks[i]
+      if (lock === undefined) this.mispredicted ||= quota === undefined
+      else {
+        locks.prefetched(wanted, lock, epoch)
+        this.mispredicted ||= wanted.assumedAbsent ? lock.value !== undefined : at > 0 && lock.timestamp > at
+      }
+    })
+    const current = answer.at === snapshot.at
+    answer.reads.forEach((read, i) => {
+      if (read === undefined || !current) return
+      snapshot.newestUncertain = Math.max(snapshot.newestUncertain, read.uncertain)
+      snapshot.rows.set(reads[i].text, read, read.value?.length ?? 0)
+    })
+    answer.scans.forEach((scan, i) => {
+      if (scan === undefined || !(current || scans[i].latest)) return
+      snapshot.newestUncertain = Math.max(snapshot.newestUncertain, scan.uncertain)
+      scans[i].cache.set(scans[i].name, { answer: scan, reused: false }, scan.entries.length)
+    })
+  }
+}
+
+function readsSnapshot({ reads, scans }: Group): boolean {
+  return reads.length > 0 || scans.some((scan) => !scan.latest)
+}

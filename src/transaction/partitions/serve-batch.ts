@@ -1,0 +1,92 @@
+/**
+ * The server's side of batched access. Items are answered in order until the byte budget is spent. An item of a partition
+ * that this node does not serve stays unanswered; if it is the first, the request is misrouted. So every response makes progress.
+ */
+import { DbError, maxTimestamp } from '../../base/index.ts'
+import { uncertaintyMicros } from '../../replication/index.ts'
+import { keyText } from '../buffer/key-text.ts'
+import type { Leaseholder } from './leaseholder.ts'
+import { Misrouted } from './misrouted.ts'
+import {
+  type BatchAnswer,
+  type BatchRequest,
+  chooseTimestamp,
+  type LockAnswer,
+  type LockRequest,
+  latestTimestamp,
+  type ReadAnswer,
+  type ScanAnswer,
+} from './requests.ts'
+
+/** Work between two turns of the event loop, in point reads. */
+const sliceWork = 1024
+const scanWork = 16
+
+/** @param reader the leaseholder itself, or its followers for a stale snapshot */
+export async function serveBatch(
+  leaseholder: Leaseholder,
+  reader: Pick<Leaseholder, 'read' | 'scan'>,
+  request: BatchRequest,
+): Promise<BatchAnswer> {
+  const { nodeId: node, io } = leaseholder.host
+  const at = leaseholder.chosen(request.at)
+  const chooses = request.at === chooseTimestamp
+  const uncertainTo = chooses ? at + uncertaintyMicros : request.uncertainTo
+  const chosenBy = chooses ? node : request.chosenBy
+  const locks: (LockAnswer | undefined)[] = []
+  const reads: (ReadAnswer | undefined)[] = []
+  const scans: (ScanAnswer | undefined)[] = []
+  let bytesLeft = request.maxBytes
+  let work = 0
+  const unanswered = (error: unknown): undefined => {
+    if (!(error instanceof Misrouted) || locks.length + reads.length + scans.length === 0) throw error
+  }
+
+  const { owner } = request
+  const holder = request.locks.length > 0 ? leaseholder.locks.of(owner) : undefined
+  let quota = request.quota ?? Number.POSITIVE_INFINITY
+  for (const { key, mode } of request.locks) {
+    if (bytesLeft <= 0 || quota <= 0) break
+    const one: LockRequest = { owner, transaction: owner.session, key, mode, policy: 'skip' }
+    let answer = leaseholder.lockNow(one, holder!)
+    if (answer === undefined || ++work % sliceWork === 0) {
+      if (answer !== undefined) await io.tasks.yield()
+      answer ??= await lockAfterCommits(leaseholder, one, request.quota === undefined).catch(unanswered)
+      if (leaseholder.locks.of(owner) !== holder) throw new DbError('query_canceled', 'the transaction has ended')
+    }
+    locks.push(answer)
+    bytesLeft -= answer?.value?.length ?? 0
+    if (answer?.granted) quota--
+  }
+
+  for (const { key } of request.reads) {
+    if (bytesLeft <= 0) break
+    if (++work % sliceWork === 0) await io.tasks.yield()
+    const one = { key, at, uncertainTo, chosenBy }
+    const answer = leaseholder.readNow(one) ?? (await reader.read(one).catch(unanswered))
+    reads.push(answer)
+    bytesLeft -= answer?.value?.length ?? 0
+  }
+
+  for (const item of request.scans) {
+    if (bytesLeft <= 0) break
+    if (work >= sliceWork) {
+      work = 0
+      await io.tasks.yield()
+    }
+    const one = { ...item, at: item.latest ? latestTimestamp : at, uncertainTo, chosenBy, maxBytes: bytesLeft }
+    const answer = await reader.scan(one).catch(unanswered)
+    scans.push(answer)
+    bytesLeft -= answer?.entries.length ?? 0
+    work += item.program === undefined ? scanWork : sliceWork
+  }
+  return { at, node, locks, reads, scans }
+}
+
+/** A commit in flight waits for no lock, so waiting for it cannot deadlock. */
+async function lockAfterCommits(leaseholder: Leaseholder, request: LockRequest, waits: boolean): Promise<LockAnswer> {
+  const { key, transaction } = request
+  leaseholder.serving(key, 0)
+  if (waits) await leaseholder.blocking(keyText(key, 0, key.length), maxTimestamp, transaction)?.ready()
+  return leaseholder.lock(request)
+}

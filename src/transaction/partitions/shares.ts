@@ -1,0 +1,111 @@
+/** Divides a commit's writes and checks by partition. Large write sets are sent ahead in chunks as they are divided. */
+import { DbError } from '../../base/index.ts'
+import { WriteSetBuilder } from '../../encoding/index.ts'
+import { addToWriteSet, type Overlay } from '../buffer/overlay.ts'
+import { type SortedWrites, sortedWrites } from '../buffer/sorted-writes.ts'
+import { encodePointer, maxChunks } from './chunks.ts'
+import type { ClusterStore } from './cluster-store.ts'
+import type { Checks, KeyCheck, SpanCheck } from './requests.ts'
+import { chunkOperation } from './routing.ts'
+
+/** One partition's part of a commit. */
+export interface Share extends Checks {
+  /** Addresses the partition. The first written key, if there is one. */
+  readonly key: Uint8Array
+  /** A write set, or a pointer to chunks. Undefined if the partition is only checked. */
+  writes: Uint8Array | undefined
+  chunks: number
+  readonly keys: KeyCheck[]
+  readonly spans: SpanCheck[]
+  readonly tails: SpanCheck[]
+}
+
+/** Few, because other transactions use the same connections and logs. */
+const maxChunksInFlight = 3
+
+export class Shares {
+  readonly #store: ClusterStore
+  readonly #transaction: number
+  readonly #byPartition = new Map<number, Share>()
+
+  constructor(store: ClusterStore, transaction: number) {
+    this.#store = store
+    this.#transaction = transaction
+  }
+
+  /** Written partitions come first. One that has only tails has nothing to check. */
+  list(): Share[] {
+    return [...this.#byPartition.values()].filter((s) => s.writes !== undefined || s.keys.length + s.spans.length > 0)
+  }
+
+  #of(key: Uint8Array): Share {
+    const partition = this.#store.partitionOf(key)
+    let share = this.#byPartition.get(partition)
+    if (share === undefined) {
+      share = { key: new Uint8Array(key), writes: undefined, chunks: 0, keys: [], spans: [], tails: [] }
+      this.#byPartition.set(partition, share)
+    }
+    return share
+  }
+
+  addWrites(overlay: Overlay): void {
+    const sets = new Map<Share, WriteSetBuilder>()
+    overlay.forEach((entry) => {
+      const share = this.#of(entry.slab.bytes.subarray(entry.keyStart, entry.keyEnd))
+      if (!sets.has(share)) sets.set(share, new WriteSetBuilder())
+      addToWriteSet(entry, sets.get(share)!)
+    }, undefined)
+    for (const [share, set] of sets) share.writes = set.finish(0)
+  }
+
+  /** As `addWrites`, for a large overlay. Settles only when no chunk is in flight. */
+  async sendWrites(overlay: Overlay): Promise<void> {
+    const store = this.#store
+    const inFlight: Promise<unknown>[] = []
+    const send = async (share: Share, piece: SortedWrites): Promise<void> => {
+      if (share.chunks === maxChunks) throw tooManyChunks(store)
+      const first = share.key
+      const chunk = { transaction: this.#transaction, number: share.chunks++, gateway: store.nodeId, first, ...piece }
+      share.writes = encodePointer({ first, count: share.chunks })
+      const sent = store.routing.ask(chunkOperation, first, chunk)
+      // The error is thrown when the chunk's turn comes.
+      sent.catch(() => {})
+      if (inFlight.push(sent) >= maxChunksInFlight) await inFlight.shift()
+    }
+    // A partition's only piece travels with its prepare.
+    const held = new Map<Share, SortedWrites>()
+    const partitionEnd = (key: Uint8Array): Uint8Array | undefined => store.host.router.find(key)?.partition.end
+    try {
+      for await (const piece of sortedWrites(overlay, store.io.tasks, chunkBytesOf(store), partitionEnd)) {
+        const share = this.#of(piece.low)
+        if (share.writes === undefined && piece.writes.length < chunkBytesOf(store)) {
+          share.writes = piece.writes
+          held.set(share, piece)
+          continue
+        }
+        if (share.chunks === 0 && held.has(share)) await send(share, held.get(share)!)
+        await send(share, piece)
+      }
+      await Promise.all(inFlight)
+    } finally {
+      await Promise.allSettled(inFlight)
+    }
+  }
+
+  addChecks({ keys, spans, tails }: Checks): void {
+    for (const check of keys) this.#of(check.key).keys.push(check)
+    for (const group of this.#store.groupSpans(spans)) for (const span of group) this.#of(span.start).spans.push(span)
+    for (const group of this.#store.groupSpans(tails)) for (const tail of group) this.#of(tail.start).tails.push(tail)
+  }
+}
+
+function chunkBytesOf({ largeBytes }: ClusterStore): number {
+  return Math.floor((largeBytes * 3) / 4)
+}
+
+function tooManyChunks(store: ClusterStore): DbError {
+  return new DbError('program_limit_exceeded', 'the transaction writes too much', {
+    detail: `The limit is about ${Math.floor((maxChunks * chunkBytesOf(store)) / 1e9)} GB in one partition.`,
+    hint: 'Split the work into smaller transactions.',
+  })
+}

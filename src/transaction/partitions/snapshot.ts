@@ -1,0 +1,176 @@
+/**
+ * Reads at one MVCC snapshot in a cluster: from the engine where this node holds the lease, otherwise from fetched batches.
+ *
+ * The first leaseholder that is read chooses the timestamp. A version slightly above it on another node may be older in
+ * real time (the uncertainty interval). The snapshot then moves up to that version, if nothing it has read has changed.
+ */
+import { DbError, ROW, type Step, type Timestamp, WAIT } from '../../base/index.ts'
+import { uncertaintyMicros } from '../../replication/index.ts'
+import type { Span } from '../../storage/index.ts'
+import { storageId } from '../buffer/overlay.ts'
+import { ReadSet, type ReadSpan } from '../read-set.ts'
+import { conflict, rerunStatement, storageEnd } from '../transaction.ts'
+import { ByteCache } from './byte-cache.ts'
+import type { Page } from './cluster-cursor.ts'
+import type { ClusterTransaction } from './cluster-transaction.ts'
+import { Regroup } from './misrouted.ts'
+import { chooseTimestamp, type ReadAnswer } from './requests.ts'
+import { validateOperation } from './routing.ts'
+
+export class Snapshot {
+  at: Timestamp = chooseTimestamp
+  uncertainTo: Timestamp = 0
+  /** The node that chose the timestamp, or 0. */
+  chosenBy = 0
+  /** The timestamp lies in the past, so followers may serve it. */
+  stale = false
+  /** The newest uncertain version that any fetch has met. Moving there at once saves a refresh per version. */
+  newestUncertain: Timestamp = 0
+  /** Validated when the snapshot moves, and at a serializable commit. */
+  readonly reads = new ReadSet()
+  readonly #transaction: ClusterTransaction
+  /** Some reads are missing from `reads`, so the snapshot cannot move. */
+  #untracked = false
+  #rows: ByteCache<ReadAnswer> | undefined
+  #pages: ByteCache<Page> | undefined
+
+  constructor(transaction: ClusterTransaction) {
+    this.#transaction = transaction
+  }
+
+  get rows(): ByteCache<ReadAnswer> {
+    return (this.#rows ??= new ByteCache())
+  }
+
+  get pages(): ByteCache<Page> {
+    return (this.#pages ??= new ByteCache())
+  }
+
+  /** Sets the timestamp, unless it is set. */
+  choose(at: Timestamp, node: number): void {
+    if (this.chosenBy !== 0) return
+    this.at = at
+    this.chosenBy = node
+    this.uncertainTo = this.stale ? at : at + uncertaintyMicros
+    this.#transaction.store.clock.observe(at)
+  }
+
+  chooseHere(): void {
+    const { clock, nodeId } = this.#transaction.store
+    if (this.chosenBy === 0) this.choose(clock.next(), nodeId)
+  }
+
+  /** Whether this node can read the key without a request. */
+  isLocal(key: Uint8Array): boolean {
+    const { leaseholder } = this.#transaction.store
+    if (leaseholder.serves(key, this.at) !== undefined) return true
+    return this.stale && leaseholder.followers.serves(key, this.at) !== undefined
+  }
+
+  get(key: Uint8Array): Step {
+    const transaction = this.#transaction
+    for (;;) {
+      let step: Step
+      let uncertain: Timestamp
+      if (this.isLocal(key)) {
+        step = this.#readEngine(key)
+        if (step === WAIT) return WAIT
+        uncertain = transaction.found.timestamp
+      } else {
+        const answer = this.#rows?.get(transaction.text(key))
+        if (answer === undefined) {
+          transaction.batch.wantRead(key)
+          if (transaction.batch.flush() === WAIT) return WAIT
+          continue
+        }
+        step = transaction.give(answer)
+        uncertain = answer.uncertain
+      }
+      if (uncertain <= this.at) {
+        this.track(key, undefined)
+        return step
+      }
+      if (this.moveUp(uncertain) === WAIT) return WAIT
+    }
+  }
+
+  #readEngine(key: Uint8Array): Step {
+    const transaction = this.#transaction
+    const { leaseholder, engine } = transaction.store
+    this.chooseHere()
+    leaseholder.requireKept(this.at)
+    const blocking = leaseholder.busy ? leaseholder.blocking(transaction.text(key), this.at, 0) : undefined
+    if (blocking !== undefined) return transaction.waitFor(blocking)
+    const step = engine.get(key, this.#localLimit(), transaction.found)
+    return step === WAIT ? transaction.waitFor(transaction.found) : step
+  }
+
+  /** The end of the uncertainty interval on this node. */
+  #localLimit(): Timestamp {
+    const { leaseholder, nodeId } = this.#transaction.store
+    return this.chosenBy === nodeId && leaseholder.certainSince(this.at) ? this.at : this.uncertainTo
+  }
+
+  /** Returns an uncertain version's timestamp in a local span, 0 for none, or -1 for WAIT. */
+  uncertainIn(span: Span): Timestamp {
+    const { store, found } = this.#transaction
+    const limit = this.#localLimit()
+    if (limit <= this.at) return 0
+    const step = store.engine.changed(span, this.at, limit, found)
+    if (step !== WAIT) return step === ROW ? found.timestamp : 0
+    this.#transaction.waitFor(found)
+    return -1
+  }
+
+  trackSpan({ start, end }: Span): void {
+    this.track(start, end ?? storageEnd(storageId(start)))
+  }
+
+  track(start: Uint8Array, end: Uint8Array | undefined): void {
+    // A stale snapshot never moves, and no write relies on it.
+    if (this.stale) return
+    const { isolation, store } = this.#transaction
+    // Nothing is uncertain while one node leads all partitions.
+    if (isolation !== 'serializable' && store.oneLeader) this.#untracked = true
+    else this.reads.add(start, end)
+  }
+
+  /** ROW: moved, read again. Throws rerunStatement or serialization_failure if an earlier read has changed. */
+  moveUp(uncertain: Timestamp): Step {
+    const { store, pending } = this.#transaction
+    if (this.#untracked) this.#fail()
+    const to = Math.max(uncertain, this.newestUncertain)
+    const spans = this.reads.spans(this.at)
+    try {
+      const name = `move ${to} ${spans.length}`
+      if (spans.length > 0 && pending.get(name, () => this.#refresh(spans, to)) === undefined) return WAIT
+    } catch (error) {
+      if (error instanceof DbError && error.code === 'serialization_failure') this.#fail()
+      throw error
+    }
+    this.at = Math.max(this.at, to)
+    store.clock.observe(to)
+    this.#rows = undefined
+    this.#pages = undefined
+    return ROW
+  }
+
+  async #refresh(read: readonly ReadSpan[], upTo: Timestamp): Promise<void> {
+    const { store, ownerId: owner, id: transaction, batch } = this.#transaction
+    const requests = store.groupSpans(read).map(async (spans) => {
+      const request = { owner, transaction, upTo, checks: { keys: [], spans, tails: [] }, wait: true }
+      try {
+        await store.routing.ask(validateOperation, spans[0].start, request, batch.traffic)
+      } catch (error) {
+        if (!(error instanceof Regroup)) throw error
+        await this.#refresh(spans, upTo)
+      }
+    })
+    await Promise.all(requests)
+  }
+
+  #fail(): never {
+    if (this.#transaction.rerunnable) throw rerunStatement
+    throw conflict('a node with another clock may have changed rows that it read before it began')
+  }
+}

@@ -1,0 +1,35 @@
+/** The spans that a transaction has read at one snapshot. A large set widens to whole storages. */
+import type { Timestamp } from '../base/index.ts'
+import type { Span } from '../storage/index.ts'
+import { storageId } from './buffer/overlay.ts'
+import { storageEnd, successor } from './transaction.ts'
+
+export interface ReadSpan extends Span {
+  readonly at: Timestamp
+}
+
+const maxSpans = 10_000
+
+export class ReadSet {
+  #spans: Span[] = []
+  #storages: Set<number> | undefined
+
+  /** Adds [start, end), or the single key `start`. */
+  add(start: Uint8Array, end: Uint8Array | undefined): void {
+    if (this.#storages?.has(storageId(start))) return
+    const span = { start: new Uint8Array(start), end: end === undefined ? successor(start) : new Uint8Array(end) }
+    if (this.#spans.push(span) <= maxSpans) return
+    this.#storages ??= new Set()
+    for (const { start } of this.#spans) this.#storages.add(storageId(start))
+    this.#spans = []
+  }
+
+  hasStorage(storage: number): boolean {
+    return this.#storages?.has(storage) || this.#spans.some(({ start }) => storageId(start) === storage)
+  }
+
+  spans(at: Timestamp): ReadSpan[] {
+    const whole = [...(this.#storages ?? [])].map((id) => ({ start: storageEnd(id - 1), end: storageEnd(id) }))
+    return [...this.#spans, ...whole].map(({ start, end }) => ({ start, end, at }))
+  }
+}

@@ -1,0 +1,276 @@
+/** The bookkeeping that both kinds of transaction share: the write buffer, held locks, savepoints and hooks. */
+import { DbError, END, maxTimestamp, ROW, type Step, type Timestamp, WAIT } from '../base/index.ts'
+import type { EngineCursor, Found, Span } from '../storage/index.ts'
+import { growInts, type IntColumn } from './buffer/columns.ts'
+import { compareRanges } from './buffer/key-table.ts'
+import { keyText } from './buffer/key-text.ts'
+import { LockSet } from './buffer/lock-set.ts'
+import { Overlay, storageId } from './buffer/overlay.ts'
+import { withOwnWrites } from './cursor.ts'
+import { forKeyShare, type LockOwner } from './lock-table.ts'
+import type { ReadSpan } from './read-set.ts'
+import type { TransactionStore } from './store.ts'
+import { type Isolation, type Savepoint, storageEnd, successor } from './transaction.ts'
+
+/** A cursor over the newest committed versions, and a timestamp up to which it has seen every commit. */
+export interface LatestScan {
+  readonly cursor: EngineCursor
+  readonly read: { readonly at: Timestamp }
+}
+
+/** Public members are documented in transaction.ts. */
+export abstract class TransactionState<Store extends TransactionStore = TransactionStore> {
+  readonly store: Store
+  readonly owner: LockOwner
+  readonly id: number
+  isolation: Isolation
+  readOnly: boolean
+  statement = 0
+  readonly overlay: Overlay
+  readonly found: Found
+  /** The index in the store's list of active transactions. */
+  place = -1
+  readonly startMicros: number
+  blocker: { ready(): Promise<void> } | undefined
+  commitTimestamp: Timestamp = 0
+  rerunnable = false
+  /** A lock's timestamp is the one after which no other transaction may have changed the row. */
+  readonly rowLocks = new LockSet()
+  lockCount = 0
+  /** By storage: the span that was empty when the transaction claimed it. */
+  tails: Map<number, ReadSpan> | undefined
+  abstract readonly oldestSnapshot: Timestamp
+  protected state: 'active' | 'committing' | 'committed' | 'aborted' = 'active'
+  /** The highest statement number so far. */
+  protected statements = 0
+  /** Ids in `rowLocks`, in the order of acquisition. */
+  #lockOrder: IntColumn = []
+  readonly #tableLocks: string[] = []
+  readonly #tableModes: number[] = []
+  readonly #onCommit: (() => void)[] = []
+  readonly #onEnd: (() => void)[] = []
+  #made: Set<number> | undefined
+  #claiming: LatestScan | undefined
+  #lastKey: Uint8Array | undefined
+  #lastText = ''
+
+  constructor(store: Store, owner: LockOwner, id: number, isolation: Isolation, readOnly: boolean) {
+    this.store = store
+    this.owner = owner
+    this.id = id
+    this.isolation = isolation
+    this.readOnly = readOnly
+    this.overlay = new Overlay(store)
+    this.found = store.engine.found()
+    this.startMicros = store.io.clock.wallMicros()
+  }
+
+  /** Returns false if the write is to be dropped. Throws if it is not allowed. */
+  protected abstract admitsWrite(valueBytes: number): boolean
+  protected abstract scanLatest(span: Span, reverse: boolean): LatestScan
+  /** Releases a lock that has just been removed from `rowLocks`. */
+  protected abstract releaseRow(text: string, mode: number, last: boolean): void
+  protected abstract releaseRows(): void
+
+  get committing(): boolean {
+    return this.state === 'committing'
+  }
+
+  get ended(): boolean {
+    return this.state === 'committed' || this.state === 'aborted'
+  }
+
+  put(key: Uint8Array, value: Uint8Array, valueStart = 0, valueEnd = value.length): void {
+    if (this.admitsWrite(valueEnd - valueStart))
+      this.overlay.write(key, key.length, value, valueStart, valueEnd, this.statement, false)
+  }
+
+  delete(key: Uint8Array): void {
+    if (this.admitsWrite(0)) this.overlay.write(key, key.length, undefined, 0, 0, this.statement, false)
+  }
+
+  append(key: Uint8Array, keyLength: number, value: Uint8Array, valueLength: number): boolean {
+    const start = this.tails?.get(storageId(key))?.start
+    if (start !== undefined && compareRanges(key, 0, keyLength, start, 0, start.length) < 0) return false
+    if (!this.admitsWrite(valueLength)) return this.overlay.find(key.subarray(0, keyLength)) < 0
+    return this.overlay.write(key, keyLength, value, 0, valueLength, this.statement, true)
+  }
+
+  claimTail(storage: number): Step {
+    if (this.tails?.has(storage) || this.#made?.has(storage)) return ROW
+    const end = storageEnd(storage)
+    let start = successor(storageEnd(storage - 1))
+    this.#claiming ??= this.scanLatest({ start, end }, true)
+    const { cursor, read } = this.#claiming
+    let step: Step
+    try {
+      step = cursor.next(1)
+    } catch (error) {
+      this.#endClaim()
+      throw error
+    }
+    if (step === WAIT) return this.waitUntil(cursor.ready())
+    const { batch } = cursor
+    if (step === ROW) start = successor(batch.slabs[batch.slab[0]].bytes.subarray(batch.keyStart[0], batch.keyEnd[0]))
+    this.tails ??= new Map()
+    this.tails.set(storage, { start, end, at: read.at })
+    this.#endClaim()
+    return ROW
+  }
+
+  #endClaim(): void {
+    this.#claiming?.cursor.close()
+    this.#claiming = undefined
+  }
+
+  cursorLatest(span: Span, reverse = false): EngineCursor {
+    return withOwnWrites(this.scanLatest(span, reverse).cursor, this.overlay, span, Number.POSITIVE_INFINITY, reverse)
+  }
+
+  writtenBy(key: Uint8Array): number {
+    const version = this.overlay.find(key)
+    return version < 0 ? -1 : this.overlay.statementOf(version)
+  }
+
+  /** Reads what statements before `before` wrote to the key. Returns undefined if they did not write it. */
+  protected readOwn(key: Uint8Array, before: number): Step | undefined {
+    const version = this.overlay.find(key, before)
+    if (version < 0) return undefined
+    const entry = this.overlay.read(version)
+    if (entry === undefined) return this.waitFor(this.overlay)
+    if (entry.valueEnd < 0) return END
+    const { found } = this
+    found.slab = entry.slab
+    found.valueStart = entry.keyEnd
+    found.valueEnd = entry.valueEnd
+    found.timestamp = maxTimestamp
+    return ROW
+  }
+
+  makeStorage(storage: number): void {
+    this.#made ??= new Set()
+    this.#made.add(storage)
+  }
+
+  protected isMade(key: Uint8Array): boolean {
+    return this.#made?.has(storageId(key)) === true
+  }
+
+  hasLocked(key: Uint8Array): boolean {
+    return this.isMade(key) || this.rowLocks.find(this.text(key)) >= 0
+  }
+
+  /** Records a granted lock. FOR KEY SHARE allows changes to the row, so an upgrade from it takes the new timestamp. */
+  noteRowLock(text: string, mode: number, at: Timestamp): void {
+    const { rowLocks } = this
+    const id = rowLocks.intern(text)
+    const before = rowLocks.mode(id)
+    rowLocks.set(id, mode, before > forKeyShare ? rowLocks.timestamp(id) : at)
+    if (before >= 0) return
+    this.#lockOrder = growInts(this.#lockOrder, this.lockCount + 1)
+    this.#lockOrder[this.lockCount++] = id
+  }
+
+  unlockSince(count: number, kept?: Uint8Array): void {
+    if (this.isolation === 'serializable') return
+    const id = kept === undefined ? -1 : this.rowLocks.find(this.text(kept))
+    const order = this.#lockOrder
+    let remaining = count
+    for (let i = count; id >= 0 && i < this.lockCount; i++) {
+      if (order[i] !== id) continue
+      order[i] = order[count]
+      order[remaining++] = id
+    }
+    this.#unlockDownTo(remaining)
+  }
+
+  #unlockDownTo(count: number): void {
+    const { rowLocks } = this
+    while (this.lockCount > count) {
+      const id = this.#lockOrder[--this.lockCount]
+      const mode = rowLocks.mode(id)
+      rowLocks.release(id)
+      this.releaseRow(rowLocks.text(id), mode, this.lockCount === count)
+    }
+  }
+
+  /** Locks a table on this node. */
+  protected lockTableHere(table: string, mode: number, wait: boolean): Step {
+    const { tables } = this.store
+    // A wait that was granted is held already, but not yet recorded.
+    if (this.owner.waiting?.lock.key !== table && tables.holds(this.owner, table, mode)) return ROW
+    if (!wait) {
+      if (!tables.tryAcquire(this.owner, table, mode))
+        throw new DbError('lock_not_available', 'could not obtain lock on relation')
+    } else if (!tables.acquire(this.owner, table, mode)) return this.waitUntil(this.owner.waiting!.promise)
+    this.#tableLocks.push(table)
+    this.#tableModes.push(mode)
+    return ROW
+  }
+
+  #releaseTables(kept: number): void {
+    while (this.#tableLocks.length > kept)
+      this.store.tables.release(this.owner, this.#tableLocks.pop()!, this.#tableModes.pop())
+  }
+
+  savepoint(): Savepoint {
+    return {
+      overlay: this.overlay.mark,
+      rowLocks: this.lockCount,
+      tableLocks: this.#tableLocks.length,
+      statement: this.statement,
+      hooks: this.#onCommit.length,
+    }
+  }
+
+  rollbackTo(savepoint: Savepoint): void {
+    this.#endClaim()
+    this.overlay.rollback(savepoint.overlay)
+    this.#unlockDownTo(savepoint.rowLocks)
+    this.#releaseTables(savepoint.tableLocks)
+    this.#onCommit.length = savepoint.hooks
+  }
+
+  onCommit(hook: () => void): void {
+    this.#onCommit.push(hook)
+  }
+
+  onEnd(hook: () => void): void {
+    this.#onEnd.push(hook)
+  }
+
+  protected finish(state: 'committed' | 'aborted'): void {
+    const { store } = this
+    this.state = state
+    // Owner 0 is the node itself, whose transactions are left out of the statistics.
+    const counts = this.owner.id !== 0
+    if (state === 'committed') {
+      if (counts) store.commits++
+      for (const hook of this.#onCommit) hook()
+    } else if (counts) store.rollbacks++
+    this.releaseRows()
+    this.#releaseTables(0)
+    this.#endClaim()
+    this.overlay.close()
+    store.active.delete(this)
+    for (const hook of this.#onEnd) hook()
+  }
+
+  /** Returns the key as text, cached by identity: the steps that change one row pass the same object. */
+  text(key: Uint8Array): string {
+    if (key !== this.#lastKey) {
+      this.#lastKey = key
+      this.#lastText = keyText(key, 0, key.length)
+    }
+    return this.#lastText
+  }
+
+  waitFor(blocker: { ready(): Promise<void> }): typeof WAIT {
+    this.blocker = blocker
+    return WAIT
+  }
+
+  waitUntil(promise: Promise<void>): typeof WAIT {
+    return this.waitFor({ ready: () => promise })
+  }
+}

@@ -1,0 +1,72 @@
+/** Commit-time validation on a standalone node. Each check throws serialization_failure, and waits on the transaction's `probe`. */
+import { END, maxTimestamp, ROW, type Step, WAIT, YIELD } from '../base/index.ts'
+import { copyOf } from '../encoding/index.ts'
+import { storageId } from './buffer/overlay.ts'
+import { forKeyShare } from './lock-table.ts'
+import type { ReadSpan } from './read-set.ts'
+import type { StandaloneTransaction } from './standalone-transaction.ts'
+import { conflict } from './transaction.ts'
+import type { TransactionState } from './transaction-state.ts'
+
+const sliceKeys = 4096
+
+/** Checks that the locked rows with ids in [from, to) are unchanged. Returns `to`, or the id at which it has to wait. */
+export function checkLocks(transaction: StandaloneTransaction, from: number, to: number): number {
+  const { rowLocks } = transaction
+  const { visible } = transaction.store
+  for (let id = from; id < to; id++) {
+    const mode = rowLocks.mode(id)
+    // FOR KEY SHARE allows changes to the rest of the row.
+    if (mode <= forKeyShare || rowLocks.timestamp(id) === visible) continue
+    const newest = transaction.newest(rowLocks.key(id))
+    if (newest < 0) return id
+    if (newest > rowLocks.timestamp(id)) throw conflict('a row that it locked was changed')
+    rowLocks.set(id, mode, visible)
+  }
+  return to
+}
+
+/** Checks that no key appended without a lock has been committed by another transaction. */
+export function* checkTails(transaction: StandaloneTransaction): Generator<Step, void, void> {
+  const { overlay, store, probe } = transaction
+  let seen = 0
+  for (const [storage, tail] of transaction.tails ?? []) {
+    let changed: Step
+    while ((changed = store.engine.changed(tail, tail.at, maxTimestamp, probe)) === WAIT) yield WAIT
+    if (changed === END) continue
+    for (const walk = overlay.walk(storage, tail); walk !== undefined && walk.id >= 0; walk.advance()) {
+      if (++seen % sliceKeys === 0) yield YIELD
+      const { keys, id } = walk
+      if (overlay.versionOf(storage, id) < 0) continue
+      const key = copyOf(keys.bytes, keys.start(id), keys.end(id))
+      while (transaction.newest(key) < 0) yield WAIT
+      if (probe.timestamp > tail.at) throw duplicateInsert()
+    }
+  }
+}
+
+/** Checks against commits that the engine did not show yet, where either side has appended without locks. */
+export function checkAppends(transaction: TransactionState, others: readonly TransactionState[]): void {
+  for (const other of others)
+    for (const storage of new Set([...(transaction.tails?.keys() ?? []), ...(other.tails?.keys() ?? [])]))
+      if (transaction.overlay.intersects(other.overlay, storage)) throw duplicateInsert()
+}
+
+/** Checks the read set of a serializable transaction. Returns false to wait. */
+export function checkReads(
+  { store, probe }: StandaloneTransaction,
+  reads: readonly ReadSpan[],
+  inFlight: readonly TransactionState[],
+): boolean {
+  for (const read of reads) {
+    const step = store.visible > read.at ? store.engine.changed(read, read.at, maxTimestamp, probe) : END
+    if (step === WAIT) return false
+    if (step === ROW || inFlight.some(({ overlay }) => overlay.walk(storageId(read.start), read) !== undefined))
+      throw conflict('another transaction changed rows that it read')
+  }
+  return true
+}
+
+function duplicateInsert(): Error {
+  return conflict('another transaction inserted one of the same keys')
+}

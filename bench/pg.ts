@@ -5,13 +5,13 @@
  *   node bench/run.ts pg [--json] [--seconds N] [--scale N] [--only row,row]
  */
 import { execFileSync } from 'node:child_process'
-import { chmodSync, chownSync, existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { chmodSync, existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import pg from 'pg'
+import { bin, peerSettings, postgresPort, startPostgres } from './postgres.ts'
 import { Options, Report, startLattice } from './report.ts'
 
 const root = resolve(import.meta.dirname, '..')
-const bin = '/usr/lib/postgresql/15/bin'
 
 interface Side {
   readonly name: string
@@ -21,45 +21,10 @@ interface Side {
 }
 
 const ours: Side = { name: 'latticedb', port: 7499, user: 'lattice', database: 'lattice' }
-const theirs: Side = { name: 'postgresql-15', port: 7498, user: 'postgres', database: 'postgres' }
+const theirs: Side = { name: 'postgresql-15', port: postgresPort, user: 'postgres', database: 'postgres' }
 
 /** Each side's time of a rate is divided into so many runs. */
 const turns = 3
-
-const peerSettings = [
-  'shared_buffers=1GB',
-  'max_wal_size=8GB',
-  'checkpoint_timeout=30min',
-  'work_mem=64MB',
-  'effective_cache_size=8GB',
-  'max_connections=100',
-  'wal_compression=off',
-  'jit=off',
-  'listen_addresses=127.0.0.1',
-  `port=${theirs.port}`,
-  'fsync=on',
-  'synchronous_commit=on',
-  'autovacuum=on',
-]
-
-function asPostgres(command: string): void {
-  if (process.getuid?.() === 0) execFileSync('su', ['postgres', '-s', '/bin/sh', '-c', command], { stdio: 'pipe' })
-  else execFileSync('sh', ['-c', command], { stdio: 'pipe' })
-}
-
-function startPostgres(directory: string): () => void {
-  mkdirSync(directory)
-  if (process.getuid?.() === 0) {
-    const uid = Number(execFileSync('id', ['-u', 'postgres']).toString())
-    chownSync(directory, uid, uid)
-  }
-  asPostgres(`${bin}/initdb -D ${directory} --encoding=UTF8 --locale=C -A trust >/dev/null`)
-  const options = peerSettings.map((s) => `-c ${s}`).join(' ')
-  asPostgres(
-    `taskset -c 0,1 ${bin}/pg_ctl -D ${directory} -w -l ${directory}/log -o "${options} -c unix_socket_directories=${directory}" start >/dev/null`,
-  )
-  return () => asPostgres(`${bin}/pg_ctl -D ${directory} -m immediate stop >/dev/null`)
-}
 
 function pgbench(side: Side, args: readonly string[]): string {
   return execFileSync(

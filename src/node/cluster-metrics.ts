@@ -8,7 +8,7 @@ import type { Metrics } from './metrics.ts'
 
 export function registerClusterMetrics(
   metrics: Metrics,
-  { host, membership, transport, controller, version }: OpenedCluster,
+  { host, store, membership, transport, controller, version }: OpenedCluster,
 ): void {
   const count = (holds: (replica: ReturnType<typeof host.replicaFor> & object) => boolean) => {
     let n = 0
@@ -23,6 +23,11 @@ export function registerClusterMetrics(
     count((replica) => replica.raft.leader === 0),
   )
   metrics.counter('lattice_raft_proposals_total', 'Entries proposed by leaders here.', () => host.proposals)
+  metrics.counter(
+    'lattice_leases_lost_total',
+    'Leases that this node lost other than by a transfer.',
+    () => store.leaseholder.leasesLost,
+  )
   metrics.gauge('lattice_partitions', 'Partitions that this node knows of.', () => host.router.routes.length)
   metrics.gauge(
     'lattice_partitions_under_replicated',

@@ -19,6 +19,7 @@ import {
 } from '../cluster/index.ts'
 import type { Io } from '../io/index.ts'
 import { Changes, decodeRoute, type Host, type PartitionReplica, type Route } from '../replication/index.ts'
+import { storageId } from '../transaction/index.ts'
 import { type UnderReplication, underReplication } from './under-replication.ts'
 
 export interface ControllerOptions {
@@ -229,24 +230,31 @@ export class Controller {
   #splitLarge(): void {
     const { host, splitBytes = 64 * 1024 * 1024 } = this.#options
     for (const replica of host.replicas.values()) {
-      if (!replica.serving || replica.frozen) continue
+      if (!replica.serving || replica.frozen || this.#splitting || host.machine.isLoading(replica)) continue
       const { start, end } = replica.partition
       const { bytes } = host.engine.estimate({ start, end })
       if (bytes > splitBytes) this.#split(replica)
     }
   }
 
+  /** Finding a split key scans the partition, so one split runs at a time. */
+  #splitting = false
+
   #split(replica: PartitionReplica): void {
-    const { io } = this.#options
+    const { io, host } = this.#options
+    this.#splitting = true
     this.#middle(replica)
       .then(async (key) => {
-        if (key === undefined || !replica.serving) return
+        if (key === undefined || !replica.serving || host.machine.isLoading(replica)) return
         const { id } = replica.partition
         io.log.info('partition-split', { partition: id })
         await this.changes.run({ kind: 'split', partition: id, key: Buffer.from(key).toString('base64') })
       })
       .catch((error) => {
         if (!(error instanceof DbError) && !io.dead) io.fatal('cutting a partition failed', error)
+      })
+      .finally(() => {
+        this.#splitting = false
       })
   }
 
@@ -271,10 +279,10 @@ export class Controller {
           const { bytes } = b.slabs[b.slab[i]]
           seen += b.valueEnd[i] - b.valueStart[i] + b.keyEnd[i] - b.keyStart[i]
           const last = cumulative[cumulative.length - 1]
-          const key = bytes.subarray(b.keyStart[i], b.keyEnd[i])
-          const table = last === undefined || Buffer.compare(last.key.subarray(0, 4), key.subarray(0, 4)) !== 0
-          if (table) cumulative.push({ key: key.slice(0, 4), bytes: seen })
-          else if (seen - last.bytes > total / 64) cumulative.push({ key: key.slice(), bytes: seen })
+          const at = b.keyStart[i]
+          if (last === undefined || storageId(last.key) !== storageId(bytes, at))
+            cumulative.push({ key: bytes.slice(at, at + 4), bytes: seen })
+          else if (seen - last.bytes > total / 64) cumulative.push({ key: bytes.slice(at, b.keyEnd[i]), bytes: seen })
         }
         await this.#options.io.tasks.yield()
       }

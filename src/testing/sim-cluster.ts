@@ -409,15 +409,25 @@ export class SimCluster implements AsyncDisposable {
     return this.#pump.track(`transferLeader(${table}, ${to})`, async () => {
       this.#node(to)
       const span = await this.#spanOf(table)
-      const placeAt = (at: number) => partitionsOver(this.#nodes, span)[at]
-      for (let at = 0, place = placeAt(0); place !== undefined; place = placeAt(++at)) {
-        if (place.leader === to) continue
-        if (!place.replicas.includes(to))
-          throw new DbError('object_not_in_prerequisite_state', `node ${to} has no replica of a partition of ${table}`)
-        await this.#ask(span, (partition) => ({ kind: 'transfer', partition, to }), at)
-        while (placeAt(at)?.leader !== to) await this.#pause(pollMicros)
-      }
+      for (let at = 0; at < partitionsOver(this.#nodes, span).length; at++) await this.#transfer(span, at, to, table)
     })
+  }
+
+  /** Transfers the lease of one partition, by its position in `partitionsOf()`. */
+  transferPartition(position: number, to: number): Promise<void> {
+    return this.#pump.track(`transferPartition(${position}, ${to})`, async () => {
+      this.#node(to)
+      await this.#transfer(await this.#spanOf(undefined), position, to, 'the cluster')
+    })
+  }
+
+  async #transfer(span: Span, at: number, to: number, of: string): Promise<void> {
+    const place = (): PartitionPlace | undefined => partitionsOver(this.#nodes, span)[at]
+    if (place()?.leader === to) return
+    if (!place()?.replicas.includes(to))
+      throw new DbError('object_not_in_prerequisite_state', `node ${to} has no replica of a partition of ${of}`)
+    await this.#ask(span, (partition) => ({ kind: 'transfer', partition, to }), at)
+    while (place()?.leader !== to) await this.#pause(pollMicros)
   }
 
   /** Ends the cluster and everything that waits for it. Raises what broke an invariant inside of it, if anything did: a bug

@@ -152,7 +152,7 @@ export class SimInternet {
   }
 }
 
-class SimSocket implements Socket {
+export class SimSocket implements Socket {
   readonly remoteAddress: string
   readonly io: SimIo
   peer: SimSocket | undefined

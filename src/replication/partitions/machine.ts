@@ -38,6 +38,8 @@ export interface PartitionMachine {
   leaseLost(replica: PartitionReplica): void
   /** Whether the partition may be cut now: nothing prepared or in flight lies in it. False: ask again a little later. */
   quiescent(replica: PartitionReplica): boolean
+  /** Whether a large commit is in progress. A split would block other writers while it waited for that. */
+  isLoading(replica: PartitionReplica): boolean
   /**
    * The left side has shrunk to its new span: divide what is kept in memory. `right` undefined: the right side is here
    * already, or is opened from what a former life has kept.

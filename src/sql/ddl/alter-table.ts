@@ -32,6 +32,7 @@ import {
   isSkipped,
   lockRelation,
   openRelation,
+  queueForForeignKeys,
   type Session,
 } from './context.ts'
 import {
@@ -88,6 +89,7 @@ function* alter(session: Session, node: any): Command {
   const tag = tags[node.objtype] ?? 'ALTER TABLE'
   if (isSkipped(session, node)) return { tag }
   const cmds = (node.cmds as any[]).map((n) => n.AlterTableCmd)
+  yield* queueForForeignKeys(session, node.relation, cmds)
   const validates = cmds.every((cmd) => cmd.subtype === 'AT_ValidateConstraint')
   const relation = yield* openRelation(session, node.relation, validates ? shareUpdateExclusive : undefined)
   const only = node.relation.inh !== true

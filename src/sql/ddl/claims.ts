@@ -10,7 +10,7 @@
  * Not here: keeping readers and writers of rows away, which each command does (context.ts); why (docs/decisions/ddl-claims.md).
  */
 import { type Step, WAIT, YIELD } from '../../base/index.ts'
-import { accessExclusive, accessShare, forUpdate, keyText, textKey } from '../../transaction/index.ts'
+import { accessExclusive, accessShare, keyText, textKey } from '../../transaction/index.ts'
 import type { Catalog, Change } from '../catalog/catalog.ts'
 import { descriptorKey, nameKey } from '../catalog/catalog-store.ts'
 import { type Descriptor, inputsOf } from '../catalog/descriptors.ts'
@@ -18,14 +18,10 @@ import { extensionOf } from '../catalog/extensions.ts'
 import { nameOf } from '../catalog/layer.ts'
 import { parseAcl } from '../catalog/privileges.ts'
 import { usesOf } from '../catalog/system/dependencies.ts'
-import { Execution } from '../execute/execution.ts'
-import { forEachPrefetched } from '../execute/prefetch.ts'
-import { lock } from '../execute/row-locks.ts'
 import { awaited } from '../local/waiting.ts'
 import { lastOf } from '../session/catalog-sync.ts'
 import { firstUserOid } from '../types/oids.ts'
-import { type Command, granted, Outdated, type Session } from './context.ts'
-import { relay } from './indexes.ts'
+import { type Command, granted, lockKeys, Outdated, type Session } from './context.ts'
 
 /** Runs a command that changes the catalog, as if it came after all that have committed. */
 export function* withClaims(session: Session, run: () => Command): Command {
@@ -63,13 +59,7 @@ function* lockWritten(session: Session, { written, names }: Claims): Generator<S
   const tx = session.transaction()
   const { sync } = session.database
   const texts = [...written].sort()
-  const x = new Execution(0, [], tx, session)
-  x.deadline = Number.POSITIVE_INFINITY
-  yield* relay(
-    session,
-    x,
-    forEachPrefetched(x, texts.map(textKey), (key) => lock(x, key, forUpdate)),
-  )
+  yield* lockKeys(session, texts.map(textKey))
   if (sync === undefined) return
   for (const text of texts) {
     const key = textKey(text)

@@ -10,6 +10,9 @@ import { type Clause, forEachChild, QueryScope, systemColumnName } from '../bind
 import { nameKey } from '../catalog/catalog-store.ts'
 import type { RelationDescriptor, SchemaDescriptor, TypeDescriptor } from '../catalog/descriptors.ts'
 import { creationSchema, findRelation, requireSchema, typeIn } from '../catalog/names.ts'
+import { Execution } from '../execute/execution.ts'
+import { forEachPrefetched } from '../execute/prefetch.ts'
+import { lock } from '../execute/row-locks.ts'
 import type { Node } from '../parse/parser.ts'
 import type { Expr } from '../query.ts'
 import { superuser } from '../session/database.ts'
@@ -52,15 +55,49 @@ export function* lockRelation(
   if (session.catalog.relation(oid) !== read.relation(oid)) throw new Outdated()
 }
 
+/** Locks keys in order, with one request if they are free. */
+export function* lockKeys(session: Session, keys: readonly Uint8Array[]): Generator<Step, void, void> {
+  const x = new Execution(0, [], session.transaction(), session)
+  x.deadline = Number.POSITIVE_INFINITY
+  for (const step of forEachPrefetched(x, keys, (key) => lock(x, key, forUpdate))) {
+    session.blocker = x.blocker
+    yield step
+  }
+}
+
+/**
+ * Each node takes a strong table lock locally first, so two nodes could deadlock. They queue on one key per table before.
+ * A session that has a lock on the table skips the queue, whose head may be waiting for it.
+ */
+export function* takeTurns(session: Session, tables: readonly number[]): Generator<Step, void, void> {
+  const { batch, store } = session.transaction()
+  if (batch === undefined) return
+  const unlocked = tables.map(String).filter((oid) => store.tables.modesOf(session.owner, oid) === 0)
+  yield* lockKeys(
+    session,
+    unlocked.map((oid) => nameKey(session.databaseOid, 'relation', oid)),
+  )
+}
+
+type RangeVar = Parameters<typeof lookUpRelation>[1]
+
+/** Takes the turns of a table and of those that its new foreign keys refer to, in one request. */
+export function* queueForForeignKeys(
+  session: Session,
+  table: RangeVar,
+  commands: readonly { def?: { Constraint?: { pktable?: RangeVar } } }[],
+): Generator<Step, void, void> {
+  const parents = commands.flatMap((command) => command.def?.Constraint?.pktable ?? [])
+  if (parents.length === 0 || session.transaction().batch === undefined) return
+  const child = lookUpRelation(contextOf(session), table)
+  requireRelationOwner(session, child)
+  yield* takeTurns(session, [child.oid, ...parents.map((name) => lookUpRelation(contextOf(session), name).oid)])
+}
+
 /** Locks a table, whatever becomes of it meanwhile. Raises lock_not_available when it is not to `wait`. */
 export function* lockTable(session: Session, oid: number, mode: number, wait = true): Generator<Step, void, void> {
   const tx = session.transaction()
-  // Each node locks its own table first, and would then wait for the other's: they take turns at one place before. Not who
-  // has a lock already, for which the one whose turn it is may be waiting.
-  if (wait && tx.batch !== undefined && mode > share && tx.store.tables.modesOf(session.owner, String(oid)) === 0) {
-    const turn = nameKey(session.databaseOid, 'relation', String(oid))
-    yield* granted(session, () => tx.lockRow(turn, forUpdate))
-  }
+  if (wait && mode > share) yield* takeTurns(session, [oid])
   yield* granted(session, () => tx.lockTable(String(oid), mode, wait))
 }
 

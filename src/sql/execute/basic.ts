@@ -1,11 +1,11 @@
 /** The simple operators: one row, filter, projection, set-returning targets, limit, materialized rows, values, append. */
 import { DbError, END, ROW, type Step, WAIT, YIELD } from '../../base/index.ts'
 import type { Type, Value } from '../types/type.ts'
-import { type Eval, type Execution, type NodeDescription, Operator } from './execution.ts'
+import { type Eval, type Execution, type NodeDescription, Operator, patiently } from './execution.ts'
 import { allOf } from './journal.ts'
 import { KeptRows } from './kept-rows.ts'
 import { lookaheadFor } from './lookahead.ts'
-import { Concatenation } from './prefetch.ts'
+import { Concatenation, Prefetcher, windowRows } from './prefetch.ts'
 
 /** One empty row: a query without FROM. */
 export class OneRow extends Operator {
@@ -473,14 +473,22 @@ export class ValuesScan extends Operator {
   #at = 0
   /** Where a row goes on after one of its values was suspended. */
   #column = 0
+  /** Whether some values are subqueries, whose reads are then prefetched. */
+  readonly #reads: boolean
+  #prefetcher: Prefetcher | undefined
+  /** The first row of the prefetcher's window, and the last row that it has released. */
+  #window = -1
+  #prefetched = -1
 
   constructor(
     count: number,
     row: (i: number) => readonly Eval[],
     registers: readonly number[],
     uses: ReadonlySet<number>,
+    reads: boolean,
   ) {
     super()
+    this.#reads = reads
     this.count = count
     this.row = row
     this.registers = registers
@@ -493,10 +501,16 @@ export class ValuesScan extends Operator {
   open(): void {
     this.#at = 0
     this.#column = 0
+    this.#window = this.#prefetched = -1
   }
   next(x: Execution): Step {
     if (this.#at >= this.count) return END
     if (x.tick()) return YIELD
+    if (this.#reads && this.#prefetched < this.#at && x.tx.batch?.remote) {
+      const step = this.#prefetch(x)
+      if (step !== ROW) return step
+      this.#prefetched = this.#at
+    }
     const row = this.row(this.#at)
     for (let i = this.#column; i < row.length; i = ++this.#column)
       if (this.registers[i] >= 0) x.r[this.registers[i]] = row[i](x)
@@ -504,7 +518,21 @@ export class ValuesScan extends Operator {
     this.#at++
     return ROW
   }
-  close(): void {}
+  #prefetch(x: Execution): Step {
+    const width = this.registers.length
+    this.#prefetcher ??= new Prefetcher({
+      locking: false,
+      dryRun: (y, cell) => patiently(y, this.row(this.#window + Math.floor(cell / width))[cell % width]),
+    })
+    if (this.#window < 0 || this.#at >= this.#window + windowRows) {
+      this.#window = this.#at
+      this.#prefetcher.start(width * Math.min(windowRows, this.count - this.#at))
+    }
+    return this.#prefetcher.before(x, width * (this.#at - this.#window))
+  }
+  close(): void {
+    this.#prefetcher?.finish()
+  }
   describe(): NodeDescription {
     return { name: 'Values Scan', alias: '*VALUES*' }
   }

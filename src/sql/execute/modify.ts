@@ -125,6 +125,8 @@ export abstract class Modify<Options extends ModifyOptions> extends Operator {
       if (!result.value) continue
       x.affected++
       if (returning === undefined) continue
+      // A statement that read ahead of these rows would change the order of AFTER triggers.
+      if (this.options.triggers?.hasAfter) x.tableCalls++
       this.#returned = 0
       return this.#answer(x, returning)
     }

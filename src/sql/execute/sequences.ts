@@ -14,7 +14,7 @@ import type { Catalog } from '../catalog/catalog.ts'
 import type { RelationDescriptor, SequenceInfo } from '../catalog/descriptors.ts'
 import type { SqlCluster } from '../cluster-port.ts'
 import type { Execution } from './execution.ts'
-import { isDry, speculationOf } from './speculation.ts'
+import { isDry, type SequenceValue, speculationOf } from './speculation.ts'
 
 export const sequenceStorage = storageIds.sequences
 
@@ -235,6 +235,20 @@ export class Sequences {
     speculationOf(x.session).sequences?.push([relation.oid, out])
     if (x.session.running === undefined || !isDry(x.session.running)) x.session.noteSequence(relation.oid, out)
     return out
+  }
+
+  /** Takes back values that an abandoned run drew, as far as no later one has been handed out. */
+  giveBack(catalog: Catalog, values: readonly SequenceValue[]): void {
+    for (const [sequence, value] of values.toReversed()) {
+      const state = this.#states.get(catalog.relationOf(sequence).storage)
+      if (
+        state?.info === undefined ||
+        state.last - (state.called ? 0n : BigInt(state.info.increment)) !== BigInt(value)
+      )
+        continue
+      state.last = BigInt(value)
+      state.called = false
+    }
   }
 
   /** A transaction that uses up its own reservation gets a larger one next. */

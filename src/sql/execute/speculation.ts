@@ -6,7 +6,7 @@
  */
 import { abandoned, deferred, type Transaction } from '../../transaction/index.ts'
 import type { Value } from '../types/type.ts'
-import type { Eval, Execution } from './execution.ts'
+import { type Eval, type Execution, suspended } from './execution.ts'
 import type { ExecutionSession } from './session.ts'
 
 export type SequenceValue = readonly [sequence: number, value: number | bigint]
@@ -69,6 +69,7 @@ export function guardVolatile(compute: Eval, kind: Volatility, drawable: boolean
       ;(x.draws ??= new Map()).set(compute, { value, sequences })
       return value
     } catch (error) {
+      if (error !== suspended) x.session.sequences.giveBack(x.session.catalog, sequences)
       if (error !== abandoned && error !== deferred) throw error
       draws = false
       throw abandoned

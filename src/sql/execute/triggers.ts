@@ -80,6 +80,10 @@ export class TableTriggers implements RowKeeper {
     if (columns.some((c) => c.dropped)) this.#live = columns.flatMap((c, i) => (c.dropped ? [] : [i]))
   }
 
+  get hasAfter(): boolean {
+    return this.#options.triggers.some(({ trigger }) => trigger.timing === 'after')
+  }
+
   #of(
     timing: TriggerDescriptor['timing'],
     event: TriggerEvent,

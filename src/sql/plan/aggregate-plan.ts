@@ -68,7 +68,7 @@ export function planAggregation(scope: PlanScope, rowsIn: Operator, rows: number
   // As many groups as rows: gathering them would save nothing.
   const few = keys.length === 0 || groupCount(scope) < rows / 4
   const gathering = simple && combinable && few && input instanceof SeqScan ? input : undefined
-  const gathers = gathering?.options.remote?.gather({ keys: query.groupBy, calls: found.aggregates }) === true
+  const gathers = gathering?.options.remote?.gather(scope, { keys: query.groupBy, calls: found.aggregates }) === true
   scope.substitutions = new Map()
   const program =
     simple && groupings.length === 0 ? aggregateProgram(scope, input, keys, found.aggregates, calls) : undefined

@@ -7,6 +7,8 @@ import { type PlanBuilder, type PlanScope, refersOut } from './scope.ts'
 
 /** In PostgreSQL's cost units, where a local row costs 0.01. */
 const requestCost = 1
+/** A request that a statement waits for between two rows: a round trip of about a millisecond. */
+const waitingCost = 100
 const keyCost = 0.04
 const spanCost = 0.15
 const shippedRowCost = 0.01
@@ -45,6 +47,11 @@ export function readsPerRow(scope: PlanScope, expr: Expr): boolean {
     found ||= readsPerRow(scope, child)
   })
   return found
+}
+
+/** The cost of testing conditions inside a join, where their reads take a request per row. */
+export function unbatchedCost(conditions: readonly { scope: PlanScope; expr: Expr }[], rows: number): number {
+  return conditions.some((c) => readsPerRow(c.scope, c.expr)) ? rows * waitingCost : 0
 }
 
 const generators = /^(nextval|random|gen_random_\w+|gen_salt|uuid_generate_\w+|clock_timestamp|timeofday)$/

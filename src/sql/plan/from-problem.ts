@@ -52,7 +52,7 @@ import { planQuery } from './plan-query.ts'
 import { pushDown } from './push-down.ts'
 import { ownerRights } from './query-rights.ts'
 import { commonSize, type QuerySize, querySize } from './query-size.ts'
-import { type Condition, condition, queryRels, Rel, relsOf, setRel, subset } from './rel.ts'
+import { type Condition, condition, containsSublink, queryRels, Rel, relsOf, setRel, subset } from './rel.ts'
 import { setRoutine } from './routine.ts'
 import { withLocks } from './row-locks.ts'
 import { rowConditions, viewReader } from './row-security.ts'
@@ -485,6 +485,7 @@ function valuesPaths(rel: Rel, entry: Entry & { kind: 'values' }): Item['paths']
             (i) => (rows[i] ??= compiled(entry.rows[i])),
             entry.columns.map((_, i) => registers.get(i + 1) ?? -1),
             uses,
+            !later && rel.scope.builder.clustered && entry.rows.some((row) => row.some(containsSublink)),
           ),
         byColumn,
       )

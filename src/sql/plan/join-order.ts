@@ -15,6 +15,7 @@ import { drain } from '../execute/prefetch.ts'
 import { Sort } from '../execute/sort.ts'
 import type { Type } from '../types/type.ts'
 import { built, cheapest, compileAll, type Order, type Path, rowCost, withReadsAbove } from './access-path.ts'
+import { unbatchedCost } from './cluster-planning.ts'
 import { compile, computeBelow, typeOf } from './compile.ts'
 import { selectivity } from './estimate.ts'
 import { conjunctionText, exprText } from './expr-text.ts'
@@ -359,6 +360,7 @@ export function joinWays(
       ordered: false,
       cost:
         builder.penalty('hashjoin') +
+        (type === 'inner' ? 0 : unbatchedCost(rest, rows)) +
         left.cost +
         right.cost +
         right.rows * rowCost * 1.8 +
@@ -383,6 +385,7 @@ export function joinWays(
         builder.penalty('nestloop') +
         left.cost +
         right.cost +
+        unbatchedCost(conditions, rows) +
         left.rows * right.rows * rowCost * (0.3 + 0.25 * conditions.length) +
         rows * rowCost,
       build: () => nestedLoop(type, built(left), () => kept(built(right), builder), conditions, undefined),

@@ -99,8 +99,10 @@ export class RemoteWork {
   }
 
   /** Asks for partial aggregates in place of rows; false when they cannot be made elsewhere. */
-  gather({ keys, calls }: Gathering): boolean {
+  gather(within: PlanScope, { keys, calls }: Gathering): boolean {
     const { scope, entry } = this.#rel
+    // Above a view or subquery, column numbers are not the table's.
+    if (within !== scope) return false
     const portable = (e: Expr) => isPortable(scope, entry, e)
     const fits =
       this.#whole &&

@@ -8,6 +8,7 @@ import { Filter } from '../execute/basic.ts'
 import type { Operator } from '../execute/execution.ts'
 import type { Expr, Query, SubLink } from '../query.ts'
 import { built, compileAll, type Path, rowCost } from './access-path.ts'
+import { unbatchedCost } from './cluster-planning.ts'
 import { acts } from './effects.ts'
 import { columnOf, distinctCount } from './estimate.ts'
 import { addFrom, emptyProblem } from './from-problem.ts'
@@ -133,7 +134,11 @@ function prepare(scope: PlanScope, link: SubLink, query: Query, type: 'semi' | '
     const hashCost =
       alone === undefined || keys.length === 0
         ? Number.POSITIVE_INFINITY
-        : builder.penalty('hashjoin') + alone.cost + alone.rows * rowCost * 1.8 + leftRows * rowCost
+        : builder.penalty('hashjoin') +
+          alone.cost +
+          alone.rows * rowCost * 1.8 +
+          leftRows * rowCost +
+          unbatchedCost(rest, leftRows)
     const loopCost = builder.penalty('nestloop') + leftRows * (parameterized.cost + rowCost)
     // A page needs few of the left rows, and all of a hash table.
     const read = ordered && scope.query.limit !== undefined ? 0.1 : 1

@@ -10,6 +10,7 @@
  * Top-level EXISTS and IN conditions usually never get here: the planner makes semi-joins of them.
  */
 import { DbError, END, ROW } from '../../base/index.ts'
+import { deferred } from '../../transaction/index.ts'
 import { queryUsesLevel } from '../bind/scope.ts'
 import { type Eval, type Execution, type Operator, suspended } from '../execute/execution.ts'
 import { rowBytes } from '../execute/row-bytes.ts'
@@ -37,11 +38,11 @@ class SubPlan {
   running = false
   partial: Value
   readonly #correlated: boolean
-  readonly #rowGoal: number
+  readonly #link: SubLink['link']
 
-  constructor(operator: Operator, correlated: boolean, rowGoal: number) {
+  constructor(operator: Operator, correlated: boolean, link: SubLink['link']) {
     this.#correlated = correlated
-    this.#rowGoal = rowGoal
+    this.#link = link
     this.operator = operator
   }
 
@@ -51,19 +52,24 @@ class SubPlan {
       this.#run(x, start, row)
       return
     }
-    // The first real row computes it for all.
-    if (!this.#correlated) requireRealRun(x)
+    const { requests } = x.tx.batch!.traffic
+    if (!this.#correlated) {
+      // A set may be large: the first real row computes it for all. A single value is tried once between two fetches.
+      if (this.#link !== 'scalar' && this.#link !== 'exists') requireRealRun(x)
+      if (x.shared.get(this) === requests) throw deferred
+    }
     try {
       this.#run(x, start, row)
     } catch (error) {
       if (error !== suspended) this.reset(x)
+      if (error === deferred) x.shared.set(this, requests)
       throw error
     }
   }
 
   #run(x: Execution, start: () => void, row: () => boolean): void {
     if (!this.running) {
-      if (x.tx.batch !== undefined) this.operator.expect(this.#rowGoal)
+      if (x.tx.batch !== undefined) this.operator.expect(this.#link === 'exists' ? 1 : Number.POSITIVE_INFINITY)
       this.operator.open(x)
       this.running = true
       start()
@@ -93,7 +99,7 @@ function planSub(scope: PlanScope, expr: SubLink, uses: Set<number>): Planned & 
   const planned = scope.builder.recording(uses, () => planQuery(scope.builder, query, scope))
   const correlated = refersOut(scope, (level) => queryUsesLevel(expr.query, level))
   scope.builder.complete(planned.operator, planned.outputs)
-  const plan = new SubPlan(planned.operator, correlated, expr.link === 'exists' ? 1 : Number.POSITIVE_INFINITY)
+  const plan = new SubPlan(planned.operator, correlated, expr.link)
   scope.builder.resets.push((x) => plan.reset(x))
   scope.builder.subplans.push({
     name: correlated ? `SubPlan ${scope.builder.subplans.length + 1}` : `InitPlan ${scope.builder.subplans.length + 1}`,

@@ -7,6 +7,7 @@ import { abandoned, rerunStatement } from '../../transaction/index.ts'
 import type { Plan } from './plan.ts'
 import type { Session } from './session.ts'
 
+const maxRows = 8
 const maxBackoff = 64
 
 /** A failed commit wastes a round trip, so a plan that conflicts sits out twice as many executions each time. */
@@ -19,7 +20,7 @@ export function runsOptimistically(session: Session, plan: Plan, alone: boolean)
   if (tx.statement !== 1 || !tx.overlay.empty || tx.isolation !== 'read committed' || session.temporarySchema !== 0)
     return false
   const backoff = backoffs.get(plan)
-  return backoff === undefined || backoff.left-- <= 0
+  return plan.estimatedRows <= maxRows && (backoff === undefined || backoff.left-- <= 0)
 }
 
 /** END or WAIT. Throws `abandoned` on a conflict, and if the session has commit work of its own. */

@@ -27,6 +27,7 @@ export interface Plan {
   readonly locks: readonly { readonly key: string; readonly mode: number }[]
   readonly command: Query['command']
   readonly writes: boolean
+  readonly estimatedRows: number
   readonly builder: PlanBuilder
   /** As it was when the plan was made. */
   readonly catalog: Catalog
@@ -61,6 +62,7 @@ export function makePlan(
     fields: fieldsOf(context, query, planned.outputs),
     locks,
     command: query.command,
+    estimatedRows: planned.rows,
     writes: locks.some((l) => l.mode === rowExclusive),
     builder,
     catalog,

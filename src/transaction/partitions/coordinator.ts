@@ -149,9 +149,15 @@ async function commitSeveral(
   let timestamp: Timestamp
   try {
     const prepared = await allOf(written.map(prepare))
-    const revoked = await allOf(cachedFences.map((span) => routing.ask(revokeFenceOperation, span.start, span)))
-    timestamp = Math.max(...prepared, ...revoked)
-    await allOf(shares.map((s) => validate(attempt, s, timestamp)))
+    timestamp = Math.max(...prepared)
+    const validateAll = (): Promise<unknown> => allOf(shares.map((s) => validate(attempt, s, timestamp)))
+    const revoking = allOf(cachedFences.map((span) => routing.ask(revokeFenceOperation, span.start, span)))
+    await allOf([revoking, validateAll()])
+    const revoked = Math.max(0, ...(await revoking))
+    if (revoked > timestamp) {
+      timestamp = revoked
+      await validateAll()
+    }
     if (attempt.manyLocks)
       await validateLocks(store, attempt.locks, { owner, transaction, upTo: timestamp, wait: false })
   } catch (error) {

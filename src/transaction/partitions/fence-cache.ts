@@ -26,6 +26,8 @@ export function isCachedFence({ start }: PartitionDescriptor, key: Uint8Array): 
 export class FenceCache {
   /** Reads the timestamp of a key's newest version from its leaseholder. */
   read!: (key: Uint8Array) => Promise<Timestamp>
+  /** By storage id: the last commit that relied on a cached fence, on any of this node's partitions. */
+  readonly lastUsed = new Map<number, Timestamp>()
   readonly #cached = new WeakMap<PartitionReplica, Cached>()
 
   /** Returns the fence's version, or a promise to await before asking again. */

@@ -31,6 +31,7 @@ import {
 } from '../../replication/index.ts'
 import { type Engine, type Found, type Span, snapshotTooOld } from '../../storage/index.ts'
 import { keyText, textKey } from '../buffer/key-text.ts'
+import { storageId } from '../buffer/overlay.ts'
 import { needsRoom } from '../full-disk.ts'
 import { endWait, type LockOwner, type LockTable } from '../lock-table.ts'
 import { rowLockNotAvailable } from '../transaction.ts'
@@ -87,6 +88,8 @@ export class Leaseholder implements MachineEvents {
   readonly locks: LockOwners
   /** What this node's other replicas answer. */
   readonly followers: FollowerReads
+  /** Leases that ended other than by a transfer. */
+  leasesLost = 0
   readonly fences = new FenceCache()
   /** Writes that came in chunks, on their way to their commit. */
   readonly large: LargeCommits
@@ -161,6 +164,7 @@ export class Leaseholder implements MachineEvents {
   }
 
   leaseLost(replica: PartitionReplica): void {
+    if (!replica.frozen) this.leasesLost++
     const lost = new Misrouted(undefined)
     const covered = (text: string) => covers(replica.partition, textKey(text))
     this.locks.lose(replica.partition)
@@ -418,6 +422,8 @@ export class Leaseholder implements MachineEvents {
       }
       this.requireSpace(replica, payload.subarray(writeHeader))
       const timestamp = this.clock.next()
+      if (checks.keys.length < request.checks.keys.length)
+        this.fences.lastUsed.set(storageId(replica.partition.start), timestamp)
       stampWrite(payload, replica.partition.generation, timestamp)
       const applied = await this.propose(replica, payload, transaction, timestamp, keys)
       if (applied === 'stale') continue
@@ -452,7 +458,8 @@ export class Leaseholder implements MachineEvents {
     const replica = this.serving(span.start, 0)
     if (!coversSpan(replica.partition, span)) throw new Regroup(this.host.routeOf(replica))
     this.fences.revoke(replica)
-    return this.clock.next()
+    // A lease starts above all commits of the leaseholders before.
+    return 1 + Math.max(this.#leasesSince, this.fences.lastUsed.get(storageId(span.start)) ?? 0)
   }
 
   async prepare(request: PrepareRequest): Promise<Timestamp> {

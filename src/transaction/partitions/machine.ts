@@ -506,6 +506,11 @@ export class TransactionMachine implements PartitionMachine {
     return prepared.size === 0 && chunks.size === 0 && this.events.quiescent(replica)
   }
 
+  isLoading(replica: PartitionReplica): boolean {
+    const { prepared, chunks } = this.state(replica)
+    return chunks.size > 0 || [...prepared.values()].some((one) => one.chunked !== undefined)
+  }
+
   split(left: PartitionReplica, right: PartitionReplica | undefined): void {
     const from = this.state(left)
     assert(from.prepared.size + from.chunks.size === 0, 'a partition with unfinished transactions is not cut')

@@ -78,6 +78,7 @@ export function draw(random: SimRandom, wishes: Wishes): Plan {
     snapshots: more,
     past: random.fork('past'),
     definitions: random.fork('definitions'),
+    renames: random.fork('renames'),
   }
   const some = workloadNames.filter((name) => (apart[name] ?? random).chance(0.6))
   const workloads = wishes.workloads ?? (some.length > 1 ? some : [...some, 'lists', 'bank'])

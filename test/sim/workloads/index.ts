@@ -10,6 +10,7 @@ import { Notify } from './notify.ts'
 import { Orders } from './orders.ts'
 import { Past } from './past.ts'
 import { Registers } from './registers.ts'
+import { Renames } from './renames.ts'
 import { Schema } from './schema.ts'
 import { Sequences } from './sequences.ts'
 import { Sessions } from './sessions.ts'
@@ -32,6 +33,7 @@ const classes = {
   snapshots: Snapshots,
   past: Past,
   definitions: Definitions,
+  renames: Renames,
 } as const
 
 export type WorkloadName = keyof typeof classes

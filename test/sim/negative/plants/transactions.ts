@@ -28,6 +28,20 @@ export const transactionPlants: readonly Plant[] = [
     guards: /^(G|lost-append|wrong-total)/,
   },
   {
+    name: 'moved-rows-skipped',
+    breaks: 'a writer that waited takes a row with a new primary key for deleted',
+    edits: [{ file: 'sql/execute/row-writer.ts', find: "markMoved(x, oldKey, 'key')", replace: '' }],
+    wishes: { ...spread, faults: ['split', 'slow'], workloads: ['renames'] },
+    guards: /^(skipped-row|lost-write)/,
+  },
+  {
+    name: 'optimistic-reads-unchecked',
+    breaks: 'an optimistic write commits although its replica lagged',
+    edits: [{ file: leaseholder, find: 'optimistic ? this.#found.timestamp !== at', replace: 'optimistic ? false' }],
+    wishes: { ...spread, faults: ['split', 'slow'], workloads: ['renames'] },
+    guards: /^(skipped-row|lost-write|duplicate-key)/,
+  },
+  {
     name: 'lost-locks-count',
     breaks: 'a transaction commits whose locks were lost with a leader',
     edits: [
@@ -46,8 +60,8 @@ export const transactionPlants: readonly Plant[] = [
     edits: [
       {
         file: coordinator,
-        find: 'await allOf(shares.map((s) => validate(attempt, s, timestamp)))',
-        replace: 'await allOf(shares.map((s) => validate(attempt, s, 1)))',
+        find: 'allOf(shares.map((s) => validate(attempt, s, timestamp)))',
+        replace: 'allOf(shares.map((s) => validate(attempt, s, 1)))',
       },
     ],
     wishes: { ...spread, isolation: 'serializable', faults: ['split', 'transfer'], workloads: ['lists'] },

@@ -1,0 +1,98 @@
+/**
+ * Sequential round trips per statement at a node that holds no lease, Raft's included, as an ordinary role. Results must
+ * equal a standalone node's. `UPDATE=1` rewrites round-trips.out; the limits hold regardless.
+ */
+import assert from 'node:assert/strict'
+import { readFileSync, writeFileSync } from 'node:fs'
+import { test } from 'node:test'
+import { type Client, open } from '../../../src/client/index.ts'
+import { type SimCluster, simCluster } from '../../../src/testing/index.ts'
+import { SimSocket } from '../../../src/testing/sim-network.ts'
+import { RequestBatch } from '../../../src/transaction/partitions/request-batch.ts'
+import { gateway, splitAround } from './placement.ts'
+import { type Case, cases, compared, schema, splits } from './statements.ts'
+
+const roundTripMs = 100
+
+async function prepare(db: Client): Promise<void> {
+  await db.script('create extension vector; create role app; grant create on schema public to app')
+  await db.script(`set role app; ${schema}`)
+}
+
+async function resultOf(db: Client, { run }: Case): Promise<unknown> {
+  if (typeof run !== 'string') return run(db)
+  const { rows, rowCount } = await db.query(run)
+  return [rowCount, rows.map((row) => JSON.stringify(row)).sort()]
+}
+
+const digest = `select ${compared.map((name) => `(select sum(hashtext(r::text)) from ${name} r) as ${name}`)}`
+
+/** Simulated sockets have one chunk in flight. Delaying each write instead gives pure latency, which counts round trips exactly. */
+async function countTrips(cluster: SimCluster, work: () => Promise<unknown>): Promise<number> {
+  const { write } = SimSocket.prototype
+  const queues = new Map<SimSocket, Uint8Array[]>()
+  const deliver = (socket: SimSocket, count: number) => {
+    for (const bytes of queues.get(socket)!.splice(0, count)) write.call(socket, bytes)
+  }
+  SimSocket.prototype.write = function (bytes) {
+    queues.set(this, [...(queues.get(this) ?? []), bytes])
+    this.io.later(roundTripMs * 500, () => deliver(this, 1))
+    return true
+  }
+  using _instant = cluster.delay(0.001)
+  const began = cluster.now
+  try {
+    await work()
+    return Math.round((cluster.now - began) / roundTripMs)
+  } finally {
+    SimSocket.prototype.write = write
+    for (const socket of queues.keys()) deliver(socket, Number.POSITIVE_INFINITY)
+  }
+}
+
+test('round trips with one partition and with eight', async () => {
+  await using alone = await open(':memory:')
+  await prepare(alone)
+  const expected = []
+  for (const one of cases) {
+    if (one.before) await alone.script(one.before)
+    expected.push(await resultOf(alone, one))
+  }
+  const counts = cases.map((): number[] => [])
+  for (const places of [[], splits]) {
+    await using cluster = await simCluster({ nodes: 3, seed: 1, callTimeout: '10m' })
+    const db = cluster.connect(gateway)
+    await prepare(db)
+    await splitAround(cluster, places)
+    for (const [i, one] of cases.entries()) {
+      if (one.before) await db.script(one.before)
+      await cluster.advance('200ms')
+      let result: unknown
+      counts[i].push(await countTrips(cluster, async () => (result = await resultOf(db, one))))
+      assert.deepEqual(result, expected[i], one.name)
+    }
+    assert.deepEqual((await db.query(digest)).rows, (await alone.query(digest)).rows)
+    const leaders = (await cluster.partitionsOf()).map((partition) => partition.leader)
+    assert.deepEqual(leaders, places.length === 0 ? [1] : [1, 2, 1, 2, 1, 2, 1, 2])
+  }
+  const line = (name: string, cells: readonly unknown[]) =>
+    `${name.padEnd(40)}${cells.map((n) => String(n).padStart(5)).join('')}\n`
+  const table = line('partitions', [1, 8]) + cases.map(({ name }, i) => line(name, counts[i])).join('')
+  const file = new URL('round-trips.out', import.meta.url)
+  if (process.env.UPDATE !== undefined) writeFileSync(file, table)
+  const over = cases.filter(({ limit = 12 }, i) => Math.max(...counts[i]) > limit)
+  assert.deepEqual(
+    over.map(({ name }) => name),
+    [],
+    table,
+  )
+  assert.equal(table, readFileSync(file, 'utf8'))
+})
+
+test('planted: without prefetching, the count shows a request per row', async (t) => {
+  await using cluster = await simCluster({ nodes: 3, seed: 1 })
+  const db = cluster.connect(gateway)
+  await db.query('create table t (id int primary key)')
+  t.mock.getter(RequestBatch.prototype, 'remote', () => false)
+  assert.ok((await countTrips(cluster, () => db.query('insert into t select generate_series(1, 50)'))) > 50)
+})

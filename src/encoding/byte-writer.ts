@@ -48,6 +48,11 @@ export class ByteWriter {
     return this.buffer.subarray(0, this.length)
   }
 
+  /** As `copy`, for a writer that is not used again: a large result shares its memory. */
+  take(): Uint8Array {
+    return this.length < 4096 ? this.copy() : new Uint8Array(this.buffer.buffer, this.buffer.byteOffset, this.length)
+  }
+
   copy(): Uint8Array {
     return copyOf(this.buffer, 0, this.length)
   }

@@ -277,8 +277,16 @@ export class CopyIn implements Portal {
 
   /** Writes the complete records: END when more data is needed. */
   #drain(): Step {
+    // Many chunks arrive in one turn of the event loop, so they share a time slice.
+    if (this.#rested) this.#x.startSlice()
+    const step = this.#writeRecords()
+    this.#rested = step !== END
+    return step
+  }
+  #rested = true
+
+  #writeRecords(): Step {
     const x = this.#x
-    x.startSlice()
     const speculation = x.tx.batch && speculationOf(this.#session)
     for (;;) {
       const step = this.#running?.next().value

@@ -15,6 +15,7 @@ import { contextOf, lockRelation, refuseInBlock } from '../ddl/context.ts'
 import { fillIndex } from '../ddl/indexes.ts'
 import { requireRelationOwner } from '../ddl/rights.ts'
 import { isNeighbourIndex } from '../execute/cells.ts'
+import { GradualSort } from '../execute/gradual-sort.ts'
 import { valueBytes } from '../execute/row-bytes.ts'
 import { storageSpan } from '../execute/tables.ts'
 import { isLocal } from '../local/local-table.ts'
@@ -168,7 +169,7 @@ export function* analyzeTable(session: Session, relation: RelationDescriptor): G
   for (const [i, c] of live.entries()) {
     if (session.sliceSpent) yield YIELD
     const values = sample.map((row) => row[i])
-    columns[c.number] = columnStatistics(session, values, rows, access.types[c.number - 1])
+    columns[c.number] = yield* columnStatistics(session, values, rows, access.types[c.number - 1])
   }
   const joint: JointStatistics[] = []
   const { statisticsObjects: objects = [] } = relation
@@ -199,7 +200,12 @@ function sampledColumn(session: Session, sample: readonly Value[][], at: number,
   return { keys: sample.map((row) => key(row[at])), text: (row) => text(sample[row][at]) }
 }
 
-function columnStatistics(session: Session, values: readonly Value[], total: number, type: Type): ColumnStatistics {
+function* columnStatistics(
+  session: Session,
+  values: readonly Value[],
+  total: number,
+  type: Type,
+): Generator<Step, ColumnStatistics, void> {
   const present = values.filter((v) => v !== null)
   const nullFraction = values.length === 0 ? 0 : 1 - present.length / values.length
   const empty: ColumnStatistics = {
@@ -214,7 +220,9 @@ function columnStatistics(session: Session, values: readonly Value[], total: num
   if (present.length === 0 || !type.hashable) return empty
   const counts = new Map<any, { value: Value; count: number }>()
   let wide = 0
-  for (const v of present) {
+  for (let i = 0; i < present.length; i++) {
+    if (i % 1024 === 0 && session.sliceSpent) yield YIELD
+    const v = present[i]
     if (v instanceof WideValue) {
       wide++
       continue
@@ -237,13 +245,21 @@ function columnStatistics(session: Session, values: readonly Value[], total: num
     .filter((c) => c.count > 1 && c.count > average * 1.25)
     .sort((a, b) => b.count - a.count)
     .slice(0, mostCommon)
-  const commonKeys = new Set(common.map((c) => type.key(c.value)))
   let histogram: string[] = []
   if (type.ordered) {
-    const rest = [...counts.values()]
-      .filter((c) => !commonKeys.has(type.key(c.value)))
-      .flatMap((c) => Array(Math.min(c.count, 1000)).fill(c.value))
-    rest.sort((a, b) => type.compare(a, b))
+    const isCommon = new Set(common)
+    const sort = new GradualSort(
+      [...counts.values()].filter((c) => !isCommon.has(c)),
+      (a, b) => type.compare(a.value, b.value),
+    )
+    const slice = {
+      get spent() {
+        return session.sliceSpent
+      },
+    }
+    while (sort.step(slice) === YIELD) yield YIELD
+    const rest: Value[] = []
+    for (const { value, count } of sort.rows) for (let i = Math.min(count, 1000); i > 0; i--) rest.push(value)
     if (rest.length >= 2) {
       const size = Math.min(buckets, rest.length - 1)
       histogram = Array.from({ length: size + 1 }, (_, i) => text(rest[Math.floor((i * (rest.length - 1)) / size)]))

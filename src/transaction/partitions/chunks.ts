@@ -40,7 +40,7 @@ export function encodeChunk(generation: number, chunk: Chunk): Uint8Array {
   out.u8(kindChunk)
   out.u32(generation)
   writeChunk(out, chunk)
-  return out.copy()
+  return out.take()
 }
 
 /** The fields of a chunk in the order of the entry. */
@@ -109,6 +109,8 @@ export interface Part {
   readonly entries: number
   /** The keys, once they matter; without, every key between the bounds counts. */
   keys: KeyTable | undefined
+  /** The write set, while there is memory to spare reading it back. */
+  readonly writes: Uint8Array | undefined
 }
 
 /** The chunks of one transaction in one partition. */
@@ -121,6 +123,7 @@ export class Chunked {
   timestamp: Timestamp = 0
   /** When the last one came; monotonic. */
   sinceMicros = 0
+  keptBytes = 0
 
   constructor(transaction: number, gateway: number, first: Uint8Array) {
     this.transaction = transaction
@@ -128,13 +131,21 @@ export class Chunked {
     this.first = first
   }
 
-  add(number: number, { low, high, writes }: Pick<Chunk, 'low' | 'high' | 'writes'>, at: Timestamp, now: number): void {
+  add(
+    number: number,
+    { low, high, writes }: Pick<Chunk, 'low' | 'high' | 'writes'>,
+    at: Timestamp,
+    now: number,
+    keeps: boolean,
+  ): void {
+    if (keeps) this.keptBytes += writes.length
     const { count: entries } = new WriteSetReader(writes)
     const part = {
       low: keyText(low, 0, low.length),
       high: keyText(high, 0, high.length),
       entries,
       keys: undefined,
+      writes: keeps ? writes : undefined,
     }
     this.parts.set(number, part)
     this.timestamp = Math.max(this.timestamp, at)

@@ -55,6 +55,8 @@ import { PreparedKeys } from './prepared-keys.ts'
 
 /** Write sets above this are applied over several turns of the loop. Bytes. */
 const slicedBytes = 128 * 1024
+/** Uncommitted chunks that a node keeps in memory besides storing them. */
+const maxKeptBytes = 192 * 1024 * 1024
 
 /** What an entry came to. A timestamp, 0 for an aborted transaction, or that it was made for another generation. */
 export type Applied = Timestamp | 'stale'
@@ -76,6 +78,7 @@ export class TransactionMachine implements PartitionMachine {
   readonly #io: Io
   readonly #states = new Map<PartitionReplica, PartitionState>()
   readonly #empty = new Uint8Array(12)
+  readonly #chunkSet = new WriteSetBuilder()
   events!: MachineEvents
 
   constructor(engine: Engine, clock: HybridClock, io: Io) {
@@ -117,7 +120,7 @@ export class TransactionMachine implements PartitionMachine {
     const prepares: Omit<PrepareEntry, 'generation'>[] = []
     await visitAll(this.#engine.cursor(addressedSpan(replica.partition), maxTimestamp), (key, value, timestamp) => {
       const mark = markOf(key)
-      if (mark === 'chunk') this.#noteChunk(state, value, timestamp)
+      if (mark === 'chunk') this.#noteChunk(state, value, timestamp, false)
       else if (mark === 'prepare') prepares.push(readPrepared(value.slice()))
       else {
         const record = readRecord(new ByteReader(value))
@@ -282,19 +285,21 @@ export class TransactionMachine implements PartitionMachine {
     return timestamp
   }
 
-  /** Copies of the chunks' write sets. Ends early if the replica is removed. */
+  /** Copies of the chunks' write sets, in two buffers that take turns. Ends early if the replica is removed. */
   async *#chunksOf(replica: PartitionReplica, chunked: Chunked): AsyncGenerator<Uint8Array> {
+    const buffers = [new ByteWriter(), new ByteWriter()]
     for (let number = 0; number < chunked.parts.size; number++) {
-      const sets: Uint8Array[] = []
-      if (!(await this.readChunk(replica, chunked, number, (writes) => sets.push(new Uint8Array(writes))))) return
-      yield* sets
+      const buffer = buffers[number % 2]
+      buffer.reset()
+      if (!(await this.readChunk(replica, chunked, number, (writes) => buffer.raw(writes)))) return
+      yield buffer.bytes
     }
   }
 
   /** Visits a chunk's write set, which is valid during the call; false: the replica went. */
   async readChunk(
     replica: PartitionReplica,
-    { first, transaction }: Chunked,
+    { first, transaction, parts }: Chunked,
     number: number,
     visit: (writes: Uint8Array) => void,
   ): Promise<boolean> {
@@ -302,6 +307,11 @@ export class TransactionMachine implements PartitionMachine {
     const key = chunkKey(first, transaction, number)
     for (;;) {
       if (this.#io.dead || replica.removed) return false
+      const kept = parts.get(number)?.writes
+      if (kept !== undefined) {
+        visit(kept)
+        return true
+      }
       const step = this.#engine.get(key, maxTimestamp, found)
       if (step === WAIT) {
         await found.ready()
@@ -374,15 +384,22 @@ export class TransactionMachine implements PartitionMachine {
       this.#engine.apply(this.#empty, replica.stream, index)
       return twice ? timestamp : 0
     }
-    const set = new WriteSetBuilder()
+    const set = this.#chunkSet
+    set.reset()
     set.put(chunkKey(first, transaction, number), fields)
     this.#engine.apply(set.finish(timestamp), replica.stream, index)
     this.#clock.observe(timestamp)
-    this.#noteChunk(state, fields, timestamp)
+    this.#noteChunk(state, fields, timestamp, this.#keptBytes() < maxKeptBytes)
     return timestamp
   }
 
-  #noteChunk(state: PartitionState, fields: Uint8Array, timestamp: Timestamp): void {
+  #keptBytes(): number {
+    let bytes = 0
+    for (const { chunks } of this.#states.values()) for (const { keptBytes } of chunks.values()) bytes += keptBytes
+    return bytes
+  }
+
+  #noteChunk(state: PartitionState, fields: Uint8Array, timestamp: Timestamp, keeps: boolean): void {
     const chunk = readChunk(new ByteReader(fields))
     const { transaction, gateway } = chunk
     let chunked = state.chunks.get(transaction)
@@ -390,7 +407,7 @@ export class TransactionMachine implements PartitionMachine {
       chunked = new Chunked(transaction, gateway, chunk.first.slice())
       state.chunks.set(transaction, chunked)
     }
-    chunked.add(chunk.number, chunk, timestamp, this.#now())
+    chunked.add(chunk.number, chunk, timestamp, this.#now(), keeps)
   }
 
   #applyPrepare(replica: PartitionReplica, payload: Uint8Array, index: number): Applied {

@@ -305,7 +305,7 @@ export class Routing {
     const out = new ByteWriter(256)
     out.u8(op.code)
     op.request.write(out, request)
-    const read = new ByteReader(await this.#transport.request(node, serviceTransaction, out.copy(), timeoutMs))
+    const read = new ByteReader(await this.#transport.request(node, serviceTransaction, out.take(), timeoutMs))
     if (traffic !== undefined) {
       traffic.requests++
       traffic.bytes += out.length + read.bytes.length
@@ -331,7 +331,7 @@ export class Routing {
       out.u8(error instanceof Regroup ? 2 : 1)
       if (error.route !== undefined) out.block(encodeRoute(error.route))
     }
-    return out.copy()
+    return out.take()
   }
 
   /** Tells nodes to release locks; nobody waits for it. */

@@ -16,7 +16,7 @@ import {
   type SqlSession,
   shortText,
 } from '../sql/session-api.ts'
-import { nulInText } from '../sql/types/client-text.ts'
+import { nulInText } from '../sql/types/string/client-text.ts'
 import type { Type, Value } from '../sql/types/type.ts'
 import { type Channel, type ChannelCopyIn, type ChannelCursor, isStale, type StatementResult } from './channel.ts'
 import type { FieldInfo, Message } from './client.ts'

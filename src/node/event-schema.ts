@@ -3,7 +3,7 @@ import { DbError } from '../base/index.ts'
 import type { Tasks } from '../io/index.ts'
 import { compileValidator, type JsonSchema } from '../model/events/json-schema.ts'
 import { violation } from '../model/events/typed-schema.ts'
-import { limited } from '../sql/functions/time-limit.ts'
+import { limited } from '../sql/regexp/time-limit.ts'
 import type { BatchCheck } from '../wire/http/event-databases.ts'
 
 /** The longest that validation blocks the event loop, and so the limit for one event. */

@@ -1,7 +1,7 @@
 /** A statement that begins after DDL was acknowledged goes by it, also at a node that could not be told. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { CatalogSync } from '../sql/session/catalog-sync.ts'
+import { CatalogSync } from '../sql/session/database/catalog-sync.ts'
 import { simCluster } from './index.ts'
 
 async function withItems(seed: number) {

@@ -9,7 +9,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, before, test } from 'node:test'
 import { type Client, open, type Queryable } from '../../src/client/index.ts'
-import { inlines } from '../../src/sql/execute/batch-inline.ts'
+import { inlines } from '../../src/sql/execute/batch/batch-inline.ts'
 import { Draw } from './differential/random.ts'
 
 const seed = Number(process.env.SEED ?? 1)

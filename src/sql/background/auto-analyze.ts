@@ -2,16 +2,16 @@
  * Automatic ANALYZE: now and then the tables whose size has moved away from their statistics are read again, one at a
  * time and in slices with rests between them, by a session of the node's own. So are cells of neighbour indexes looked after.
  *
- * Not here: what statistics are (maintenance-commands.ts), what cells need (cell-upkeep.ts).
+ * Not here: what statistics are (maintenance-commands.ts), what cells need (cell-maintenance.ts).
  */
 import type { Step } from '../../base/index.ts'
 import type { RelationDescriptor } from '../catalog/descriptors.ts'
+import { analyzeTable, hasStatistics } from '../commands/maintenance-commands.ts'
 import { storageSpan } from '../execute/tables.ts'
+import { type Database, superuser } from '../session/database/database.ts'
+import type { Session } from '../session/session.ts'
 import { type Background, inBackground } from './background.ts'
-import { tendCells } from './cell-upkeep.ts'
-import { type Database, superuser } from './database.ts'
-import { analyzeTable, hasStatistics } from './maintenance-commands.ts'
-import type { Session } from './session.ts'
+import { tendCells } from './cell-maintenance.ts'
 
 const periodMs = 15_000
 /** Rest between slices, several times as long as they are: clients' statements come first. */

@@ -10,8 +10,9 @@
 import { DbError, ROW, type Step, WAIT, YIELD } from '../../base/index.ts'
 import { forUpdate, keyText, rowExclusive } from '../../transaction/index.ts'
 import type { RelationDescriptor } from '../catalog/descriptors.ts'
-import { relay, writerFor } from '../ddl/indexes.ts'
-import { VectorSample } from '../ddl/neighbour-indexes.ts'
+import { relay, writerFor } from '../ddl/index/indexes.ts'
+import { VectorSample } from '../ddl/index/neighbour-indexes.ts'
+import { type Execution, patiently } from '../execute/execution.ts'
 import {
   type Cell,
   childCell,
@@ -30,13 +31,12 @@ import {
   sameVector,
   type Vector,
   type WornCells,
-} from '../execute/cells.ts'
-import { type Execution, patiently } from '../execute/execution.ts'
-import { latest, lock } from '../execute/row-locks.ts'
-import type { CompiledIndex, RowWriter, Writing } from '../execute/row-writer.ts'
+} from '../execute/index/cells.ts'
+import { latest, lock } from '../execute/modify/row-locks.ts'
+import type { CompiledIndex, RowWriter, Writing } from '../execute/modify/row-writer.ts'
 import { prefixSpan } from '../execute/tables.ts'
+import type { Session } from '../session/session.ts'
 import { type Background, inBackground } from './background.ts'
-import type { Session } from './session.ts'
 
 interface Entry {
   readonly key: Uint8Array

@@ -6,11 +6,11 @@
  *   ────────────────────
  *   both   → 0 1 2 2 3     4 different pairs · zip says the city in all rows, the city says zip in 3 of 5
  *
- * Not here: drawing the sample (maintenance-commands.ts), what it is good for (plan/joint-estimate.ts).
+ * Not here: drawing the sample (maintenance-commands.ts), what it is good for (plan/cost/multicolumn-estimate.ts).
  */
 import { type Step, YIELD } from '../../base/index.ts'
 import type { JointStatistics, RelationDescriptor, StatisticsObject } from '../catalog/descriptors.ts'
-import type { Session } from './session.ts'
+import type { Session } from '../session/session.ts'
 
 /** Rows with the same number are alike. */
 interface Grouped {

@@ -18,9 +18,9 @@ import {
   operatorsByName,
 } from '../functions/registry.ts'
 import type { Expr } from '../query.ts'
-import { MultirangeType } from '../types/multirange.ts'
+import { MultirangeType } from '../types/container/multirange.ts'
+import { RangeType } from '../types/container/range.ts'
 import * as oid from '../types/oids.ts'
-import { RangeType } from '../types/range.ts'
 import { acceptsPolymorphic, baseType, canCoerce, castForm, coerce, commonType, isPolymorphic } from './coerce.ts'
 import { type BindContext, errorAt, typeOf } from './context.ts'
 import { findType, formatType } from './type-name.ts'

@@ -1,8 +1,8 @@
 /** Types whose input may take long, or wait: those with a domain in them whose CHECK calls a user's function. */
 import type { Expr } from '../query.ts'
-import { isTrueArray } from '../types/array.ts'
+import { isTrueArray } from '../types/container/array.ts'
+import { CompositeType } from '../types/container/record.ts'
 import { firstUserOid } from '../types/oids.ts'
-import { CompositeType } from '../types/record.ts'
 import { type BindContext, typeOf } from './context.ts'
 import { spend } from './effort.ts'
 import { forEachChild } from './scope.ts'

@@ -7,7 +7,7 @@
 import type { A_Expr, Node, SubLink as RawSubLink, RowExpr, TypeCast } from '@pgsql/types'
 import { DbError } from '../../base/index.ts'
 import type { Expr, Query, RowCompare, SubLink } from '../query.ts'
-import { isTrueArray } from '../types/array.ts'
+import { isTrueArray } from '../types/container/array.ts'
 import * as oid from '../types/oids.ts'
 import { operatorCall } from './calls.ts'
 import { baseType, coerce, coerceBoolean, commonType, tryCoerce, unify, untyped } from './coerce.ts'

@@ -10,7 +10,7 @@
  * NEW and OLD are columns of a sub-query with the statement's own FROM and WHERE. An INSERT without either has no such rows:
  * its expressions themselves take the place of NEW's columns, and are evaluated wherever they stand.
  *
- * Not here: CREATE RULE (ddl/rules.ts), running the statements (execute/rewritten.ts). COPY knows no rules.
+ * Not here: CREATE RULE (ddl/routine/rules.ts), running the statements (execute/modify/rewritten.ts). COPY knows no rules.
  */
 import { DbError } from '../../base/index.ts'
 import type { Column, RelationDescriptor, Rule } from '../catalog/descriptors.ts'

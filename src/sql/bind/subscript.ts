@@ -6,7 +6,7 @@
 import type { Node } from '@pgsql/types'
 import { DbError } from '../../base/index.ts'
 import type { Expr } from '../query.ts'
-import { requireDimensions } from '../types/array.ts'
+import { requireDimensions } from '../types/container/array.ts'
 import * as oid from '../types/oids.ts'
 import { baseType, coerce, tryCoerce } from './coerce.ts'
 import { errorAt, placeOf, typeOf } from './context.ts'

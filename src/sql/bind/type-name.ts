@@ -15,7 +15,7 @@ import {
   typeIn,
   typeVisible,
 } from '../catalog/names.ts'
-import { maxDimensions } from '../types/float-vector.ts'
+import { maxDimensions } from '../types/extensions/float-vector.ts'
 import * as oid from '../types/oids.ts'
 import { type BindContext, errorAt, typeOf } from './context.ts'
 import { lookUpRelation } from './from.ts'

@@ -7,7 +7,7 @@
  * Such a view reads one table, or one such view, row by row. The names that a statement uses are looked up in an entry of
  * the kind that joins have: its columns are expressions over the table, which stays entry 0.
  *
- * Not here: INSTEAD OF triggers (plan/plan-instead-of.ts).
+ * Not here: INSTEAD OF triggers (plan/modify/plan-instead-of.ts).
  */
 import { DbError } from '../../base/index.ts'
 import type { Catalog } from '../catalog/catalog.ts'

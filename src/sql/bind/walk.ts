@@ -1,7 +1,7 @@
 /**
  * SEARCH and CYCLE of recursive common tables: columns that say how a row was come to.
  *
- * Not here: what is in them (execute/walk.ts).
+ * Not here: what is in them (execute/scan/walk.ts).
  */
 import type { CommonTableExpr } from '@pgsql/types'
 import { DbError, type ErrorCode } from '../../base/index.ts'

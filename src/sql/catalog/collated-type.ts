@@ -1,9 +1,9 @@
 /** Applies a collation to a type's order: to texts, the elements of arrays and the fields of rows. */
-import { compareArrays } from '../types/array.ts'
-import { lowerCase } from '../types/letter-case.ts'
+import { compareArrays } from '../types/container/array.ts'
+import { compareRecords } from '../types/container/record.ts'
 import { bpcharOid, citextOid } from '../types/oids.ts'
-import { compareRecords } from '../types/record.ts'
-import { trimBlanks } from '../types/text.ts'
+import { lowerCase } from '../types/string/letter-case.ts'
+import { trimBlanks } from '../types/string/text.ts'
 import type { Type, TypeLookup } from '../types/type.ts'
 import type { Catalog } from './catalog.ts'
 import { icuCompare, isIcu } from './collations.ts'

@@ -40,7 +40,7 @@ export interface DatabaseDescriptor extends Named {
   readonly acl?: readonly string[]
 }
 
-/** Records the owner; see ddl/event-owners.ts. */
+/** Records the owner; see local/event-owners.ts. */
 export interface EventDatabaseDescriptor extends Named {
   readonly kind: 'eventDatabase'
 }
@@ -190,7 +190,7 @@ export interface Policy {
   readonly check?: Expr
 }
 
-/** CREATE STATISTICS: what ANALYZE finds out of several columns together; see plan/joint-estimate.ts. */
+/** CREATE STATISTICS: what ANALYZE finds out of several columns together; see plan/cost/multicolumn-estimate.ts. */
 export interface StatisticsObject extends Named {
   readonly schema: number
   /** As pg_statistic_ext.stxkind: dependencies, numbers of different values, most common ones. */

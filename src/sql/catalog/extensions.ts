@@ -8,7 +8,7 @@
  *   15300   stands for citext's schema      15301 … 15499   its objects, as CREATE EXTENSION makes them one by one
  *
  * Not here: the rows (data/, written by tools/catalog-data.ts), the code (functions/, types/), the commands
- * (ddl/extensions.ts).
+ * (ddl/database/extensions.ts).
  */
 import { firstExtensionOid, firstUserOid } from '../types/oids.ts'
 import type { Catalog } from './catalog.ts'

@@ -6,7 +6,7 @@
  *
  * Each table numbers its own columns. To read it as the one above, it is described with the numbers of that one.
  *
- * Not here: partitions, which have all columns of their table by its numbers (partitions.ts); DDL (ddl/inheritance.ts).
+ * Not here: partitions, which have all columns of their table by its numbers (partitions.ts); DDL (ddl/table/inheritance.ts).
  */
 import type { Catalog } from './catalog.ts'
 import type { Column, Constraint, IndexInfo, RelationDescriptor } from './descriptors.ts'

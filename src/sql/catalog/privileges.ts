@@ -7,8 +7,8 @@
  * stand in lists by their ids, so that a new one never inherits what another of its name was granted; lists of older
  * catalogs have names. Superusers may do all.
  *
- * Not here: which rights a query needs (plan/query-rights.ts), GRANT and REVOKE (ddl/grants.ts), has_table_privilege and its
- * kin (session/privilege-functions.ts).
+ * Not here: which rights a query needs (plan/query-privileges.ts), GRANT and REVOKE (ddl/access/grants.ts), has_table_privilege and its
+ * kin (system/functions/privilege-functions.ts).
  */
 import type { Catalog } from './catalog.ts'
 import type { RelationDescriptor, RoleDescriptor, SchemaDescriptor } from './descriptors.ts'

@@ -1,6 +1,6 @@
 /** Types by oid: the built-in ones, and users' made from the catalog once per descriptor. */
 import { DbError } from '../../base/index.ts'
-import type { RangeType } from '../types/range.ts'
+import type { RangeType } from '../types/container/range.ts'
 import {
   arrayTypeOf,
   builtinTypes,

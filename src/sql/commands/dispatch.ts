@@ -4,10 +4,12 @@
  */
 import { DbError } from '../../base/index.ts'
 import { copyPortal } from '../copy/copy-portal.ts'
-import { withClaims } from '../ddl/claims.ts'
 import { ddlCommands } from '../ddl/commands.ts'
-import { refuseLaterGrammar } from '../ddl/later-grammar.ts'
+import { withClaims } from '../ddl/object-locks.ts'
+import { refuseLaterGrammar } from '../ddl/unsupported-syntax.ts'
 import type { Node } from '../parse/parser.ts'
+import { type Command, type Transactional, UtilityPortal } from '../session/portals/utility-portal.ts'
+import type { Session } from '../session/session.ts'
 import type { Field, Portal } from '../session-api.ts'
 import { textOid } from '../types/oids.ts'
 import { builtinType } from '../types/registry.ts'
@@ -16,10 +18,8 @@ import { explainCommand, explainFields } from './explain.ts'
 import { maintenanceCommands } from './maintenance-commands.ts'
 import { notifyCommands } from './notify-commands.ts'
 import { executePortal, prepareCommands } from './prepare-commands.ts'
-import type { Session } from './session.ts'
 import { setCommands } from './set-commands.ts'
 import { transactionCommands } from './transaction-commands.ts'
-import { type Command, type Transactional, UtilityPortal } from './utility-portal.ts'
 
 export interface CommandEntry {
   readonly transactional: Transactional

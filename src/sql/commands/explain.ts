@@ -1,18 +1,18 @@
 /** EXPLAIN: the plan as text or JSON; with ANALYZE it is run and counted. */
 import { DbError } from '../../base/index.ts'
 import { ParameterTypes, planWays } from '../bind/context.ts'
+import { lockedPlan, makePlan } from '../plan/plan.ts'
+import { runPlan } from '../session/portals/run-plan.ts'
+import type { Command } from '../session/portals/utility-portal.ts'
+import type { Session } from '../session/session.ts'
+import { bindQueryNode, isQuery } from '../session/statements/statements.ts'
 import type { Field } from '../session-api.ts'
 import { jsonOid } from '../types/oids.ts'
 import { builtinType } from '../types/registry.ts'
+import { textField } from './dispatch.ts'
 import { instrument } from './instrument.ts'
-import { lockedPlan, makePlan } from './plan.ts'
 import { PlanReport, type ReportOptions } from './plan-report.ts'
 import { executed } from './prepare-commands.ts'
-import { runPlan } from './run-plan.ts'
-import type { Session } from './session.ts'
-import { bindQueryNode, isQuery } from './statements.ts'
-import { textField } from './utility.ts'
-import type { Command } from './utility-portal.ts'
 
 interface Options extends ReportOptions {
   analyze: boolean

@@ -4,12 +4,12 @@
  */
 import { END, ROW } from '../../base/index.ts'
 import type { Clock } from '../../io/index.ts'
-import { Filter } from '../execute/basic.ts'
 import type { Eval, Execution, Operator } from '../execute/execution.ts'
-import { LateRegisters } from '../execute/rename.ts'
-import { TableScan } from '../execute/scan.ts'
-import { Sort } from '../execute/sort.ts'
-import { SystemScan } from '../execute/sources.ts'
+import { Filter } from '../execute/operators/basic.ts'
+import { LateRegisters } from '../execute/operators/rename.ts'
+import { Sort } from '../execute/operators/sort.ts'
+import { TableScan } from '../execute/scan/scan.ts'
+import { SystemScan } from '../execute/scan/sources.ts'
 import { isDry } from '../execute/speculation.ts'
 import { LocalScan } from '../local/local-scan.ts'
 

@@ -3,6 +3,8 @@
 import { DbError, ROW, type Step, WAIT, YIELD } from '../../base/index.ts'
 import { diskFull } from '../../storage/index.ts'
 import { share } from '../../transaction/index.ts'
+import { tendCells } from '../background/cell-maintenance.ts'
+import { jointStatistics, type SampledColumn } from '../background/multicolumn-statistics.ts'
 import { lookUpRelation } from '../bind/from.ts'
 import type {
   ColumnStatistics,
@@ -10,22 +12,20 @@ import type {
   RelationDescriptor,
   StatisticsDescriptor,
 } from '../catalog/descriptors.ts'
-import { withClaims } from '../ddl/claims.ts'
+import { requireRelationOwner } from '../ddl/access/privileges.ts'
 import { contextOf, lockRelation, refuseInBlock } from '../ddl/context.ts'
-import { fillIndex } from '../ddl/indexes.ts'
-import { requireRelationOwner } from '../ddl/rights.ts'
-import { isNeighbourIndex } from '../execute/cells.ts'
-import { GradualSort } from '../execute/gradual-sort.ts'
+import { fillIndex } from '../ddl/index/indexes.ts'
+import { withClaims } from '../ddl/object-locks.ts'
+import { isNeighbourIndex } from '../execute/index/cells.ts'
+import { GradualSort } from '../execute/operators/incremental-sort.ts'
 import { valueBytes } from '../execute/row-bytes.ts'
 import { storageSpan } from '../execute/tables.ts'
 import { isLocal } from '../local/local-table.ts'
 import { awaited } from '../local/waiting.ts'
+import type { Command } from '../session/portals/utility-portal.ts'
+import type { Session } from '../session/session.ts'
 import { plainContext, type Type, type Value } from '../types/type.ts'
-import { tendCells } from './cell-upkeep.ts'
-import { jointStatistics, type SampledColumn } from './joint-statistics.ts'
-import type { Session } from './session.ts'
-import type { CommandTable } from './utility.ts'
-import type { Command } from './utility-portal.ts'
+import type { CommandTable } from './dispatch.ts'
 
 export const maintenanceCommands: CommandTable = {
   VacuumStmt: { transactional: 'inside', writes: false, run: vacuum },

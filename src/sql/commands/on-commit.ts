@@ -6,8 +6,8 @@ import { DbError, type Step, WAIT } from '../../base/index.ts'
 import { catalogStorage } from '../catalog/catalog-store.ts'
 import type { RelationDescriptor } from '../catalog/descriptors.ts'
 import { dropRelation } from '../ddl/drop.ts'
-import { referencesTo } from '../execute/foreign-keys.ts'
-import type { Session } from './session.ts'
+import { referencesTo } from '../execute/constraints/foreign-keys.ts'
+import type { Session } from '../session/session.ts'
 
 /** Tables end, or are emptied, with a transaction. */
 const ends = (r: RelationDescriptor) => r.onCommit !== undefined

@@ -1,16 +1,16 @@
 /**
  * A plan as EXPLAIN shows it, as text and as JSON: in the form of PostgreSQL's, which tools read.
  *
- * Not here: running the plan (explain.ts), what is expected of its nodes (plan/plan-estimates.ts).
+ * Not here: running the plan (explain.ts), what is expected of its nodes (plan/cost/plan-estimates.ts).
  */
 import type { Catalog } from '../catalog/catalog.ts'
-import { Filter } from '../execute/basic.ts'
 import type { Estimate, NodeDescription, Operator } from '../execute/execution.ts'
-import { Join } from '../execute/join.ts'
-import { Sort, type SortReport } from '../execute/sort.ts'
-import { quoteIdentifier } from '../functions/quote.ts'
-import { conjunctionText } from '../plan/expr-text.ts'
-import { estimateOf } from '../plan/plan-estimates.ts'
+import { Join } from '../execute/join/join.ts'
+import { Filter } from '../execute/operators/basic.ts'
+import { Sort, type SortReport } from '../execute/operators/sort.ts'
+import { quoteIdentifier } from '../functions/string/quote.ts'
+import { estimateOf } from '../plan/cost/plan-estimates.ts'
+import { conjunctionText } from '../plan/expressions/expr-text.ts'
 import type { PlanBuilder } from '../plan/scope.ts'
 import type { Counts, Measured } from './instrument.ts'
 

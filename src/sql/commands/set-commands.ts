@@ -1,13 +1,13 @@
 /** SET, RESET, SHOW, SET ROLE and SESSION AUTHORIZATION. */
 import { DbError } from '../../base/index.ts'
 import { quoteIdentifier } from '../bind/type-name.ts'
+import type { Command } from '../session/portals/utility-portal.ts'
+import type { Session } from '../session/session.ts'
+import { setParameter } from '../session/settings/roles.ts'
+import { checkSetting, settingFacts } from '../session/settings/settings.ts'
 import type { Field } from '../session-api.ts'
-import { setParameter } from './roles.ts'
-import type { Session } from './session.ts'
-import { checkSetting, settingFacts } from './settings.ts'
+import { type CommandTable, textField } from './dispatch.ts'
 import { applyModes } from './transaction-commands.ts'
-import { type CommandTable, textField } from './utility.ts'
-import type { Command } from './utility-portal.ts'
 
 export const setCommands: CommandTable = {
   VariableSetStmt: { transactional: 'itself', writes: false, run: runSet },

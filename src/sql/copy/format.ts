@@ -4,7 +4,7 @@ import { isAscii } from 'node:buffer'
 import { DbError } from '../../base/index.ts'
 import type { ByteWriter } from '../../encoding/index.ts'
 import { characterPosition } from '../parse/parser.ts'
-import { nulInText } from '../types/client-text.ts'
+import { nulInText } from '../types/string/client-text.ts'
 import type { Type, TypeContext, Value } from '../types/type.ts'
 
 export interface CopyOptions {

@@ -10,18 +10,18 @@ import { type Clause, forEachChild, QueryScope, systemColumnName } from '../bind
 import { nameKey } from '../catalog/catalog-store.ts'
 import type { RelationDescriptor, SchemaDescriptor, TypeDescriptor } from '../catalog/descriptors.ts'
 import { creationSchema, findRelation, requireSchema, typeIn } from '../catalog/names.ts'
+import type { CommandTable } from '../commands/dispatch.ts'
 import { Execution } from '../execute/execution.ts'
+import { lock } from '../execute/modify/row-locks.ts'
 import { forEachPrefetched } from '../execute/prefetch.ts'
-import { lock } from '../execute/row-locks.ts'
 import type { Node } from '../parse/parser.ts'
 import type { Expr } from '../query.ts'
-import { superuser } from '../session/database.ts'
+import { superuser } from '../session/database/database.ts'
+import type { Command } from '../session/portals/utility-portal.ts'
 import type { Session } from '../session/session.ts'
-import type { CommandTable } from '../session/utility.ts'
-import type { Command } from '../session/utility-portal.ts'
 import { dateOid, timestampOid, timestamptzOid } from '../types/oids.ts'
 import type { Type } from '../types/type.ts'
-import { mayInDatabase, requireCreate, requireRelationOwner, requireRight } from './rights.ts'
+import { mayInDatabase, requireCreate, requireRelationOwner, requireRight } from './access/privileges.ts'
 
 export type { Command, CommandTable, Session }
 

@@ -9,13 +9,14 @@ import { type Column, isConstructor, type RelationDescriptor, type TypeDescripto
 import { extensionOf } from '../catalog/extensions.ts'
 import { findRelation, requireSchema, schemaName, schemaNamed } from '../catalog/names.ts'
 import { ancestorsOf } from '../catalog/partitions.ts'
-import { usesOf } from '../catalog/system/dependencies.ts'
-import { referencesTo, referencesToRows } from '../execute/foreign-keys.ts'
+import { referencesTo, referencesToRows } from '../execute/constraints/foreign-keys.ts'
+import { recordEventOwners } from '../local/event-owners.ts'
 import { isLocalTable, storeName } from '../local/local-table.ts'
-import { relationWords } from '../plan/query-rights.ts'
+import { relationWords } from '../plan/query-privileges.ts'
 import type { Expr, Query } from '../query.ts'
-import { dropColumn, removeConstraint } from './alter-table.ts'
-import { saved } from './constraints.ts'
+import { usesOf } from '../system/views/dependencies.ts'
+import { dropPolicy, policiesReading, policyWords, removePolicy } from './access/policies.ts'
+import { requireDroppable, requireSchemaOwner, typeWords } from './access/privileges.ts'
 import {
   type Command,
   type CommandTable,
@@ -26,8 +27,7 @@ import {
   requireUser,
   type Session,
 } from './context.ts'
-import { recordEventOwners } from './event-owners.ts'
-import { dropExtension } from './extensions.ts'
+import { dropExtension } from './database/extensions.ts'
 import {
   bodiesUsing,
   dropFunctions,
@@ -37,16 +37,16 @@ import {
   type User,
   usersOfFunction,
   withReaders,
-} from './function-users.ts'
-import { leaveParent } from './inheritance.ts'
-import { leavePartitioning } from './partitions.ts'
-import { dropPolicy, policiesReading, policyWords, removePolicy } from './policies.ts'
-import { requireDroppable, requireSchemaOwner, typeWords } from './rights.ts'
-import { findRoutine, partNamed, type RoutineKind, routineOf, wordOf } from './routines.ts'
-import { dropRule, removeRule, rulesUsing, ruleWords } from './rules.ts'
-import { dropStatistics, removeStatistics, statisticsWords } from './statistics.ts'
-import { dropTrigger } from './triggers.ts'
-import { typedTables } from './typed-tables.ts'
+} from './routine/function-dependents.ts'
+import { findRoutine, partNamed, type RoutineKind, routineOf, wordOf } from './routine/routines.ts'
+import { dropRule, removeRule, rulesUsing, ruleWords } from './routine/rules.ts'
+import { dropTrigger } from './routine/triggers.ts'
+import { dropColumn, removeConstraint } from './table/alter-table.ts'
+import { saved } from './table/constraints.ts'
+import { leaveParent } from './table/inheritance.ts'
+import { leavePartitioning } from './table/partitions.ts'
+import { dropStatistics, removeStatistics, statisticsWords } from './table/statistics.ts'
+import { typedTables } from './table/typed-tables.ts'
 
 export const dropCommands: CommandTable = {
   DropStmt: { transactional: 'inside', writes: true, run: drop },

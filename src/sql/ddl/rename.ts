@@ -12,8 +12,17 @@ import { columnParents, constraintParents, inheritableCheck, liveColumn, withHei
 import { requireSchema } from '../catalog/names.ts'
 import { withParts } from '../catalog/partitions.ts'
 import { checkLocalRename } from '../local/definition.ts'
-import { refuseSystemName } from './columns.ts'
-import { saved } from './constraints.ts'
+import { ownedBy } from './access/grants.ts'
+import { giveRelation } from './access/ownership.ts'
+import { renamePolicy } from './access/policies.ts'
+import {
+  requireCreate,
+  requireDatabaseCreate,
+  requireNewOwner,
+  requireSchemaOwner,
+  requireTypeOwner,
+} from './access/privileges.ts'
+import { granteeOf, renameRole, roleOf } from './access/roles.ts'
 import {
   arrayName,
   type Command,
@@ -26,27 +35,18 @@ import {
   requireFree,
   type Session,
 } from './context.ts'
-import { ownDatabase } from './databases.ts'
-import { ownedBy } from './grants.ts'
-import { renewHolders } from './held-rows.ts'
-import { giveRelation } from './ownership.ts'
-import { renamePolicy } from './policies.ts'
-import {
-  requireCreate,
-  requireDatabaseCreate,
-  requireNewOwner,
-  requireSchemaOwner,
-  requireTypeOwner,
-} from './rights.ts'
-import { granteeOf, renameRole, roleOf } from './roles.ts'
-import { isRoutine, ownRoutine, wordOf } from './routines.ts'
-import { renameRule } from './rules.ts'
-import { schemaOf } from './schemas.ts'
+import { ownDatabase } from './database/databases.ts'
+import { schemaOf } from './database/schemas.ts'
+import { isRoutine, ownRoutine, wordOf } from './routine/routines.ts'
+import { renameRule } from './routine/rules.ts'
+import { renameTrigger } from './routine/triggers.ts'
 import { linked } from './sequences.ts'
-import { giveStatistics, moveStatistics, renameStatistics } from './statistics.ts'
-import { renameTrigger } from './triggers.ts'
-import { tablesChangedWith } from './typed-tables.ts'
-import { requireFreeType } from './types.ts'
+import { refuseSystemName } from './table/columns.ts'
+import { saved } from './table/constraints.ts'
+import { giveStatistics, moveStatistics, renameStatistics } from './table/statistics.ts'
+import { renewHolders } from './table/stored-rows.ts'
+import { tablesChangedWith } from './table/typed-tables.ts'
+import { requireFreeType } from './type/types.ts'
 
 export const renameCommands: CommandTable = {
   RenameStmt: { transactional: 'inside', writes: true, run: rename },

@@ -4,6 +4,7 @@ import { formatType, resolveTypeName } from '../bind/type-name.ts'
 import type { RelationDescriptor, SequenceInfo } from '../catalog/descriptors.ts'
 import { findRelation } from '../catalog/names.ts'
 import * as oid from '../types/oids.ts'
+import { initialAcl } from './access/grants.ts'
 import {
   type Command,
   type CommandTable,
@@ -17,7 +18,6 @@ import {
   type Session,
   targetSchema,
 } from './context.ts'
-import { initialAcl } from './grants.ts'
 
 export const sequenceCommands: CommandTable = {
   CreateSeqStmt: { transactional: 'inside', writes: true, run: create },

@@ -8,21 +8,21 @@ import { formatType } from '../bind/type-name.ts'
 import { checkOption, obstacle } from '../bind/view-target.ts'
 import { collationName, defaultCollation, sameOrder } from '../catalog/collations.ts'
 import type { Column, RelationDescriptor } from '../catalog/descriptors.ts'
-import { runChecks } from '../execute/checks.ts'
+import { executed } from '../commands/prepare-commands.ts'
+import { runChecks } from '../execute/constraints/checks.ts'
 import { Execution, suspended } from '../execute/execution.ts'
 import { replicationOf } from '../local/definition.ts'
 import { isContinuous, isContinuousView, storeName } from '../local/local-table.ts'
 import { awaited, requireLocal } from '../local/waiting.ts'
 import type { Node } from '../parse/parser.ts'
-import { checkRights } from '../plan/query-rights.ts'
+import { makePlan, relyOnWritten } from '../plan/plan.ts'
+import { checkRights } from '../plan/query-privileges.ts'
 import type { Variables } from '../plpgsql/context.ts'
 import type { Query, Target } from '../query.ts'
-import { makePlan, relyOnWritten } from '../session/plan.ts'
-import { executed } from '../session/prepare-commands.ts'
 import { textOid, unknownOid } from '../types/oids.ts'
 import type { Value } from '../types/type.ts'
-import { columnType, stripped, withObjectIds } from './columns.ts'
-import { saved } from './constraints.ts'
+import { initialAcl } from './access/grants.ts'
+import { requireRelationOwner } from './access/privileges.ts'
 import {
   type Command,
   type CommandTable,
@@ -36,11 +36,11 @@ import {
   targetSchema,
 } from './context.ts'
 import { relationsOf } from './drop.ts'
-import { initialAcl } from './grants.ts'
-import { insertRow, relay, writerFor } from './indexes.ts'
-import { requireRelationOwner } from './rights.ts'
+import { insertRow, relay, writerFor } from './index/indexes.ts'
 import { checkParameters, optionsOf } from './storage-parameters.ts'
-import { bridge, emptyTable, newTable } from './tables.ts'
+import { columnType, stripped, withObjectIds } from './table/columns.ts'
+import { saved } from './table/constraints.ts'
+import { bridge, emptyTable, newTable } from './table/tables.ts'
 
 export const viewCommands: CommandTable = {
   ViewStmt: { transactional: 'inside', writes: true, run: createView },

@@ -2,7 +2,7 @@
  * Definitions of objects as SQL: constraints, indexes, defaults, views, functions, triggers, rules; what the pg_get_*
  * functions answer.
  *
- * Not here: expressions (expression.ts), queries (query.ts), the functions' registration (session/catalog-functions.ts).
+ * Not here: expressions (expression.ts), queries (query.ts), the functions' registration (system/functions/catalog-functions.ts).
  */
 
 import { DbError } from '../../base/index.ts'

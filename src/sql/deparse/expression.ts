@@ -17,8 +17,8 @@ import { schemaOfFact } from '../catalog/extensions.ts'
 import { effectivePath, pgCatalog, schemaName, schemaOfFunction } from '../catalog/names.ts'
 import { operatorByOid } from '../functions/registry.ts'
 import type { Const, Expr, Frame, Query, Relabel, SortItem, Window } from '../query.ts'
+import { CompositeType } from '../types/container/record.ts'
 import * as oid from '../types/oids.ts'
-import { CompositeType } from '../types/record.ts'
 import { isSimple } from './parentheses.ts'
 
 /** What a text is written for. */

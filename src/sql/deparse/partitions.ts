@@ -6,7 +6,7 @@
 import { collationName, defaultCollation } from '../catalog/collations.ts'
 import type { PartitionBound, RangeEnd, RelationDescriptor } from '../catalog/descriptors.ts'
 import { partitionKeyOf } from '../catalog/partitions.ts'
-import { compareEnds, parseEnd } from '../execute/partition-router.ts'
+import { compareEnds, parseEnd } from '../execute/modify/partition-router.ts'
 import type { Session } from '../session/session.ts'
 import { int4Oid, numericOid, textOid, varcharOid } from '../types/oids.ts'
 import { plainContext, type Type } from '../types/type.ts'

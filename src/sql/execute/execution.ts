@@ -11,10 +11,10 @@
 import { DbError, type Step, WAIT } from '../../base/index.ts'
 import type { Transaction } from '../../transaction/index.ts'
 import type { TypeContext, Value } from '../types/type.ts'
-import type { Check } from './checks.ts'
+import type { Check } from './constraints/checks.ts'
+import type { NamedTransition } from './constraints/transition-tables.ts'
 import type { ExecutionSession } from './session.ts'
 import type { Draws } from './speculation.ts'
-import type { NamedTransition } from './transition-tables.ts'
 
 export type Eval = (x: Execution) => Value
 
@@ -226,7 +226,7 @@ export abstract class Operator {
     return this.inputs()
   }
   /**
-   * Undefined where the kind of node says it all (plan/plan-estimates.ts). An object of its own: numbers that are whole at
+   * Undefined where the kind of node says it all (plan/cost/plan-estimates.ts). An object of its own: numbers that are whole at
    * first and not later would give the operator another hidden class.
    */
   estimate: Estimate | Estimator | undefined = undefined

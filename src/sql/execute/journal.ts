@@ -4,7 +4,7 @@
  *
  *   nextval('s') + slow()      first: 7, suspended      again: 7 from the journal, and slow() goes on
  *
- * Not here: how the part that was suspended goes on (plan/sublink.ts, plan/routine.ts).
+ * Not here: how the part that was suspended goes on (plan/expressions/sublink.ts, plan/expressions/routine.ts).
  */
 import type { Value } from '../types/type.ts'
 import { type Eval, type Execution, suspended } from './execution.ts'

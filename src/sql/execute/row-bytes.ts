@@ -1,7 +1,7 @@
 /** About how many bytes kept values take: what a statement's memory counts. */
-import { SqlArray } from '../types/array.ts'
-import { JsonObject } from '../types/jsonb.ts'
-import { SqlRecord } from '../types/record.ts'
+import { SqlArray } from '../types/container/array.ts'
+import { SqlRecord } from '../types/container/record.ts'
+import { JsonObject } from '../types/json/jsonb.ts'
 import type { Value } from '../types/type.ts'
 
 export function rowBytes(row: readonly Value[]): number {

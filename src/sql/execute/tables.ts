@@ -12,8 +12,8 @@ import type { IndexColumn, IndexInfo, RelationDescriptor } from '../catalog/desc
 import { renumberedIndex, seenFromAbove } from '../catalog/inheritance.ts'
 import { firstUserOid, textOid } from '../types/oids.ts'
 import type { Type, TypeLookup, Value } from '../types/type.ts'
-import { isNeighbourIndex } from './cells.ts'
-import { isInverted } from './inverted.ts'
+import { isNeighbourIndex } from './index/cells.ts'
+import { isInverted } from './index/inverted.ts'
 
 /** Markers before each key column; NULL sorts after values, or before them when the index says so. */
 const nullFirst = 0
@@ -236,7 +236,7 @@ export function after(prefix: Uint8Array): Uint8Array | undefined {
   return undefined
 }
 
-/** Where a storage's rows lie. The bare storage id below them is its fence (session/catalog-sync.ts). */
+/** Where a storage's rows lie. The bare storage id below them is its fence (session/database/catalog-sync.ts). */
 export function storageSpan(storage: number): { start: Uint8Array; end: Uint8Array | undefined } {
   const out = new ByteWriter(5)
   out.u32(storage)

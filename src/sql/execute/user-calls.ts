@@ -3,7 +3,7 @@
  * if it waited, so that others are served and a cancel is seen. Where nothing can be taken up again (a domain
  * that the client has declared a parameter to be of) a call runs at one go, for a bounded time.
  *
- * Not here: what is run (plan/routine.ts, plpgsql/).
+ * Not here: what is run (plan/expressions/routine.ts, plpgsql/).
  */
 import { DbError, tooMuchForOneCall, YIELD } from '../../base/index.ts'
 import type { Value } from '../types/type.ts'

@@ -1,15 +1,15 @@
 /**
  * Functions and operators of arrays.
  *
- * Not here: subscripts and slices in expressions (plan/compile-composite.ts), unnest (sets.ts), comparison
+ * Not here: subscripts and slices in expressions (plan/expressions/compile-composite.ts), unnest (sets.ts), comparison
  * (comparisons.ts).
  */
 import { DbError } from '../../base/index.ts'
-import { arrayOf, filledItems, maxArrayItems, requireDimensions, SqlArray, tooLarge } from '../types/array.ts'
+import { arrayOf, filledItems, maxArrayItems, requireDimensions, SqlArray, tooLarge } from '../types/container/array.ts'
 import { textOid } from '../types/oids.ts'
 import type { Type, TypeContext, Value } from '../types/type.ts'
 import type { CallSite, FunctionCode, FunctionMaker } from './function.ts'
-import { int4Range } from './integer.ts'
+import { int4Range } from './number/integer.ts'
 
 /** The type of the items of the array argument at `position`. */
 function elementType(site: CallSite, context: TypeContext, position: number): Type {

@@ -4,13 +4,13 @@
  * Not here: casts through text (the type's parse and format), date and time (datetime-casts.ts), jsonb (jsonb.ts).
  */
 import { DbError } from '../../base/index.ts'
-import { roundEven } from '../types/calendar.ts'
-import { formatNumeric, fromFloat, isNumericNaN, Numeric, toFloat, toInteger } from '../types/numeric.ts'
+import { roundEven } from '../types/datetime/calendar.ts'
+import { formatNumeric, fromFloat, isNumericNaN, Numeric, toFloat, toInteger } from '../types/number/numeric.ts'
 import { builtinType } from '../types/registry.ts'
-import { byteChar, trimBlanks, truncateName } from '../types/text.ts'
-import { toFloat4 } from './float.ts'
+import { byteChar, trimBlanks, truncateName } from '../types/string/text.ts'
 import type { FunctionCode } from './function.ts'
-import { type Int8, int2Range, int4Range, int8Range, toInt8 } from './integer.ts'
+import { toFloat4 } from './number/float.ts'
+import { type Int8, int2Range, int4Range, int8Range, toInt8 } from './number/integer.ts'
 
 function floatToInt(limit: number, error: () => DbError): FunctionCode {
   return (a: number) => {

@@ -4,10 +4,10 @@
  *
  * Not here: numbers (integer.ts, float.ts, numeric.ts), dates against timestamps (datetime-compare.ts).
  */
-import type { Micros } from '../types/calendar.ts'
-import { compareText } from '../types/code-points.ts'
+import type { Micros } from '../types/datetime/calendar.ts'
 import { builtinType } from '../types/registry.ts'
-import { trimBlanks } from '../types/text.ts'
+import { compareText } from '../types/string/code-points.ts'
+import { trimBlanks } from '../types/string/text.ts'
 import type { Type, TypeContext } from '../types/type.ts'
 import type { CallSite, FunctionCode, FunctionMaker } from './function.ts'
 

@@ -4,13 +4,13 @@
  * Not here: what asks the catalog or the session (registered by the session layer).
  */
 import { DbError } from '../../base/index.ts'
-import { arrayOf, type SqlArray } from '../types/array.ts'
-import { formatUuid } from '../types/bytea.ts'
 import { tidOf } from '../types/catalog-types.ts'
+import { arrayOf, type SqlArray } from '../types/container/array.ts'
+import { formatUuid } from '../types/string/bytea.ts'
 import type { TypeContext } from '../types/type.ts'
 import { EnumType } from '../types/user-types.ts'
 import type { CallSite, FunctionCode, FunctionMaker } from './function.ts'
-import { parseIdentifier } from './text.ts'
+import { parseIdentifier } from './string/text.ts'
 
 function counting(nulls: boolean): FunctionMaker {
   return (site) => {

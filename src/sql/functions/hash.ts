@@ -5,10 +5,10 @@
  * Map keys.
  */
 import { canonical } from '../types/base-type.ts'
-import { isInfinite, type Micros } from '../types/calendar.ts'
-import { trimBlanks } from '../types/text.ts'
+import { isInfinite, type Micros } from '../types/datetime/calendar.ts'
+import { trimBlanks } from '../types/string/text.ts'
 import type { FunctionCode } from './function.ts'
-import type { Int8 } from './integer.ts'
+import type { Int8 } from './number/integer.ts'
 
 /** The three words of the state. */
 const s = new Uint32Array(3)

@@ -4,9 +4,9 @@
  * Not here: those of ranges alone (ranges.ts).
  */
 import { DbError } from '../../base/index.ts'
-import type { SqlArray } from '../types/array.ts'
-import { MultirangeType, SqlMultirange } from '../types/multirange.ts'
-import { type Bound, lowerBound, RangeType, type SqlRange, upperBound } from '../types/range.ts'
+import type { SqlArray } from '../types/container/array.ts'
+import { MultirangeType, SqlMultirange } from '../types/container/multirange.ts'
+import { type Bound, lowerBound, RangeType, type SqlRange, upperBound } from '../types/container/range.ts'
 import type { TypeContext, Value } from '../types/type.ts'
 import type { AggregateCode, CallSite, FunctionCode, FunctionMaker } from './function.ts'
 import { containsRange, containsValue, intersectRanges, placements } from './ranges.ts'

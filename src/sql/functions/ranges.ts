@@ -1,10 +1,10 @@
 /**
  * Operators and functions of ranges, made for the range type of the call.
  *
- * Not here: how ranges are written and ordered (types/range.ts).
+ * Not here: how ranges are written and ordered (types/container/range.ts).
  */
 import { DbError } from '../../base/index.ts'
-import { emptyRange, lowerBound, type RangeType, type SqlRange, upperBound } from '../types/range.ts'
+import { emptyRange, lowerBound, type RangeType, type SqlRange, upperBound } from '../types/container/range.ts'
 import type { TypeContext, Value } from '../types/type.ts'
 import type { CallSite, FunctionCode, FunctionMaker } from './function.ts'
 

@@ -9,13 +9,13 @@
 import { ByteWriter } from '../../encoding/index.ts'
 import { byteaOid } from '../types/oids.ts'
 import type { TypeContext } from '../types/type.ts'
-import { aggregateKey } from './aggregates.ts'
+import { aggregateKey } from './aggregate/aggregates.ts'
 import { builtinAggregates, builtinCode, builtinMakers, builtinSetMakers, builtinWindows } from './builtin-code.ts'
 import type { AggregateCode, CallSite, FunctionCode, FunctionMaker, FunctionRow, WindowCode } from './function.ts'
 
 export * from './catalog-rows.ts'
-export { setJsonbPath } from './jsonb-change.ts'
-export { slowCode } from './text-search.ts'
+export { setJsonbPath } from './json/jsonb-change.ts'
+export { slowCode } from './string/text-search.ts'
 
 const plain = new Map<string, FunctionCode>(Object.entries(builtinCode))
 const makers = new Map<string, FunctionMaker>(Object.entries(builtinMakers))

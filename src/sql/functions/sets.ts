@@ -5,10 +5,11 @@
  * Not here: regexp_matches and the like (regexp.ts), json_each and the like (json-sets.ts).
  */
 import { DbError } from '../../base/index.ts'
-import type { SqlArray } from '../types/array.ts'
-import { addMicros, type Micros } from '../types/calendar.ts'
-import type { Interval } from '../types/interval.ts'
-import { intervalSpan } from '../types/interval.ts'
+import type { SqlArray } from '../types/container/array.ts'
+import { SqlRecord } from '../types/container/record.ts'
+import { addMicros, type Micros } from '../types/datetime/calendar.ts'
+import type { Interval } from '../types/datetime/interval.ts'
+import { intervalSpan } from '../types/datetime/interval.ts'
 import {
   add,
   compareNumeric,
@@ -17,14 +18,13 @@ import {
   isNumericNaN,
   type Numeric,
   signOf,
-} from '../types/numeric.ts'
-import { SqlRecord } from '../types/record.ts'
+} from '../types/number/numeric.ts'
 import { builtinType } from '../types/registry.ts'
 import type { TypeContext, Value } from '../types/type.ts'
 import { splitText } from './array.ts'
-import { addToTimestamp, addToTimestamptz } from './datetime.ts'
+import { addToTimestamp, addToTimestamptz } from './datetime/datetime.ts'
 import type { FunctionMaker } from './function.ts'
-import type { Int8 } from './integer.ts'
+import type { Int8 } from './number/integer.ts'
 
 function zeroStep(): DbError {
   return new DbError('invalid_parameter_value', 'step size cannot equal zero')

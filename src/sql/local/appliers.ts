@@ -15,12 +15,12 @@
 import type { Change } from '../catalog/catalog.ts'
 import type { RelationDescriptor } from '../catalog/descriptors.ts'
 import { storageSpan } from '../execute/tables.ts'
-import { applySource, entry, isBridged, positionKey, primaryColumns, put } from '../local/bridge.ts'
-import type { LocalTables, OpenTable } from '../local/local-tables.ts'
+import type { Database } from '../session/database/database.ts'
+import { ownSession } from '../session/database/internal-sessions.ts'
+import type { Session } from '../session/session.ts'
 import { TableChanges } from './apply-change.ts'
-import type { Database } from './database.ts'
-import { ownSession } from './own-sessions.ts'
-import type { Session } from './session.ts'
+import { applySource, entry, isBridged, positionKey, primaryColumns, put } from './bridge.ts'
+import type { LocalTables, OpenTable } from './local-tables.ts'
 
 /** Events of one commit. */
 const pageEvents = 100

@@ -11,20 +11,11 @@ import { cellToleranceMicros } from '../../model/local-tables/row-event.ts'
 import { forUpdate } from '../../transaction/index.ts'
 import { quoteIdentifier } from '../bind/type-name.ts'
 import type { RelationDescriptor } from '../catalog/descriptors.ts'
-import {
-  originOf,
-  primaryColumns,
-  publishedName,
-  put,
-  type RowTime,
-  rowTime,
-  settled,
-  stampKey,
-} from '../local/bridge.ts'
-import { type Change, changeOf } from '../local/change.ts'
+import type { Session } from '../session/session.ts'
 import type { Prepared } from '../session-api.ts'
 import type { Value } from '../types/type.ts'
-import type { Session } from './session.ts'
+import { originOf, primaryColumns, publishedName, put, type RowTime, rowTime, settled, stampKey } from './bridge.ts'
+import { type Change, changeOf } from './change.ts'
 
 const decoder = new TextDecoder()
 

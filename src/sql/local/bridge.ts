@@ -10,7 +10,7 @@
  *   u32 5 │ u32 table │ 'k' │ row key, no storage   a row's newest change: {"at", "origin"} of an event, {} of a DELETE here
  *   u32 5 │ u32 table │ 'p' │ store.incarnation     position up to which a store's events are applied
  *
- * Not here: what a commit publishes (publishing.ts), applying (session/appliers.ts).
+ * Not here: what a commit publishes (publishing.ts), applying (local/appliers.ts).
  */
 import { DbError, ROW, type Step, storageIds, type Timestamp, WAIT } from '../../base/index.ts'
 import { ByteWriter } from '../../encoding/index.ts'

@@ -9,13 +9,13 @@ import { ParameterTypes } from '../bind/context.ts'
 import type { Catalog, Change } from '../catalog/catalog.ts'
 import type { RelationDescriptor } from '../catalog/descriptors.ts'
 import { Execution } from '../execute/execution.ts'
-import { checkGroupQuery, groupedTable, groupView } from '../local/group-view.ts'
-import { isContinuousView, storeName } from '../local/local-table.ts'
-import type { LocalTables, OpenTable } from '../local/local-tables.ts'
 import { PlanScope } from '../plan/scope.ts'
 import type { Query } from '../query.ts'
-import type { Database } from './database.ts'
-import { OwnSessions } from './own-sessions.ts'
+import type { Database } from '../session/database/database.ts'
+import { OwnSessions } from '../session/database/internal-sessions.ts'
+import { checkGroupQuery, groupedTable, groupView } from './group-view.ts'
+import { isContinuousView, storeName } from './local-table.ts'
+import type { LocalTables, OpenTable } from './local-tables.ts'
 
 export class ContinuousViews {
   readonly #database: Database

@@ -6,11 +6,11 @@ import { DbError, type Step } from '../../base/index.ts'
 import type { Catalog } from '../catalog/catalog.ts'
 import type { RelationDescriptor } from '../catalog/descriptors.ts'
 import { roleName } from '../catalog/privileges.ts'
-import { applySource, isBridged, publishTarget } from '../local/bridge.ts'
-import { isLocalTable, storeName } from '../local/local-table.ts'
-import { awaited, requireLocal } from '../local/waiting.ts'
-import { superuser } from '../session/database.ts'
-import type { Session } from './context.ts'
+import type { Session } from '../ddl/context.ts'
+import { superuser } from '../session/database/database.ts'
+import { applySource, isBridged, publishTarget } from './bridge.ts'
+import { isLocalTable, storeName } from './local-table.ts'
+import { awaited, requireLocal } from './waiting.ts'
 
 const isAttached = (table: RelationDescriptor): boolean => isLocalTable(table) || isBridged(table)
 

@@ -7,7 +7,7 @@
  *
  * An event that the query raises an error for is in no group: no event must stop a view for ever.
  *
- * Not here: when views are there (session/continuous-views.ts), partial aggregates (functions/aggregates.ts).
+ * Not here: when views are there (local/continuous-views.ts), partial aggregates (functions/aggregate/aggregates.ts).
  */
 import { createHash } from 'node:crypto'
 import { DbError } from '../../base/index.ts'
@@ -15,11 +15,11 @@ import { type View, type ViewEvent, view } from '../../model/events/views/view.t
 import { exprKey } from '../bind/scope.ts'
 import type { Catalog } from '../catalog/catalog.ts'
 import type { RelationDescriptor } from '../catalog/descriptors.ts'
-import type { AggregateCall } from '../execute/aggregate.ts'
 import type { Eval, Execution } from '../execute/execution.ts'
-import { jsonForm } from '../functions/json-output.ts'
-import { planCall } from '../plan/aggregate-plan.ts'
-import { compile, typeOf } from '../plan/compile.ts'
+import type { AggregateCall } from '../execute/operators/aggregate.ts'
+import { jsonForm } from '../functions/json/json-output.ts'
+import { planCall } from '../plan/clauses/aggregate-plan.ts'
+import { compile, typeOf } from '../plan/expressions/compile.ts'
 import { isPortable, plainTypes } from '../plan/remote-program.ts'
 import type { PlanScope } from '../plan/scope.ts'
 import type { Aggregate, Query } from '../query.ts'

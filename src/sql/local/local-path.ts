@@ -1,18 +1,18 @@
 /** Ways to read a local table: all of it, or the rows of some keys. */
 import type { Execution } from '../execute/execution.ts'
-import { LateRegisters } from '../execute/rename.ts'
+import { LateRegisters } from '../execute/operators/rename.ts'
 import { operatorByOid } from '../functions/registry.ts'
-import { LocalScan } from '../local/local-scan.ts'
-import { isLocalTable, keyColumn, storeName } from '../local/local-table.ts'
+import { relationRows, selectivity } from '../plan/cost/estimate.ts'
+import { compile, typeOf } from '../plan/expressions/compile.ts'
+import { exprText } from '../plan/expressions/expr-text.ts'
+import { type Condition, type Rel, relsOf, subset } from '../plan/joins/rel.ts'
+import { compileAll, type Path, rowCost } from '../plan/paths/access-path.ts'
+import { isColumn } from '../plan/paths/key-bounds.ts'
 import type { Expr } from '../query.ts'
-import type { SqlArray } from '../types/array.ts'
+import type { SqlArray } from '../types/container/array.ts'
 import type { Value } from '../types/type.ts'
-import { compileAll, type Path, rowCost } from './access-path.ts'
-import { compile, typeOf } from './compile.ts'
-import { relationRows, selectivity } from './estimate.ts'
-import { exprText } from './expr-text.ts'
-import { isColumn } from './key-bounds.ts'
-import { type Condition, type Rel, relsOf, subset } from './rel.ts'
+import { LocalScan } from './local-scan.ts'
+import { isLocalTable, keyColumn, storeName } from './local-table.ts'
 
 /** Of one key that is looked up in the store. */
 const keyCost = 0.2

@@ -3,7 +3,7 @@
  *
  * Keys given by the statement are looked up when it ends, all at once; those that ulid() has just made need it not.
  *
- * Not here: which statements write (execute/modify.ts), commits (local-commit.ts).
+ * Not here: which statements write (execute/modify/modify.ts), commits (local-commit.ts).
  */
 import { DbError, type Step } from '../../base/index.ts'
 import { cellName, longestRowKey } from '../../model/local-tables/row-event.ts'
@@ -11,9 +11,9 @@ import type { RowStep } from '../../model/local-tables/row-step.ts'
 import { type CellChange, formatUlid, parseUlid } from '../../replication/sync/index.ts'
 import type { Column } from '../catalog/descriptors.ts'
 import type { Execution } from '../execute/execution.ts'
-import { type ConflictingRow, RowWriter, type WriterOptions, type Writing } from '../execute/row-writer.ts'
-import { jsonForm } from '../functions/json-output.ts'
-import type { SqlArray } from '../types/array.ts'
+import { type ConflictingRow, RowWriter, type WriterOptions, type Writing } from '../execute/modify/row-writer.ts'
+import { jsonForm } from '../functions/json/json-output.ts'
+import type { SqlArray } from '../types/container/array.ts'
 import { plainContext, type Type, type Value } from '../types/type.ts'
 import { isMerging, keyColumn, mergeKind, pendingKey, registerGroups } from './local-table.ts'
 import { RowJson } from './row-json.ts'

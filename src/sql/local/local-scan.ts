@@ -7,8 +7,8 @@
  */
 import { END, ROW, type Step, WAIT, YIELD } from '../../base/index.ts'
 import type { Column, RelationDescriptor } from '../catalog/descriptors.ts'
-import type { Condition } from '../execute/basic.ts'
 import { type Execution, type NodeDescription, Operator } from '../execute/execution.ts'
+import type { Condition } from '../execute/operators/basic.ts'
 import { plainContext, type Type, type Value } from '../types/type.ts'
 import type { LocalSession } from './local-session.ts'
 import { isContinuousView, isMerging } from './local-table.ts'
@@ -25,7 +25,7 @@ import {
 } from './row-source.ts'
 import { requireLocal } from './waiting.ts'
 
-/** Attribute numbers of the pseudo columns, as in plan/compile.ts. */
+/** Attribute numbers of the pseudo columns, as in plan/expressions/compile.ts. */
 const rowKeyColumn = -101
 const tableoidColumn = -6
 

@@ -1,10 +1,10 @@
 /** How a dump creates, drops and adds the primary keys of local and bridged tables (local/pending-key.ts). */
 import { DbError } from '../../base/index.ts'
 import type { RelationDescriptor } from '../catalog/descriptors.ts'
-import { pendingKey } from '../local/local-table.ts'
-import { withoutPendingKey, withPendingKey } from '../local/pending-key.ts'
-import { saved } from './constraints.ts'
-import { requireFree, type Session } from './context.ts'
+import { requireFree, type Session } from '../ddl/context.ts'
+import { saved } from '../ddl/table/constraints.ts'
+import { pendingKey } from './local-table.ts'
+import { withoutPendingKey, withPendingKey } from './pending-key.ts'
 
 /** Every script of pg_dump turns this setting off. */
 function isRestoring(session: Session): boolean {

@@ -4,14 +4,14 @@
  * NULL is written by leaving the column out, or as null where older rows have something else there. What is read and does
  * not fit its column is NULL: events come from anywhere, and none must make a table unreadable.
  *
- * Not here: JSON of single values in general (functions/json-output.ts, json-record.ts).
+ * Not here: JSON of single values in general (functions/json/json-output.ts, json-record.ts).
  */
 import { DbError } from '../../base/index.ts'
 import type { Column, RelationDescriptor } from '../catalog/descriptors.ts'
-import { type JsonForm, jsonForm } from '../functions/json-output.ts'
-import { valueFromJson } from '../functions/json-record.ts'
-import { parseJson } from '../types/json-parser.ts'
-import { type Jsonb, JsonObject, quoteJson } from '../types/jsonb.ts'
+import { type JsonForm, jsonForm } from '../functions/json/json-output.ts'
+import { valueFromJson } from '../functions/json/json-record.ts'
+import { parseJson } from '../types/json/json-parser.ts'
+import { type Jsonb, JsonObject, quoteJson } from '../types/json/jsonb.ts'
 import { plainContext, type Type, type TypeContext, type Value } from '../types/type.ts'
 
 interface Member {

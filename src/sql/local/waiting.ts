@@ -1,7 +1,7 @@
 /** How statements wait for event databases. */
 import { DbError, WAIT } from '../../base/index.ts'
 import type { Execution } from '../execute/execution.ts'
-import type { Writing } from '../execute/row-writer.ts'
+import type { Writing } from '../execute/modify/row-writer.ts'
 import type { LocalSession } from './local-session.ts'
 
 /** Raises feature_not_supported where there are no event databases. */

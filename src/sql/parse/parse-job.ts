@@ -3,7 +3,7 @@
  *
  * Errors come back as data, since a worker's exceptions lose their position and hint.
  *
- * Not here: when a text is long enough for that (session/reading.ts).
+ * Not here: when a text is long enough for that (session/statements/parse-queue.ts).
  */
 import { DbError, type ErrorCode, tooComplex } from '../../base/index.ts'
 import type { CpuJob } from '../../io/index.ts'

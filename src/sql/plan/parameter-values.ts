@@ -3,18 +3,18 @@
  * `state = $1`, the beginning of `LIKE $1`, or `$1 IS NULL OR id = $1`. Where that costs more than planning, the plan says so,
  * and the statement is planned again with its values in the conditions.
  *
- * Not here: when that is done (session/query-portal.ts).
+ * Not here: when that is done (session/portals/query-portal.ts).
  */
 import { contains } from '../bind/function-call.ts'
 import { columnsOf, mapChildren } from '../bind/scope.ts'
 import type { TableAccess } from '../execute/tables.ts'
 import type { Expr } from '../query.ts'
 import { plainContext } from '../types/type.ts'
-import { typeOf } from './compile.ts'
-import { constantOf, isFixed } from './folding.ts'
-import { asStored } from './key-bounds.ts'
-import { likeOperator } from './like-prefix.ts'
-import type { Condition, Rel } from './rel.ts'
+import { typeOf } from './expressions/compile.ts'
+import { constantOf, isFixed } from './expressions/constant-folding.ts'
+import type { Condition, Rel } from './joins/rel.ts'
+import { asStored } from './paths/key-bounds.ts'
+import { likeOperator } from './paths/like-prefix.ts'
 import type { PlanScope } from './scope.ts'
 
 /** Whether an index might serve the condition if its parameters were known. */

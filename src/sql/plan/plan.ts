@@ -8,15 +8,15 @@ import { forEachChild, forEachQueryExpr, forEachSubquery } from '../bind/scope.t
 import type { Catalog } from '../catalog/catalog.ts'
 import { withHeirs } from '../catalog/inheritance.ts'
 import { systemRelation } from '../catalog/system-schema.ts'
+import { referencesTo } from '../execute/constraints/foreign-keys.ts'
 import type { Execution, Operator } from '../execute/execution.ts'
-import { referencesTo } from '../execute/foreign-keys.ts'
 import type { Tables } from '../execute/tables.ts'
-import { planQuery } from '../plan/plan-query.ts'
-import { checkRights } from '../plan/query-rights.ts'
-import { PlanBuilder } from '../plan/scope.ts'
 import type { Entry, Expr, Query } from '../query.ts'
+import type { Session } from '../session/session.ts'
 import type { Field } from '../session-api.ts'
-import type { Session } from './session.ts'
+import { planQuery } from './plan-query.ts'
+import { checkRights } from './query-privileges.ts'
+import { PlanBuilder } from './scope.ts'
 
 export interface Plan {
   readonly operator: Operator

@@ -8,7 +8,7 @@
  * there are none on the table; reading a table without naming a column takes the right on any of them. This is asked when
  * a query is planned. What foreign keys look up and change is not asked for.
  *
- * Not here: functions (compile.ts asks for EXECUTE), sequences (session/session-functions.ts), DDL (ddl/rights.ts).
+ * Not here: functions (compile.ts asks for EXECUTE), sequences (system/functions/session-functions.ts), DDL (ddl/access/privileges.ts).
  */
 
 import { DbError } from '../../base/index.ts'

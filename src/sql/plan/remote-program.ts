@@ -11,7 +11,7 @@
  * without. Rows are gathered only where all conditions are tested there, and only by aggregates whose result does not
  * depend on how rows are divided (no sums of floats).
  *
- * Not here: running it (session/remote-programs.ts), sending it (transaction/partitions).
+ * Not here: running it (session/database/remote-programs.ts), sending it (transaction/partitions).
  */
 import { functionRow } from '../bind/calls.ts'
 import { mapChildren } from '../bind/scope.ts'
@@ -20,9 +20,9 @@ import type { TableAccess } from '../execute/tables.ts'
 import type { Aggregate, Expr } from '../query.ts'
 import { firstUserOid } from '../types/oids.ts'
 import { plainContext, type Value } from '../types/type.ts'
-import { constantValue } from './compile.ts'
-import { exprText } from './expr-text.ts'
-import type { Condition, Rel } from './rel.ts'
+import { constantValue } from './expressions/compile.ts'
+import { exprText } from './expressions/expr-text.ts'
+import type { Condition, Rel } from './joins/rel.ts'
 import type { PlanScope } from './scope.ts'
 
 /** Types whose text, written and read with the settings below, is their value, and arrays of them. */

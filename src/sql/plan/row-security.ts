@@ -7,18 +7,18 @@
  * They hold for whoever does not own the table, has no BYPASSRLS and is no superuser. Within a view its owner counts, as with
  * other rights.
  *
- * Not here: CREATE POLICY (ddl/policies.ts), keeping hidden rows from the query's conditions (barrier.ts).
+ * Not here: CREATE POLICY (ddl/access/policies.ts), keeping hidden rows from the query's conditions (barrier.ts).
  */
 import { DbError } from '../../base/index.ts'
 import { forEachChild, forEachQueryExpr, forEachSubquery } from '../bind/scope.ts'
 import { isInvoker, openView, substitute, type ViewEvent } from '../bind/view-target.ts'
 import type { Policy, RelationDescriptor } from '../catalog/descriptors.ts'
 import { isSecured, Rights } from '../catalog/privileges.ts'
-import type { RowRule } from '../execute/modify.ts'
+import type { RowRule } from '../execute/modify/modify.ts'
 import type { Expr, Query } from '../query.ts'
 import { boolOid } from '../types/oids.ts'
-import { compile } from './compile.ts'
-import { checkRights } from './query-rights.ts'
+import { compile } from './expressions/compile.ts'
+import { checkRights } from './query-privileges.ts'
 import type { PlanScope } from './scope.ts'
 
 type Command = 'r' | 'a' | 'w' | 'd'

@@ -12,10 +12,10 @@ import type { Rights } from '../catalog/privileges.ts'
 import { type Eval, type Execution, type Operator, usualPace } from '../execute/execution.ts'
 import type { TableAccess, Tables } from '../execute/tables.ts'
 import type { Entry, Expr, Query } from '../query.ts'
+import { isReadable } from '../types/container/record.ts'
 import { boolOid, byteaOid, oidOid, xidOid } from '../types/oids.ts'
-import { isReadable } from '../types/record.ts'
 import type { Type } from '../types/type.ts'
-import { RowWidths } from './row-widths.ts'
+import { RowWidths } from './cost/row-widths.ts'
 
 /**
  * As long as the objects that the statement names are the same; while nothing at all has changed in the catalog, since it

@@ -10,7 +10,7 @@
 import { contains } from '../bind/function-call.ts'
 import { forEachChild, forEachQueryExpr, forEachSubquery } from '../bind/scope.ts'
 import type { Expr, Query } from '../query.ts'
-import { acts } from './effects.ts'
+import { acts } from './expressions/volatility.ts'
 import type { PlanScope } from './scope.ts'
 
 /** Queries never change. By entry the columns that are read of it; 0 is the whole row. */

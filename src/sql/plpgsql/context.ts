@@ -5,7 +5,7 @@
  *   PL/pgSQL function add(integer) line 4 at SQL statement     then the same of who called it
  */
 import type { ParameterTypes } from '../bind/context.ts'
-import type { NamedTransition } from '../execute/transition-tables.ts'
+import type { NamedTransition } from '../execute/constraints/transition-tables.ts'
 import type { Value } from '../types/type.ts'
 import type { Placed, Statement, Variable } from './parser.ts'
 

@@ -2,11 +2,11 @@
  * Cursors of a running routine. A variable holds a cursor's name; the cursor is the session's, which the client and other
  * routines can read from as well.
  *
- * Not here: reading (session/cursor.ts), syntax (cursor-clauses.ts).
+ * Not here: reading (session/portals/cursor.ts), syntax (cursor-clauses.ts).
  */
 import { DbError, WAIT } from '../../base/index.ts'
 import { requireFinalRun } from '../execute/speculation.ts'
-import { type Cursor, cursorNamed } from '../session/cursor.ts'
+import { type Cursor, cursorNamed } from '../session/portals/cursor.ts'
 import type { Session } from '../session/session.ts'
 import { textOid } from '../types/oids.ts'
 import type { Value } from '../types/type.ts'

@@ -7,8 +7,8 @@
 
 import { DbError } from '../../base/index.ts'
 import type { Session } from '../session/session.ts'
+import { CompositeType, SqlRecord } from '../types/container/record.ts'
 import { recordOid } from '../types/oids.ts'
-import { CompositeType, SqlRecord } from '../types/record.ts'
 import type { Type, Value } from '../types/type.ts'
 import type { Target } from './clauses.ts'
 

@@ -8,14 +8,15 @@ import { DbError, YIELD } from '../../base/index.ts'
 import { outputsOf } from '../bind/call-statement.ts'
 import { formatType } from '../bind/type-name.ts'
 import type { FunctionDescriptor } from '../catalog/descriptors.ts'
+import type { NamedTransition } from '../execute/constraints/transition-tables.ts'
+import type { TriggerCall } from '../execute/constraints/triggers.ts'
 import { type Call, type Terms, termsOf } from '../execute/session.ts'
-import type { NamedTransition } from '../execute/transition-tables.ts'
-import type { TriggerCall } from '../execute/triggers.ts'
 import { UserCalls } from '../execute/user-calls.ts'
 import { parse } from '../parse/parser.ts'
-import { requireExecute } from '../plan/query-rights.ts'
+import { requireExecute } from '../plan/query-privileges.ts'
 import type { Session } from '../session/session.ts'
-import { SqlArray } from '../types/array.ts'
+import { SqlArray } from '../types/container/array.ts'
+import { type CompositeType, SqlRecord } from '../types/container/record.ts'
 import {
   boolOid,
   int4Oid,
@@ -27,7 +28,6 @@ import {
   triggerOid,
   voidOid,
 } from '../types/oids.ts'
-import { type CompositeType, SqlRecord } from '../types/record.ts'
 import type { Type, Value } from '../types/type.ts'
 import { Level, type Variables } from './context.ts'
 import { Frame } from './frame.ts'

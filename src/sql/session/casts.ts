@@ -3,7 +3,7 @@
  * COPY, keys on their way between the tables of a foreign key. Each is compiled when its first value comes, and again when the
  * catalog has changed.
  *
- * Not here: casts in statements (plan/compile.ts).
+ * Not here: casts in statements (plan/expressions/compile.ts).
  */
 import { DbError, type Step, YIELD } from '../../base/index.ts'
 import { tryCoerce } from '../bind/coerce.ts'
@@ -12,7 +12,7 @@ import { emptyQuery } from '../bind/select.ts'
 import type { Catalog } from '../catalog/catalog.ts'
 import { type Eval, Execution, patiently } from '../execute/execution.ts'
 import { atOneGo } from '../execute/user-calls.ts'
-import { compile } from '../plan/compile.ts'
+import { compile } from '../plan/expressions/compile.ts'
 import { PlanScope } from '../plan/scope.ts'
 import type { Expr } from '../query.ts'
 import type { Value } from '../types/type.ts'

@@ -13,8 +13,8 @@ import { readAll } from '../catalog/catalog-store.ts'
 import type { SqlCluster } from '../cluster-port.ts'
 import { sequenceStorage } from '../execute/sequences.ts'
 import { Code } from '../plpgsql/interpreter.ts'
-import { CatalogSync } from './catalog-sync.ts'
-import type { Database } from './database.ts'
+import { CatalogSync } from './database/catalog-sync.ts'
+import type { Database } from './database/database.ts'
 
 const io = nodeIo({ logLevel: 'error' })
 const opened = await openDatabase({ io, directory: undefined })

@@ -14,7 +14,7 @@ import pgTsConfigMap from '../catalog/data/pg_ts_config_map.json' with { type: '
 import pgTsDict from '../catalog/data/pg_ts_dict.json' with { type: 'json' }
 import tsStopWords from '../catalog/data/ts_stop_words.json' with { type: 'json' }
 import { catalogCells } from '../types/catalog-table.ts'
-import { lowerCase } from '../types/letter-case.ts'
+import { lowerCase } from '../types/string/letter-case.ts'
 import { stemEnglish } from './english.ts'
 
 /** The lexeme of a word; undefined for a stop word. */

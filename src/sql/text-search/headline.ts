@@ -9,8 +9,8 @@
  * Not here: what answers a query (match.ts).
  */
 import { DbError, Effort } from '../../base/index.ts'
-import { utf8Length } from '../types/code-points.ts'
-import { nodesOf, type QueryNode, type TsQuery, type WordNode } from '../types/tsquery.ts'
+import { utf8Length } from '../types/string/code-points.ts'
+import { nodesOf, type QueryNode, type TsQuery, type WordNode } from '../types/string/tsquery.ts'
 import { type Configuration, configurationOf } from './dictionaries.ts'
 import { type Document, matchesNode } from './match.ts'
 import { readTokens } from './tokens.ts'

@@ -6,11 +6,11 @@
  *
  *   fat <-> cat   over  fat:1,4 cat:2   →   ends at 2, 1 wide
  *
- * Not here: ranks (rank.ts), which rows to look at (execute/inverted.ts).
+ * Not here: ranks (rank.ts), which rows to look at (execute/index/inverted.ts).
  */
-import { compareText } from '../types/code-points.ts'
-import type { JoinNode, QueryNode, TsQuery, WordNode } from '../types/tsquery.ts'
-import { type Places, positionOf, type TsVector, weightOf } from '../types/tsvector.ts'
+import { compareText } from '../types/string/code-points.ts'
+import type { JoinNode, QueryNode, TsQuery, WordNode } from '../types/string/tsquery.ts'
+import { type Places, positionOf, type TsVector, weightOf } from '../types/string/tsvector.ts'
 
 /** Where words stand: a tsvector, or a part of one. */
 export interface Document {

@@ -6,12 +6,20 @@
  *
  *   cat <-> the <-> dog   →   'cat' <2> 'dog'
  *
- * Not here: the language of tsquery itself (types/tsquery.ts).
+ * Not here: the language of tsquery itself (types/string/tsquery.ts).
  */
 import { DbError } from '../../base/index.ts'
-import { utf8Length } from '../types/code-points.ts'
-import { join, maxDistance, noLexemes, type OpenNode, type QueryNode, readQuery, TsQuery } from '../types/tsquery.ts'
-import { maxLexeme } from '../types/tsvector.ts'
+import { utf8Length } from '../types/string/code-points.ts'
+import {
+  join,
+  maxDistance,
+  noLexemes,
+  type OpenNode,
+  type QueryNode,
+  readQuery,
+  TsQuery,
+} from '../types/string/tsquery.ts'
+import { maxLexeme } from '../types/string/tsvector.ts'
 import type { TypeContext } from '../types/type.ts'
 import { configurationOf } from './dictionaries.ts'
 import { lexemesOf } from './vector.ts'

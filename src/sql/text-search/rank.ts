@@ -7,10 +7,10 @@
  * Source: the PostgreSQL manual, 12.3.3; Clarke, Cormack and Tudhope, "Relevance Ranking for One to Three Term Queries".
  */
 import { DbError } from '../../base/index.ts'
-import type { SqlArray } from '../types/array.ts'
-import { compareText } from '../types/code-points.ts'
-import { nodesOf, type QueryNode, type TsQuery, type WordNode } from '../types/tsquery.ts'
-import { maxPosition, type Places, positionOf, type TsVector, weightOf } from '../types/tsvector.ts'
+import type { SqlArray } from '../types/container/array.ts'
+import { compareText } from '../types/string/code-points.ts'
+import { nodesOf, type QueryNode, type TsQuery, type WordNode } from '../types/string/tsquery.ts'
+import { maxPosition, type Places, positionOf, type TsVector, weightOf } from '../types/string/tsvector.ts'
 import { type Document, matchesNode, someWord } from './match.ts'
 
 const single = Math.fround

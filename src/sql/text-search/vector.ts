@@ -1,13 +1,13 @@
 /**
  * Texts and documents as tsvectors. Every token that a dictionary knows counts as a position, stop words too.
  *
- * Not here: the value itself (types/tsvector.ts).
+ * Not here: the value itself (types/string/tsvector.ts).
  */
 import { DbError } from '../../base/index.ts'
-import { utf8Length } from '../types/code-points.ts'
-import { type Jsonb, JsonNull, JsonObject } from '../types/jsonb.ts'
-import { formatNumeric, Numeric } from '../types/numeric.ts'
-import { maxLexeme, placeOf, type TsVector, vectorOf } from '../types/tsvector.ts'
+import { type Jsonb, JsonNull, JsonObject } from '../types/json/jsonb.ts'
+import { formatNumeric, Numeric } from '../types/number/numeric.ts'
+import { utf8Length } from '../types/string/code-points.ts'
+import { maxLexeme, placeOf, type TsVector, vectorOf } from '../types/string/tsvector.ts'
 import type { TypeContext } from '../types/type.ts'
 import { type Configuration, configurationOf } from './dictionaries.ts'
 import { readTokens } from './tokens.ts'

@@ -5,7 +5,6 @@
  */
 import { DbError } from '../../base/index.ts'
 import { ByteWriter } from '../../encoding/index.ts'
-import { formatArray, SqlArray } from './array.ts'
 import {
   BaseType,
   canonical,
@@ -16,10 +15,11 @@ import {
   type TypeFacts,
   writeI64,
 } from './base-type.ts'
-import { formatHex } from './bytea.ts'
-import { UnsignedType } from './integers.ts'
+import { formatArray, SqlArray } from './container/array.ts'
 import { keyBytes, skipKeyBytes } from './key-encoding.ts'
-import { TextType } from './text.ts'
+import { UnsignedType } from './number/integers.ts'
+import { formatHex } from './string/bytea.ts'
+import { TextType } from './string/text.ts'
 import type { RegKind, TypeContext, Value } from './type.ts'
 
 export class RegType extends UnsignedType {

@@ -5,11 +5,8 @@
  */
 import pgRange from '../catalog/data/pg_range.json' with { type: 'json' }
 import pgType from '../catalog/data/pg_type.json' with { type: 'json' }
-import { ArrayType, VectorType } from './array.ts'
 import type { TypeFacts } from './base-type.ts'
-import { BitType } from './bit.ts'
 import { BoolType } from './bool.ts'
-import { ByteaType, UuidType } from './bytea.ts'
 import { catalogCells, columnPositions } from './catalog-table.ts'
 import {
   McvListType,
@@ -21,22 +18,25 @@ import {
   UnsupportedType,
   VoidType,
 } from './catalog-types.ts'
-import { CitextType } from './citext.ts'
-import { DateType, IntervalType, TimestampType, TimeType, TimeTzType } from './datetime-types.ts'
-import { FloatVectorType } from './float-vector.ts'
-import { FloatType } from './floats.ts'
-import { HstoreType } from './hstore.ts'
-import { Int8Type, SmallIntegerType, UnsignedType } from './integers.ts'
-import { JsonbType, JsonType } from './json-types.ts'
-import { JsonPathType } from './jsonpath.ts'
-import { MultirangeType } from './multirange.ts'
+import { ArrayType, VectorType } from './container/array.ts'
+import { MultirangeType } from './container/multirange.ts'
+import { RangeType } from './container/range.ts'
+import { type CompositeField, CompositeType, RecordType } from './container/record.ts'
+import { DateType, IntervalType, TimestampType, TimeType, TimeTzType } from './datetime/datetime-types.ts'
+import { CitextType } from './extensions/citext.ts'
+import { FloatVectorType } from './extensions/float-vector.ts'
+import { HstoreType } from './extensions/hstore.ts'
+import { JsonbType, JsonType } from './json/json-types.ts'
+import { JsonPathType } from './json/jsonpath.ts'
 import { InetType, MacType } from './network.ts'
-import { NumericType } from './numeric-type.ts'
-import { RangeType } from './range.ts'
-import { type CompositeField, CompositeType, RecordType } from './record.ts'
-import { ByteCharType, CharType, NameType, TextType, VarcharType } from './text.ts'
-import { TsQueryType } from './tsquery.ts'
-import { TsVectorType } from './tsvector.ts'
+import { FloatType } from './number/floats.ts'
+import { Int8Type, SmallIntegerType, UnsignedType } from './number/integers.ts'
+import { NumericType } from './number/numeric-type.ts'
+import { BitType } from './string/bit.ts'
+import { ByteaType, UuidType } from './string/bytea.ts'
+import { ByteCharType, CharType, NameType, TextType, VarcharType } from './string/text.ts'
+import { TsQueryType } from './string/tsquery.ts'
+import { TsVectorType } from './string/tsvector.ts'
 import type { Type } from './type.ts'
 import { DomainType, type EnumLabel, EnumType } from './user-types.ts'
 

@@ -27,7 +27,7 @@
  */
 import type { ErrorCode } from '../../base/index.ts'
 import type { ByteWriter } from '../../encoding/index.ts'
-import { type DateStyle, isoStyle } from './date-styles.ts'
+import { type DateStyle, isoStyle } from './datetime/date-styles.ts'
 
 export type Value = any
 

@@ -8,8 +8,8 @@
 import { DbError } from '../../base/index.ts'
 import type { ByteWriter } from '../../encoding/index.ts'
 import { BaseType, type TypeFacts } from './base-type.ts'
-import { decodeUtf8, utf8Length } from './code-points.ts'
 import { keyFloat64 } from './key-encoding.ts'
+import { decodeUtf8, utf8Length } from './string/code-points.ts'
 import type { Type, TypeContext, Value } from './type.ts'
 
 export interface EnumLabel {

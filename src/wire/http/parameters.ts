@@ -5,7 +5,7 @@
  * Not here: positions (cursor.ts).
  */
 import { DbError } from '../../base/index.ts'
-import { temporal } from '../../sql/types/temporal.ts'
+import { temporal } from '../../sql/types/datetime/temporal.ts'
 
 export type Query = Readonly<Record<string, string | readonly string[] | undefined>>
 

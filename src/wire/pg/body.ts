@@ -5,7 +5,7 @@
  * Not here: framing (frames.ts).
  */
 import { DbError } from '../../base/index.ts'
-import { decodeText } from '../../sql/types/client-text.ts'
+import { decodeText } from '../../sql/types/string/client-text.ts'
 import type { FrameReader } from './frames.ts'
 
 /** Longer names are not kept. */

@@ -9,7 +9,7 @@
  */
 import { DbError } from '../../base/index.ts'
 import type { Prepared } from '../../sql/session-api.ts'
-import { decodeText } from '../../sql/types/client-text.ts'
+import { decodeText } from '../../sql/types/string/client-text.ts'
 import type { Type, TypeContext, Value } from '../../sql/types/type.ts'
 import type { BodyReader } from './body.ts'
 import { binaryFormat } from './protocol.ts'

@@ -12,9 +12,9 @@ import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { checkConfig } from '../../../src/node/config.ts'
 import { planWays } from '../../../src/sql/bind/context.ts'
-import { registerSystemCatalogs } from '../../../src/sql/catalog/system/index.ts'
 import { systemRelations } from '../../../src/sql/catalog/system-schema.ts'
-import { Settings, settingFacts } from '../../../src/sql/session/settings.ts'
+import { Settings, settingFacts } from '../../../src/sql/session/settings/settings.ts'
+import { registerSystemCatalogs } from '../../../src/sql/system/views/index.ts'
 import { openApi } from '../../../src/wire/http/openapi.ts'
 
 export const root = join(import.meta.dirname, '../../..')

@@ -7,7 +7,7 @@ import assert from 'node:assert/strict'
 import { globSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
-import { settingFacts } from '../../../src/sql/session/settings.ts'
+import { settingFacts } from '../../../src/sql/session/settings/settings.ts'
 import { blocks, commandNames, documentedSettings, root } from './blocks.ts'
 
 const folder = join(root, 'docs/reference')

@@ -5,10 +5,10 @@
  *
  * Not here: membership in roles (roles.ts). Types and languages are everybody's.
  */
-import { DbError } from '../../base/index.ts'
-import { lookUpRelation } from '../bind/from.ts'
-import { nameParts } from '../bind/type-name.ts'
-import type { DefaultKind, Descriptor, RelationDescriptor, RoleDescriptor } from '../catalog/descriptors.ts'
+import { DbError } from '../../../base/index.ts'
+import { lookUpRelation } from '../../bind/from.ts'
+import { nameParts } from '../../bind/type-name.ts'
+import type { DefaultKind, Descriptor, RelationDescriptor, RoleDescriptor } from '../../catalog/descriptors.ts'
 import {
   formatAcl,
   type Grant,
@@ -18,16 +18,16 @@ import {
   relationSubject,
   type Subject,
   schemaSubject,
-} from '../catalog/privileges.ts'
-import { functionsByName } from '../functions/registry.ts'
-import { relationWords } from '../plan/query-rights.ts'
-import { saved } from './constraints.ts'
-import { type Command, type CommandTable, columnNamed, contextOf, type Session } from './context.ts'
-import { databaseOf } from './databases.ts'
-import { requireMember } from './rights.ts'
+} from '../../catalog/privileges.ts'
+import { functionsByName } from '../../functions/registry.ts'
+import { relationWords } from '../../plan/query-privileges.ts'
+import { type Command, type CommandTable, columnNamed, contextOf, type Session } from '../context.ts'
+import { databaseOf } from '../database/databases.ts'
+import { schemaOf } from '../database/schemas.ts'
+import { partNamed, routineOf } from '../routine/routines.ts'
+import { saved } from '../table/constraints.ts'
+import { requireMember } from './privileges.ts'
 import { granteeOf, roleOf } from './roles.ts'
-import { partNamed, routineOf } from './routines.ts'
-import { schemaOf } from './schemas.ts'
 
 export const grantCommands: CommandTable = {
   GrantStmt: { transactional: 'inside', writes: true, run: grant },

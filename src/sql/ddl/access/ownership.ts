@@ -5,16 +5,16 @@
  * Not here: ALTER … OWNER TO (rename.ts, alter-table.ts).
  */
 
-import { DbError, type Step } from '../../base/index.ts'
-import type { RelationDescriptor, RoleDescriptor } from '../catalog/descriptors.ts'
-import type { Command, CommandTable, Session } from './context.ts'
-import { describeRelation, dropRelation } from './drop.ts'
-import { transferEventDatabase } from './event-owners.ts'
+import { DbError, type Step } from '../../../base/index.ts'
+import type { RelationDescriptor, RoleDescriptor } from '../../catalog/descriptors.ts'
+import { transferEventDatabase } from '../../local/event-owners.ts'
+import type { Command, CommandTable, Session } from '../context.ts'
+import { describeRelation, dropRelation } from '../drop.ts'
+import { removeTrigger } from '../routine/triggers.ts'
+import { removeStatistics, replaceStatistics, statisticsWords } from '../table/statistics.ts'
 import { mentions, ownedBy, withoutGrants } from './grants.ts'
 import { policyWords, withoutRole } from './policies.ts'
 import { roleOf } from './roles.ts'
-import { removeStatistics, replaceStatistics, statisticsWords } from './statistics.ts'
-import { removeTrigger } from './triggers.ts'
 
 export const ownershipCommands: CommandTable = {
   ReassignOwnedStmt: { transactional: 'inside', writes: true, run: reassign },

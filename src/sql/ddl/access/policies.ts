@@ -4,19 +4,19 @@
  *
  * Not here: what they do (plan/row-security.ts).
  */
-import { DbError, type Step } from '../../base/index.ts'
-import { coerceBoolean } from '../bind/coerce.ts'
-import { nameParts } from '../bind/type-name.ts'
-import type { Policy, RelationDescriptor } from '../catalog/descriptors.ts'
-import { findRelation } from '../catalog/names.ts'
-import { usesOf } from '../catalog/system/dependencies.ts'
-import { refuseLocal } from '../local/definition.ts'
-import type { Expr } from '../query.ts'
-import { stripped, withObjectIds } from './columns.ts'
-import { saved } from './constraints.ts'
-import { bindOver, type Command, type CommandTable, contextOf, openRelation, type Session } from './context.ts'
-import { describeRelation } from './drop.ts'
-import { requireRelationOwner } from './rights.ts'
+import { DbError, type Step } from '../../../base/index.ts'
+import { coerceBoolean } from '../../bind/coerce.ts'
+import { nameParts } from '../../bind/type-name.ts'
+import type { Policy, RelationDescriptor } from '../../catalog/descriptors.ts'
+import { findRelation } from '../../catalog/names.ts'
+import { refuseLocal } from '../../local/definition.ts'
+import type { Expr } from '../../query.ts'
+import { usesOf } from '../../system/views/dependencies.ts'
+import { bindOver, type Command, type CommandTable, contextOf, openRelation, type Session } from '../context.ts'
+import { describeRelation } from '../drop.ts'
+import { stripped, withObjectIds } from '../table/columns.ts'
+import { saved } from '../table/constraints.ts'
+import { requireRelationOwner } from './privileges.ts'
 import { roleOf } from './roles.ts'
 
 export const policyCommands: CommandTable = {

@@ -1,13 +1,13 @@
 /**
  * Who may change objects: their owners, members of those, and superusers. All raise insufficient_privilege.
  *
- * Not here: rights that queries need (plan/query-rights.ts), who may change roles (roles.ts).
+ * Not here: rights that queries need (plan/query-privileges.ts), who may change roles (roles.ts).
  */
-import { DbError } from '../../base/index.ts'
-import type { RelationDescriptor, SchemaDescriptor, TypeDescriptor } from '../catalog/descriptors.ts'
-import { Rights, roleName, schemaSubject } from '../catalog/privileges.ts'
-import { denied, relationWords } from '../plan/query-rights.ts'
-import type { Session } from '../session/session.ts'
+import { DbError } from '../../../base/index.ts'
+import type { RelationDescriptor, SchemaDescriptor, TypeDescriptor } from '../../catalog/descriptors.ts'
+import { Rights, roleName, schemaSubject } from '../../catalog/privileges.ts'
+import { denied, relationWords } from '../../plan/query-privileges.ts'
+import type { Session } from '../../session/session.ts'
 
 /** @param what as the error calls it: schema shop */
 export function requireOwner(session: Session, owner: number, what: string): void {

@@ -1,7 +1,7 @@
 /** The PASSWORD clause of CREATE ROLE and ALTER ROLE. */
 import { createHash } from 'node:crypto'
-import { makeVerifier, parseVerifier, passwordMatches } from '../../security/index.ts'
-import type { Session } from './context.ts'
+import { makeVerifier, parseVerifier, passwordMatches } from '../../../security/index.ts'
+import type { Session } from '../context.ts'
 
 /** Costlier verifiers are not tested for the empty password, because hashing blocks the event loop. */
 const maxCheckedIterations = 100_000

@@ -1,16 +1,16 @@
 /**
  * CREATE, ALTER and DROP ROLE, and membership in roles.
  *
- * Not here: what members may do (catalog/privileges.ts), SET ROLE (session/roles.ts).
+ * Not here: what members may do (catalog/privileges.ts), SET ROLE (session/settings/roles.ts).
  */
-import { DbError } from '../../base/index.ts'
-import type { RoleDescriptor } from '../catalog/descriptors.ts'
-import { membershipsOf, predefinedRoles } from '../catalog/privileges.ts'
-import { superuser } from '../session/database.ts'
-import { timestamptzOid } from '../types/oids.ts'
-import { builtinType } from '../types/registry.ts'
-import { plainContext } from '../types/type.ts'
-import type { Command, CommandTable, Session } from './context.ts'
+import { DbError } from '../../../base/index.ts'
+import type { RoleDescriptor } from '../../catalog/descriptors.ts'
+import { membershipsOf, predefinedRoles } from '../../catalog/privileges.ts'
+import { superuser } from '../../session/database/database.ts'
+import { timestamptzOid } from '../../types/oids.ts'
+import { builtinType } from '../../types/registry.ts'
+import { plainContext } from '../../types/type.ts'
+import type { Command, CommandTable, Session } from '../context.ts'
 import { refuseDependents } from './ownership.ts'
 import { storedPassword } from './role-password.ts'
 

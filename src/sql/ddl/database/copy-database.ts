@@ -8,15 +8,15 @@
  * values, in columns of type oid or regclass, stay as they are.
  */
 
-import { DbError, ROW, type Step, WAIT, YIELD } from '../../base/index.ts'
-import { share } from '../../transaction/index.ts'
-import type { Catalog } from '../catalog/catalog.ts'
-import type { Descriptor, Kind, RelationDescriptor } from '../catalog/descriptors.ts'
-import { storageSpan } from '../execute/tables.ts'
-import { isLocal } from '../local/local-table.ts'
-import { firstUserOid } from '../types/oids.ts'
-import { lockRelation, Outdated, type Session } from './context.ts'
-import { claimEventDatabase, eventDatabasesOf } from './event-owners.ts'
+import { DbError, ROW, type Step, WAIT, YIELD } from '../../../base/index.ts'
+import { share } from '../../../transaction/index.ts'
+import type { Catalog } from '../../catalog/catalog.ts'
+import type { Descriptor, Kind, RelationDescriptor } from '../../catalog/descriptors.ts'
+import { storageSpan } from '../../execute/tables.ts'
+import { claimEventDatabase, eventDatabasesOf } from '../../local/event-owners.ts'
+import { isLocal } from '../../local/local-table.ts'
+import { firstUserOid } from '../../types/oids.ts'
+import { lockRelation, Outdated, type Session } from '../context.ts'
 
 /** Where descriptors and bound trees name objects by their oids; other numbers may look the same. */
 const naming = new Set(

@@ -3,16 +3,16 @@
  *
  * Not here: copying a template (copy-database.ts), settings (default-settings.ts), names and owners (rename.ts).
  */
-import { DbError, type Step } from '../../base/index.ts'
-import type { DatabaseDescriptor } from '../catalog/descriptors.ts'
-import { awaited } from '../local/waiting.ts'
-import { newDatabase, type UsersRequest, usersTopic } from '../session/database.ts'
-import { requireSignal } from '../session/session-functions.ts'
-import { parseBool } from '../types/bool.ts'
-import { type Command, type CommandTable, Outdated, refuseInBlock, type Session } from './context.ts'
+import { DbError, type Step } from '../../../base/index.ts'
+import type { DatabaseDescriptor } from '../../catalog/descriptors.ts'
+import { awaited } from '../../local/waiting.ts'
+import { newDatabase, type UsersRequest, usersTopic } from '../../session/database/database.ts'
+import { requireSignal } from '../../system/functions/session-functions.ts'
+import { parseBool } from '../../types/bool.ts'
+import { requireMember, requireOwner } from '../access/privileges.ts'
+import { type Command, type CommandTable, Outdated, refuseInBlock, type Session } from '../context.ts'
+import { optionText } from '../storage-parameters.ts'
 import { copyDatabase, objectsOf } from './copy-database.ts'
-import { requireMember, requireOwner } from './rights.ts'
-import { optionText } from './storage-parameters.ts'
 
 export const databaseCommands: CommandTable = {
   CreatedbStmt: { transactional: 'inside', writes: true, run: create },

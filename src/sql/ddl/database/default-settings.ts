@@ -2,16 +2,16 @@
  * ALTER ROLE … SET and ALTER DATABASE … SET: what sessions begin with. A role's settings count more than a database's, those
  * of a role in one database most.
  *
- * Not here: SET (session/set-commands.ts).
+ * Not here: SET (commands/set-commands.ts).
  */
-import { DbError } from '../../base/index.ts'
-import { requireSettable } from '../session/roles.ts'
-import { settingText } from '../session/set-commands.ts'
-import { checkSetting, settingFacts } from '../session/settings.ts'
-import type { Command, CommandTable, Session } from './context.ts'
+import { DbError } from '../../../base/index.ts'
+import { settingText } from '../../commands/set-commands.ts'
+import { requireSettable } from '../../session/settings/roles.ts'
+import { checkSetting, settingFacts } from '../../session/settings/settings.ts'
+import { requireOwner } from '../access/privileges.ts'
+import { requireRoleAdmin, roleOf } from '../access/roles.ts'
+import type { Command, CommandTable, Session } from '../context.ts'
 import { databaseOf } from './databases.ts'
-import { requireOwner } from './rights.ts'
-import { requireRoleAdmin, roleOf } from './roles.ts'
 
 export const defaultSettingCommands: CommandTable = {
   AlterRoleSetStmt: { transactional: 'inside', writes: true, run: setForRole },

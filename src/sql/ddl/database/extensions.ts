@@ -1,12 +1,12 @@
 /** CREATE, ALTER and DROP EXTENSION: the extension's row, its comment. What it brings is there with it. */
-import { DbError, type Step } from '../../base/index.ts'
-import { type Extension, extensionOf, extensions } from '../catalog/extensions.ts'
-import { functionsByName } from '../functions/registry.ts'
-import { builtinTypeNamed } from '../types/registry.ts'
-import type { Command, CommandTable, Session } from './context.ts'
-import { targetSchema } from './context.ts'
-import { dropExtensionUsers } from './function-users.ts'
-import { mayInDatabase, requireOwner } from './rights.ts'
+import { DbError, type Step } from '../../../base/index.ts'
+import { type Extension, extensionOf, extensions } from '../../catalog/extensions.ts'
+import { functionsByName } from '../../functions/registry.ts'
+import { builtinTypeNamed } from '../../types/registry.ts'
+import { mayInDatabase, requireOwner } from '../access/privileges.ts'
+import type { Command, CommandTable, Session } from '../context.ts'
+import { targetSchema } from '../context.ts'
+import { dropExtensionUsers } from '../routine/function-dependents.ts'
 
 export const extensionCommands: CommandTable = {
   CreateExtensionStmt: { transactional: 'inside', writes: true, run: create },

@@ -5,16 +5,16 @@
  *
  * Not here: when that is to be done (partitions.ts).
  */
-import { DbError, type Step } from '../../base/index.ts'
-import type { Column, RelationDescriptor } from '../catalog/descriptors.ts'
-import { renumbered, renumberedIndex } from '../catalog/inheritance.ts'
-import { usesOf } from '../catalog/system/dependencies.ts'
-import type { EntryColumn } from '../query.ts'
-import { saved } from './constraints.ts'
-import type { Session } from './context.ts'
-import { describeRelation } from './drop.ts'
-import { requireNoHolders } from './held-rows.ts'
-import { rewriteWith } from './rewriting.ts'
+import { DbError, type Step } from '../../../base/index.ts'
+import type { Column, RelationDescriptor } from '../../catalog/descriptors.ts'
+import { renumbered, renumberedIndex } from '../../catalog/inheritance.ts'
+import type { EntryColumn } from '../../query.ts'
+import { usesOf } from '../../system/views/dependencies.ts'
+import type { Session } from '../context.ts'
+import { describeRelation } from '../drop.ts'
+import { saved } from '../table/constraints.ts'
+import { requireNoHolders } from '../table/stored-rows.ts'
+import { rewriteWith } from '../table/table-rewrite.ts'
 
 /** Gives a table, and its partitions, the numbers that columns of the same names have in another one. */
 export function* renumberLike(

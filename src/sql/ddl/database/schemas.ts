@@ -1,16 +1,14 @@
 /** Schemas and comments. */
-import { DbError, END, type Step } from '../../base/index.ts'
-import { lookUpRelation } from '../bind/from.ts'
-import { formatType, nameParts, resolveTypeName } from '../bind/type-name.ts'
-import type { RelationDescriptor, SchemaDescriptor } from '../catalog/descriptors.ts'
-import { informationSchema, pgCatalog } from '../catalog/names.ts'
-import { systemSchemaNamed } from '../catalog/system-schema.ts'
-import { superuser } from '../session/database.ts'
-import { utilityPortal } from '../session/utility.ts'
-import { type Command, type CommandTable, columnNamed, contextOf, objectTitle, type Session } from './context.ts'
-import { ownDatabase } from './databases.ts'
-import { initialAcl } from './grants.ts'
-import { policyOf } from './policies.ts'
+import { DbError, END, type Step } from '../../../base/index.ts'
+import { lookUpRelation } from '../../bind/from.ts'
+import { formatType, nameParts, resolveTypeName } from '../../bind/type-name.ts'
+import type { RelationDescriptor, SchemaDescriptor } from '../../catalog/descriptors.ts'
+import { informationSchema, pgCatalog } from '../../catalog/names.ts'
+import { systemSchemaNamed } from '../../catalog/system-schema.ts'
+import { utilityPortal } from '../../commands/dispatch.ts'
+import { superuser } from '../../session/database/database.ts'
+import { initialAcl } from '../access/grants.ts'
+import { policyOf } from '../access/policies.ts'
 import {
   requireDatabaseCreate,
   requireMember,
@@ -18,12 +16,14 @@ import {
   requireRelationOwner,
   requireSchemaOwner,
   requireTypeOwner,
-} from './rights.ts'
-import { granteeOf, requireRoleAdmin } from './roles.ts'
-import { ownRoutine } from './routines.ts'
-import { ruleOf } from './rules.ts'
-import { ownStatistics } from './statistics.ts'
-import { triggerOf } from './triggers.ts'
+} from '../access/privileges.ts'
+import { granteeOf, requireRoleAdmin } from '../access/roles.ts'
+import { type Command, type CommandTable, columnNamed, contextOf, objectTitle, type Session } from '../context.ts'
+import { ownRoutine } from '../routine/routines.ts'
+import { ruleOf } from '../routine/rules.ts'
+import { triggerOf } from '../routine/triggers.ts'
+import { ownStatistics } from '../table/statistics.ts'
+import { ownDatabase } from './databases.ts'
 
 export const schemaCommands: CommandTable = {
   CreateSchemaStmt: { transactional: 'inside', writes: true, run: createSchema },

@@ -1,21 +1,21 @@
 /**
  * EXCLUDE constraints: what is written becomes an index that knows its operators.
  *
- * Not here: the check of rows (execute/exclusion.ts).
+ * Not here: the check of rows (execute/constraints/exclusion.ts).
  */
-import { DbError, type Step } from '../../base/index.ts'
-import { chooseOperator } from '../bind/calls.ts'
-import { baseType } from '../bind/coerce.ts'
-import { errorAt } from '../bind/context.ts'
-import { columnsOf } from '../bind/scope.ts'
-import { formatType, nameParts } from '../bind/type-name.ts'
-import type { Constraint, IndexColumn, IndexInfo, RelationDescriptor } from '../catalog/descriptors.ts'
-import { factsOf } from '../catalog/system/facts.ts'
-import { familiesOf, operatorClassByOid } from '../functions/registry.ts'
-import { refuseLocal } from '../local/definition.ts'
-import { stripped } from './columns.ts'
-import { type ConstraintNames, saved } from './constraints.ts'
-import { bindCondition, columnNamed, contextOf, type Session } from './context.ts'
+import { DbError, type Step } from '../../../base/index.ts'
+import { chooseOperator } from '../../bind/calls.ts'
+import { baseType } from '../../bind/coerce.ts'
+import { errorAt } from '../../bind/context.ts'
+import { columnsOf } from '../../bind/scope.ts'
+import { formatType, nameParts } from '../../bind/type-name.ts'
+import type { Constraint, IndexColumn, IndexInfo, RelationDescriptor } from '../../catalog/descriptors.ts'
+import { familiesOf, operatorClassByOid } from '../../functions/registry.ts'
+import { refuseLocal } from '../../local/definition.ts'
+import { factsOf } from '../../system/views/facts.ts'
+import { bindCondition, columnNamed, contextOf, type Session } from '../context.ts'
+import { stripped } from '../table/columns.ts'
+import { type ConstraintNames, saved } from '../table/constraints.ts'
 import { accessMethod, columnNames, createIndex, writtenColumn } from './indexes.ts'
 
 type Flags = Pick<Constraint, 'deferrable' | 'deferred'>

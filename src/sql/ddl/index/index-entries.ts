@@ -5,12 +5,12 @@
  *   slab    │ key length u32 │ tail length u32 │ key │ tail of the row's key │ to a multiple of 4 │ next entry …
  *   words   │ the key's bytes 4 to 11 as two numbers, which decide most comparisons │ place in the slabs │ length that must be unique
  *
- * Not here: what the entries are (indexes.ts, execute/row-writer.ts).
+ * Not here: what the entries are (indexes.ts, execute/modify/row-writer.ts).
  */
-import type { Step } from '../../base/index.ts'
-import { copyBytes } from '../../encoding/index.ts'
-import { compareAt } from '../../storage/index.ts'
-import { GradualSort } from '../execute/gradual-sort.ts'
+import type { Step } from '../../../base/index.ts'
+import { copyBytes } from '../../../encoding/index.ts'
+import { compareAt } from '../../../storage/index.ts'
+import { GradualSort } from '../../execute/operators/incremental-sort.ts'
 
 const slabBytes = 1 << 20
 /** Places are counted in words. */

@@ -1,28 +1,32 @@
 /** Indexes: CREATE INDEX, and the filling of a new index from the rows that are there. */
 
-import { DbError, END, ROW, type Step, WAIT, YIELD } from '../../base/index.ts'
-import { shareRowExclusive } from '../../transaction/index.ts'
-import { bindExpr } from '../bind/expression.ts'
-import { figureName } from '../bind/target.ts'
-import { formatType, nameParts } from '../bind/type-name.ts'
-import { collationNamed } from '../catalog/collations.ts'
-import type { IndexColumn, IndexInfo, RelationDescriptor } from '../catalog/descriptors.ts'
-import { extensionOf, schemaOfFact } from '../catalog/extensions.ts'
-import { classInput } from '../catalog/type-lookup.ts'
-import { runChecks } from '../execute/checks.ts'
-import { type CompiledExclusion, excludedValues, findExcluding, putExcluded } from '../execute/exclusion.ts'
-import { Execution, patiently, suspended } from '../execute/execution.ts'
-import { isInvertedInGist } from '../execute/inverted.ts'
-import type { RowWriter } from '../execute/row-writer.ts'
-import { type IndexAccess, storageSpan, type TableAccess } from '../execute/tables.ts'
-import { castBetween, defaultOperatorClass, operatorClassByOid, operatorClassNamed } from '../functions/registry.ts'
-import { refuseLocal } from '../local/definition.ts'
-import { standaloneWriter } from '../plan/plan-modify.ts'
-import type { Expr } from '../query.ts'
-import { hstoreOid } from '../types/oids.ts'
-import type { Type, Value } from '../types/type.ts'
-import { stripped } from './columns.ts'
-import { saved } from './constraints.ts'
+import { DbError, END, ROW, type Step, WAIT, YIELD } from '../../../base/index.ts'
+import { shareRowExclusive } from '../../../transaction/index.ts'
+import { bindExpr } from '../../bind/expression.ts'
+import { figureName } from '../../bind/target.ts'
+import { formatType, nameParts } from '../../bind/type-name.ts'
+import { collationNamed } from '../../catalog/collations.ts'
+import type { IndexColumn, IndexInfo, RelationDescriptor } from '../../catalog/descriptors.ts'
+import { extensionOf, schemaOfFact } from '../../catalog/extensions.ts'
+import { classInput } from '../../catalog/type-lookup.ts'
+import { runChecks } from '../../execute/constraints/checks.ts'
+import {
+  type CompiledExclusion,
+  excludedValues,
+  findExcluding,
+  putExcluded,
+} from '../../execute/constraints/exclusion.ts'
+import { Execution, patiently, suspended } from '../../execute/execution.ts'
+import { isInvertedInGist } from '../../execute/index/inverted.ts'
+import type { RowWriter } from '../../execute/modify/row-writer.ts'
+import { type IndexAccess, storageSpan, type TableAccess } from '../../execute/tables.ts'
+import { castBetween, defaultOperatorClass, operatorClassByOid, operatorClassNamed } from '../../functions/registry.ts'
+import { refuseLocal } from '../../local/definition.ts'
+import { standaloneWriter } from '../../plan/modify/plan-modify.ts'
+import type { Expr } from '../../query.ts'
+import { hstoreOid } from '../../types/oids.ts'
+import type { Type, Value } from '../../types/type.ts'
+import { requireCreate } from '../access/privileges.ts'
 import {
   bindCondition,
   type Command,
@@ -38,12 +42,13 @@ import {
   requireImmutable,
   type Session,
   tableScope,
-} from './context.ts'
+} from '../context.ts'
+import { checkParameters, optionsOf, parametrisedIndex } from '../storage-parameters.ts'
+import { stripped } from '../table/columns.ts'
+import { saved } from '../table/constraints.ts'
+import { alignParts, requireKeyColumns } from '../table/partitions.ts'
 import { EntryBytes, IndexEntries } from './index-entries.ts'
 import { fillNeighbours, requireCandidates, requireDimensions } from './neighbour-indexes.ts'
-import { alignParts, requireKeyColumns } from './partitions.ts'
-import { requireCreate } from './rights.ts'
-import { checkParameters, optionsOf, parametrisedIndex } from './storage-parameters.ts'
 
 interface Method {
   readonly oid: number
@@ -52,7 +57,7 @@ interface Method {
   readonly columns?: 1
 }
 
-/** GIN, and GiST over tsvector and trigrams, are execute/inverted.ts; the others are kept as ordered indexes, which answer what a hash or a summary would. */
+/** GIN, and GiST over tsvector and trigrams, are execute/index/inverted.ts; the others are kept as ordered indexes, which answer what a hash or a summary would. */
 const methods: Readonly<Record<string, Method>> = {
   btree: { oid: 403, ordered: true, includes: true },
   gist: { oid: 783, includes: true },

@@ -7,7 +7,7 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { test } from 'node:test'
-import { open } from '../../client/index.ts'
+import { open } from '../../../client/index.ts'
 
 type Db = Awaited<ReturnType<typeof open>>
 type Asked = Pick<Db, 'query'>

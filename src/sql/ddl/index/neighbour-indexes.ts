@@ -1,9 +1,10 @@
 /**
  * Indexes of near vectors over rows that are there: the tree comes from a sample of them, then each row goes to its cell.
  *
- * Not here: what the index is made of (execute/cells.ts).
+ * Not here: what the index is made of (execute/index/cells.ts).
  */
-import { DbError, type Step, YIELD } from '../../base/index.ts'
+import { DbError, type Step, YIELD } from '../../../base/index.ts'
+import type { Execution } from '../../execute/execution.ts'
 import {
   Cell,
   findCell,
@@ -16,12 +17,11 @@ import {
   rootCell,
   scaleOf,
   type Vector,
-} from '../execute/cells.ts'
-import { growTree } from '../execute/clustering.ts'
-import type { Execution } from '../execute/execution.ts'
-import type { CompiledIndex, RowWriter } from '../execute/row-writer.ts'
-import type { TableAccess } from '../execute/tables.ts'
-import type { Session } from './context.ts'
+} from '../../execute/index/cells.ts'
+import { growTree } from '../../execute/index/clustering.ts'
+import type { CompiledIndex, RowWriter } from '../../execute/modify/row-writer.ts'
+import type { TableAccess } from '../../execute/tables.ts'
+import type { Session } from '../context.ts'
 import { forEachRow, relay } from './indexes.ts'
 
 const mostDimensions = 2000

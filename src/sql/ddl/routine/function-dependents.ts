@@ -4,7 +4,7 @@
  *
  * Not here: bodies that are texts: what they call may come and go. Users' types (drop.ts).
  */
-import type { Step } from '../../base/index.ts'
+import type { Step } from '../../../base/index.ts'
 import {
   type ExtensionDescriptor,
   type FunctionDescriptor,
@@ -12,14 +12,13 @@ import {
   isConstructor,
   type RelationDescriptor,
   type TypeDescriptor,
-} from '../catalog/descriptors.ts'
-import { extensionOf } from '../catalog/extensions.ts'
-import { type Uses, usesOf } from '../catalog/system/dependencies.ts'
-import { operatorClassByOid } from '../functions/registry.ts'
-import { isTrueArray } from '../types/array.ts'
-import { dropColumn } from './alter-table.ts'
-import { saved } from './constraints.ts'
-import { lockRelation, type Session } from './context.ts'
+} from '../../catalog/descriptors.ts'
+import { extensionOf } from '../../catalog/extensions.ts'
+import { operatorClassByOid } from '../../functions/registry.ts'
+import { type Uses, usesOf } from '../../system/views/dependencies.ts'
+import { isTrueArray } from '../../types/container/array.ts'
+import { policyWords, removePolicy } from '../access/policies.ts'
+import { lockRelation, type Session } from '../context.ts'
 import {
   type Dependent,
   describeRelation,
@@ -30,8 +29,9 @@ import {
   requireCascade,
   viewsOver,
   viewsReading,
-} from './drop.ts'
-import { policyWords, removePolicy } from './policies.ts'
+} from '../drop.ts'
+import { dropColumn } from '../table/alter-table.ts'
+import { saved } from '../table/constraints.ts'
 import { removeRule, ruleWords } from './rules.ts'
 import { removeTrigger } from './triggers.ts'
 

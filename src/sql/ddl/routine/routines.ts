@@ -1,12 +1,12 @@
 /** Which function, procedure or aggregate a command means: by name and arguments, or by name alone when there is one. */
-import { DbError } from '../../base/index.ts'
-import { candidatesNamed, signature } from '../bind/calls.ts'
-import { nameParts, resolveTypeName } from '../bind/type-name.ts'
-import type { FunctionDescriptor } from '../catalog/descriptors.ts'
-import { extensionOf } from '../catalog/extensions.ts'
-import { effectivePath, requireSchema } from '../catalog/names.ts'
-import { contextOf, type Session } from './context.ts'
-import { requireOwner } from './rights.ts'
+import { DbError } from '../../../base/index.ts'
+import { candidatesNamed, signature } from '../../bind/calls.ts'
+import { nameParts, resolveTypeName } from '../../bind/type-name.ts'
+import type { FunctionDescriptor } from '../../catalog/descriptors.ts'
+import { extensionOf } from '../../catalog/extensions.ts'
+import { effectivePath, requireSchema } from '../../catalog/names.ts'
+import { requireOwner } from '../access/privileges.ts'
+import { contextOf, type Session } from '../context.ts'
 
 /** OBJECT_ROUTINE: whatever it is. */
 export type RoutineKind = 'OBJECT_FUNCTION' | 'OBJECT_PROCEDURE' | 'OBJECT_ROUTINE' | 'OBJECT_AGGREGATE'

@@ -4,21 +4,21 @@
  *
  * Not here: what they do (bind/rewrite.ts). A rule ON SELECT is a view's own: CREATE VIEW makes it.
  */
-import { DbError, type Step } from '../../base/index.ts'
-import { relationEntry } from '../bind/from.ts'
-import { bindChange } from '../bind/modify.ts'
-import { isQuery, QueryScope } from '../bind/scope.ts'
-import { bindWhere, emptyQuery } from '../bind/select.ts'
-import { formatType, nameParts } from '../bind/type-name.ts'
-import type { RelationDescriptor, Rule } from '../catalog/descriptors.ts'
-import { findRelation } from '../catalog/names.ts'
-import { usesOf } from '../catalog/system/dependencies.ts'
-import { refuseLocal } from '../local/definition.ts'
-import type { Entry, Query, Target } from '../query.ts'
-import { stripped, withObjectIds } from './columns.ts'
-import { saved } from './constraints.ts'
-import { type Command, type CommandTable, contextOf, openRelation, type Session } from './context.ts'
-import { describeRelation } from './drop.ts'
+import { DbError, type Step } from '../../../base/index.ts'
+import { relationEntry } from '../../bind/from.ts'
+import { bindChange } from '../../bind/modify.ts'
+import { isQuery, QueryScope } from '../../bind/scope.ts'
+import { bindWhere, emptyQuery } from '../../bind/select.ts'
+import { formatType, nameParts } from '../../bind/type-name.ts'
+import type { RelationDescriptor, Rule } from '../../catalog/descriptors.ts'
+import { findRelation } from '../../catalog/names.ts'
+import { refuseLocal } from '../../local/definition.ts'
+import type { Entry, Query, Target } from '../../query.ts'
+import { usesOf } from '../../system/views/dependencies.ts'
+import { type Command, type CommandTable, contextOf, openRelation, type Session } from '../context.ts'
+import { describeRelation } from '../drop.ts'
+import { stripped, withObjectIds } from '../table/columns.ts'
+import { saved } from '../table/constraints.ts'
 
 export const ruleCommands: CommandTable = {
   RuleStmt: { transactional: 'inside', writes: true, run: create },

@@ -1,10 +1,10 @@
 /** Which types functions may take and return, and whether a call's arguments settle a polymorphic result. */
-import { DbError } from '../../base/index.ts'
-import { isPolymorphic } from '../bind/coerce.ts'
-import { formatType } from '../bind/type-name.ts'
-import type { FunctionDescriptor } from '../catalog/descriptors.ts'
-import * as oid from '../types/oids.ts'
-import { contextOf, type Session } from './context.ts'
+import { DbError } from '../../../base/index.ts'
+import { isPolymorphic } from '../../bind/coerce.ts'
+import { formatType } from '../../bind/type-name.ts'
+import type { FunctionDescriptor } from '../../catalog/descriptors.ts'
+import * as oid from '../../types/oids.ts'
+import { contextOf, type Session } from '../context.ts'
 
 /** Pseudo types in groups: one of the second list among the arguments says what each of the first is. */
 const settledBy: readonly (readonly [results: readonly number[], by: readonly number[]])[] = [

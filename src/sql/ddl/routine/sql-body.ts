@@ -2,22 +2,22 @@
  * Bodies that are written as SQL, not as a text: RETURN expression, and BEGIN ATOMIC … END. They are bound when the function is
  * made and stored like views: names mean what they meant then, and follow renames.
  *
- * Not here: running them (plan/routine.ts), their text (deparse/definitions.ts), what depends on what (function-users.ts).
+ * Not here: running them (plan/expressions/routine.ts), their text (deparse/definitions.ts), what depends on what (function-dependents.ts).
  */
-import { DbError } from '../../base/index.ts'
-import { isPolymorphic, tryCoerce } from '../bind/coerce.ts'
-import { type BindContext, ParameterTypes } from '../bind/context.ts'
-import { bindModifyNode } from '../bind/modify.ts'
-import { bindSelectNode } from '../bind/select.ts'
-import { formatType } from '../bind/type-name.ts'
-import { type FunctionDescriptor, inputsOf, type SqlBody } from '../catalog/descriptors.ts'
-import type { Node } from '../parse/parser.ts'
-import type { Expr, Query } from '../query.ts'
-import { isQuery } from '../session/statements.ts'
-import { describe } from '../session/utility.ts'
-import { recordOid, voidOid } from '../types/oids.ts'
-import { stripped, withObjectIds } from './columns.ts'
-import type { Session } from './context.ts'
+import { DbError } from '../../../base/index.ts'
+import { isPolymorphic, tryCoerce } from '../../bind/coerce.ts'
+import { type BindContext, ParameterTypes } from '../../bind/context.ts'
+import { bindModifyNode } from '../../bind/modify.ts'
+import { bindSelectNode } from '../../bind/select.ts'
+import { formatType } from '../../bind/type-name.ts'
+import { type FunctionDescriptor, inputsOf, type SqlBody } from '../../catalog/descriptors.ts'
+import { describe } from '../../commands/dispatch.ts'
+import type { Node } from '../../parse/parser.ts'
+import type { Expr, Query } from '../../query.ts'
+import { isQuery } from '../../session/statements/statements.ts'
+import { recordOid, voidOid } from '../../types/oids.ts'
+import type { Session } from '../context.ts'
+import { stripped, withObjectIds } from '../table/columns.ts'
 
 /** @param f as it will be, but for its body */
 export function bindBody(session: Session, f: FunctionDescriptor, node: any, text: string): SqlBody {

@@ -1,29 +1,25 @@
 /** ALTER TABLE: columns and constraints of tables, in one pass over the written actions. */
 
-import { DbError, type Step } from '../../base/index.ts'
-import { shareUpdateExclusive } from '../../transaction/index.ts'
-import { domainDefault } from '../bind/modify.ts'
-import { columnsOf } from '../bind/scope.ts'
-import type { Column, Constraint, RelationDescriptor } from '../catalog/descriptors.ts'
-import { inheritsFrom } from '../catalog/inheritance.ts'
-import { groupedByKey } from '../catalog/system/dependencies.ts'
-import { referencesTo } from '../execute/foreign-keys.ts'
-import { changingDefault, checkLocalAlteration, refuseLocal } from '../local/definition.ts'
-import { isLocalTable } from '../local/local-table.ts'
-import { standaloneWriter } from '../plan/plan-modify.ts'
-import type { Expr } from '../query.ts'
-import { evaluate } from '../session/prepare-commands.ts'
-import { plainContext, type StorageKind } from '../types/type.ts'
-import { alterTypes, checkForeignKeys, readsColumn } from './column-type.ts'
-import {
-  bindDefault,
-  bindGenerated,
-  defineColumn,
-  identityColumn,
-  refuseNestedGeneration,
-  refuseSystemName,
-} from './columns.ts'
-import { addConstraint, adoptable, ConstraintNames, saved, type WrittenConstraint } from './constraints.ts'
+import { DbError, type Step } from '../../../base/index.ts'
+import { shareUpdateExclusive } from '../../../transaction/index.ts'
+import { domainDefault } from '../../bind/modify.ts'
+import { columnsOf } from '../../bind/scope.ts'
+import type { Column, Constraint, RelationDescriptor } from '../../catalog/descriptors.ts'
+import { inheritsFrom } from '../../catalog/inheritance.ts'
+import { evaluate } from '../../commands/prepare-commands.ts'
+import { referencesTo } from '../../execute/constraints/foreign-keys.ts'
+import { changingDefault, checkLocalAlteration, refuseLocal } from '../../local/definition.ts'
+import { recordEventOwners } from '../../local/event-owners.ts'
+import { isLocalTable } from '../../local/local-table.ts'
+import { settlePendingKey, suspendKey } from '../../local/restored-key.ts'
+import { standaloneWriter } from '../../plan/modify/plan-modify.ts'
+import type { Expr } from '../../query.ts'
+import { groupedByKey } from '../../system/views/dependencies.ts'
+import { plainContext, type StorageKind } from '../../types/type.ts'
+import { giveRelation } from '../access/ownership.ts'
+import { policiesReading, policyWords, removePolicy } from '../access/policies.ts'
+import { requireNewOwner } from '../access/privileges.ts'
+import { roleOf } from '../access/roles.ts'
 import {
   type Command,
   type CommandTable,
@@ -34,7 +30,7 @@ import {
   openRelation,
   queueForForeignKeys,
   type Session,
-} from './context.ts'
+} from '../context.ts'
 import {
   describeRelation,
   dropIndex,
@@ -44,13 +40,24 @@ import {
   usersOfSequences,
   viewsOver,
   viewsReading,
-} from './drop.ts'
-import { recordEventOwners } from './event-owners.ts'
-import { bodiesUsing, withReaders } from './function-users.ts'
-import { refuseSelfHolding, renewHolders, viewsOfField, withoutField } from './held-rows.ts'
-import { containsNull, forEachRow, isEmpty, rewriteTable } from './indexes.ts'
+} from '../drop.ts'
+import { containsNull, forEachRow, isEmpty, rewriteTable } from '../index/indexes.ts'
+import { bodiesUsing, withReaders } from '../routine/function-dependents.ts'
+import { enableRule, removeRule, rulesUsing, ruleWords } from '../routine/rules.ts'
+import { enableTriggers, removeTrigger } from '../routine/triggers.ts'
+import { alterSequence } from '../sequences.ts'
+import { changedOptions, kindOf } from '../storage-parameters.ts'
+import { alterTypes, checkForeignKeys, readsColumn } from './column-type.ts'
+import {
+  bindDefault,
+  bindGenerated,
+  defineColumn,
+  identityColumn,
+  refuseNestedGeneration,
+  refuseSystemName,
+} from './columns.ts'
+import { addConstraint, adoptable, ConstraintNames, saved, type WrittenConstraint } from './constraints.ts'
 import { addParent, changeHeirs, dropParent, refuseInherited } from './inheritance.ts'
-import { giveRelation } from './ownership.ts'
 import {
   alignParts,
   attachPartition,
@@ -59,17 +66,10 @@ import {
   requireOutsideKey,
   sparesParts,
 } from './partitions.ts'
-import { policiesReading, policyWords, removePolicy } from './policies.ts'
-import { settlePendingKey, suspendKey } from './restored-key.ts'
-import { checkRows, recompute } from './rewriting.ts'
-import { requireNewOwner } from './rights.ts'
-import { roleOf } from './roles.ts'
-import { enableRule, removeRule, rulesUsing, ruleWords } from './rules.ts'
-import { alterSequence } from './sequences.ts'
 import { withoutStatisticsOf } from './statistics.ts'
-import { changedOptions, kindOf } from './storage-parameters.ts'
+import { refuseSelfHolding, renewHolders, viewsOfField, withoutField } from './stored-rows.ts'
+import { checkRows, recompute } from './table-rewrite.ts'
 import { bridge, mergeAttributes } from './tables.ts'
-import { enableTriggers, removeTrigger } from './triggers.ts'
 import { addType, refuseTyped, removeType, tablesChangedWith } from './typed-tables.ts'
 
 export const alterTableCommands: CommandTable = {

@@ -1,18 +1,18 @@
 /** Column definitions: types, defaults, serial and identity, generated columns. */
 
-import { DbError } from '../../base/index.ts'
-import { coerce, tryCoerce } from '../bind/coerce.ts'
-import { declaredCollation } from '../bind/collation.ts'
-import { type BindContext, errorAt } from '../bind/context.ts'
-import { bindExpr } from '../bind/expression.ts'
-import { columnsOf, QueryScope, systemColumn } from '../bind/scope.ts'
-import { formatType, nameParts, resolveTypeName } from '../bind/type-name.ts'
-import type { Column, RelationDescriptor, SequenceInfo } from '../catalog/descriptors.ts'
-import type { Node } from '../parse/parser.ts'
-import type { Expr } from '../query.ts'
-import * as oid from '../types/oids.ts'
-import { RangeType } from '../types/range.ts'
-import { plainContext, type Type, type TypeLookup } from '../types/type.ts'
+import { DbError } from '../../../base/index.ts'
+import { coerce, tryCoerce } from '../../bind/coerce.ts'
+import { declaredCollation } from '../../bind/collation.ts'
+import { type BindContext, errorAt } from '../../bind/context.ts'
+import { bindExpr } from '../../bind/expression.ts'
+import { columnsOf, QueryScope, systemColumn } from '../../bind/scope.ts'
+import { formatType, nameParts, resolveTypeName } from '../../bind/type-name.ts'
+import type { Column, RelationDescriptor, SequenceInfo } from '../../catalog/descriptors.ts'
+import type { Node } from '../../parse/parser.ts'
+import type { Expr } from '../../query.ts'
+import { RangeType } from '../../types/container/range.ts'
+import * as oid from '../../types/oids.ts'
+import { plainContext, type Type, type TypeLookup } from '../../types/type.ts'
 import {
   bindOver,
   contextOf,
@@ -21,8 +21,8 @@ import {
   refuseSystemColumns,
   requireImmutable,
   type Session,
-} from './context.ts'
-import { createSequence, sequenceOptions } from './sequences.ts'
+} from '../context.ts'
+import { createSequence, sequenceOptions } from '../sequences.ts'
 
 const serials: Record<string, number> = {
   serial: oid.int4Oid,

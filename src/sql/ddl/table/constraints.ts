@@ -1,18 +1,17 @@
 /** Table constraints: primary and unique keys with their indexes, checks, foreign keys. */
 
-import { DbError, type Step } from '../../base/index.ts'
-import { shareRowExclusive } from '../../transaction/index.ts'
-import { baseType, canCoerce } from '../bind/coerce.ts'
-import { type BindContext, errorAt } from '../bind/context.ts'
-import { columnsOf } from '../bind/scope.ts'
-import { formatType, nameParts } from '../bind/type-name.ts'
-import type { Column, Constraint, ForeignAction, RelationDescriptor } from '../catalog/descriptors.ts'
-import { isValidIndex } from '../catalog/partitions.ts'
-import { operatorsByName } from '../functions/registry.ts'
-import { checkBridgedChange } from '../local/bridge.ts'
-import { refuseLocal } from '../local/definition.ts'
-import { denied } from '../plan/query-rights.ts'
-import { stripped } from './columns.ts'
+import { DbError, type Step } from '../../../base/index.ts'
+import { shareRowExclusive } from '../../../transaction/index.ts'
+import { baseType, canCoerce } from '../../bind/coerce.ts'
+import { type BindContext, errorAt } from '../../bind/context.ts'
+import { columnsOf } from '../../bind/scope.ts'
+import { formatType, nameParts } from '../../bind/type-name.ts'
+import type { Column, Constraint, ForeignAction, RelationDescriptor } from '../../catalog/descriptors.ts'
+import { isValidIndex } from '../../catalog/partitions.ts'
+import { operatorsByName } from '../../functions/registry.ts'
+import { checkBridgedChange } from '../../local/bridge.ts'
+import { refuseLocal } from '../../local/definition.ts'
+import { denied } from '../../plan/query-privileges.ts'
 import {
   bindCondition,
   columnNamed,
@@ -22,9 +21,10 @@ import {
   openRelation,
   refuseSystemColumns,
   type Session,
-} from './context.ts'
-import { addExclusion } from './exclusion.ts'
-import { createIndex, indexColumn } from './indexes.ts'
+} from '../context.ts'
+import { addExclusion } from '../index/exclusion.ts'
+import { createIndex, indexColumn } from '../index/indexes.ts'
+import { stripped } from './columns.ts'
 import { mergeCheck } from './inheritance.ts'
 import { requireKeyColumns } from './partitions.ts'
 

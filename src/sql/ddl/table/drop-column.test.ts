@@ -1,7 +1,7 @@
 /** Rows that were written before a column was dropped keep their other columns, whatever the width of the dropped one. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { open } from '../../client/index.ts'
+import { open } from '../../../client/index.ts'
 
 const types = ['bool', 'int2', 'int4', 'int8', 'float8', 'date', 'timestamp', 'text', 'numeric', 'whole', 'mood']
 

@@ -5,14 +5,14 @@
  * A column or CHECK constraint belongs to a table for two reasons: it was declared there, or some of its parents have it.
  * It goes when neither is left.
  *
- * Not here: partitions (partitions.ts), reading and changing rows (plan/members.ts).
+ * Not here: partitions (partitions.ts), reading and changing rows (plan/paths/members.ts).
  */
 
-import { DbError, type Step } from '../../base/index.ts'
-import { exprKey } from '../bind/scope.ts'
-import { formatType } from '../bind/type-name.ts'
-import { collationName, defaultCollation, sameOrder } from '../catalog/collations.ts'
-import type { Column, Constraint, RelationDescriptor } from '../catalog/descriptors.ts'
+import { DbError, type Step } from '../../../base/index.ts'
+import { exprKey } from '../../bind/scope.ts'
+import { formatType } from '../../bind/type-name.ts'
+import { collationName, defaultCollation, sameOrder } from '../../catalog/collations.ts'
+import type { Column, Constraint, RelationDescriptor } from '../../catalog/descriptors.ts'
 import {
   columnParents,
   constraintParents,
@@ -20,12 +20,12 @@ import {
   liveColumn,
   renumbered,
   withHeirs,
-} from '../catalog/inheritance.ts'
-import { refuseLocal } from '../local/definition.ts'
+} from '../../catalog/inheritance.ts'
+import { refuseLocal } from '../../local/definition.ts'
+import { contextOf, lockRelation, openRelation, type Session } from '../context.ts'
+import { refuseRowTransitions } from '../routine/triggers.ts'
 import { saved } from './constraints.ts'
-import { contextOf, lockRelation, openRelation, type Session } from './context.ts'
-import { checkRows } from './rewriting.ts'
-import { refuseRowTransitions } from './triggers.ts'
+import { checkRows } from './table-rewrite.ts'
 
 type Running<T = void> = Generator<Step, T, void>
 

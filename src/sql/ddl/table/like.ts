@@ -2,18 +2,18 @@
  * CREATE TABLE (LIKE …): another table's columns, and as INCLUDING says their defaults, and its constraints, indexes and
  * comments.
  */
-import type { Step } from '../../base/index.ts'
-import { lookUpRelation } from '../bind/from.ts'
-import { mapVars } from '../bind/scope.ts'
-import type { Column, IndexInfo, RelationDescriptor } from '../catalog/descriptors.ts'
-import type { Expr } from '../query.ts'
+import type { Step } from '../../../base/index.ts'
+import { lookUpRelation } from '../../bind/from.ts'
+import { mapVars } from '../../bind/scope.ts'
+import type { Column, IndexInfo, RelationDescriptor } from '../../catalog/descriptors.ts'
+import type { Expr } from '../../query.ts'
+import { requireRight } from '../access/privileges.ts'
+import { contextOf, freeName, type Session } from '../context.ts'
+import { createExclusion } from '../index/exclusion.ts'
+import { columnNames, createIndex } from '../index/indexes.ts'
 import { identityColumn, type Place } from './columns.ts'
 import { keyLike, saved } from './constraints.ts'
-import { contextOf, freeName, type Session } from './context.ts'
-import { createExclusion } from './exclusion.ts'
-import { columnNames, createIndex } from './indexes.ts'
 import type { NewColumns } from './inheritance.ts'
-import { requireRight } from './rights.ts'
 import { likeStatistics } from './statistics.ts'
 import { addConstraints } from './tables.ts'
 

@@ -2,20 +2,20 @@
  * FOR VALUES …: which rows a partition takes, and whether another one takes them already. Values are kept as text in plain
  * settings.
  */
-import { DbError, type Step } from '../../base/index.ts'
-import { tryCoerce } from '../bind/coerce.ts'
-import { errorAt, placeOf } from '../bind/context.ts'
-import { QueryScope } from '../bind/scope.ts'
-import { formatType } from '../bind/type-name.ts'
-import type { PartitionBound, RangeEnd, RelationDescriptor } from '../catalog/descriptors.ts'
-import { partitionKeyOf, partitionKeyTypes } from '../catalog/partitions.ts'
-import { deparserOver } from '../deparse/definitions.ts'
-import { deparse } from '../deparse/expression.ts'
-import { compareEnds, parseEnd } from '../execute/partition-router.ts'
-import { evaluate } from '../session/prepare-commands.ts'
-import { plainContext } from '../types/type.ts'
+import { DbError, type Step } from '../../../base/index.ts'
+import { tryCoerce } from '../../bind/coerce.ts'
+import { errorAt, placeOf } from '../../bind/context.ts'
+import { QueryScope } from '../../bind/scope.ts'
+import { formatType } from '../../bind/type-name.ts'
+import type { PartitionBound, RangeEnd, RelationDescriptor } from '../../catalog/descriptors.ts'
+import { partitionKeyOf, partitionKeyTypes } from '../../catalog/partitions.ts'
+import { evaluate } from '../../commands/prepare-commands.ts'
+import { deparserOver } from '../../deparse/definitions.ts'
+import { deparse } from '../../deparse/expression.ts'
+import { compareEnds, parseEnd } from '../../execute/modify/partition-router.ts'
+import { plainContext } from '../../types/type.ts'
+import { contextOf, type Session } from '../context.ts'
 import { bindWithoutColumns } from './columns.ts'
-import { contextOf, type Session } from './context.ts'
 
 const invalid = (message: string, detail?: string) => new DbError('invalid_object_definition', message, { detail })
 const unfit = (message: string) => new DbError('invalid_table_definition', message)

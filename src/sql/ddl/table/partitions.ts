@@ -6,29 +6,27 @@
  * `alignParts` sees to that after any change. A table that is attached takes the columns' numbers of its parent; where it
  * had others its rows are written anew.
  *
- * Not here: which rows are whose (execute/partition-router.ts).
+ * Not here: which rows are whose (execute/modify/partition-router.ts).
  */
 
-import { DbError, type Step } from '../../base/index.ts'
-import { shareRowExclusive } from '../../transaction/index.ts'
-import { commonCollation, declaredCollation } from '../bind/collation.ts'
-import { errorAt } from '../bind/context.ts'
-import { relationEntry } from '../bind/from.ts'
-import { columnsOf, exprKey, forEachChild, systemColumn } from '../bind/scope.ts'
-import { formatType } from '../bind/type-name.ts'
-import type { Column, Constraint, IndexInfo, Partitioning, RelationDescriptor } from '../catalog/descriptors.ts'
-import { inheritableCheck, renumbered } from '../catalog/inheritance.ts'
-import { ancestorsOf, leavesOf, withParts } from '../catalog/partitions.ts'
-import { Execution } from '../execute/execution.ts'
-import { referencesTo } from '../execute/foreign-keys.ts'
-import { PartitionRouter, partitionTest, readByKey, requireHash } from '../execute/partition-router.ts'
-import { refuseLocal } from '../local/definition.ts'
-import { keyCompiler } from '../plan/partition-key.ts'
-import type { Expr } from '../query.ts'
-import type { Value } from '../types/type.ts'
-import { addAndCheck } from './alter-table.ts'
-import { bindDefault, stripped } from './columns.ts'
-import { ConstraintNames, keyLike, saved, type WrittenConstraint } from './constraints.ts'
+import { DbError, type Step } from '../../../base/index.ts'
+import { shareRowExclusive } from '../../../transaction/index.ts'
+import { commonCollation, declaredCollation } from '../../bind/collation.ts'
+import { errorAt } from '../../bind/context.ts'
+import { relationEntry } from '../../bind/from.ts'
+import { columnsOf, exprKey, forEachChild, systemColumn } from '../../bind/scope.ts'
+import { formatType } from '../../bind/type-name.ts'
+import type { Column, Constraint, IndexInfo, Partitioning, RelationDescriptor } from '../../catalog/descriptors.ts'
+import { inheritableCheck, renumbered } from '../../catalog/inheritance.ts'
+import { ancestorsOf, leavesOf, withParts } from '../../catalog/partitions.ts'
+import { referencesTo } from '../../execute/constraints/foreign-keys.ts'
+import { Execution } from '../../execute/execution.ts'
+import { PartitionRouter, partitionTest, readByKey, requireHash } from '../../execute/modify/partition-router.ts'
+import { refuseLocal } from '../../local/definition.ts'
+import { keyCompiler } from '../../plan/paths/partition-key.ts'
+import type { Expr } from '../../query.ts'
+import type { Value } from '../../types/type.ts'
+import { requireRelationOwner } from '../access/privileges.ts'
 import {
   bindOver,
   columnNamed,
@@ -41,15 +39,17 @@ import {
   requireFree,
   requireImmutable,
   type Session,
-} from './context.ts'
-import { columnNames, createIndex, forEachRow } from './indexes.ts'
+} from '../context.ts'
+import { renumberLike } from '../database/oid-remapping.ts'
+import { columnNames, createIndex, forEachRow } from '../index/indexes.ts'
+import { refuseRowTransitions } from '../routine/triggers.ts'
+import { addAndCheck } from './alter-table.ts'
+import { bindDefault, stripped } from './columns.ts'
+import { ConstraintNames, keyLike, saved, type WrittenConstraint } from './constraints.ts'
 import { refuseTwice, requireParentCollation } from './inheritance.ts'
 import { boundOf, requireRoom } from './partition-bounds.ts'
-import { renumberLike } from './renumbering.ts'
-import { checkRows } from './rewriting.ts'
-import { requireRelationOwner } from './rights.ts'
+import { checkRows } from './table-rewrite.ts'
 import { addConstraints, newTable } from './tables.ts'
-import { refuseRowTransitions } from './triggers.ts'
 
 type Running<T = void> = Generator<Step, T, void>
 

@@ -2,17 +2,17 @@
  * CREATE, ALTER and DROP STATISTICS. A table lists its statistics objects, so that whoever has planned by the table learns
  * of them; their names are looked up by schema, as those of other objects.
  *
- * Not here: what ANALYZE finds (session/joint-statistics.ts), what it is good for (plan/joint-estimate.ts).
+ * Not here: what ANALYZE finds (background/multicolumn-statistics.ts), what it is good for (plan/cost/multicolumn-estimate.ts).
  */
-import { DbError, type Step } from '../../base/index.ts'
-import { shareUpdateExclusive } from '../../transaction/index.ts'
-import { systemColumn } from '../bind/scope.ts'
-import { formatType, nameParts } from '../bind/type-name.ts'
-import type { TableStatistics } from '../catalog/catalog.ts'
-import type { RelationDescriptor, StatisticsObject } from '../catalog/descriptors.ts'
-import { effectivePath, requireSchema, schemaName, schemaNamed, searchedSchema } from '../catalog/names.ts'
-import { refuseLocal } from '../local/definition.ts'
-import { saved } from './constraints.ts'
+import { DbError, type Step } from '../../../base/index.ts'
+import { shareUpdateExclusive } from '../../../transaction/index.ts'
+import { systemColumn } from '../../bind/scope.ts'
+import { formatType, nameParts } from '../../bind/type-name.ts'
+import type { TableStatistics } from '../../catalog/catalog.ts'
+import type { RelationDescriptor, StatisticsObject } from '../../catalog/descriptors.ts'
+import { effectivePath, requireSchema, schemaName, schemaNamed, searchedSchema } from '../../catalog/names.ts'
+import { refuseLocal } from '../../local/definition.ts'
+import { requireCreate, requireNewOwner, requireOwner } from '../access/privileges.ts'
 import {
   type Command,
   type CommandTable,
@@ -22,8 +22,8 @@ import {
   openRelation,
   type Session,
   targetSchema,
-} from './context.ts'
-import { requireCreate, requireNewOwner, requireOwner } from './rights.ts'
+} from '../context.ts'
+import { saved } from './constraints.ts'
 
 export const statisticsCommands: CommandTable = {
   CreateStatsStmt: { transactional: 'inside', writes: true, run: create },

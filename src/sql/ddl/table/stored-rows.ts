@@ -7,16 +7,16 @@
  * Not here: what becomes of views that read the column (alter-table.ts).
  */
 
-import { DbError, type Step } from '../../base/index.ts'
-import { shareUpdateExclusive } from '../../transaction/index.ts'
-import type { Column, RelationDescriptor } from '../catalog/descriptors.ts'
-import type { Expr } from '../query.ts'
-import { SqlRecord } from '../types/record.ts'
+import { DbError, type Step } from '../../../base/index.ts'
+import { shareUpdateExclusive } from '../../../transaction/index.ts'
+import type { Column, RelationDescriptor } from '../../catalog/descriptors.ts'
+import type { Expr } from '../../query.ts'
+import { SqlRecord } from '../../types/container/record.ts'
+import { lockRelation, type Session } from '../context.ts'
+import { describeRelation } from '../drop.ts'
+import { type Conversion, convertDefinitions, converting, holding } from '../type/stored-values.ts'
 import { saved } from './constraints.ts'
-import { lockRelation, type Session } from './context.ts'
-import { describeRelation } from './drop.ts'
-import { type Conversion, convertDefinitions, converting, holding } from './held-values.ts'
-import { rewriteWith } from './rewriting.ts'
+import { rewriteWith } from './table-rewrite.ts'
 
 /** Tables with columns whose values have rows of a table in them. */
 export function holdersOf(session: Session, table: RelationDescriptor): RelationDescriptor[] {

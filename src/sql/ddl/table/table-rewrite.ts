@@ -3,17 +3,17 @@
  *
  * Not here: how rows move to a new storage (indexes.ts).
  */
-import { DbError, type Step } from '../../base/index.ts'
-import type { Constraint, RelationDescriptor } from '../catalog/descriptors.ts'
-import { type Eval, Execution } from '../execute/execution.ts'
-import { checkParent } from '../execute/foreign-keys.ts'
-import { forEachPrefetched, windowRows } from '../execute/prefetch.ts'
-import { compile } from '../plan/compile.ts'
-import { retarget, standaloneWriter } from '../plan/plan-modify.ts'
-import type { Expr } from '../query.ts'
-import type { Value } from '../types/type.ts'
-import { contextOf, type Session } from './context.ts'
-import { forEachRow, relay, rewriteTable } from './indexes.ts'
+import { DbError, type Step } from '../../../base/index.ts'
+import type { Constraint, RelationDescriptor } from '../../catalog/descriptors.ts'
+import { checkParent } from '../../execute/constraints/foreign-keys.ts'
+import { type Eval, Execution } from '../../execute/execution.ts'
+import { forEachPrefetched, windowRows } from '../../execute/prefetch.ts'
+import { compile } from '../../plan/expressions/compile.ts'
+import { retarget, standaloneWriter } from '../../plan/modify/plan-modify.ts'
+import type { Expr } from '../../query.ts'
+import type { Value } from '../../types/type.ts'
+import { contextOf, type Session } from '../context.ts'
+import { forEachRow, relay, rewriteTable } from '../index/indexes.ts'
 
 /** Rewrites all rows with a column's value computed for each. */
 export function* recompute(

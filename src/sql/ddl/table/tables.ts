@@ -1,19 +1,21 @@
 /** CREATE TABLE, CREATE TABLE AS, DROP, TRUNCATE. */
 
-import { DbError, type Step, YIELD } from '../../base/index.ts'
-import { accessExclusive } from '../../transaction/index.ts'
-import { errorAt } from '../bind/context.ts'
-import type { Column, RelationDescriptor, SchemaDescriptor } from '../catalog/descriptors.ts'
-import { tablesNamed } from '../catalog/inheritance.ts'
-import { leavesOf } from '../catalog/partitions.ts'
-import { referencesToRows } from '../execute/foreign-keys.ts'
-import { applySource, checkBridged, isBridged, makeOrigin, publishTarget } from '../local/bridge.ts'
-import { checkLocalTable, declaresKey, localElements, refuseLocal, replicationOf } from '../local/definition.ts'
-import { isLocalTable, isMerging, pendingKey, storeName } from '../local/local-table.ts'
-import { withMissingValues, withoutPendingKey } from '../local/pending-key.ts'
-import { awaited, requireLocal } from '../local/waiting.ts'
-import { bindGenerated, defineColumn, type Place, refuseNestedGeneration, refuseSystemName } from './columns.ts'
-import { addConstraint, ConstraintNames, saved, type WrittenConstraint } from './constraints.ts'
+import { DbError, type Step, YIELD } from '../../../base/index.ts'
+import { accessExclusive } from '../../../transaction/index.ts'
+import { errorAt } from '../../bind/context.ts'
+import type { Column, RelationDescriptor, SchemaDescriptor } from '../../catalog/descriptors.ts'
+import { tablesNamed } from '../../catalog/inheritance.ts'
+import { leavesOf } from '../../catalog/partitions.ts'
+import { referencesToRows } from '../../execute/constraints/foreign-keys.ts'
+import { applySource, checkBridged, isBridged, makeOrigin, publishTarget } from '../../local/bridge.ts'
+import { checkLocalTable, declaresKey, localElements, refuseLocal, replicationOf } from '../../local/definition.ts'
+import { claimEventDatabase } from '../../local/event-owners.ts'
+import { isLocalTable, isMerging, pendingKey, storeName } from '../../local/local-table.ts'
+import { withMissingValues, withoutPendingKey } from '../../local/pending-key.ts'
+import { restoresDefaultKey } from '../../local/restored-key.ts'
+import { awaited, requireLocal } from '../../local/waiting.ts'
+import { initialAcl } from '../access/grants.ts'
+import { requireRelationOwner, requireRight } from '../access/privileges.ts'
 import {
   type Command,
   type CommandTable,
@@ -25,17 +27,15 @@ import {
   requireFree,
   type Session,
   targetSchema,
-} from './context.ts'
-import { claimEventDatabase } from './event-owners.ts'
-import { initialAcl } from './grants.ts'
+} from '../context.ts'
+import { runStatementTriggers } from '../routine/triggers.ts'
+import { restarted } from '../sequences.ts'
+import { checkParameters, optionsOf } from '../storage-parameters.ts'
+import { bindGenerated, defineColumn, type Place, refuseNestedGeneration, refuseSystemName } from './columns.ts'
+import { addConstraint, ConstraintNames, saved, type WrittenConstraint } from './constraints.ts'
 import { joinParents, NewColumns, openParents, refuseTwice } from './inheritance.ts'
 import { type Like, likeChecks, likeColumns, likeIndexes } from './like.ts'
 import { createPartition, partitioningOf } from './partitions.ts'
-import { restoresDefaultKey } from './restored-key.ts'
-import { requireRelationOwner, requireRight } from './rights.ts'
-import { restarted } from './sequences.ts'
-import { checkParameters, optionsOf } from './storage-parameters.ts'
-import { runStatementTriggers } from './triggers.ts'
 import { typedDefinition } from './typed-tables.ts'
 
 export const tableCommands: CommandTable = {

@@ -2,11 +2,11 @@
  * Typed tables: CREATE TABLE … OF and ALTER TABLE … OF, NOT OF. Their columns are the attributes of a composite type, and
  * change with those only.
  */
-import { DbError } from '../../base/index.ts'
-import { formatType, resolveTypeName } from '../bind/type-name.ts'
-import type { RelationDescriptor } from '../catalog/descriptors.ts'
+import { DbError } from '../../../base/index.ts'
+import { formatType, resolveTypeName } from '../../bind/type-name.ts'
+import type { RelationDescriptor } from '../../catalog/descriptors.ts'
+import { contextOf, type Session } from '../context.ts'
 import { saved } from './constraints.ts'
-import { contextOf, type Session } from './context.ts'
 
 const wrong = (message: string) => new DbError('wrong_object_type', message)
 const mismatch = (message: string) => new DbError('datatype_mismatch', message)

@@ -8,18 +8,18 @@
  * Not here: new labels (types.ts).
  */
 
-import { DbError, type Step } from '../../base/index.ts'
-import { accessExclusive } from '../../transaction/index.ts'
-import type { PartitionBound, RelationDescriptor, TypeDescriptor } from '../catalog/descriptors.ts'
-import { partitionKeyOf } from '../catalog/partitions.ts'
-import { refuseLocal } from '../local/definition.ts'
-import type { Value } from '../types/type.ts'
-import { saved } from './constraints.ts'
-import { lockRelation, type Session } from './context.ts'
-import { convertDefinitions, convertedText, converting, holding } from './held-values.ts'
-import { forEachRow } from './indexes.ts'
-import { rewriteWith } from './rewriting.ts'
-import { forgetStatisticsOf } from './statistics.ts'
+import { DbError, type Step } from '../../../base/index.ts'
+import { accessExclusive } from '../../../transaction/index.ts'
+import type { PartitionBound, RelationDescriptor, TypeDescriptor } from '../../catalog/descriptors.ts'
+import { partitionKeyOf } from '../../catalog/partitions.ts'
+import { refuseLocal } from '../../local/definition.ts'
+import type { Value } from '../../types/type.ts'
+import { lockRelation, type Session } from '../context.ts'
+import { forEachRow } from '../index/indexes.ts'
+import { saved } from '../table/constraints.ts'
+import { forgetStatisticsOf } from '../table/statistics.ts'
+import { rewriteWith } from '../table/table-rewrite.ts'
+import { convertDefinitions, convertedText, converting, holding } from './stored-values.ts'
 
 export function* renameLabel(
   session: Session,

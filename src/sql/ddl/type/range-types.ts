@@ -4,18 +4,18 @@
  *   create type span as range (subtype = float8)   ─►   span(a, b)   span(a, b, '[]')
  *                                                       spanmulti…() (span) (variadic span[])
  *
- * Not here: what ranges can do (types/range.ts, functions/ranges.ts).
+ * Not here: what ranges can do (types/container/range.ts, functions/ranges.ts).
  */
 
-import { DbError } from '../../base/index.ts'
-import { declaredCollation } from '../bind/collation.ts'
-import { formatType, nameParts, resolveTypeName } from '../bind/type-name.ts'
-import { isIcu } from '../catalog/collations.ts'
-import type { FunctionDescriptor } from '../catalog/descriptors.ts'
-import { typeIn } from '../catalog/names.ts'
-import { textOid } from '../types/oids.ts'
-import { type Command, contextOf, type Session } from './context.ts'
-import { initialAcl } from './grants.ts'
+import { DbError } from '../../../base/index.ts'
+import { declaredCollation } from '../../bind/collation.ts'
+import { formatType, nameParts, resolveTypeName } from '../../bind/type-name.ts'
+import { isIcu } from '../../catalog/collations.ts'
+import type { FunctionDescriptor } from '../../catalog/descriptors.ts'
+import { typeIn } from '../../catalog/names.ts'
+import { textOid } from '../../types/oids.ts'
+import { initialAcl } from '../access/grants.ts'
+import { type Command, contextOf, type Session } from '../context.ts'
 import { addType, placeOf, requireFreeType } from './types.ts'
 
 /** What orders values, counts them or measures between them: ranges take a type as it is. */

@@ -2,14 +2,14 @@
  * Values of a user's type within others: arrays, domains, ranges and rows, in tables and as constants of stored expressions.
  * When the type changes, they all must.
  *
- * Not here: the changes (held-rows.ts, enum-labels.ts).
+ * Not here: the changes (stored-rows.ts, enum-labels.ts).
  */
-import { SqlArray } from '../types/array.ts'
-import { SqlMultirange } from '../types/multirange.ts'
-import { type Bound, SqlRange } from '../types/range.ts'
-import { SqlRecord } from '../types/record.ts'
-import { plainContext, type Value } from '../types/type.ts'
-import type { Session } from './context.ts'
+import { SqlArray } from '../../types/container/array.ts'
+import { SqlMultirange } from '../../types/container/multirange.ts'
+import { type Bound, SqlRange } from '../../types/container/range.ts'
+import { SqlRecord } from '../../types/container/record.ts'
+import { plainContext, type Value } from '../../types/type.ts'
+import type { Session } from '../context.ts'
 
 /** The types that a user's type is made of. */
 function partsOf({ catalog }: Session, oid: number): number[] {

@@ -1,19 +1,18 @@
 /** CREATE TYPE (enum, composite), CREATE DOMAIN, and what alters them. */
 
-import { DbError, type Step } from '../../base/index.ts'
-import { shareRowExclusive } from '../../transaction/index.ts'
-import { coerceBoolean, tryCoerce } from '../bind/coerce.ts'
-import { declaredCollation } from '../bind/collation.ts'
-import { bindExpr } from '../bind/expression.ts'
-import { QueryScope } from '../bind/scope.ts'
-import { findType, formatType, nameParts, resolveTypeName } from '../bind/type-name.ts'
-import type { Column, RelationDescriptor, TypeDescriptor } from '../catalog/descriptors.ts'
-import { typeIn } from '../catalog/names.ts'
-import { isLocal } from '../local/local-table.ts'
-import type { Node } from '../parse/parser.ts'
-import type { Expr } from '../query.ts'
-import { columnType, stripped } from './columns.ts'
-import { saved } from './constraints.ts'
+import { DbError, type Step } from '../../../base/index.ts'
+import { shareRowExclusive } from '../../../transaction/index.ts'
+import { coerceBoolean, tryCoerce } from '../../bind/coerce.ts'
+import { declaredCollation } from '../../bind/collation.ts'
+import { bindExpr } from '../../bind/expression.ts'
+import { QueryScope } from '../../bind/scope.ts'
+import { findType, formatType, nameParts, resolveTypeName } from '../../bind/type-name.ts'
+import type { Column, RelationDescriptor, TypeDescriptor } from '../../catalog/descriptors.ts'
+import { typeIn } from '../../catalog/names.ts'
+import { isLocal } from '../../local/local-table.ts'
+import type { Node } from '../../parse/parser.ts'
+import type { Expr } from '../../query.ts'
+import { requireTypeOwner } from '../access/privileges.ts'
 import {
   arrayType,
   type Command,
@@ -24,14 +23,15 @@ import {
   requireFree,
   type Session,
   targetSchema,
-} from './context.ts'
+} from '../context.ts'
+import { forEachRow } from '../index/indexes.ts'
+import { columnType, stripped } from '../table/columns.ts'
+import { saved } from '../table/constraints.ts'
+import { refuseTwice } from '../table/inheritance.ts'
+import { rowExpression } from '../table/table-rewrite.ts'
 import { renameLabel } from './enum-labels.ts'
-import { holding } from './held-values.ts'
-import { forEachRow } from './indexes.ts'
-import { refuseTwice } from './inheritance.ts'
 import { createRange } from './range-types.ts'
-import { rowExpression } from './rewriting.ts'
-import { requireTypeOwner } from './rights.ts'
+import { holding } from './stored-values.ts'
 
 export const typeCommands: CommandTable = {
   CreateEnumStmt: { transactional: 'inside', writes: true, run: createEnum },

@@ -10,15 +10,15 @@
  *
  * Not here: the loop (batch-kernel.ts), the groups (batch-groups.ts), the row tier (aggregate.ts).
  */
-import { DbError, END, ROW, type Step } from '../../base/index.ts'
-import type { Value } from '../types/type.ts'
-import type { Aggregation } from './aggregate.ts'
+import { DbError, END, ROW, type Step } from '../../../base/index.ts'
+import type { Value } from '../../types/type.ts'
+import { type Execution, type NodeDescription, Operator } from '../execution.ts'
+import type { Aggregation } from '../operators/aggregate.ts'
+import type { BatchedScan } from '../scan/scan.ts'
 import type { Form } from './batch-expression.ts'
 import { layoutOf } from './batch-filter.ts'
 import { BatchGroups } from './batch-groups.ts'
 import { type AggregateKernel, type AggregateProgram, aggregateKernel } from './batch-kernel.ts'
-import { type Execution, type NodeDescription, Operator } from './execution.ts'
-import type { BatchedScan } from './scan.ts'
 
 export class BatchAggregation extends Operator {
   readonly scan: BatchedScan

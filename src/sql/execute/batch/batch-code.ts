@@ -12,11 +12,11 @@
  *
  * Not here: loops around it (batch-kernel.ts).
  */
-import type { RowLayout } from '../../encoding/index.ts'
-import type { Value } from '../types/type.ts'
+import type { RowLayout } from '../../../encoding/index.ts'
+import type { Value } from '../../types/type.ts'
+import type { TableAccess } from '../tables.ts'
 import { type BatchExpr, type BatchInputs, columnsOf, type Form } from './batch-expression.ts'
 import { inlines } from './batch-inline.ts'
-import type { TableAccess } from './tables.ts'
 
 /** A computed expression: code without effects that may be used more than once. */
 export interface Piece {

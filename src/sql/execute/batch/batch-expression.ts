@@ -5,12 +5,12 @@
  * The code knows doubles, booleans, and values that it only hands on. A row for which that is not enough (an int8 beyond
  * 2^53, a NaN, a result out of its type's range, a division by zero) is left to the row tier: it alone raises errors.
  *
- * Not here: which bound expressions they are made from (plan/batch-plan.ts), the code (batch-code.ts).
+ * Not here: which bound expressions they are made from (plan/clauses/batch-plan.ts), the code (batch-code.ts).
  */
-import type { FunctionCode } from '../functions/function.ts'
-import type { SqlArray } from '../types/array.ts'
-import type { Value } from '../types/type.ts'
-import type { Eval, Execution } from './execution.ts'
+import type { FunctionCode } from '../../functions/function.ts'
+import type { SqlArray } from '../../types/container/array.ts'
+import type { Value } from '../../types/type.ts'
+import type { Eval, Execution } from '../execution.ts'
 
 /**
  *   number    int2, int4, int8, oid, float4, float8, date, time, timestamp, timestamptz: a double, never NaN

@@ -4,13 +4,13 @@
  *
  * Not here: the loop (batch-kernel.ts).
  */
-import { DbError } from '../../base/index.ts'
-import type { EntryBatch } from '../../storage/index.ts'
-import type { TypeContext } from '../types/type.ts'
+import { DbError } from '../../../base/index.ts'
+import type { EntryBatch } from '../../../storage/index.ts'
+import type { TypeContext } from '../../types/type.ts'
+import type { Execution } from '../execution.ts'
+import type { TableAccess } from '../tables.ts'
 import type { BatchExpr, BatchInputs } from './batch-expression.ts'
 import { type FilterKernel, type FilterState, filterKernel } from './batch-kernel.ts'
-import type { Execution } from './execution.ts'
-import type { TableAccess } from './tables.ts'
 
 export class BatchFilter {
   readonly access: TableAccess

@@ -12,8 +12,8 @@
  *
  * Not here: which rows go where (batch-aggregate.ts, batch-kernel.ts).
  */
-import type { Wide } from '../functions/accumulators.ts'
-import type { Value } from '../types/type.ts'
+import type { Wide } from '../../functions/aggregate/accumulators.ts'
+import type { Value } from '../../types/type.ts'
 import type { Form } from './batch-expression.ts'
 import { TextDictionary } from './text-dictionary.ts'
 

@@ -4,7 +4,7 @@
  * Each has an expression over doubles, and a test that says when its result may not be used: then the row tier computes
  * the row again, and raises the error or finds the value that a double cannot hold. Tests may say so too often.
  *
- * Not here: the functions as the row tier runs them (functions/integer.ts, float.ts), which these must agree with.
+ * Not here: the functions as the row tier runs them (functions/number/integer.ts, float.ts), which these must agree with.
  */
 import type { Form } from './batch-expression.ts'
 

@@ -9,15 +9,15 @@
  * Not here: the code of expressions (batch-code.ts), what is done about rows that are left (batch-filter.ts,
  * batch-aggregate.ts).
  */
-import { TextCache } from '../../base/index.ts'
-import type { EntryBatch } from '../../storage/index.ts'
-import { type Accumulator, carry, overflowed } from '../functions/accumulators.ts'
-import { decodeUtf8 } from '../types/code-points.ts'
-import type { TypeContext } from '../types/type.ts'
+import { TextCache } from '../../../base/index.ts'
+import type { EntryBatch } from '../../../storage/index.ts'
+import { type Accumulator, carry, overflowed } from '../../functions/aggregate/accumulators.ts'
+import { decodeUtf8 } from '../../types/string/code-points.ts'
+import type { TypeContext } from '../../types/type.ts'
+import type { TableAccess } from '../tables.ts'
 import { BatchCode, isTrue, nullable, type Piece } from './batch-code.ts'
 import type { BatchExpr, BatchInputs } from './batch-expression.ts'
 import { type BatchGroups, mixSource, nullKey } from './batch-groups.ts'
-import type { TableAccess } from './tables.ts'
 
 /** How far a filter has come: entries in `out`, and the row that a function may raise an error for. */
 export interface FilterState {

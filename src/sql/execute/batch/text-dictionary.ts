@@ -4,7 +4,7 @@
  *
  *   bytes   [ text 0 │ text 1 │ … ]      ends[n]: where text n ends       slots: hash → number, −1: free
  */
-import { decodeUtf8 } from '../types/code-points.ts'
+import { decodeUtf8 } from '../../types/string/code-points.ts'
 
 export class TextDictionary {
   #bytes = new Uint8Array(1024)

@@ -2,17 +2,17 @@
  * The queue of work for the end of a statement: constraint checks, cascades and AFTER triggers. Each written row may add
  * some, so a long queue is packed into blocks outside the heap.
  *
- * Not here: checks deferred to the commit (session/deferred.ts).
+ * Not here: checks deferred to the commit (session/transaction/deferred-checks.ts).
  */
-import { ROW, type Step, YIELD } from '../../base/index.ts'
-import { ByteWriter } from '../../encoding/index.ts'
-import type { Deferrable } from '../catalog/descriptors.ts'
-import { isReadable } from '../types/record.ts'
-import type { Type, Value } from '../types/type.ts'
-import type { Execution } from './execution.ts'
-import { Prefetcher, windowRows } from './prefetch.ts'
-import { isDry } from './speculation.ts'
-import { RowSerializer } from './spill.ts'
+import { ROW, type Step, YIELD } from '../../../base/index.ts'
+import { ByteWriter } from '../../../encoding/index.ts'
+import type { Deferrable } from '../../catalog/descriptors.ts'
+import { isReadable } from '../../types/container/record.ts'
+import type { Type, Value } from '../../types/type.ts'
+import type { Execution } from '../execution.ts'
+import { Prefetcher, windowRows } from '../prefetch.ts'
+import { isDry } from '../speculation.ts'
+import { RowSerializer } from '../spill.ts'
 
 type Checking = Generator<Step, void, void>
 

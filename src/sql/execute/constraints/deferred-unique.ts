@@ -4,16 +4,16 @@
  *
  * Not here: other unique keys, which are looked up before a row is written (row-writer.ts).
  */
-import { END, ROW, WAIT } from '../../base/index.ts'
-import { forUpdate } from '../../transaction/index.ts'
-import { byteaOid } from '../types/oids.ts'
-import { builtinType } from '../types/registry.ts'
-import type { Value } from '../types/type.ts'
+import { END, ROW, WAIT } from '../../../base/index.ts'
+import { forUpdate } from '../../../transaction/index.ts'
+import { byteaOid } from '../../types/oids.ts'
+import { builtinType } from '../../types/registry.ts'
+import type { Value } from '../../types/type.ts'
+import type { Execution } from '../execution.ts'
+import { lock } from '../modify/row-locks.ts'
+import type { CompiledIndex, RowWriter, Writing } from '../modify/row-writer.ts'
+import { after } from '../tables.ts'
 import { queueCheck } from './checks.ts'
-import type { Execution } from './execution.ts'
-import { lock } from './row-locks.ts'
-import type { CompiledIndex, RowWriter, Writing } from './row-writer.ts'
-import { after } from './tables.ts'
 
 /** @param alone what begins the index keys of all rows that are equal to the one written. */
 export function checkLater(

@@ -9,20 +9,20 @@
  * Whoever writes a row locks the guard first and writes it, so that two who write at once meet there, and a lock that
  * got lost with its node is noticed by the commit.
  *
- * Not here: which operators may be excluded by (ddl/exclusion.ts), how they are compiled (plan/exclusion-plan.ts).
+ * Not here: which operators may be excluded by (ddl/index/exclusion.ts), how they are compiled (plan/modify/exclusion-plan.ts).
  */
-import { END, ROW, WAIT } from '../../base/index.ts'
-import { ByteWriter } from '../../encoding/index.ts'
-import { forUpdate } from '../../transaction/index.ts'
-import { readI32 } from '../types/base-type.ts'
-import { byteaOid } from '../types/oids.ts'
-import type { RangeType, SqlRange } from '../types/range.ts'
-import { builtinType } from '../types/registry.ts'
-import type { Type, Value } from '../types/type.ts'
+import { END, ROW, WAIT } from '../../../base/index.ts'
+import { ByteWriter } from '../../../encoding/index.ts'
+import { forUpdate } from '../../../transaction/index.ts'
+import { readI32 } from '../../types/base-type.ts'
+import type { RangeType, SqlRange } from '../../types/container/range.ts'
+import { byteaOid } from '../../types/oids.ts'
+import { builtinType } from '../../types/registry.ts'
+import type { Type, Value } from '../../types/type.ts'
+import type { Execution } from '../execution.ts'
+import { latest, lock } from '../modify/row-locks.ts'
+import type { CompiledIndex, RowWriter, Writing } from '../modify/row-writer.ts'
 import { queueCheck } from './checks.ts'
-import type { Execution } from './execution.ts'
-import { latest, lock } from './row-locks.ts'
-import type { CompiledIndex, RowWriter, Writing } from './row-writer.ts'
 
 export interface CompiledExclusion extends CompiledIndex {
   /** The columns as keys have them, those compared by = first. */

@@ -8,10 +8,10 @@
  *
  * Not here: triggers of users (triggers.ts).
  */
-import { DbError } from '../../base/index.ts'
-import { textsVector } from '../text-search/vector.ts'
-import { SqlRecord } from '../types/record.ts'
-import { plainContext, type TypeContext, type Value } from '../types/type.ts'
+import { DbError } from '../../../base/index.ts'
+import { textsVector } from '../../text-search/vector.ts'
+import { SqlRecord } from '../../types/container/record.ts'
+import { plainContext, type TypeContext, type Value } from '../../types/type.ts'
 import type { TriggerCall } from './triggers.ts'
 
 const tsvectorOid = 3614

@@ -4,12 +4,12 @@
  *
  * Not here: which statements keep them, and for whom (triggers.ts).
  */
-import { END, ROW, type Step, WAIT, YIELD } from '../../base/index.ts'
-import type { RelationDescriptor } from '../catalog/descriptors.ts'
-import type { Value } from '../types/type.ts'
-import { type Execution, type NodeDescription, Operator } from './execution.ts'
-import { KeptRows } from './kept-rows.ts'
-import type { Writing } from './row-writer.ts'
+import { END, ROW, type Step, WAIT, YIELD } from '../../../base/index.ts'
+import type { RelationDescriptor } from '../../catalog/descriptors.ts'
+import type { Value } from '../../types/type.ts'
+import { type Execution, type NodeDescription, Operator } from '../execution.ts'
+import type { Writing } from '../modify/row-writer.ts'
+import { KeptRows } from '../operators/row-store.ts'
 
 /** One as a trigger's function sees it. */
 export interface NamedTransition {

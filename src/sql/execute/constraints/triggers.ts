@@ -4,16 +4,16 @@
  *
  * Only writers of tables with triggers have one of these: others test for nothing but its absence.
  *
- * Not here: the functions (plpgsql/procedures.ts), CREATE TRIGGER (ddl/triggers.ts).
+ * Not here: the functions (plpgsql/procedures.ts), CREATE TRIGGER (ddl/routine/triggers.ts).
  */
-import type { Step } from '../../base/index.ts'
-import type { Deferrable, RelationDescriptor, TriggerDescriptor } from '../catalog/descriptors.ts'
-import type { CompositeType, SqlRecord } from '../types/record.ts'
-import type { Value } from '../types/type.ts'
+import type { Step } from '../../../base/index.ts'
+import type { Deferrable, RelationDescriptor, TriggerDescriptor } from '../../catalog/descriptors.ts'
+import type { CompositeType, SqlRecord } from '../../types/container/record.ts'
+import type { Value } from '../../types/type.ts'
+import { type Eval, type Execution, patiently } from '../execution.ts'
+import type { Writing } from '../modify/row-writer.ts'
+import { isDry } from '../speculation.ts'
 import { queueCheck } from './checks.ts'
-import { type Eval, type Execution, patiently } from './execution.ts'
-import type { Writing } from './row-writer.ts'
-import { isDry } from './speculation.ts'
 import { systemTriggers } from './system-triggers.ts'
 import { type NamedTransition, TransitionTable } from './transition-tables.ts'
 

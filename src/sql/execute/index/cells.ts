@@ -13,20 +13,20 @@
  * the vector.
  *
  * After SPFresh (Xu et al., SOSP 2023). Not here: finding centroids (clustering.ts), searches (neighbour-scan.ts), upkeep
- * (session/cell-upkeep.ts).
+ * (background/cell-maintenance.ts).
  */
-import { ROW } from '../../base/index.ts'
-import { ByteWriter } from '../../encoding/index.ts'
-import { keyText, type Transaction, textKey } from '../../transaction/index.ts'
-import type { IndexInfo } from '../catalog/descriptors.ts'
-import { operatorClasses } from '../functions/catalog-rows.ts'
-import { floatVectorCode } from '../functions/float-vector.ts'
-import type { Value } from '../types/type.ts'
-import type { Execution } from './execution.ts'
-import { latest } from './row-locks.ts'
-import type { CompiledIndex, RowWriter, Writing } from './row-writer.ts'
-import { isDry } from './speculation.ts'
-import type { IndexAccess } from './tables.ts'
+import { ROW } from '../../../base/index.ts'
+import { ByteWriter } from '../../../encoding/index.ts'
+import { keyText, type Transaction, textKey } from '../../../transaction/index.ts'
+import type { IndexInfo } from '../../catalog/descriptors.ts'
+import { operatorClasses } from '../../functions/catalog-rows.ts'
+import { floatVectorCode } from '../../functions/extensions/float-vector.ts'
+import type { Value } from '../../types/type.ts'
+import type { Execution } from '../execution.ts'
+import { latest } from '../modify/row-locks.ts'
+import type { CompiledIndex, RowWriter, Writing } from '../modify/row-writer.ts'
+import { isDry } from '../speculation.ts'
+import type { IndexAccess } from '../tables.ts'
 
 export type Vector = Float32Array
 

@@ -4,7 +4,7 @@
  *
  * Generators stop often, so that the caller can give others their turn.
  */
-import type { Random } from '../../io/index.ts'
+import type { Random } from '../../../io/index.ts'
 import { type Cell, fullCell, nearest, type Vector } from './cells.ts'
 
 /** Children of a cell, at most, and how many entries each should have to begin with. */

@@ -12,16 +12,16 @@
  * Every row also has the empty token, for searches that ask for nothing. Rows that are found are tested again: a token may
  * stand for more than one value.
  *
- * Not here: which conditions are searches (plan/inverted-path.ts).
+ * Not here: which conditions are searches (plan/paths/inverted-path.ts).
  */
-import type { IndexColumn, IndexInfo } from '../catalog/descriptors.ts'
-import { trigramsOf } from '../functions/trigrams.ts'
-import type { Hstore } from '../types/hstore.ts'
-import { formatJsonb, type Jsonb, JsonObject } from '../types/jsonb.ts'
-import { formatNumeric, Numeric, trimScale } from '../types/numeric.ts'
-import { hstoreOid, tsvectorOid } from '../types/oids.ts'
-import type { QueryNode } from '../types/tsquery.ts'
-import type { Type, Value } from '../types/type.ts'
+import type { IndexColumn, IndexInfo } from '../../catalog/descriptors.ts'
+import { trigramsOf } from '../../functions/extensions/trigrams.ts'
+import type { Hstore } from '../../types/extensions/hstore.ts'
+import { formatJsonb, type Jsonb, JsonObject } from '../../types/json/jsonb.ts'
+import { formatNumeric, Numeric, trimScale } from '../../types/number/numeric.ts'
+import { hstoreOid, tsvectorOid } from '../../types/oids.ts'
+import type { QueryNode } from '../../types/string/tsquery.ts'
+import type { Type, Value } from '../../types/type.ts'
 
 export const jsonbPathOps = 10091
 const gistTrigramOps = 15731

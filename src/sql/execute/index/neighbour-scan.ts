@@ -9,16 +9,16 @@
  *
  * Under SERIALIZABLE the table is read instead: upkeep would change what the transaction relies on.
  */
-import { END, ROW, type Step, WAIT, YIELD } from '../../base/index.ts'
-import { ByteWriter } from '../../encoding/index.ts'
-import type { EngineCursor } from '../../storage/index.ts'
-import { keyText } from '../../transaction/index.ts'
-import { limitOf } from './basic.ts'
+import { END, ROW, type Step, WAIT, YIELD } from '../../../base/index.ts'
+import { ByteWriter } from '../../../encoding/index.ts'
+import type { EngineCursor } from '../../../storage/index.ts'
+import { keyText } from '../../../transaction/index.ts'
+import type { Eval, Execution, NodeDescription, Operator } from '../execution.ts'
+import { limitOf } from '../operators/basic.ts'
+import { windowRows } from '../prefetch.ts'
+import { type ScanOptions, TableScan } from '../scan/scan.ts'
+import { type IndexAccess, prefixSpan } from '../tables.ts'
 import { childrenMark, fullCell, type Metric, readVector, remoteness, rootCell, scaleOf, type Vector } from './cells.ts'
-import type { Eval, Execution, NodeDescription, Operator } from './execution.ts'
-import { windowRows } from './prefetch.ts'
-import { type ScanOptions, TableScan } from './scan.ts'
-import { type IndexAccess, prefixSpan } from './tables.ts'
 
 export interface NeighbourScanOptions extends ScanOptions {
   readonly index: IndexAccess

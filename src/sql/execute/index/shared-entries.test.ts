@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { END, ROW, WAIT } from '../../base/index.ts'
-import type { EngineCursor } from '../../storage/index.ts'
-import { MergedBatch } from '../../transaction/index.ts'
+import { END, ROW, WAIT } from '../../../base/index.ts'
+import type { EngineCursor } from '../../../storage/index.ts'
+import { MergedBatch } from '../../../transaction/index.ts'
 import { SharedEntries } from './shared-entries.ts'
 
 let state = 99

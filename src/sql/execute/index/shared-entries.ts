@@ -9,8 +9,8 @@
  *
  * Not here: choosing tokens (inverted.ts), fetching rows (index-scan.ts).
  */
-import { END, ROW, type Step, WAIT } from '../../base/index.ts'
-import type { EngineCursor, EntryBatch } from '../../storage/index.ts'
+import { END, ROW, type Step, WAIT } from '../../../base/index.ts'
+import type { EngineCursor, EntryBatch } from '../../../storage/index.ts'
 
 /** Entries that are read at once, at first and later. */
 const leastEntries = 16

@@ -8,14 +8,14 @@
  * The table belongs to the execution and outlives the sub-plan's runs. One that grows too large is given up: each opening
  * searches then.
  *
- * Not here: which conditions are keys, and when the index pays (plan/automatic-path.ts).
+ * Not here: which conditions are keys, and when the index pays (plan/paths/automatic-path.ts).
  */
-import { END, ROW, type Step, YIELD } from '../../base/index.ts'
-import { type Condition, Filter, union } from './basic.ts'
-import { type Execution, type NodeDescription, Operator } from './execution.ts'
+import { END, ROW, type Step, YIELD } from '../../../base/index.ts'
+import { type Execution, type NodeDescription, Operator } from '../execution.ts'
+import { type Condition, Filter, union } from '../operators/basic.ts'
+import { requireRealRun } from '../speculation.ts'
 import { type KeyPart, keyValue } from './join.ts'
 import { JoinTable } from './join-table.ts'
-import { requireRealRun } from './speculation.ts'
 
 export interface AutomaticIndexOptions {
   /** All rows, whatever is asked for. */

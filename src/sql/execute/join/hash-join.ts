@@ -3,10 +3,10 @@
  *
  * Not here: what becomes of a table that grows too large (join-batches.ts).
  */
-import { END, ROW, type Step, YIELD } from '../../base/index.ts'
-import type { Type } from '../types/type.ts'
-import type { Condition } from './basic.ts'
-import type { Execution, NodeDescription, Operator } from './execution.ts'
+import { END, ROW, type Step, YIELD } from '../../../base/index.ts'
+import type { Type } from '../../types/type.ts'
+import type { Execution, NodeDescription, Operator } from '../execution.ts'
+import type { Condition } from '../operators/basic.ts'
 import { Join, type JoinKey, type JoinType, type KeyPart, keyValue, typeNames } from './join.ts'
 import { JoinBatches } from './join-batches.ts'
 import { JoinTable } from './join-table.ts'

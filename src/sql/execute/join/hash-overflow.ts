@@ -7,10 +7,10 @@
  *
  * Grouping sets have a table each: a row goes on once for every table that does not take it.
  */
-import { ROW, type Step } from '../../base/index.ts'
-import type { Type } from '../types/type.ts'
-import { type Execution, type NodeDescription, Operator } from './execution.ts'
-import { Sort } from './sort.ts'
+import { ROW, type Step } from '../../../base/index.ts'
+import type { Type } from '../../types/type.ts'
+import { type Execution, type NodeDescription, Operator } from '../execution.ts'
+import { Sort } from '../operators/sort.ts'
 
 /** The rows of an input that is open already and that the table does not take. */
 class Unmatched extends Operator {

@@ -8,10 +8,10 @@
  *
  * Not here: what the join does with its rows (join.ts).
  */
-import { END, ROW, type Step, WAIT } from '../../base/index.ts'
-import type { Type, Value } from '../types/type.ts'
-import type { Execution, Operator } from './execution.ts'
-import { KeptRows, KeptScan } from './kept-rows.ts'
+import { END, ROW, type Step, WAIT } from '../../../base/index.ts'
+import type { Type, Value } from '../../types/type.ts'
+import type { Execution, Operator } from '../execution.ts'
+import { KeptRows, KeptScan } from '../operators/row-store.ts'
 
 /** Each level takes other bits of a key's hash. */
 const levelBits = 4

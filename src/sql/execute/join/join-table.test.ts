@@ -1,7 +1,7 @@
 import { strict as assert } from 'node:assert'
 import { test } from 'node:test'
-import { SimRandom } from '../../testing/index.ts'
-import type { Value } from '../types/type.ts'
+import { SimRandom } from '../../../testing/index.ts'
+import type { Value } from '../../types/type.ts'
 import { JoinTable } from './join-table.ts'
 
 test('rows are found by their keys, newest first, as a Map of lists has them', () => {

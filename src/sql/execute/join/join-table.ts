@@ -13,8 +13,8 @@
  *
  * Not here: what a key is (Type.key), how much a table may hold (hash-join.ts).
  */
-import type { Value } from '../types/type.ts'
-import { valueBytes } from './row-bytes.ts'
+import type { Value } from '../../types/type.ts'
+import { valueBytes } from '../row-bytes.ts'
 
 const none = -1
 

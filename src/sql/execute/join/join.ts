@@ -4,10 +4,10 @@
  *
  * Not here: joins by keys (hash-join.ts, merge-join.ts).
  */
-import { END, ROW, type Step, YIELD } from '../../base/index.ts'
-import type { Type } from '../types/type.ts'
-import { type Condition, Materialize, union } from './basic.ts'
-import { type Eval, type Execution, type NodeDescription, Operator } from './execution.ts'
+import { END, ROW, type Step, YIELD } from '../../../base/index.ts'
+import type { Type } from '../../types/type.ts'
+import { type Eval, type Execution, type NodeDescription, Operator } from '../execution.ts'
+import { type Condition, Materialize, union } from '../operators/basic.ts'
 
 const none: ReadonlySet<number> = new Set()
 

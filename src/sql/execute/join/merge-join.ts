@@ -1,10 +1,10 @@
 /** The merge join: both sides sorted on the keys. Inner and left joins; right rows of equal keys are kept and read again. */
-import { END, ROW, type Step, WAIT, YIELD } from '../../base/index.ts'
-import type { Type, Value } from '../types/type.ts'
-import type { Condition } from './basic.ts'
-import type { Execution, NodeDescription, Operator } from './execution.ts'
+import { END, ROW, type Step, WAIT, YIELD } from '../../../base/index.ts'
+import type { Type, Value } from '../../types/type.ts'
+import type { Execution, NodeDescription, Operator } from '../execution.ts'
+import type { Condition } from '../operators/basic.ts'
+import { KeptRows } from '../operators/row-store.ts'
 import { Join, type JoinKey, typeNames } from './join.ts'
-import { KeptRows } from './kept-rows.ts'
 
 export class MergeJoin extends Join {
   readonly keys: readonly JoinKey[]

@@ -1,6 +1,6 @@
 /** INSERT, UPDATE and DELETE on a view whose triggers are called instead: nothing is written but what they write. */
-import type { Value } from '../types/type.ts'
-import { type Eval, type Execution, evaluate, type NodeDescription } from './execution.ts'
+import type { Value } from '../../types/type.ts'
+import { type Eval, type Execution, evaluate, type NodeDescription } from '../execution.ts'
 import { changeOf, Modify, type ModifyOptions, show } from './modify.ts'
 import type { Writing } from './row-writer.ts'
 

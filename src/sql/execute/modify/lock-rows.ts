@@ -4,17 +4,17 @@
  * Under READ COMMITTED, a row that changed after the snapshot is read again and the condition is tested again, as in
  * PostgreSQL. A join, or a row whose primary key changed, restarts the statement. Higher levels raise 40001.
  */
-import { DbError, END, ROW, type Step, WAIT } from '../../base/index.ts'
-import { forKeyShare, rerunStatement } from '../../transaction/index.ts'
-import type { RowDecoder } from './decoder.ts'
-import { type Eval, type Execution, type NodeDescription, Operator, patiently } from './execution.ts'
-import { Lookahead } from './lookahead.ts'
+import { DbError, END, ROW, type Step, WAIT } from '../../../base/index.ts'
+import { forKeyShare, rerunStatement } from '../../../transaction/index.ts'
+import { type Eval, type Execution, type NodeDescription, Operator, patiently } from '../execution.ts'
+import { Lookahead } from '../lookahead.ts'
+import { windowRows } from '../prefetch.ts'
+import type { RowDecoder } from '../scan/decoder.ts'
+import { requireRealRun } from '../speculation.ts'
+import type { TableAccess } from '../tables.ts'
 import { movedAt } from './moved-rows.ts'
-import { windowRows } from './prefetch.ts'
 import { concurrent, latest, newest } from './row-locks.ts'
 import type { Writing } from './row-writer.ts'
-import { requireRealRun } from './speculation.ts'
-import type { TableAccess } from './tables.ts'
 
 /** SKIP LOCKED offers this many candidates beyond its row goal in one request. */
 const spareCandidates = 32

@@ -6,19 +6,19 @@
  *
  * Not here: writing a row (modify.ts).
  */
-import { DbError } from '../../base/index.ts'
-import { forNoKeyUpdate } from '../../transaction/index.ts'
-import type { RelationDescriptor } from '../catalog/descriptors.ts'
-import type { Value } from '../types/type.ts'
-import { type Eval, type Execution, evaluate, type NodeDescription, patiently } from './execution.ts'
-import { referencesToRows } from './foreign-keys.ts'
+import { DbError } from '../../../base/index.ts'
+import { forNoKeyUpdate } from '../../../transaction/index.ts'
+import type { RelationDescriptor } from '../../catalog/descriptors.ts'
+import type { Value } from '../../types/type.ts'
+import { referencesToRows } from '../constraints/foreign-keys.ts'
+import type { TriggerEvent } from '../constraints/triggers.ts'
+import { type Eval, type Execution, evaluate, type NodeDescription, patiently } from '../execution.ts'
+import { relationOf } from '../scan/scan.ts'
+import { storageOfKey } from '../tables.ts'
 import { lockFound, type Recheck } from './lock-rows.ts'
 import { changeOf, type Delete, type Insert, Modify, type ModifyOptions, show, type Update } from './modify.ts'
 import type { PartitionRouter } from './partition-router.ts'
 import type { Writing } from './row-writer.ts'
-import { relationOf } from './scan.ts'
-import { storageOfKey } from './tables.ts'
-import type { TriggerEvent } from './triggers.ts'
 
 interface MemberOptions extends ModifyOptions {
   /** The one that the statement names. */

@@ -3,13 +3,13 @@
  *
  * Under READ COMMITTED a row that has changed since makes the statement begin anew: it may match otherwise.
  */
-import { DbError, ROW } from '../../base/index.ts'
-import { rerunStatement } from '../../transaction/index.ts'
-import { type Eval, type Execution, type NodeDescription, patiently } from './execution.ts'
+import { DbError, ROW } from '../../../base/index.ts'
+import { rerunStatement } from '../../../transaction/index.ts'
+import { type Eval, type Execution, type NodeDescription, patiently } from '../execution.ts'
+import { relationOf } from '../scan/scan.ts'
 import { changeOf, Modify, type ModifyOptions, type RowRule, requireRules, type WriteOptions } from './modify.ts'
 import { latest } from './row-locks.ts'
 import type { Writing } from './row-writer.ts'
-import { relationOf } from './scan.ts'
 
 export interface MergeAction {
   readonly matched: boolean

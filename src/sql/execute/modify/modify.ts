@@ -4,21 +4,21 @@
  *
  * Not here: locking the rows that were found (lock-rows.ts).
  */
-import { DbError, END, ROW, type Step, WAIT, YIELD } from '../../base/index.ts'
-import { forNoKeyUpdate, forUpdate } from '../../transaction/index.ts'
-import type { Value } from '../types/type.ts'
-import type { Computation } from './basic.ts'
-import { type Eval, type Execution, evaluate, type NodeDescription, Operator, patiently } from './execution.ts'
-import { checkChildrenLater, checkParentsLater, type WriterOf } from './foreign-keys.ts'
-import { IndexScan } from './index-scan.ts'
+import { DbError, END, ROW, type Step, WAIT, YIELD } from '../../../base/index.ts'
+import { forNoKeyUpdate, forUpdate } from '../../../transaction/index.ts'
+import type { Value } from '../../types/type.ts'
+import { checkChildrenLater, checkParentsLater, type WriterOf } from '../constraints/foreign-keys.ts'
+import type { RowKeeper, TableTriggers, TriggerEvent } from '../constraints/triggers.ts'
+import { type Eval, type Execution, evaluate, type NodeDescription, Operator, patiently } from '../execution.ts'
+import { Lookahead } from '../lookahead.ts'
+import type { Computation } from '../operators/basic.ts'
+import { IndexScan } from '../scan/index-scan.ts'
+import { relationOf } from '../scan/scan.ts'
+import { requireRealRun } from '../speculation.ts'
 import { lockFound, type Recheck } from './lock-rows.ts'
-import { Lookahead } from './lookahead.ts'
 import { markMoved } from './moved-rows.ts'
 import { concurrent, latest, newest } from './row-locks.ts'
 import type { RowWriter, Writing } from './row-writer.ts'
-import { relationOf } from './scan.ts'
-import { requireRealRun } from './speculation.ts'
-import type { RowKeeper, TableTriggers, TriggerEvent } from './triggers.ts'
 
 export interface ModifyOptions {
   readonly writer?: RowWriter

@@ -4,9 +4,9 @@
  * The mover writes a tombstone at the old key followed by one more byte. No row has such a key, scans skip tombstones,
  * and compaction drops it once no snapshot is old enough to need it.
  */
-import type { Timestamp } from '../../base/index.ts'
-import { maxKeyBytes } from '../../storage/index.ts'
-import type { Execution } from './execution.ts'
+import type { Timestamp } from '../../../base/index.ts'
+import { maxKeyBytes } from '../../../storage/index.ts'
+import type { Execution } from '../execution.ts'
 import { newest } from './row-locks.ts'
 import type { Writing } from './row-writer.ts'
 

@@ -5,18 +5,18 @@
  *   range    from ≤ key < to, compared column by column; NULL is for the default partition
  *   hash     the key's hash modulo the partition's modulus is its remainder; hashes are PostgreSQL's
  *
- * Not here: the rows themselves (member-change.ts, plan/member-paths.ts).
+ * Not here: the rows themselves (member-change.ts, plan/paths/member-paths.ts).
  */
-import { DbError } from '../../base/index.ts'
-import { columnsOf, exprKey } from '../bind/scope.ts'
-import { quoteIdentifier } from '../bind/type-name.ts'
-import type { Catalog } from '../catalog/catalog.ts'
-import type { PartitionBound, RangeEnd, RelationDescriptor } from '../catalog/descriptors.ts'
-import { partitionKeyOf, partitionKeyTypes } from '../catalog/partitions.ts'
-import { hashCode } from '../functions/hash.ts'
-import type { Expr } from '../query.ts'
-import { plainContext, type Type, type TypeContext, type Value } from '../types/type.ts'
-import type { Execution } from './execution.ts'
+import { DbError } from '../../../base/index.ts'
+import { columnsOf, exprKey } from '../../bind/scope.ts'
+import { quoteIdentifier } from '../../bind/type-name.ts'
+import type { Catalog } from '../../catalog/catalog.ts'
+import type { PartitionBound, RangeEnd, RelationDescriptor } from '../../catalog/descriptors.ts'
+import { partitionKeyOf, partitionKeyTypes } from '../../catalog/partitions.ts'
+import { hashCode } from '../../functions/hash.ts'
+import type { Expr } from '../../query.ts'
+import { plainContext, type Type, type TypeContext, type Value } from '../../types/type.ts'
+import type { Execution } from '../execution.ts'
 
 /** The columns that decide where a table's rows go. */
 export function readByKey(table: RelationDescriptor): number[] {

@@ -4,9 +4,9 @@
  *
  * Not here: which they are (bind/rewrite.ts).
  */
-import { END, ROW, type Step } from '../../base/index.ts'
-import { runChecks } from './checks.ts'
-import { Execution, type NodeDescription, Operator, suspended } from './execution.ts'
+import { END, ROW, type Step } from '../../../base/index.ts'
+import { runChecks } from '../constraints/checks.ts'
+import { Execution, type NodeDescription, Operator, suspended } from '../execution.ts'
 
 export interface RewrittenStatement {
   readonly operator: Operator

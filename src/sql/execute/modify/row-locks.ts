@@ -3,8 +3,8 @@
  *
  * Not here: what is locked, and why (row-writer.ts, modify.ts, foreign-keys.ts).
  */
-import { DbError, ROW, type Step, WAIT } from '../../base/index.ts'
-import type { Execution } from './execution.ts'
+import { DbError, ROW, type Step, WAIT } from '../../../base/index.ts'
+import type { Execution } from '../execution.ts'
 import type { Writing } from './row-writer.ts'
 
 /** Locks a row; false: another one has it, who was not to be waited for. */

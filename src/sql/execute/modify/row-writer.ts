@@ -7,14 +7,13 @@
  *
  * Not here: foreign keys (foreign-keys.ts), which rows to write (modify.ts).
  */
-import { DbError, END, ROW, type Step } from '../../base/index.ts'
-import { ByteWriter } from '../../encoding/index.ts'
-import { maxKeyBytes } from '../../storage/index.ts'
-import { forNoKeyUpdate, forShare, forUpdate, conflict as serializationFailure } from '../../transaction/index.ts'
-import { quoteIdentifier } from '../bind/type-name.ts'
-import type { Value } from '../types/type.ts'
-import { indexedVector, prepareVector, putVector, sameVector } from './cells.ts'
-import { checkLater } from './deferred-unique.ts'
+import { DbError, END, ROW, type Step } from '../../../base/index.ts'
+import { ByteWriter } from '../../../encoding/index.ts'
+import { maxKeyBytes } from '../../../storage/index.ts'
+import { forNoKeyUpdate, forShare, forUpdate, conflict as serializationFailure } from '../../../transaction/index.ts'
+import { quoteIdentifier } from '../../bind/type-name.ts'
+import type { Value } from '../../types/type.ts'
+import { checkLater } from '../constraints/deferred-unique.ts'
 import {
   type CompiledExclusion,
   deleteExcluded,
@@ -22,15 +21,16 @@ import {
   findExcluding,
   putExcluded,
   updateExcluded,
-} from './exclusion.ts'
-import { type Execution, patiently } from './execution.ts'
-import { entryTokens, type Tokens } from './inverted.ts'
-import type { RowEval } from './journal.ts'
+} from '../constraints/exclusion.ts'
+import type { TableTriggers } from '../constraints/triggers.ts'
+import { type Execution, patiently } from '../execution.ts'
+import { indexedVector, prepareVector, putVector, sameVector } from '../index/cells.ts'
+import { entryTokens, type Tokens } from '../index/inverted.ts'
+import type { RowEval } from '../journal.ts'
+import { isDry, requireRealRun } from '../speculation.ts'
+import type { IndexAccess, TableAccess } from '../tables.ts'
 import { markMoved } from './moved-rows.ts'
 import { latest, latestEntry, lock, newest } from './row-locks.ts'
-import { isDry, requireRealRun } from './speculation.ts'
-import type { IndexAccess, TableAccess } from './tables.ts'
-import type { TableTriggers } from './triggers.ts'
 
 export type Writing<T = void> = Generator<Step, T, void>
 

@@ -6,14 +6,14 @@
  * Grouping sets run side by side, each with its own table; keys that a set leaves out are NULL in its rows. What their
  * tables have no room for is sorted with the number of its set as the first key.
  */
-import { END, ROW, type Step, YIELD } from '../../base/index.ts'
-import type { AggregateCode, CallSite } from '../functions/function.ts'
-import { plainContext, type Type, type Value } from '../types/type.ts'
-import { type Eval, type Execution, type NodeDescription, Operator, patiently } from './execution.ts'
-import { GradualSort } from './gradual-sort.ts'
-import { overflow } from './hash-overflow.ts'
-import { rowBytes } from './row-bytes.ts'
-import type { GatheredRow, SeqScan } from './scan.ts'
+import { END, ROW, type Step, YIELD } from '../../../base/index.ts'
+import type { AggregateCode, CallSite } from '../../functions/function.ts'
+import { plainContext, type Type, type Value } from '../../types/type.ts'
+import { type Eval, type Execution, type NodeDescription, Operator, patiently } from '../execution.ts'
+import { overflow } from '../join/hash-overflow.ts'
+import { rowBytes } from '../row-bytes.ts'
+import type { GatheredRow, SeqScan } from '../scan/scan.ts'
+import { GradualSort } from './incremental-sort.ts'
 import { type RowOrder, rowOrder, type SortKey } from './sort.ts'
 
 export interface AggregateCall {

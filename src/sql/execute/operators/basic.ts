@@ -1,11 +1,11 @@
 /** The simple operators: one row, filter, projection, set-returning targets, limit, materialized rows, values, append. */
-import { DbError, END, ROW, type Step, WAIT, YIELD } from '../../base/index.ts'
-import type { Type, Value } from '../types/type.ts'
-import { type Eval, type Execution, type NodeDescription, Operator, patiently } from './execution.ts'
-import { allOf } from './journal.ts'
-import { KeptRows } from './kept-rows.ts'
-import { lookaheadFor } from './lookahead.ts'
-import { Concatenation, Prefetcher, windowRows } from './prefetch.ts'
+import { DbError, END, ROW, type Step, WAIT, YIELD } from '../../../base/index.ts'
+import type { Type, Value } from '../../types/type.ts'
+import { type Eval, type Execution, type NodeDescription, Operator, patiently } from '../execution.ts'
+import { allOf } from '../journal.ts'
+import { lookaheadFor } from '../lookahead.ts'
+import { Concatenation, Prefetcher, windowRows } from '../prefetch.ts'
+import { KeptRows } from './row-store.ts'
 
 /** One empty row: a query without FROM. */
 export class OneRow extends Operator {

@@ -2,15 +2,15 @@
  * Common tables that are computed once and shared by their readers, and recursion. Rows are kept as far as readers need
  * them, and forgotten when the query that names the tables ends or begins anew.
  *
- * Not here: common tables that are planned where they are used (plan/with-plan.ts).
+ * Not here: common tables that are planned where they are used (plan/clauses/with-plan.ts).
  */
-import { END, ROW, type Step, WAIT, YIELD } from '../../base/index.ts'
-import { isReadable } from '../types/record.ts'
-import type { Type, Value } from '../types/type.ts'
+import { END, ROW, type Step, WAIT, YIELD } from '../../../base/index.ts'
+import { isReadable } from '../../types/container/record.ts'
+import type { Type, Value } from '../../types/type.ts'
+import { type Execution, type NodeDescription, Operator } from '../execution.ts'
+import { isDry, requireRealRun } from '../speculation.ts'
 import { keyPart } from './aggregate.ts'
-import { type Execution, type NodeDescription, Operator } from './execution.ts'
-import { KeptRows } from './kept-rows.ts'
-import { isDry, requireRealRun } from './speculation.ts'
+import { KeptRows } from './row-store.ts'
 
 interface SharedState {
   readonly rows: KeptRows

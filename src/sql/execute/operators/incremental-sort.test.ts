@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { END } from '../../base/index.ts'
-import { GradualSort } from './gradual-sort.ts'
+import { END } from '../../../base/index.ts'
+import { GradualSort } from './incremental-sort.ts'
 
 test('sorts as Array.sort does, stable, in slices', () => {
   let state = 12345

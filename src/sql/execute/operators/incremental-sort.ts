@@ -6,7 +6,7 @@
  *
  * Not here: what the rows are (sort.ts), runs on disk.
  */
-import { END, type Step, YIELD } from '../../base/index.ts'
+import { END, type Step, YIELD } from '../../../base/index.ts'
 
 /** Rows that Array.sort orders in about a slice, and rows merged between two looks at the clock. */
 const part = 8192

@@ -2,8 +2,8 @@
  * Bridges between numbering: a sub-query's outputs as an entry's columns, and sources whose columns are known only when
  * the whole plan is (a register is given to a column at its first use, which may be above).
  */
-import { ROW, type Step } from '../../base/index.ts'
-import { type Execution, type NodeDescription, Operator } from './execution.ts'
+import { ROW, type Step } from '../../../base/index.ts'
+import { type Execution, type NodeDescription, Operator } from '../execution.ts'
 
 const presence = -100
 

@@ -8,13 +8,13 @@
  *
  * Not here: what is done with the rows (window.ts, join.ts, basic.ts, sources.ts).
  */
-import { END, ROW, type Step, WAIT, YIELD } from '../../base/index.ts'
-import { ByteWriter } from '../../encoding/index.ts'
-import type { File } from '../../io/index.ts'
-import type { Type, Value } from '../types/type.ts'
-import { type Account, type Execution, type NodeDescription, Operator } from './execution.ts'
-import { rowBytes } from './row-bytes.ts'
-import { RowSerializer, type SpillSpace } from './spill.ts'
+import { END, ROW, type Step, WAIT, YIELD } from '../../../base/index.ts'
+import { ByteWriter } from '../../../encoding/index.ts'
+import type { File } from '../../../io/index.ts'
+import type { Type, Value } from '../../types/type.ts'
+import { type Account, type Execution, type NodeDescription, Operator } from '../execution.ts'
+import { rowBytes } from '../row-bytes.ts'
+import { RowSerializer, type SpillSpace } from '../spill.ts'
 
 /** Thrown by `get` where a row's block must be read first. */
 export const notHere = Symbol('notHere')

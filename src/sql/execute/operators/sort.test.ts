@@ -1,13 +1,13 @@
 /** A sort with a limit reads each row once and holds little more than the rows that it will show. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { END, ROW, YIELD } from '../../base/index.ts'
-import { SimRandom } from '../../testing/index.ts'
-import { orderedSetCode } from '../functions/aggregates-ordered.ts'
-import { float8Oid } from '../types/oids.ts'
-import { builtinType } from '../types/registry.ts'
+import { END, ROW, YIELD } from '../../../base/index.ts'
+import { SimRandom } from '../../../testing/index.ts'
+import { orderedSetCode } from '../../functions/aggregate/aggregates-ordered.ts'
+import { float8Oid } from '../../types/oids.ts'
+import { builtinType } from '../../types/registry.ts'
+import { type Execution, Operator } from '../execution.ts'
 import { Aggregation } from './aggregate.ts'
-import { type Execution, Operator } from './execution.ts'
 import { Sort } from './sort.ts'
 
 const embedding = new Float32Array(1536)

@@ -2,15 +2,15 @@
  * Sorting: in memory with one comparison per key, keeping only the first rows when a limit is known; beyond the memory
  * budget in sorted runs on disk that are merged while they are read.
  */
-import { assert, END, ROW, type Step, WAIT, YIELD } from '../../base/index.ts'
-import { ByteWriter } from '../../encoding/index.ts'
-import type { File } from '../../io/index.ts'
-import type { Type, Value } from '../types/type.ts'
+import { assert, END, ROW, type Step, WAIT, YIELD } from '../../../base/index.ts'
+import { ByteWriter } from '../../../encoding/index.ts'
+import type { File } from '../../../io/index.ts'
+import type { Type, Value } from '../../types/type.ts'
+import { type Eval, type Execution, type NodeDescription, Operator } from '../execution.ts'
+import { rowBytes, valueBytes } from '../row-bytes.ts'
+import { RowSerializer } from '../spill.ts'
 import { limitOf, union } from './basic.ts'
-import { type Eval, type Execution, type NodeDescription, Operator } from './execution.ts'
-import { GradualSort } from './gradual-sort.ts'
-import { rowBytes, valueBytes } from './row-bytes.ts'
-import { RowSerializer } from './spill.ts'
+import { GradualSort } from './incremental-sort.ts'
 
 export interface SortKey {
   readonly register: number

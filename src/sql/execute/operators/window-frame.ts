@@ -4,11 +4,11 @@
  *
  * Not here: what is computed over a frame (window.ts).
  */
-import { DbError } from '../../base/index.ts'
-import type { Frame } from '../query.ts'
-import type { Value } from '../types/type.ts'
-import type { Eval, Execution } from './execution.ts'
-import type { KeptRows } from './kept-rows.ts'
+import { DbError } from '../../../base/index.ts'
+import type { Frame } from '../../query.ts'
+import type { Value } from '../../types/type.ts'
+import type { Eval, Execution } from '../execution.ts'
+import type { KeptRows } from './row-store.ts'
 import type { SortKey } from './sort.ts'
 
 /** Groups of rows that are equal in the window's order: where each begins. */

@@ -7,15 +7,15 @@
  * Frames of aggregates move: rows that left are undone when the aggregate can, else it starts at the frame's start.
  * Work on a row may be broken off (a block must be read, the slice is over) and is taken up where it was.
  *
- * Not here: frames' bounds (window-frame.ts), where rows are kept (kept-rows.ts).
+ * Not here: frames' bounds (window-frame.ts), where rows are kept (row-store.ts).
  */
-import { END, ROW, type Step, WAIT, YIELD } from '../../base/index.ts'
-import type { AggregateCode, CallSite, WindowCode, WindowPartition } from '../functions/function.ts'
-import { boolOid } from '../types/oids.ts'
-import type { Type, Value } from '../types/type.ts'
-import { type Eval, type Execution, type NodeDescription, Operator } from './execution.ts'
-import { KeptRows, notHere } from './kept-rows.ts'
-import { rowBytes } from './row-bytes.ts'
+import { END, ROW, type Step, WAIT, YIELD } from '../../../base/index.ts'
+import type { AggregateCode, CallSite, WindowCode, WindowPartition } from '../../functions/function.ts'
+import { boolOid } from '../../types/oids.ts'
+import type { Type, Value } from '../../types/type.ts'
+import { type Eval, type Execution, type NodeDescription, Operator } from '../execution.ts'
+import { rowBytes } from '../row-bytes.ts'
+import { KeptRows, notHere } from './row-store.ts'
 import { type FrameOptions, Frames, PeerGroups } from './window-frame.ts'
 
 export interface WindowFunction {

@@ -3,11 +3,11 @@
  * from it. Of partitions those are read that may hold rows with the key that is asked for. Values of parameters and of
  * outer relations count: it is looked at each time.
  */
-import type { Step } from '../../base/index.ts'
-import type { Eval, Execution, NodeDescription } from './execution.ts'
-import { Operator } from './execution.ts'
-import type { KeyTest, PartitionRouter } from './partition-router.ts'
-import { Concatenation } from './prefetch.ts'
+import type { Step } from '../../../base/index.ts'
+import type { Eval, Execution, NodeDescription } from '../execution.ts'
+import { Operator } from '../execution.ts'
+import type { KeyTest, PartitionRouter } from '../modify/partition-router.ts'
+import { Concatenation } from '../prefetch.ts'
 
 /** A condition on a part of the key; `list`: the value is an array of which one will do. */
 export interface KeyCondition {

@@ -4,14 +4,14 @@
  *
  * Not here: what becomes of them (foreign-keys.ts).
  */
-import { ROW, WAIT, YIELD } from '../../base/index.ts'
-import { ByteWriter, copyOf } from '../../encoding/index.ts'
-import type { EngineCursor } from '../../storage/index.ts'
-import type { Value } from '../types/type.ts'
-import type { Execution } from './execution.ts'
-import { latest } from './row-locks.ts'
-import type { Writing } from './row-writer.ts'
-import { after, type IndexAccess, storageSpan, type TableAccess } from './tables.ts'
+import { ROW, WAIT, YIELD } from '../../../base/index.ts'
+import { ByteWriter, copyOf } from '../../../encoding/index.ts'
+import type { EngineCursor } from '../../../storage/index.ts'
+import type { Value } from '../../types/type.ts'
+import type { Execution } from '../execution.ts'
+import { latest } from '../modify/row-locks.ts'
+import type { Writing } from '../modify/row-writer.ts'
+import { after, type IndexAccess, storageSpan, type TableAccess } from '../tables.ts'
 
 /** Where keys are put together, each within one step. */
 const out = new ByteWriter(64)

@@ -3,11 +3,11 @@
  *
  * Rows of the current layout go through code made for exactly these columns; older ones take the general way.
  */
-import { TextCache } from '../../base/index.ts'
-import type { RowLayout } from '../../encoding/index.ts'
-import { readInt64 } from '../../encoding/index.ts'
-import type { Value } from '../types/type.ts'
-import type { TableAccess } from './tables.ts'
+import { TextCache } from '../../../base/index.ts'
+import type { RowLayout } from '../../../encoding/index.ts'
+import { readInt64 } from '../../../encoding/index.ts'
+import type { Value } from '../../types/type.ts'
+import type { TableAccess } from '../tables.ts'
 
 type Decode = (r: Value[], bytes: Uint8Array, view: DataView, start: number) => void
 

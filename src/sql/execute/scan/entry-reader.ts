@@ -22,10 +22,10 @@ import {
   timestamptzOid,
   uuidOid,
   varcharOid,
-} from '../types/oids.ts'
-import type { Type, Value } from '../types/type.ts'
-import { isInverted } from './inverted.ts'
-import { type IndexAccess, type KeyColumn, present, type TableAccess } from './tables.ts'
+} from '../../types/oids.ts'
+import type { Type, Value } from '../../types/type.ts'
+import { isInverted } from '../index/inverted.ts'
+import { type IndexAccess, type KeyColumn, present, type TableAccess } from '../tables.ts'
 
 /** How a type's key bytes differ from its binary form: the sign bit is flipped, a NUL follows, not at all. */
 const forms = new Map<number, 'signed' | 'ended' | 'same'>([

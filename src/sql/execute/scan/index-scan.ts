@@ -2,17 +2,17 @@
  * Index scans over key ranges, and look-ups of single keys. Index entries hold the tail of the row's key; rows are fetched
  * by it, unless entries hold all that is asked for (entry-reader.ts). The primary key's entries are the rows themselves, so that ranges of it come in batches of rows.
  */
-import { END, ROW, type Step, WAIT, YIELD } from '../../base/index.ts'
-import { ByteWriter, copyOf } from '../../encoding/index.ts'
-import type { EngineCursor, EntryBatch } from '../../storage/index.ts'
-import type { BatchedAccess } from '../../transaction/index.ts'
-import type { Value } from '../types/type.ts'
+import { END, ROW, type Step, WAIT, YIELD } from '../../../base/index.ts'
+import { ByteWriter, copyOf } from '../../../encoding/index.ts'
+import type { EngineCursor, EntryBatch } from '../../../storage/index.ts'
+import type { BatchedAccess } from '../../../transaction/index.ts'
+import type { Value } from '../../types/type.ts'
+import type { Eval, Execution, NodeDescription } from '../execution.ts'
+import { SharedEntries } from '../index/shared-entries.ts'
+import { fetchWanted, windowRows } from '../prefetch.ts'
+import { after, type IndexAccess, type KeyCodec, storageSpan } from '../tables.ts'
 import { EntryReader } from './entry-reader.ts'
-import type { Eval, Execution, NodeDescription } from './execution.ts'
-import { fetchWanted, windowRows } from './prefetch.ts'
 import { BatchedScan, type ScanOptions } from './scan.ts'
-import { SharedEntries } from './shared-entries.ts'
-import { after, type IndexAccess, type KeyCodec, storageSpan } from './tables.ts'
 
 /** Bounds of an index scan. Values are computed when it opens, from parameters and outer rows. */
 export interface IndexRange {

@@ -2,9 +2,9 @@
  * Rows that any of several index scans finds, each once: what OR over several indexed columns comes to. Rows are told
  * apart by their keys.
  */
-import { ROW, type Step } from '../../base/index.ts'
-import { type Execution, type NodeDescription, Operator } from './execution.ts'
-import { Concatenation } from './prefetch.ts'
+import { ROW, type Step } from '../../../base/index.ts'
+import { type Execution, type NodeDescription, Operator } from '../execution.ts'
+import { Concatenation } from '../prefetch.ts'
 
 export class IndexUnion extends Operator {
   readonly scans: readonly Operator[]

@@ -4,8 +4,8 @@
  *
  * Source: FNV-1a, and the last steps of MurmurHash3 (Austin Appleby), which spread what keys that follow each other have alike.
  */
-import { DbError } from '../../base/index.ts'
-import type { Eval, Execution } from './execution.ts'
+import { DbError } from '../../../base/index.ts'
+import type { Eval, Execution } from '../execution.ts'
 
 function mixed(h: number): number {
   let out = Math.imul(h ^ (h >>> 16), 0x85ebca6b)

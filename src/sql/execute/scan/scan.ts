@@ -6,16 +6,16 @@
  *
  * Not here: scans of key ranges (index-scan.ts).
  */
-import { END, ROW, type Step, WAIT, YIELD } from '../../base/index.ts'
-import { copyOf } from '../../encoding/index.ts'
-import type { EngineCursor, EntryBatch } from '../../storage/index.ts'
-import { batchCapacity, gathered } from '../../transaction/index.ts'
-import type { RelationDescriptor } from '../catalog/descriptors.ts'
-import type { RemoteWork } from '../plan/remote-program.ts'
-import type { BatchFilter } from './batch-filter.ts'
+import { END, ROW, type Step, WAIT, YIELD } from '../../../base/index.ts'
+import { copyOf } from '../../../encoding/index.ts'
+import type { EngineCursor, EntryBatch } from '../../../storage/index.ts'
+import { batchCapacity, gathered } from '../../../transaction/index.ts'
+import type { RelationDescriptor } from '../../catalog/descriptors.ts'
+import type { RemoteWork } from '../../plan/remote-program.ts'
+import type { BatchFilter } from '../batch/batch-filter.ts'
+import { type Eval, type Execution, type NodeDescription, Operator } from '../execution.ts'
+import { storageSpan, type TableAccess } from '../tables.ts'
 import { RowDecoder } from './decoder.ts'
-import { type Eval, type Execution, type NodeDescription, Operator } from './execution.ts'
-import { storageSpan, type TableAccess } from './tables.ts'
 
 export interface ScanOptions {
   readonly access: TableAccess
@@ -34,7 +34,7 @@ export interface ScanOptions {
   readonly batch: BatchFilter | undefined
 }
 
-/** Attribute numbers of the pseudo columns, as in plan/compile.ts. */
+/** Attribute numbers of the pseudo columns, as in plan/expressions/compile.ts. */
 const presenceColumn = -100
 const keyColumn = -101
 const xminColumn = -2

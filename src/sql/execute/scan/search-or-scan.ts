@@ -2,8 +2,8 @@
  * A search in an index, or a scan of the whole table where it turns out that there is nothing to look up: which of the two is
  * known once the value is that is searched for.
  */
-import type { Step } from '../../base/index.ts'
-import { type Execution, type NodeDescription, Operator } from './execution.ts'
+import type { Step } from '../../../base/index.ts'
+import { type Execution, type NodeDescription, Operator } from '../execution.ts'
 
 export class SearchOrScan extends Operator {
   readonly #search: Operator

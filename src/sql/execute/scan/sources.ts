@@ -1,11 +1,11 @@
 /** Rows from elsewhere than tables: functions in FROM, system relations, set operations. */
-import { DbError, END, ROW, type Step, YIELD } from '../../base/index.ts'
-import { systemRelation } from '../catalog/system-schema.ts'
-import { requireShape, type SqlRecord } from '../types/record.ts'
-import type { Type, Value } from '../types/type.ts'
-import type { Condition } from './basic.ts'
-import { type Execution, type NodeDescription, Operator } from './execution.ts'
-import { allOf } from './journal.ts'
+import { DbError, END, ROW, type Step, YIELD } from '../../../base/index.ts'
+import { systemRelation } from '../../catalog/system-schema.ts'
+import { requireShape, type SqlRecord } from '../../types/container/record.ts'
+import type { Type, Value } from '../../types/type.ts'
+import { type Execution, type NodeDescription, Operator } from '../execution.ts'
+import { allOf } from '../journal.ts'
+import type { Condition } from '../operators/basic.ts'
 
 export interface TableFunction {
   /** All rows of one call: values, or arrays of column values for composite results. */

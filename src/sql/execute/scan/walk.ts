@@ -6,13 +6,13 @@
  *   cycle           t  {(1,2),…}    whether the row was on its way before; what follows from such a row is left out
  */
 
-import { SqlArray } from '../types/array.ts'
-import { int8Oid, recordOid } from '../types/oids.ts'
-import { SqlRecord } from '../types/record.ts'
-import { builtinType } from '../types/registry.ts'
-import type { Type, Value } from '../types/type.ts'
-import type { Eval, Execution } from './execution.ts'
-import { RecursiveUnion, type Term, type WorkTable } from './shared-rows.ts'
+import { SqlArray } from '../../types/container/array.ts'
+import { SqlRecord } from '../../types/container/record.ts'
+import { int8Oid, recordOid } from '../../types/oids.ts'
+import { builtinType } from '../../types/registry.ts'
+import type { Type, Value } from '../../types/type.ts'
+import type { Eval, Execution } from '../execution.ts'
+import { RecursiveUnion, type Term, type WorkTable } from '../operators/cte.ts'
 
 export interface WalkOptions {
   /** Columns of the query; the others follow. */

@@ -11,10 +11,10 @@
  *
  * Not here: the results, which are made from the states of the plain aggregates (aggregates.ts).
  */
-import type { Value } from '../types/type.ts'
+import type { Value } from '../../types/type.ts'
+import type { FunctionRow } from '../function.ts'
+import { overflow } from '../number/float.ts'
 import { aggregateKey } from './aggregates.ts'
-import { overflow } from './float.ts'
-import type { FunctionRow } from './function.ts'
 
 /** What does not fit doubles, by position in the array. */
 export type Wide = Map<number, bigint>

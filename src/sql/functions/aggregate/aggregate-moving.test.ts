@@ -5,9 +5,9 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'
-import { builtinType } from '../types/registry.ts'
-import type { TypeContext, Value } from '../types/type.ts'
-import { aggregateOf, functionsByName } from './registry.ts'
+import { builtinType } from '../../types/registry.ts'
+import type { TypeContext, Value } from '../../types/type.ts'
+import { aggregateOf, functionsByName } from '../registry.ts'
 
 const context = {
   types: { type: builtinType },

@@ -3,11 +3,11 @@
  *
  * Not here: how values become JSON (json-output.ts).
  */
-import { DbError } from '../../base/index.ts'
-import { type Jsonb, jsonNull, objectOf, quoteJson } from '../types/jsonb.ts'
-import type { Value } from '../types/type.ts'
-import type { AggregateCode } from './function.ts'
-import { type JsonForm, jsonForm, keyText } from './json-output.ts'
+import { DbError } from '../../../base/index.ts'
+import { type Jsonb, jsonNull, objectOf, quoteJson } from '../../types/json/jsonb.ts'
+import type { Value } from '../../types/type.ts'
+import type { AggregateCode } from '../function.ts'
+import { type JsonForm, jsonForm, keyText } from '../json/json-output.ts'
 
 interface TextList {
   readonly form: JsonForm

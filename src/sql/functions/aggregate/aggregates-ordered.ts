@@ -3,13 +3,13 @@
  *
  * Not here: the sorting (the executor steps rows in order).
  */
-import { DbError } from '../../base/index.ts'
-import { SqlArray } from '../types/array.ts'
-import { formatFloat8 } from '../types/floats.ts'
-import { addIntervals, type Interval, negateInterval } from '../types/interval.ts'
-import type { Type, Value } from '../types/type.ts'
-import type { AggregateCode } from './function.ts'
-import { multiplyInterval } from './interval.ts'
+import { DbError } from '../../../base/index.ts'
+import { SqlArray } from '../../types/container/array.ts'
+import { addIntervals, type Interval, negateInterval } from '../../types/datetime/interval.ts'
+import { formatFloat8 } from '../../types/number/floats.ts'
+import type { Type, Value } from '../../types/type.ts'
+import { multiplyInterval } from '../datetime/interval.ts'
+import type { AggregateCode } from '../function.ts'
 
 interface Ordered {
   readonly element: number

@@ -18,11 +18,11 @@ import {
   quotientScale,
   signOf,
   subtract,
-} from '../types/numeric.ts'
-import { squareRootAt } from '../types/numeric-math.ts'
-import { overflow } from './float.ts'
-import type { AggregateCode } from './function.ts'
-import type { Int8 } from './integer.ts'
+} from '../../types/number/numeric.ts'
+import { squareRootAt } from '../../types/number/numeric-math.ts'
+import type { AggregateCode } from '../function.ts'
+import { overflow } from '../number/float.ts'
+import type { Int8 } from '../number/integer.ts'
 
 interface FloatMoments {
   n: number

@@ -4,16 +4,16 @@
  *
  * Not here: statistics (aggregates-statistics.ts), ordered sets (aggregates-ordered.ts), JSON (aggregates-json.ts).
  */
-import { DbError } from '../../base/index.ts'
-import { arrayOf, requireDimensions, SqlArray } from '../types/array.ts'
-import { addIntervals, type Interval, negateInterval } from '../types/interval.ts'
-import { add, divide, fromInteger, Numeric, numericOf } from '../types/numeric.ts'
-import { builtinType } from '../types/registry.ts'
-import type { Type, TypeContext, Value } from '../types/type.ts'
-import { overflow } from './float.ts'
-import type { AggregateCode } from './function.ts'
-import { addInt8, type Int8, subtractInt8, toInt8 } from './integer.ts'
-import { divideInterval } from './interval.ts'
+import { DbError } from '../../../base/index.ts'
+import { arrayOf, requireDimensions, SqlArray } from '../../types/container/array.ts'
+import { addIntervals, type Interval, negateInterval } from '../../types/datetime/interval.ts'
+import { add, divide, fromInteger, Numeric, numericOf } from '../../types/number/numeric.ts'
+import { builtinType } from '../../types/registry.ts'
+import type { Type, TypeContext, Value } from '../../types/type.ts'
+import { divideInterval } from '../datetime/interval.ts'
+import type { AggregateCode } from '../function.ts'
+import { overflow } from '../number/float.ts'
+import { addInt8, type Int8, subtractInt8, toInt8 } from '../number/integer.ts'
 
 const numericOid = 1700
 

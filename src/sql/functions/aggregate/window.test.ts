@@ -1,9 +1,9 @@
 /** Window functions over one small partition: ordered values with ties, the default frame (up to the last peer). */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import type { TypeContext, Value } from '../types/type.ts'
-import type { WindowPartition } from './function.ts'
-import { functionsByName, windowOf } from './registry.ts'
+import type { TypeContext, Value } from '../../types/type.ts'
+import type { WindowPartition } from '../function.ts'
+import { functionsByName, windowOf } from '../registry.ts'
 
 const context = {} as TypeContext
 const keys = [10, 20, 20, 30, 30, 30]

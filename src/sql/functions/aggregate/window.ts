@@ -3,8 +3,8 @@
  *
  * Not here: partitions and frames (the executor), aggregates used as window functions (aggregates*.ts).
  */
-import { DbError } from '../../base/index.ts'
-import type { CallSite, WindowCode, WindowPartition } from './function.ts'
+import { DbError } from '../../../base/index.ts'
+import type { CallSite, WindowCode, WindowPartition } from '../function.ts'
 
 const rowNumber: WindowCode = { init: () => undefined, value: (p) => p.current + 1 }
 const rank: WindowCode = { init: () => undefined, value: (p) => p.peersStart + 1 }

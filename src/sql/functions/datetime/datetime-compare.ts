@@ -4,17 +4,31 @@
  *
  * Not here: comparison within one type (comparisons.ts).
  */
-import { DbError } from '../../base/index.ts'
-import { addMicros, type Micros, microsOf, negateMicros } from '../types/calendar.ts'
-import { TimeTz } from '../types/datetime-types.ts'
-import { addIntervals, compareIntervals, type Interval, intervalSpan, negateInterval } from '../types/interval.ts'
-import { add, compareNumeric, isFiniteNumeric, isNumericNaN, type Numeric, signOf, subtract } from '../types/numeric.ts'
-import { builtinType } from '../types/registry.ts'
-import { zoneOf } from '../types/time-zone.ts'
-import type { TypeContext, Value } from '../types/type.ts'
+import { DbError } from '../../../base/index.ts'
+import { addMicros, type Micros, microsOf, negateMicros } from '../../types/datetime/calendar.ts'
+import { TimeTz } from '../../types/datetime/datetime-types.ts'
+import {
+  addIntervals,
+  compareIntervals,
+  type Interval,
+  intervalSpan,
+  negateInterval,
+} from '../../types/datetime/interval.ts'
+import { zoneOf } from '../../types/datetime/time-zone.ts'
+import {
+  add,
+  compareNumeric,
+  isFiniteNumeric,
+  isNumericNaN,
+  type Numeric,
+  signOf,
+  subtract,
+} from '../../types/number/numeric.ts'
+import { builtinType } from '../../types/registry.ts'
+import type { TypeContext, Value } from '../../types/type.ts'
+import type { FunctionCode } from '../function.ts'
+import type { Int8 } from '../number/integer.ts'
 import { addToTimestamp, addToTimestamptz, toUtc } from './datetime.ts'
-import type { FunctionCode } from './function.ts'
-import type { Int8 } from './integer.ts'
 
 /** Midnight without a range check: a date may lie beyond all timestamps. */
 function dayStart(date: number): Micros {

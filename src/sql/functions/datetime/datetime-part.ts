@@ -5,7 +5,7 @@
  * end (year, epoch, …), else NULL.
  * Not here: arithmetic (datetime.ts).
  */
-import { DbError } from '../../base/index.ts'
+import { DbError } from '../../../base/index.ts'
 import {
   addMicros,
   checkTimestamp,
@@ -25,11 +25,12 @@ import {
   unixEpochDays,
   unixEpochSeconds,
   weekday,
-} from '../types/calendar.ts'
-import { localTime } from '../types/datetime-output.ts'
-import type { TimeTz } from '../types/datetime-types.ts'
-import { type Interval, intervalOf, negateInterval } from '../types/interval.ts'
-import { type IntervalUnit, intervalUnit } from '../types/interval-input.ts'
+} from '../../types/datetime/calendar.ts'
+import { localTime } from '../../types/datetime/datetime-output.ts'
+import type { TimeTz } from '../../types/datetime/datetime-types.ts'
+import { type Interval, intervalOf, negateInterval } from '../../types/datetime/interval.ts'
+import { type IntervalUnit, intervalUnit } from '../../types/datetime/interval-input.ts'
+import { type Zone, zoneOf } from '../../types/datetime/time-zone.ts'
 import {
   add,
   divide,
@@ -39,11 +40,10 @@ import {
   numericMinusInfinity,
   numericOf,
   toFloat,
-} from '../types/numeric.ts'
-import { type Zone, zoneOf } from '../types/time-zone.ts'
-import type { TypeContext } from '../types/type.ts'
+} from '../../types/number/numeric.ts'
+import type { TypeContext } from '../../types/type.ts'
+import type { FunctionCode } from '../function.ts'
 import { toLocal, toUtc, zoneNamed } from './datetime.ts'
-import type { FunctionCode } from './function.ts'
 
 type Unit =
   | IntervalUnit

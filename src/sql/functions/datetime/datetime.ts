@@ -5,8 +5,8 @@
  * timestamptz months and days count in the session's zone.
  * Not here: fields and truncation (datetime-part.ts), comparison across types (datetime-compare.ts), text (to-char*.ts).
  */
-import { DbError } from '../../base/index.ts'
-import { zoneAbbreviation } from '../types/abbreviations.ts'
+import { DbError } from '../../../base/index.ts'
+import { zoneAbbreviation } from '../../types/datetime/abbreviations.ts'
 import {
   addMicros,
   checkTimestamp,
@@ -26,15 +26,15 @@ import {
   timeOf,
   timestampRange,
   unixEpochSeconds,
-} from '../types/calendar.ts'
-import { localTime } from '../types/datetime-output.ts'
-import { roundMicros, TimeTz } from '../types/datetime-types.ts'
-import { formatFloat8 } from '../types/floats.ts'
-import { type Interval, intervalOf, negateInterval } from '../types/interval.ts'
-import { formatInterval } from '../types/interval-output.ts'
-import { unixSecondsOf, type Zone, zoneOf } from '../types/time-zone.ts'
-import type { TypeContext } from '../types/type.ts'
-import type { FunctionCode } from './function.ts'
+} from '../../types/datetime/calendar.ts'
+import { localTime } from '../../types/datetime/datetime-output.ts'
+import { roundMicros, TimeTz } from '../../types/datetime/datetime-types.ts'
+import { type Interval, intervalOf, negateInterval } from '../../types/datetime/interval.ts'
+import { formatInterval } from '../../types/datetime/interval-output.ts'
+import { unixSecondsOf, type Zone, zoneOf } from '../../types/datetime/time-zone.ts'
+import { formatFloat8 } from '../../types/number/floats.ts'
+import type { TypeContext } from '../../types/type.ts'
+import type { FunctionCode } from '../function.ts'
 import { justifyHours } from './interval.ts'
 
 function dateRange(): DbError {

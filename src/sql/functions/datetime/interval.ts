@@ -5,7 +5,7 @@
  * microseconds.
  * Not here: intervals added to dates and times (datetime.ts), extract (datetime-part.ts).
  */
-import { addMicros, dayMicros, type Micros, roundEven } from '../types/calendar.ts'
+import { addMicros, dayMicros, type Micros, roundEven } from '../../types/datetime/calendar.ts'
 import {
   addIntervals,
   type Interval,
@@ -13,10 +13,10 @@ import {
   intervalRange,
   microsFromFloat,
   negateInterval,
-} from '../types/interval.ts'
-import { divisionByZero } from '../types/numeric.ts'
-import { builtinType } from '../types/registry.ts'
-import type { FunctionCode } from './function.ts'
+} from '../../types/datetime/interval.ts'
+import { divisionByZero } from '../../types/number/numeric.ts'
+import { builtinType } from '../../types/registry.ts'
+import type { FunctionCode } from '../function.ts'
 
 /** Rounds away what floating point adds below a microsecond of a day or month. */
 function roundTiny(value: number): number {

@@ -3,13 +3,14 @@
  *
  * Not here: LIKE and regular expressions, whose operators are those of text that pass over case (like.ts, regexp.ts).
  */
-import { lowerCase, upperCase } from '../types/letter-case.ts'
-import { citextOid } from '../types/oids.ts'
-import { builtinType } from '../types/registry.ts'
-import type { FunctionCode, FunctionMaker } from './function.ts'
-import { hashCode } from './hash.ts'
-import { regexpCode, regexpSetMakers } from './regexp.ts'
-import { textCode } from './text.ts'
+
+import { citextOid } from '../../types/oids.ts'
+import { builtinType } from '../../types/registry.ts'
+import { lowerCase, upperCase } from '../../types/string/letter-case.ts'
+import type { FunctionCode, FunctionMaker } from '../function.ts'
+import { hashCode } from '../hash.ts'
+import { regexpCode, regexpSetMakers } from '../string/regexp.ts'
+import { textCode } from '../string/text.ts'
 
 const compare = (a: string, b: string): number => builtinType(citextOid).compare(a, b)
 

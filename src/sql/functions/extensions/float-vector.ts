@@ -2,15 +2,15 @@
  * What the extension vector (pgvector) adds to its type: distances, arithmetic, comparisons, casts, avg and sum.
  *
  * Distances are sums of doubles, where pgvector's are of singles: last digits may differ.
- * Not here: the type (types/float-vector.ts), indexes of near vectors (execute/cells.ts).
+ * Not here: the type (types/extensions/float-vector.ts), indexes of near vectors (execute/index/cells.ts).
  */
-import { DbError } from '../../base/index.ts'
-import { arrayOf, type SqlArray } from '../types/array.ts'
-import { expectDimensions, toVector } from '../types/float-vector.ts'
-import { type Numeric, toFloat } from '../types/numeric.ts'
-import { float4Oid, vectorOid } from '../types/oids.ts'
-import { builtinType } from '../types/registry.ts'
-import type { AggregateCode, FunctionCode, FunctionMaker } from './function.ts'
+import { DbError } from '../../../base/index.ts'
+import { arrayOf, type SqlArray } from '../../types/container/array.ts'
+import { expectDimensions, toVector } from '../../types/extensions/float-vector.ts'
+import { type Numeric, toFloat } from '../../types/number/numeric.ts'
+import { float4Oid, vectorOid } from '../../types/oids.ts'
+import { builtinType } from '../../types/registry.ts'
+import type { AggregateCode, FunctionCode, FunctionMaker } from '../function.ts'
 
 type Vector = Float32Array
 

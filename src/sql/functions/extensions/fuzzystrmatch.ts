@@ -3,10 +3,10 @@
  *
  * Not here: Metaphone (metaphone.ts, double-metaphone.ts).
  */
-import { DbError } from '../../base/index.ts'
-import { utf8Length } from '../types/code-points.ts'
+import { DbError } from '../../../base/index.ts'
+import { utf8Length } from '../../types/string/code-points.ts'
+import type { FunctionCode } from '../function.ts'
 import { doubleMetaphone } from './double-metaphone.ts'
-import type { FunctionCode } from './function.ts'
 import { metaphone } from './metaphone.ts'
 
 /** Of arguments, in characters or bytes; the effort grows with its square. */

@@ -1,7 +1,7 @@
 /** hstore as JSON: an object of strings, or, loosely, with numbers and booleans where values look like them. */
-import type { Hstore } from '../types/hstore.ts'
-import { type Jsonb, jsonNull, objectOf, quoteJson } from '../types/jsonb.ts'
-import { parseNumeric } from '../types/numeric.ts'
+import type { Hstore } from '../../types/extensions/hstore.ts'
+import { type Jsonb, jsonNull, objectOf, quoteJson } from '../../types/json/jsonb.ts'
+import { parseNumeric } from '../../types/number/numeric.ts'
 
 const number = /^-?(0|[1-9]\d*)(\.\d+)?(e[+-]?\d+)?$/i
 const booleans: Readonly<Record<string, boolean>> = { t: true, f: false }

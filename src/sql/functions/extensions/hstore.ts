@@ -1,20 +1,20 @@
 /**
  * Functions, operators and casts of the extension hstore.
  *
- * Not here: the type (types/hstore.ts), h['key'] (plan/compile-composite.ts).
+ * Not here: the type (types/extensions/hstore.ts), h['key'] (plan/expressions/compile-composite.ts).
  */
-import { DbError } from '../../base/index.ts'
-import { arrayOf, SqlArray } from '../types/array.ts'
-import { utf8Length } from '../types/code-points.ts'
-import { Hstore, hstoreOf, textsOf } from '../types/hstore.ts'
-import { hstoreOid, textOid } from '../types/oids.ts'
-import { CompositeType, SqlRecord } from '../types/record.ts'
-import { builtinType } from '../types/registry.ts'
-import type { TypeContext, Value } from '../types/type.ts'
-import type { FunctionCode, FunctionMaker } from './function.ts'
-import { hashBytes, hashBytesSeeded } from './hash.ts'
+import { DbError } from '../../../base/index.ts'
+import { arrayOf, SqlArray } from '../../types/container/array.ts'
+import { CompositeType, SqlRecord } from '../../types/container/record.ts'
+import { Hstore, hstoreOf, textsOf } from '../../types/extensions/hstore.ts'
+import { hstoreOid, textOid } from '../../types/oids.ts'
+import { builtinType } from '../../types/registry.ts'
+import { utf8Length } from '../../types/string/code-points.ts'
+import type { TypeContext, Value } from '../../types/type.ts'
+import type { FunctionCode, FunctionMaker } from '../function.ts'
+import { hashBytes, hashBytesSeeded } from '../hash.ts'
+import { columnsOf } from '../json/json-output.ts'
 import { hstoreJson, hstoreJsonb } from './hstore-json.ts'
-import { columnsOf } from './json-output.ts'
 
 const textArray = (items: readonly (string | null)[]): SqlArray => arrayOf(textOid, items)
 

@@ -9,8 +9,8 @@
 import { createHash } from 'node:crypto'
 import { createRequire } from 'node:module'
 import type * as Bcrypt from 'bcryptjs'
-import { DbError } from '../../base/index.ts'
-import type { CpuJob } from '../../io/index.ts'
+import { DbError } from '../../../base/index.ts'
+import type { CpuJob } from '../../../io/index.ts'
 
 export interface PasswordInput {
   readonly password: string

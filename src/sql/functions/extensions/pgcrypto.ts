@@ -4,9 +4,9 @@
  * Not here: crypt(), which takes long (password-job.ts, session/crypt.ts); the PGP functions and the ciphers of former days.
  */
 import { createCipheriv, createDecipheriv, createHash, createHmac, type Hash, type Hmac } from 'node:crypto'
-import { DbError } from '../../base/index.ts'
-import type { TypeContext } from '../types/type.ts'
-import type { FunctionCode } from './function.ts'
+import { DbError } from '../../../base/index.ts'
+import type { TypeContext } from '../../types/type.ts'
+import type { FunctionCode } from '../function.ts'
 
 function digesting<T extends Hash | Hmac>(name: string, make: (algorithm: string) => T): T {
   try {

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { likeMakers } from './like.ts'
-import { compileRegexp } from './regexp-match.ts'
+import { compileRegexp } from '../../regexp/regexp-match.ts'
+import { likeMakers } from '../string/like.ts'
 import { wantedByLike, wantedByRegexp } from './trigram-patterns.ts'
 import { trigramsOf } from './trigrams.ts'
 

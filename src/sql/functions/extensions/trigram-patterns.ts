@@ -8,9 +8,10 @@
  *
  * Not here: matching. Whatever is found by trigrams is tested again.
  */
-import { lowerCase } from '../types/letter-case.ts'
-import type { TypeContext } from '../types/type.ts'
-import { compileRegexp } from './regexp-match.ts'
+
+import { compileRegexp } from '../../regexp/regexp-match.ts'
+import { lowerCase } from '../../types/string/letter-case.ts'
+import type { TypeContext } from '../../types/type.ts'
 import { cutTrigrams, type Measure, thresholdOf, trigramsOf, wordsOf } from './trigrams.ts'
 
 /** Alternatives, one of which a text has all trigrams of; undefined: texts without any of them may match. */

@@ -6,13 +6,13 @@
  * A trigram is a number of three bytes, as in PostgreSQL: its letters where they are ASCII, else a hash of them. The bytes'
  * first bits are turned, so that numbers sort as PostgreSQL's signed bytes do.
  *
- * Not here: what patterns ask of trigrams (trigram-patterns.ts), indexes (execute/inverted.ts).
+ * Not here: what patterns ask of trigrams (trigram-patterns.ts), indexes (execute/index/inverted.ts).
  */
-import { arrayOf } from '../types/array.ts'
-import { lowerCase } from '../types/letter-case.ts'
-import { textOid } from '../types/oids.ts'
-import type { TypeContext } from '../types/type.ts'
-import type { FunctionCode, FunctionMaker } from './function.ts'
+import { arrayOf } from '../../types/container/array.ts'
+import { textOid } from '../../types/oids.ts'
+import { lowerCase } from '../../types/string/letter-case.ts'
+import type { TypeContext } from '../../types/type.ts'
+import type { FunctionCode, FunctionMaker } from '../function.ts'
 
 const signs = 0x808080
 

@@ -4,9 +4,9 @@
  * Those of time name no network card: their node is random, as the RFC allows, and new with each.
  */
 import { createHash } from 'node:crypto'
-import { formatUuid } from '../types/bytea.ts'
-import type { TypeContext } from '../types/type.ts'
-import type { FunctionCode } from './function.ts'
+import { formatUuid } from '../../types/string/bytea.ts'
+import type { TypeContext } from '../../types/type.ts'
+import type { FunctionCode } from '../function.ts'
 
 /** Of the first 16 bytes. */
 function uuid(bytes: Uint8Array, version: number): string {

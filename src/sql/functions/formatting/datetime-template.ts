@@ -5,7 +5,7 @@
  * written decides the case of the result. Templates are remembered.
  * Not here: writing (to-char.ts), reading (to-timestamp.ts), templates of numbers (number-template.ts).
  */
-import { TextCache } from '../../base/index.ts'
+import { TextCache } from '../../../base/index.ts'
 
 export type DatePattern =
   | 'HH24'

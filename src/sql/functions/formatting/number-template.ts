@@ -3,7 +3,7 @@
  *
  * Templates are remembered. Not here: writing (to-char-number.ts), reading (to-number.ts), dates (datetime-template.ts).
  */
-import { DbError, TextCache } from '../../base/index.ts'
+import { DbError, TextCache } from '../../../base/index.ts'
 
 export type Mark = '9' | '0' | '.' | ',' | 'L' | 'S' | 'MI' | 'PL' | 'SG' | 'TH' | 'th' | 'RN' | 'rn' | 'literal'
 export interface Place {

@@ -5,8 +5,8 @@
  * FX). Numbers take as many digits as the pattern has, or all there are when no digit follows in the template.
  * Not here: templates (datetime-template.ts).
  */
-import { DbError } from '../../base/index.ts'
-import { monthNames, weekdayNames, zoneAbbreviation } from '../types/abbreviations.ts'
+import { DbError } from '../../../base/index.ts'
+import { monthNames, weekdayNames, zoneAbbreviation } from '../../types/datetime/abbreviations.ts'
 import {
   type DatePattern,
   type LiteralNode,

@@ -9,8 +9,8 @@
  * Source: manual 9.8, table 9.29 and 9.30; the corner cases follow PostgreSQL's answers.
  * Not here: templates (number-template.ts), to_number (to-number.ts), dates (to-char.ts).
  */
-import { DbError } from '../../base/index.ts'
-import { roundEven } from '../types/calendar.ts'
+import { DbError } from '../../../base/index.ts'
+import { roundEven } from '../../types/datetime/calendar.ts'
 import {
   digitsOf,
   formatNumeric,
@@ -25,10 +25,10 @@ import {
   pow10,
   round,
   signOf,
-} from '../types/numeric.ts'
-import { castCode } from './casts.ts'
+} from '../../types/number/numeric.ts'
+import { castCode } from '../casts.ts'
+import type { FunctionCode } from '../function.ts'
 import { ordinalSuffix } from './datetime-template.ts'
-import type { FunctionCode } from './function.ts'
 import { type NumberTemplate, numberTemplate } from './number-template.ts'
 
 /** Writes digits into places. One instance a number. */

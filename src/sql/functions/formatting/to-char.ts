@@ -3,8 +3,8 @@
  *
  * Not here: templates (datetime-template.ts), numbers (to-char-number.ts).
  */
-import { DbError } from '../../base/index.ts'
-import { monthNames, weekdayNames } from '../types/abbreviations.ts'
+import { DbError } from '../../../base/index.ts'
+import { monthNames, weekdayNames } from '../../types/datetime/abbreviations.ts'
 import {
   civilOf,
   dayOf,
@@ -16,13 +16,13 @@ import {
   type Micros,
   timeOf,
   weekday,
-} from '../types/calendar.ts'
-import { localTime } from '../types/datetime-output.ts'
-import type { Interval } from '../types/interval.ts'
-import { unixSecondsOf, zoneOf } from '../types/time-zone.ts'
-import type { TypeContext } from '../types/type.ts'
+} from '../../types/datetime/calendar.ts'
+import { localTime } from '../../types/datetime/datetime-output.ts'
+import type { Interval } from '../../types/datetime/interval.ts'
+import { unixSecondsOf, zoneOf } from '../../types/datetime/time-zone.ts'
+import type { TypeContext } from '../../types/type.ts'
+import type { FunctionCode } from '../function.ts'
 import { dateTemplate, type LetterCase, ordinalSuffix, type PatternNode, romanMonths } from './datetime-template.ts'
-import type { FunctionCode } from './function.ts'
 
 /** What patterns show. `day` is undefined for intervals. */
 interface Fields {

@@ -3,12 +3,12 @@
  *
  * Not here: the templates (number-template.ts).
  */
-import { DbError } from '../../base/index.ts'
-import { fromInteger, multiply, type Numeric, negate, numericOf, parseNumeric } from '../types/numeric.ts'
-import { power } from '../types/numeric-math.ts'
-import { numericOid } from '../types/oids.ts'
-import { builtinType } from '../types/registry.ts'
-import type { FunctionCode } from './function.ts'
+import { DbError } from '../../../base/index.ts'
+import { fromInteger, multiply, type Numeric, negate, numericOf, parseNumeric } from '../../types/number/numeric.ts'
+import { power } from '../../types/number/numeric-math.ts'
+import { numericOid } from '../../types/oids.ts'
+import { builtinType } from '../../types/registry.ts'
+import type { FunctionCode } from '../function.ts'
 import { numberTemplate } from './number-template.ts'
 
 /** Reads a number by a template: digits where it has places, everything else skipped as its marks say. */

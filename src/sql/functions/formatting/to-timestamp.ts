@@ -13,13 +13,13 @@ import {
   julianEpoch,
   type Micros,
   microsOf,
-} from '../types/calendar.ts'
-import { TimeTz } from '../types/datetime-types.ts'
-import { zoneOf } from '../types/time-zone.ts'
-import type { TypeContext, Value } from '../types/type.ts'
-import { toUtc } from './datetime.ts'
+} from '../../types/datetime/calendar.ts'
+import { TimeTz } from '../../types/datetime/datetime-types.ts'
+import { zoneOf } from '../../types/datetime/time-zone.ts'
+import type { TypeContext, Value } from '../../types/type.ts'
+import { toUtc } from '../datetime/datetime.ts'
+import type { FunctionCode } from '../function.ts'
 import { dateTemplate } from './datetime-template.ts'
-import type { FunctionCode } from './function.ts'
 import { type FieldName, invalidFormat, outOfRange, TemplateReader } from './template-reader.ts'
 
 export interface TemplateResult {

@@ -5,21 +5,21 @@
  * arrays and rows become arrays and objects, json is put in as it is, everything else is its text.
  * Not here: aggregates (aggregates-json.ts).
  */
-import { DbError } from '../../base/index.ts'
-import { isTrueArray, type SqlArray } from '../types/array.ts'
-import { isInfinite, type Micros } from '../types/calendar.ts'
-import { formatDate, formatTimestamp, localTime } from '../types/datetime-output.ts'
-import { formatFloat4, formatFloat8 } from '../types/floats.ts'
-import { parseJson } from '../types/json-parser.ts'
-import { formatJsonb, type Jsonb, jsonNull, objectOf, quoteJson } from '../types/jsonb.ts'
-import { fromInteger, isFiniteNumeric, type Numeric, parseNumeric } from '../types/numeric.ts'
-import { hstoreOid } from '../types/oids.ts'
-import { type CompositeField, CompositeType, type SqlRecord } from '../types/record.ts'
-import { zoneOf } from '../types/time-zone.ts'
-import type { Type, TypeContext, Value } from '../types/type.ts'
-import { DomainType } from '../types/user-types.ts'
-import type { CallSite, FunctionCode, FunctionMaker } from './function.ts'
-import { hstoreJson, hstoreJsonb } from './hstore-json.ts'
+import { DbError } from '../../../base/index.ts'
+import { isTrueArray, type SqlArray } from '../../types/container/array.ts'
+import { type CompositeField, CompositeType, type SqlRecord } from '../../types/container/record.ts'
+import { isInfinite, type Micros } from '../../types/datetime/calendar.ts'
+import { formatDate, formatTimestamp, localTime } from '../../types/datetime/datetime-output.ts'
+import { zoneOf } from '../../types/datetime/time-zone.ts'
+import { parseJson } from '../../types/json/json-parser.ts'
+import { formatJsonb, type Jsonb, jsonNull, objectOf, quoteJson } from '../../types/json/jsonb.ts'
+import { formatFloat4, formatFloat8 } from '../../types/number/floats.ts'
+import { fromInteger, isFiniteNumeric, type Numeric, parseNumeric } from '../../types/number/numeric.ts'
+import { hstoreOid } from '../../types/oids.ts'
+import type { Type, TypeContext, Value } from '../../types/type.ts'
+import { DomainType } from '../../types/user-types.ts'
+import { hstoreJson, hstoreJsonb } from '../extensions/hstore-json.ts'
+import type { CallSite, FunctionCode, FunctionMaker } from '../function.ts'
 
 /** How values of one type become JSON, both ways. */
 export interface JsonForm {

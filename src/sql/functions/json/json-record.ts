@@ -5,14 +5,14 @@
  * the input function of the type, from the member's text.
  * Not here: the other way (json-output.ts).
  */
-import { DbError } from '../../base/index.ts'
-import { SqlArray } from '../types/array.ts'
-import { parseJson } from '../types/json-parser.ts'
-import { formatJsonb, type Jsonb, JsonNull, JsonObject } from '../types/jsonb.ts'
-import { type CompositeField, CompositeType, requireShape, SqlRecord } from '../types/record.ts'
-import type { Type, TypeContext, Value } from '../types/type.ts'
-import { DomainType } from '../types/user-types.ts'
-import type { CallSite, FunctionMaker } from './function.ts'
+import { DbError } from '../../../base/index.ts'
+import { SqlArray } from '../../types/container/array.ts'
+import { type CompositeField, CompositeType, requireShape, SqlRecord } from '../../types/container/record.ts'
+import { parseJson } from '../../types/json/json-parser.ts'
+import { formatJsonb, type Jsonb, JsonNull, JsonObject } from '../../types/json/jsonb.ts'
+import type { Type, TypeContext, Value } from '../../types/type.ts'
+import { DomainType } from '../../types/user-types.ts'
+import type { CallSite, FunctionMaker } from '../function.ts'
 import { jsonbText, notScalar } from './json.ts'
 import { type JsonNode, memberOf, readJsonText, sourceOf, textOf } from './json-text.ts'
 

@@ -3,11 +3,12 @@
  *
  * Not here: records (json-record.ts).
  */
-import { type Jsonb, JsonObject } from '../types/jsonb.ts'
-import { SqlRecord } from '../types/record.ts'
-import { builtinType } from '../types/registry.ts'
-import type { Type, Value } from '../types/type.ts'
-import type { FunctionMaker } from './function.ts'
+
+import { SqlRecord } from '../../types/container/record.ts'
+import { type Jsonb, JsonObject } from '../../types/json/jsonb.ts'
+import { builtinType } from '../../types/registry.ts'
+import type { Type, Value } from '../../types/type.ts'
+import type { FunctionMaker } from '../function.ts'
 import { jsonbText, notScalar } from './json.ts'
 import { type JsonNode, readJsonText, sourceOf, textOf } from './json-text.ts'
 

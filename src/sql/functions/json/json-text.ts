@@ -3,9 +3,9 @@
  * was written, blanks, number forms and repeated keys included.
  *
  * The text has been checked when it became a json value, so nothing is checked again.
- * Not here: jsonb (types/jsonb.ts), checking (types/json-parser.ts).
+ * Not here: jsonb (types/json/jsonb.ts), checking (types/json/json-parser.ts).
  */
-import { parseJson } from '../types/json-parser.ts'
+import { parseJson } from '../../types/json/json-parser.ts'
 
 export type JsonNodeKind = 'object' | 'array' | 'string' | 'number' | 'boolean' | 'null'
 

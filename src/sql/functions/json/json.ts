@@ -3,8 +3,8 @@
  *
  * Not here: changes (jsonb-change.ts), sets (json-sets.ts), records (json-record.ts), building (json-output.ts).
  */
-import { DbError, Effort } from '../../base/index.ts'
-import type { SqlArray } from '../types/array.ts'
+import { DbError, Effort } from '../../../base/index.ts'
+import type { SqlArray } from '../../types/container/array.ts'
 import {
   compareJsonb,
   formatJsonb,
@@ -15,10 +15,10 @@ import {
   JsonObject,
   jsonbKey,
   kindOf,
-} from '../types/jsonb.ts'
-import { Numeric } from '../types/numeric.ts'
-import { castCode } from './casts.ts'
-import type { FunctionCode } from './function.ts'
+} from '../../types/json/jsonb.ts'
+import { Numeric } from '../../types/number/numeric.ts'
+import { castCode } from '../casts.ts'
+import type { FunctionCode } from '../function.ts'
 import { elementOf, type JsonNode, memberOf, readJsonText, sourceOf, textOf } from './json-text.ts'
 
 export function notScalar(message: string): DbError {

@@ -4,11 +4,11 @@
  *
  * Not here: reading (json.ts).
  */
-import { DbError } from '../../base/index.ts'
-import type { SqlArray } from '../types/array.ts'
-import { isContainer, type Jsonb, JsonNull, JsonObject, jsonNull, objectOf } from '../types/jsonb.ts'
-import type { Value } from '../types/type.ts'
-import type { FunctionCode, FunctionMaker } from './function.ts'
+import { DbError } from '../../../base/index.ts'
+import type { SqlArray } from '../../types/container/array.ts'
+import { isContainer, type Jsonb, JsonNull, JsonObject, jsonNull, objectOf } from '../../types/json/jsonb.ts'
+import type { Value } from '../../types/type.ts'
+import type { FunctionCode, FunctionMaker } from '../function.ts'
 import { indexOfText, notScalar } from './json.ts'
 
 function concatenate(a: Jsonb, b: Jsonb): Jsonb {

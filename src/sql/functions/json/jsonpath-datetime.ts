@@ -5,15 +5,15 @@
  * functions.
  * Not here: paths (jsonpath.ts), templates (to-timestamp.ts reads them).
  */
-import { DbError } from '../../base/index.ts'
-import { type Micros, midnight } from '../types/calendar.ts'
-import { formatTimestampTz } from '../types/datetime-output.ts'
-import { TimeTz } from '../types/datetime-types.ts'
-import { builtinType } from '../types/registry.ts'
-import { zoneOf } from '../types/time-zone.ts'
-import { plainContext, type TypeContext, type Value } from '../types/type.ts'
-import { toUtc } from './datetime.ts'
-import { parseByTemplate } from './to-timestamp.ts'
+import { DbError } from '../../../base/index.ts'
+import { type Micros, midnight } from '../../types/datetime/calendar.ts'
+import { formatTimestampTz } from '../../types/datetime/datetime-output.ts'
+import { TimeTz } from '../../types/datetime/datetime-types.ts'
+import { zoneOf } from '../../types/datetime/time-zone.ts'
+import { builtinType } from '../../types/registry.ts'
+import { plainContext, type TypeContext, type Value } from '../../types/type.ts'
+import { toUtc } from '../datetime/datetime.ts'
+import { parseByTemplate } from '../formatting/to-timestamp.ts'
 
 export type DateTimeKind = 'date' | 'time' | 'timetz' | 'timestamp' | 'timestamptz'
 

@@ -3,10 +3,10 @@
  *
  * Not here: running a path (jsonpath.ts).
  */
-import { DbError } from '../../base/index.ts'
-import { type Jsonb, JsonNull, JsonObject, objectOf } from '../types/jsonb.ts'
-import type { JsonPath } from '../types/jsonpath.ts'
-import type { FunctionMaker } from './function.ts'
+import { DbError } from '../../../base/index.ts'
+import { type Jsonb, JsonNull, JsonObject, objectOf } from '../../types/json/jsonb.ts'
+import type { JsonPath } from '../../types/json/jsonpath.ts'
+import type { FunctionMaker } from '../function.ts'
 import { type Item, isSuppressed, PathRun, pathError } from './jsonpath.ts'
 import { DateTimeItem } from './jsonpath-datetime.ts'
 

@@ -4,13 +4,13 @@
  * A path is a pipeline of generators, so that a search for one item does no more than it must. In lax mode accessors
  * open arrays where an object or scalar is wanted, wrap scalars where an array is, and swallow structural errors.
  * Predicates know three values; null is "unknown".
- * Not here: syntax (types/jsonpath-parser.ts), SQL's functions (jsonpath-functions.ts).
+ * Not here: syntax (types/json/jsonpath-parser.ts), SQL's functions (jsonpath-functions.ts).
  */
-import { DbError, Effort, type ErrorCode } from '../../base/index.ts'
-import { compareText } from '../types/code-points.ts'
-import { parseFloatText } from '../types/floats.ts'
-import { type Jsonb, JsonNull, JsonObject, jsonNull, kindOf, objectOf } from '../types/jsonb.ts'
-import type { ComparisonOperator, JsonPath, Path, PathHead, PathMethod, PathStep } from '../types/jsonpath.ts'
+import { DbError, Effort, type ErrorCode } from '../../../base/index.ts'
+import { compileRegexp, xqueryFlags } from '../../regexp/regexp-match.ts'
+import { type Jsonb, JsonNull, JsonObject, jsonNull, kindOf, objectOf } from '../../types/json/jsonb.ts'
+import type { ComparisonOperator, JsonPath, Path, PathHead, PathMethod, PathStep } from '../../types/json/jsonpath.ts'
+import { parseFloatText } from '../../types/number/floats.ts'
 import {
   add,
   ceiling,
@@ -27,10 +27,10 @@ import {
   subtract,
   toFloat,
   truncate,
-} from '../types/numeric.ts'
-import type { TypeContext } from '../types/type.ts'
+} from '../../types/number/numeric.ts'
+import { compareText } from '../../types/string/code-points.ts'
+import type { TypeContext } from '../../types/type.ts'
 import { compareDateTimes, DateTimeItem, readDateTime } from './jsonpath-datetime.ts'
-import { compileRegexp, xqueryFlags } from './regexp-match.ts'
 
 /** What flows through a path: documents, and dates made by .datetime(). */
 export type Item = Jsonb | DateTimeItem

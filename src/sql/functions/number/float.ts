@@ -4,11 +4,11 @@
  *
  * Not here: casts to and from numeric (casts.ts).
  */
-import { DbError } from '../../base/index.ts'
-import { roundEven } from '../types/calendar.ts'
-import { compareFloat } from '../types/floats.ts'
-import { divisionByZero } from '../types/numeric.ts'
-import type { FunctionCode } from './function.ts'
+import { DbError } from '../../../base/index.ts'
+import { roundEven } from '../../types/datetime/calendar.ts'
+import { compareFloat } from '../../types/number/floats.ts'
+import { divisionByZero } from '../../types/number/numeric.ts'
+import type { FunctionCode } from '../function.ts'
 
 export function overflow(): DbError {
   return new DbError('numeric_value_out_of_range', 'value out of range: overflow')

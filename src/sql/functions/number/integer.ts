@@ -4,10 +4,10 @@
  *
  * Not here: casts to other types (casts.ts), bit strings (bit.ts), aggregates (aggregates*.ts).
  */
-import { DbError } from '../../base/index.ts'
-import { canonical } from '../types/base-type.ts'
-import { divisionByZero } from '../types/numeric.ts'
-import type { FunctionCode } from './function.ts'
+import { DbError } from '../../../base/index.ts'
+import { canonical } from '../../types/base-type.ts'
+import { divisionByZero } from '../../types/number/numeric.ts'
+import type { FunctionCode } from '../function.ts'
 
 export type Int8 = number | bigint
 

@@ -1,9 +1,9 @@
 /**
  * Functions and operators of numeric.
  *
- * Not here: the arithmetic itself (types/numeric.ts, types/numeric-math.ts), aggregates (aggregates-numeric.ts).
+ * Not here: the arithmetic itself (types/number/numeric.ts, types/number/numeric-math.ts), aggregates (aggregates-numeric.ts).
  */
-import { DbError } from '../../base/index.ts'
+import { DbError } from '../../../base/index.ts'
 import {
   add,
   bigAt,
@@ -26,7 +26,7 @@ import {
   subtract,
   trimScale,
   truncate,
-} from '../types/numeric.ts'
+} from '../../types/number/numeric.ts'
 import {
   exponential,
   factorial,
@@ -36,9 +36,9 @@ import {
   naturalLogarithm,
   power,
   squareRoot,
-} from '../types/numeric-math.ts'
-import { applyNumericTypmod } from '../types/numeric-type.ts'
-import type { FunctionCode } from './function.ts'
+} from '../../types/number/numeric-math.ts'
+import { applyNumericTypmod } from '../../types/number/numeric-type.ts'
+import type { FunctionCode } from '../function.ts'
 import { type Int8, int4Range } from './integer.ts'
 
 const ten = fromInteger(10)

@@ -3,9 +3,9 @@
  *
  * Not here: encode and decode (encoding.ts).
  */
-import { DbError } from '../../base/index.ts'
-import { builtinType } from '../types/registry.ts'
-import type { FunctionCode } from './function.ts'
+import { DbError } from '../../../base/index.ts'
+import { builtinType } from '../../types/registry.ts'
+import type { FunctionCode } from '../function.ts'
 import { substring } from './text.ts'
 
 function slice(bytes: Uint8Array, start: number, length?: number): Uint8Array {

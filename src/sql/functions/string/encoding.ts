@@ -1,12 +1,12 @@
 /**
  * encode and decode (hex, base64, escape), character set conversion, and digests.
  *
- * Not here: bytea's own text forms (types/bytea.ts), bytes as a sequence (bytea.ts).
+ * Not here: bytea's own text forms (types/string/bytea.ts), bytes as a sequence (bytea.ts).
  */
 import { createHash } from 'node:crypto'
-import { DbError } from '../../base/index.ts'
-import { formatHex, parseEscape, parseHex } from '../types/bytea.ts'
-import type { FunctionCode } from './function.ts'
+import { DbError } from '../../../base/index.ts'
+import { formatHex, parseEscape, parseHex } from '../../types/string/bytea.ts'
+import type { FunctionCode } from '../function.ts'
 
 function viewOf(bytes: Uint8Array): Buffer {
   return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length)

@@ -5,10 +5,10 @@
  * no matching machine, the rest is matched with backtracking over % only.
  * Not here: regular expressions (regexp*.ts) — SIMILAR TO becomes one.
  */
-import { DbError } from '../../base/index.ts'
-import { utf8Length } from '../types/code-points.ts'
-import { lowerCase } from '../types/letter-case.ts'
-import type { FunctionCode, FunctionMaker } from './function.ts'
+import { DbError } from '../../../base/index.ts'
+import { utf8Length } from '../../types/string/code-points.ts'
+import { lowerCase } from '../../types/string/letter-case.ts'
+import type { FunctionCode, FunctionMaker } from '../function.ts'
 
 export type TextTest = (text: string) => boolean
 

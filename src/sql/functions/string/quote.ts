@@ -3,8 +3,8 @@
  *
  * Not here: format() (text-format.ts).
  */
-import pgKeywords from '../catalog/data/pg_keywords.json' with { type: 'json' }
-import { catalogCells } from '../types/catalog-table.ts'
+import pgKeywords from '../../catalog/data/pg_keywords.json' with { type: 'json' }
+import { catalogCells } from '../../types/catalog-table.ts'
 
 /** Words that need quotes as identifiers: all keywords but the unreserved ones. */
 const keywords = new Set<string>()

@@ -3,13 +3,13 @@
  *
  * Not here: the expressions themselves (regexp-translate.ts, regexp-match.ts).
  */
-import { DbError } from '../../base/index.ts'
-import { arrayOf, type SqlArray } from '../types/array.ts'
-import { codePointLength } from '../types/code-points.ts'
-import { textOid } from '../types/oids.ts'
-import type { FunctionCode, FunctionMaker } from './function.ts'
+import { DbError } from '../../../base/index.ts'
+import { compileRegexp, type Match, type Regexp } from '../../regexp/regexp-match.ts'
+import { arrayOf, type SqlArray } from '../../types/container/array.ts'
+import { textOid } from '../../types/oids.ts'
+import { codePointLength } from '../../types/string/code-points.ts'
+import type { FunctionCode, FunctionMaker } from '../function.ts'
 import { similarPattern } from './like.ts'
-import { compileRegexp, type Match, type Regexp } from './regexp-match.ts'
 import { offsetOf } from './text.ts'
 
 /** A test whose expression is compiled again only when the pattern changes. */

@@ -3,12 +3,12 @@
  *
  * Not here: to_char (to-char*.ts).
  */
-import { DbError } from '../../base/index.ts'
-import type { SqlArray } from '../types/array.ts'
-import { codePointLength } from '../types/code-points.ts'
-import type { TypeContext, Value } from '../types/type.ts'
-import type { CallSite, FunctionMaker } from './function.ts'
-import { networkCode } from './network.ts'
+import { DbError } from '../../../base/index.ts'
+import type { SqlArray } from '../../types/container/array.ts'
+import { codePointLength } from '../../types/string/code-points.ts'
+import type { TypeContext, Value } from '../../types/type.ts'
+import type { CallSite, FunctionMaker } from '../function.ts'
+import { networkCode } from '../network.ts'
 import { quoteIdentifier, quoteLiteral } from './quote.ts'
 
 type Formatter = (value: Value) => string

@@ -3,25 +3,33 @@
  *
  * Not here: how texts become vectors and queries, are matched and ranked (text-search).
  */
-import { DbError } from '../../base/index.ts'
-import { dictionaryFor, dictionaryOf } from '../text-search/dictionaries.ts'
-import { headline, headlineOptions } from '../text-search/headline.ts'
-import { matches } from '../text-search/match.ts'
-import { plainQuery, webQuery, writtenQuery } from '../text-search/query.ts'
-import { coverRank, rank, weightsOf } from '../text-search/rank.ts'
-import { readTokens, tokenKinds } from '../text-search/tokens.ts'
-import { unaccent, unaccentDictionary } from '../text-search/unaccent.ts'
-import { documentVector, type JsonPart, partsAsked, textsOf, textVector } from '../text-search/vector.ts'
-import { arrayOf, type SqlArray } from '../types/array.ts'
-import { type Jsonb, JsonObject, quoteJson } from '../types/jsonb.ts'
-import { int2Oid, textArrayOid, textOid } from '../types/oids.ts'
-import { SqlRecord } from '../types/record.ts'
-import { builtinType } from '../types/registry.ts'
-import { badDistance, type JoinNode, join, maxDistance, nodesOf, type QueryNode, TsQuery } from '../types/tsquery.ts'
-import { placeOf, positionOf, TsVector, vectorOf, weightOf } from '../types/tsvector.ts'
-import type { TypeContext } from '../types/type.ts'
-import type { FunctionCode, FunctionMaker } from './function.ts'
-import { type JsonNode, readJsonText, sourceOf } from './json-text.ts'
+import { DbError } from '../../../base/index.ts'
+import { dictionaryFor, dictionaryOf } from '../../text-search/dictionaries.ts'
+import { headline, headlineOptions } from '../../text-search/headline.ts'
+import { matches } from '../../text-search/match.ts'
+import { plainQuery, webQuery, writtenQuery } from '../../text-search/query.ts'
+import { coverRank, rank, weightsOf } from '../../text-search/rank.ts'
+import { readTokens, tokenKinds } from '../../text-search/tokens.ts'
+import { unaccent, unaccentDictionary } from '../../text-search/unaccent.ts'
+import { documentVector, type JsonPart, partsAsked, textsOf, textVector } from '../../text-search/vector.ts'
+import { arrayOf, type SqlArray } from '../../types/container/array.ts'
+import { SqlRecord } from '../../types/container/record.ts'
+import { type Jsonb, JsonObject, quoteJson } from '../../types/json/jsonb.ts'
+import { int2Oid, textArrayOid, textOid } from '../../types/oids.ts'
+import { builtinType } from '../../types/registry.ts'
+import {
+  badDistance,
+  type JoinNode,
+  join,
+  maxDistance,
+  nodesOf,
+  type QueryNode,
+  TsQuery,
+} from '../../types/string/tsquery.ts'
+import { placeOf, positionOf, TsVector, vectorOf, weightOf } from '../../types/string/tsvector.ts'
+import type { TypeContext } from '../../types/type.ts'
+import type { FunctionCode, FunctionMaker } from '../function.ts'
+import { type JsonNode, readJsonText, sourceOf } from '../json/json-text.ts'
 
 const letters = 'DCBA'
 

@@ -3,11 +3,11 @@
  *
  * Not here: patterns (like.ts, regexp.ts), formatting (text-format.ts), bytes (bytea.ts).
  */
-import { DbError } from '../../base/index.ts'
-import { codePointLength, isPlain, slicePoints, unitIndex, utf8Length } from '../types/code-points.ts'
-import { lowerCase, upperCase } from '../types/letter-case.ts'
-import { trimBlanks, truncateName } from '../types/text.ts'
-import type { FunctionCode } from './function.ts'
+import { DbError } from '../../../base/index.ts'
+import { codePointLength, isPlain, slicePoints, unitIndex, utf8Length } from '../../types/string/code-points.ts'
+import { lowerCase, upperCase } from '../../types/string/letter-case.ts'
+import { trimBlanks, truncateName } from '../../types/string/text.ts'
+import type { FunctionCode } from '../function.ts'
 import { quoteIdentifier, quoteLiteral } from './quote.ts'
 
 /** The longest string of the runtime; PostgreSQL's limit is about twice that. */

@@ -4,26 +4,26 @@
  *
  * Whatever is not understood here stays with the row tier, which has compiled all of it anyway.
  *
- * Not here: the code that is made (execute/batch-code.ts).
+ * Not here: the code that is made (execute/batch/batch-code.ts).
  */
-import { functionRow } from '../bind/calls.ts'
-import type { AggregateCall, GroupKey } from '../execute/aggregate.ts'
-import { formOf } from '../execute/batch-code.ts'
-import { type BatchExpr, BatchInputs, type Form } from '../execute/batch-expression.ts'
-import { BatchFilter } from '../execute/batch-filter.ts'
-import { equalities, inlines } from '../execute/batch-inline.ts'
-import type { AggregateProgram, BatchCall } from '../execute/batch-kernel.ts'
-import type { Eval, Operator } from '../execute/execution.ts'
-import { BatchedScan } from '../execute/scan.ts'
-import type { TableAccess } from '../execute/tables.ts'
-import { accumulatorOf } from '../functions/accumulators.ts'
-import type { AggregateCode } from '../functions/function.ts'
-import type { Aggregate, Expr, Func } from '../query.ts'
-import { firstUserOid } from '../types/oids.ts'
-import { callable, compile } from './compile.ts'
-import { withCaseValue } from './folding.ts'
-import type { Condition, Rel } from './rel.ts'
-import type { PlanScope } from './scope.ts'
+import { functionRow } from '../../bind/calls.ts'
+import { formOf } from '../../execute/batch/batch-code.ts'
+import { type BatchExpr, BatchInputs, type Form } from '../../execute/batch/batch-expression.ts'
+import { BatchFilter } from '../../execute/batch/batch-filter.ts'
+import { equalities, inlines } from '../../execute/batch/batch-inline.ts'
+import type { AggregateProgram, BatchCall } from '../../execute/batch/batch-kernel.ts'
+import type { Eval, Operator } from '../../execute/execution.ts'
+import type { AggregateCall, GroupKey } from '../../execute/operators/aggregate.ts'
+import { BatchedScan } from '../../execute/scan/scan.ts'
+import type { TableAccess } from '../../execute/tables.ts'
+import { accumulatorOf } from '../../functions/aggregate/accumulators.ts'
+import type { AggregateCode } from '../../functions/function.ts'
+import type { Aggregate, Expr, Func } from '../../query.ts'
+import { firstUserOid } from '../../types/oids.ts'
+import { callable, compile } from '../expressions/compile.ts'
+import { withCaseValue } from '../expressions/constant-folding.ts'
+import type { Condition, Rel } from '../joins/rel.ts'
+import type { PlanScope } from '../scope.ts'
 
 const floats = new Set([700, 701])
 

@@ -3,10 +3,11 @@
  *
  * Not here: DISTINCT ON, whose order says which row stays (plan-query.ts).
  */
-import { type DistinctColumn, HashDistinct, Unique } from '../execute/aggregate.ts'
-import type { Operator } from '../execute/execution.ts'
-import { Sort } from '../execute/sort.ts'
-import type { PlanBuilder } from './scope.ts'
+
+import type { Operator } from '../../execute/execution.ts'
+import { type DistinctColumn, HashDistinct, Unique } from '../../execute/operators/aggregate.ts'
+import { Sort } from '../../execute/operators/sort.ts'
+import type { PlanBuilder } from '../scope.ts'
 
 /** @param columns all that rows are told apart by; without any, all rows are equal. */
 export function distinctRows(builder: PlanBuilder, input: Operator, columns: readonly DistinctColumn[]): Operator {

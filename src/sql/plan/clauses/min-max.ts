@@ -4,14 +4,14 @@
  *   SELECT max(x) FROM t WHERE c   →   SELECT (SELECT x FROM t WHERE c AND x IS NOT NULL ORDER BY x DESC LIMIT 1)
  */
 
-import { functionRow } from '../bind/calls.ts'
-import { exprKey, forEachChild, mapChildren, queryUsesLevel } from '../bind/scope.ts'
-import { emptyQuery } from '../bind/select.ts'
-import { systemRelation } from '../catalog/system-schema.ts'
-import type { Aggregate, Expr, Query } from '../query.ts'
-import { orderOf } from './collation.ts'
-import { columnOf, isIndexed } from './estimate.ts'
-import { type PlanScope, refersOut } from './scope.ts'
+import { functionRow } from '../../bind/calls.ts'
+import { exprKey, forEachChild, mapChildren, queryUsesLevel } from '../../bind/scope.ts'
+import { emptyQuery } from '../../bind/select.ts'
+import { systemRelation } from '../../catalog/system-schema.ts'
+import type { Aggregate, Expr, Query } from '../../query.ts'
+import { columnOf, isIndexed } from '../cost/estimate.ts'
+import { orderOf } from '../expressions/collation.ts'
+import { type PlanScope, refersOut } from '../scope.ts'
 
 /** The query over one-row sub-queries, undefined when it has another form or no index helps. */
 export function extremeQuery(scope: PlanScope): Query | undefined {

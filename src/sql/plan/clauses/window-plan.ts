@@ -1,18 +1,18 @@
 /** Window functions: one sort and one operator per window; results are read by the targets above. */
 
-import { DbError } from '../../base/index.ts'
-import { functionRow } from '../bind/calls.ts'
-import { exprKey, forEachChild } from '../bind/scope.ts'
-import { type Computation, Project } from '../execute/basic.ts'
-import type { Eval, Operator } from '../execute/execution.ts'
-import { type WindowFunction, WindowOperator } from '../execute/window.ts'
-import { aggregateOf, windowOf } from '../functions/registry.ts'
-import type { Expr, FrameBound, SortItem, WindowCall } from '../query.ts'
-import { minMaxType } from './collation.ts'
-import { callable, compile, computeBelow, typeOf } from './compile.ts'
-import { computeOnce, planSort, sortKeys } from './plan-query.ts'
-import { userAggregate } from './routine.ts'
-import type { PlanScope } from './scope.ts'
+import { DbError } from '../../../base/index.ts'
+import { functionRow } from '../../bind/calls.ts'
+import { exprKey, forEachChild } from '../../bind/scope.ts'
+import type { Eval, Operator } from '../../execute/execution.ts'
+import { type Computation, Project } from '../../execute/operators/basic.ts'
+import { type WindowFunction, WindowOperator } from '../../execute/operators/window.ts'
+import { aggregateOf, windowOf } from '../../functions/registry.ts'
+import type { Expr, FrameBound, SortItem, WindowCall } from '../../query.ts'
+import { minMaxType } from '../expressions/collation.ts'
+import { callable, compile, computeBelow, typeOf } from '../expressions/compile.ts'
+import { userAggregate } from '../expressions/routine.ts'
+import { computeOnce, planSort, sortKeys } from '../plan-query.ts'
+import type { PlanScope } from '../scope.ts'
 
 export function planWindows(scope: PlanScope, input: Operator): Operator {
   const calls = new Map<string, WindowCall>()

@@ -1,12 +1,12 @@
 /** Common tables: planned where they are used when one place uses them, else computed once and shared. */
 
-import { forEachChild, forEachQueryExpr, forEachSubquery } from '../bind/scope.ts'
-import { LateRegisters, Rename } from '../execute/rename.ts'
-import { CteScan, SharedRows, WithTables } from '../execute/shared-rows.ts'
-import type { CommonTable, Entry, Expr, Query } from '../query.ts'
-import { hasVolatile } from './effects.ts'
-import { type Planned, planQuery } from './plan-query.ts'
-import type { PlanScope } from './scope.ts'
+import { forEachChild, forEachQueryExpr, forEachSubquery } from '../../bind/scope.ts'
+import { CteScan, SharedRows, WithTables } from '../../execute/operators/cte.ts'
+import { LateRegisters, Rename } from '../../execute/operators/rename.ts'
+import type { CommonTable, Entry, Expr, Query } from '../../query.ts'
+import { hasVolatile } from '../expressions/volatility.ts'
+import { type Planned, planQuery } from '../plan-query.ts'
+import type { PlanScope } from '../scope.ts'
 import { planRecursive } from './set-operation-plan.ts'
 
 /** Makes the query's common tables known to its scope; the result wraps the finished plan when some are shared. */

@@ -3,21 +3,21 @@
  * some and from customary guesses (PostgreSQL's) where there are none.
  */
 
-import { DbError } from '../../base/index.ts'
-import { forEachChild } from '../bind/scope.ts'
-import type { ColumnStatistics } from '../catalog/descriptors.ts'
-import { sampledValue } from '../catalog/sampled-value.ts'
-import { systemRelation } from '../catalog/system-schema.ts'
-import type { Execution } from '../execute/execution.ts'
-import { isInverted } from '../execute/inverted.ts'
-import { operatorByOid } from '../functions/registry.ts'
-import type { Expr } from '../query.ts'
-import { firstUserOid } from '../types/oids.ts'
-import type { Value } from '../types/type.ts'
-import { compile, constantValue, typeOf } from './compile.ts'
+import { DbError } from '../../../base/index.ts'
+import { forEachChild } from '../../bind/scope.ts'
+import type { ColumnStatistics } from '../../catalog/descriptors.ts'
+import { sampledValue } from '../../catalog/sampled-value.ts'
+import { systemRelation } from '../../catalog/system-schema.ts'
+import type { Execution } from '../../execute/execution.ts'
+import { isInverted } from '../../execute/index/inverted.ts'
+import { operatorByOid } from '../../functions/registry.ts'
+import type { Expr } from '../../query.ts'
+import { firstUserOid } from '../../types/oids.ts'
+import type { Value } from '../../types/type.ts'
+import { compile, constantValue, typeOf } from '../expressions/compile.ts'
+import type { Condition } from '../joins/rel.ts'
+import type { PlanScope } from '../scope.ts'
 import { querySize } from './query-size.ts'
-import type { Condition } from './rel.ts'
-import type { PlanScope } from './scope.ts'
 
 const equalGuess = 0.005
 const rangeGuess = 1 / 3

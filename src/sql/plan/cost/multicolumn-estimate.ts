@@ -10,15 +10,15 @@
  *
  * Not here: single conditions and columns (estimate.ts).
  */
-import type { JointStatistics } from '../catalog/descriptors.ts'
-import { sampledValue } from '../catalog/sampled-value.ts'
-import { familiesOf, operatorByOid } from '../functions/registry.ts'
-import type { Expr } from '../query.ts'
-import type { Value } from '../types/type.ts'
-import { constantValue, typeOf } from './compile.ts'
+import type { JointStatistics } from '../../catalog/descriptors.ts'
+import { sampledValue } from '../../catalog/sampled-value.ts'
+import { familiesOf, operatorByOid } from '../../functions/registry.ts'
+import type { Expr } from '../../query.ts'
+import type { Value } from '../../types/type.ts'
+import { constantValue, typeOf } from '../expressions/compile.ts'
+import type { Condition } from '../joins/rel.ts'
+import type { PlanScope } from '../scope.ts'
 import { columnOf, selectivity, valueCount } from './estimate.ts'
-import type { Condition } from './rel.ts'
-import type { PlanScope } from './scope.ts'
 
 /** A condition on one column that compares it with what other relations have no part in. */
 interface ColumnTest {

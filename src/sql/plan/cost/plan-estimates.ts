@@ -6,17 +6,18 @@
  *
  * Not here: how many rows a condition keeps (estimate.ts).
  */
-import { HashDistinct, Unique } from '../execute/aggregate.ts'
-import { Append, Filter, Limit, LimitWithTies, NoRows } from '../execute/basic.ts'
-import { BatchAggregation } from '../execute/batch-aggregate.ts'
-import type { Estimate, Estimator, Operator } from '../execute/execution.ts'
-import { Modify } from '../execute/modify.ts'
-import { RecursiveUnion } from '../execute/shared-rows.ts'
-import { Sort } from '../execute/sort.ts'
-import { WindowOperator } from '../execute/window.ts'
-import { compileAll, rowCost, sortCost } from './access-path.ts'
+
+import { BatchAggregation } from '../../execute/batch/batch-aggregate.ts'
+import type { Estimate, Estimator, Operator } from '../../execute/execution.ts'
+import { Modify } from '../../execute/modify/modify.ts'
+import { HashDistinct, Unique } from '../../execute/operators/aggregate.ts'
+import { Append, Filter, Limit, LimitWithTies, NoRows } from '../../execute/operators/basic.ts'
+import { RecursiveUnion } from '../../execute/operators/cte.ts'
+import { Sort } from '../../execute/operators/sort.ts'
+import { WindowOperator } from '../../execute/operators/window.ts'
+import type { Condition } from '../joins/rel.ts'
+import { compileAll, rowCost, sortCost } from '../paths/access-path.ts'
 import { selectivity } from './estimate.ts'
-import type { Condition } from './rel.ts'
 
 /** @param below what is expected of the operator's inputs. */
 export function estimateOf(operator: Operator, below: readonly Estimate[]): Estimate {

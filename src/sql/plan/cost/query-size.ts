@@ -5,12 +5,12 @@
  * Not here: the share of rows that a condition keeps (estimate.ts).
  */
 
-import { conjuncts } from '../bind/scope.ts'
-import type { Entry, FromNode, Query } from '../query.ts'
+import { conjuncts } from '../../bind/scope.ts'
+import type { Entry, FromNode, Query } from '../../query.ts'
+import { functionRows } from '../joins/from-problem.ts'
+import { condition } from '../joins/rel.ts'
+import { PlanScope } from '../scope.ts'
 import { relationRows, rowsAsked, selectivity, valueCount } from './estimate.ts'
-import { functionRows } from './from-problem.ts'
-import { condition } from './rel.ts'
-import { PlanScope } from './scope.ts'
 
 export interface QuerySize {
   readonly rows: number

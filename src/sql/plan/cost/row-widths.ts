@@ -2,8 +2,8 @@
  * How many bytes the rows of a plan's nodes have on average, for EXPLAIN: of each node what is read above it, by the
  * columns' statistics or their types.
  */
-import type { Operator } from '../execute/execution.ts'
-import type { Type } from '../types/type.ts'
+import type { Operator } from '../../execute/execution.ts'
+import type { Type } from '../../types/type.ts'
 
 /** PostgreSQL's guess for types of variable length. */
 const unknownWidth = 32

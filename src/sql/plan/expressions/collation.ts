@@ -4,18 +4,18 @@
  * Index keys are in code point order, so under an ICU collation an index serves equality only (key-bounds.ts).
  */
 
-import { functionRow } from '../bind/calls.ts'
-import { commonCollation, deriveAll, typeCollation } from '../bind/collation.ts'
-import { quoteIdentifier } from '../bind/type-name.ts'
-import { type Compare, collatedOrder, fieldOrder, withOrder } from '../catalog/collated-type.ts'
-import { collationName, isIcu } from '../catalog/collations.ts'
-import type { FunctionDescriptor } from '../catalog/descriptors.ts'
-import { bucketOf } from '../functions/array.ts'
-import { family } from '../functions/comparisons.ts'
-import type { FunctionCode } from '../functions/function.ts'
-import type { Aggregate, Expr, WindowCall } from '../query.ts'
-import type { Type } from '../types/type.ts'
-import type { PlanScope } from './scope.ts'
+import { functionRow } from '../../bind/calls.ts'
+import { commonCollation, deriveAll, typeCollation } from '../../bind/collation.ts'
+import { quoteIdentifier } from '../../bind/type-name.ts'
+import { type Compare, collatedOrder, fieldOrder, withOrder } from '../../catalog/collated-type.ts'
+import { collationName, isIcu } from '../../catalog/collations.ts'
+import type { FunctionDescriptor } from '../../catalog/descriptors.ts'
+import { bucketOf } from '../../functions/array.ts'
+import { family } from '../../functions/comparisons.ts'
+import type { FunctionCode } from '../../functions/function.ts'
+import type { Aggregate, Expr, WindowCall } from '../../query.ts'
+import type { Type } from '../../types/type.ts'
+import type { PlanScope } from '../scope.ts'
 
 /** Returns the order for comparing the expressions, or undefined if it is the first one's type's own. */
 export function orderOf(scope: PlanScope, exprs: readonly Expr[]): Compare | undefined {

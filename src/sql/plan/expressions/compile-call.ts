@@ -4,20 +4,20 @@
  * Not here: which code it is that is called (compile.ts).
  */
 
-import type { BindContext } from '../bind/context.ts'
-import { inputSuspends } from '../bind/domain-calls.ts'
-import { checkedInput } from '../execute/user-calls.ts'
-import type { FunctionCode, FunctionRow } from '../functions/function.ts'
-import type { Chain } from '../query.ts'
-import type { Value } from '../types/type.ts'
+import type { BindContext } from '../../bind/context.ts'
+import { inputSuspends } from '../../bind/domain-calls.ts'
+import { checkedInput } from '../../execute/user-calls.ts'
+import type { FunctionCode, FunctionRow } from '../../functions/function.ts'
+import type { Chain } from '../../query.ts'
+import type { Value } from '../../types/type.ts'
+import type { PlanScope } from '../scope.ts'
 import { type Build, literal, type Node } from './compile.ts'
-import type { PlanScope } from './scope.ts'
 
 /**
  * A call of a system's function. A strict one with NULL is NULL, and then PostgreSQL has computed those arguments that its
  * planner computes, and no others: `a/0 + NULL` is NULL, `1/0 + NULL` is an error. So those come first.
  *
- * @param fixed which arguments have one value for a whole execution (folding.ts)
+ * @param fixed which arguments have one value for a whole execution (constant-folding.ts)
  */
 export function callNode(row: FunctionRow, code: FunctionCode, args: readonly Node[], fixed: readonly boolean[]): Node {
   if (!row.strict) return anyCall(code, args)

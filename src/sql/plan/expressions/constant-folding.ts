@@ -9,16 +9,16 @@
  *
  * Not here: results that are known while planning (compile.ts).
  */
-import { functionRow } from '../bind/calls.ts'
-import { spend } from '../bind/effort.ts'
-import { forEachChild, forEachQueryExpr, mapChildren } from '../bind/scope.ts'
-import type { Execution } from '../execute/execution.ts'
-import type { FunctionCode } from '../functions/function.ts'
-import type { BoolExpr, Case, Coalesce, Expr, Func } from '../query.ts'
-import { firstUserOid } from '../types/oids.ts'
-import type { Value } from '../types/type.ts'
+import { functionRow } from '../../bind/calls.ts'
+import { spend } from '../../bind/effort.ts'
+import { forEachChild, forEachQueryExpr, mapChildren } from '../../bind/scope.ts'
+import type { Execution } from '../../execute/execution.ts'
+import type { FunctionCode } from '../../functions/function.ts'
+import type { BoolExpr, Case, Coalesce, Expr, Func } from '../../query.ts'
+import { firstUserOid } from '../../types/oids.ts'
+import type { Value } from '../../types/type.ts'
+import type { PlanScope } from '../scope.ts'
 import { callable, compile, typeOf } from './compile.ts'
-import type { PlanScope } from './scope.ts'
 
 /** Expressions never change, and the system's functions neither. */
 const known = new WeakMap<Expr, boolean>()

@@ -1,11 +1,11 @@
 /** Expressions as EXPLAIN shows them: columns under their table's alias where several tables are read. */
 
-import { spend } from '../bind/effort.ts'
-import { systemColumnName } from '../bind/scope.ts'
-import { quoteIdentifier } from '../bind/type-name.ts'
-import { deparse } from '../deparse/expression.ts'
-import type { Expr } from '../query.ts'
-import type { PlanScope } from './scope.ts'
+import { spend } from '../../bind/effort.ts'
+import { systemColumnName } from '../../bind/scope.ts'
+import { quoteIdentifier } from '../../bind/type-name.ts'
+import { deparse } from '../../deparse/expression.ts'
+import type { Expr } from '../../query.ts'
+import type { PlanScope } from '../scope.ts'
 
 export function exprText(scope: PlanScope, e: Expr, pretty = false): string {
   const text = deparse(

@@ -9,22 +9,22 @@
  * A sub-plan that must wait suspends the whole expression; when it is evaluated again the sub-plan goes on where it was.
  * Top-level EXISTS and IN conditions usually never get here: the planner makes semi-joins of them.
  */
-import { DbError, END, ROW } from '../../base/index.ts'
-import { deferred } from '../../transaction/index.ts'
-import { queryUsesLevel } from '../bind/scope.ts'
-import { type Eval, type Execution, type Operator, suspended } from '../execute/execution.ts'
-import { rowBytes } from '../execute/row-bytes.ts'
-import { isDry, requireRealRun } from '../execute/speculation.ts'
-import { operatorByOid } from '../functions/registry.ts'
-import type { Expr, SubLink } from '../query.ts'
-import { arrayOf, isTrueArray } from '../types/array.ts'
-import type { Type, Value } from '../types/type.ts'
+import { DbError, END, ROW } from '../../../base/index.ts'
+import { deferred } from '../../../transaction/index.ts'
+import { queryUsesLevel } from '../../bind/scope.ts'
+import { type Eval, type Execution, type Operator, suspended } from '../../execute/execution.ts'
+import { rowBytes } from '../../execute/row-bytes.ts'
+import { isDry, requireRealRun } from '../../execute/speculation.ts'
+import { operatorByOid } from '../../functions/registry.ts'
+import type { Expr, SubLink } from '../../query.ts'
+import { arrayOf, isTrueArray } from '../../types/container/array.ts'
+import type { Type, Value } from '../../types/type.ts'
+import { planQuery } from '../plan-query.ts'
+import { type PlanBuilder, type PlanScope, refersOut, type SublinkCode } from '../scope.ts'
+import { withoutTargets } from '../unread-columns.ts'
 import { type Build, callable, type Node, rowComparison, typeOf } from './compile.ts'
 import { stack } from './compile-composite.ts'
-import { hasVolatile } from './effects.ts'
-import { planQuery } from './plan-query.ts'
-import { type PlanBuilder, type PlanScope, refersOut, type SublinkCode } from './scope.ts'
-import { withoutTargets } from './unread-columns.ts'
+import { hasVolatile } from './volatility.ts'
 
 interface Planned {
   readonly operator: Operator

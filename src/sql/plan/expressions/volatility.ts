@@ -1,8 +1,8 @@
 /** What must be computed as often as it is written, no more and no less: calls of volatile functions, however deep they stand. */
-import { forEachChild, forEachQueryExpr, forEachSubquery } from '../bind/scope.ts'
-import type { Expr, Query } from '../query.ts'
-import type { PlanScope } from './scope.ts'
-import { viewQuery } from './view.ts'
+import { forEachChild, forEachQueryExpr, forEachSubquery } from '../../bind/scope.ts'
+import type { Expr, Query } from '../../query.ts'
+import type { PlanScope } from '../scope.ts'
+import { viewQuery } from '../view.ts'
 
 /** Whether computing it may have effects, in sub-queries too. */
 export function acts(scope: PlanScope, expr: Expr): boolean {

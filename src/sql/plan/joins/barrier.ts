@@ -6,18 +6,18 @@
  *
  * Not here: what policies ask (row-security.ts).
  */
-import { spend } from '../bind/effort.ts'
-import { forEachChild } from '../bind/scope.ts'
-import { familiesOf } from '../functions/registry.ts'
-import type { Expr } from '../query.ts'
-import { built } from './access-path.ts'
-import { selectivity } from './estimate.ts'
+import { spend } from '../../bind/effort.ts'
+import { forEachChild } from '../../bind/scope.ts'
+import { familiesOf } from '../../functions/registry.ts'
+import type { Expr } from '../../query.ts'
+import { selectivity } from '../cost/estimate.ts'
+import { filtered } from '../cost/plan-estimates.ts'
+import { built } from '../paths/access-path.ts'
+import type { PlanScope } from '../scope.ts'
 import { emptyProblem, type Problem, remembered } from './from-problem.ts'
 import type { Item } from './join-order.ts'
-import { filtered } from './plan-estimates.ts'
 import { problemPath } from './problem-path.ts'
 import { type Rel, relsOf, subset } from './rel.ts'
-import type { PlanScope } from './scope.ts'
 
 /** @param fill adds what is behind the barrier, which refers to nothing outside of it */
 export function addBarrier(problem: Problem, fill: (inner: Problem) => void): void {

@@ -3,9 +3,9 @@
  * where that cannot change the result.
  */
 
-import { DbError } from '../../base/index.ts'
-import { functionRow } from '../bind/calls.ts'
-import { spend } from '../bind/effort.ts'
+import { DbError } from '../../../base/index.ts'
+import { functionRow } from '../../bind/calls.ts'
+import { spend } from '../../bind/effort.ts'
 import {
   conjuncts,
   forEachChild,
@@ -14,52 +14,52 @@ import {
   mapVars,
   queryUsesLevel,
   rowKey,
-} from '../bind/scope.ts'
-import { isBarrier } from '../bind/view-target.ts'
-import type { RelationDescriptor } from '../catalog/descriptors.ts'
-import type { Rights } from '../catalog/privileges.ts'
-import { systemRelation } from '../catalog/system-schema.ts'
-import { Filter, ValuesScan } from '../execute/basic.ts'
-import type { Eval, Operator } from '../execute/execution.ts'
-import { allOf, Journal } from '../execute/journal.ts'
-import { LateRegisters, Rename } from '../execute/rename.ts'
-import { sampling } from '../execute/sample.ts'
-import { FunctionScan, SystemScan, type TableFunction } from '../execute/sources.ts'
-import { TransitionScan } from '../execute/transition-tables.ts'
-import { operatorByOid, setCodeOf } from '../functions/registry.ts'
-import { isLocal } from '../local/local-table.ts'
-import type { Entry, EntryColumn, Expr, FromNode, Query, Sample } from '../query.ts'
-import { boolOid } from '../types/oids.ts'
-import type { Value } from '../types/type.ts'
-import { built, cheapest, compileAll, type Path, relationPaths, rowCost } from './access-path.ts'
-import { withAutomaticIndex } from './automatic-path.ts'
+} from '../../bind/scope.ts'
+import { isBarrier } from '../../bind/view-target.ts'
+import type { RelationDescriptor } from '../../catalog/descriptors.ts'
+import type { Rights } from '../../catalog/privileges.ts'
+import { systemRelation } from '../../catalog/system-schema.ts'
+import { TransitionScan } from '../../execute/constraints/transition-tables.ts'
+import type { Eval, Operator } from '../../execute/execution.ts'
+import { allOf, Journal } from '../../execute/journal.ts'
+import { Filter, ValuesScan } from '../../execute/operators/basic.ts'
+import { LateRegisters, Rename } from '../../execute/operators/rename.ts'
+import { sampling } from '../../execute/scan/sample.ts'
+import { FunctionScan, SystemScan, type TableFunction } from '../../execute/scan/sources.ts'
+import { operatorByOid, setCodeOf } from '../../functions/registry.ts'
+import { localPaths } from '../../local/local-path.ts'
+import { isLocal } from '../../local/local-table.ts'
+import type { Entry, EntryColumn, Expr, FromNode, Query, Sample } from '../../query.ts'
+import { boolOid } from '../../types/oids.ts'
+import type { Value } from '../../types/type.ts'
+import { volatileCall } from '../cluster-planning.ts'
+import { relationRows, selectivity } from '../cost/estimate.ts'
+import { commonSize, type QuerySize, querySize } from '../cost/query-size.ts'
+import { withInputCollation } from '../expressions/collation.ts'
+import { compile, typeOf } from '../expressions/compile.ts'
+import { checkingDomains } from '../expressions/compile-call.ts'
+import { setRoutine } from '../expressions/routine.ts'
+import { acts, hasVolatile } from '../expressions/volatility.ts'
+import { withLocks } from '../modify/row-locks.ts'
+import { withValues } from '../parameter-values.ts'
+import { built, cheapest, compileAll, type Path, relationPaths, rowCost } from '../paths/access-path.ts'
+import { withAutomaticIndex } from '../paths/automatic-path.ts'
+import { bare, isColumn, strictOperands } from '../paths/key-bounds.ts'
+import { listLookup } from '../paths/list-lookup.ts'
+import { memberPaths } from '../paths/member-paths.ts'
+import { membersOf } from '../paths/members.ts'
+import type { NearestFirst } from '../paths/neighbour-path.ts'
+import { planQuery } from '../plan-query.ts'
+import { ownerRights } from '../query-privileges.ts'
+import { rowConditions, viewReader } from '../row-security.ts'
+import { PlanScope, refersOut } from '../scope.ts'
+import { withoutUnread } from '../unread-columns.ts'
+import { viewQuery } from '../view.ts'
 import { addBarrier, isDiscreet } from './barrier.ts'
-import { volatileCall } from './cluster-planning.ts'
-import { withInputCollation } from './collation.ts'
-import { compile, typeOf } from './compile.ts'
-import { checkingDomains } from './compile-call.ts'
-import { acts, hasVolatile } from './effects.ts'
-import { relationRows, selectivity } from './estimate.ts'
 import { type Item, joinAll, joinInOrder, joinWays, nestedLoop } from './join-order.ts'
-import { bare, isColumn, strictOperands } from './key-bounds.ts'
-import { listLookup } from './list-lookup.ts'
-import { localPaths } from './local-path.ts'
-import { memberPaths } from './member-paths.ts'
-import { membersOf } from './members.ts'
-import type { NearestFirst } from './neighbour-path.ts'
-import { withValues } from './parameter-values.ts'
-import { planQuery } from './plan-query.ts'
 import { pushDown } from './push-down.ts'
-import { ownerRights } from './query-rights.ts'
-import { commonSize, type QuerySize, querySize } from './query-size.ts'
 import { type Condition, condition, containsSublink, queryRels, Rel, relsOf, setRel, subset } from './rel.ts'
-import { setRoutine } from './routine.ts'
-import { withLocks } from './row-locks.ts'
-import { rowConditions, viewReader } from './row-security.ts'
-import { PlanScope, refersOut } from './scope.ts'
 import { extractSemiJoins, type SemiJoin } from './semi-join.ts'
-import { withoutUnread } from './unread-columns.ts'
-import { viewQuery } from './view.ts'
 
 /** Lists of more rows are long. */
 const manyRows = 1000
@@ -544,7 +544,7 @@ export function iterator(
   scope: PlanScope,
   call: Expr,
   record: readonly EntryColumn[] | undefined,
-): { iterate: (x: import('../execute/execution.ts').Execution) => Iterable<Value>; uses: Set<number> } {
+): { iterate: (x: import('../../execute/execution.ts').Execution) => Iterable<Value>; uses: Set<number> } {
   if (call.kind !== 'srf') {
     const c = compile(scope, record !== undefined && call.kind === 'func' ? { ...call, columns: record } : call)
     // A row that is NULL as a whole is a row of NULLs.

@@ -5,14 +5,15 @@
  *
  * Not here: the order of the joins (join-order.ts).
  */
-import { NoRows, OneRow, OneTimeFilter } from '../execute/basic.ts'
-import type { Operator } from '../execute/execution.ts'
-import { familiesOf } from '../functions/registry.ts'
-import { built, compileAll, type Order, type Path } from './access-path.ts'
-import { compile } from './compile.ts'
+
+import type { Operator } from '../../execute/execution.ts'
+import { NoRows, OneRow, OneTimeFilter } from '../../execute/operators/basic.ts'
+import { familiesOf } from '../../functions/registry.ts'
+import { filtered } from '../cost/plan-estimates.ts'
+import { compile } from '../expressions/compile.ts'
+import { built, compileAll, type Order, type Path } from '../paths/access-path.ts'
 import type { Problem } from './from-problem.ts'
 import { joinAll, joinInOrder } from './join-order.ts'
-import { filtered } from './plan-estimates.ts'
 import { type Condition, containsSublink, type Rel, relsOf } from './rel.ts'
 import { joinedBy } from './semi-join.ts'
 

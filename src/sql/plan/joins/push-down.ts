@@ -7,18 +7,18 @@
  * Not here: sub-queries that only select and join, which are opened up (from-problem.ts).
  */
 
-import { spend } from '../bind/effort.ts'
-import { conjuncts, mapChildren, mapVars, raise, sameExpr } from '../bind/scope.ts'
-import { conjunction } from '../bind/view-target.ts'
-import { familiesOf } from '../functions/registry.ts'
-import type { Expr, Query } from '../query.ts'
-import { varcharOid } from '../types/oids.ts'
-import { icuCollationOf, orderOf } from './collation.ts'
-import { columnOf, distinctCount, isIndexed } from './estimate.ts'
-import { isFixed } from './folding.ts'
-import { asStored, bare, equal } from './key-bounds.ts'
+import { spend } from '../../bind/effort.ts'
+import { conjuncts, mapChildren, mapVars, raise, sameExpr } from '../../bind/scope.ts'
+import { conjunction } from '../../bind/view-target.ts'
+import { familiesOf } from '../../functions/registry.ts'
+import type { Expr, Query } from '../../query.ts'
+import { varcharOid } from '../../types/oids.ts'
+import { columnOf, distinctCount, isIndexed } from '../cost/estimate.ts'
+import { icuCollationOf, orderOf } from '../expressions/collation.ts'
+import { isFixed } from '../expressions/constant-folding.ts'
+import { asStored, bare, equal } from '../paths/key-bounds.ts'
+import { PlanScope } from '../scope.ts'
 import { type Condition, type Rel, relsOf } from './rel.ts'
-import { PlanScope } from './scope.ts'
 
 export interface Narrowed {
   readonly query: Query

@@ -4,10 +4,10 @@
  * Sub-queries that only select and join are opened up: their relations and conditions take part in the outer problem,
  * seen through their own scope. So a condition is an expression with the scope it is to be read in.
  */
-import { forEachChild, forEachQueryExpr, forEachSubquery } from '../bind/scope.ts'
-import { operatorByOid } from '../functions/registry.ts'
-import type { Expr, Query } from '../query.ts'
-import type { PlanScope } from './scope.ts'
+import { forEachChild, forEachQueryExpr, forEachSubquery } from '../../bind/scope.ts'
+import { operatorByOid } from '../../functions/registry.ts'
+import type { Expr, Query } from '../../query.ts'
+import type { PlanScope } from '../scope.ts'
 
 /** A leaf of the join problem. */
 export class Rel {

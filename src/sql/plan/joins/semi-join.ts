@@ -3,18 +3,18 @@
  * relations are joined among themselves; conditions that mention outer columns become the join's. Sub-queries within it are
  * joined to its relations first.
  */
-import { conjuncts, raise, usesLevel } from '../bind/scope.ts'
-import { Filter } from '../execute/basic.ts'
-import type { Operator } from '../execute/execution.ts'
-import type { Expr, Query, SubLink } from '../query.ts'
-import { built, compileAll, type Path, rowCost } from './access-path.ts'
-import { unbatchedCost } from './cluster-planning.ts'
-import { acts } from './effects.ts'
-import { columnOf, distinctCount } from './estimate.ts'
+import { conjuncts, raise, usesLevel } from '../../bind/scope.ts'
+import type { Operator } from '../../execute/execution.ts'
+import { Filter } from '../../execute/operators/basic.ts'
+import type { Expr, Query, SubLink } from '../../query.ts'
+import { unbatchedCost } from '../cluster-planning.ts'
+import { columnOf, distinctCount } from '../cost/estimate.ts'
+import { acts } from '../expressions/volatility.ts'
+import { built, compileAll, type Path, rowCost } from '../paths/access-path.ts'
+import { PlanScope, refersOut } from '../scope.ts'
 import { addFrom, emptyProblem } from './from-problem.ts'
 import { hashJoin, joinAll, kept, nestedLoop } from './join-order.ts'
 import { type Condition, condition, containsSublink, type EquiKey, equiKey, type Rel, relsOf, subset } from './rel.ts'
-import { PlanScope, refersOut } from './scope.ts'
 
 export interface SemiJoin {
   /** How to join so many rows. @param ordered they have an order that is worth keeping */

@@ -1,16 +1,16 @@
 /**
  * An exclusion constraint as the writer of its table checks it: its operators as code, and the order of its keys.
  *
- * Not here: looking for rows in the way (execute/exclusion.ts).
+ * Not here: looking for rows in the way (execute/constraints/exclusion.ts).
  */
-import { chooseOperator } from '../bind/calls.ts'
-import { baseType } from '../bind/coerce.ts'
-import type { RelationDescriptor } from '../catalog/descriptors.ts'
-import type { CompiledExclusion } from '../execute/exclusion.ts'
-import type { CompiledIndex } from '../execute/row-writer.ts'
-import { RangeType } from '../types/range.ts'
-import { callable, typeOf } from './compile.ts'
-import type { PlanScope } from './scope.ts'
+import { chooseOperator } from '../../bind/calls.ts'
+import { baseType } from '../../bind/coerce.ts'
+import type { RelationDescriptor } from '../../catalog/descriptors.ts'
+import type { CompiledExclusion } from '../../execute/constraints/exclusion.ts'
+import type { CompiledIndex } from '../../execute/modify/row-writer.ts'
+import { RangeType } from '../../types/container/range.ts'
+import { callable, typeOf } from '../expressions/compile.ts'
+import type { PlanScope } from '../scope.ts'
 
 export function compileExclusion(scope: PlanScope, table: RelationDescriptor, index: CompiledIndex): CompiledExclusion {
   const { context } = scope.builder

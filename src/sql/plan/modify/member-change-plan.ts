@@ -1,15 +1,15 @@
 /** The operators that write to a table whose rows are in several: one of each kind for every one of those. */
-import { ancestorsOf, leavesOf } from '../catalog/partitions.ts'
-import type { Computation } from '../execute/basic.ts'
-import type { Eval, Operator } from '../execute/execution.ts'
-import { MemberChange, type MemberWriters, PartitionInsert } from '../execute/member-change.ts'
-import { type ChangeOptions, type ConflictAction, Delete, Insert, Update } from '../execute/modify.ts'
-import { PartitionRouter, readByKey } from '../execute/partition-router.ts'
-import type { TableAccess } from '../execute/tables.ts'
-import type { Member } from './members.ts'
-import { keyCompiler } from './partition-key.ts'
+import { ancestorsOf, leavesOf } from '../../catalog/partitions.ts'
+import type { Eval, Operator } from '../../execute/execution.ts'
+import { MemberChange, type MemberWriters, PartitionInsert } from '../../execute/modify/member-change.ts'
+import { type ChangeOptions, type ConflictAction, Delete, Insert, Update } from '../../execute/modify/modify.ts'
+import { PartitionRouter, readByKey } from '../../execute/modify/partition-router.ts'
+import type { Computation } from '../../execute/operators/basic.ts'
+import type { TableAccess } from '../../execute/tables.ts'
+import type { Member } from '../paths/members.ts'
+import { keyCompiler } from '../paths/partition-key.ts'
+import type { PlanScope } from '../scope.ts'
 import { compileTriggers } from './plan-triggers.ts'
-import type { PlanScope } from './scope.ts'
 
 /** Makes the operator that inserts into one table rows with the values, by attribute number − 1. */
 export type InsertInto = (table: TableAccess, values: readonly (Eval | undefined)[]) => Insert

@@ -1,17 +1,17 @@
 /** Writing to a view whose INSTEAD OF triggers do it: the rows that they are called for. */
 
-import { DbError } from '../../base/index.ts'
-import { defaultOf } from '../bind/modify.ts'
-import type { RelationDescriptor } from '../catalog/descriptors.ts'
-import type { Eval } from '../execute/execution.ts'
-import { InsteadOf } from '../execute/instead-of.ts'
-import type { Expr, Modify } from '../query.ts'
-import { compile } from './compile.ts'
+import { DbError } from '../../../base/index.ts'
+import { defaultOf } from '../../bind/modify.ts'
+import type { RelationDescriptor } from '../../catalog/descriptors.ts'
+import type { Eval } from '../../execute/execution.ts'
+import { InsteadOf } from '../../execute/modify/instead-of.ts'
+import type { Expr, Modify } from '../../query.ts'
+import { compile } from '../expressions/compile.ts'
+import { Rel, setRel } from '../joins/rel.ts'
+import { type Planned, planFrom } from '../plan-query.ts'
+import type { PlanScope } from '../scope.ts'
 import { returningOf } from './plan-modify.ts'
-import { type Planned, planFrom } from './plan-query.ts'
 import { compileTriggers } from './plan-triggers.ts'
-import { Rel, setRel } from './rel.ts'
-import type { PlanScope } from './scope.ts'
 
 export function planInsteadOf(scope: PlanScope, modify: Modify, view: RelationDescriptor): Planned {
   const event = scope.query.command as 'insert' | 'update' | 'delete'

@@ -2,16 +2,19 @@
  * MERGE: the source's rows, each with the target's row that it matches, and for every WHEN clause the operator that INSERT,
  * UPDATE or DELETE would have, which is asked for single rows.
  */
-import { rowKey } from '../bind/scope.ts'
-import type { Eval } from '../execute/execution.ts'
-import { Merge, type MergeAction } from '../execute/merge.ts'
-import { type ChangeOptions, Delete, Insert, Update } from '../execute/modify.ts'
-import type { RowWriter } from '../execute/row-writer.ts'
-import type { TableAccess } from '../execute/tables.ts'
-import type { Expr, MergeClause, Modify } from '../query.ts'
-import { compile } from './compile.ts'
+import { rowKey } from '../../bind/scope.ts'
+import type { Eval } from '../../execute/execution.ts'
+import { Merge, type MergeAction } from '../../execute/modify/merge.ts'
+import { type ChangeOptions, Delete, Insert, Update } from '../../execute/modify/modify.ts'
+import type { RowWriter } from '../../execute/modify/row-writer.ts'
+import type { TableAccess } from '../../execute/tables.ts'
+import type { Expr, MergeClause, Modify } from '../../query.ts'
+import { compile } from '../expressions/compile.ts'
+import { type Member, membersOf, ownColumns } from '../paths/members.ts'
+import { type Planned, planFrom } from '../plan-query.ts'
+import { rowRules } from '../row-security.ts'
+import type { PlanScope } from '../scope.ts'
 import { type InsertInto, memberChange, partitionInsert } from './member-change-plan.ts'
-import { type Member, membersOf, ownColumns } from './members.ts'
 import {
   compileDefault,
   prepareCascades,
@@ -20,10 +23,7 @@ import {
   withKeysOfTheirOwn,
   writerOf,
 } from './plan-modify.ts'
-import { type Planned, planFrom } from './plan-query.ts'
 import { keepingTriggers } from './plan-triggers.ts'
-import { rowRules } from './row-security.ts'
-import type { PlanScope } from './scope.ts'
 
 export function planMerge(scope: PlanScope, modify: Modify, access: TableAccess): Planned {
   const key = scope.register(modify.target, rowKey)

@@ -1,9 +1,9 @@
 /** The statements that rules have made of one: each is a plan of its own, in registers of its own. */
-import { type RewrittenStatement, RewrittenStatements } from '../execute/rewritten.ts'
-import type { Rewritten } from '../query.ts'
-import { type Planned, planQuery } from './plan-query.ts'
-import { ownerRights } from './query-rights.ts'
-import { PlanBuilder, type PlanScope } from './scope.ts'
+import { type RewrittenStatement, RewrittenStatements } from '../../execute/modify/rewritten.ts'
+import type { Rewritten } from '../../query.ts'
+import { type Planned, planQuery } from '../plan-query.ts'
+import { ownerRights } from '../query-privileges.ts'
+import { PlanBuilder, type PlanScope } from '../scope.ts'
 
 export function planRewritten(scope: PlanScope, rewritten: readonly Rewritten[]): Planned {
   const { builder, query } = scope

@@ -1,13 +1,13 @@
 /** The triggers of a table, with their WHEN conditions compiled: OLD is entry 0 of those, NEW entry 1. */
-import { relationEntry } from '../bind/from.ts'
-import { emptyQuery } from '../bind/select.ts'
-import type { RelationDescriptor } from '../catalog/descriptors.ts'
-import { triggersFor } from '../catalog/partitions.ts'
-import { TableTriggers } from '../execute/triggers.ts'
-import type { Query } from '../query.ts'
-import type { CompositeType } from '../types/record.ts'
-import { compile } from './compile.ts'
-import { type PlanBuilder, PlanScope } from './scope.ts'
+import { relationEntry } from '../../bind/from.ts'
+import { emptyQuery } from '../../bind/select.ts'
+import type { RelationDescriptor } from '../../catalog/descriptors.ts'
+import { triggersFor } from '../../catalog/partitions.ts'
+import { TableTriggers } from '../../execute/constraints/triggers.ts'
+import type { Query } from '../../query.ts'
+import type { CompositeType } from '../../types/container/record.ts'
+import { compile } from '../expressions/compile.ts'
+import { type PlanBuilder, PlanScope } from '../scope.ts'
 
 /** Undefined where there are none that fire. */
 export function compileTriggers(builder: PlanBuilder, table: RelationDescriptor): TableTriggers | undefined {

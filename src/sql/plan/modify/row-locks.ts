@@ -1,15 +1,15 @@
 /** FOR UPDATE and the weaker forms: which rows of which entries are locked as they pass. */
 
-import { rowKey } from '../bind/scope.ts'
-import { checkLocking } from '../bind/select.ts'
-import { systemRelation } from '../catalog/system-schema.ts'
-import type { Operator } from '../execute/execution.ts'
-import { LockRows, type RowLock } from '../execute/lock-rows.ts'
-import { refuseLocal } from '../local/definition.ts'
-import type { Query } from '../query.ts'
+import { rowKey } from '../../bind/scope.ts'
+import { checkLocking } from '../../bind/select.ts'
+import { systemRelation } from '../../catalog/system-schema.ts'
+import type { Operator } from '../../execute/execution.ts'
+import { LockRows, type RowLock } from '../../execute/modify/lock-rows.ts'
+import { refuseLocal } from '../../local/definition.ts'
+import type { Query } from '../../query.ts'
+import type { PlanScope } from '../scope.ts'
+import { viewQuery } from '../view.ts'
 import { recheckOf } from './plan-modify.ts'
-import type { PlanScope } from './scope.ts'
-import { viewQuery } from './view.ts'
 
 /** The query of an entry, with the locks that the query around asks for as its own. */
 export function withLocks(scope: PlanScope, index: number, query: Query): Query {

@@ -3,25 +3,29 @@
  * from relations already joined (the inner side of a nested loop).
  */
 
-import { conjuncts, exprKey } from '../bind/scope.ts'
-import type { KeyPart } from '../catalog/partitions.ts'
-import type { KeyCondition } from '../execute/append.ts'
-import { Filter } from '../execute/basic.ts'
-import { CurrentRowScan } from '../execute/current-row.ts'
-import type { Eval, Operator } from '../execute/execution.ts'
-import { type IndexRange, IndexScan, nullKey } from '../execute/index-scan.ts'
-import { Journal } from '../execute/journal.ts'
-import { readingExpressions } from '../execute/lookahead.ts'
-import { SeqScan } from '../execute/scan.ts'
-import type { IndexAccess, TableAccess } from '../execute/tables.ts'
-import type { Func, SortItem } from '../query.ts'
-import { batchFilter } from './batch-plan.ts'
-import { readsPerRow, remoteCost } from './cluster-planning.ts'
-import { compile } from './compile.ts'
-import { listLength, relationRows, selectivity } from './estimate.ts'
-import { conjunctionText, exprText } from './expr-text.ts'
+import { conjuncts, exprKey } from '../../bind/scope.ts'
+import type { KeyPart } from '../../catalog/partitions.ts'
+import type { Eval, Operator } from '../../execute/execution.ts'
+import { Journal } from '../../execute/journal.ts'
+import { readingExpressions } from '../../execute/lookahead.ts'
+import { Filter } from '../../execute/operators/basic.ts'
+import type { KeyCondition } from '../../execute/scan/append.ts'
+import { CurrentRowScan } from '../../execute/scan/current-row.ts'
+import { type IndexRange, IndexScan, nullKey } from '../../execute/scan/index-scan.ts'
+import { SeqScan } from '../../execute/scan/scan.ts'
+import type { IndexAccess, TableAccess } from '../../execute/tables.ts'
+import type { Func, SortItem } from '../../query.ts'
+import { batchFilter } from '../clauses/batch-plan.ts'
+import { readsPerRow, remoteCost } from '../cluster-planning.ts'
+import { listLength, relationRows, selectivity } from '../cost/estimate.ts'
+import { combinedSelectivity } from '../cost/multicolumn-estimate.ts'
+import { compile } from '../expressions/compile.ts'
+import { conjunctionText, exprText } from '../expressions/expr-text.ts'
+import type { Condition, Rel } from '../joins/rel.ts'
+import { wantsValues } from '../parameter-values.ts'
+import { remoteWork } from '../remote-program.ts'
+import type { PlanScope } from '../scope.ts'
 import { invertedPaths } from './inverted-path.ts'
-import { combinedSelectivity } from './joint-estimate.ts'
 import {
   atLeast,
   atMost,
@@ -36,10 +40,6 @@ import {
   sortsAs,
 } from './key-bounds.ts'
 import { type NearestFirst, neighbourPaths } from './neighbour-path.ts'
-import { wantsValues } from './parameter-values.ts'
-import type { Condition, Rel } from './rel.ts'
-import { remoteWork } from './remote-program.ts'
-import type { PlanScope } from './scope.ts'
 import { unionPath } from './union-path.ts'
 
 /** Cost units are those of PostgreSQL: one sequential page is 1. */

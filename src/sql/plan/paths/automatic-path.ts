@@ -5,13 +5,13 @@
  *
  * Not here: joins within one query, which are hash joins (join-order.ts).
  */
-import { AutomaticIndex } from '../execute/automatic-index.ts'
-import { type Computation, Project } from '../execute/basic.ts'
+import { AutomaticIndex } from '../../execute/join/automatic-index.ts'
+import { type Computation, Project } from '../../execute/operators/basic.ts'
+import { compile, computeBelow, typeOf } from '../expressions/compile.ts'
+import { conjunctionText, exprText } from '../expressions/expr-text.ts'
+import type { Item } from '../joins/join-order.ts'
+import { lookupKey, type Rel, readsAround, subset } from '../joins/rel.ts'
 import { built, cheapest, compileAll, rowCost } from './access-path.ts'
-import { compile, computeBelow, typeOf } from './compile.ts'
-import { conjunctionText, exprText } from './expr-text.ts'
-import type { Item } from './join-order.ts'
-import { lookupKey, type Rel, readsAround, subset } from './rel.ts'
 
 /** How often a correlated sub-query runs at least: so many share the cost of the index. Few make an index of the table win. */
 const expectedRuns = 10

@@ -4,10 +4,8 @@
  *
  * Not here: searches by trigrams (trigram-path.ts).
  */
-import { rowKey } from '../bind/scope.ts'
-import type { Eval, Execution, Operator } from '../execute/execution.ts'
-import { type IndexRange, IndexScan } from '../execute/index-scan.ts'
-import { IndexUnion } from '../execute/index-union.ts'
+import { rowKey } from '../../bind/scope.ts'
+import type { Eval, Execution, Operator } from '../../execute/execution.ts'
 import {
   entryToken,
   entryTokens,
@@ -18,17 +16,19 @@ import {
   lookUpsOf,
   rarest,
   tokensOf,
-} from '../execute/inverted.ts'
-import type { IndexAccess, TableAccess } from '../execute/tables.ts'
-import type { Expr } from '../query.ts'
-import type { TsQuery } from '../types/tsquery.ts'
-import type { Value } from '../types/type.ts'
+} from '../../execute/index/inverted.ts'
+import { type IndexRange, IndexScan } from '../../execute/scan/index-scan.ts'
+import { IndexUnion } from '../../execute/scan/index-union.ts'
+import type { IndexAccess, TableAccess } from '../../execute/tables.ts'
+import type { Expr } from '../../query.ts'
+import type { TsQuery } from '../../types/string/tsquery.ts'
+import type { Value } from '../../types/type.ts'
+import { selectivity } from '../cost/estimate.ts'
+import { compile, typeOf } from '../expressions/compile.ts'
+import { exprText } from '../expressions/expr-text.ts'
+import { type Condition, type Rel, relsOf } from '../joins/rel.ts'
 import { type Path, rowCost, scanOptions } from './access-path.ts'
-import { compile, typeOf } from './compile.ts'
-import { selectivity } from './estimate.ts'
-import { exprText } from './expr-text.ts'
 import { implied, matchesKey } from './key-bounds.ts'
-import { type Condition, type Rel, relsOf } from './rel.ts'
 import { trigramPath } from './trigram-path.ts'
 
 interface Search {

@@ -2,7 +2,8 @@
  * Values that a key is compared with, but that are of another type: `small > 100000`, `created_at >= current_date`. An index is
  * searched by a value of its own type that leaves no row out, and the condition is tested again.
  */
-import { localTime } from '../types/datetime-output.ts'
+import { localTime } from '../../types/datetime/datetime-output.ts'
+import { zoneOf } from '../../types/datetime/time-zone.ts'
 import {
   dateOid,
   float4Oid,
@@ -12,9 +13,8 @@ import {
   int8Oid,
   timestampOid,
   timestamptzOid,
-} from '../types/oids.ts'
-import { zoneOf } from '../types/time-zone.ts'
-import type { TypeContext, Value } from '../types/type.ts'
+} from '../../types/oids.ts'
+import type { TypeContext, Value } from '../../types/type.ts'
 
 export type Convert = (value: Value, context: TypeContext) => Value
 

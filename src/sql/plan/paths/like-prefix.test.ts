@@ -1,7 +1,7 @@
 /** LIKE with a fixed beginning reads a range of an index, and finds what it finds without one. */
 import assert from 'node:assert/strict'
 import { after, before, test } from 'node:test'
-import { type Client, open } from '../../client/index.ts'
+import { type Client, open } from '../../../client/index.ts'
 import { likeRange } from './like-prefix.ts'
 
 let db: Client

@@ -3,7 +3,7 @@
  *
  *   LIKE 'ab_c%'     'ab' ≤ text < 'ac'
  *
- * Not here: matching (functions/like.ts).
+ * Not here: matching (functions/string/like.ts).
  */
 
 /** text ~~ text; varchar is compared as text. */

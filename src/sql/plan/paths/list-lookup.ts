@@ -6,19 +6,19 @@
  *
  * Not here: which of the two is taken (problem-path.ts).
  */
-import { conjuncts, raise, usesLevel } from '../bind/scope.ts'
-import { conjunction } from '../bind/view-target.ts'
-import { operatorByOid } from '../functions/registry.ts'
-import type { Expr, Query, SubLink } from '../query.ts'
-import { isTrueArray } from '../types/array.ts'
-import { boolOid } from '../types/oids.ts'
-import { typeOf } from './compile.ts'
-import { hasVolatile } from './effects.ts'
-import { columnOf, isIndexed } from './estimate.ts'
-import { querySize } from './query-size.ts'
-import { type Condition, condition, relsOf } from './rel.ts'
-import type { PlanScope } from './scope.ts'
-import { isJoinable } from './semi-join.ts'
+import { conjuncts, raise, usesLevel } from '../../bind/scope.ts'
+import { conjunction } from '../../bind/view-target.ts'
+import { operatorByOid } from '../../functions/registry.ts'
+import type { Expr, Query, SubLink } from '../../query.ts'
+import { isTrueArray } from '../../types/container/array.ts'
+import { boolOid } from '../../types/oids.ts'
+import { columnOf, isIndexed } from '../cost/estimate.ts'
+import { querySize } from '../cost/query-size.ts'
+import { typeOf } from '../expressions/compile.ts'
+import { hasVolatile } from '../expressions/volatility.ts'
+import { type Condition, condition, relsOf } from '../joins/rel.ts'
+import { isJoinable } from '../joins/semi-join.ts'
+import type { PlanScope } from '../scope.ts'
 
 /** A list is in memory, whatever `work_mem` says. */
 const mostItems = 10_000

@@ -2,17 +2,17 @@
  * The ways to read a table whose rows are in several: for each of those its own best one. They are read with the numbers
  * that the columns have in the entry's table, so that its conditions and registers are theirs.
  *
- * Not here: which partitions are read in the end (execute/partition-router.ts).
+ * Not here: which partitions are read in the end (execute/modify/partition-router.ts).
  */
-import { exprKey } from '../bind/scope.ts'
-import type { RelationDescriptor } from '../catalog/descriptors.ts'
-import { ancestorsOf, partitionKeyOf } from '../catalog/partitions.ts'
-import { Append, type AppendOptions, type KeyCondition, keyTests } from '../execute/append.ts'
-import type { Operator } from '../execute/execution.ts'
-import { PartitionRouter } from '../execute/partition-router.ts'
+import { exprKey } from '../../bind/scope.ts'
+import type { RelationDescriptor } from '../../catalog/descriptors.ts'
+import { ancestorsOf, partitionKeyOf } from '../../catalog/partitions.ts'
+import type { Operator } from '../../execute/execution.ts'
+import { PartitionRouter } from '../../execute/modify/partition-router.ts'
+import { Append, type AppendOptions, type KeyCondition, keyTests } from '../../execute/scan/append.ts'
+import { type Condition, type Rel, subset } from '../joins/rel.ts'
 import { built, cheapest, keyConditions, type Path, relationPaths } from './access-path.ts'
 import type { Member } from './members.ts'
-import { type Condition, type Rel, subset } from './rel.ts'
 
 type Parts = readonly (readonly [oid: number, path: Path])[]
 

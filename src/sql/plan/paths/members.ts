@@ -1,8 +1,8 @@
 /** The tables whose rows an entry gives: the partitions of its table, or the table and those that inherit from it. */
-import { numbersAbove, tablesNamed } from '../catalog/inheritance.ts'
-import type { TableAccess } from '../execute/tables.ts'
-import type { Entry } from '../query.ts'
-import type { PlanScope } from './scope.ts'
+import { numbersAbove, tablesNamed } from '../../catalog/inheritance.ts'
+import type { TableAccess } from '../../execute/tables.ts'
+import type { Entry } from '../../query.ts'
+import type { PlanScope } from '../scope.ts'
 
 export interface Member {
   readonly access: TableAccess

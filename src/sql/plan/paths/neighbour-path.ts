@@ -2,22 +2,23 @@
  * ORDER BY a distance LIMIT k by a neighbour index. It may miss some of the nearest rows where it does not see all entries: then
  * few rows are worth more than the exact scan.
  */
-import { Project } from '../execute/basic.ts'
-import { metricOf } from '../execute/cells.ts'
-import type { Operator } from '../execute/execution.ts'
-import { NeighbourScan } from '../execute/neighbour-scan.ts'
-import { SeqScan } from '../execute/scan.ts'
-import { Sort } from '../execute/sort.ts'
-import type { IndexAccess, TableAccess } from '../execute/tables.ts'
-import { operatorClasses } from '../functions/catalog-rows.ts'
-import { familiesOf } from '../functions/registry.ts'
-import type { Expr, Func } from '../query.ts'
+
+import type { Operator } from '../../execute/execution.ts'
+import { metricOf } from '../../execute/index/cells.ts'
+import { NeighbourScan } from '../../execute/index/neighbour-scan.ts'
+import { Project } from '../../execute/operators/basic.ts'
+import { Sort } from '../../execute/operators/sort.ts'
+import { SeqScan } from '../../execute/scan/scan.ts'
+import type { IndexAccess, TableAccess } from '../../execute/tables.ts'
+import { operatorClasses } from '../../functions/catalog-rows.ts'
+import { familiesOf } from '../../functions/registry.ts'
+import type { Expr, Func } from '../../query.ts'
+import { compile, typeOf } from '../expressions/compile.ts'
+import { exprText } from '../expressions/expr-text.ts'
+import { type Condition, type Rel, relsOf } from '../joins/rel.ts'
+import type { PlanScope } from '../scope.ts'
 import { type Path, rowCost, scanOptions } from './access-path.ts'
-import { compile, typeOf } from './compile.ts'
-import { exprText } from './expr-text.ts'
 import { implied, matchesKey } from './key-bounds.ts'
-import { type Condition, type Rel, relsOf } from './rel.ts'
-import type { PlanScope } from './scope.ts'
 
 /** ORDER BY distance LIMIT count OFFSET offset. */
 export interface NearestFirst {

@@ -2,13 +2,13 @@
  * Expressions of partition keys, for rows that are on their way into a table: their values stand in registers apart, as
  * those of the statement's table may hold the row that was there before.
  */
-import { relationEntry } from '../bind/from.ts'
-import { emptyQuery } from '../bind/select.ts'
-import { oncePerRow } from '../execute/journal.ts'
-import { type KeyCompiler, readByKey } from '../execute/partition-router.ts'
-import { compile } from './compile.ts'
-import { exprText } from './expr-text.ts'
-import { type PlanBuilder, PlanScope } from './scope.ts'
+import { relationEntry } from '../../bind/from.ts'
+import { emptyQuery } from '../../bind/select.ts'
+import { oncePerRow } from '../../execute/journal.ts'
+import { type KeyCompiler, readByKey } from '../../execute/modify/partition-router.ts'
+import { compile } from '../expressions/compile.ts'
+import { exprText } from '../expressions/expr-text.ts'
+import { type PlanBuilder, PlanScope } from '../scope.ts'
 
 export function keyCompiler(builder: PlanBuilder): KeyCompiler {
   return (table, expr) => {

@@ -4,13 +4,13 @@
  *
  *   name ILIKE '%middle%'     rows under each of mid, idd and ddl, tested again
  */
-import { rowKey } from '../bind/scope.ts'
-import type { Execution } from '../execute/execution.ts'
-import { IndexScan } from '../execute/index-scan.ts'
-import { IndexUnion } from '../execute/index-union.ts'
-import { entryToken, mostTokens, trigramToken } from '../execute/inverted.ts'
-import { SearchOrScan } from '../execute/search-or-scan.ts'
-import type { IndexAccess, TableAccess } from '../execute/tables.ts'
+import { rowKey } from '../../bind/scope.ts'
+import type { Execution } from '../../execute/execution.ts'
+import { entryToken, mostTokens, trigramToken } from '../../execute/index/inverted.ts'
+import { IndexScan } from '../../execute/scan/index-scan.ts'
+import { IndexUnion } from '../../execute/scan/index-union.ts'
+import { SearchOrScan } from '../../execute/scan/search-or-scan.ts'
+import type { IndexAccess, TableAccess } from '../../execute/tables.ts'
 import {
   rarestOf,
   type Wanted,
@@ -18,15 +18,15 @@ import {
   wantedByLike,
   wantedByRegexp,
   wantedBySimilar,
-} from '../functions/trigram-patterns.ts'
-import type { TypeContext } from '../types/type.ts'
+} from '../../functions/extensions/trigram-patterns.ts'
+import type { TypeContext } from '../../types/type.ts'
+import { selectivity } from '../cost/estimate.ts'
+import { compile, constantValue } from '../expressions/compile.ts'
+import { exprText } from '../expressions/expr-text.ts'
+import { type Condition, type Rel, relsOf } from '../joins/rel.ts'
 import { type Path, rowCost, scanOptions, wholeScan } from './access-path.ts'
-import { compile, constantValue } from './compile.ts'
-import { selectivity } from './estimate.ts'
-import { exprText } from './expr-text.ts'
 import { tokenRange } from './inverted-path.ts'
 import { matchesKey } from './key-bounds.ts'
-import { type Condition, type Rel, relsOf } from './rel.ts'
 
 interface Search {
   /** The argument that the column may be. */

@@ -4,11 +4,11 @@
  *
  * Not here: the choice of one index (access-path.ts).
  */
-import { conjuncts, rowKey } from '../bind/scope.ts'
-import { IndexUnion } from '../execute/index-union.ts'
+import { conjuncts, rowKey } from '../../bind/scope.ts'
+import { IndexUnion } from '../../execute/scan/index-union.ts'
+import { exprText } from '../expressions/expr-text.ts'
+import { type Condition, condition, type Rel } from '../joins/rel.ts'
 import { built, type Path, rowCost } from './access-path.ts'
-import { exprText } from './expr-text.ts'
-import { type Condition, condition, type Rel } from './rel.ts'
 
 /** The alternatives of an OR, each as conditions that must all hold; asked for again and again while joins are ordered. */
 const alternativesOf = new WeakMap<Condition, readonly (readonly Condition[])[]>()

@@ -10,13 +10,13 @@
  * Not here: the catalog (catalog/), locks of tables (transaction/partitions), who waits for the lease (admission.ts).
  */
 import { crc32 } from 'node:zlib'
-import { DbError, type Timestamp } from '../../base/index.ts'
-import { ByteWriter } from '../../encoding/index.ts'
-import type { ClusterStore } from '../../transaction/index.ts'
-import type { Change } from '../catalog/catalog.ts'
-import { catalogStorage, isShared, readCatalogVersions, type StoredChange } from '../catalog/catalog-store.ts'
-import type { RelationDescriptor } from '../catalog/descriptors.ts'
-import type { SqlCluster } from '../cluster-port.ts'
+import { DbError, type Timestamp } from '../../../base/index.ts'
+import { ByteWriter } from '../../../encoding/index.ts'
+import type { ClusterStore } from '../../../transaction/index.ts'
+import type { Change } from '../../catalog/catalog.ts'
+import { catalogStorage, isShared, readCatalogVersions, type StoredChange } from '../../catalog/catalog-store.ts'
+import type { RelationDescriptor } from '../../catalog/descriptors.ts'
+import type { SqlCluster } from '../../cluster-port.ts'
 import type { Database } from './database.ts'
 
 const topic = 'catalog'

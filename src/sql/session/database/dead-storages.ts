@@ -6,9 +6,9 @@
  *
  * Not here: giving their space back (database.ts).
  */
-import { END, type Timestamp, WAIT } from '../../base/index.ts'
-import type { Engine } from '../../storage/index.ts'
-import { storageSpan } from '../execute/tables.ts'
+import { END, type Timestamp, WAIT } from '../../../base/index.ts'
+import type { Engine } from '../../../storage/index.ts'
+import { storageSpan } from '../../execute/tables.ts'
 
 /**
  * Looks at one entry of each storage from `first` on, at most. Raises data_corrupted.

@@ -1,8 +1,8 @@
 /** DROP DATABASE while a commit to the database is on its way, as statistics and a session's temporary tables may be. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { nodeIo } from '../../io/node/index.ts'
-import { openDatabase } from '../../node/index.ts'
+import { nodeIo } from '../../../io/node/index.ts'
+import { openDatabase } from '../../../node/index.ts'
 import { type Database, publicSchemaOf, superuser } from './database.ts'
 
 test('what is committed to a database that is gone is let go', async () => {

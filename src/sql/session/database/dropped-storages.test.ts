@@ -1,7 +1,7 @@
 /** What a transaction drops is given back some seconds after its commit, and only what it has dropped in the end. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { sim } from '../../testing/index.ts'
+import { sim } from '../../../testing/index.ts'
 
 const undone = ['drop table t', 'truncate t', 'alter table t alter v type bigint', 'drop index by_v'].map(
   (drop) => `begin; savepoint a; ${drop}; rollback to a; commit`,

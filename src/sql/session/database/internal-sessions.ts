@@ -1,6 +1,7 @@
 /** Sessions of the node's own: what is computed for no client needs types and settings, too. */
+
+import { Session } from '../session.ts'
 import { type Database, superuser } from './database.ts'
-import { Session } from './session.ts'
 
 /** @param role where a table's checks, triggers or indexes may call functions: its owner, who could run anything in them. */
 export function ownSession(database: Database, databaseOid: number, role: number): Session {

@@ -1,7 +1,7 @@
 /** crypt() hashes in a worker: others are answered meanwhile, it is cancelled, and what takes for ever is refused. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { serve } from './held-workers.fixture.ts'
+import { serve } from '../held-workers.fixture.ts'
 
 const salt = '$2a$08$abcdefghijklmnopqrstuu'
 const hashing = `select crypt('a', '${salt}') as hash`

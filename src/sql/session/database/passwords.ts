@@ -4,14 +4,14 @@
  * When the hash is there the whole expression is evaluated again, and this call gives it, whatever its arguments are now: the
  * salt may be a new one. A node hashes one password at a time, so that the other workers stay with storage.
  *
- * Not here: hashing (functions/password-job.ts).
+ * Not here: hashing (functions/extensions/password-job.ts).
  */
-import { type DbError, WAIT } from '../../base/index.ts'
-import type { Tasks } from '../../io/index.ts'
-import type { FunctionMaker } from '../functions/function.ts'
-import { checkSalt, type PasswordInput, passwordJob } from '../functions/password-job.ts'
-import type { TypeContext } from '../types/type.ts'
-import type { Session } from './session.ts'
+import { type DbError, WAIT } from '../../../base/index.ts'
+import type { Tasks } from '../../../io/index.ts'
+import { checkSalt, type PasswordInput, passwordJob } from '../../functions/extensions/password-job.ts'
+import type { FunctionMaker } from '../../functions/function.ts'
+import type { TypeContext } from '../../types/type.ts'
+import type { Session } from '../session.ts'
 
 /** A call that has begun. */
 interface Hashing {

@@ -7,22 +7,22 @@
  *
  * Not here: what can be sent (plan/remote-program.ts).
  */
-import { DbError, TextCache } from '../../base/index.ts'
-import type { RowGatherer, RowProgram } from '../../transaction/index.ts'
-import { ParameterTypes } from '../bind/context.ts'
-import { relationEntry } from '../bind/from.ts'
-import { emptyQuery } from '../bind/select.ts'
-import { type AggregateCall, keyPart } from '../execute/aggregate.ts'
-import { RowDecoder } from '../execute/decoder.ts'
-import { type Eval, Execution } from '../execute/execution.ts'
-import { planCall } from '../plan/aggregate-plan.ts'
-import { compile, typeOf } from '../plan/compile.ts'
-import type { Gathering, RemoteProgram } from '../plan/remote-program.ts'
-import { PlanScope } from '../plan/scope.ts'
-import type { Query } from '../query.ts'
-import { plainContext, type Type, type TypeContext, type Value } from '../types/type.ts'
+import { DbError, TextCache } from '../../../base/index.ts'
+import type { RowGatherer, RowProgram } from '../../../transaction/index.ts'
+import { ParameterTypes } from '../../bind/context.ts'
+import { relationEntry } from '../../bind/from.ts'
+import { emptyQuery } from '../../bind/select.ts'
+import { type Eval, Execution } from '../../execute/execution.ts'
+import { type AggregateCall, keyPart } from '../../execute/operators/aggregate.ts'
+import { RowDecoder } from '../../execute/scan/decoder.ts'
+import { planCall } from '../../plan/clauses/aggregate-plan.ts'
+import { compile, typeOf } from '../../plan/expressions/compile.ts'
+import type { Gathering, RemoteProgram } from '../../plan/remote-program.ts'
+import { PlanScope } from '../../plan/scope.ts'
+import type { Query } from '../../query.ts'
+import { plainContext, type Type, type TypeContext, type Value } from '../../types/type.ts'
 import type { Database } from './database.ts'
-import { OwnSessions } from './own-sessions.ts'
+import { OwnSessions } from './internal-sessions.ts'
 
 interface Kept {
   readonly program: RemoteProgram

@@ -4,8 +4,8 @@
  *
  * Not here: what is in them (execute/spill.ts).
  */
-import type { File, Io } from '../../io/index.ts'
-import type { SpillSpace } from '../execute/spill.ts'
+import type { File, Io } from '../../../io/index.ts'
+import type { SpillSpace } from '../../execute/spill.ts'
 
 export class DiskSpill implements SpillSpace {
   readonly #io: Io

@@ -1,16 +1,16 @@
 /** CALL from a client: the arguments are computed, then the procedure runs, whose results are one row. */
 
-import { bindCallNode, outputsOf } from '../bind/call-statement.ts'
-import { type BindContext, ParameterTypes } from '../bind/context.ts'
-import type { FunctionDescriptor } from '../catalog/descriptors.ts'
-import type { Node } from '../parse/parser.ts'
-import { columnNames } from '../plpgsql/interpreter.ts'
-import type { Query } from '../query.ts'
-import type { Field, Portal } from '../session-api.ts'
-import type { Value } from '../types/type.ts'
-import { lockedPlan, makePlan } from './plan.ts'
+import { bindCallNode, outputsOf } from '../../bind/call-statement.ts'
+import { type BindContext, ParameterTypes } from '../../bind/context.ts'
+import type { FunctionDescriptor } from '../../catalog/descriptors.ts'
+import type { Node } from '../../parse/parser.ts'
+import { lockedPlan, makePlan } from '../../plan/plan.ts'
+import { columnNames } from '../../plpgsql/interpreter.ts'
+import type { Query } from '../../query.ts'
+import type { Field, Portal } from '../../session-api.ts'
+import type { Value } from '../../types/type.ts'
+import type { Session } from '../session.ts'
 import { runPlan } from './run-plan.ts'
-import type { Session } from './session.ts'
 import { UtilityPortal } from './utility-portal.ts'
 
 /** What CALL means now. The parameters' types are settled by it. */

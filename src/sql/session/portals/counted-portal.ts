@@ -4,11 +4,11 @@
  * Time is that of execution alone, as in PostgreSQL: without parsing and planning before it, the commit behind it, and
  * the client's pauses between its rows.
  */
-import { ROW, type Step } from '../../base/index.ts'
-import type { Portal, RowSink } from '../session-api.ts'
+import { ROW, type Step } from '../../../base/index.ts'
+import type { Portal, RowSink } from '../../session-api.ts'
+import type { Session } from '../session.ts'
+import { commandText, queryText } from '../statements/statement-text.ts'
 import { QueryPortal } from './query-portal.ts'
-import type { Session } from './session.ts'
-import { commandText, queryText } from './statement-text.ts'
 import { ExecutePortal } from './utility-portal.ts'
 
 /** They run other statements, which are counted, or none. */

@@ -4,14 +4,14 @@
  * The queries of cursors give the keys of their rows besides their columns, where a row of theirs is one of a table: that is
  * so for tables whose rows they lock, and for the only table that a query without groups reads.
  */
-import { DbError } from '../../base/index.ts'
-import { rowKey } from '../bind/scope.ts'
-import type { Catalog } from '../catalog/catalog.ts'
-import { isLocal } from '../local/local-table.ts'
-import type { Query, Target } from '../query.ts'
-import { byteaOid, firstUserOid } from '../types/oids.ts'
+import { DbError } from '../../../base/index.ts'
+import { rowKey } from '../../bind/scope.ts'
+import type { Catalog } from '../../catalog/catalog.ts'
+import { isLocal } from '../../local/local-table.ts'
+import type { Query, Target } from '../../query.ts'
+import { byteaOid, firstUserOid } from '../../types/oids.ts'
+import type { Session } from '../session.ts'
 import { cursorNamed } from './cursor.ts'
-import type { Session } from './session.ts'
 
 function isTable(catalog: Catalog, oid: number): boolean {
   const relation = oid < firstUserOid ? undefined : catalog.relation(oid)

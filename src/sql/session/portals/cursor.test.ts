@@ -1,7 +1,7 @@
 /** Cursors and procedures at nodes that must ask others for rows: what they wait for comes to the statement that asked. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { sim } from '../../testing/index.ts'
+import { sim } from '../../../testing/index.ts'
 
 test(
   'cursors show what was there when they were opened, and procedures commit, at every node',

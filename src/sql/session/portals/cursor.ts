@@ -6,16 +6,16 @@
  *
  * Not here: SQL's commands (cursor-commands.ts), PL/pgSQL's (plpgsql/cursors.ts).
  */
-import { DbError, END, ROW, type Step, WAIT, YIELD } from '../../base/index.ts'
-import { rerunStatement, type Transaction } from '../../transaction/index.ts'
-import { Account } from '../execute/execution.ts'
-import { KeptRows } from '../execute/kept-rows.ts'
-import type { Field, Portal, RowSink } from '../session-api.ts'
-import type { Value } from '../types/type.ts'
-import { Effects } from './effects.ts'
-import { lockedPlan, type Plan } from './plan.ts'
+import { DbError, END, ROW, type Step, WAIT, YIELD } from '../../../base/index.ts'
+import { rerunStatement, type Transaction } from '../../../transaction/index.ts'
+import { Account } from '../../execute/execution.ts'
+import { KeptRows } from '../../execute/operators/row-store.ts'
+import { lockedPlan, type Plan } from '../../plan/plan.ts'
+import type { Field, Portal, RowSink } from '../../session-api.ts'
+import type { Value } from '../../types/type.ts'
+import type { Session } from '../session.ts'
+import { Effects } from '../transaction/statement-undo.ts'
 import { PlanRun } from './run-plan.ts'
-import type { Session } from './session.ts'
 
 export interface CursorOptions {
   /** Undefined: where it costs nothing. */

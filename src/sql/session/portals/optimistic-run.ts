@@ -2,10 +2,10 @@
  * Decides when an autocommit write runs optimistically (transaction/batched-access.ts): from the local replica, with its
  * commit as the only request. If anything but that commit happens, the statement runs again the normal way.
  */
-import { DbError, type Step } from '../../base/index.ts'
-import { abandoned, rerunStatement } from '../../transaction/index.ts'
-import type { Plan } from './plan.ts'
-import type { Session } from './session.ts'
+import { DbError, type Step } from '../../../base/index.ts'
+import { abandoned, rerunStatement } from '../../../transaction/index.ts'
+import type { Plan } from '../../plan/plan.ts'
+import type { Session } from '../session.ts'
 
 const maxRows = 8
 const maxBackoff = 64

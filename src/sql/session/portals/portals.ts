@@ -2,7 +2,7 @@
  * A session's portals by name. The unnamed one, which nearly every statement of a driver comes and goes with, stands
  * apart from the map.
  */
-import type { Portal, Portals } from '../session-api.ts'
+import type { Portal, Portals } from '../../session-api.ts'
 
 interface Named {
   readonly portal: Portal

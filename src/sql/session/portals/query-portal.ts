@@ -3,19 +3,19 @@
  *
  * READ COMMITTED starts over with a new snapshot when a join meets a changed row, as long as no row has left.
  */
-import { DbError, END, ROW, type Step, WAIT, YIELD } from '../../base/index.ts'
-import { rerunStatement } from '../../transaction/index.ts'
-import { runChecks } from '../execute/checks.ts'
-import { Execution, suspended } from '../execute/execution.ts'
-import { rowBytes } from '../execute/row-bytes.ts'
-import type { Field, Portal, RowSink } from '../session-api.ts'
-import type { Value } from '../types/type.ts'
-import { Effects } from './effects.ts'
+import { DbError, END, ROW, type Step, WAIT, YIELD } from '../../../base/index.ts'
+import { rerunStatement } from '../../../transaction/index.ts'
+import { runChecks } from '../../execute/constraints/checks.ts'
+import { Execution, suspended } from '../../execute/execution.ts'
+import { rowBytes } from '../../execute/row-bytes.ts'
+import { type Plan, relyOnWritten, requireWritable } from '../../plan/plan.ts'
+import type { Field, Portal, RowSink } from '../../session-api.ts'
+import type { Value } from '../../types/type.ts'
+import type { Session } from '../session.ts'
+import type { PreparedStatement } from '../statements/statements.ts'
+import { boundStaleness } from '../transaction/staleness.ts'
+import { Effects } from '../transaction/statement-undo.ts'
 import { commitOptimistically, needsNormalRun, runsOptimistically } from './optimistic-run.ts'
-import { type Plan, relyOnWritten, requireWritable } from './plan.ts'
-import type { Session } from './session.ts'
-import { boundStaleness } from './staleness.ts'
-import type { PreparedStatement } from './statements.ts'
 
 /** Characters of a statement that takes so long to bind and to plan that others are served in between. */
 const longStatement = 10_000

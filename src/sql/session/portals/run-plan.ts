@@ -6,15 +6,15 @@
  *
  * Not here: clients' queries (query-portal.ts), cursors (cursor.ts).
  */
-import { END, ROW, type Step } from '../../base/index.ts'
-import { rerunStatement } from '../../transaction/index.ts'
-import { runChecks } from '../execute/checks.ts'
-import { Execution, suspended } from '../execute/execution.ts'
-import type { Field } from '../session-api.ts'
-import type { Value } from '../types/type.ts'
-import { Effects } from './effects.ts'
-import type { Plan } from './plan.ts'
-import type { Session } from './session.ts'
+import { END, ROW, type Step } from '../../../base/index.ts'
+import { rerunStatement } from '../../../transaction/index.ts'
+import { runChecks } from '../../execute/constraints/checks.ts'
+import { Execution, suspended } from '../../execute/execution.ts'
+import type { Plan } from '../../plan/plan.ts'
+import type { Field } from '../../session-api.ts'
+import type { Value } from '../../types/type.ts'
+import type { Session } from '../session.ts'
+import { Effects } from '../transaction/statement-undo.ts'
 
 export interface PlanResult {
   readonly rows: readonly (readonly Value[])[]

@@ -2,12 +2,12 @@
  * Portals over commands that are not queries. A command is a generator: it yields WAIT with the session's `blocker`
  * set, and returns its tag and rows.
  */
-import { DbError, END, ROW, type Step, WAIT, YIELD } from '../../base/index.ts'
-import type { Timer } from '../../io/index.ts'
-import type { Node } from '../parse/parser.ts'
-import type { Field, Portal, RowSink } from '../session-api.ts'
-import type { Value } from '../types/type.ts'
-import type { Session } from './session.ts'
+import { DbError, END, ROW, type Step, WAIT, YIELD } from '../../../base/index.ts'
+import type { Timer } from '../../../io/index.ts'
+import type { Node } from '../../parse/parser.ts'
+import type { Field, Portal, RowSink } from '../../session-api.ts'
+import type { Value } from '../../types/type.ts'
+import type { Session } from '../session.ts'
 
 export interface CommandResult {
   readonly tag: string

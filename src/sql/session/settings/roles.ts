@@ -7,10 +7,10 @@
  *
  * The latter two are settings, so that SET LOCAL, savepoints and rollbacks do with them what they do with others.
  */
-import { DbError } from '../../base/index.ts'
-import { membershipsOf } from '../catalog/privileges.ts'
-import type { Terms } from '../execute/session.ts'
-import type { Session } from './session.ts'
+import { DbError } from '../../../base/index.ts'
+import { membershipsOf } from '../../catalog/privileges.ts'
+import type { Terms } from '../../execute/session.ts'
+import type { Session } from '../session.ts'
 import { settingFacts } from './settings.ts'
 
 /** Brings the roles in line with the settings, which have changed. */

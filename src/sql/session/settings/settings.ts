@@ -6,13 +6,13 @@
  *
  * Not here: what settings do (session.ts reads them).
  */
-import { DbError } from '../../base/index.ts'
-import { type PlanSettings, planWays } from '../bind/context.ts'
-import pgSettings from '../catalog/data/pg_settings.json' with { type: 'json' }
-import { configurationNames } from '../text-search/dictionaries.ts'
-import { unixEpochSeconds } from '../types/calendar.ts'
-import { catalogCells, columnPositions } from '../types/catalog-table.ts'
-import { findZone } from '../types/time-zone.ts'
+import { DbError } from '../../../base/index.ts'
+import { type PlanSettings, planWays } from '../../bind/context.ts'
+import pgSettings from '../../catalog/data/pg_settings.json' with { type: 'json' }
+import { configurationNames } from '../../text-search/dictionaries.ts'
+import { catalogCells, columnPositions } from '../../types/catalog-table.ts'
+import { unixEpochSeconds } from '../../types/datetime/calendar.ts'
+import { findZone } from '../../types/datetime/time-zone.ts'
 
 export interface SettingFacts {
   readonly name: string

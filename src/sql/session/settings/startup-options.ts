@@ -4,7 +4,7 @@
  *
  * Source: PostgreSQL manual, "Connection Parameters". Not here: what settings may be (settings.ts).
  */
-import { DbError } from '../../base/index.ts'
+import { DbError } from '../../../base/index.ts'
 
 /** Raises syntax_error for what is no setting. */
 export function startupOptions(text: string): [name: string, value: string][] {

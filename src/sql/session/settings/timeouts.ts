@@ -7,9 +7,9 @@
  *
  * Not here: who tells that the session is idle (session.ts).
  */
-import { DbError } from '../../base/index.ts'
-import type { Tasks, Timer } from '../../io/index.ts'
-import type { LockOwner } from '../../transaction/index.ts'
+import { DbError } from '../../../base/index.ts'
+import type { Tasks, Timer } from '../../../io/index.ts'
+import type { LockOwner } from '../../../transaction/index.ts'
 
 export class SessionTimeouts {
   readonly #tasks: Tasks

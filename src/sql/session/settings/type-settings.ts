@@ -1,7 +1,7 @@
 /** What settings say to types and functions of the system, which know no session: their context follows SET. */
-import { usualThresholds } from '../functions/trigrams.ts'
-import { dateStyleOf } from '../types/date-styles.ts'
-import type { TypeContext } from '../types/type.ts'
+import { usualThresholds } from '../../functions/extensions/trigrams.ts'
+import { dateStyleOf } from '../../types/datetime/date-styles.ts'
+import type { TypeContext } from '../../types/type.ts'
 
 export function settleTypes(context: TypeContext, name: string, value: string): void {
   const thresholds = context.trigramThresholds ?? usualThresholds

@@ -6,16 +6,16 @@
  *
  * Not here: texts so long that a worker parses them; statements that were prepared before, which are refused as in PostgreSQL (statements.ts).
  */
-import { DbError, END, type Step } from '../../base/index.ts'
-import { ParameterTypes } from '../bind/context.ts'
-import { bounded } from '../bind/effort.ts'
-import { lockTable } from '../ddl/context.ts'
-import { awaited } from '../local/waiting.ts'
-import { parse } from '../parse/parser.ts'
-import { checkRights } from '../plan/query-rights.ts'
-import { shortText } from '../session-api.ts'
-import { lockList, type Plan } from './plan.ts'
-import type { Session } from './session.ts'
+import { DbError, END, type Step } from '../../../base/index.ts'
+import { ParameterTypes } from '../../bind/context.ts'
+import { bounded } from '../../bind/effort.ts'
+import { lockTable } from '../../ddl/context.ts'
+import { awaited } from '../../local/waiting.ts'
+import { parse } from '../../parse/parser.ts'
+import { lockList, type Plan } from '../../plan/plan.ts'
+import { checkRights } from '../../plan/query-privileges.ts'
+import { shortText } from '../../session-api.ts'
+import type { Session } from '../session.ts'
 import { bindQueryNode, isQuery } from './statements.ts'
 
 export class EarlyLocks {

@@ -6,10 +6,10 @@
  *
  * Only statements on one table take part: a plan of a join may rightly depend on the values.
  */
-import { forEachChild, mapChildren, sameExpr } from '../bind/scope.ts'
-import { likeOperator, likeRange } from '../plan/like-prefix.ts'
-import type { Const, Expr, Query } from '../query.ts'
-import type { Type, TypeLookup } from '../types/type.ts'
+import { forEachChild, mapChildren, sameExpr } from '../../bind/scope.ts'
+import { likeOperator, likeRange } from '../../plan/paths/like-prefix.ts'
+import type { Const, Expr, Query } from '../../query.ts'
+import type { Type, TypeLookup } from '../../types/type.ts'
 
 export interface Literal {
   /** Value as the constant's text: digits, or the string's contents. */

@@ -1,6 +1,6 @@
 /** What functions have to say is said once a statement, however often they are called. */
-import type { TypeContext } from '../types/type.ts'
-import type { Session } from './session.ts'
+import type { TypeContext } from '../../types/type.ts'
+import type { Session } from '../session.ts'
 
 export function toldOnce(session: Session): TypeContext['notice'] {
   let statement = -1

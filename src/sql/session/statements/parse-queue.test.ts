@@ -1,7 +1,7 @@
 /** Long statements are parsed by a worker: others are answered meanwhile; they can be cancelled and time out. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { serve } from './held-workers.fixture.ts'
+import { serve } from '../held-workers.fixture.ts'
 
 const ones = (count: number) => '1,'.repeat(count)
 const long = `select cardinality(array[${ones(40_000)}1]) as n`

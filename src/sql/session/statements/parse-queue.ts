@@ -9,14 +9,14 @@
  *
  * Not here: the job (parse/parse-job.ts).
  */
-import { DbError, END, type Step, WAIT } from '../../base/index.ts'
-import type { Tasks, Timer } from '../../io/index.ts'
-import { withEscapes } from '../parse/backslashes.ts'
-import { parseJob, statementsOf } from '../parse/parse-job.ts'
-import { parse as parseText, type RawStatement } from '../parse/parser.ts'
-import { tooManyTerms } from '../parse/tree-pieces.ts'
-import { shortText } from '../session-api.ts'
-import type { Session } from './session.ts'
+import { DbError, END, type Step, WAIT } from '../../../base/index.ts'
+import type { Tasks, Timer } from '../../../io/index.ts'
+import { withEscapes } from '../../parse/backslashes.ts'
+import { parseJob, statementsOf } from '../../parse/parse-job.ts'
+import { parse as parseText, type RawStatement } from '../../parse/parser.ts'
+import { tooManyTerms } from '../../parse/tree-pieces.ts'
+import { shortText } from '../../session-api.ts'
+import type { Session } from '../session.ts'
 
 /** Texts above this many characters are parsed by a worker. */
 const longText = 64 * 1024

@@ -8,8 +8,8 @@
  *
  * Not here: binding and running anew, and taking back (session-api.ts says what drivers do).
  */
-import { DbError } from '../../base/index.ts'
-import type { Session } from './session.ts'
+import { DbError } from '../../../base/index.ts'
+import type { Session } from '../session.ts'
 
 const mostTimes = 10
 /** Doubled every time, and drawn at random below that, so that rivals do not meet again. Milliseconds. */

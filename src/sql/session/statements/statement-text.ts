@@ -7,8 +7,8 @@
  * The id is a hash of the bound query without its constants, so that blanks and letters' cases make no difference. Very long
  * statements, of many rows mostly, are told apart by how they begin.
  */
-import { hashCode } from '../functions/hash.ts'
-import type { Query } from '../query.ts'
+import { hashCode } from '../../functions/hash.ts'
+import type { Query } from '../../query.ts'
 import { literalKey } from './literals.ts'
 import type { PreparedStatement } from './statements.ts'
 

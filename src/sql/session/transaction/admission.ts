@@ -4,12 +4,12 @@
  *
  * Not here: the lease (catalog-sync.ts).
  */
-import { DbError } from '../../base/index.ts'
-import { accessShare } from '../../transaction/index.ts'
-import type { Catalog } from '../catalog/catalog.ts'
-import { isLocal } from '../local/local-table.ts'
-import { lockList } from './plan.ts'
-import type { Session } from './session.ts'
+import { DbError } from '../../../base/index.ts'
+import { accessShare } from '../../../transaction/index.ts'
+import type { Catalog } from '../../catalog/catalog.ts'
+import { isLocal } from '../../local/local-table.ts'
+import { lockList } from '../../plan/plan.ts'
+import type { Session } from '../session.ts'
 
 /** See LockOwner. */
 export function admission(session: Session, table: string, mode: number): Promise<void> | undefined {

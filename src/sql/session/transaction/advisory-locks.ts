@@ -4,9 +4,9 @@
  *
  * Not here: the functions that take them (session-functions.ts), who else has them (LockTable, node/advisory-locks.ts).
  */
-import { WAIT } from '../../base/index.ts'
-import type { ClusterStore } from '../../transaction/index.ts'
-import type { Session } from './session.ts'
+import { WAIT } from '../../../base/index.ts'
+import type { ClusterStore } from '../../../transaction/index.ts'
+import type { Session } from '../session.ts'
 
 interface Held {
   readonly key: string

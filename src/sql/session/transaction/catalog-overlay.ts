@@ -6,11 +6,11 @@
  *
  * What others commit meanwhile counts: a table that is written by a definition that is over loses the rows.
  *
- * Not here: writing the changes to the store (session.ts), who may change what (ddl/claims.ts).
+ * Not here: writing the changes to the store (session.ts), who may change what (ddl/object-locks.ts).
  */
-import { DbError } from '../../base/index.ts'
-import type { Catalog, Change } from '../catalog/catalog.ts'
-import type { RelationDescriptor } from '../catalog/descriptors.ts'
+import { DbError } from '../../../base/index.ts'
+import type { Catalog, Change } from '../../catalog/catalog.ts'
+import type { RelationDescriptor } from '../../catalog/descriptors.ts'
 
 export class OwnCatalog {
   readonly #everybodys: () => Catalog

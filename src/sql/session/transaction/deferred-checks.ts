@@ -2,12 +2,12 @@
  * Constraint checks that wait for the commit (DEFERRABLE INITIALLY DEFERRED, SET CONSTRAINTS). One that has run stays in
  * the list: ROLLBACK TO may take back what satisfied it, and then it is due again.
  */
-import { END, type Step, WAIT, YIELD } from '../../base/index.ts'
-import type { Deferrable } from '../catalog/descriptors.ts'
-import { type Check, runChecks } from '../execute/checks.ts'
-import { Execution } from '../execute/execution.ts'
-import type { Writing } from '../execute/row-writer.ts'
-import type { Session } from './session.ts'
+import { END, type Step, WAIT, YIELD } from '../../../base/index.ts'
+import type { Deferrable } from '../../catalog/descriptors.ts'
+import { type Check, runChecks } from '../../execute/constraints/checks.ts'
+import { Execution } from '../../execute/execution.ts'
+import type { Writing } from '../../execute/modify/row-writer.ts'
+import type { Session } from '../session.ts'
 
 interface Entry {
   readonly constraint: Deferrable

@@ -4,10 +4,10 @@
  *
  * Not here: who listens to a channel (database.ts), the commands (notify-commands.ts).
  */
-import { DbError } from '../../base/index.ts'
-import { mostUnread, tooManyUnread } from '../session-api.ts'
-import { notifyTopic } from './database.ts'
-import type { Session } from './session.ts'
+import { DbError } from '../../../base/index.ts'
+import { mostUnread, tooManyUnread } from '../../session-api.ts'
+import { notifyTopic } from '../database/database.ts'
+import type { Session } from '../session.ts'
 
 const maxPayload = 7999
 

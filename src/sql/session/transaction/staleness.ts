@@ -10,11 +10,11 @@
  *
  * Not here: choosing the snapshot and reading at it (transaction/partitions/follower-reads.ts).
  */
-import { DbError } from '../../base/index.ts'
-import type { Span } from '../../storage/index.ts'
-import { accessShare } from '../../transaction/index.ts'
-import { storageSpan } from '../execute/tables.ts'
-import type { Session } from './session.ts'
+import { DbError } from '../../../base/index.ts'
+import type { Span } from '../../../storage/index.ts'
+import { accessShare } from '../../../transaction/index.ts'
+import { storageSpan } from '../../execute/tables.ts'
+import type { Session } from '../session.ts'
 
 /** Bounds the snapshot of a statement that has begun. Raises read_only_sql_transaction when it locks rows. */
 export function boundStaleness(

@@ -1,7 +1,8 @@
 /** What a statement does to its transaction, to be taken back when it starts over. Its locks stay. */
-import type { DeferredMark } from './deferred.ts'
+
+import type { Session } from '../session.ts'
+import type { DeferredMark } from './deferred-checks.ts'
 import type { Notifications } from './notifications.ts'
-import type { Session } from './session.ts'
 
 export class Effects {
   readonly #session: Session

@@ -3,12 +3,12 @@
  *
  * Not here: privileges (privilege-functions.ts), relations of pg_catalog (catalog/system).
  */
-import { DbError } from '../../base/index.ts'
-import { candidatesNamed, functionRow } from '../bind/calls.ts'
-import { ParameterTypes } from '../bind/context.ts'
-import { formatType, quoteIdentifier } from '../bind/type-name.ts'
-import type { RelationDescriptor } from '../catalog/descriptors.ts'
-import { schemaOfFact } from '../catalog/extensions.ts'
+import { DbError } from '../../../base/index.ts'
+import { candidatesNamed, functionRow } from '../../bind/calls.ts'
+import { ParameterTypes } from '../../bind/context.ts'
+import { formatType, quoteIdentifier } from '../../bind/type-name.ts'
+import type { RelationDescriptor } from '../../catalog/descriptors.ts'
+import { schemaOfFact } from '../../catalog/extensions.ts'
 import {
   effectivePath,
   findRelation,
@@ -18,14 +18,10 @@ import {
   schemaOfFunction,
   schemaOfType,
   typeVisible,
-} from '../catalog/names.ts'
-import { predefinedRoles } from '../catalog/privileges.ts'
-import { commentOn } from '../catalog/system/cluster.ts'
-import { systemKeyDefinition } from '../catalog/system/constraints.ts'
-import { type Fact, factsOf } from '../catalog/system/facts.ts'
-import { derivedOid } from '../catalog/system/relations.ts'
-import { systemRelation } from '../catalog/system-schema.ts'
-import { statisticsVisible } from '../ddl/statistics.ts'
+} from '../../catalog/names.ts'
+import { predefinedRoles } from '../../catalog/privileges.ts'
+import { systemRelation } from '../../catalog/system-schema.ts'
+import { statisticsVisible } from '../../ddl/table/statistics.ts'
 import {
   columnList,
   constraintDefinition,
@@ -40,17 +36,21 @@ import {
   statisticsDefinition,
   triggerDefinition,
   viewDefinition,
-} from '../deparse/definitions.ts'
-import { deparse } from '../deparse/expression.ts'
-import { partitionConstraint, partitionKey } from '../deparse/partitions.ts'
-import { storageSpan } from '../execute/tables.ts'
-import { aggregateRow, functionByOid, operatorByOid, registerCode } from '../functions/registry.ts'
-import { firstUserOid } from '../types/oids.ts'
-import { SqlRecord } from '../types/record.ts'
-import { builtinType, builtinTypes } from '../types/registry.ts'
-import type { RegKind, TypeContext, Value } from '../types/type.ts'
-import { splitName } from './reg-names.ts'
-import type { Session } from './session.ts'
+} from '../../deparse/definitions.ts'
+import { deparse } from '../../deparse/expression.ts'
+import { partitionConstraint, partitionKey } from '../../deparse/partitions.ts'
+import { storageSpan } from '../../execute/tables.ts'
+import { aggregateRow, functionByOid, operatorByOid, registerCode } from '../../functions/registry.ts'
+import { splitName } from '../../session/reg-names.ts'
+import type { Session } from '../../session/session.ts'
+import { SqlRecord } from '../../types/container/record.ts'
+import { firstUserOid } from '../../types/oids.ts'
+import { builtinType, builtinTypes } from '../../types/registry.ts'
+import type { RegKind, TypeContext, Value } from '../../types/type.ts'
+import { commentOn } from '../views/cluster.ts'
+import { systemKeyDefinition } from '../views/constraints.ts'
+import { type Fact, factsOf } from '../views/facts.ts'
+import { derivedOid } from '../views/relations.ts'
 import { sessionFunction, sessionOf } from './session-functions.ts'
 
 const contextOf = (s: Session) => s.bindContext('', new ParameterTypes([], false))

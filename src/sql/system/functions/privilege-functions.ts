@@ -5,9 +5,9 @@
  *
  * Not here: what a list of rights means (catalog/privileges.ts).
  */
-import { DbError } from '../../base/index.ts'
-import type { RelationDescriptor, RoleDescriptor } from '../catalog/descriptors.ts'
-import { findRelation, schemaName } from '../catalog/names.ts'
+import { DbError } from '../../../base/index.ts'
+import type { RelationDescriptor, RoleDescriptor } from '../../catalog/descriptors.ts'
+import { findRelation, schemaName } from '../../catalog/names.ts'
 import {
   isSecured,
   membershipsOf,
@@ -16,10 +16,10 @@ import {
   relationSubject,
   type Subject,
   schemaSubject,
-} from '../catalog/privileges.ts'
-import { systemRelation } from '../catalog/system-schema.ts'
-import { splitName } from './reg-names.ts'
-import type { Session } from './session.ts'
+} from '../../catalog/privileges.ts'
+import { systemRelation } from '../../catalog/system-schema.ts'
+import { splitName } from '../../session/reg-names.ts'
+import type { Session } from '../../session/session.ts'
 import { sessionFunction } from './session-functions.ts'
 
 const letters: Record<string, string> = {

@@ -1,7 +1,7 @@
 /** pg_sleep on simulated time: how long, in every place of a statement, and how it ends early. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { sim } from '../../testing/index.ts'
+import { sim } from '../../../testing/index.ts'
 
 test(
   'each call sleeps its time once per row; others are served; a sleep times out and is cancelled',

@@ -4,8 +4,8 @@
  *
  * Not here: timers (io).
  */
-import { type DbError, WAIT } from '../../base/index.ts'
-import type { Session } from './session.ts'
+import { type DbError, WAIT } from '../../../base/index.ts'
+import type { Session } from '../../session/session.ts'
 
 /** Longest time that a timer holds; a longer sleep sets another. */
 const maxTimerMs = 0x7fff_ffff

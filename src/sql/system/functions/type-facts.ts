@@ -2,13 +2,13 @@
  * What information_schema says of types, as the functions that its views are written with: tools that read the catalogs copy
  * those views. Sizes are in a type's modifier.
  */
-import { ParameterTypes } from '../bind/context.ts'
-import { formatType } from '../bind/type-name.ts'
-import { systemRelation } from '../catalog/system-schema.ts'
-import { registerCode } from '../functions/registry.ts'
-import * as oid from '../types/oids.ts'
-import type { SqlRecord } from '../types/record.ts'
-import type { Value } from '../types/type.ts'
+import { ParameterTypes } from '../../bind/context.ts'
+import { formatType } from '../../bind/type-name.ts'
+import { systemRelation } from '../../catalog/system-schema.ts'
+import { registerCode } from '../../functions/registry.ts'
+import type { SqlRecord } from '../../types/container/record.ts'
+import * as oid from '../../types/oids.ts'
+import type { Value } from '../../types/type.ts'
 import { sessionFunction } from './session-functions.ts'
 
 const attributes = 1249

@@ -9,12 +9,12 @@
  */
 
 import { advisoryShare } from '../../../transaction/index.ts'
+import { extensions } from '../../catalog/extensions.ts'
 import { storageSpan } from '../../execute/tables.ts'
-import type { Cursor } from '../../session/cursor.ts'
+import type { Cursor } from '../../session/portals/cursor.ts'
 import type { Session } from '../../session/session.ts'
-import type { PreparedStatement } from '../../session/statements.ts'
-import { arrayOf } from '../../types/array.ts'
-import { extensions } from '../extensions.ts'
+import type { PreparedStatement } from '../../session/statements/statements.ts'
+import { arrayOf } from '../../types/container/array.ts'
 import { type Cells, define } from './relation.ts'
 import { relationsOf } from './views.ts'
 
@@ -124,7 +124,7 @@ function* locks(s: Session): Iterable<Cells> {
   for (const { key, mode, owner, granted } of store.tables.held()) {
     const other = sessions.get(owner.id)
     if (other?.owner !== owner) continue
-    // DDL locks other objects in the same way (ddl/claims.ts).
+    // DDL locks other objects in the same way (ddl/object-locks.ts).
     const oid = Number.parseInt(key, 10)
     const all = s.database.catalog(other.databaseOid)
     const object = all.schema(oid) ?? all.type(oid) ?? all.function(oid) ?? all.role(oid) ?? all.extension(oid)

@@ -5,12 +5,19 @@
  * Not here: sessions and their activity (activity.ts).
  */
 
+import type { RoleDescriptor } from '../../catalog/descriptors.ts'
+import { schemaOfFact } from '../../catalog/extensions.ts'
+import {
+  databaseOwner,
+  formatAcl,
+  grantsOn,
+  predefinedRoles,
+  schemaSubject,
+  systemAcl,
+} from '../../catalog/privileges.ts'
 import type { Session } from '../../session/session.ts'
-import { arrayOf } from '../../types/array.ts'
+import { arrayOf } from '../../types/container/array.ts'
 import { builtinType } from '../../types/registry.ts'
-import type { RoleDescriptor } from '../descriptors.ts'
-import { schemaOfFact } from '../extensions.ts'
-import { databaseOwner, formatAcl, grantsOn, predefinedRoles, schemaSubject, systemAcl } from '../privileges.ts'
 import { extensionOfFact, factsOf } from './facts.ts'
 import { aclArray, type Cells, define, textArray } from './relation.ts'
 import { derivedOid } from './relations.ts'

@@ -10,10 +10,10 @@
  */
 
 import { forEachUngrouped } from '../../bind/grouping.ts'
-import { readByKey } from '../../execute/partition-router.ts'
+import { isConstructor, type RelationDescriptor, type TypeDescriptor } from '../../catalog/descriptors.ts'
+import { readByKey } from '../../execute/modify/partition-router.ts'
 import type { Session } from '../../session/session.ts'
 import { firstExtensionOid, firstUserOid } from '../../types/oids.ts'
-import { isConstructor, type RelationDescriptor, type TypeDescriptor } from '../descriptors.ts'
 import { extensionOfFact, factsOf } from './facts.ts'
 import { type Cells, define } from './relation.ts'
 import { derivedOid } from './relations.ts'

@@ -4,14 +4,15 @@
  *
  * Not here: tables, columns and constraints (information-schema.ts).
  */
+
+import type { FunctionDescriptor, RelationDescriptor, TriggerDescriptor } from '../../catalog/descriptors.ts'
+import { schemaOfFact } from '../../catalog/extensions.ts'
+import { schemaName } from '../../catalog/names.ts'
+import { grantsOn, predefinedRoles, relationSubject, roleName, type Subject } from '../../catalog/privileges.ts'
 import { deparseAlone, triggerCondition } from '../../deparse/definitions.ts'
 import type { FunctionRow } from '../../functions/function.ts'
 import { allFunctions } from '../../functions/registry.ts'
 import type { Session } from '../../session/session.ts'
-import type { FunctionDescriptor, RelationDescriptor, TriggerDescriptor } from '../descriptors.ts'
-import { schemaOfFact } from '../extensions.ts'
-import { schemaName } from '../names.ts'
-import { grantsOn, predefinedRoles, relationSubject, roleName, type Subject } from '../privileges.ts'
 import { factsOf } from './facts.ts'
 import { named, visibleRelations, yes } from './information-schema.ts'
 import { type Cells, define } from './relation.ts'

@@ -4,14 +4,15 @@
  * Values of type pg_ndistinct and pg_dependencies are their text; those of pg_mcv_list are JSON, which pg_mcv_list_items
  * takes apart.
  */
+
+import type { JointStatistics, RelationDescriptor, StatisticsObject } from '../../catalog/descriptors.ts'
+import { schemaName } from '../../catalog/names.ts'
 import { registerSetCode } from '../../functions/registry.ts'
 import type { Session } from '../../session/session.ts'
-import { arrayOf, SqlArray } from '../../types/array.ts'
-import { SqlRecord } from '../../types/record.ts'
+import { arrayOf, SqlArray } from '../../types/container/array.ts'
+import { SqlRecord } from '../../types/container/record.ts'
 import { builtinType } from '../../types/registry.ts'
 import type { Value } from '../../types/type.ts'
-import type { JointStatistics, RelationDescriptor, StatisticsObject } from '../descriptors.ts'
-import { schemaName } from '../names.ts'
 import { type Cells, define, vector } from './relation.ts'
 
 type Common = NonNullable<JointStatistics['common']>

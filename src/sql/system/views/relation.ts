@@ -8,15 +8,16 @@
  *
  * Not here: the rows (the other modules of this folder), look-up by name (../system-schema.ts).
  */
+
+import type { Catalog } from '../../catalog/catalog.ts'
+import type { Column, Constraint, RelationDescriptor } from '../../catalog/descriptors.ts'
+import { informationSchema } from '../../catalog/names.ts'
+import { shownAcl } from '../../catalog/privileges.ts'
+import { registerSystemRelation, type SystemSession } from '../../catalog/system-schema.ts'
 import type { Session } from '../../session/session.ts'
-import { arrayOf, SqlArray } from '../../types/array.ts'
+import { arrayOf, SqlArray } from '../../types/container/array.ts'
 import { builtinType } from '../../types/registry.ts'
 import type { Value } from '../../types/type.ts'
-import type { Catalog } from '../catalog.ts'
-import type { Column, Constraint, RelationDescriptor } from '../descriptors.ts'
-import { informationSchema } from '../names.ts'
-import { shownAcl } from '../privileges.ts'
-import { registerSystemRelation, type SystemSession } from '../system-schema.ts'
 import { extensionOfFact, type Fact, factsOf, procNamed } from './facts.ts'
 
 /** A row by column name. */

@@ -6,9 +6,9 @@
 
 import { ParameterTypes } from '../../bind/context.ts'
 import { formatType } from '../../bind/type-name.ts'
+import { collationName, defaultCollation } from '../../catalog/collations.ts'
+import { schemaName, schemaOfType } from '../../catalog/names.ts'
 import type { Session } from '../../session/session.ts'
-import { collationName, defaultCollation } from '../collations.ts'
-import { schemaName, schemaOfType } from '../names.ts'
 import type { Cells } from './relation.ts'
 
 /** The schema a type is in, by name. */

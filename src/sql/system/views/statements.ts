@@ -1,13 +1,14 @@
 /**
  * The views of pg_stat_statements. What this database does not measure is 0: plans, blocks, the log, JIT.
  *
- * Not here: counting (session/statement-statistics.ts).
+ * Not here: counting (session/statements/statement-statistics.ts).
  */
+
+import { systemRelationNamed } from '../../catalog/system-schema.ts'
 import type { Session } from '../../session/session.ts'
-import type { StatementCounts } from '../../session/statement-statistics.ts'
-import { numericOf } from '../../types/numeric.ts'
+import type { StatementCounts } from '../../session/statements/statement-statistics.ts'
+import { numericOf } from '../../types/number/numeric.ts'
 import { numericOid } from '../../types/oids.ts'
-import { systemRelationNamed } from '../system-schema.ts'
 import { type Cells, define } from './relation.ts'
 
 const microsTo2000 = 946_684_800_000_000

@@ -4,12 +4,12 @@
  * Not here: the built-in rows (facts.ts), how values of the types behave (types/).
  */
 
+import type { FunctionDescriptor, TypeDescriptor } from '../../catalog/descriptors.ts'
+import { classInput } from '../../catalog/type-lookup.ts'
 import { deparseAlone } from '../../deparse/definitions.ts'
 import { defaultOperatorClass } from '../../functions/registry.ts'
 import type { Session } from '../../session/session.ts'
-import { arrayOf } from '../../types/array.ts'
-import type { FunctionDescriptor, TypeDescriptor } from '../descriptors.ts'
-import { classInput } from '../type-lookup.ts'
+import { arrayOf } from '../../types/container/array.ts'
 import { procNamed } from './facts.ts'
 import { aclArray, type Cells, define, textArray, vector } from './relation.ts'
 import { layoutOf, nodeTree } from './relations.ts'

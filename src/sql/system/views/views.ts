@@ -3,18 +3,19 @@
  *
  * Not here: sessions, locks and counters (activity.ts), information_schema.
  */
+
+import type { RelationDescriptor } from '../../catalog/descriptors.ts'
+import { schemaName } from '../../catalog/names.ts'
+import { isSecured } from '../../catalog/privileges.ts'
+import { sampledValue } from '../../catalog/sampled-value.ts'
 import { deparserOver, indexDefinition, ruleDefinition, viewDefinition } from '../../deparse/definitions.ts'
 import { deparse } from '../../deparse/expression.ts'
 import type { Expr } from '../../query.ts'
 import type { Session } from '../../session/session.ts'
-import { arrayOf } from '../../types/array.ts'
-import { Interval } from '../../types/interval.ts'
+import { arrayOf } from '../../types/container/array.ts'
+import { Interval } from '../../types/datetime/interval.ts'
+import { findZone, zoneNames } from '../../types/datetime/time-zone.ts'
 import { builtinType } from '../../types/registry.ts'
-import { findZone, zoneNames } from '../../types/time-zone.ts'
-import type { RelationDescriptor } from '../descriptors.ts'
-import { schemaName } from '../names.ts'
-import { isSecured } from '../privileges.ts'
-import { sampledValue } from '../sampled-value.ts'
 import { factsOf } from './facts.ts'
 import { type Cells, define } from './relation.ts'
 

@@ -3,7 +3,7 @@
  *
  * Not here: the elements' own syntax; items come out as texts.
  */
-import { DbError } from '../../base/index.ts'
+import { DbError } from '../../../base/index.ts'
 
 /** Spaces beyond ASCII belong to the items. */
 const blank = /[ \t-\r]/

@@ -8,13 +8,13 @@
  * Not here: operators and functions (functions/array*.ts).
  */
 
-import { DbError } from '../../base/index.ts'
-import { ByteWriter } from '../../encoding/index.ts'
+import { DbError } from '../../../base/index.ts'
+import { ByteWriter } from '../../../encoding/index.ts'
+import { BaseType, readI32, type TypeFacts } from '../base-type.ts'
+import { keyInt32 } from '../key-encoding.ts'
+import { firstUserOid } from '../oids.ts'
+import type { Type, TypeContext, Value } from '../type.ts'
 import { readArray } from './array-input.ts'
-import { BaseType, readI32, type TypeFacts } from './base-type.ts'
-import { keyInt32 } from './key-encoding.ts'
-import { firstUserOid } from './oids.ts'
-import type { Type, TypeContext, Value } from './type.ts'
 
 export class SqlArray {
   readonly elementOid: number

@@ -7,11 +7,11 @@
  *
  * Not here: operators and functions (functions/multiranges.ts).
  */
-import { DbError } from '../../base/index.ts'
-import { ByteWriter } from '../../encoding/index.ts'
-import { BaseType, readI32, type TypeFacts } from './base-type.ts'
+import { DbError } from '../../../base/index.ts'
+import { ByteWriter } from '../../../encoding/index.ts'
+import { BaseType, readI32, type TypeFacts } from '../base-type.ts'
+import type { TypeContext } from '../type.ts'
 import { emptyRange, type RangeType, SqlRange } from './range.ts'
-import type { TypeContext } from './type.ts'
 
 export class SqlMultirange {
   readonly ranges: readonly SqlRange[]

@@ -5,7 +5,7 @@
  *
  * Not here: what the bounds mean (range.ts).
  */
-import { DbError } from '../../base/index.ts'
+import { DbError } from '../../../base/index.ts'
 
 export interface WrittenRange {
   /** Undefined where there is no bound. */

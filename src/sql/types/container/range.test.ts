@@ -1,10 +1,10 @@
 /** Ranges as bytes: PostgreSQL's binary form, and keys in the order of the values. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { ByteWriter } from '../../encoding/index.ts'
+import { ByteWriter } from '../../../encoding/index.ts'
+import { builtinType, builtinTypeNamed } from '../registry.ts'
+import type { TypeContext, Value } from '../type.ts'
 import type { RangeType } from './range.ts'
-import { builtinType, builtinTypeNamed } from './registry.ts'
-import type { TypeContext, Value } from './type.ts'
 
 const context = {} as TypeContext
 const typeOf = (name: string) => builtinType(builtinTypeNamed(name)!) as RangeType

@@ -9,13 +9,13 @@
  * Ranges of integers and dates have one form for what is the same: [lower, upper).
  * Not here: operators and functions (functions/ranges.ts), the reading of texts (range-input.ts).
  */
-import { DbError } from '../../base/index.ts'
-import { ByteWriter } from '../../encoding/index.ts'
-import { BaseType, canonical, invalidBinary, readI32, type TypeFacts } from './base-type.ts'
-import { isDate } from './calendar.ts'
-import { dateOid, int4Oid, int8Oid } from './oids.ts'
+import { DbError } from '../../../base/index.ts'
+import { ByteWriter } from '../../../encoding/index.ts'
+import { BaseType, canonical, invalidBinary, readI32, type TypeFacts } from '../base-type.ts'
+import { isDate } from '../datetime/calendar.ts'
+import { dateOid, int4Oid, int8Oid } from '../oids.ts'
+import type { Type, TypeContext, Value } from '../type.ts'
 import { quoteBound, readRange } from './range-input.ts'
-import type { Type, TypeContext, Value } from './type.ts'
 
 export interface Bound {
   /** Null where the range goes on for ever. */

@@ -7,11 +7,11 @@
  * Not here: field selection and row comparison operators (the binder's and functions/record.ts).
  */
 
-import { DbError } from '../../base/index.ts'
-import { ByteWriter } from '../../encoding/index.ts'
-import { BaseType, readI32, type TypeFacts } from './base-type.ts'
-import { firstUserOid, recordArrayOid, recordOid } from './oids.ts'
-import type { Type, TypeContext, Value } from './type.ts'
+import { DbError } from '../../../base/index.ts'
+import { ByteWriter } from '../../../encoding/index.ts'
+import { BaseType, readI32, type TypeFacts } from '../base-type.ts'
+import { firstUserOid, recordArrayOid, recordOid } from '../oids.ts'
+import type { Type, TypeContext, Value } from '../type.ts'
 
 export class SqlRecord {
   readonly types: readonly Type[]

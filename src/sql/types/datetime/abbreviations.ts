@@ -4,8 +4,8 @@
  * Source: PostgreSQL's default set of zone abbreviations (pg_timezone_abbrevs).
  * Not here: units of intervals (interval-input.ts), named zones (time-zone.ts).
  */
-import abbreviationFile from '../catalog/data/pg_timezone_abbrevs.json' with { type: 'json' }
-import { catalogCells } from './catalog-table.ts'
+import abbreviationFile from '../../catalog/data/pg_timezone_abbrevs.json' with { type: 'json' }
+import { catalogCells } from '../catalog-table.ts'
 
 export const monthNames = [
   'January',

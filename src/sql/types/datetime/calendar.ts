@@ -8,7 +8,7 @@
  * Source: the civil-calendar algorithms by Howard Hinnant, moved to PostgreSQL's epoch.
  * Not here: text (datetime-input.ts, datetime-output.ts), zones (time-zone.ts).
  */
-import { DbError } from '../../base/index.ts'
+import { DbError } from '../../../base/index.ts'
 
 export const dayMicros = 86_400_000_000
 /** Julian day of 2000-01-01. */

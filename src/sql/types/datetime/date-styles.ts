@@ -8,9 +8,9 @@
  *   German            03.02.1999   03.02.1999 04:05:06 CET
  *   Postgres, DMY     03-02-1999   Wed 03 Feb 04:05:06 1999 CET
  *
- * Not here: reading, where only the order counts (datetime-input.ts); the setting (session/settings.ts).
+ * Not here: reading, where only the order counts (datetime-input.ts); the setting (session/settings/settings.ts).
  */
-import type { ByteWriter } from '../../encoding/index.ts'
+import type { ByteWriter } from '../../../encoding/index.ts'
 import { type Civil, civilOf, dayOf, type Micros, timeOf } from './calendar.ts'
 import {
   formatDate,

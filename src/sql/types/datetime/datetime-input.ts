@@ -6,11 +6,11 @@
  * from what is still missing. The rules of ambiguity are those of PostgreSQL's datetime.c (as facts).
  * Not here: which instant the fields mean (datetime-types.ts), intervals (interval-input.ts), to_date (functions).
  */
-import { DbError } from '../../base/index.ts'
+import { DbError } from '../../../base/index.ts'
+import type { TypeContext } from '../type.ts'
 import { dateWord, isCoreWord } from './abbreviations.ts'
 import { civilOf, daysInMonth, daysOf, isLeap, julianEpoch, roundEven } from './calendar.ts'
 import { findZone, type Zone } from './time-zone.ts'
-import type { TypeContext } from './type.ts'
 
 export type FieldKind = 'number' | 'date' | 'time' | 'zone' | 'string' | 'special'
 export interface InputField {

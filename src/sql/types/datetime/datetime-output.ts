@@ -3,7 +3,7 @@
  *
  * Not here: to_char (functions), reading (datetime-input.ts).
  */
-import type { ByteWriter } from '../../encoding/index.ts'
+import type { ByteWriter } from '../../../encoding/index.ts'
 import { type Civil, civilOf, dayMicros, dayOf, type Micros, microsOf, timeOf, unixEpochSeconds } from './calendar.ts'
 import { unixSecondsOf, type Zone } from './time-zone.ts'
 

@@ -5,9 +5,11 @@
  * of seconds west of UTC, interval is microseconds (8), days (4), months (4); infinity is the end of the integer range.
  * Not here: the words of input (datetime-input.ts), arithmetic (functions/date*.ts).
  */
-import { DbError } from '../../base/index.ts'
-import type { ByteWriter } from '../../encoding/index.ts'
-import { BaseType, expectLength, readI32, readI64, type TypeFacts, writeI64 } from './base-type.ts'
+import { DbError } from '../../../base/index.ts'
+import type { ByteWriter } from '../../../encoding/index.ts'
+import { BaseType, expectLength, readI32, readI64, type TypeFacts, writeI64 } from '../base-type.ts'
+import { keyInt32, keyInt64, keyMicros } from '../key-encoding.ts'
+import type { Type, TypeContext } from '../type.ts'
 import {
   addMicros,
   checkTimestamp,
@@ -28,9 +30,7 @@ import { formatOffset, formatTime, localTime, writeTime } from './datetime-outpu
 import { compareIntervals, Interval, intervalSpan } from './interval.ts'
 import { fieldBits, parseInterval } from './interval-input.ts'
 import { formatInterval } from './interval-output.ts'
-import { keyInt32, keyInt64, keyMicros } from './key-encoding.ts'
 import { unixSecondsOf, zoneOf } from './time-zone.ts'
-import type { Type, TypeContext } from './type.ts'
 
 /** Rounds microseconds to `precision` decimals of a second, halves away from zero; infinities pass. */
 export function roundMicros(value: Micros, precision: number): Micros {

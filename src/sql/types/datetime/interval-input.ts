@@ -6,10 +6,10 @@
  * Not here: dates and times (datetime-input.ts).
  */
 
+import type { TypeContext } from '../type.ts'
 import { addMicros, canonicalMicros, type Micros, roundEven } from './calendar.ts'
 import { type InputField, reading, readTime, refuse, splitDateTime } from './datetime-input.ts'
 import { type Interval, intervalOf } from './interval.ts'
-import type { TypeContext } from './type.ts'
 
 export type IntervalUnit =
   | 'microsecond'

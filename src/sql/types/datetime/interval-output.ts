@@ -8,8 +8,9 @@
  *
  * Not here: reading (interval-input.ts), to_char (functions).
  */
+
+import type { TypeContext } from '../type.ts'
 import type { Interval } from './interval.ts'
-import type { TypeContext } from './type.ts'
 
 interface Parts {
   readonly years: number

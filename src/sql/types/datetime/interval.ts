@@ -2,9 +2,9 @@
  * The value of interval: months, days and microseconds, which do not convert into each other until they are compared
  * (a month then counts 30 days, a day 24 hours).
  *
- * Not here: reading (interval-input.ts), writing (interval-output.ts), functions (functions/interval.ts).
+ * Not here: reading (interval-input.ts), writing (interval-output.ts), functions (functions/datetime/interval.ts).
  */
-import { DbError } from '../../base/index.ts'
+import { DbError } from '../../../base/index.ts'
 import { addMicros, canonicalMicros, dayMicros, type Micros, negateMicros } from './calendar.ts'
 
 export class Interval {

@@ -8,8 +8,8 @@
  * Names are IANA names in any case, or what POSIX specifies ("<+02>-02", "EST5EDT4,M3.2.0,M11.1.0": posix-zone.ts).
  * Not here: abbreviations in input (abbreviations.ts), the setting (the session's).
  */
-import { DbError, TextCache } from '../../base/index.ts'
-import zoneFile from '../catalog/data/pg_timezone_names.json' with { type: 'json' }
+import { DbError, TextCache } from '../../../base/index.ts'
+import zoneFile from '../../catalog/data/pg_timezone_names.json' with { type: 'json' }
 import { civilOf, type Micros, unixEpochDays, unixEpochSeconds } from './calendar.ts'
 import { changesIn, type PosixZone, parsePosixZone } from './posix-zone.ts'
 import { temporal } from './temporal.ts'

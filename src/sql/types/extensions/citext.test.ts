@@ -1,9 +1,9 @@
 /** Order, equality and keys of citext agree: unique indexes hold what compares equal once. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { ByteWriter } from '../../encoding/index.ts'
-import { citextOid } from './oids.ts'
-import { builtinType } from './registry.ts'
+import { ByteWriter } from '../../../encoding/index.ts'
+import { citextOid } from '../oids.ts'
+import { builtinType } from '../registry.ts'
 
 test('keys order as values compare, without case', () => {
   const type = builtinType(citextOid)

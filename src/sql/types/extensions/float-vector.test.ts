@@ -1,10 +1,10 @@
 /** vector: its forms give back what went in, its keys sort as it compares, and no form lets in what it may not hold. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { ByteWriter } from '../../encoding/index.ts'
-import { vectorOid } from './oids.ts'
-import { builtinType } from './registry.ts'
-import type { TypeContext } from './type.ts'
+import { ByteWriter } from '../../../encoding/index.ts'
+import { vectorOid } from '../oids.ts'
+import { builtinType } from '../registry.ts'
+import type { TypeContext } from '../type.ts'
 
 const type = builtinType(vectorOid)
 const context = {} as TypeContext

@@ -6,12 +6,12 @@
  *   binary   dimensions i16 │ 0 i16 │ one f32 each
  *   key      01, one f32 that sorts; …; 00
  *
- * Not here: distances, arithmetic, casts (functions/float-vector.ts); int2vector and oidvector (array.ts).
+ * Not here: distances, arithmetic, casts (functions/extensions/float-vector.ts); int2vector and oidvector (array.ts).
  */
-import { DbError } from '../../base/index.ts'
-import type { ByteWriter } from '../../encoding/index.ts'
-import { BaseType, type TypeFacts } from './base-type.ts'
-import { formatFloat4, parseFloatText } from './floats.ts'
+import { DbError } from '../../../base/index.ts'
+import type { ByteWriter } from '../../../encoding/index.ts'
+import { BaseType, type TypeFacts } from '../base-type.ts'
+import { formatFloat4, parseFloatText } from '../number/floats.ts'
 
 export const maxDimensions = 16_000
 

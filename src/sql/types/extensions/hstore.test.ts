@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { ByteWriter } from '../../encoding/index.ts'
+import { ByteWriter } from '../../../encoding/index.ts'
+import { hstoreOid } from '../oids.ts'
+import { builtinType } from '../registry.ts'
 import { type Hstore, hstoreOf } from './hstore.ts'
-import { hstoreOid } from './oids.ts'
-import { builtinType } from './registry.ts'
 
 const type = builtinType(hstoreOid)
 const parse = (text: string): Hstore => type.parse(text, -1, {} as never)

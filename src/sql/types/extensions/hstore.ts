@@ -5,16 +5,16 @@
  *   binary   number of pairs │ (length, key, length or -1, value) …   32 bits each      so it is stored, too
  *   key      all keys and values as one text, 00 │ number of pairs │ (where each text ends, whether it is NULL) …
  *
- * Not here: its functions and operators (functions/hstore.ts).
+ * Not here: its functions and operators (functions/extensions/hstore.ts).
  */
 
-import { DbError } from '../../base/index.ts'
-import { ByteWriter } from '../../encoding/index.ts'
-import { BaseType, readI32, type TypeFacts } from './base-type.ts'
-import { decodeText } from './client-text.ts'
-import { compareText, decodeUtf8, utf8Length } from './code-points.ts'
-import { keyText, skipKeyText } from './key-encoding.ts'
-import type { TypeContext } from './type.ts'
+import { DbError } from '../../../base/index.ts'
+import { ByteWriter } from '../../../encoding/index.ts'
+import { BaseType, readI32, type TypeFacts } from '../base-type.ts'
+import { keyText, skipKeyText } from '../key-encoding.ts'
+import { decodeText } from '../string/client-text.ts'
+import { compareText, decodeUtf8, utf8Length } from '../string/code-points.ts'
+import type { TypeContext } from '../type.ts'
 
 export class Hstore {
   readonly keys: readonly string[]

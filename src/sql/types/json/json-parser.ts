@@ -4,9 +4,9 @@
  *
  * Not here: the document's form in memory (jsonb.ts).
  */
-import { DbError } from '../../base/index.ts'
+import { DbError } from '../../../base/index.ts'
+import { type Numeric, parseNumeric } from '../number/numeric.ts'
 import { type Jsonb, jsonNull, objectOf } from './jsonb.ts'
-import { type Numeric, parseNumeric } from './numeric.ts'
 
 /** Deepest nesting: what reading, comparing and writing by recursion take with room to spare on a default stack. */
 const maxDepth = 2500

@@ -5,15 +5,15 @@
  * Not here: operators and functions (functions/json*.ts).
  */
 
-import { DbError } from '../../base/index.ts'
-import type { ByteWriter } from '../../encoding/index.ts'
-import { BaseType, type TypeFacts } from './base-type.ts'
-import { decodeText } from './client-text.ts'
-import { decodeUtf8 } from './code-points.ts'
+import { DbError } from '../../../base/index.ts'
+import type { ByteWriter } from '../../../encoding/index.ts'
+import { BaseType, type TypeFacts } from '../base-type.ts'
+import { decodeText } from '../string/client-text.ts'
+import { decodeUtf8 } from '../string/code-points.ts'
+import { TextType } from '../string/text.ts'
+import type { TypeContext } from '../type.ts'
 import { checkJson, parseJson } from './json-parser.ts'
 import { compareJsonb, encodeJsonbKey, formatJsonb, type Jsonb, jsonbKey, skipJsonbKey } from './jsonb.ts'
-import { TextType } from './text.ts'
-import type { TypeContext } from './type.ts'
 
 export class JsonType extends TextType {
   override get ordered(): boolean {

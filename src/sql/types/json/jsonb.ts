@@ -11,11 +11,11 @@
  * Order (btree): Object > Array > Boolean > Number > String > Null; containers with more members are greater.
  * Not here: text to value (json-parser.ts), operators (functions/jsonb*.ts), paths (functions/jsonpath*.ts).
  */
-import { ByteWriter } from '../../encoding/index.ts'
-import { compareText, utf8Length } from './code-points.ts'
-import { keyText } from './key-encoding.ts'
-import { compareNumeric, formatNumeric, Numeric } from './numeric.ts'
-import { NumericType } from './numeric-type.ts'
+import { ByteWriter } from '../../../encoding/index.ts'
+import { keyText } from '../key-encoding.ts'
+import { compareNumeric, formatNumeric, Numeric } from '../number/numeric.ts'
+import { NumericType } from '../number/numeric-type.ts'
+import { compareText, utf8Length } from '../string/code-points.ts'
 
 export class JsonNull {
   toString(): string {

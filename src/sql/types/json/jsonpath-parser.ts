@@ -4,10 +4,11 @@
  *   path       = head accessor*                 predicate = comparison | exists(…) | !(…) | p && p | p || p | …
  *   expression = path | -e | e + e | e * e …    A parenthesis may hold either; what follows tells which.
  *
- * Not here: what expressions mean (functions/jsonpath.ts).
+ * Not here: what expressions mean (functions/json/jsonpath.ts).
  */
-import { DbError } from '../../base/index.ts'
-import { compileRegexp, xqueryFlags } from '../functions/regexp-match.ts'
+import { DbError } from '../../../base/index.ts'
+import { compileRegexp, xqueryFlags } from '../../regexp/regexp-match.ts'
+import { parseNumeric } from '../number/numeric.ts'
 import type {
   ArithmeticOperator,
   ComparisonOperator,
@@ -17,7 +18,6 @@ import type {
   PathMethod,
   PathStep,
 } from './jsonpath.ts'
-import { parseNumeric } from './numeric.ts'
 
 type TokenKind = 'string' | 'variable' | 'word' | 'number' | 'symbol' | 'end'
 interface Token {

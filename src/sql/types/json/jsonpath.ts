@@ -6,17 +6,17 @@
  *   $.a[*] ? (@ > 2)     head $ · key a · any element · filter( > (head @, number 2))
  *
  * Source: SQL:2016 part 2, 9.39; PostgreSQL manual 9.16.2. Not here: reading (jsonpath-parser.ts), running
- * (functions/jsonpath.ts).
+ * (functions/json/jsonpath.ts).
  */
 
-import type { ByteWriter } from '../../encoding/index.ts'
-import { BaseType, type TypeFacts } from './base-type.ts'
-import { decodeText } from './client-text.ts'
-import { decodeUtf8 } from './code-points.ts'
+import type { ByteWriter } from '../../../encoding/index.ts'
+import { BaseType, type TypeFacts } from '../base-type.ts'
+import { formatNumeric, type Numeric } from '../number/numeric.ts'
+import { decodeText } from '../string/client-text.ts'
+import { decodeUtf8 } from '../string/code-points.ts'
+import type { TypeContext } from '../type.ts'
 import { quoteJson } from './jsonb.ts'
 import { parseJsonPath } from './jsonpath-parser.ts'
-import { formatNumeric, type Numeric } from './numeric.ts'
-import type { TypeContext } from './type.ts'
 
 export type ArithmeticOperator = '+' | '-' | '*' | '/' | '%'
 export type ComparisonOperator = '==' | '<>' | '<' | '<=' | '>' | '>='

@@ -2,13 +2,13 @@
  * float4 and float8. The text form is the shortest that reads back as the same value, laid out as PostgreSQL does: plain
  * digits while the exponent is within -4 … 14 (5 for float4), else scientific with two exponent digits.
  *
- * Not here: arithmetic (functions/float.ts).
+ * Not here: arithmetic (functions/number/float.ts).
  */
-import { DbError } from '../../base/index.ts'
-import type { ByteWriter } from '../../encoding/index.ts'
-import { BaseType, expectLength, invalidSyntax, type TypeFacts } from './base-type.ts'
-import { keyFloat64 } from './key-encoding.ts'
-import type { TypeContext } from './type.ts'
+import { DbError } from '../../../base/index.ts'
+import type { ByteWriter } from '../../../encoding/index.ts'
+import { BaseType, expectLength, invalidSyntax, type TypeFacts } from '../base-type.ts'
+import { keyFloat64 } from '../key-encoding.ts'
+import type { TypeContext } from '../type.ts'
 
 const floatPattern = /^[+-]?(?:\d+\.?\d*|\.\d+)(?:e[+-]?\d+)?$/i
 const hexPattern = /^([+-]?)0x([0-9a-f]+)(?:\.([0-9a-f]*))?(?:p([+-]?\d+))?$/i

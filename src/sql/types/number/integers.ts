@@ -2,10 +2,10 @@
  * int2, int4, int8, and the unsigned 32-bit oid, xid and cid. An int8 is a number while it is a safe integer, else a
  * bigint; relational operators compare the two exactly.
  *
- * Not here: arithmetic (functions/integer.ts), xid8 and pg_lsn (text-types.ts).
+ * Not here: arithmetic (functions/number/integer.ts), xid8 and pg_lsn (text-types.ts).
  */
-import { DbError } from '../../base/index.ts'
-import type { ByteWriter } from '../../encoding/index.ts'
+import { DbError } from '../../../base/index.ts'
+import type { ByteWriter } from '../../../encoding/index.ts'
 import {
   BaseType,
   canonical,
@@ -17,8 +17,8 @@ import {
   type TypeFacts,
   writeI64,
   writeInteger,
-} from './base-type.ts'
-import { keyInt16, keyInt32, keyInt64 } from './key-encoding.ts'
+} from '../base-type.ts'
+import { keyInt16, keyInt32, keyInt64 } from '../key-encoding.ts'
 
 const integerPattern = /^[ \t\n\v\f\r]*([+-]?\d+)[ \t\n\v\f\r]*$/
 

@@ -10,7 +10,7 @@
  *
  * Source of the scale rules: PostgreSQL's numeric.c (as facts). Not here: the four operations (numeric.ts).
  */
-import { DbError } from '../../base/index.ts'
+import { DbError } from '../../../base/index.ts'
 import {
   big,
   bigAt,

@@ -12,9 +12,10 @@
  * Not here: arithmetic (numeric.ts, numeric-math.ts).
  */
 
-import { DbError } from '../../base/index.ts'
-import type { ByteWriter } from '../../encoding/index.ts'
-import { BaseType, invalidBinary, invalidSyntax, type TypeFacts, writeInteger } from './base-type.ts'
+import { DbError } from '../../../base/index.ts'
+import type { ByteWriter } from '../../../encoding/index.ts'
+import { BaseType, invalidBinary, invalidSyntax, type TypeFacts, writeInteger } from '../base-type.ts'
+import type { TypeContext } from '../type.ts'
 import {
   checked,
   compareNumeric,
@@ -32,7 +33,6 @@ import {
   round,
   trimScale,
 } from './numeric.ts'
-import type { TypeContext } from './type.ts'
 
 /** Precision and scale of a type modifier. */
 export function numericTypmod(typmod: number): { precision: number; scale: number } {

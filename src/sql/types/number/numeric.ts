@@ -9,7 +9,7 @@
  *
  * Not here: roots, logarithms and powers (numeric-math.ts), the SQL type (numeric-type.ts).
  */
-import { DbError } from '../../base/index.ts'
+import { DbError } from '../../../base/index.ts'
 
 const safe = Number.MAX_SAFE_INTEGER
 const bigSafe = BigInt(safe)

@@ -4,9 +4,9 @@
  * Binary: number of bits (32), then the bits, the last byte filled up with zeros.
  * Not here: operators (functions/bit.ts).
  */
-import { DbError } from '../../base/index.ts'
-import type { ByteWriter } from '../../encoding/index.ts'
-import { readI32 } from './base-type.ts'
+import { DbError } from '../../../base/index.ts'
+import type { ByteWriter } from '../../../encoding/index.ts'
+import { readI32 } from '../base-type.ts'
 import { TextType } from './text.ts'
 
 export class BitType extends TextType {

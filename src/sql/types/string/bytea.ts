@@ -1,13 +1,13 @@
 /**
  * bytea: a Uint8Array, written as \x and hexadecimal digits, or in the older escape format.
  *
- * Not here: functions of bytes (functions/bytea.ts).
+ * Not here: functions of bytes (functions/string/bytea.ts).
  */
-import { DbError } from '../../base/index.ts'
-import type { ByteWriter } from '../../encoding/index.ts'
-import { BaseType, invalidSyntax, type TypeFacts } from './base-type.ts'
-import { keyBytes, skipKeyBytes } from './key-encoding.ts'
-import type { TypeContext } from './type.ts'
+import { DbError } from '../../../base/index.ts'
+import type { ByteWriter } from '../../../encoding/index.ts'
+import { BaseType, invalidSyntax, type TypeFacts } from '../base-type.ts'
+import { keyBytes, skipKeyBytes } from '../key-encoding.ts'
+import type { TypeContext } from '../type.ts'
 
 /** Decodes hexadecimal digits; blanks between pairs are allowed. */
 export function parseHex(text: string): Uint8Array {

@@ -6,7 +6,7 @@
  *
  * Not here: other client encodings; the session refuses them.
  */
-import { DbError } from '../../base/index.ts'
+import { DbError } from '../../../base/index.ts'
 
 /** The text in bytes[start, end). Raises character_not_in_repertoire for malformed UTF-8 and for NUL. */
 export function decodeText(bytes: Uint8Array, start: number, end: number): string {

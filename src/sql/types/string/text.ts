@@ -6,13 +6,13 @@
  * Not here: functions of text (functions/text*.ts).
  */
 
-import { DbError } from '../../base/index.ts'
-import type { ByteWriter } from '../../encoding/index.ts'
-import { BaseType, type TypeFacts } from './base-type.ts'
+import { DbError } from '../../../base/index.ts'
+import type { ByteWriter } from '../../../encoding/index.ts'
+import { BaseType, type TypeFacts } from '../base-type.ts'
+import { keyText, skipKeyText } from '../key-encoding.ts'
+import type { TypeContext } from '../type.ts'
 import { decodeText } from './client-text.ts'
 import { codePointLength, compareText, decodeUtf8, slicePoints, utf8Length } from './code-points.ts'
-import { keyText, skipKeyText } from './key-encoding.ts'
-import type { TypeContext } from './type.ts'
 
 /**
  * ASCII text where it lies, for loads that only pass it on to rows: no string is made of it. It takes the place of a value

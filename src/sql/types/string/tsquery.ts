@@ -8,14 +8,14 @@
  *
  * Not here: reading texts with a configuration's dictionaries (text-search/query.ts), asking (text-search/match.ts).
  */
-import { DbError } from '../../base/index.ts'
-import type { ByteWriter } from '../../encoding/index.ts'
-import { BaseType, readI32, type TypeFacts } from './base-type.ts'
+import { DbError } from '../../../base/index.ts'
+import type { ByteWriter } from '../../../encoding/index.ts'
+import { BaseType, readI32, type TypeFacts } from '../base-type.ts'
+import { keyText, skipKeyText } from '../key-encoding.ts'
+import type { TypeContext } from '../type.ts'
 import { decodeText } from './client-text.ts'
 import { decodeUtf8, utf8Length } from './code-points.ts'
-import { keyText, skipKeyText } from './key-encoding.ts'
 import { isLexeme, keyOf, maxLexeme, quoteLexeme, readLexeme } from './tsvector.ts'
-import type { TypeContext } from './type.ts'
 
 export interface WordNode {
   readonly kind: 'word'

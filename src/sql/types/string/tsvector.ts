@@ -10,13 +10,13 @@
  *
  * Not here: making them of texts (text-search/vector.ts).
  */
-import { DbError } from '../../base/index.ts'
-import { ByteWriter } from '../../encoding/index.ts'
-import { BaseType, readI32, type TypeFacts } from './base-type.ts'
+import { DbError } from '../../../base/index.ts'
+import { ByteWriter } from '../../../encoding/index.ts'
+import { BaseType, readI32, type TypeFacts } from '../base-type.ts'
+import { keyText, skipKeyText } from '../key-encoding.ts'
+import type { TypeContext } from '../type.ts'
 import { decodeText } from './client-text.ts'
 import { compareText, decodeUtf8, utf8Length } from './code-points.ts'
-import { keyText, skipKeyText } from './key-encoding.ts'
-import type { TypeContext } from './type.ts'
 
 export const maxPosition = 16_383
 const maxPlaces = 255

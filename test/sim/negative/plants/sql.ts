@@ -52,7 +52,7 @@ export const sqlPlants: readonly Plant[] = [
     breaks: 'a node that was cut off reads by the definitions that it knew before',
     edits: [
       {
-        file: 'sql/session/catalog-sync.ts',
+        file: 'sql/session/database/catalog-sync.ts',
         find: 'this.#leasedUntil = until',
         replace: 'this.#leasedUntil = Infinity',
       },
@@ -73,7 +73,7 @@ export const sqlPlants: readonly Plant[] = [
       'other nodes learn the first of several changes that a transaction makes to a table: it has no primary key there',
     edits: [
       {
-        file: 'sql/session/catalog-sync.ts',
+        file: 'sql/session/database/catalog-sync.ts',
         find: 'for (const change of changes) last.set(',
         replace: 'for (const change of changes.toReversed()) last.set(',
       },
@@ -84,7 +84,7 @@ export const sqlPlants: readonly Plant[] = [
   {
     name: 'waiting-expression-loses-its-row',
     breaks: 'a row whose expression had to wait for another node is not given out',
-    edits: [{ file: 'sql/plan/compile.ts', find: 'pg_sleep|nextval|setval', replace: 'pg_sleep' }],
+    edits: [{ file: 'sql/plan/expressions/compile.ts', find: 'pg_sleep|nextval|setval', replace: 'pg_sleep' }],
     wishes: { nodes: 3, faults: ['kill'], workloads: ['sequences'] },
     guards: /reading 'n'|^sequence/,
   },
@@ -124,7 +124,7 @@ export const sqlPlants: readonly Plant[] = [
     breaks: 'the parent that a new child refers to is looked at and not locked: it may go meanwhile',
     edits: [
       {
-        file: 'sql/execute/foreign-keys.ts',
+        file: 'sql/execute/constraints/foreign-keys.ts',
         find: '    yield* lock(x, rowKey, forKeyShare)\n',
         replace: '',
       },
@@ -137,7 +137,7 @@ export const sqlPlants: readonly Plant[] = [
     breaks: 'nobody keeps the gap in which a new unique key goes: two may find it free',
     edits: [
       {
-        file: 'sql/execute/row-writer.ts',
+        file: 'sql/execute/modify/row-writer.ts',
         find: "    if (!there && !(yield* this.#lockAlone(x, key, forNoKeyUpdate, locks))) return 'again'\n",
         replace: '',
       },

@@ -30,7 +30,7 @@ export const transactionPlants: readonly Plant[] = [
   {
     name: 'moved-rows-skipped',
     breaks: 'a writer that waited takes a row with a new primary key for deleted',
-    edits: [{ file: 'sql/execute/row-writer.ts', find: "markMoved(x, oldKey, 'key')", replace: '' }],
+    edits: [{ file: 'sql/execute/modify/row-writer.ts', find: "markMoved(x, oldKey, 'key')", replace: '' }],
     wishes: { ...spread, faults: ['split', 'slow'], workloads: ['renames'] },
     guards: /^(skipped-row|lost-write)/,
   },

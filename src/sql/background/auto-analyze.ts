@@ -6,12 +6,12 @@
  */
 import type { Step } from '../../base/index.ts'
 import type { RelationDescriptor } from '../catalog/descriptors.ts'
+import { tendCells } from '../commands/cell-maintenance.ts'
 import { analyzeTable, hasStatistics } from '../commands/maintenance-commands.ts'
 import { storageSpan } from '../execute/tables.ts'
+import { type Background, inBackground } from '../session/database/background.ts'
 import { type Database, superuser } from '../session/database/database.ts'
 import type { Session } from '../session/session.ts'
-import { type Background, inBackground } from './background.ts'
-import { tendCells } from './cell-maintenance.ts'
 
 const periodMs = 15_000
 /** Rest between slices, several times as long as they are: clients' statements come first. */
@@ -29,6 +29,9 @@ export class AutoAnalyze {
 
   constructor(database: Database) {
     this.#database = database
+  }
+
+  start(): void {
     this.#schedule()
   }
 
@@ -101,7 +104,7 @@ export class AutoAnalyze {
   }
 
   /** The storage is dropped. */
-  forget(storage: number): void {
+  storageDropped(storage: number): void {
     this.#entries.delete(storage)
   }
 

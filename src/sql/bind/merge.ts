@@ -5,7 +5,7 @@
 import type { MergeStmt, MergeWhenClause, Node } from '@pgsql/types'
 import { DbError } from '../../base/index.ts'
 import type { RelationDescriptor } from '../catalog/descriptors.ts'
-import { refuseLocal } from '../local/definition.ts'
+import { requireCapability } from '../catalog/table-traits.ts'
 import type { Expr, FromNode, MergeClause, Query } from '../query.ts'
 import type { BindContext } from './context.ts'
 import { bindExpr } from './expression.ts'
@@ -31,7 +31,7 @@ export function bindMerge(context: BindContext, parent: QueryScope | undefined, 
     throw new DbError('feature_not_supported', `cannot execute MERGE on relation "${relation.name}"`, {
       detail: 'MERGE is not supported for relations with rules.',
     })
-  refuseLocal(relation, 'MERGE', 'Use INSERT … ON CONFLICT DO NOTHING, then UPDATE.')
+  requireCapability(relation, 'merge', 'MERGE')
   const clauses = ((stmt.mergeWhenClauses ?? []) as any[]).map((c): MergeWhenClause => c.MergeWhenClause)
   // The grammar is that of a later PostgreSQL.
   if (stmt.returningClause) throw new DbError('feature_not_supported', 'MERGE with RETURNING is not supported')

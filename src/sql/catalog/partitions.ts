@@ -12,10 +12,11 @@
 
 import type { Expr } from '../query.ts'
 import type { Type, TypeLookup } from '../types/type.ts'
+import { plainContext, type TypeContext, type Value } from '../types/type.ts'
 import type { Catalog } from './catalog.ts'
 import { collatedOrder, withOrder } from './collated-type.ts'
 import { isIcu } from './collations.ts'
-import type { RelationDescriptor, TriggerDescriptor } from './descriptors.ts'
+import type { RangeEnd, RelationDescriptor, TriggerDescriptor } from './descriptors.ts'
 
 /** Something that a table is partitioned by. */
 export interface KeyPart {
@@ -85,4 +86,27 @@ export function indexOfPart(catalog: Catalog, part: RelationDescriptor, index: n
     for (let i: number | undefined = oid; i !== undefined; i = catalog.relationOf(i).index!.partOf)
       if (i === index) return oid
   return index
+}
+
+/** An end of a range: below or above everything, or a value. */
+export interface End {
+  readonly infinite: -1 | 0 | 1
+  readonly value: Value
+}
+
+export function parseEnd(type: Type, end: RangeEnd, context: TypeContext): End {
+  return typeof end === 'number'
+    ? { infinite: end, value: null }
+    : { infinite: 0, value: type.parse(end, -1, plainContext(context)) }
+}
+
+export function compareEnds(types: readonly Type[], a: readonly End[], b: readonly End[]): number {
+  for (let i = 0; i < types.length; i++) {
+    if (a[i].infinite !== b[i].infinite) return a[i].infinite - b[i].infinite
+    // What follows MINVALUE or MAXVALUE says nothing.
+    if (a[i].infinite !== 0) return 0
+    const order = types[i].compare(a[i].value, b[i].value)
+    if (order !== 0) return order
+  }
+  return 0
 }

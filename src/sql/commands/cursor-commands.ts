@@ -6,10 +6,9 @@ import { bindSelectNode } from '../bind/select.ts'
 import { makePlan } from '../plan/plan.ts'
 import { withKeys } from '../session/portals/current-row.ts'
 import { type Cursor, cursorNamed, openCursor, type Passage } from '../session/portals/cursor.ts'
-import type { Command } from '../session/portals/utility-portal.ts'
+import type { Command, CommandTable } from '../session/portals/utility-portal.ts'
 import type { Session } from '../session/session.ts'
 import type { Field, Portal, RowSink } from '../session-api.ts'
-import type { CommandTable } from './dispatch.ts'
 
 export const cursorCommands: CommandTable = {
   DeclareCursorStmt: { transactional: 'inside', writes: false, run: declare },

@@ -1,18 +1,19 @@
 /** EXPLAIN: the plan as text or JSON; with ANALYZE it is run and counted. */
 import { DbError } from '../../base/index.ts'
 import { ParameterTypes, planWays } from '../bind/context.ts'
-import { lockedPlan, makePlan } from '../plan/plan.ts'
+import { makePlan } from '../plan/plan.ts'
+import { lockedPlan } from '../session/portals/plan-locks.ts'
 import { runPlan } from '../session/portals/run-plan.ts'
 import type { Command } from '../session/portals/utility-portal.ts'
+import { textField } from '../session/portals/utility-portal.ts'
 import type { Session } from '../session/session.ts'
+import { executed } from '../session/statements/execute-arguments.ts'
 import { bindQueryNode, isQuery } from '../session/statements/statements.ts'
 import type { Field } from '../session-api.ts'
 import { jsonOid } from '../types/oids.ts'
 import { builtinType } from '../types/registry.ts'
-import { textField } from './dispatch.ts'
 import { instrument } from './instrument.ts'
 import { PlanReport, type ReportOptions } from './plan-report.ts'
-import { executed } from './prepare-commands.ts'
 
 interface Options extends ReportOptions {
   analyze: boolean

@@ -11,7 +11,6 @@ import { Sort } from '../execute/operators/sort.ts'
 import { TableScan } from '../execute/scan/scan.ts'
 import { SystemScan } from '../execute/scan/sources.ts'
 import { isDry } from '../execute/speculation.ts'
-import { LocalScan } from '../local/local-scan.ts'
 
 export interface Counts {
   rows: number
@@ -80,9 +79,7 @@ function countRejected(operator: Operator, c: Counts): void {
       ? operator.condition
       : operator instanceof SystemScan
         ? operator.filter
-        : operator instanceof LocalScan
-          ? operator.options.filter
-          : undefined
+        : operator.rowFilter
   if (test !== undefined) (test as { eval: Eval }).eval = counted(test.eval)
   if (!(operator instanceof TableScan)) return
   const options = operator.options as { filter: Eval | undefined }

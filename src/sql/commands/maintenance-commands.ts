@@ -3,8 +3,6 @@
 import { DbError, ROW, type Step, WAIT, YIELD } from '../../base/index.ts'
 import { diskFull } from '../../storage/index.ts'
 import { share } from '../../transaction/index.ts'
-import { tendCells } from '../background/cell-maintenance.ts'
-import { jointStatistics, type SampledColumn } from '../background/multicolumn-statistics.ts'
 import { lookUpRelation } from '../bind/from.ts'
 import type {
   ColumnStatistics,
@@ -12,20 +10,21 @@ import type {
   RelationDescriptor,
   StatisticsDescriptor,
 } from '../catalog/descriptors.ts'
+import { supports } from '../catalog/table-traits.ts'
 import { requireRelationOwner } from '../ddl/access/privileges.ts'
 import { contextOf, lockRelation, refuseInBlock } from '../ddl/context.ts'
 import { fillIndex } from '../ddl/index/indexes.ts'
 import { withClaims } from '../ddl/object-locks.ts'
+import { awaited } from '../execute/awaited.ts'
 import { isNeighbourIndex } from '../execute/index/cells.ts'
 import { GradualSort } from '../execute/operators/incremental-sort.ts'
 import { valueBytes } from '../execute/row-bytes.ts'
 import { storageSpan } from '../execute/tables.ts'
-import { isLocal } from '../local/local-table.ts'
-import { awaited } from '../local/waiting.ts'
-import type { Command } from '../session/portals/utility-portal.ts'
+import type { Command, CommandTable } from '../session/portals/utility-portal.ts'
 import type { Session } from '../session/session.ts'
 import { plainContext, type Type, type Value } from '../types/type.ts'
-import type { CommandTable } from './dispatch.ts'
+import { tendCells } from './cell-maintenance.ts'
+import { jointStatistics, type SampledColumn } from './multicolumn-statistics.ts'
 
 export const maintenanceCommands: CommandTable = {
   VacuumStmt: { transactional: 'inside', writes: false, run: vacuum },
@@ -44,7 +43,7 @@ const checkpointRole = 4544
 const lookMs = 100
 
 export function hasStatistics(r: RelationDescriptor): boolean {
-  return 'rm'.includes(r.relkind) && r.oid >= 16384 && !isLocal(r)
+  return 'rm'.includes(r.relkind) && r.oid >= 16384 && supports(r, 'statistics')
 }
 
 function* vacuum(session: Session, node: any): Command {

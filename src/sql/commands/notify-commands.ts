@@ -1,8 +1,7 @@
 /** LISTEN, UNLISTEN, NOTIFY: messages leave with the transaction that sends them. */
 
-import type { Command } from '../session/portals/utility-portal.ts'
+import type { Command, CommandTable } from '../session/portals/utility-portal.ts'
 import type { Session } from '../session/session.ts'
-import type { CommandTable } from './dispatch.ts'
 
 export const notifyCommands: CommandTable = {
   ListenStmt: { transactional: 'inside', writes: false, run: listen },

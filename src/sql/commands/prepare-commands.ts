@@ -1,24 +1,15 @@
 /** PREPARE, EXECUTE, DEALLOCATE, DISCARD. */
 import { DbError, type Step } from '../../base/index.ts'
-import { coerce } from '../bind/coerce.ts'
 import { ParameterTypes } from '../bind/context.ts'
-import { bindExpr } from '../bind/expression.ts'
-import { QueryScope } from '../bind/scope.ts'
-import { emptyQuery } from '../bind/select.ts'
 import { resolveTypeName } from '../bind/type-name.ts'
 import { dropRelation } from '../ddl/drop.ts'
-import { Execution, patiently } from '../execute/execution.ts'
-import type { Node } from '../parse/parser.ts'
-import { compile } from '../plan/expressions/compile.ts'
-import { PlanScope } from '../plan/scope.ts'
-import type { Expr } from '../query.ts'
+import type { CommandTable } from '../session/portals/utility-portal.ts'
 import { type Command, ExecutePortal, UtilityPortal } from '../session/portals/utility-portal.ts'
 import type { Session } from '../session/session.ts'
 import { setParameter } from '../session/settings/roles.ts'
-import type { PreparedStatement } from '../session/statements/statements.ts'
+import { executed, preparedNamed } from '../session/statements/execute-arguments.ts'
 import type { Portal } from '../session-api.ts'
 import type { Value } from '../types/type.ts'
-import type { CommandTable } from './dispatch.ts'
 import { committed } from './transaction-commands.ts'
 
 export const prepareCommands: CommandTable = {
@@ -40,37 +31,9 @@ function* prepare(session: Session, node: any, text: string): Command {
   return { tag: 'PREPARE' }
 }
 
-function named(session: Session, node: any): PreparedStatement {
-  const statement = session.statements.get(node.name) as PreparedStatement | undefined
-  if (statement === undefined)
-    throw new DbError('invalid_sql_statement_name', `prepared statement "${node.name}" does not exist`)
-  const params: Node[] = node.params ?? []
-  if (params.length !== statement.parameterTypes.length) {
-    throw new DbError('syntax_error', `wrong number of parameters for prepared statement "${node.name}"`, {
-      detail: `Expected ${statement.parameterTypes.length} parameters but got ${params.length}.`,
-    })
-  }
-  return statement
-}
-
-/** The statement that EXECUTE names, and the values that it gives. */
-export function* executed(
-  session: Session,
-  node: any,
-  values: Value[] = [],
-): Generator<Step, { statement: PreparedStatement; values: Value[] }, void> {
-  const statement = named(session, node)
-  const context = session.bindContext('', new ParameterTypes([], false))
-  const scope = new QueryScope(context, undefined)
-  scope.clause = 'execute'
-  for (const [i, { oid }] of statement.parameterTypes.entries())
-    values.push(yield* evaluate(session, coerce(context, bindExpr(scope, node.params[i]), oid, -1, 'assignment')))
-  return { statement, values }
-}
-
 export function executePortal(session: Session, node: any, text: string, last: boolean): Portal {
   const { statementCache } = session
-  const statement = named(session, node)
+  const statement = preparedNamed(session, node)
   // The client may ask for the columns before anything is computed.
   const values: Value[] = []
   const portal = statementCache.counted(statementCache.bind(statement, values, false), statement.text)
@@ -79,15 +42,6 @@ export function executePortal(session: Session, node: any, text: string, last: b
     return { tag: '' }
   })
   return new ExecutePortal(session, parameters, portal, last)
-}
-
-/** The value of a bound expression without columns. */
-export function evaluate(session: Session, expr: Expr): Generator<Step, Value, void> {
-  const builder = session.planBuilder(session.bindContext('', new ParameterTypes([], false)))
-  const compiled = compile(new PlanScope(builder, emptyQuery(), undefined), expr)
-  const x = new Execution(builder.registers, [], session.transaction(), session)
-  builder.running = x
-  return patiently(x, compiled.eval)
 }
 
 function* deallocate(session: Session, node: any): Command {

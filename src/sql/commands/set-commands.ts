@@ -1,12 +1,12 @@
 /** SET, RESET, SHOW, SET ROLE and SESSION AUTHORIZATION. */
 import { DbError } from '../../base/index.ts'
-import { quoteIdentifier } from '../bind/type-name.ts'
 import type { Command } from '../session/portals/utility-portal.ts'
+import { type CommandTable, textField } from '../session/portals/utility-portal.ts'
 import type { Session } from '../session/session.ts'
 import { setParameter } from '../session/settings/roles.ts'
+import { settingText } from '../session/settings/setting-text.ts'
 import { checkSetting, settingFacts } from '../session/settings/settings.ts'
 import type { Field } from '../session-api.ts'
-import { type CommandTable, textField } from './dispatch.ts'
 import { applyModes } from './transaction-commands.ts'
 
 export const setCommands: CommandTable = {
@@ -60,27 +60,6 @@ function setMulti(session: Session, node: any, name: string): { tag: string } {
     return { tag: 'SET' }
   }
   throw new DbError('feature_not_supported', `SET ${name} is not supported`)
-}
-
-/** The value written after SET name =. */
-export function settingText(name: string, args: any): string {
-  return (args as any[])
-    .map((a) => {
-      const c = a.A_Const ?? a.TypeCast?.arg?.A_Const
-      if (c === undefined) return ''
-      // SET TIME ZONE INTERVAL '…'
-      if (
-        a.TypeCast !== undefined &&
-        c.sval !== undefined &&
-        a.TypeCast.typeName?.names?.at(-1)?.String?.sval === 'interval'
-      )
-        return `INTERVAL ${c.sval.sval ?? ''}`
-      if (c.sval !== undefined) return name === 'search_path' ? quoteIdentifier(c.sval.sval ?? '') : (c.sval.sval ?? '')
-      if (c.ival !== undefined) return String(c.ival.ival ?? 0)
-      if (c.boolval !== undefined) return c.boolval.boolval ? 'on' : 'off'
-      return c.fval?.fval ?? ''
-    })
-    .join(', ')
 }
 
 const aliases: Record<string, string> = { timezone: 'TimeZone', transaction_isolation: 'transaction_isolation' }

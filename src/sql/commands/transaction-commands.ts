@@ -1,6 +1,6 @@
 /** BEGIN, COMMIT, ROLLBACK, savepoints, SET CONSTRAINTS, LOCK TABLE. */
 import { DbError, END, type Step, WAIT } from '../../base/index.ts'
-import type { Isolation, Savepoint as StoreSavepoint } from '../../transaction/index.ts'
+import type { Isolation } from '../../transaction/index.ts'
 import { ParameterTypes } from '../bind/context.ts'
 import { lookUpRelation } from '../bind/from.ts'
 import type { Catalog } from '../catalog/catalog.ts'
@@ -9,31 +9,13 @@ import { withHeirs } from '../catalog/inheritance.ts'
 import { effectivePath, requireSchema } from '../catalog/names.ts'
 import { leavesOf, withParts } from '../catalog/partitions.ts'
 import { Rights } from '../catalog/privileges.ts'
-import { lockTable } from '../ddl/context.ts'
 import { lockList } from '../plan/plan.ts'
 import { denied } from '../plan/query-privileges.ts'
 import { Cursor } from '../session/portals/cursor.ts'
-import type { Command } from '../session/portals/utility-portal.ts'
+import type { Command, CommandTable } from '../session/portals/utility-portal.ts'
 import type { Session } from '../session/session.ts'
-import type { DeferredMark } from '../session/transaction/deferred-checks.ts'
-import type { Notifications } from '../session/transaction/notifications.ts'
-import type { CommandTable } from './dispatch.ts'
-
-/** Where each thing stood that ROLLBACK TO takes back. */
-export interface Savepoint {
-  readonly name: string
-  readonly store: StoreSavepoint
-  readonly readOnly: boolean
-  readonly changes: number
-  readonly settings: number
-  readonly deferred: DeferredMark
-  readonly local: number
-  readonly advisory: number
-  readonly notifications: Notifications['mark']
-  readonly portals: number
-  readonly madeStorages: number
-  readonly droppedStorages: number
-}
+import { releaseSavepoint } from '../session/transaction/savepoints.ts'
+import { lockTable } from '../session/transaction/table-locks.ts'
 
 export const transactionCommands: CommandTable = {
   TransactionStmt: { transactional: 'itself', writes: false, run: runTransaction },
@@ -66,7 +48,7 @@ function* runTransaction(session: Session, node: any): Command {
     case 'TRANS_STMT_RELEASE':
       requireBlock(session, 'RELEASE SAVEPOINT')
       session.requireLive()
-      session.releaseSavepoint(node.savepoint_name)
+      releaseSavepoint(session, node.savepoint_name)
       return { tag: 'RELEASE' }
     case 'TRANS_STMT_ROLLBACK_TO':
       requireBlock(session, 'ROLLBACK TO SAVEPOINT')

@@ -11,7 +11,8 @@ import type { Catalog } from '../catalog/catalog.ts'
 import type { Column, RelationDescriptor } from '../catalog/descriptors.ts'
 import { leavesOf } from '../catalog/partitions.ts'
 import { isSecured } from '../catalog/privileges.ts'
-import { bindCondition, contextOf, lockTable } from '../ddl/context.ts'
+import { requireCapability } from '../catalog/table-traits.ts'
+import { bindCondition, contextOf } from '../ddl/context.ts'
 import { runChecks } from '../execute/constraints/checks.ts'
 import { checkParentsLater } from '../execute/constraints/foreign-keys.ts'
 import { closeTransitions } from '../execute/constraints/transition-tables.ts'
@@ -29,6 +30,7 @@ import { compileDefault, standaloneWriter } from '../plan/modify/plan-modify.ts'
 import { keyCompiler } from '../plan/paths/partition-key.ts'
 import { denied } from '../plan/query-privileges.ts'
 import type { Session } from '../session/session.ts'
+import { lockTable } from '../session/transaction/table-locks.ts'
 import type { Portal, RowSink } from '../session-api.ts'
 import { bpcharOid, textOid, varcharOid } from '../types/oids.ts'
 import { TextSlice, TextType } from '../types/string/text.ts'
@@ -115,6 +117,7 @@ export class CopyIn implements Portal {
     if (node.whereClause) bindCondition(context, this.#relation, node.whereClause, 'copy', 'WHERE')
     this.#openReader()
     session.requireWritable('COPY FROM', this.#relation)
+    requireCapability(this.#relation, 'insert', 'COPY FROM')
     this.copy = { direction: 'in', binary: options.format === 'binary', columns: this.#columns.length }
   }
 

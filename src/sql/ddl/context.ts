@@ -1,24 +1,20 @@
 /** What DDL commands share: names, locks, new objects' ids, and expressions bound over a table's columns. */
-import { DbError, type Step, WAIT } from '../../base/index.ts'
-import { accessExclusive, forUpdate, share } from '../../transaction/index.ts'
+import { DbError, type Step } from '../../base/index.ts'
+import { accessExclusive } from '../../transaction/index.ts'
 import { functionRow } from '../bind/calls.ts'
 import { coerceBoolean } from '../bind/coerce.ts'
 import { type BindContext, ParameterTypes } from '../bind/context.ts'
 import { bindExpr } from '../bind/expression.ts'
 import { lookUpRelation, relationEntry } from '../bind/from.ts'
 import { type Clause, forEachChild, QueryScope, systemColumnName } from '../bind/scope.ts'
-import { nameKey } from '../catalog/catalog-store.ts'
 import type { RelationDescriptor, SchemaDescriptor, TypeDescriptor } from '../catalog/descriptors.ts'
 import { creationSchema, findRelation, requireSchema, typeIn } from '../catalog/names.ts'
-import type { CommandTable } from '../commands/dispatch.ts'
-import { Execution } from '../execute/execution.ts'
-import { lock } from '../execute/modify/row-locks.ts'
-import { forEachPrefetched } from '../execute/prefetch.ts'
 import type { Node } from '../parse/parser.ts'
 import type { Expr } from '../query.ts'
 import { superuser } from '../session/database/database.ts'
-import type { Command } from '../session/portals/utility-portal.ts'
+import type { Command, CommandTable } from '../session/portals/utility-portal.ts'
 import type { Session } from '../session/session.ts'
+import { lockTable, takeTurns } from '../session/transaction/table-locks.ts'
 import { dateOid, timestampOid, timestamptzOid } from '../types/oids.ts'
 import type { Type } from '../types/type.ts'
 import { mayInDatabase, requireCreate, requireRelationOwner, requireRight } from './access/privileges.ts'
@@ -36,14 +32,6 @@ export class Outdated extends DbError {
   }
 }
 
-/** Asks the transaction for a lock until it has it. */
-export function* granted(session: Session, ask: () => Step): Generator<Step, void, void> {
-  while (ask() === WAIT) {
-    session.blocker = session.transaction().blocker
-    yield WAIT
-  }
-}
-
 /** Raises `Outdated` when the relation is not as in the catalog that was `read`, once it is locked. */
 export function* lockRelation(
   session: Session,
@@ -53,30 +41,6 @@ export function* lockRelation(
 ): Generator<Step, void, void> {
   yield* lockTable(session, oid, mode)
   if (session.catalog.relation(oid) !== read.relation(oid)) throw new Outdated()
-}
-
-/** Locks keys in order, with one request if they are free. */
-export function* lockKeys(session: Session, keys: readonly Uint8Array[]): Generator<Step, void, void> {
-  const x = new Execution(0, [], session.transaction(), session)
-  x.deadline = Number.POSITIVE_INFINITY
-  for (const step of forEachPrefetched(x, keys, (key) => lock(x, key, forUpdate))) {
-    session.blocker = x.blocker
-    yield step
-  }
-}
-
-/**
- * Each node takes a strong table lock locally first, so two nodes could deadlock. They queue on one key per table before.
- * A session that has a lock on the table skips the queue, whose head may be waiting for it.
- */
-export function* takeTurns(session: Session, tables: readonly number[]): Generator<Step, void, void> {
-  const { batch, store } = session.transaction()
-  if (batch === undefined) return
-  const unlocked = tables.map(String).filter((oid) => store.tables.modesOf(session.owner, oid) === 0)
-  yield* lockKeys(
-    session,
-    unlocked.map((oid) => nameKey(session.databaseOid, 'relation', oid)),
-  )
 }
 
 type RangeVar = Parameters<typeof lookUpRelation>[1]
@@ -92,13 +56,6 @@ export function* queueForForeignKeys(
   const child = lookUpRelation(contextOf(session), table)
   requireRelationOwner(session, child)
   yield* takeTurns(session, [child.oid, ...parents.map((name) => lookUpRelation(contextOf(session), name).oid)])
-}
-
-/** Locks a table, whatever becomes of it meanwhile. Raises lock_not_available when it is not to `wait`. */
-export function* lockTable(session: Session, oid: number, mode: number, wait = true): Generator<Step, void, void> {
-  const tx = session.transaction()
-  if (wait && mode > share) yield* takeTurns(session, [oid])
-  yield* granted(session, () => tx.lockTable(String(oid), mode, wait))
 }
 
 /**

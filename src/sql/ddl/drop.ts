@@ -3,6 +3,7 @@
  */
 
 import { DbError, type Step } from '../../base/index.ts'
+import { usesOf } from '../bind/dependencies.ts'
 import { forEachChild, forEachQueryExpr, forEachSubquery } from '../bind/scope.ts'
 import { findType, formatType, nameParts, resolveTypeName } from '../bind/type-name.ts'
 import { type Column, isConstructor, type RelationDescriptor, type TypeDescriptor } from '../catalog/descriptors.ts'
@@ -10,11 +11,8 @@ import { extensionOf } from '../catalog/extensions.ts'
 import { findRelation, requireSchema, schemaName, schemaNamed } from '../catalog/names.ts'
 import { ancestorsOf } from '../catalog/partitions.ts'
 import { referencesTo, referencesToRows } from '../execute/constraints/foreign-keys.ts'
-import { recordEventOwners } from '../local/event-owners.ts'
-import { isLocalTable, storeName } from '../local/local-table.ts'
 import { relationWords } from '../plan/query-privileges.ts'
 import type { Expr, Query } from '../query.ts'
-import { usesOf } from '../system/views/dependencies.ts'
 import { dropPolicy, policiesReading, policyWords, removePolicy } from './access/policies.ts'
 import { requireDroppable, requireSchemaOwner, typeWords } from './access/privileges.ts'
 import {
@@ -47,6 +45,7 @@ import { leaveParent } from './table/inheritance.ts'
 import { leavePartitioning } from './table/partitions.ts'
 import { dropStatistics, removeStatistics, statisticsWords } from './table/statistics.ts'
 import { typedTables } from './table/typed-tables.ts'
+import { hooksOf } from './table-hooks.ts'
 
 export const dropCommands: CommandTable = {
   DropStmt: { transactional: 'inside', writes: true, run: drop },
@@ -285,9 +284,7 @@ export function* dropRelation(
 ): Generator<Step, void, void> {
   const { catalog } = session
   if (relation.relkind === 'i') return yield* dropIndexWithKeys(session, relation, cascade)
-  recordEventOwners(session, relation)
-  if (isLocalTable(relation))
-    session.notice(`the events of "${relation.name}" stay in the event database "${storeName(catalog, relation)}"`)
+  for (const hooks of hooksOf(relation)) hooks.dropping?.(session, relation)
   const views = viewsOver(session, relation.oid).filter((v) => v.oid !== relation.oid)
   const foreign = referencesToRows(catalog, relation).filter((r) => r.child.oid !== relation.oid)
   requireNoIdentity(session, relation)

@@ -11,17 +11,18 @@
  */
 import { type Step, WAIT, YIELD } from '../../base/index.ts'
 import { accessExclusive, accessShare, keyText, textKey } from '../../transaction/index.ts'
+import { usesOf } from '../bind/dependencies.ts'
 import type { Catalog, Change } from '../catalog/catalog.ts'
 import { descriptorKey, nameKey } from '../catalog/catalog-store.ts'
 import { type Descriptor, inputsOf } from '../catalog/descriptors.ts'
 import { extensionOf } from '../catalog/extensions.ts'
 import { nameOf } from '../catalog/layer.ts'
 import { parseAcl } from '../catalog/privileges.ts'
-import { awaited } from '../local/waiting.ts'
+import { awaited } from '../execute/awaited.ts'
 import { lastOf } from '../session/database/catalog-sync.ts'
-import { usesOf } from '../system/views/dependencies.ts'
+import { granted, lockKeys } from '../session/transaction/table-locks.ts'
 import { firstUserOid } from '../types/oids.ts'
-import { type Command, granted, lockKeys, Outdated, type Session } from './context.ts'
+import { type Command, Outdated, type Session } from './context.ts'
 
 /** Runs a command that changes the catalog, as if it came after all that have committed. */
 export function* withClaims(session: Session, run: () => Command): Command {
@@ -36,7 +37,7 @@ export function* withClaims(session: Session, run: () => Command): Command {
     const found = committed()
     try {
       const result = yield* run()
-      const ours = new Claims(found, lastOf(session.changes.slice(start.changes)))
+      const ours = new Claims(found, lastOf(session.changes.slice(start.catalog.changes)))
       yield* lockWritten(session, ours)
       for (const key of ours.used) yield* granted(session, () => tx.lockTable(key, accessShare))
       for (const key of ours.dropped)

@@ -11,7 +11,6 @@ import {
 import { columnParents, constraintParents, inheritableCheck, liveColumn, withHeirs } from '../catalog/inheritance.ts'
 import { requireSchema } from '../catalog/names.ts'
 import { withParts } from '../catalog/partitions.ts'
-import { checkLocalRename } from '../local/definition.ts'
 import { ownedBy } from './access/grants.ts'
 import { giveRelation } from './access/ownership.ts'
 import { renamePolicy } from './access/policies.ts'
@@ -46,6 +45,7 @@ import { saved } from './table/constraints.ts'
 import { giveStatistics, moveStatistics, renameStatistics } from './table/statistics.ts'
 import { renewHolders } from './table/stored-rows.ts'
 import { tablesChangedWith } from './table/typed-tables.ts'
+import { requireRenamable } from './table-hooks.ts'
 import { requireFreeType } from './type/types.ts'
 
 export const renameCommands: CommandTable = {
@@ -75,14 +75,14 @@ function* rename(session: Session, node: any): Command {
       const tag = relationTags[node.renameType]
       const relation = yield* openRelation(session, node.relation)
       requireCreate(session, session.catalog.schema(relation.schema)!)
-      checkLocalRename(relation)
+      requireRenamable(relation)
       renameRelation(session, relation, to)
       return { tag }
     }
     case 'OBJECT_COLUMN':
     case 'OBJECT_ATTRIBUTE': {
       const table = yield* openRelation(session, node.relation)
-      checkLocalRename(table)
+      requireRenamable(table)
       const column = columnNamed(table, node.subname, true)
       refuseTaken(table, to)
       if (table.partitionOf !== undefined) throw inheritedName('column', column.name)
@@ -133,7 +133,7 @@ function* rename(session: Session, node: any): Command {
       if (session.catalog.schemaNamed(to) !== undefined)
         throw new DbError('duplicate_schema', `schema "${to}" already exists`)
       // The schema's name is part of the names of event databases.
-      for (const r of session.catalog.relations()) if (r.schema === schema.oid) checkLocalRename(r)
+      for (const r of session.catalog.relations()) if (r.schema === schema.oid) requireRenamable(r)
       session.change('schema', schema.oid, { ...schema, name: to })
       return { tag: 'ALTER SCHEMA' }
     }
@@ -321,7 +321,7 @@ function* setSchema(session: Session, node: any): Command {
   requireCreate(session, session.catalog.schema(schema)!)
   if (node.objectType in relationTags) {
     const relation = yield* openRelation(session, node.relation)
-    checkLocalRename(relation)
+    requireRenamable(relation)
     moveRelation(session, relation, schema)
     return { tag: relationTags[node.objectType] }
   }

@@ -10,6 +10,7 @@
 import { DbError } from '../../base/index.ts'
 import type { RelationDescriptor } from '../catalog/descriptors.ts'
 import { parseBool } from '../types/bool.ts'
+import { hooksOf } from './table-hooks.ts'
 
 export type Parametrised = 'table' | 'materialized view' | 'view' | 'index' | 'hnsw' | 'ivfflat' | 'column'
 
@@ -42,7 +43,7 @@ const heap = [
   'user_catalog_table',
 ]
 const names: Record<Parametrised, ReadonlySet<string>> = {
-  table: new Set([...heap, 'oids', 'replication', 'publish.to', 'apply.from']),
+  table: new Set([...heap, 'oids', 'replication']),
   'materialized view': new Set([...heap, 'continuous', 'replication']),
   view: new Set(['check_option', 'security_barrier', 'security_invoker']),
   index: new Set([
@@ -97,14 +98,9 @@ export function checkParameters(options: readonly string[], kind: Parametrised):
       if (kind === 'view') checkViewOption(name, option.slice(name.length + 1))
       continue
     }
-    const needsKey = options.some((o) => /^(replication=local$|publish\.to=|apply\.from=)/.test(o))
-    if (kind === 'table' && name === 'primary_key' && needsKey) continue
-    if (kind !== 'table' || !/^(merge|missing)\./.test(name))
-      throw new DbError('invalid_parameter_value', `unrecognized parameter "${name}"`, { hint: ours[kind] })
-    if (options.includes('replication=local')) continue
-    throw new DbError('invalid_parameter_value', `"${name}" is for tables WITH (replication = local)`, {
-      hint: 'Other tables are the same everywhere: there is nothing to merge.',
-    })
+    if (kind === 'table' && hooksOf({ relkind: 'r', options }).some((hooks) => hooks.acceptsOption?.(name, options)))
+      continue
+    throw new DbError('invalid_parameter_value', `unrecognized parameter "${name}"`, { hint: ours[kind] })
   }
 }
 

@@ -8,17 +8,14 @@ import { formatType } from '../bind/type-name.ts'
 import { checkOption, obstacle } from '../bind/view-target.ts'
 import { collationName, defaultCollation, sameOrder } from '../catalog/collations.ts'
 import type { Column, RelationDescriptor } from '../catalog/descriptors.ts'
-import { executed } from '../commands/prepare-commands.ts'
 import { runChecks } from '../execute/constraints/checks.ts'
 import { Execution, suspended } from '../execute/execution.ts'
-import { replicationOf } from '../local/definition.ts'
-import { isContinuous, isContinuousView, storeName } from '../local/local-table.ts'
-import { awaited, requireLocal } from '../local/waiting.ts'
 import type { Node } from '../parse/parser.ts'
-import { makePlan, relyOnWritten } from '../plan/plan.ts'
-import { checkRights } from '../plan/query-privileges.ts'
-import type { Variables } from '../plpgsql/context.ts'
+import { makePlan } from '../plan/plan.ts'
 import type { Query, Target } from '../query.ts'
+import type { Variables } from '../session/modules.ts'
+import { relyOnWritten } from '../session/portals/plan-locks.ts'
+import { executed } from '../session/statements/execute-arguments.ts'
 import { textOid, unknownOid } from '../types/oids.ts'
 import type { Value } from '../types/type.ts'
 import { initialAcl } from './access/grants.ts'
@@ -40,7 +37,8 @@ import { insertRow, relay, writerFor } from './index/indexes.ts'
 import { checkParameters, optionsOf } from './storage-parameters.ts'
 import { columnType, stripped, withObjectIds } from './table/columns.ts'
 import { saved } from './table/constraints.ts'
-import { bridge, emptyTable, newTable } from './table/tables.ts'
+import { emptyTable, newTable } from './table/tables.ts'
+import { tableCreated, tableDefiners } from './table-hooks.ts'
 
 export const viewCommands: CommandTable = {
   ViewStmt: { transactional: 'inside', writes: true, run: createView },
@@ -218,8 +216,9 @@ function* createTableAs(session: Session, node: any, text: string): Command {
   }
   requireFree(session, schema.oid, name)
   checkParameters(optionsOf(into), materialized ? 'materialized view' : 'table')
-  if (replicationOf(optionsOf(into)) === 'local')
-    throw new DbError('feature_not_supported', 'CREATE TABLE AS makes no table WITH (replication = local)', {
+  const method = tableDefiners.forNew({ relkind: materialized ? 'm' : 'r', options: optionsOf(into) })
+  if (!method.capabilities.has('createAs'))
+    throw new DbError('feature_not_supported', `CREATE TABLE AS makes no table WITH (replication = ${method.name})`, {
       hint: 'CREATE TABLE first, then INSERT … SELECT.',
     })
   const { ExecuteStmt: execute } = node.query
@@ -236,31 +235,14 @@ function* createTableAs(session: Session, node: any, text: string): Command {
   )
   if (materialized && readsTemporary(session, query))
     throw new DbError('feature_not_supported', 'materialized views must not use temporary tables or views')
-  const continuous = materialized && isContinuous(optionsOf(into))
   const oid = session.newOid()
-  const eventView = continuous ? yield* checkContinuous(session, schema.oid, name, query, temporary) : undefined
   let table = newTable(session, oid, name, schema.oid, columns, temporary, { ...into, relation: into.rel })
-  if (materialized) table = { ...table, relkind: 'm', view: query, eventView, unpopulated: into.skipData === true }
-  yield* bridge(session, saved(session, table))
-  if (continuous) return { tag: what }
+  if (materialized) table = { ...table, relkind: 'm', view: query, unpopulated: into.skipData === true }
+  if (method.define) table = yield* method.define(session, table)
+  yield* tableCreated(session, saved(session, table))
+  if (materialized && method.refresh) return { tag: what }
   const rows = into.skipData ? 0 : yield* fill(session, table, query, source)
   return { tag: into.skipData ? what : `SELECT ${rows}` }
-}
-
-/** Raises feature_not_supported for what cannot be kept as events come. Returns the descriptor's `eventView`. */
-function* checkContinuous(
-  session: Session,
-  schema: number,
-  name: string,
-  query: Query,
-  temporary: boolean,
-): Generator<Step, string | undefined, void> {
-  if (temporary) throw new DbError('feature_not_supported', 'a continuous view cannot be temporary')
-  requireLocal({ session })
-  checkRights(session.rights, query)
-  const viewName = storeName(session.catalog, { name, schema } as RelationDescriptor)
-  const { continuous } = session.database
-  return yield* awaited(session, continuous!.check(session.databaseOid, viewName, query, session.catalog))
 }
 
 /** Runs the query and writes its rows to the table. */
@@ -324,9 +306,9 @@ function* fill(
 function* refresh(session: Session, node: any, text: string): Command {
   const view = yield* openRelation(session, node.relation)
   if (view.relkind !== 'm') throw new DbError('wrong_object_type', `"${view.name}" is not a materialized view`)
-  if (isContinuousView(view)) {
-    if (view.unpopulated && !node.skipData) saved(session, { ...view, unpopulated: false })
-    else session.notice(`"${view.name}" is kept up to date as events come: there is nothing to refresh`)
+  const method = tableDefiners.of(view)
+  if (method.refresh) {
+    method.refresh(session, view, node.skipData === true)
     return { tag: 'REFRESH MATERIALIZED VIEW' }
   }
   emptyTable(session, { ...view, unpopulated: node.skipData === true }, false)

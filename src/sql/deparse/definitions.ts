@@ -28,7 +28,7 @@ import { schemaOfFact } from '../catalog/extensions.ts'
 import { effectivePath, pgCatalog, schemaName } from '../catalog/names.ts'
 import { defaultOperatorClass, operatorClassByOid } from '../functions/registry.ts'
 import type { Expr, Query } from '../query.ts'
-import type { Session } from '../session/session.ts'
+import type { DeparseContext } from './context.ts'
 import {
   type Deparser,
   deparse,
@@ -43,7 +43,7 @@ import { queryText, ruleText } from './query.ts'
 
 /** Writes expressions over the columns of one relation; of none, when there is no relation. */
 export function deparserOver(
-  s: Session,
+  s: DeparseContext,
   relation: RelationDescriptor | undefined,
   pretty: boolean,
   qualifier = '',
@@ -68,12 +68,12 @@ export function deparserOver(
 }
 
 /** An expression that reads no table: a domain's default or check. */
-export function deparseAlone(s: Session, e: Expr): string {
+export function deparseAlone(s: DeparseContext, e: Expr): string {
   return deparse(deparserOver(s, undefined, false), e)
 }
 
 /** pg_get_expr: what is in a column of type pg_node_tree, one expression or several. */
-export function expressionText(s: Session, tree: string, relation: number, pretty: boolean): string | null {
+export function expressionText(s: DeparseContext, tree: string, relation: number, pretty: boolean): string | null {
   let value: Expr | Expr[]
   try {
     value = JSON.parse(tree)
@@ -114,7 +114,7 @@ function constraintsOf(catalog: Catalog): ReadonlyMap<number, Found> {
 }
 
 /** pg_get_constraintdef. Undefined for an object id that is no constraint's. */
-export function constraintDefinition(s: Session, oid: number, pretty: boolean): string | undefined {
+export function constraintDefinition(s: DeparseContext, oid: number, pretty: boolean): string | undefined {
   const found = constraintsOf(s.catalog).get(oid)
   if (found === undefined) {
     const deferral = s.catalog.trigger(oid)?.deferral
@@ -124,7 +124,7 @@ export function constraintDefinition(s: Session, oid: number, pretty: boolean): 
   return `CHECK (${deparse(deparserOver(s, undefined, pretty), found.check)})${found.validated ? '' : ' NOT VALID'}`
 }
 
-export function constraintText(s: Session, r: RelationDescriptor, c: Constraint, pretty: boolean): string {
+export function constraintText(s: DeparseContext, r: RelationDescriptor, c: Constraint, pretty: boolean): string {
   let out: string
   switch (c.type) {
     case 'c':
@@ -147,7 +147,7 @@ export function constraintText(s: Session, r: RelationDescriptor, c: Constraint,
   return `${out}${c.noInherit ? ' NO INHERIT' : ''}${c.validated ? '' : ' NOT VALID'}`
 }
 
-function exclusionText(s: Session, r: RelationDescriptor, index: IndexInfo, pretty: boolean): string {
+function exclusionText(s: DeparseContext, r: RelationDescriptor, index: IndexInfo, pretty: boolean): string {
   const columns = index.columns.map(
     (c, i) => `${keyColumn(s, r, c, pretty)}${operatorClassText(s, c, index.method)} WITH ${index.exclusion![i]}`,
   )
@@ -161,7 +161,7 @@ function deferralText({ deferrable, deferred }: Pick<Constraint, 'deferrable' | 
   return `${deferrable ? ' DEFERRABLE' : ''}${deferred ? ' INITIALLY DEFERRED' : ''}`
 }
 
-function foreignText(s: Session, r: RelationDescriptor, c: Constraint): string {
+function foreignText(s: DeparseContext, r: RelationDescriptor, c: Constraint): string {
   const foreign = c.foreign!
   const target = s.catalog.relationOf(foreign.table)
   const context = s.bindContext('', new ParameterTypes([], false))
@@ -174,7 +174,7 @@ function foreignText(s: Session, r: RelationDescriptor, c: Constraint): string {
 
 /** A column of an index or a partition key, without its order. */
 export function keyColumn(
-  s: Session,
+  s: DeparseContext,
   table: RelationDescriptor,
   c: Pick<IndexColumn, 'column' | 'expr'>,
   pretty: boolean,
@@ -189,7 +189,7 @@ export function keyColumn(
 }
 
 /** pg_get_indexdef; `column` 0 is the whole statement, else that column alone. Undefined when there is no such index. */
-export function indexDefinition(s: Session, oid: number, column: number, pretty: boolean): string | undefined {
+export function indexDefinition(s: DeparseContext, oid: number, column: number, pretty: boolean): string | undefined {
   const r = s.catalog.relation(oid)
   if (r?.index === undefined) return undefined
   const { index } = r
@@ -226,7 +226,7 @@ function optionText(option: string): string {
   return `${name}=${quoteIdentifier(value) === value ? value : quoteLiteral(value)}`
 }
 
-function operatorClassText(s: Session, c: IndexColumn, method: string): string {
+function operatorClassText(s: DeparseContext, c: IndexColumn, method: string): string {
   const row = operatorClassByOid(c.opclass)
   if (row === undefined || row.isDefault) return ''
   const natural = defaultOperatorClass(row.method, c.type)
@@ -239,7 +239,7 @@ const statisticsKinds = { d: 'ndistinct', f: 'dependencies', m: 'mcv' }
 
 /** pg_get_statisticsobjdef. */
 export function statisticsDefinition(
-  s: Session,
+  s: DeparseContext,
   { table, object }: { readonly table: RelationDescriptor; readonly object: StatisticsObject },
 ): string {
   const context = s.bindContext('', new ParameterTypes([], false))
@@ -248,12 +248,12 @@ export function statisticsDefinition(
   return `CREATE STATISTICS ${name}${kinds} ON ${columnList(table, object.columns)} FROM ${relationName({ context }, table.oid)}`
 }
 
-export function qualifiedName(s: Session, r: RelationDescriptor): string {
+export function qualifiedName(s: DeparseContext, r: RelationDescriptor): string {
   return `${quoteIdentifier(schemaName(s.names, r.schema))}.${quoteIdentifier(r.name)}`
 }
 
 /** pg_get_viewdef. Undefined for what is no view. */
-export function viewDefinition(s: Session, oid: number, pretty: boolean): string | undefined {
+export function viewDefinition(s: DeparseContext, oid: number, pretty: boolean): string | undefined {
   const r = s.catalog.relation(oid)
   if (r?.view === undefined) return undefined
   const context = s.bindContext('', new ParameterTypes([], false))
@@ -261,7 +261,7 @@ export function viewDefinition(s: Session, oid: number, pretty: boolean): string
 }
 
 /** pg_get_ruledef: of a view's own rule when none is given. */
-export function ruleDefinition(s: Session, view: RelationDescriptor, pretty: boolean, rule?: Rule): string {
+export function ruleDefinition(s: DeparseContext, view: RelationDescriptor, pretty: boolean, rule?: Rule): string {
   const context = s.bindContext('', new ParameterTypes([], false))
   const name = pretty ? relationName({ context }, view.oid) : qualifiedName(s, view)
   if (rule !== undefined) {
@@ -275,7 +275,7 @@ export function ruleDefinition(s: Session, view: RelationDescriptor, pretty: boo
 type Argument = FunctionDescriptor['args'][number]
 
 /** @param inMode what the mode of plain arguments is called: procedures say it, too */
-function argumentText(s: Session, a: Argument, withDefault: boolean, inMode = ''): string {
+function argumentText(s: DeparseContext, a: Argument, withDefault: boolean, inMode = ''): string {
   const d = deparserOver(s, undefined, false)
   const mode = { i: inMode, o: 'OUT ', b: 'INOUT ', v: 'VARIADIC ', t: '' }[a.mode]
   const name = a.name === '' ? '' : `${quoteIdentifier(a.name)} `
@@ -283,12 +283,12 @@ function argumentText(s: Session, a: Argument, withDefault: boolean, inMode = ''
 }
 
 /** pg_get_function_arguments and _identity_arguments. */
-export function functionArguments(s: Session, f: FunctionDescriptor, identity: boolean): string {
+export function functionArguments(s: DeparseContext, f: FunctionDescriptor, identity: boolean): string {
   const shown = f.args.filter((a) => a.mode !== 't')
   return shown.map((a) => argumentText(s, a, !identity, f.prokind === 'p' ? 'IN ' : '')).join(', ')
 }
 
-export function functionResult(s: Session, f: FunctionDescriptor): string | null {
+export function functionResult(s: DeparseContext, f: FunctionDescriptor): string | null {
   if (f.prokind === 'p') return null
   const table = f.args.filter((a) => a.mode === 't')
   if (table.length > 0) return `TABLE(${table.map((a) => argumentText(s, a, false)).join(', ')})`
@@ -296,7 +296,7 @@ export function functionResult(s: Session, f: FunctionDescriptor): string | null
 }
 
 /** pg_get_functiondef. Raises wrong_object_type for an aggregate. */
-export function functionDefinition(s: Session, f: FunctionDescriptor): string {
+export function functionDefinition(s: DeparseContext, f: FunctionDescriptor): string {
   if (f.prokind === 'a') throw new DbError('wrong_object_type', `"${f.name}" is an aggregate function`)
   const kind = f.prokind === 'p' ? 'PROCEDURE' : 'FUNCTION'
   const schema = quoteIdentifier(schemaName(s.names, f.schema))
@@ -324,7 +324,7 @@ export function functionDefinition(s: Session, f: FunctionDescriptor): string {
 }
 
 /** pg_get_function_sqlbody: null of a function whose body is a text. */
-export function sqlBodyText(s: Session, f: FunctionDescriptor): string | null {
+export function sqlBodyText(s: DeparseContext, f: FunctionDescriptor): string | null {
   if (f.sqlBody === undefined) return null
   const { expression, statements } = f.sqlBody
   const inputs = inputsOf(f)
@@ -343,7 +343,7 @@ export function sqlBodyText(s: Session, f: FunctionDescriptor): string | null {
 }
 
 /** pg_get_triggerdef. */
-export function triggerDefinition(s: Session, t: TriggerDescriptor, pretty: boolean): string {
+export function triggerDefinition(s: DeparseContext, t: TriggerDescriptor, pretty: boolean): string {
   const table = s.catalog.relationOf(t.table)
   const context = s.bindContext('', new ParameterTypes([], false))
   const events = [...t.events]
@@ -370,7 +370,7 @@ export function triggerDefinition(s: Session, t: TriggerDescriptor, pretty: bool
 }
 
 /** What stands in the parentheses of WHEN. */
-export function triggerCondition(s: Session, t: TriggerDescriptor, pretty: boolean): string | undefined {
+export function triggerCondition(s: DeparseContext, t: TriggerDescriptor, pretty: boolean): string | undefined {
   if (t.when === undefined) return undefined
   const { columns } = s.catalog.relationOf(t.table)
   const d: Deparser = {
@@ -386,6 +386,6 @@ export function triggerCondition(s: Session, t: TriggerDescriptor, pretty: boole
 const order = ['insert', 'delete', 'update', 'truncate']
 
 /** Whether a name without schema finds a function. */
-export function functionVisible(s: Session, f: FunctionDescriptor): boolean {
+export function functionVisible(s: DeparseContext, f: FunctionDescriptor): boolean {
   return effectivePath(s.names).includes(f.schema)
 }

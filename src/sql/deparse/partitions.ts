@@ -5,16 +5,15 @@
 
 import { collationName, defaultCollation } from '../catalog/collations.ts'
 import type { PartitionBound, RangeEnd, RelationDescriptor } from '../catalog/descriptors.ts'
-import { partitionKeyOf } from '../catalog/partitions.ts'
-import { compareEnds, parseEnd } from '../execute/modify/partition-router.ts'
-import type { Session } from '../session/session.ts'
+import { compareEnds, parseEnd, partitionKeyOf } from '../catalog/partitions.ts'
 import { int4Oid, numericOid, textOid, varcharOid } from '../types/oids.ts'
 import { plainContext, type Type } from '../types/type.ts'
+import type { DeparseContext } from './context.ts'
 import { deparserOver, keyColumn } from './definitions.ts'
 import { deparse, quoteLiteral } from './expression.ts'
 
 /** LIST (kind). */
-export function partitionKey(s: Session, table: RelationDescriptor): string | null {
+export function partitionKey(s: DeparseContext, table: RelationDescriptor): string | null {
   if (table.partitioning === undefined) return null
   const parts = partitionKeyOf(table).map((k, i) => {
     const collation = table.partitioning!.collations?.[i]
@@ -28,7 +27,7 @@ export function partitionKey(s: Session, table: RelationDescriptor): string | nu
 }
 
 /** FOR VALUES IN ('a', 'b'). */
-export function partitionBound(s: Session, part: RelationDescriptor): string | null {
+export function partitionBound(s: DeparseContext, part: RelationDescriptor): string | null {
   if (part.partitionOf === undefined) return null
   const { parent, bound } = part.partitionOf
   const table = s.catalog.relationOf(parent)
@@ -54,12 +53,12 @@ export function partitionBound(s: Session, part: RelationDescriptor): string | n
 }
 
 /** What the rows of a partition have in common, by all tables that it is in. */
-export function partitionConstraint(s: Session, part: RelationDescriptor): string | null {
+export function partitionConstraint(s: DeparseContext, part: RelationDescriptor): string | null {
   const found = boundsAbove(s, part)
   return found.length === 0 ? null : all(found)
 }
 
-function boundsAbove(s: Session, part: RelationDescriptor): string[] {
+function boundsAbove(s: DeparseContext, part: RelationDescriptor): string[] {
   if (part.partitionOf === undefined) return []
   const parent = s.catalog.relationOf(part.partitionOf.parent)
   const { bound } = part.partitionOf
@@ -71,11 +70,11 @@ const any = (list: readonly string[]) => (list.length === 1 ? list[0] : `(${list
 
 /** Bounds of one table's partitions as conditions over its key. */
 class BoundText {
-  readonly #session: Session
+  readonly #session: DeparseContext
   readonly #table: RelationDescriptor
   readonly #keys: readonly { readonly text: string; readonly type: Type }[]
 
-  constructor(s: Session, table: RelationDescriptor) {
+  constructor(s: DeparseContext, table: RelationDescriptor) {
     this.#session = s
     this.#table = table
     this.#keys = partitionKeyOf(table).map((k) => {

@@ -210,6 +210,10 @@ export abstract class Operator {
   abstract open(x: Execution): void
   abstract next(x: Execution): Step
   abstract close(x: Execution): void
+  /** The filter of a table method's scan. EXPLAIN ANALYZE counts the rows that it removes. */
+  get rowFilter(): { readonly eval: Eval } | undefined {
+    return undefined
+  }
   /** Inputs, outermost first, for EXPLAIN. */
   inputs(): readonly Operator[] {
     return []

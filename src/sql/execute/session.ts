@@ -6,8 +6,6 @@ import type { Deferrable, FunctionDescriptor, RelationDescriptor } from '../cata
 import type { NameScope } from '../catalog/names.ts'
 import type { Rights } from '../catalog/privileges.ts'
 import type { SystemSession } from '../catalog/system-schema.ts'
-import type { LocalSession } from '../local/local-session.ts'
-import type { Casts } from '../session/casts.ts'
 import type { SqlRecord } from '../types/container/record.ts'
 import type { TypeContext, Value } from '../types/type.ts'
 import type { NamedTransition } from './constraints/transition-tables.ts'
@@ -15,6 +13,7 @@ import type { TriggerCall } from './constraints/triggers.ts'
 import type { Eval, Execution } from './execution.ts'
 import type { KnownCells } from './index/cells.ts'
 import type { Writing } from './modify/row-writer.ts'
+import type { Participating } from './participant.ts'
 import type { Sequences } from './sequences.ts'
 import type { TableAccess, Tables } from './tables.ts'
 import type { UserCalls } from './user-calls.ts'
@@ -36,7 +35,16 @@ export function termsOf(f: FunctionDescriptor): Terms | undefined {
   return { role: f.securityDefiner ? f.owner : undefined, settings: f.settings }
 }
 
-export interface ExecutionSession extends SystemSession {
+/** Casts of single values outside a plan. */
+export interface ValueCasts {
+  baseOf(type: number): number
+  assigned(value: Value, from: number, to: number, typmod: number): Value
+  equal(value: Value, from: number, to: number): Value | undefined
+  checkDomain(domain: number, value: Value): void
+  checking<T>(read: () => T): Writing<T>
+}
+
+export interface ExecutionSession extends SystemSession, Participating {
   readonly types: TypeContext
   readonly clock: Clock
   readonly catalog: Catalog
@@ -47,8 +55,6 @@ export interface ExecutionSession extends SystemSession {
   readonly cells: KnownCells
   /** hnsw.ef_search or ivfflat.probes. */
   searchEffort(method: string): number
-  /** Undefined where there are no event databases. */
-  readonly local: LocalSession | undefined
   /** The execution whose expression is being evaluated. */
   running: Execution | undefined
   /** What the session's last WAIT waits for. */
@@ -78,7 +84,7 @@ export interface ExecutionSession extends SystemSession {
   noteSequence(sequence: number, value: number | bigint): void
   /** Records a read-only violation check: raises read_only_sql_transaction. */
   requireWritable(command: string, written: RelationDescriptor | undefined): void
-  readonly casts: Casts
+  readonly casts: ValueCasts
   /** The default of a column, for SET DEFAULT. */
   defaultOf(table: TableAccess, column: number): Eval | undefined
   /** Puts a constraint's check off to the commit; false when the constraint is not deferred now. */

@@ -20,6 +20,7 @@ import { ownSession } from '../session/database/internal-sessions.ts'
 import type { Session } from '../session/session.ts'
 import { TableChanges } from './apply-change.ts'
 import { applySource, entry, isBridged, positionKey, primaryColumns, put } from './bridge.ts'
+import { requireLocal } from './local-session.ts'
 import type { LocalTables, OpenTable } from './local-tables.ts'
 
 /** Events of one commit. */
@@ -148,7 +149,7 @@ class Applier {
     const session = ownSession(this.#database, this.#databaseOid, table.owner)
     session.settings.initialize('session_replication_role', 'replica')
     this.#session = session
-    session.local!.applies = true
+    requireLocal({ session }).applies = true
     try {
       const { identity } = store
       const at = positionKey(table, `${identity.store}.${identity.incarnation}`)

@@ -12,6 +12,7 @@ import { forUpdate } from '../../transaction/index.ts'
 import { quoteIdentifier } from '../bind/type-name.ts'
 import type { RelationDescriptor } from '../catalog/descriptors.ts'
 import type { Session } from '../session/session.ts'
+import { releaseSavepoint } from '../session/transaction/savepoints.ts'
 import type { Prepared } from '../session-api.ts'
 import type { Value } from '../types/type.ts'
 import { originOf, primaryColumns, publishedName, put, type RowTime, rowTime, settled, stampKey } from './bridge.ts'
@@ -55,11 +56,11 @@ export class TableChanges {
         this.#session.savepoint('change')
         try {
           await this.#apply(event)
-          this.#session.releaseSavepoint('change')
+          releaseSavepoint(this.#session, 'change')
         } catch (error) {
           if (!(error instanceof DbError) || events.length === 1) throw error
           this.#session.rollbackTo('change')
-          this.#session.releaseSavepoint('change')
+          releaseSavepoint(this.#session, 'change')
           if (refused.push(event) === 1) reason = error
         }
       }

@@ -18,7 +18,8 @@ import type { Io } from '../../io/index.ts'
 import { forUpdate, type Transaction } from '../../transaction/index.ts'
 import type { Catalog } from '../catalog/catalog.ts'
 import type { RelationDescriptor } from '../catalog/descriptors.ts'
-import { isLocal, optionOf, pendingKey, storeName } from './local-table.ts'
+import { optionOf } from '../catalog/table-traits.ts'
+import { isLocal, pendingKey, storeName } from './local-table.ts'
 
 export const bridgeStorage = storageIds.bridges
 

@@ -10,23 +10,13 @@ import { parse } from '../parse/parser.ts'
 import type { Modify } from '../query.ts'
 import { int2Oid, int4Oid, int8Oid, textOid } from '../types/oids.ts'
 import type { TypeLookup } from '../types/type.ts'
-import { isLocal, isLocalTable, isMerging, keyColumn, mergeKind, pendingKey } from './local-table.ts'
+import { isLocalTable, isMerging, keyColumn, mergeKind, pendingKey } from './local-table.ts'
 
 const mergeKinds = ['lww', 'counter', 'set']
 const integers = [int2Oid, int4Oid, int8Oid]
 
 function refused(what: string, hint: string): DbError {
   return new DbError('feature_not_supported', what, { hint })
-}
-
-/** The mode that the options of a CREATE say. Raises feature_not_supported for those that are not there. */
-export function replicationOf(options: readonly string[]): 'consensus' | 'local' {
-  const mode = options.find((o) => o.startsWith('replication='))?.slice('replication='.length) ?? 'consensus'
-  if (mode === 'consensus' || mode === 'local') return mode
-  throw refused(
-    `replication mode "${mode}" is not available on this node`,
-    'Leave the option out, or use replication = consensus or replication = local.',
-  )
 }
 
 /**
@@ -142,7 +132,6 @@ function checkMerging(table: RelationDescriptor, types: TypeLookup): void {
 
 /** Raises feature_not_supported for statements that a local table cannot carry out. */
 export function checkLocalChange(table: RelationDescriptor, command: string, { conflict }: Modify): void {
-  if (!isLocalTable(table)) return
   if (conflict?.action === 'update')
     throw refused(
       `ON CONFLICT DO UPDATE is not available for the local table "${table.name}"`,
@@ -168,14 +157,6 @@ const alterations = [
 
 /** Raises feature_not_supported. @param command an AlterTableCmd, as parsed. */
 export function checkLocalAlteration(table: RelationDescriptor, { subtype, def, name }: any): void {
-  if (!isLocal(table)) {
-    const options = subtype === 'AT_SetRelOptions' ? (def.List.items as any[]) : []
-    if (!options.some((o) => ['replication', 'continuous', 'primary_key'].includes(o.DefElem.defname))) return
-    throw refused(
-      `"${table.name}" keeps the way in which it is replicated`,
-      'Make another table WITH (replication = …) and INSERT … SELECT.',
-    )
-  }
   if (def?.Constraint?.contype === 'CONSTR_PRIMARY' && pendingKey(table) !== undefined) return
   const dropsKey = subtype === 'AT_DropColumn' && isLocalTable(table) && name === keyColumn(table).name
   if (alterations.includes(subtype) && !dropsKey) {
@@ -186,26 +167,4 @@ export function checkLocalAlteration(table: RelationDescriptor, { subtype, def, 
     `this ALTER TABLE is not available for "${table.name}", which is replicated locally`,
     'Columns can be added and dropped, and their defaults changed. Else make another table and INSERT … SELECT.',
   )
-}
-
-export function changingDefault(column: string): DbError {
-  return refused(
-    `column "${column}" of a table that is replicated locally cannot begin with values that differ`,
-    'Add it without a default, then ALTER COLUMN … SET DEFAULT.',
-  )
-}
-
-/** Raises feature_not_supported: an event database has its name for ever, and events name their columns. */
-export function checkLocalRename(relation: RelationDescriptor): void {
-  if (isLocal(relation))
-    throw refused(
-      `"${relation.name}" is replicated locally: it and its columns keep their names`,
-      'Make a view with the other names.',
-    )
-}
-
-/** Raises feature_not_supported. */
-export function refuseLocal(relation: RelationDescriptor, what: string, hint: string): void {
-  if (isLocal(relation))
-    throw refused(`${what} is not available for "${relation.name}", which is replicated locally`, hint)
 }

@@ -7,10 +7,11 @@ import type { Catalog } from '../catalog/catalog.ts'
 import type { RelationDescriptor } from '../catalog/descriptors.ts'
 import { roleName } from '../catalog/privileges.ts'
 import type { Session } from '../ddl/context.ts'
+import { awaited } from '../execute/awaited.ts'
 import { superuser } from '../session/database/database.ts'
 import { applySource, isBridged, publishTarget } from './bridge.ts'
+import { requireLocal } from './local-session.ts'
 import { isLocalTable, storeName } from './local-table.ts'
-import { awaited, requireLocal } from './waiting.ts'
 
 const isAttached = (table: RelationDescriptor): boolean => isLocalTable(table) || isBridged(table)
 

@@ -10,15 +10,16 @@ import { cellName, longestRowKey } from '../../model/local-tables/row-event.ts'
 import type { RowStep } from '../../model/local-tables/row-step.ts'
 import { type CellChange, formatUlid, parseUlid } from '../../replication/sync/index.ts'
 import type { Column } from '../catalog/descriptors.ts'
+import { awaited } from '../execute/awaited.ts'
 import type { Execution } from '../execute/execution.ts'
 import { type ConflictingRow, RowWriter, type WriterOptions, type Writing } from '../execute/modify/row-writer.ts'
 import { jsonForm } from '../functions/json/json-output.ts'
 import type { SqlArray } from '../types/container/array.ts'
 import { plainContext, type Type, type Value } from '../types/type.ts'
+import { requireLocal } from './local-session.ts'
 import { isMerging, keyColumn, mergeKind, pendingKey, registerGroups } from './local-table.ts'
 import { RowJson } from './row-json.ts'
 import { eventsByKey, mergedByKey } from './row-source.ts'
-import { awaited, requireLocal } from './waiting.ts'
 
 const encoder = new TextEncoder()
 const decoder = new TextDecoder()

@@ -7,10 +7,11 @@
  */
 import { END, ROW, type Step, WAIT, YIELD } from '../../base/index.ts'
 import type { Column, RelationDescriptor } from '../catalog/descriptors.ts'
-import { type Execution, type NodeDescription, Operator } from '../execute/execution.ts'
+import { type Eval, type Execution, type NodeDescription, Operator } from '../execute/execution.ts'
 import type { Condition } from '../execute/operators/basic.ts'
 import { plainContext, type Type, type Value } from '../types/type.ts'
 import type { LocalSession } from './local-session.ts'
+import { requireLocal } from './local-session.ts'
 import { isContinuousView, isMerging } from './local-table.ts'
 import type { OpenTable } from './local-tables.ts'
 import { RowJson } from './row-json.ts'
@@ -23,7 +24,6 @@ import {
   mergedPages,
   type RowPages,
 } from './row-source.ts'
-import { requireLocal } from './waiting.ts'
 
 /** Attribute numbers of the pseudo columns, as in plan/expressions/compile.ts. */
 const rowKeyColumn = -101
@@ -73,6 +73,9 @@ export class LocalScan extends Operator {
 
   produces(): readonly number[] {
     return [...this.options.registers.values()]
+  }
+  override get rowFilter(): { readonly eval: Eval } | undefined {
+    return this.options.filter
   }
   require(): void {}
 

@@ -10,31 +10,30 @@
 import { DbError, END, type Step } from '../../base/index.ts'
 import type { Transaction } from '../../transaction/index.ts'
 import type { RelationDescriptor } from '../catalog/descriptors.ts'
+import type { Execution } from '../execute/execution.ts'
+import { findParticipant, type TransactionParticipant } from '../execute/participant.ts'
+import type { ContinuousViews } from './continuous-views.ts'
 import { LocalCommit } from './local-commit.ts'
 import type { LocalTables, OpenTable } from './local-tables.ts'
 import { LocalWrites } from './local-writes.ts'
 import { type PublishingSession, writesBridged } from './publishing.ts'
 
-export class LocalSession {
+export class LocalSession implements TransactionParticipant {
   readonly tables: LocalTables
   readonly writes = new LocalWrites()
   /** Tables whose restore this transaction completes. Their rows are not changes, and are not published. */
   readonly restored = new Set<number>()
   readonly #bounds = new Map<string, number>()
-  readonly #openView: (relation: RelationDescriptor) => Promise<OpenTable>
-  readonly #session: PublishingSession
+  readonly views: ContinuousViews
+  readonly #session: Omit<PublishingSession, 'restored'>
   #commit: LocalCommit | undefined
   /** Rows of bridged tables come from events: they are not published again. */
   applies = false
 
-  constructor(
-    tables: LocalTables,
-    session: PublishingSession,
-    openView: (relation: RelationDescriptor) => Promise<OpenTable>,
-  ) {
+  constructor(tables: LocalTables, session: Omit<PublishingSession, 'restored'>, views: ContinuousViews) {
     this.tables = tables
     this.#session = session
-    this.#openView = openView
+    this.views = views
   }
 
   /** Raises feature_not_supported in a serializable transaction. */
@@ -48,7 +47,7 @@ export class LocalSession {
 
   /** The event database of a continuous view. */
   openView(relation: RelationDescriptor): Promise<OpenTable> {
-    return this.#openView(relation)
+    return this.views.open(this.#session.catalog.databaseOid, relation)
   }
 
   /** The last position that the transaction may see; undefined: whatever there is. */
@@ -76,21 +75,40 @@ export class LocalSession {
     if (this.#commit === undefined) {
       const publishes = !this.applies && writesBridged(this.#session, tx)
       if (this.writes.mark === 0 && !publishes) return END
-      this.#commit = new LocalCommit(this.tables, this.writes, tx, publishes ? this.#session : undefined)
+      const { catalog, tables, types } = this.#session
+      const publisher = publishes ? { catalog, tables, types, restored: this.restored } : undefined
+      this.#commit = new LocalCommit(this.tables, this.writes, tx, publisher)
     }
     return this.#commit.prepare()
   }
 
   /** After it has committed. */
-  deliver(): Step {
+  commit(): Step {
     return this.#commit?.deliver() ?? END
   }
 
-  ended(): void {
+  savepoint(): number {
+    return this.writes.mark
+  }
+
+  rollbackTo(mark: number): void {
+    this.writes.rollbackTo(mark)
+  }
+
+  end(): void {
     this.#commit?.end()
     this.#commit = undefined
     this.writes.clear()
     if (this.restored.size > 0) this.restored.clear()
     if (this.#bounds.size > 0) this.#bounds.clear()
   }
+}
+
+/** Raises feature_not_supported where there are no event databases. */
+export function requireLocal({ session }: Pick<Execution, 'session'>): LocalSession {
+  const local = findParticipant(session, LocalSession)
+  if (local !== undefined) return local
+  throw new DbError('feature_not_supported', 'tables WITH (replication = local) are not available here', {
+    hint: 'Open the database with its event databases: latticedb.open, or a node.',
+  })
 }

@@ -10,12 +10,9 @@
  */
 import type { Catalog } from '../catalog/catalog.ts'
 import type { Column, RelationDescriptor } from '../catalog/descriptors.ts'
+import { optionOf, type TableKind } from '../catalog/table-traits.ts'
 
 export type MergeKind = 'lww' | 'counter' | 'set'
-
-export function optionOf(relation: Pick<RelationDescriptor, 'options'>, name: string): string | undefined {
-  return relation.options?.find((o) => o.startsWith(`${name}=`))?.slice(name.length + 1)
-}
 
 /** Returns the key columns of a table that is being restored, separated by commas; see pending-key.ts. */
 export function pendingKey(table: Pick<RelationDescriptor, 'options'>): string | undefined {
@@ -31,7 +28,7 @@ export function isContinuous(options: readonly string[] | undefined): boolean {
   return options?.some((o) => /^continuous=(true|on|1)$/.test(o)) === true
 }
 
-export function isContinuousView(relation: RelationDescriptor | undefined): boolean {
+export function isContinuousView(relation: TableKind | undefined): boolean {
   return relation?.relkind === 'm' && isContinuous(relation.options)
 }
 

@@ -6,9 +6,10 @@
  */
 import { DbError } from '../../base/index.ts'
 import type { RelationDescriptor } from '../catalog/descriptors.ts'
+import { optionOf } from '../catalog/table-traits.ts'
 import { plainContext, type TypeContext } from '../types/type.ts'
 import { isBridged, primaryColumns } from './bridge.ts'
-import { isLocalTable, optionOf, pendingKey } from './local-table.ts'
+import { isLocalTable, pendingKey } from './local-table.ts'
 
 /** Returns the value of pg_class.reloptions. */
 export function dumpedOptions(table: RelationDescriptor): readonly string[] | undefined {

@@ -30,13 +30,13 @@ const eventHeapBytes = 1024
 
 export interface PublishingSession {
   readonly catalog: Catalog
-  readonly local: { readonly restored: ReadonlySet<number> } | undefined
+  readonly restored: ReadonlySet<number>
   readonly tables: Tables
   readonly types: TypeContext
 }
 
 /** Whether the transaction has written bridged tables. */
-export function writesBridged({ catalog }: PublishingSession, tx: Transaction): boolean {
+export function writesBridged({ catalog }: Pick<PublishingSession, 'catalog'>, tx: Transaction): boolean {
   return writtenTables(catalog, tx).length > 0
 }
 
@@ -55,7 +55,7 @@ export async function changesOf(session: PublishingSession, tx: Transaction): Pr
   try {
     const out: OutboxBatch[] = []
     for (const table of writtenTables(session.catalog, tx)) {
-      if (session.local?.restored.has(table.oid)) continue
+      if (session.restored.has(table.oid)) continue
       const events = await tableChanges(session, tx, before, table, origin)
       const store = publishTarget(table)
       if (store !== undefined && events.length > 0) out.push({ store, events, origin })

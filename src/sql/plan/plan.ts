@@ -1,6 +1,5 @@
 /** A bound query made executable, with what tells whether it may be used again. */
 
-import { type Step, WAIT } from '../../base/index.ts'
 import { accessShare, rowExclusive, rowShare } from '../../transaction/index.ts'
 import type { BindContext } from '../bind/context.ts'
 import { bounded, isBounded } from '../bind/effort.ts'
@@ -12,7 +11,6 @@ import { referencesTo } from '../execute/constraints/foreign-keys.ts'
 import type { Execution, Operator } from '../execute/execution.ts'
 import type { Tables } from '../execute/tables.ts'
 import type { Entry, Expr, Query } from '../query.ts'
-import type { Session } from '../session/session.ts'
 import type { Field } from '../session-api.ts'
 import { planQuery } from './plan-query.ts'
 import { checkRights } from './query-privileges.ts'
@@ -71,41 +69,6 @@ export function makePlan(
     guarded,
     busy: false,
   }
-}
-
-/**
- * A plan whose tables are locked, for work that is no portal's. It is made again when a lock was waited for: what was
- * waited for may have changed the tables.
- */
-export function* lockedPlan(session: Session, make: () => Plan): Generator<Step, Plan, void> {
-  for (;;) {
-    const plan = make()
-    const tx = session.transaction()
-    requireWritable(session, plan)
-    let waited = false
-    for (const { key, mode } of plan.locks) {
-      while (tx.lockTable(key, mode) === WAIT) {
-        waited = true
-        session.blocker = tx.blocker
-        yield WAIT
-      }
-    }
-    if (waited) continue
-    relyOnWritten(session, plan)
-    return plan
-  }
-}
-
-/** Raises read_only_sql_transaction, but for temporary tables. */
-export function requireWritable(session: Session, plan: Plan): void {
-  if (!session.tx!.readOnly) return
-  for (const { key, mode } of plan.locks)
-    if (mode >= rowExclusive) session.requireWritable(plan.command.toUpperCase(), session.catalog.relation(Number(key)))
-}
-
-/** The transaction's work relies on the definitions of the tables that the plan writes to, as they are known now. */
-export function relyOnWritten(session: Session, plan: Plan): void {
-  for (const { key, mode } of plan.locks) if (mode >= rowExclusive) session.relyOn(Number(key))
 }
 
 export function fieldsOf(context: BindContext, query: Query, outputs: readonly number[]): Field[] | undefined {

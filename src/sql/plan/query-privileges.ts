@@ -19,8 +19,8 @@ import type { Catalog } from '../catalog/catalog.ts'
 import type { FunctionDescriptor, RelationDescriptor } from '../catalog/descriptors.ts'
 import { Rights } from '../catalog/privileges.ts'
 import { systemRelation } from '../catalog/system-schema.ts'
-import { isContinuousView } from '../local/local-table.ts'
 import type { Entry, Expr, Modify, Query } from '../query.ts'
+import { tablePlanners } from './table-planner.ts'
 
 /** What is asked of one relation: letters as in access control lists, and the columns that they are about. */
 interface Need {
@@ -150,7 +150,7 @@ class Check {
     this.#needs.push(need)
     const { relation, letters, inserted, updated, reads } = need
     // A continuous view keeps reading its table, so its owner must keep the privilege.
-    if (isContinuousView(relation)) this.#open(need, false)
+    if (tablePlanners.of(relation).readsSources) this.#open(need, false)
     if (relation.relkind !== 'v' || relation.oid < firstUser) return need
     if (byWay) {
       const outputs = relation

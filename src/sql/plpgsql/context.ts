@@ -1,13 +1,6 @@
-/**
- * Where in routines a session is, as errors and notices tell it in their CONTEXT: the innermost first.
- *
- *   SQL statement "insert into t values (x)"                   what it runs, when that is SQL
- *   PL/pgSQL function add(integer) line 4 at SQL statement     then the same of who called it
- */
-import type { ParameterTypes } from '../bind/context.ts'
 import type { NamedTransition } from '../execute/constraints/transition-tables.ts'
-import type { Value } from '../types/type.ts'
-import type { Placed, Statement, Variable } from './parser.ts'
+import type { Placed, Statement, Variable } from '../parse/plpgsql/parser.ts'
+import type { Variables } from '../session/modules.ts'
 
 const names: Readonly<
   Record<Exclude<Statement['kind'], 'sql' | 'return' | 'exit' | 'query' | 'diagnostics' | 'end' | 'fetch'>, string>
@@ -52,12 +45,6 @@ function nameOf(s: Statement): string {
     default:
       return names[s.kind]
   }
-}
-
-/** What the SQL in a routine may name besides columns. */
-export interface Variables {
-  readonly parameters: ParameterTypes
-  readonly values: readonly Value[]
 }
 
 /** A routine that runs. */

@@ -6,11 +6,11 @@
  */
 
 import { DbError } from '../../base/index.ts'
+import type { Target } from '../parse/plpgsql/clauses.ts'
 import type { Session } from '../session/session.ts'
 import { CompositeType, SqlRecord } from '../types/container/record.ts'
 import { recordOid } from '../types/oids.ts'
 import type { Type, Value } from '../types/type.ts'
-import type { Target } from './clauses.ts'
 
 export class Frame {
   readonly names: string[]

@@ -16,18 +16,19 @@ import { collationNamed } from '../catalog/collations.ts'
 import type { FunctionDescriptor } from '../catalog/descriptors.ts'
 import { endWithin } from '../commands/transaction-commands.ts'
 import { parse } from '../parse/parser.ts'
+import { identifier, type Target } from '../parse/plpgsql/clauses.ts'
+import type { BoundCursor } from '../parse/plpgsql/cursor-clauses.ts'
+import type { Block, Placed, Routine, Source, Statement } from '../parse/plpgsql/parser.ts'
+import { columnNames } from '../session/portals/call-portal.ts'
 import type { Cursor } from '../session/portals/cursor.ts'
 import type { Session } from '../session/session.ts'
 import { SqlArray } from '../types/container/array.ts'
 import { CompositeType, SqlRecord } from '../types/container/record.ts'
 import { boolOid, firstUserOid, int4Oid, recordOid, textOid, voidOid } from '../types/oids.ts'
 import type { Type, Value } from '../types/type.ts'
-import { identifier, type Target } from './clauses.ts'
 import type { Level } from './context.ts'
-import type { BoundCursor } from './cursor-clauses.ts'
 import { Cursors } from './cursors.ts'
 import type { Frame } from './frame.ts'
-import type { Block, Placed, Routine, Source, Statement } from './parser.ts'
 import { type Answer, Places, Queries, type Running, type Using } from './queries.ts'
 import { raise, sqlstateOfCondition, unhandled } from './raise.ts'
 
@@ -766,11 +767,6 @@ function handles(condition: string, error: DbError): boolean {
   if (condition === 'others') return error.code !== 'query_canceled' && error.code !== 'assert_failure'
   const state = sqlstateOfCondition(condition)
   return state.endsWith('000') ? state.slice(0, 2) === error.sqlstate.slice(0, 2) : state === error.sqlstate
-}
-
-/** Names of the row that the OUT parameters make. */
-export function columnNames(f: FunctionDescriptor): string[] {
-  return outputsOf(f).map((at, i) => f.args[at].name || `column${i + 1}`)
 }
 
 /** The OUT parameters as the row that they make, or the only one. Arguments are the frame's first variables. */

@@ -13,7 +13,10 @@ import type { TriggerCall } from '../execute/constraints/triggers.ts'
 import { type Call, type Terms, termsOf } from '../execute/session.ts'
 import { UserCalls } from '../execute/user-calls.ts'
 import { parse } from '../parse/parser.ts'
+import { parseBlock } from '../parse/plpgsql/parser.ts'
 import { requireExecute } from '../plan/query-privileges.ts'
+import type { ProcedureResult, Variables } from '../session/modules.ts'
+import { columnNames } from '../session/portals/call-portal.ts'
 import type { Session } from '../session/session.ts'
 import { SqlArray } from '../types/container/array.ts'
 import { type CompositeType, SqlRecord } from '../types/container/record.ts'
@@ -28,11 +31,10 @@ import {
   triggerOid,
   voidOid,
 } from '../types/oids.ts'
-import type { Type, Value } from '../types/type.ts'
-import { Level, type Variables } from './context.ts'
+import type { Value } from '../types/type.ts'
+import { Level } from './context.ts'
 import { Frame } from './frame.ts'
-import { Code, columnNames, Interpreter, outputs } from './interpreter.ts'
-import { parseBlock } from './parser.ts'
+import { Code, Interpreter, outputs } from './interpreter.ts'
 import { type Answer, Places, Queries, type Running } from './queries.ts'
 
 /** Calls within calls, at most: each takes room on the stack. */
@@ -55,13 +57,6 @@ const triggerVariables: readonly (readonly [name: string, type: number])[] = [
 const triggerNames = ['new', 'old', ...triggerVariables.map(([name]) => name)]
 const triggerTypes = triggerVariables.map(([, type]) => type)
 const triggerScope = {}
-
-/** What CALL gives: a row, when there are columns. */
-export interface ProcedureResult {
-  readonly values: readonly Value[]
-  readonly types: readonly Type[]
-  readonly names: readonly string[]
-}
 
 function resultOf(f: FunctionDescriptor, values: readonly Value[], frame: Frame): ProcedureResult {
   const outs = outputsOf(f).map((at) => f.args[at])

@@ -12,22 +12,24 @@ import { type BindContext, ParameterTypes } from '../bind/context.ts'
 import { bindExpr } from '../bind/expression.ts'
 import { QueryScope } from '../bind/scope.ts'
 import type { FunctionDescriptor } from '../catalog/descriptors.ts'
-import { describe, utilityPortal } from '../commands/dispatch.ts'
 import { requireFinalRun } from '../execute/speculation.ts'
 import { type Node, parse } from '../parse/parser.ts'
+import { describe } from '../parse/statement-names.ts'
 import { containsSublink } from '../plan/joins/rel.ts'
-import { fieldsOf, lockedPlan, makePlan, type Plan } from '../plan/plan.ts'
+import { fieldsOf, makePlan, type Plan } from '../plan/plan.ts'
 import type { Expr, ProcedureCall, Query } from '../query.ts'
 import { assignable } from '../session/casts.ts'
+import type { Variables } from '../session/modules.ts'
 import { withKeys } from '../session/portals/current-row.ts'
 import { type Cursor, openCursor } from '../session/portals/cursor.ts'
+import { lockedPlan } from '../session/portals/plan-locks.ts'
 import { runPlan } from '../session/portals/run-plan.ts'
 import type { Session } from '../session/session.ts'
 import { bindQueryNode, isPlanned, isQuery } from '../session/statements/statements.ts'
 import type { Field } from '../session-api.ts'
 import { SqlRecord } from '../types/container/record.ts'
 import type { Type, Value } from '../types/type.ts'
-import type { Level, Variables } from './context.ts'
+import type { Level } from './context.ts'
 import { type Frame, unassigned } from './frame.ts'
 
 export type Running<T = void> = Generator<Step, T, void>
@@ -313,7 +315,7 @@ export class Queries {
   /** What is not a query, and may answer with rows even so: SHOW, EXPLAIN, EXECUTE. */
   *#command(text: string, node: Node, variables: Variables): Running<Answer> {
     requireFinalRun(this.#session.tx)
-    const portal = utilityPortal(this.#session, node, text, false, text)
+    const portal = this.#session.utilityPortal(node, text, false, text)
     const rows: Value[][] = []
     const sink = { row: (values: readonly Value[]) => rows.push([...values]) > 0, copyOut: () => true }
     const level = this.#level

@@ -1,6 +1,6 @@
 /** RAISE: the error or notice that its format, arguments and options make. */
 import { codeOfSqlstate, DbError, type ErrorCode, isErrorCode, sqlstateOf } from '../../base/index.ts'
-import type { Statement } from './parser.ts'
+import type { Statement } from '../parse/plpgsql/parser.ts'
 
 /** The SQLSTATE of a condition that is written by its name or as the SQLSTATE itself. Raises undefined_object. */
 export function sqlstateOfCondition(condition: string): string {

@@ -12,6 +12,7 @@ import { type SimSolo, simIo } from '../../testing/index.ts'
 import { readAll } from '../catalog/catalog-store.ts'
 import type { SqlCluster } from '../cluster-port.ts'
 import { sequenceStorage } from '../execute/sequences.ts'
+import { LocalService } from '../local/local-service.ts'
 import { Code } from '../plpgsql/interpreter.ts'
 import { CatalogSync } from './database/catalog-sync.ts'
 import type { Database } from './database/database.ts'
@@ -139,11 +140,12 @@ test('views of databases that were dropped', async () => {
   await inside.script("create table events (k text) with (replication = 'local')")
   await inside.script('create materialized view v with (continuous) as select k, count(*) as n from events group by k')
   await inside.query('select * from v', [], false)
-  const views = async () => (await database.local!.open('events', false)).views.list().length
+  const local = database.services.find((service) => service instanceof LocalService)!
+  const views = async () => (await local.tables.open('events', false)).views.list().length
   assert.equal(await views(), 1)
   await inside.close()
   await session.query('drop database gone', [], false)
-  await database.continuous!.close()
+  await local.views.close()
   assert.equal(await views(), 0)
   await session.close()
 })

@@ -11,59 +11,53 @@ import type { Clock, Timer } from '../../io/index.ts'
 import { endWait, type Isolation, LockOwner, type Transaction } from '../../transaction/index.ts'
 import { type BindContext, ParameterTypes } from '../bind/context.ts'
 import type { Catalog, Change } from '../catalog/catalog.ts'
-import { descriptorKey, encodeDescriptor, isShared } from '../catalog/catalog-store.ts'
 import type { Deferrable, Descriptor, Kind, RelationDescriptor, RoleDescriptor } from '../catalog/descriptors.ts'
 import { effectivePath, type NameScope, schemaName, splitPath } from '../catalog/names.ts'
 import { Rights } from '../catalog/privileges.ts'
-import { CatalogTypes } from '../catalog/type-lookup.ts'
-import { endTemporaryTables } from '../commands/on-commit.ts'
-import type { Savepoint } from '../commands/transaction-commands.ts'
 import type { Eval, Execution } from '../execute/execution.ts'
 import type { KnownCells } from '../execute/index/cells.ts'
 import type { Writing } from '../execute/modify/row-writer.ts'
+import type { TransactionParticipant } from '../execute/participant.ts'
 import type { Sequences } from '../execute/sequences.ts'
 import type { ExecutionSession, Terms } from '../execute/session.ts'
 import { requireFinalRun } from '../execute/speculation.ts'
 import type { SpillSpace } from '../execute/spill.ts'
-import { storageSpan, type TableAccess, Tables } from '../execute/tables.ts'
-import { LocalSession } from '../local/local-session.ts'
-import { isLocal, isLocalTable, storeName } from '../local/local-table.ts'
+import { type TableAccess, Tables } from '../execute/tables.ts'
+import type { Node } from '../parse/parser.ts'
 import { parse } from '../parse/parser.ts'
 import { compileDefault, standaloneWriter } from '../plan/modify/plan-modify.ts'
 import { PlanBuilder } from '../plan/scope.ts'
-import { Procedures } from '../plpgsql/procedures.ts'
 import type { ConnectOptions, Portal, Prepared, Script, SessionEvents, SqlSession } from '../session-api.ts'
-import { bindSession } from '../system/functions/session-functions.ts'
-import { isoStyle } from '../types/datetime/date-styles.ts'
 import type { Type, TypeContext, Value } from '../types/type.ts'
 import { Casts } from './casts.ts'
-import { fenceKey } from './database/catalog-sync.ts'
 import type { Database } from './database/database.ts'
 import { DiskSpill } from './database/spill-files.ts'
+import type { RoutineRuntime } from './modules.ts'
 import { currentRow } from './portals/current-row.ts'
 import { SessionPortals } from './portals/portals.ts'
-import { RegNames } from './reg-names.ts'
-import { actingAs, maySettleAs, requireSettable, settleRoles } from './settings/roles.ts'
+import { rowEstimator } from './row-estimates.ts'
+import { bindSession } from './session-lookup.ts'
+import { initializeSettings } from './settings/initial-settings.ts'
+import { actingAs, settleRoles } from './settings/roles.ts'
 import { reportedSettings, Settings } from './settings/settings.ts'
-import { startupOptions } from './settings/startup-options.ts'
 import { SessionTimeouts } from './settings/timeouts.ts'
 import { settleTypes } from './settings/type-settings.ts'
 import { EarlyLocks } from './statements/early-locks.ts'
-import { toldOnce } from './statements/notice-once.ts'
 import { Reading } from './statements/parse-queue.ts'
 import { Repetition } from './statements/statement-retry.ts'
 import { type PreparedStatement, StatementCache } from './statements/statements.ts'
 import { admission } from './transaction/admission.ts'
 import { SessionAdvisoryLocks } from './transaction/advisory-locks.ts'
 import { OwnCatalog } from './transaction/catalog-overlay.ts'
+import { CatalogWriter } from './transaction/catalog-writer.ts'
 import { DeferredChecks } from './transaction/deferred-checks.ts'
 import { Notifications } from './transaction/notifications.ts'
+import type { Savepoint } from './transaction/savepoints.ts'
+import { rollBackToSavepoint, takeSavepoint } from './transaction/savepoints.ts'
+import { microsTo2000, typeContextOf } from './type-context.ts'
 
-/** How long an estimate of a table's size is used again. */
-const sizeMicros = 1_000_000
 /** How long a command works before others have their turn. */
 const commandSliceMicros = 5_000
-const microsTo2000 = 946_684_800_000_000
 
 export class Session implements SqlSession, ExecutionSession {
   readonly database: Database
@@ -82,7 +76,7 @@ export class Session implements SqlSession, ExecutionSession {
   readonly spill: SpillSpace
   readonly deferred: DeferredChecks
   readonly timeouts: SessionTimeouts
-  readonly local: LocalSession | undefined
+  readonly participants: readonly TransactionParticipant[]
   readonly casts = new Casts(this)
   readonly reading = new Reading(this)
   readonly #earlyLocks = new EarlyLocks(this)
@@ -121,10 +115,7 @@ export class Session implements SqlSession, ExecutionSession {
   deferrable: boolean | undefined
   readonly notifications = new Notifications(this)
   readonly #own = new OwnCatalog(() => this.database.catalog(this.databaseOid))
-  #madeStorages: number[] = []
-  #droppedStorages: number[] = []
-  /** Changes to other databases, by their oids: a new one's objects. */
-  readonly #elsewhere = new Map<number, Change[]>()
+  readonly catalogWriter: CatalogWriter
   #cachedVersion = -1
   #cachedRole = 0
   #names: NameScope | undefined
@@ -140,6 +131,8 @@ export class Session implements SqlSession, ExecutionSession {
     this.processId = processId
     this.databaseOid = databaseOid
     this.options = options
+    this.procedures = database.modules.routines(this)
+    this.catalogWriter = new CatalogWriter(database, databaseOid, this.#own)
     this.authenticated = role
     this.sessionRole = role
     this.role = role
@@ -149,7 +142,7 @@ export class Session implements SqlSession, ExecutionSession {
     if (database.sync !== undefined) this.owner.admission = (table, mode) => admission(this, table, mode)
     this.startedMicros = database.io.clock.wallMicros()
     this.settings = new Settings((name, value) => this.#settingChanged(name, value), database.maxConnections)
-    this.types = this.#typeContext()
+    this.types = typeContextOf(this)
     this.tables = new Tables(
       () => this.types.types,
       (type: Type, text: string) => type.parse(text, -1, this.types),
@@ -158,28 +151,10 @@ export class Session implements SqlSession, ExecutionSession {
     this.spill = new DiskSpill(database.io, database.temporaryDirectory)
     this.timeouts = new SessionTimeouts(database.io.tasks, (error) => this.events.terminate(error))
     this.deferred = new DeferredChecks()
-    const openView = (view: RelationDescriptor) => database.continuous!.open(databaseOid, view)
-    this.local = database.local && new LocalSession(database.local, this, openView)
+    this.participants = database.services.flatMap((service) => service.participant?.(this) ?? [])
     bindSession(this.types, this)
     this.#readHotSettings()
-    this.settings.initialize('session_authorization', options.user)
-    for (const [of, where] of [
-      [0, 0],
-      [0, databaseOid],
-      [role, 0],
-      [role, databaseOid],
-    ]) {
-      for (const text of this.catalog.setting(of, where)?.values ?? []) {
-        const [, name, value] = /^(.*?)=(.*)$/s.exec(text)!
-        if (maySettleAs(this, name, value)) this.settings.initialize(name, value)
-      }
-    }
-    for (const [name, value] of options.parameters) {
-      for (const [n, v] of name === 'options' ? startupOptions(value) : [[name, value]]) {
-        requireSettable(this, n, v)
-        this.settings.initialize(n, v)
-      }
-    }
+    initializeSettings(this)
   }
 
   // ---- what running statements ask
@@ -291,7 +266,11 @@ export class Session implements SqlSession, ExecutionSession {
     return deferred
   }
 
-  readonly procedures = new Procedures(this)
+  readonly procedures: RoutineRuntime
+  /** Returns a portal for a statement that is not a query. */
+  utilityPortal(node: Node, text: string, last: boolean, whole: string): Portal {
+    return this.database.modules.utilityPortal(this, node, text, last, whole)
+  }
   actingAs<T>(terms: Terms, step: () => T): T {
     return actingAs(this, terms, step)
   }
@@ -311,24 +290,7 @@ export class Session implements SqlSession, ExecutionSession {
   }
   #sliceEnd = 0
 
-  /** Rows of a table, roughly, by the engine's metadata; by ANALYZE where this node lacks a replica. */
-  readonly tableRows = (oid: number): number | undefined => {
-    const relation = this.catalog.relation(oid)
-    if (relation === undefined || relation.storage === 0) return undefined
-    if (isLocal(relation))
-      return isLocalTable(relation) ? this.database.local?.countOf(storeName(this.catalog, relation)) : undefined
-    const now = this.clock.monotonicMicros()
-    const known = this.#sizes.get(relation.storage)
-    if (known !== undefined && now - known.at < sizeMicros) return known.entries
-    // Storages come and go.
-    if (this.#sizes.size >= 1000) this.#sizes.clear()
-    const span = storageSpan(relation.storage)
-    if (this.database.cluster?.holds(span) === false) return this.catalog.statistics(oid)?.rows
-    const entries = this.database.store.engine.liveKeys(span)
-    this.#sizes.set(relation.storage, { entries, at: now })
-    return entries
-  }
-  readonly #sizes = new Map<number, { readonly entries: number; readonly at: number }>()
+  readonly tableRows = rowEstimator(this)
 
   planBuilder(context: BindContext): PlanBuilder {
     return new PlanBuilder(context, this.tables, this.tableRows)
@@ -344,26 +306,6 @@ export class Session implements SqlSession, ExecutionSession {
       notice: (m, s) => this.notice(m, s),
       fenceOf: this.database.fenceOf,
       planning: this.settings.planning,
-    }
-  }
-
-  #typeContext(): TypeContext {
-    return {
-      timeZone: 'UTC',
-      dates: isoStyle,
-      dateOrder: 'MDY',
-      intervalStyle: 'postgres',
-      extraFloatDigits: 1,
-      byteaOutput: 'hex',
-      notice: toldOnce(this),
-      checkDomain: (domain, value) => this.casts.checkDomain(domain, value),
-      transactionMicros: 0,
-      statementMicros: 0,
-      clockMicros: () => this.clock.wallMicros() - microsTo2000,
-      random: () => this.database.io.random.below(0x1_0000_0000) / 0x1_0000_0000,
-      randomBytes: (n) => this.database.io.random.bytes(n),
-      names: new RegNames(this),
-      types: new CatalogTypes(() => this.catalog),
     }
   }
 
@@ -536,7 +478,7 @@ export class Session implements SqlSession, ExecutionSession {
   }
   #leave(): void {
     if (this.tx !== undefined && !this.tx.ended) this.abort()
-    this.local?.ended()
+    for (const participant of this.participants) participant.end()
     this.advisory.releaseAll()
     this.notifications.end()
     this.database.sessions.delete(this.processId)
@@ -584,15 +526,15 @@ export class Session implements SqlSession, ExecutionSession {
       return END
     }
     if (this.deferred.runAll(this) === WAIT) return WAIT
-    if (this.temporarySchema !== 0 && endTemporaryTables(this) === WAIT) return WAIT
+    if (this.temporarySchema !== 0 && this.database.modules.endTemporaryTables(this) === WAIT) return WAIT
     const record = this.sequenceRecord
     this.sequenceRecord = undefined
     // A commit with writes comes behind it in the log anyway.
     if (record !== undefined && tx.overlay.empty) return this.#wait({ blocker: { ready: () => record } })
-    let step = this.local?.prepare(tx) ?? END
-    if (step === WAIT) return this.#wait(this.local)
+    for (const participant of this.participants) if (participant.prepare(tx) === WAIT) return this.#wait(participant)
+    let step: Step
     try {
-      if (this.#own.changes.length > 0 && !this.#hooked) this.#hookInstall(tx)
+      this.catalogWriter.prepare(tx)
       step = tx.commit()
     } catch (error) {
       // Perhaps another node has changed a table that this one does not know of yet.
@@ -601,12 +543,12 @@ export class Session implements SqlSession, ExecutionSession {
       throw error
     }
     if (step === WAIT) return this.#wait(tx)
-    if (this.local?.deliver() === WAIT) return this.#wait(this.local)
+    for (const participant of this.participants) if (participant.commit() === WAIT) return this.#wait(participant)
     this.#ended(true)
     return END
   }
-  #wait(on: Pick<Transaction, 'blocker'> | undefined): Step {
-    this.blocker = on?.blocker
+  #wait(on: Pick<TransactionParticipant, 'blocker'>): Step {
+    this.blocker = on.blocker
     return WAIT
   }
   abort(): void {
@@ -614,48 +556,17 @@ export class Session implements SqlSession, ExecutionSession {
     this.#ended(false)
   }
 
-  #hooked = false
-
-  #hookInstall(tx: Transaction): void {
-    this.#hooked = true
-    const all = [[this.databaseOid, this.#own.changes] as const, ...this.#elsewhere]
-    const { sync } = this.database
-    if (sync === undefined) {
-      for (const [database, changes] of all) tx.onCommit(() => this.database.install(database, changes))
-      return
-    }
-    const dropped = this.#droppedStorages
-    tx.onPublish(async (at) => {
-      for (const [database, changes] of all) await sync.publish(database, changes, dropped, at)
-    })
-  }
-
-  /** The transaction's work relies on the table's definition as this node knows it. */
   relyOn(table: number): void {
-    const { sync } = this.database
-    const storage = !sync || this.#own.changes.some((c) => c.oid === table) ? 0 : this.catalog.relation(table)?.storage
-    if (storage) this.tx!.require(fenceKey(storage), sync!.fenceOf(table))
+    this.catalogWriter.relyOn(this.tx!, table)
   }
 
   requireFilled(relation: RelationDescriptor): void {
     this.#own.requireFilled(relation)
   }
 
-  /** Work that others have planned on the former definition of the table must not commit; nor ours, if it is not that. */
-  #fence(oid: number, next: Descriptor | undefined): void {
-    for (const relation of [this.catalog.relation(oid), next as RelationDescriptor | undefined]) {
-      const table = relation?.index === undefined ? relation : this.catalog.relation(relation.index.table)
-      if (!table?.storage) continue
-      this.relyOn(table.oid)
-      this.tx!.put(fenceKey(table.storage), fenceMark)
-    }
-  }
-
   #ended(committed: boolean): void {
-    const [made, dropped] = [this.#madeStorages, this.#droppedStorages]
-    // It may be in the log though its statement was given up.
-    const kept = (this.tx?.commitTimestamp ?? 0) > 0
-    this.local?.ended()
+    const logged = (this.tx?.commitTimestamp ?? 0) > 0
+    for (const participant of this.participants) participant.end()
     if (committed && this.tx !== undefined) this.noteSeen(Math.max(this.tx.snapshot, this.tx.commitTimestamp))
     this.tx = undefined
     this.types.transactionMicros = 0
@@ -665,68 +576,26 @@ export class Session implements SqlSession, ExecutionSession {
     this.failed = false
     if (this.savepoints.length > 0) this.savepoints = []
     this.deferred.clear()
-    this.#own.clear()
-    if (this.#elsewhere.size > 0) this.#elsewhere.clear()
-    this.#hooked = false
-    if (made.length > 0) this.#madeStorages = []
-    if (dropped.length > 0) this.#droppedStorages = []
+    this.catalogWriter.end(committed, logged)
     this.nextIsolation = undefined
     this.nextReadOnly = undefined
     this.deferrable = undefined
     if (committed) {
       this.settings.commit()
       this.notifications.commit()
-      if (dropped.length > 0) this.database.reclaim(dropped)
     } else {
       this.settings.rollback()
       this.notifications.rollbackTo({ listens: 0, sent: 0 })
-      if (made.length > 0 && !kept) this.database.sequences.drop(made)
     }
     this.portals.end(committed)
     this.advisory.releaseSince(0)
   }
 
   savepoint(name: string): void {
-    const tx = this.transaction()
-    this.savepoints.push({
-      name,
-      store: tx.savepoint(),
-      readOnly: tx.readOnly,
-      changes: this.#own.changes.length,
-      settings: this.settings.mark,
-      deferred: this.deferred.mark,
-      local: this.local?.writes.mark ?? 0,
-      advisory: this.advisory.mark,
-      notifications: this.notifications.mark,
-      portals: this.portals.mark,
-      madeStorages: this.#madeStorages.length,
-      droppedStorages: this.#droppedStorages.length,
-    })
+    this.savepoints.push(takeSavepoint(this, name))
   }
   rollbackTo(name: string): void {
-    const at = this.savepoints.findLastIndex((s) => s.name === name)
-    if (at < 0) throw new DbError('invalid_savepoint_specification', `savepoint "${name}" does not exist`)
-    const s = this.savepoints[at]
-    this.savepoints.length = at + 1
-    this.tx!.rollbackTo(s.store)
-    this.tx!.readOnly = s.readOnly
-    this.#own.cutTo(s.changes)
-    this.settings.rollbackTo(s.settings)
-    this.deferred.rollbackTo(s.deferred)
-    this.local?.writes.rollbackTo(s.local)
-    this.advisory.releaseSince(s.advisory)
-    this.notifications.rollbackTo(s.notifications)
-    this.portals.rollbackTo(s.portals)
-    this.#droppedStorages.length = s.droppedStorages
-    this.database.sequences.drop(this.#madeStorages.splice(s.madeStorages))
-    this.cache.clear()
-    this.failed = false
-  }
-  releaseSavepoint(name: string): void {
-    const at = this.savepoints.findLastIndex((s) => s.name === name)
-    if (at < 0) throw new DbError('invalid_savepoint_specification', `savepoint "${name}" does not exist`)
-    this.tx!.readOnly = this.savepoints[at].readOnly
-    this.savepoints.length = at
+    rollBackToSavepoint(this, name)
   }
 
   // ---- catalog changes
@@ -737,24 +606,10 @@ export class Session implements SqlSession, ExecutionSession {
   }
   /** A change to another database is not seen here, but for shared objects. */
   changeIn(database: number, kind: Kind, oid: number, descriptor: Descriptor | undefined, sub = 0): void {
-    const change: Change = { kind, oid, sub, descriptor }
-    const tx = this.transaction()
-    if (kind === 'relation') {
-      const storage = (descriptor as RelationDescriptor | undefined)?.storage ?? 0
-      if (storage !== 0 && storage !== this.catalog.relation(oid)?.storage) {
-        tx.makeStorage(storage)
-        this.#madeStorages.push(storage)
-      }
-      if (this.database.sync !== undefined) this.#fence(oid, descriptor)
-    }
-    const key = descriptorKey(database, kind, oid, sub)
-    if (descriptor === undefined) tx.delete(key)
-    else tx.put(key, encodeDescriptor(descriptor))
-    if (database === this.databaseOid || isShared(kind)) this.#own.add(change)
-    else if (descriptor !== undefined) this.#elsewhere.set(database, [...(this.#elsewhere.get(database) ?? []), change])
+    this.catalogWriter.change(this.transaction(), database, { kind, oid, sub, descriptor })
   }
   dropStorage(storage: number): void {
-    if (storage !== 0) this.#droppedStorages.push(storage)
+    this.catalogWriter.dropStorage(storage)
   }
   newOid(): number {
     return this.database.newOid()
@@ -777,6 +632,3 @@ export class Session implements SqlSession, ExecutionSession {
     this.temporarySchema = 0
   }
 }
-
-/** What a fence holds; only its timestamp means something. */
-const fenceMark = Buffer.from('f')

@@ -7,11 +7,11 @@
 
 import { DbError, type Step } from '../../../base/index.ts'
 import type { RelationDescriptor, RoleDescriptor } from '../../catalog/descriptors.ts'
-import { transferEventDatabase } from '../../local/event-owners.ts'
 import type { Command, CommandTable, Session } from '../context.ts'
 import { describeRelation, dropRelation } from '../drop.ts'
 import { removeTrigger } from '../routine/triggers.ts'
 import { removeStatistics, replaceStatistics, statisticsWords } from '../table/statistics.ts'
+import { hooksOf } from '../table-hooks.ts'
 import { mentions, ownedBy, withoutGrants } from './grants.ts'
 import { policyWords, withoutRole } from './policies.ts'
 import { roleOf } from './roles.ts'
@@ -51,7 +51,7 @@ export function giveRelation(session: Session, relation: RelationDescriptor, own
   const parts = relation.indexes.map((oid) => catalog.relationOf(oid))
   for (const r of catalog.relations()) if (r.sequence?.ownedTable === relation.oid) parts.push(r)
   for (const r of [relation, ...parts]) session.change('relation', r.oid, ownedBy(session, r, owner))
-  transferEventDatabase(session, relation, owner)
+  for (const hooks of hooksOf(relation)) hooks.ownerChanged?.(session, relation, owner)
   const row = catalog.type(relation.rowType)
   for (const t of [row, row && catalog.type(row.array)])
     if (t !== undefined) session.change('type', t.oid, { ...t, owner })

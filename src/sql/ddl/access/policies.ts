@@ -6,12 +6,12 @@
  */
 import { DbError, type Step } from '../../../base/index.ts'
 import { coerceBoolean } from '../../bind/coerce.ts'
+import { usesOf } from '../../bind/dependencies.ts'
 import { nameParts } from '../../bind/type-name.ts'
 import type { Policy, RelationDescriptor } from '../../catalog/descriptors.ts'
 import { findRelation } from '../../catalog/names.ts'
-import { refuseLocal } from '../../local/definition.ts'
+import { requireCapability } from '../../catalog/table-traits.ts'
 import type { Expr } from '../../query.ts'
-import { usesOf } from '../../system/views/dependencies.ts'
 import { bindOver, type Command, type CommandTable, contextOf, openRelation, type Session } from '../context.ts'
 import { describeRelation } from '../drop.ts'
 import { stripped, withObjectIds } from '../table/columns.ts'
@@ -36,7 +36,7 @@ function* opened(session: Session, node: any): Generator<Step, RelationDescripto
   const table = yield* openRelation(session, node)
   if (table.relkind !== 'r') throw new DbError('wrong_object_type', `"${table.name}" is not a table`)
   requireRelationOwner(session, table)
-  refuseLocal(table, 'CREATE POLICY', 'Its events are read in other ways, too.')
+  requireCapability(table, 'rowSecurity', 'CREATE POLICY')
   return table
 }
 

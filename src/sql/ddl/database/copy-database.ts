@@ -8,15 +8,15 @@
  * values, in columns of type oid or regclass, stay as they are.
  */
 
-import { DbError, ROW, type Step, WAIT, YIELD } from '../../../base/index.ts'
+import { ROW, type Step, WAIT, YIELD } from '../../../base/index.ts'
 import { share } from '../../../transaction/index.ts'
 import type { Catalog } from '../../catalog/catalog.ts'
 import type { Descriptor, Kind, RelationDescriptor } from '../../catalog/descriptors.ts'
+import { requireCapability } from '../../catalog/table-traits.ts'
 import { storageSpan } from '../../execute/tables.ts'
-import { claimEventDatabase, eventDatabasesOf } from '../../local/event-owners.ts'
-import { isLocal } from '../../local/local-table.ts'
 import { firstUserOid } from '../../types/oids.ts'
 import { lockRelation, Outdated, type Session } from '../context.ts'
+import { hooksOf } from '../table-hooks.ts'
 
 /** Where descriptors and bound trees name objects by their oids; other numbers may look the same. */
 const naming = new Set(
@@ -60,14 +60,10 @@ export function* objectsOf(catalog: Catalog, spared: ReadonlySet<number>): Itera
 /** Raises feature_not_supported for tables whose rows are events of their own database. */
 export function* copyDatabase(session: Session, source: number, target: number): Generator<Step, void, void> {
   const catalog = session.database.catalog(source)
-  for (const r of catalog.relations())
-    if (isLocal(r))
-      throw new DbError(
-        'feature_not_supported',
-        `table "${r.name}" keeps its rows in an event database, which is not copied`,
-      )
-  for (const r of catalog.relations())
-    for (const name of eventDatabasesOf(catalog, r)) yield* claimEventDatabase(session, name, r)
+  for (const r of catalog.relations()) {
+    for (const hooks of hooksOf(r)) if (hooks.copying) yield* hooks.copying(session, r, catalog)
+    requireCapability(r, 'rewrite', 'CREATE DATABASE … TEMPLATE')
+  }
   // As others leave them: their definitions stay while they are locked.
   for (const r of catalog.relations()) if (r.relkind === 'r') yield* lockRelation(session, r.oid, share)
   // With the rows of those that were waited for.

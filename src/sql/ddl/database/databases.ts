@@ -5,9 +5,9 @@
  */
 import { DbError, type Step } from '../../../base/index.ts'
 import type { DatabaseDescriptor } from '../../catalog/descriptors.ts'
-import { awaited } from '../../local/waiting.ts'
+import { awaited } from '../../execute/awaited.ts'
 import { newDatabase, type UsersRequest, usersTopic } from '../../session/database/database.ts'
-import { requireSignal } from '../../system/functions/session-functions.ts'
+import { requireSignal } from '../../session/signals.ts'
 import { parseBool } from '../../types/bool.ts'
 import { requireMember, requireOwner } from '../access/privileges.ts'
 import { type Command, type CommandTable, Outdated, refuseInBlock, type Session } from '../context.ts'

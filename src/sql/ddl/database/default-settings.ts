@@ -5,8 +5,8 @@
  * Not here: SET (commands/set-commands.ts).
  */
 import { DbError } from '../../../base/index.ts'
-import { settingText } from '../../commands/set-commands.ts'
 import { requireSettable } from '../../session/settings/roles.ts'
+import { settingText } from '../../session/settings/setting-text.ts'
 import { checkSetting, settingFacts } from '../../session/settings/settings.ts'
 import { requireOwner } from '../access/privileges.ts'
 import { requireRoleAdmin, roleOf } from '../access/roles.ts'

@@ -6,10 +6,10 @@
  * Not here: when that is to be done (partitions.ts).
  */
 import { DbError, type Step } from '../../../base/index.ts'
+import { usesOf } from '../../bind/dependencies.ts'
 import type { Column, RelationDescriptor } from '../../catalog/descriptors.ts'
 import { renumbered, renumberedIndex } from '../../catalog/inheritance.ts'
 import type { EntryColumn } from '../../query.ts'
-import { usesOf } from '../../system/views/dependencies.ts'
 import type { Session } from '../context.ts'
 import { describeRelation } from '../drop.ts'
 import { saved } from '../table/constraints.ts'

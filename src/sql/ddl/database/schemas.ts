@@ -5,7 +5,6 @@ import { formatType, nameParts, resolveTypeName } from '../../bind/type-name.ts'
 import type { RelationDescriptor, SchemaDescriptor } from '../../catalog/descriptors.ts'
 import { informationSchema, pgCatalog } from '../../catalog/names.ts'
 import { systemSchemaNamed } from '../../catalog/system-schema.ts'
-import { utilityPortal } from '../../commands/dispatch.ts'
 import { superuser } from '../../session/database/database.ts'
 import { initialAcl } from '../access/grants.ts'
 import { policyOf } from '../access/policies.ts'
@@ -82,7 +81,7 @@ function* inside(
     )
   const placed =
     inner[field] === undefined ? element : { [kind]: { ...inner, [field]: { ...inner[field], schemaname: schema } } }
-  const portal = utilityPortal(session, placed, text, false, text)
+  const portal = session.utilityPortal(placed, text, false, text)
   const path = `search_path="${schema.replaceAll('"', '""')}", ${session.settings.get('search_path')}`
   for (;;) {
     const step = session.actingAs({ role, settings: [path] }, () =>

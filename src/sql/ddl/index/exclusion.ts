@@ -10,9 +10,9 @@ import { errorAt } from '../../bind/context.ts'
 import { columnsOf } from '../../bind/scope.ts'
 import { formatType, nameParts } from '../../bind/type-name.ts'
 import type { Constraint, IndexColumn, IndexInfo, RelationDescriptor } from '../../catalog/descriptors.ts'
+import { factsOf } from '../../catalog/facts.ts'
+import { requireCapability } from '../../catalog/table-traits.ts'
 import { familiesOf, operatorClassByOid } from '../../functions/registry.ts'
-import { refuseLocal } from '../../local/definition.ts'
-import { factsOf } from '../../system/views/facts.ts'
 import { bindCondition, columnNamed, contextOf, type Session } from '../context.ts'
 import { stripped } from '../table/columns.ts'
 import { type ConstraintNames, saved } from '../table/constraints.ts'
@@ -33,7 +33,7 @@ export function* addExclusion(
       node.location,
       new DbError('feature_not_supported', 'exclusion constraints are not supported on partitioned tables'),
     )
-  refuseLocal(relation, 'an exclusion constraint', 'Stores that have not met cannot see to it.')
+  requireCapability(relation, 'exclusion', 'an exclusion constraint')
   const method: string = node.access_method ?? 'btree'
   accessMethod(session, method)
   if (['gin', 'brin', 'hnsw', 'ivfflat'].includes(method))

@@ -8,6 +8,7 @@ import { formatType, nameParts } from '../../bind/type-name.ts'
 import { collationNamed } from '../../catalog/collations.ts'
 import type { IndexColumn, IndexInfo, RelationDescriptor } from '../../catalog/descriptors.ts'
 import { extensionOf, schemaOfFact } from '../../catalog/extensions.ts'
+import { requireCapability } from '../../catalog/table-traits.ts'
 import { classInput } from '../../catalog/type-lookup.ts'
 import { runChecks } from '../../execute/constraints/checks.ts'
 import {
@@ -21,7 +22,6 @@ import { isInvertedInGist } from '../../execute/index/inverted.ts'
 import type { RowWriter } from '../../execute/modify/row-writer.ts'
 import { type IndexAccess, storageSpan, type TableAccess } from '../../execute/tables.ts'
 import { castBetween, defaultOperatorClass, operatorClassByOid, operatorClassNamed } from '../../functions/registry.ts'
-import { refuseLocal } from '../../local/definition.ts'
 import { standaloneWriter } from '../../plan/modify/plan-modify.ts'
 import type { Expr } from '../../query.ts'
 import { hstoreOid } from '../../types/oids.ts'
@@ -503,7 +503,7 @@ function* create(session: Session, node: any): Command {
   requireCreate(session, session.catalog.schema(table.schema)!)
   if (table.relkind !== 'r' && table.relkind !== 'm')
     throw new DbError('wrong_object_type', `cannot create index on relation "${table.name}"`)
-  refuseLocal(table, 'CREATE INDEX', 'Make a continuous materialized view, or INSERT … SELECT into another table.')
+  requireCapability(table, 'indexes', 'CREATE INDEX')
   const method = node.accessMethod ?? 'btree'
   accessMethod(session, method)
   const options = optionsOf(node)

@@ -5,6 +5,7 @@
  * Not here: bodies that are texts: what they call may come and go. Users' types (drop.ts).
  */
 import type { Step } from '../../../base/index.ts'
+import { type Uses, usesOf } from '../../bind/dependencies.ts'
 import {
   type ExtensionDescriptor,
   type FunctionDescriptor,
@@ -15,7 +16,6 @@ import {
 } from '../../catalog/descriptors.ts'
 import { extensionOf } from '../../catalog/extensions.ts'
 import { operatorClassByOid } from '../../functions/registry.ts'
-import { type Uses, usesOf } from '../../system/views/dependencies.ts'
 import { isTrueArray } from '../../types/container/array.ts'
 import { policyWords, removePolicy } from '../access/policies.ts'
 import { lockRelation, type Session } from '../context.ts'

@@ -5,6 +5,7 @@
  * Not here: what they do (bind/rewrite.ts). A rule ON SELECT is a view's own: CREATE VIEW makes it.
  */
 import { DbError, type Step } from '../../../base/index.ts'
+import { usesOf } from '../../bind/dependencies.ts'
 import { relationEntry } from '../../bind/from.ts'
 import { bindChange } from '../../bind/modify.ts'
 import { isQuery, QueryScope } from '../../bind/scope.ts'
@@ -12,9 +13,8 @@ import { bindWhere, emptyQuery } from '../../bind/select.ts'
 import { formatType, nameParts } from '../../bind/type-name.ts'
 import type { RelationDescriptor, Rule } from '../../catalog/descriptors.ts'
 import { findRelation } from '../../catalog/names.ts'
-import { refuseLocal } from '../../local/definition.ts'
+import { requireCapability } from '../../catalog/table-traits.ts'
 import type { Entry, Query, Target } from '../../query.ts'
-import { usesOf } from '../../system/views/dependencies.ts'
 import { type Command, type CommandTable, contextOf, openRelation, type Session } from '../context.ts'
 import { describeRelation } from '../drop.ts'
 import { stripped, withObjectIds } from '../table/columns.ts'
@@ -54,7 +54,7 @@ function withRules(session: Session, { oid }: RelationDescriptor, change: (rules
 
 function* create(session: Session, node: any): Command {
   const relation = yield* opened(session, node.relation)
-  refuseLocal(relation, 'CREATE RULE', 'Its events come in other ways, too.')
+  requireCapability(relation, 'rules', 'CREATE RULE')
   const event = events[node.event]
   const name: string = node.rulename
   if (event === undefined) throw unsupported('rules ON SELECT are not supported', 'Use CREATE VIEW.')

@@ -17,10 +17,10 @@ import { forEachChild, QueryScope } from '../../bind/scope.ts'
 import { nameParts } from '../../bind/type-name.ts'
 import type { RelationDescriptor, TriggerDescriptor } from '../../catalog/descriptors.ts'
 import { findRelation } from '../../catalog/names.ts'
+import { requireCapability } from '../../catalog/table-traits.ts'
 import { referencesTo } from '../../execute/constraints/foreign-keys.ts'
 import { systemTriggers } from '../../execute/constraints/system-triggers.ts'
 import type { TriggerEvent } from '../../execute/constraints/triggers.ts'
-import { refuseLocal } from '../../local/definition.ts'
 import type { Node } from '../../parse/parser.ts'
 import { requireExecute } from '../../plan/query-privileges.ts'
 import type { Expr, Var } from '../../query.ts'
@@ -114,7 +114,7 @@ function checkPlace(
   events: readonly TriggerEvent[],
   node: any,
 ): void {
-  refuseLocal(table, 'CREATE TRIGGER', 'Follow its events instead.')
+  requireCapability(table, 'triggers', 'CREATE TRIGGER')
   const refuse = (what: string, detail: string) =>
     new DbError('wrong_object_type', `"${table.name}" is a ${what}`, { detail })
   if (table.relkind === 'r') {

@@ -2,19 +2,16 @@
 
 import { DbError, type Step } from '../../../base/index.ts'
 import { shareUpdateExclusive } from '../../../transaction/index.ts'
+import { groupedByKey } from '../../bind/dependencies.ts'
 import { domainDefault } from '../../bind/modify.ts'
 import { columnsOf } from '../../bind/scope.ts'
 import type { Column, Constraint, RelationDescriptor } from '../../catalog/descriptors.ts'
 import { inheritsFrom } from '../../catalog/inheritance.ts'
-import { evaluate } from '../../commands/prepare-commands.ts'
+import { requireCapability, supports } from '../../catalog/table-traits.ts'
 import { referencesTo } from '../../execute/constraints/foreign-keys.ts'
-import { changingDefault, checkLocalAlteration, refuseLocal } from '../../local/definition.ts'
-import { recordEventOwners } from '../../local/event-owners.ts'
-import { isLocalTable } from '../../local/local-table.ts'
-import { settlePendingKey, suspendKey } from '../../local/restored-key.ts'
 import { standaloneWriter } from '../../plan/modify/plan-modify.ts'
 import type { Expr } from '../../query.ts'
-import { groupedByKey } from '../../system/views/dependencies.ts'
+import { evaluate } from '../../session/statements/execute-arguments.ts'
 import { plainContext, type StorageKind } from '../../types/type.ts'
 import { giveRelation } from '../access/ownership.ts'
 import { policiesReading, policyWords, removePolicy } from '../access/policies.ts'
@@ -47,6 +44,7 @@ import { enableRule, removeRule, rulesUsing, ruleWords } from '../routine/rules.
 import { enableTriggers, removeTrigger } from '../routine/triggers.ts'
 import { alterSequence } from '../sequences.ts'
 import { changedOptions, kindOf } from '../storage-parameters.ts'
+import { hooksOf, interceptAlter, tableDefiners } from '../table-hooks.ts'
 import { alterTypes, checkForeignKeys, readsColumn } from './column-type.ts'
 import {
   bindDefault,
@@ -69,7 +67,7 @@ import {
 import { withoutStatisticsOf } from './statistics.ts'
 import { refuseSelfHolding, renewHolders, viewsOfField, withoutField } from './stored-rows.ts'
 import { checkRows, recompute } from './table-rewrite.ts'
-import { bridge, mergeAttributes } from './tables.ts'
+import { mergeAttributes } from './tables.ts'
 import { addType, refuseTyped, removeType, tablesChangedWith } from './typed-tables.ts'
 
 export const alterTableCommands: CommandTable = {
@@ -188,8 +186,7 @@ function* action(session: Session, oid: number, cmd: any): Generator<Step, void,
     const detail = `This operation is not supported for ${otherKinds[relkind]}.`
     throw new DbError('wrong_object_type', message, { detail })
   }
-  if (cmd.subtype === 'AT_DropConstraint' && suspendKey(session, table, cmd.name) && isLocalTable(table)) return
-  checkLocalAlteration(table, cmd)
+  if (interceptAlter(session, table, cmd)) return
   const cascade = cmd.behavior === 'DROP_CASCADE'
   switch (cmd.subtype) {
     case 'AT_AddColumn':
@@ -211,7 +208,6 @@ function* action(session: Session, oid: number, cmd: any): Generator<Step, void,
       return dropNotNull(session, table, cmd.name)
     case 'AT_AddConstraint':
     case 'AT_AddIndexConstraint':
-      if (settlePendingKey(session, table, cmd.def.Constraint) && isLocalTable(table)) return
       return yield* addAndCheck(session, session.catalog.relationOf(oid), {
         node: cmd.def.Constraint,
         column: undefined,
@@ -303,7 +299,7 @@ function* action(session: Session, oid: number, cmd: any): Generator<Step, void,
     case 'AT_EnableRowSecurity':
     case 'AT_DisableRowSecurity': {
       const rowSecurity = cmd.subtype === 'AT_EnableRowSecurity' || undefined
-      if (rowSecurity) refuseLocal(table, 'ROW LEVEL SECURITY', 'Its events are read in other ways, too.')
+      if (rowSecurity) requireCapability(table, 'rowSecurity', 'ROW LEVEL SECURITY')
       return void saved(session, { ...table, rowSecurity })
     }
     case 'AT_ForceRowSecurity':
@@ -431,7 +427,7 @@ function* addColumn(
       generated: bindGenerated(session, { ...table, columns: [...table.columns, column] }, column, generated),
     }
   // Composite types have no rows; events may come from anywhere, also from before.
-  const empty = table.relkind === 'c' || (!isLocalTable(table) && (yield* isEmpty(session, table)))
+  const empty = table.relkind === 'c' || (supports(table, 'rewrite') && (yield* isEmpty(session, table)))
   const value =
     column.generated ??
     column.default ??
@@ -453,7 +449,12 @@ function* addColumn(
         next = { ...next, columns: columns.map((c) => (c.number === column.number ? { ...c, missing } : c)) }
       }
       saved(session, next)
-    } else if (isLocalTable(table)) throw changingDefault(column.name)
+    } else if (!supports(table, 'rewrite'))
+      throw new DbError(
+        'feature_not_supported',
+        `column "${column.name}" of a table that ${tableDefiners.of(table).description} cannot begin with values that differ`,
+        { hint: 'Add it without a default, then ALTER COLUMN … SET DEFAULT.' },
+      )
     else yield* recompute(session, table, next, column.number, value)
   } else saved(session, next)
   const names = new ConstraintNames(session, session.catalog.relationOf(table.oid))
@@ -679,9 +680,9 @@ function dropIdentity(session: Session, table: RelationDescriptor, cmd: any): vo
 }
 
 function* setOptions(session: Session, table: RelationDescriptor, cmd: any): Generator<Step, void, void> {
-  recordEventOwners(session, table)
   const next = saved(session, { ...table, options: changedOptions(table.options, cmd, kindOf(table)) })
-  if (cmd.subtype === 'AT_SetRelOptions') yield* bridge(session, next, table)
+  if (cmd.subtype === 'AT_SetRelOptions')
+    for (const hooks of hooksOf(next)) if (hooks.optionsSet) yield* hooks.optionsSet(session, next, table)
 }
 
 // ---- constraints

@@ -8,9 +8,8 @@ import { columnsOf } from '../../bind/scope.ts'
 import { formatType, nameParts } from '../../bind/type-name.ts'
 import type { Column, Constraint, ForeignAction, RelationDescriptor } from '../../catalog/descriptors.ts'
 import { isValidIndex } from '../../catalog/partitions.ts'
+import { requireCapability } from '../../catalog/table-traits.ts'
 import { operatorsByName } from '../../functions/registry.ts'
-import { checkBridgedChange } from '../../local/bridge.ts'
-import { refuseLocal } from '../../local/definition.ts'
 import { denied } from '../../plan/query-privileges.ts'
 import {
   bindCondition,
@@ -24,6 +23,7 @@ import {
 } from '../context.ts'
 import { addExclusion } from '../index/exclusion.ts'
 import { createIndex, indexColumn } from '../index/indexes.ts'
+import { checkDescriptor } from '../table-hooks.ts'
 import { stripped } from './columns.ts'
 import { mergeCheck } from './inheritance.ts'
 import { requireKeyColumns } from './partitions.ts'
@@ -125,7 +125,7 @@ export function* addConstraint(
 
 export function saved(session: Session, relation: RelationDescriptor): RelationDescriptor {
   const before = session.catalog.relation(relation.oid)
-  if (before !== undefined) checkBridgedChange(before, relation)
+  checkDescriptor(before, relation)
   session.change('relation', relation.oid, relation)
   return relation
 }
@@ -289,7 +289,7 @@ function* addForeignKey(
     throw new DbError('wrong_object_type', `referenced relation "${parent.name}" is not a table`)
   if (parent.persistence === 't' && relation.persistence !== 't')
     throw new DbError('invalid_table_definition', 'constraints on permanent tables may reference only permanent tables')
-  refuseLocal(parent, 'a foreign key', 'Stores that have not met cannot see to it.')
+  requireCapability(parent, 'foreignKeys', 'a foreign key')
   const { referenced, index } = referencedKey(session, parent, node)
   if (!self && !referenced.every((c) => session.rights.mayWithColumn(parent, c, 'x'))) throw denied(parent)
   if (referenced.length !== columns.length)

@@ -21,7 +21,7 @@ import {
   renumbered,
   withHeirs,
 } from '../../catalog/inheritance.ts'
-import { refuseLocal } from '../../local/definition.ts'
+import { requireCapability } from '../../catalog/table-traits.ts'
 import { contextOf, lockRelation, openRelation, type Session } from '../context.ts'
 import { refuseRowTransitions } from '../routine/triggers.ts'
 import { saved } from './constraints.ts'
@@ -83,7 +83,7 @@ function requireInheritable(parent: RelationDescriptor, temporary: boolean): voi
   if (parent.partitioning !== undefined) throw refused(`cannot inherit from partitioned table "${parent.name}"`)
   if (parent.partitionOf !== undefined) throw refused(`cannot inherit from partition "${parent.name}"`)
   if (parent.persistence === 't' && !temporary) throw refused(`cannot inherit from temporary relation "${parent.name}"`)
-  refuseLocal(parent, 'INHERITS', 'Its events are in an event database.')
+  requireCapability(parent, 'inheritance', 'INHERITS')
 }
 
 /** Raises duplicate_column before anything is said of what is inherited. */
@@ -254,7 +254,7 @@ export function* addParent(session: Session, table: RelationDescriptor, name: an
   const refused = (message: string) => new DbError('wrong_object_type', message)
   if (table.partitioning !== undefined) throw refused('cannot change inheritance of partitioned table')
   if (table.partitionOf !== undefined) throw refused('cannot change inheritance of a partition')
-  refuseLocal(table, 'INHERIT', 'Its events are in an event database.')
+  requireCapability(table, 'inheritance', 'INHERIT')
   const parent = yield* openRelation(session, name)
   requireInheritable(parent, table.persistence === 't')
   if (withHeirs(session.catalog, table).some((t) => t.oid === parent.oid))

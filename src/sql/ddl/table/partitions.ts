@@ -19,10 +19,10 @@ import { formatType } from '../../bind/type-name.ts'
 import type { Column, Constraint, IndexInfo, Partitioning, RelationDescriptor } from '../../catalog/descriptors.ts'
 import { inheritableCheck, renumbered } from '../../catalog/inheritance.ts'
 import { ancestorsOf, leavesOf, withParts } from '../../catalog/partitions.ts'
+import { requireCapability } from '../../catalog/table-traits.ts'
 import { referencesTo } from '../../execute/constraints/foreign-keys.ts'
 import { Execution } from '../../execute/execution.ts'
 import { PartitionRouter, partitionTest, readByKey, requireHash } from '../../execute/modify/partition-router.ts'
-import { refuseLocal } from '../../local/definition.ts'
 import { keyCompiler } from '../../plan/paths/partition-key.ts'
 import type { Expr } from '../../query.ts'
 import type { Value } from '../../types/type.ts'
@@ -60,7 +60,7 @@ const mismatch = (message: string, detail?: string) => new DbError('datatype_mis
 
 /** PARTITION BY. */
 export function partitioningOf(session: Session, table: RelationDescriptor, spec: any): Partitioning {
-  refuseLocal(table, 'PARTITION BY', 'Its events are in one event database.')
+  requireCapability(table, 'partitioning', 'PARTITION BY')
   const strategy = String(spec.strategy).slice('PARTITION_STRATEGY_'.length).toLowerCase() as Partitioning['strategy']
   if (strategy === 'list' && spec.partParams.length > 1)
     throw invalid('cannot use "list" partition strategy with more than one column')
@@ -274,7 +274,7 @@ export function* attachPartition(session: Session, parent: RelationDescriptor, c
     throw new DbError('duplicate_table', 'circular inheritance not allowed', {
       detail: `"${parent.name}" is already a child of "${part.name}".`,
     })
-  refuseLocal(part, 'ATTACH PARTITION', 'Its events are in an event database.')
+  requireCapability(part, 'partitioning', 'ATTACH PARTITION')
   const detail = 'ROW triggers with transition tables are not supported on partitions.'
   refuseRowTransitions(session, part, 'a partition', detail)
   requireColumns(session, parent, part)

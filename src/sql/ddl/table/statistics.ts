@@ -2,7 +2,7 @@
  * CREATE, ALTER and DROP STATISTICS. A table lists its statistics objects, so that whoever has planned by the table learns
  * of them; their names are looked up by schema, as those of other objects.
  *
- * Not here: what ANALYZE finds (background/multicolumn-statistics.ts), what it is good for (plan/cost/multicolumn-estimate.ts).
+ * Not here: what ANALYZE finds (commands/multicolumn-statistics.ts), what it is good for (plan/cost/multicolumn-estimate.ts).
  */
 import { DbError, type Step } from '../../../base/index.ts'
 import { shareUpdateExclusive } from '../../../transaction/index.ts'
@@ -11,7 +11,7 @@ import { formatType, nameParts } from '../../bind/type-name.ts'
 import type { TableStatistics } from '../../catalog/catalog.ts'
 import type { RelationDescriptor, StatisticsObject } from '../../catalog/descriptors.ts'
 import { effectivePath, requireSchema, schemaName, schemaNamed, searchedSchema } from '../../catalog/names.ts'
-import { refuseLocal } from '../../local/definition.ts'
+import { requireCapability } from '../../catalog/table-traits.ts'
 import { requireCreate, requireNewOwner, requireOwner } from '../access/privileges.ts'
 import {
   type Command,
@@ -118,7 +118,7 @@ function* create(session: Session, node: any): Command {
       detail: `This operation is not supported for ${{ v: 'views', S: 'sequences', i: 'indexes' }[table.relkind as string] ?? 'composite types'}.`,
     })
   requireOwner(session, table.owner, `table ${table.name}`)
-  refuseLocal(table, 'CREATE STATISTICS', 'ANALYZE passes it over.')
+  requireCapability(table, 'statistics', 'CREATE STATISTICS')
   const parts = nameParts(node.defnames ?? [])
   const schema = targetSchema(
     session,

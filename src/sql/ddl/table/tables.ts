@@ -6,14 +6,8 @@ import { errorAt } from '../../bind/context.ts'
 import type { Column, RelationDescriptor, SchemaDescriptor } from '../../catalog/descriptors.ts'
 import { tablesNamed } from '../../catalog/inheritance.ts'
 import { leavesOf } from '../../catalog/partitions.ts'
+import { requireCapability } from '../../catalog/table-traits.ts'
 import { referencesToRows } from '../../execute/constraints/foreign-keys.ts'
-import { applySource, checkBridged, isBridged, makeOrigin, publishTarget } from '../../local/bridge.ts'
-import { checkLocalTable, declaresKey, localElements, refuseLocal, replicationOf } from '../../local/definition.ts'
-import { claimEventDatabase } from '../../local/event-owners.ts'
-import { isLocalTable, isMerging, pendingKey, storeName } from '../../local/local-table.ts'
-import { withMissingValues, withoutPendingKey } from '../../local/pending-key.ts'
-import { restoresDefaultKey } from '../../local/restored-key.ts'
-import { awaited, requireLocal } from '../../local/waiting.ts'
 import { initialAcl } from '../access/grants.ts'
 import { requireRelationOwner, requireRight } from '../access/privileges.ts'
 import {
@@ -31,6 +25,7 @@ import {
 import { runStatementTriggers } from '../routine/triggers.ts'
 import { restarted } from '../sequences.ts'
 import { checkParameters, optionsOf } from '../storage-parameters.ts'
+import { tableCreated, tableDefiners } from '../table-hooks.ts'
 import { bindGenerated, defineColumn, type Place, refuseNestedGeneration, refuseSystemName } from './columns.ts'
 import { addConstraint, ConstraintNames, saved, type WrittenConstraint } from './constraints.ts'
 import { joinParents, NewColumns, openParents, refuseTwice } from './inheritance.ts'
@@ -62,8 +57,8 @@ function* create(session: Session, node: any, text: string): Command {
     throw new DbError('invalid_object_definition', 'cannot create partitioned table as inheritance child')
   if (node.partbound) {
     const partition = yield* createPartition(session, node, schema.oid, temporary)
-    refuseLocal(partition, 'PARTITION OF', 'Leave the option replication out.')
-    yield* bridge(session, partition)
+    requireCapability(partition, 'partitioning', 'PARTITION OF')
+    yield* tableCreated(session, partition)
   } else if (node.ofTypename) {
     const { ofType, tableElts } = typedDefinition(session, node)
     const table = yield* createTable(session, { ...node, tableElts }, schema.oid, temporary)
@@ -90,15 +85,18 @@ function* createTable(
   const generated: { column: Column; node: any }[] = []
   const options = optionsOf(node)
   checkParameters(options, 'table')
-  const local = replicationOf(options) === 'local'
-  if (local && parents.length > 0)
-    throw new DbError('feature_not_supported', 'a table WITH (replication = local) cannot inherit from others', {
-      hint: 'Use CREATE TABLE … (LIKE …).',
-    })
+  const method = tableDefiners.forNew({ relkind: 'r', options })
+  if (!method.capabilities.has('inheritance') && parents.length > 0)
+    throw new DbError(
+      'feature_not_supported',
+      `a table WITH (replication = ${method.name}) cannot inherit from others`,
+      {
+        hint: 'Use CREATE TABLE … (LIKE …).',
+      },
+    )
   const elements: any[] = node.tableElts ?? []
-  if (local && pendingKey({ options }) === undefined && restoresDefaultKey(session, elements))
-    options.push('primary_key=key')
-  for (const element of local ? localElements(elements, temporary, pendingKey({ options })) : elements) {
+  const draft = method.draft?.(session, { elements, options, temporary })
+  for (const element of (draft?.elements ?? elements) as typeof elements) {
     if (element.Constraint) written.push({ node: element.Constraint, column: undefined })
     else if (element.TableLikeClause) likes.push(likeColumns(session, place, element.TableLikeClause, columns))
     else if (element.ColumnDef) {
@@ -117,7 +115,8 @@ function* createTable(
   if (columns.list.length > maxColumns)
     throw new DbError('too_many_columns', `tables can have at most ${maxColumns} columns`)
   let table = newTable(session, oid, name, schema, columns.list, temporary, node)
-  if (local) table = withMissingValues({ ...table, options }, session.types)
+  if (draft) table = { ...table, options: draft.options }
+  if (method.define) table = yield* method.define(session, table)
   if (parents.length > 0) table = { ...table, parents: parents.map((p) => p.oid), constraints: columns.checks }
   for (const g of generated) {
     const expr = bindGenerated(session, table, g.column, g.node)
@@ -138,37 +137,7 @@ function* createTable(
   yield* addConstraints(session, table, others)
   for (const like of likes) yield* likeIndexes(session, oid, like)
   table = yield* addConstraints(session, session.catalog.relationOf(oid), foreign)
-  if (isLocalTable(table)) yield* openLocal(session, table)
-  if (pendingKey(table) !== undefined && declaresKey(elements)) table = saved(session, withoutPendingKey(table))
-  yield* bridge(session, table)
-  return table
-}
-
-/** Sees to the event databases of a table's options, which are there from now on. */
-export function* bridge(
-  session: Session,
-  table: RelationDescriptor,
-  before?: RelationDescriptor,
-): Generator<Step, void, void> {
-  if (!isBridged(table)) return
-  checkBridged(table)
-  const { tables } = requireLocal({ session })
-  for (const option of [publishTarget, applySource]) {
-    const name = option(table)
-    if (name === undefined || name === (before && option(before))) continue
-    yield* claimEventDatabase(session, name, table)
-    yield* awaited(session, tables.open(name, false))
-  }
-  yield* makeOrigin(session, session.transaction(), session.database.io)
-}
-
-/** The event database is there from now on, whether the transaction commits or not: it may be older than the table. */
-function* openLocal(session: Session, table: RelationDescriptor): Generator<Step, void, void> {
-  checkLocalTable(table, session.types.types)
-  const { tables } = requireLocal({ session })
-  const name = storeName(session.catalog, table)
-  yield* claimEventDatabase(session, name, table)
-  yield* awaited(session, tables.open(name, isMerging(table)))
+  return yield* tableCreated(session, table, elements)
 }
 
 /** Keys come first: foreign keys of the table may refer to them. Deferral clauses belong to the constraint before. */
@@ -249,9 +218,7 @@ function* truncate(session: Session, node: any): Command {
   for (const n of node.relations as any[]) {
     const relation = yield* openRelation(session, n.RangeVar, accessExclusive, 'D')
     if (relation.relkind !== 'r') throw new DbError('wrong_object_type', `"${relation.name}" is not a table`)
-    // A parallel pg_restore truncates each table that it has just created. The events stay.
-    if (pendingKey(relation) === undefined)
-      refuseLocal(relation, 'TRUNCATE', 'DELETE its rows, or erase its events over HTTP.')
+    if (!tableDefiners.of(relation).ignoresTruncate?.(relation)) requireCapability(relation, 'truncate', 'TRUNCATE')
     tables.push(relation)
   }
   for (const [i, table] of [...tables].entries()) {

@@ -12,7 +12,7 @@ import { DbError, type Step } from '../../../base/index.ts'
 import { accessExclusive } from '../../../transaction/index.ts'
 import type { PartitionBound, RelationDescriptor, TypeDescriptor } from '../../catalog/descriptors.ts'
 import { partitionKeyOf } from '../../catalog/partitions.ts'
-import { refuseLocal } from '../../local/definition.ts'
+import { requireCapability } from '../../catalog/table-traits.ts'
 import type { Value } from '../../types/type.ts'
 import { lockRelation, type Session } from '../context.ts'
 import { forEachRow } from '../index/indexes.ts'
@@ -36,7 +36,7 @@ export function* renameLabel(
   const tables = [...session.catalog.relations()].filter((r) => 'rm'.includes(r.relkind) && held(r).length > 0)
   const { catalog } = session
   for (const table of tables) {
-    refuseLocal(table, 'renaming a label of its enum', 'Rows that hold it may still come from elsewhere.')
+    requireCapability(table, 'rewrite', 'renaming a label of its enum')
     yield* lockRelation(session, table.oid, accessExclusive, catalog)
   }
   const renamed = { ...old, label: to }

@@ -9,7 +9,7 @@ import { QueryScope } from '../../bind/scope.ts'
 import { findType, formatType, nameParts, resolveTypeName } from '../../bind/type-name.ts'
 import type { Column, RelationDescriptor, TypeDescriptor } from '../../catalog/descriptors.ts'
 import { typeIn } from '../../catalog/names.ts'
-import { isLocal } from '../../local/local-table.ts'
+import { supports } from '../../catalog/table-traits.ts'
 import type { Node } from '../../parse/parser.ts'
 import type { Expr } from '../../query.ts'
 import { requireTypeOwner } from '../access/privileges.ts'
@@ -306,7 +306,7 @@ function* checkValues(
     if (held.length === 0) continue
     yield* lockRelation(session, oid, shareRowExclusive)
     const table = session.catalog.relation(oid)
-    if (table === undefined || isLocal(table)) continue
+    if (table === undefined || !supports(table, 'rewrite')) continue
     const part = held.find((c) => !isDomain(c.type))
     if (part !== undefined)
       throw new DbError(

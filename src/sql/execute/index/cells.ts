@@ -13,7 +13,7 @@
  * the vector.
  *
  * After SPFresh (Xu et al., SOSP 2023). Not here: finding centroids (clustering.ts), searches (neighbour-scan.ts), upkeep
- * (background/cell-maintenance.ts).
+ * (commands/cell-maintenance.ts).
  */
 import { ROW } from '../../../base/index.ts'
 import { ByteWriter } from '../../../encoding/index.ts'

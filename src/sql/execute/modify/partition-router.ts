@@ -12,7 +12,7 @@ import { columnsOf, exprKey } from '../../bind/scope.ts'
 import { quoteIdentifier } from '../../bind/type-name.ts'
 import type { Catalog } from '../../catalog/catalog.ts'
 import type { PartitionBound, RangeEnd, RelationDescriptor } from '../../catalog/descriptors.ts'
-import { partitionKeyOf, partitionKeyTypes } from '../../catalog/partitions.ts'
+import { compareEnds, type End, parseEnd, partitionKeyOf, partitionKeyTypes } from '../../catalog/partitions.ts'
 import { hashCode } from '../../functions/hash.ts'
 import type { Expr } from '../../query.ts'
 import { plainContext, type Type, type TypeContext, type Value } from '../../types/type.ts'
@@ -29,12 +29,6 @@ export interface KeyTest {
   readonly part: string
   readonly strategy: number
   readonly values: readonly Value[]
-}
-
-/** An end of a range: below or above everything, or a value. */
-export interface End {
-  readonly infinite: -1 | 0 | 1
-  readonly value: Value
 }
 
 /** An expression of a partition key over a row's values, by attribute number − 1. May be suspended. */
@@ -90,23 +84,6 @@ export function partitionHash(types: readonly Type[], key: readonly Value[]): bi
     hash ^= BigInt.asUintN(64, own + 0x49a0f4dd15e5a8e3n + (hash << 54n) + (hash >> 7n))
   })
   return hash
-}
-
-export function parseEnd(type: Type, end: RangeEnd, context: TypeContext): End {
-  return typeof end === 'number'
-    ? { infinite: end, value: null }
-    : { infinite: 0, value: type.parse(end, -1, plainContext(context)) }
-}
-
-export function compareEnds(types: readonly Type[], a: readonly End[], b: readonly End[]): number {
-  for (let i = 0; i < types.length; i++) {
-    if (a[i].infinite !== b[i].infinite) return a[i].infinite - b[i].infinite
-    // What follows MINVALUE or MAXVALUE says nothing.
-    if (a[i].infinite !== 0) return 0
-    const order = types[i].compare(a[i].value, b[i].value)
-    if (order !== 0) return order
-  }
-  return 0
 }
 
 export class PartitionRouter {

@@ -11,7 +11,6 @@ import { copyOf } from '../../../encoding/index.ts'
 import type { EngineCursor, EntryBatch } from '../../../storage/index.ts'
 import { batchCapacity, gathered } from '../../../transaction/index.ts'
 import type { RelationDescriptor } from '../../catalog/descriptors.ts'
-import type { RemoteWork } from '../../plan/remote-program.ts'
 import type { BatchFilter } from '../batch/batch-filter.ts'
 import { type Eval, type Execution, type NodeDescription, Operator } from '../execution.ts'
 import { storageSpan, type TableAccess } from '../tables.ts'
@@ -27,7 +26,7 @@ export interface ScanOptions {
   readonly filterText: string | undefined
   readonly filterUses: ReadonlySet<number>
   /** What other nodes that hold the rows may do with them before they answer. */
-  readonly remote: RemoteWork | undefined
+  readonly remote: ScanPushdown | undefined
   /** The condition may suspend (it has a sub-plan). */
   readonly filterSuspends: boolean
   /** What can be tested a batch at a time; undefined: nothing, or not worth it. */
@@ -268,4 +267,13 @@ export class SeqScan extends BatchedScan {
   describe(): NodeDescription {
     return { name: this.scanName('Seq Scan'), ...this.label, details: this.details() }
   }
+}
+
+/** The filters and aggregates that a scan sends to the leaseholder. */
+export interface ScanPushdown {
+  /** For EXPLAIN. */
+  readonly text: string
+  readonly empty: boolean
+  readonly gathers: boolean
+  program(x: Execution): Uint8Array
 }

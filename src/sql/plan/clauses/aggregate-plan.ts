@@ -22,6 +22,7 @@ import { compile, computeBelow, typeOf } from '../expressions/compile.ts'
 import { exprText } from '../expressions/expr-text.ts'
 import { userAggregate } from '../expressions/routine.ts'
 import { registerTypes, sortKeys } from '../plan-query.ts'
+import { RemoteWork } from '../remote-program.ts'
 import type { PlanScope } from '../scope.ts'
 import { aggregateProgram } from './batch-plan.ts'
 import { sortsGroups } from './distinct.ts'
@@ -68,7 +69,8 @@ export function planAggregation(scope: PlanScope, rowsIn: Operator, rows: number
   // As many groups as rows: gathering them would save nothing.
   const few = keys.length === 0 || groupCount(scope) < rows / 4
   const gathering = simple && combinable && few && input instanceof SeqScan ? input : undefined
-  const gathers = gathering?.options.remote?.gather(scope, { keys: query.groupBy, calls: found.aggregates }) === true
+  const remote = gathering?.options.remote
+  const gathers = remote instanceof RemoteWork && remote.gather(scope, { keys: query.groupBy, calls: found.aggregates })
   scope.substitutions = new Map()
   const program =
     simple && groupings.length === 0 ? aggregateProgram(scope, input, keys, found.aggregates, calls) : undefined

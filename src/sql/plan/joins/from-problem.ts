@@ -27,8 +27,6 @@ import { LateRegisters, Rename } from '../../execute/operators/rename.ts'
 import { sampling } from '../../execute/scan/sample.ts'
 import { FunctionScan, SystemScan, type TableFunction } from '../../execute/scan/sources.ts'
 import { operatorByOid, setCodeOf } from '../../functions/registry.ts'
-import { localPaths } from '../../local/local-path.ts'
-import { isLocal } from '../../local/local-table.ts'
 import type { Entry, EntryColumn, Expr, FromNode, Query, Sample } from '../../query.ts'
 import { boolOid } from '../../types/oids.ts'
 import type { Value } from '../../types/type.ts'
@@ -42,7 +40,7 @@ import { setRoutine } from '../expressions/routine.ts'
 import { acts, hasVolatile } from '../expressions/volatility.ts'
 import { withLocks } from '../modify/row-locks.ts'
 import { withValues } from '../parameter-values.ts'
-import { built, cheapest, compileAll, type Path, relationPaths, rowCost } from '../paths/access-path.ts'
+import { built, cheapest, compileAll, type Path, rowCost } from '../paths/access-path.ts'
 import { withAutomaticIndex } from '../paths/automatic-path.ts'
 import { bare, isColumn, strictOperands } from '../paths/key-bounds.ts'
 import { listLookup } from '../paths/list-lookup.ts'
@@ -53,6 +51,7 @@ import { planQuery } from '../plan-query.ts'
 import { ownerRights } from '../query-privileges.ts'
 import { rowConditions, viewReader } from '../row-security.ts'
 import { PlanScope, refersOut } from '../scope.ts'
+import { tablePlanners } from '../table-planner.ts'
 import { withoutUnread } from '../unread-columns.ts'
 import { viewQuery } from '../view.ts'
 import { addBarrier, isDiscreet } from './barrier.ts'
@@ -184,15 +183,9 @@ function addTable(
   const make: MakePaths = (rel) => (available, conditions, order) => {
     const counts = order !== undefined && !(problem.testsLater || sample)
     if (members !== undefined) return memberPaths(rel, table, members, conditions, available)
-    if (isLocal(table)) return localPaths(rel, conditions, available)
-    return relationPaths(
-      rel,
-      conditions,
-      available,
-      scope.builder.tableAccess(table.oid),
-      order,
-      counts ? nearest : undefined,
-    )
+    return tablePlanners
+      .of(table)
+      .paths({ rel, table, conditions, available, order, nearest: counts ? nearest : undefined })
   }
   problem.items.push(
     leaf(scope, index, (rel) => {

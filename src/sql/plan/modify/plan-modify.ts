@@ -15,13 +15,10 @@ import { oncePerRow, type RowEval } from '../../execute/journal.ts'
 import type { Recheck } from '../../execute/modify/lock-rows.ts'
 import { type ChangeOptions, type ConflictAction, Delete, Insert, Update } from '../../execute/modify/modify.ts'
 import { partitionTest } from '../../execute/modify/partition-router.ts'
-import { type CompiledIndex, type CompiledInverted, RowWriter } from '../../execute/modify/row-writer.ts'
+import type { CompiledIndex, CompiledInverted, RowWriter } from '../../execute/modify/row-writer.ts'
 import type { Computation } from '../../execute/operators/basic.ts'
 import { RowDecoder } from '../../execute/scan/decoder.ts'
 import { type IndexAccess, storageOfKey, type TableAccess } from '../../execute/tables.ts'
-import { checkLocalChange } from '../../local/definition.ts'
-import { LocalRowWriter } from '../../local/local-row-writer.ts'
-import { isLocalTable, storeName } from '../../local/local-table.ts'
 import type { Expr, Modify, Query, Target } from '../../query.ts'
 import { compile, typeOf } from '../expressions/compile.ts'
 import { exprText } from '../expressions/expr-text.ts'
@@ -32,6 +29,7 @@ import { keyCompiler } from '../paths/partition-key.ts'
 import { type Planned, planFrom, planSets } from '../plan-query.ts'
 import { rowRules } from '../row-security.ts'
 import { type PlanBuilder, PlanScope } from '../scope.ts'
+import { requireModifiable, tablePlanners } from '../table-planner.ts'
 import { compileExclusion } from './exclusion-plan.ts'
 import { type InsertInto, memberChange, partitionInsert } from './member-change-plan.ts'
 import { planInsteadOf } from './plan-instead-of.ts'
@@ -43,7 +41,7 @@ export function planModify(scope: PlanScope): Planned {
   const relation = scope.builder.context.names.catalog.relationOf(modify.relation)
   if (relation.relkind === 'v') return planInsteadOf(scope, modify, relation)
   const access = scope.builder.tableAccess(modify.relation)
-  checkLocalChange(access.descriptor, scope.query.command, modify)
+  requireModifiable(access.descriptor, scope.query.command, modify)
   if (modify.merge !== undefined) return planMerge(scope, modify, access)
   return scope.query.command === 'insert' ? planInsert(scope, modify, access) : planChange(scope, modify, access)
 }
@@ -91,11 +89,7 @@ export function makeWriter(scope: PlanScope, entry: number, access: TableAccess)
   const { context } = scope.builder
   const belongs = partitionTest(context.names.catalog, descriptor, context.types, keyCompiler(scope.builder))
   const options = { access, registers, indexes, inverted, neighbours, exclusions, checks, generated, triggers, belongs }
-  if (!isLocalTable(descriptor)) return new RowWriter(options)
-  return new LocalRowWriter(
-    { ...options, indexes: [], inverted: [], neighbours: [], exclusions: [] },
-    storeName(scope.builder.context.names.catalog, descriptor),
-  )
+  return tablePlanners.of(descriptor).writer(options, context.names.catalog)
 }
 
 function converted(scope: PlanScope, e: Expr, type: number, typmod: number): Expr {

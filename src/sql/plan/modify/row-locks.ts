@@ -3,9 +3,9 @@
 import { rowKey } from '../../bind/scope.ts'
 import { checkLocking } from '../../bind/select.ts'
 import { systemRelation } from '../../catalog/system-schema.ts'
+import { requireCapability } from '../../catalog/table-traits.ts'
 import type { Operator } from '../../execute/execution.ts'
 import { LockRows, type RowLock } from '../../execute/modify/lock-rows.ts'
-import { refuseLocal } from '../../local/definition.ts'
 import type { Query } from '../../query.ts'
 import type { PlanScope } from '../scope.ts'
 import { viewQuery } from '../view.ts'
@@ -52,7 +52,7 @@ function addLock(
   // A view that was not opened up locks for itself.
   if (viewQuery(scope, entry.relation) !== undefined) return
   const access = scope.builder.tableAccess(entry.relation)
-  refuseLocal(access.descriptor, 'SELECT … FOR UPDATE', 'Its rows are not locked: changes merge.')
+  requireCapability(access.descriptor, 'rowLocks', 'SELECT … FOR UPDATE')
   // After its lock was waited for, every column the plan reads must be fresh.
   locks.push({
     key: scope.register(index, rowKey),

@@ -1,13 +1,10 @@
 /**
  * The SQL side of a node: catalogs of all databases, sessions, notifications.
- *
- *   openDatabase: read the catalog, or make the first one → sessions connect
  */
 
 import { DbError, END, type Step, type Timestamp, WAIT } from '../../../base/index.ts'
 import type { Io } from '../../../io/index.ts'
 import { type ClusterStore, LockOwner, type TransactionStore } from '../../../transaction/index.ts'
-import { AutoAnalyze } from '../../background/auto-analyze.ts'
 import { Catalog, type Change } from '../../catalog/catalog.ts'
 import {
   descriptorKey,
@@ -25,23 +22,15 @@ import type { SqlCluster } from '../../cluster-port.ts'
 import { KnownCells } from '../../execute/index/cells.ts'
 import { Sequences, sequenceKey, sequenceStorage } from '../../execute/sequences.ts'
 import { storageSpan } from '../../execute/tables.ts'
-import { Appliers } from '../../local/appliers.ts'
-import { ContinuousViews } from '../../local/continuous-views.ts'
-import { LocalTables } from '../../local/local-tables.ts'
 import type { SqlEvents } from '../../local-port.ts'
-import { loadParser } from '../../parse/parser.ts'
 import type { ConnectOptions, SqlDatabase, SqlSession } from '../../session-api.ts'
-import { registerCatalogFunctions } from '../../system/functions/catalog-functions.ts'
-import { registerInformationFunctions } from '../../system/functions/information-functions.ts'
-import { registerPrivilegeFunctions } from '../../system/functions/privilege-functions.ts'
-import { registerSessionFunctions, terminated } from '../../system/functions/session-functions.ts'
-import { registerTypeFacts } from '../../system/functions/type-facts.ts'
-import { registerSystemCatalogs } from '../../system/views/index.ts'
 import { timestamptzOid } from '../../types/oids.ts'
 import { builtinType } from '../../types/registry.ts'
 import { plainContext, type Type, type TypeContext } from '../../types/type.ts'
+import type { DatabaseService, SqlModules } from '../modules.ts'
 import { Session } from '../session.ts'
 import { defaultMaxConnections } from '../settings/settings.ts'
+import { terminated } from '../signals.ts'
 import { ParseQueue } from '../statements/parse-queue.ts'
 import { StatementStatistics } from '../statements/statement-statistics.ts'
 import type { Message } from '../transaction/notifications.ts'
@@ -49,7 +38,7 @@ import { CatalogSync } from './catalog-sync.ts'
 import { deadStorages } from './dead-storages.ts'
 import { PasswordQueue } from './passwords.ts'
 import { RemotePrograms } from './remote-programs.ts'
-import { clearTemporaryFiles, DiskSpill } from './spill-files.ts'
+import { DiskSpill } from './spill-files.ts'
 
 export interface DatabaseOptions {
   readonly io: Io
@@ -88,21 +77,6 @@ export const superuser = 10
 const microsTo2000 = 946_684_800_000_000
 const secondSuperuser = 16383
 
-/** `close` ends background work; the store is the caller's to close after it. */
-export async function openDatabase(options: DatabaseOptions): Promise<SqlDatabase & { close(): Promise<void> }> {
-  await loadParser()
-  registerSessionFunctions()
-  registerCatalogFunctions()
-  registerPrivilegeFunctions()
-  registerInformationFunctions()
-  registerTypeFacts()
-  registerSystemCatalogs()
-  if (options.temporaryDirectory !== undefined) await clearTemporaryFiles(options.io, options.temporaryDirectory)
-  const database = new Database(options)
-  await database.load()
-  return database
-}
-
 export class Database implements SqlDatabase {
   readonly io: Io
   readonly store: TransactionStore
@@ -116,9 +90,8 @@ export class Database implements SqlDatabase {
   readonly cells = new KnownCells()
   readonly parses: ParseQueue
   readonly passwords: PasswordQueue
-  readonly local: LocalTables | undefined
-  readonly continuous: ContinuousViews | undefined
-  readonly appliers: Appliers | undefined
+  readonly modules: SqlModules
+  readonly services: readonly DatabaseService[]
   readonly sessions = new Map<number, Session>()
   /** Sessions that LISTEN to a channel of a database, by "database.channel". */
   readonly listeners = new Map<string, Set<Session>>()
@@ -134,9 +107,9 @@ export class Database implements SqlDatabase {
   readonly #dead: number[] = []
   #closed = false
   #reclaiming: { cancel(): void } | undefined
-  #analyze: AutoAnalyze | undefined
 
-  constructor(options: DatabaseOptions) {
+  constructor(options: DatabaseOptions, modules: SqlModules) {
+    this.modules = modules
     this.io = options.io
     this.store = options.store
     this.temporaryDirectory = options.temporaryDirectory
@@ -152,10 +125,7 @@ export class Database implements SqlDatabase {
     this.parses = new ParseQueue(options.io.tasks)
     this.passwords = new PasswordQueue(options.io.tasks)
     this.sequences = new Sequences(options.store, options.cluster)
-    const node = options.cluster?.nodeId ?? 0
-    this.local = options.events && new LocalTables(options.io, options.events, { store: options.store, node })
-    this.continuous = this.local && new ContinuousViews(this, this.local)
-    this.appliers = this.local && new Appliers(this, this.local)
+    this.services = modules.services.flatMap((create) => create(this, options) ?? [])
     options.cluster?.onBroadcast(notifyTopic, ({ database, process, messages }) =>
       this.deliver(database, process, messages),
     )
@@ -181,11 +151,8 @@ export class Database implements SqlDatabase {
     this.#build(stored)
     await this.#reclaimMissed(stored, this.sync?.readAt ?? this.store.visible)
     await this.#dropLeftovers(stored)
-    this.#analyze = new AutoAnalyze(this)
     this.sync?.start()
-    this.local?.start()
-    this.continuous?.start()
-    this.appliers?.start()
+    for (const service of this.services) service.start?.()
   }
 
   #build(stored: readonly StoredChange[]): void {
@@ -359,8 +326,7 @@ export class Database implements SqlDatabase {
     const after = before.with(own)
     const isDropped = (oid: number): boolean => after.relation(oid) === undefined && before.relation(oid) !== undefined
     this.#catalogs.set(database, withoutHeirs(after, isDropped))
-    this.continuous?.changed(before, database, own)
-    this.appliers?.changed(database, own)
+    for (const service of this.services) service.catalogChanged?.(before, database, own)
   }
 
   /** A database is dropped: nobody keeps its views and bridged tables up to date any more. */
@@ -370,8 +336,7 @@ export class Database implements SqlDatabase {
     const gone = [...catalog.relations()].map((r) => ({ kind: r.kind, oid: r.oid, sub: 0, descriptor: undefined }))
     this.#catalogs.delete(oid)
     this.#closedUntil.delete(oid)
-    this.continuous?.changed(catalog, oid, gone)
-    this.appliers?.changed(oid, gone)
+    for (const service of this.services) service.catalogChanged?.(catalog, oid, gone)
     // They have come while it was being committed, or this node was not asked.
     for (const session of this.#sessionsIn(oid)) session.events.terminate(terminated())
   }
@@ -406,7 +371,7 @@ export class Database implements SqlDatabase {
     this.sequences.drop(storages)
     for (const storage of storages) {
       this.cells.forget(storage)
-      this.#analyze?.forget(storage)
+      for (const service of this.services) service.storageDropped?.(storage)
       this.#dead.push(storage)
     }
     if (this.#reclaiming !== undefined || this.#dead.length === 0 || this.#closed) return
@@ -424,12 +389,10 @@ export class Database implements SqlDatabase {
   /** Stops background work; sessions end with their connections. */
   async close(): Promise<void> {
     this.#closed = true
-    await this.#analyze?.stop()
+    for (const service of this.services) await service.stop?.()
     this.sync?.stop()
     this.#reclaiming?.cancel()
-    await this.appliers?.close()
-    await this.continuous?.close()
-    await this.local?.close()
+    for (const service of this.services) await service.close?.()
   }
 
   connect(options: ConnectOptions): SqlSession {

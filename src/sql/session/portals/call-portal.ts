@@ -4,12 +4,12 @@ import { bindCallNode, outputsOf } from '../../bind/call-statement.ts'
 import { type BindContext, ParameterTypes } from '../../bind/context.ts'
 import type { FunctionDescriptor } from '../../catalog/descriptors.ts'
 import type { Node } from '../../parse/parser.ts'
-import { lockedPlan, makePlan } from '../../plan/plan.ts'
-import { columnNames } from '../../plpgsql/interpreter.ts'
+import { makePlan } from '../../plan/plan.ts'
 import type { Query } from '../../query.ts'
 import type { Field, Portal } from '../../session-api.ts'
 import type { Value } from '../../types/type.ts'
 import type { Session } from '../session.ts'
+import { lockedPlan } from './plan-locks.ts'
 import { runPlan } from './run-plan.ts'
 import { UtilityPortal } from './utility-portal.ts'
 
@@ -57,4 +57,9 @@ export function callPortal(
     const result = yield* session.procedures.procedure(procedure, rows[0] ?? [], false)
     return { tag: 'CALL', rows: fields === undefined ? [] : [result.values] }
   })
+}
+
+/** Names of the row that the OUT parameters make. */
+export function columnNames(f: FunctionDescriptor): string[] {
+  return outputsOf(f).map((at, i) => f.args[at].name || `column${i + 1}`)
 }

@@ -7,7 +7,7 @@
 import { DbError } from '../../../base/index.ts'
 import { rowKey } from '../../bind/scope.ts'
 import type { Catalog } from '../../catalog/catalog.ts'
-import { isLocal } from '../../local/local-table.ts'
+import { supports } from '../../catalog/table-traits.ts'
 import type { Query, Target } from '../../query.ts'
 import { byteaOid, firstUserOid } from '../../types/oids.ts'
 import type { Session } from '../session.ts'
@@ -15,7 +15,7 @@ import { cursorNamed } from './cursor.ts'
 
 function isTable(catalog: Catalog, oid: number): boolean {
   const relation = oid < firstUserOid ? undefined : catalog.relation(oid)
-  return relation?.relkind === 'r' && !isLocal(relation)
+  return relation?.relkind === 'r' && supports(relation, 'currentOf')
 }
 
 /** Entries of which each row of the query has one row. */

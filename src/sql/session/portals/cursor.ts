@@ -10,11 +10,12 @@ import { DbError, END, ROW, type Step, WAIT, YIELD } from '../../../base/index.t
 import { rerunStatement, type Transaction } from '../../../transaction/index.ts'
 import { Account } from '../../execute/execution.ts'
 import { KeptRows } from '../../execute/operators/row-store.ts'
-import { lockedPlan, type Plan } from '../../plan/plan.ts'
+import type { Plan } from '../../plan/plan.ts'
 import type { Field, Portal, RowSink } from '../../session-api.ts'
 import type { Value } from '../../types/type.ts'
 import type { Session } from '../session.ts'
 import { Effects } from '../transaction/statement-undo.ts'
+import { lockedPlan } from './plan-locks.ts'
 import { PlanRun } from './run-plan.ts'
 
 export interface CursorOptions {

@@ -27,7 +27,7 @@ export function runsOptimistically(session: Session, plan: Plan, alone: boolean)
 export function commitOptimistically(session: Session, plan: Plan): Step {
   const tx = session.transaction()
   const sent = tx.committing
-  if (!sent && (session.deferred.mark.entries > 0 || session.local?.hasWork(tx))) throw abandoned
+  if (!sent && (session.deferred.mark.entries > 0 || session.participants.some((p) => p.hasWork(tx)))) throw abandoned
   try {
     const step = tx.batch!.commitOptimistic()
     session.blocker = tx.blocker

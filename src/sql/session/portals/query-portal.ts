@@ -8,7 +8,7 @@ import { rerunStatement } from '../../../transaction/index.ts'
 import { runChecks } from '../../execute/constraints/checks.ts'
 import { Execution, suspended } from '../../execute/execution.ts'
 import { rowBytes } from '../../execute/row-bytes.ts'
-import { type Plan, relyOnWritten, requireWritable } from '../../plan/plan.ts'
+import type { Plan } from '../../plan/plan.ts'
 import type { Field, Portal, RowSink } from '../../session-api.ts'
 import type { Value } from '../../types/type.ts'
 import type { Session } from '../session.ts'
@@ -16,6 +16,7 @@ import type { PreparedStatement } from '../statements/statements.ts'
 import { boundStaleness } from '../transaction/staleness.ts'
 import { Effects } from '../transaction/statement-undo.ts'
 import { commitOptimistically, needsNormalRun, runsOptimistically } from './optimistic-run.ts'
+import { relyOnWritten, requireWritable } from './plan-locks.ts'
 
 /** Characters of a statement that takes so long to bind and to plan that others are served in between. */
 const longStatement = 10_000

@@ -6,6 +6,8 @@ import { DbError, END, ROW, type Step, WAIT, YIELD } from '../../../base/index.t
 import type { Timer } from '../../../io/index.ts'
 import type { Node } from '../../parse/parser.ts'
 import type { Field, Portal, RowSink } from '../../session-api.ts'
+import { textOid } from '../../types/oids.ts'
+import { builtinType } from '../../types/registry.ts'
 import type { Value } from '../../types/type.ts'
 import type { Session } from '../session.ts'
 
@@ -165,4 +167,18 @@ export class ExecutePortal extends PlainPortal {
   override close(): void {
     for (const portal of this.#portals) portal.close()
   }
+}
+
+export interface CommandEntry {
+  readonly transactional: Transactional
+  /** Whether it changes data or objects: refused in a read-only transaction, and may be taken back and run again. */
+  readonly writes: boolean
+  run(session: Session, node: any, text: string): Command
+  fields?(session: Session, node: any): readonly Field[] | undefined
+}
+
+export type CommandTable = Readonly<Record<string, CommandEntry>>
+
+export function textField(name: string, slot = 0): Field {
+  return { name, slot, type: builtinType(textOid), typmod: -1, tableOid: 0, columnNumber: 0 }
 }

@@ -9,13 +9,13 @@
 import { DbError, END, type Step } from '../../../base/index.ts'
 import { ParameterTypes } from '../../bind/context.ts'
 import { bounded } from '../../bind/effort.ts'
-import { lockTable } from '../../ddl/context.ts'
-import { awaited } from '../../local/waiting.ts'
+import { awaited } from '../../execute/awaited.ts'
 import { parse } from '../../parse/parser.ts'
 import { lockList, type Plan } from '../../plan/plan.ts'
 import { checkRights } from '../../plan/query-privileges.ts'
 import { shortText } from '../../session-api.ts'
 import type { Session } from '../session.ts'
+import { lockTable } from '../transaction/table-locks.ts'
 import { bindQueryNode, isQuery } from './statements.ts'
 
 export class EarlyLocks {

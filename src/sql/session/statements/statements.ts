@@ -12,7 +12,6 @@ import { bindModifyNode } from '../../bind/modify.ts'
 import { bindSelectNode } from '../../bind/select.ts'
 import type { Catalog } from '../../catalog/catalog.ts'
 import { findRelation } from '../../catalog/names.ts'
-import { utilityFields, utilityPortal } from '../../commands/dispatch.ts'
 import type { Node } from '../../parse/parser.ts'
 import { parse, type RawStatement } from '../../parse/parser.ts'
 import { fieldsOf, makePlan, type Plan } from '../../plan/plan.ts'
@@ -207,7 +206,7 @@ export class StatementCache {
     session.alone = own === whole
     if (kind === 'CallStmt') return callPortal(session, raw.node, whole, last)
     if (!isQuery(kind))
-      return utilityPortal(session, raw.node, own, last, raw.start === 0 && own === whole ? whole : own)
+      return session.utilityPortal(raw.node, own, last, raw.start === 0 && own === whole ? whole : own)
     const cached = this.#statements.get(own)
     if (cached !== undefined && this.#valid(cached)) return this.#portal(cached, [], last)
     const statement = this.#bindStatement(own, raw.node, whole, [], false)
@@ -254,7 +253,8 @@ export class StatementCache {
     const session = this.#session
     const parameters = new ParameterTypes(given)
     const call = node !== undefined && 'CallStmt' in node ? new BoundCall(session, node, text, parameters) : undefined
-    const fields = call?.fields ?? (node === undefined ? undefined : utilityFields(session, node))
+    const fields =
+      call?.fields ?? (node === undefined ? undefined : session.database.modules.utilityFields(session, node))
     const types = parameters.oids.map((oid) => session.types.types.type(oid === unknownOid ? textOid : oid))
     return new PreparedStatement(
       text,
@@ -276,7 +276,7 @@ export class StatementCache {
     if (session.failed && Object.keys(statement.node)[0] !== 'TransactionStmt') session.requireLive()
     if (statement.query === undefined) {
       const { node, text } = statement
-      if (!('CallStmt' in node)) return utilityPortal(session, node, text, last, text)
+      if (!('CallStmt' in node)) return session.utilityPortal(node, text, last, text)
       const types = statement.parameterTypes.map((t) => t.oid)
       return callPortal(session, node, text, last, types, values)
     }

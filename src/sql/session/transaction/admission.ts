@@ -7,7 +7,7 @@
 import { DbError } from '../../../base/index.ts'
 import { accessShare } from '../../../transaction/index.ts'
 import type { Catalog } from '../../catalog/catalog.ts'
-import { isLocal } from '../../local/local-table.ts'
+import { supports } from '../../catalog/table-traits.ts'
 import { lockList } from '../../plan/plan.ts'
 import type { Session } from '../session.ts'
 
@@ -16,7 +16,7 @@ export function admission(session: Session, table: string, mode: number): Promis
   const sync = session.database.sync!
   if (sync.isCurrent(mode === accessShare ? session.maxStaleness : 0)) return undefined
   const { catalog } = session
-  if (readsLocal(catalog, Number(table))) return undefined
+  if (worksOffline(catalog, Number(table))) return undefined
   const begun = session.running !== undefined || session.procedures.running
   return sync.renew().then(() => {
     // A function that has begun cannot be exchanged for what it is now.
@@ -28,8 +28,8 @@ export function admission(session: Session, table: string, mode: number): Promis
 }
 
 /** Other tables that such a view reads have their own locks. */
-function readsLocal(catalog: Catalog, oid: number): boolean {
+function worksOffline(catalog: Catalog, oid: number): boolean {
   const relation = catalog.relation(oid)
   const below = relation?.relkind === 'v' ? lockList(relation.view!, catalog).locks : []
-  return isLocal(relation) || below.some(({ key }) => isLocal(catalog.relation(Number(key))))
+  return supports(relation, 'offline') || below.some(({ key }) => supports(catalog.relation(Number(key)), 'offline'))
 }

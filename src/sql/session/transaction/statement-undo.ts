@@ -1,5 +1,6 @@
 /** What a statement does to its transaction, to be taken back when it starts over. Its locks stay. */
 
+import { markParticipants, rollBackParticipants } from '../../execute/participant.ts'
 import type { Session } from '../session.ts'
 import type { DeferredMark } from './deferred-checks.ts'
 import type { Notifications } from './notifications.ts'
@@ -7,7 +8,7 @@ import type { Notifications } from './notifications.ts'
 export class Effects {
   readonly #session: Session
   readonly #overlay: number
-  readonly #local: number
+  readonly #participants: readonly number[]
   readonly #deferred: DeferredMark
   readonly #notifications: Notifications['mark']
 
@@ -15,7 +16,7 @@ export class Effects {
   constructor(session: Session) {
     this.#session = session
     this.#overlay = session.transaction().overlay.mark
-    this.#local = session.local?.writes.mark ?? 0
+    this.#participants = markParticipants(session)
     this.#deferred = session.deferred.mark
     this.#notifications = session.notifications.mark
   }
@@ -23,7 +24,7 @@ export class Effects {
   takeBack(): void {
     const session = this.#session
     session.transaction().overlay.rollback(this.#overlay)
-    session.local?.writes.rollbackTo(this.#local)
+    rollBackParticipants(session, this.#participants)
     session.deferred.rollbackTo(this.#deferred)
     session.notifications.rollbackTo(this.#notifications)
   }

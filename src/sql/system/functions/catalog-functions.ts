@@ -9,6 +9,7 @@ import { ParameterTypes } from '../../bind/context.ts'
 import { formatType, quoteIdentifier } from '../../bind/type-name.ts'
 import type { RelationDescriptor } from '../../catalog/descriptors.ts'
 import { schemaOfFact } from '../../catalog/extensions.ts'
+import { type Fact, factsOf } from '../../catalog/facts.ts'
 import {
   effectivePath,
   findRelation,
@@ -43,15 +44,15 @@ import { storageSpan } from '../../execute/tables.ts'
 import { aggregateRow, functionByOid, operatorByOid, registerCode } from '../../functions/registry.ts'
 import { splitName } from '../../session/reg-names.ts'
 import type { Session } from '../../session/session.ts'
+import { sessionOf } from '../../session/session-lookup.ts'
 import { SqlRecord } from '../../types/container/record.ts'
 import { firstUserOid } from '../../types/oids.ts'
 import { builtinType, builtinTypes } from '../../types/registry.ts'
 import type { RegKind, TypeContext, Value } from '../../types/type.ts'
 import { commentOn } from '../views/cluster.ts'
 import { systemKeyDefinition } from '../views/constraints.ts'
-import { type Fact, factsOf } from '../views/facts.ts'
 import { derivedOid } from '../views/relations.ts'
-import { sessionFunction, sessionOf } from './session-functions.ts'
+import { sessionFunction } from './session-functions.ts'
 
 const contextOf = (s: Session) => s.bindContext('', new ParameterTypes([], false))
 

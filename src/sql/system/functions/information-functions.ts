@@ -7,18 +7,20 @@
 import { DbError } from '../../../base/index.ts'
 import { changesTo, takesValues } from '../../bind/view-target.ts'
 import type { RelationDescriptor } from '../../catalog/descriptors.ts'
+import { factsOf, factsWith } from '../../catalog/facts.ts'
 import { ancestorsOf } from '../../catalog/partitions.ts'
 import { predefinedRoles } from '../../catalog/privileges.ts'
 import { systemRelation, systemRelationNamed } from '../../catalog/system-schema.ts'
 import { registerCode, registerSetCode } from '../../functions/registry.ts'
 import type { Session } from '../../session/session.ts'
+import { sessionOf } from '../../session/session-lookup.ts'
+import { terminated } from '../../session/signals.ts'
 import { arrayOf, type SqlArray } from '../../types/container/array.ts'
 import { SqlRecord } from '../../types/container/record.ts'
 import type { Numeric } from '../../types/number/numeric.ts'
 import { builtinType } from '../../types/registry.ts'
 import type { TypeContext, Value } from '../../types/type.ts'
-import { factsOf, factsWith } from '../views/facts.ts'
-import { sessionFunction, sessionOf, signalled, terminated } from './session-functions.ts'
+import { sessionFunction, signalled } from './session-functions.ts'
 
 export function registerInformationFunctions(): void {
   privileges()

@@ -8,30 +8,16 @@ import { effectivePath, schemaName } from '../../catalog/names.ts'
 import { currentSetting } from '../../commands/set-commands.ts'
 import { addToTimestamptz } from '../../functions/datetime/datetime.ts'
 import { registerCode } from '../../functions/registry.ts'
-import { requireLocal } from '../../local/waiting.ts'
 import { denied } from '../../plan/query-privileges.ts'
 import { crypt } from '../../session/database/passwords.ts'
 import type { Session } from '../../session/session.ts'
+import { sessionOf } from '../../session/session-lookup.ts'
 import { setParameter } from '../../session/settings/roles.ts'
+import { requireSignal } from '../../session/signals.ts'
 import { arrayOf } from '../../types/container/array.ts'
 import { formatFloat4 } from '../../types/number/floats.ts'
 import type { TypeContext, Value } from '../../types/type.ts'
 import { sleep } from './sleep.ts'
-
-const sessions = new WeakMap<TypeContext, Session>()
-
-export function bindSession(types: TypeContext, session: Session): void {
-  sessions.set(types, session)
-}
-
-export function sessionOf(types: TypeContext): Session {
-  const session = sessions.get(types)
-  if (session === undefined) throw new DbError('internal_error', 'a session function was called outside of a session')
-  return session
-}
-
-/** pg_signal_backend, whose members may. */
-const signalBackend = 4200
 
 type Code = (session: Session, ...args: any[]) => Value
 
@@ -55,7 +41,6 @@ export function registerSessionFunctions(): void {
 }
 
 function identity(): void {
-  sessionFunction('ulid', (s) => requireLocal({ session: s }).tables.newKey())
   sessionFunction('current_database', (s) => s.databaseName)
   sessionFunction('current_user', (s) => s.currentUser)
   sessionFunction('session_user', (s) => s.sessionUser)
@@ -120,27 +105,6 @@ export function signalled(s: Session, pid: number, doing: 'cancel' | 'terminate'
   }
   requireSignal(s, other.sessionRole, doing)
   return other
-}
-
-/** Raises insufficient_privilege unless the session may do that to those of the role. */
-export function requireSignal(s: Session, role: number, doing: 'cancel' | 'terminate'): void {
-  if (s.rights.superuser) return
-  const [what, whose] =
-    doing === 'cancel' ? ['cancel', 'query is being canceled'] : ['terminate', 'process is being terminated']
-  if (s.catalog.role(role)?.superuser === true)
-    throw new DbError(
-      'insufficient_privilege',
-      `must be a superuser to ${what} superuser ${doing === 'cancel' ? 'query' : 'process'}`,
-    )
-  if (!s.rights.roles.has(role) && !s.rights.roles.has(signalBackend))
-    throw new DbError(
-      'insufficient_privilege',
-      `must be a member of the role whose ${whose} or member of pg_signal_backend`,
-    )
-}
-
-export function terminated(): DbError {
-  return new DbError('admin_shutdown', 'terminating connection due to administrator command')
 }
 
 function settings(): void {

@@ -7,6 +7,7 @@
 
 import type { RoleDescriptor } from '../../catalog/descriptors.ts'
 import { schemaOfFact } from '../../catalog/extensions.ts'
+import { extensionOfFact, factsOf } from '../../catalog/facts.ts'
 import {
   databaseOwner,
   formatAcl,
@@ -18,7 +19,6 @@ import {
 import type { Session } from '../../session/session.ts'
 import { arrayOf } from '../../types/container/array.ts'
 import { builtinType } from '../../types/registry.ts'
-import { extensionOfFact, factsOf } from './facts.ts'
 import { aclArray, type Cells, define, textArray } from './relation.ts'
 import { derivedOid } from './relations.ts'
 

@@ -7,11 +7,11 @@
 import { chooseOperator, equalityOperator } from '../../bind/calls.ts'
 import { ParameterTypes } from '../../bind/context.ts'
 import type { Constraint, IndexInfo, RelationDescriptor } from '../../catalog/descriptors.ts'
+import { factsOf } from '../../catalog/facts.ts'
 import { constraintParents } from '../../catalog/inheritance.ts'
 import { systemRelations } from '../../catalog/system-schema.ts'
 import type { Session } from '../../session/session.ts'
 import { arrayOf } from '../../types/container/array.ts'
-import { factsOf } from './facts.ts'
 import { type Cells, define, firstKey } from './relation.ts'
 import { nodeTree } from './relations.ts'
 

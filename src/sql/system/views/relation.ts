@@ -11,6 +11,7 @@
 
 import type { Catalog } from '../../catalog/catalog.ts'
 import type { Column, Constraint, RelationDescriptor } from '../../catalog/descriptors.ts'
+import { extensionOfFact, type Fact, factsOf, procNamed } from '../../catalog/facts.ts'
 import { informationSchema } from '../../catalog/names.ts'
 import { shownAcl } from '../../catalog/privileges.ts'
 import { registerSystemRelation, type SystemSession } from '../../catalog/system-schema.ts'
@@ -18,7 +19,6 @@ import type { Session } from '../../session/session.ts'
 import { arrayOf, SqlArray } from '../../types/container/array.ts'
 import { builtinType } from '../../types/registry.ts'
 import type { Value } from '../../types/type.ts'
-import { extensionOfFact, type Fact, factsOf, procNamed } from './facts.ts'
 
 /** A row by column name. */
 export type Cells = Readonly<Record<string, Value>>

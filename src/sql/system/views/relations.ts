@@ -11,15 +11,15 @@ import { functionRow } from '../../bind/calls.ts'
 import { ParameterTypes } from '../../bind/context.ts'
 import type { Column, IndexInfo, RelationDescriptor, TriggerDescriptor } from '../../catalog/descriptors.ts'
 import { schemaOfFact } from '../../catalog/extensions.ts'
+import { builtinLayout, factsOf, type TypeLayout } from '../../catalog/facts.ts'
 import { columnParents } from '../../catalog/inheritance.ts'
 import { isValidIndex, partitionKeyOf } from '../../catalog/partitions.ts'
 import { systemAcl } from '../../catalog/privileges.ts'
+import { relationOptions } from '../../ddl/table-hooks.ts'
 import { defaultOperatorClass } from '../../functions/registry.ts'
-import { dumpedOptions } from '../../local/pending-key.ts'
 import type { Expr } from '../../query.ts'
 import type { Session } from '../../session/session.ts'
 import { arrayOf } from '../../types/container/array.ts'
-import { builtinLayout, factsOf, type TypeLayout } from './facts.ts'
 import { aclArray, type Cells, define, textArray, vector } from './relation.ts'
 
 const heap = 2
@@ -99,7 +99,7 @@ function classRow(s: Session, r: RelationDescriptor, referenced: ReadonlySet<num
     relfrozenxid: table ? 3 : 0,
     relminmxid: table ? 1 : 0,
     relacl: aclArray(s, r.acl),
-    reloptions: textArray(dumpedOptions(r)),
+    reloptions: textArray(relationOptions(r)),
   }
 }
 

@@ -5,12 +5,12 @@
  */
 
 import type { FunctionDescriptor, TypeDescriptor } from '../../catalog/descriptors.ts'
+import { procNamed } from '../../catalog/facts.ts'
 import { classInput } from '../../catalog/type-lookup.ts'
 import { deparseAlone } from '../../deparse/definitions.ts'
 import { defaultOperatorClass } from '../../functions/registry.ts'
 import type { Session } from '../../session/session.ts'
 import { arrayOf } from '../../types/container/array.ts'
-import { procNamed } from './facts.ts'
 import { aclArray, type Cells, define, textArray, vector } from './relation.ts'
 import { layoutOf, nodeTree } from './relations.ts'
 

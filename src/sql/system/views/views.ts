@@ -5,6 +5,7 @@
  */
 
 import type { RelationDescriptor } from '../../catalog/descriptors.ts'
+import { factsOf } from '../../catalog/facts.ts'
 import { schemaName } from '../../catalog/names.ts'
 import { isSecured } from '../../catalog/privileges.ts'
 import { sampledValue } from '../../catalog/sampled-value.ts'
@@ -16,7 +17,6 @@ import { arrayOf } from '../../types/container/array.ts'
 import { Interval } from '../../types/datetime/interval.ts'
 import { findZone, zoneNames } from '../../types/datetime/time-zone.ts'
 import { builtinType } from '../../types/registry.ts'
-import { factsOf } from './facts.ts'
 import { type Cells, define } from './relation.ts'
 
 /** Users' relations of some kinds with their schema's and owner's names. */

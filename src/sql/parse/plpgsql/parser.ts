@@ -3,8 +3,8 @@
  *
  * Not here: clauses (clauses.ts, cursor-clauses.ts), what SQL means (queries.ts).
  */
-import { DbError, isErrorCode } from '../../base/index.ts'
-import { parse } from '../parse/parser.ts'
+import { DbError, isErrorCode } from '../../../base/index.ts'
+import { parse } from '../parser.ts'
 import {
   beginning,
   identifier,

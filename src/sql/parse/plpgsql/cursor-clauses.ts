@@ -1,5 +1,5 @@
 /** Cursors as PL/pgSQL writes them: what declares one, and what OPEN, FETCH and loops say of it. */
-import { DbError } from '../../base/index.ts'
+import { DbError } from '../../../base/index.ts'
 import { beginning, identifier, namePattern, scan, splitTop, splitWord } from './clauses.ts'
 
 /** A cursor that is declared with its query. Its arguments are variables of the query. */

@@ -6,33 +6,33 @@
  * Not here: rows of users' objects (relations.ts and its neighbours), how rows become relations (relation.ts).
  */
 
-import { icuCollations } from '../../catalog/collations.ts'
-import pgAggregate from '../../catalog/data/pg_aggregate.json' with { type: 'json' }
-import pgAm from '../../catalog/data/pg_am.json' with { type: 'json' }
-import pgAmop from '../../catalog/data/pg_amop.json' with { type: 'json' }
-import pgAmproc from '../../catalog/data/pg_amproc.json' with { type: 'json' }
-import pgAttribute from '../../catalog/data/pg_attribute.json' with { type: 'json' }
-import pgCast from '../../catalog/data/pg_cast.json' with { type: 'json' }
-import pgClass from '../../catalog/data/pg_class.json' with { type: 'json' }
-import pgCollation from '../../catalog/data/pg_collation.json' with { type: 'json' }
-import pgConversion from '../../catalog/data/pg_conversion.json' with { type: 'json' }
-import pgIndex from '../../catalog/data/pg_index.json' with { type: 'json' }
-import pgKeywords from '../../catalog/data/pg_keywords.json' with { type: 'json' }
-import pgLanguage from '../../catalog/data/pg_language.json' with { type: 'json' }
-import pgOpclass from '../../catalog/data/pg_opclass.json' with { type: 'json' }
-import pgOperator from '../../catalog/data/pg_operator.json' with { type: 'json' }
-import pgOpfamily from '../../catalog/data/pg_opfamily.json' with { type: 'json' }
-import pgProc from '../../catalog/data/pg_proc.json' with { type: 'json' }
-import pgRange from '../../catalog/data/pg_range.json' with { type: 'json' }
-import pgTimezoneAbbrevs from '../../catalog/data/pg_timezone_abbrevs.json' with { type: 'json' }
-import pgTsConfig from '../../catalog/data/pg_ts_config.json' with { type: 'json' }
-import pgTsConfigMap from '../../catalog/data/pg_ts_config_map.json' with { type: 'json' }
-import pgTsDict from '../../catalog/data/pg_ts_dict.json' with { type: 'json' }
-import pgTsParser from '../../catalog/data/pg_ts_parser.json' with { type: 'json' }
-import pgTsTemplate from '../../catalog/data/pg_ts_template.json' with { type: 'json' }
-import pgType from '../../catalog/data/pg_type.json' with { type: 'json' }
-import { extensionOf } from '../../catalog/extensions.ts'
-import { type CatalogFile, catalogCells } from '../../types/catalog-table.ts'
+import { type CatalogFile, catalogCells } from '../types/catalog-table.ts'
+import { icuCollations } from './collations.ts'
+import pgAggregate from './data/pg_aggregate.json' with { type: 'json' }
+import pgAm from './data/pg_am.json' with { type: 'json' }
+import pgAmop from './data/pg_amop.json' with { type: 'json' }
+import pgAmproc from './data/pg_amproc.json' with { type: 'json' }
+import pgAttribute from './data/pg_attribute.json' with { type: 'json' }
+import pgCast from './data/pg_cast.json' with { type: 'json' }
+import pgClass from './data/pg_class.json' with { type: 'json' }
+import pgCollation from './data/pg_collation.json' with { type: 'json' }
+import pgConversion from './data/pg_conversion.json' with { type: 'json' }
+import pgIndex from './data/pg_index.json' with { type: 'json' }
+import pgKeywords from './data/pg_keywords.json' with { type: 'json' }
+import pgLanguage from './data/pg_language.json' with { type: 'json' }
+import pgOpclass from './data/pg_opclass.json' with { type: 'json' }
+import pgOperator from './data/pg_operator.json' with { type: 'json' }
+import pgOpfamily from './data/pg_opfamily.json' with { type: 'json' }
+import pgProc from './data/pg_proc.json' with { type: 'json' }
+import pgRange from './data/pg_range.json' with { type: 'json' }
+import pgTimezoneAbbrevs from './data/pg_timezone_abbrevs.json' with { type: 'json' }
+import pgTsConfig from './data/pg_ts_config.json' with { type: 'json' }
+import pgTsConfigMap from './data/pg_ts_config_map.json' with { type: 'json' }
+import pgTsDict from './data/pg_ts_dict.json' with { type: 'json' }
+import pgTsParser from './data/pg_ts_parser.json' with { type: 'json' }
+import pgTsTemplate from './data/pg_ts_template.json' with { type: 'json' }
+import pgType from './data/pg_type.json' with { type: 'json' }
+import { extensionOf } from './extensions.ts'
 
 const files: Record<string, CatalogFile> = {
   pg_attribute: pgAttribute,

@@ -35,8 +35,8 @@ import {
 import { latest, lock } from '../execute/modify/row-locks.ts'
 import type { CompiledIndex, RowWriter, Writing } from '../execute/modify/row-writer.ts'
 import { prefixSpan } from '../execute/tables.ts'
+import { type Background, inBackground } from '../session/database/background.ts'
 import type { Session } from '../session/session.ts'
-import { type Background, inBackground } from './background.ts'
 
 interface Entry {
   readonly key: Uint8Array

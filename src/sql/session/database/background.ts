@@ -1,8 +1,8 @@
 /** Work of the node's own, in slices with rests between them: clients' statements come first. */
-import { type Step, WAIT } from '../../base/index.ts'
-import type { Database } from '../session/database/database.ts'
-import { ownSession } from '../session/database/internal-sessions.ts'
-import type { Session } from '../session/session.ts'
+import { type Step, WAIT } from '../../../base/index.ts'
+import type { Session } from '../session.ts'
+import type { Database } from './database.ts'
+import { ownSession } from './internal-sessions.ts'
 
 export interface Background {
   readonly database: Database

@@ -1,5 +1,5 @@
 /** Cutting the text of PL/pgSQL statements into their clauses, without reading the SQL in them. */
-import { DbError } from '../../base/index.ts'
+import { DbError } from '../../../base/index.ts'
 
 /** A variable, or a field in it: a.b.c. */
 export interface Target {

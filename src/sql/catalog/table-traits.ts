@@ -1,0 +1,109 @@
+/**
+ * The catalog's part of a table method: the relations that it owns and the features that they support.
+ * methods/table-method.ts combines it with the planner's and DDL's parts.
+ */
+
+import { DbError } from '../../base/index.ts'
+import type { RelationDescriptor } from './descriptors.ts'
+
+/** A method lists the capabilities that it supports. All others are rejected, including those added later. */
+export const tableCapabilities = [
+  'insert',
+  'update',
+  'delete',
+  'upsert',
+  'merge',
+  'truncate',
+  'rowLocks',
+  'currentOf',
+  'sampling',
+  'statistics',
+  'indexes',
+  'primaryKey',
+  'unique',
+  'exclusion',
+  'foreignKeys',
+  'triggers',
+  'rules',
+  'rowSecurity',
+  'inheritance',
+  'partitioning',
+  'temporary',
+  'createAs',
+  'alter',
+  'rename',
+  // The rows are in the transactional store, where DDL can validate, rewrite and copy them.
+  'rewrite',
+  // Statements may run while the node has no catalog lease.
+  'offline',
+] as const
+
+export type TableCapability = (typeof tableCapabilities)[number]
+
+/** The fields that select a method. CREATE knows them before it has a descriptor. */
+export type TableKind = Pick<RelationDescriptor, 'relkind' | 'options'>
+
+export interface TableTraits {
+  readonly name: string
+  /** Completes "a table that …" in error messages. */
+  readonly description: string
+  readonly capabilities: ReadonlySet<TableCapability>
+  /** Error hints for missing capabilities. */
+  readonly hints?: Readonly<Partial<Record<TableCapability, string>>>
+  owns(relation: TableKind): boolean
+}
+
+/** The registered methods, as one layer sees them. When two methods own a relation, the later one wins. */
+export class TableMethods<Part extends TableTraits> {
+  readonly all: Part[] = []
+
+  /** Partitions store their options unchecked, so a stored mode that no method knows means consensus. */
+  of(relation: TableKind): Part {
+    return this.#find(relation) ?? this.forNew({ relkind: relation.relkind })
+  }
+
+  #find(relation: TableKind): Part | undefined {
+    for (let i = this.all.length - 1; i >= 0; i--) if (this.all[i].owns(relation)) return this.all[i]
+    return undefined
+  }
+
+  /** Throws feature_not_supported if no method owns the relation. */
+  forNew(relation: TableKind): Part {
+    const method = this.#find(relation)
+    if (method !== undefined) return method
+    throw new DbError(
+      'feature_not_supported',
+      `replication mode "${replicationOf(relation)}" is not available on this node`,
+      {
+        hint: 'Leave the option out, or use replication = consensus or replication = local.',
+      },
+    )
+  }
+}
+
+export const tableTraits = new TableMethods<TableTraits>()
+
+export function replicationOf(relation: TableKind): string {
+  return optionOf(relation, 'replication') ?? 'consensus'
+}
+
+export function supports(relation: TableKind | undefined, capability: TableCapability): boolean {
+  return relation !== undefined && tableTraits.of(relation).capabilities.has(capability)
+}
+
+/** Throws feature_not_supported. `feature` names the statement or clause in the message. */
+export function requireCapability(relation: RelationDescriptor, capability: TableCapability, feature: string): void {
+  const { capabilities, description, hints } = tableTraits.of(relation)
+  if (capabilities.has(capability)) return
+  throw new DbError(
+    'feature_not_supported',
+    `${feature} is not available for "${relation.name}", which ${description}`,
+    {
+      hint: hints?.[capability] ?? 'Use a table WITH (replication = consensus).',
+    },
+  )
+}
+
+export function optionOf(relation: Pick<RelationDescriptor, 'options'>, name: string): string | undefined {
+  return relation.options?.find((o) => o.startsWith(`${name}=`))?.slice(name.length + 1)
+}

@@ -1,0 +1,17 @@
+/** The default table method: rows and indexes are in the transactional store, which Raft replicates. */
+
+import { replicationOf, tableCapabilities } from '../catalog/table-traits.ts'
+import { RowWriter } from '../execute/modify/row-writer.ts'
+import type { TableMethod } from '../methods/table-method.ts'
+import { relationPaths } from '../plan/paths/access-path.ts'
+
+export const consensusMethod: TableMethod = {
+  name: 'consensus',
+  description: 'is replicated by consensus',
+  capabilities: new Set(tableCapabilities.filter((capability) => capability !== 'offline')),
+  owns: (relation) => replicationOf(relation) === 'consensus',
+  estimateRows: (context, table) => context.storedRows(table),
+  paths: ({ rel, table, conditions, available, order, nearest }) =>
+    relationPaths(rel, conditions, available, rel.scope.builder.tableAccess(table.oid), order, nearest),
+  writer: (options) => new RowWriter(options),
+}

@@ -1,0 +1,114 @@
+/** DDL's part of a table method, and hooks for features that attach to the tables of any method. */
+import type { AlterTableCmd } from '@pgsql/types'
+import { DbError } from '../../base/index.ts'
+import type { Catalog } from '../catalog/catalog.ts'
+import type { RelationDescriptor } from '../catalog/descriptors.ts'
+import { requireCapability, supports, type TableKind, TableMethods, type TableTraits } from '../catalog/table-traits.ts'
+import type { Writing } from '../execute/modify/row-writer.ts'
+import type { Session } from '../session/session.ts'
+
+/** Hooks run inside the command's transaction and reject the command by throwing. */
+export interface TableHooks {
+  /** Returns whether `name` is a storage parameter of this feature. `options` holds all of them, as name=value. */
+  acceptsOption?(name: string, options: readonly string[]): boolean
+  /** Returns pg_class.reloptions, if a dump needs more than the stored options. */
+  dumpedOptions?(table: RelationDescriptor): readonly string[] | undefined
+  /** `elements` are the columns and constraints that CREATE TABLE listed. */
+  created?(session: Session, table: RelationDescriptor, elements: readonly unknown[]): Writing
+  /** Runs before each ALTER TABLE action. Returns true if the hook has carried the action out. */
+  alter?(session: Session, table: RelationDescriptor, action: AlterTableCmd): boolean
+  checkChange?(before: RelationDescriptor, after: RelationDescriptor): void
+  optionsSet?(session: Session, table: RelationDescriptor, before: RelationDescriptor): Writing
+  ownerChanged?(session: Session, table: RelationDescriptor, owner: number): void
+  dropping?(session: Session, table: RelationDescriptor): void
+  /** Runs before CREATE DATABASE copies the table from a template. */
+  copying?(session: Session, table: RelationDescriptor, template: Catalog): Writing
+}
+
+export interface TableDraft {
+  /** Columns and constraints, as parsed. */
+  readonly elements: readonly unknown[]
+  readonly options: readonly string[]
+  readonly temporary: boolean
+}
+
+export interface TableDefiner extends TableTraits, TableHooks {
+  /** Validates CREATE TABLE, and may add elements and options. */
+  draft?(session: Session, draft: TableDraft): TableDraft
+  /** Completes a new descriptor before it is first saved. */
+  define?(session: Session, table: RelationDescriptor): Writing<RelationDescriptor>
+  /** Returns true to accept TRUNCATE without the capability. The method keeps its rows. */
+  ignoresTruncate?(table: RelationDescriptor): boolean
+  /** Replaces REFRESH for a materialized view that the method maintains. CREATE does not fill such a view. */
+  refresh?(session: Session, view: RelationDescriptor, skipData: boolean): void
+}
+
+export const tableDefiners = new TableMethods<TableDefiner>()
+
+/** Hooks that run for every relation, after those of its method. */
+export const sharedTableHooks = new Set<TableHooks>()
+
+export function hooksOf(table: TableKind): TableHooks[] {
+  return [tableDefiners.of(table), ...sharedTableHooks]
+}
+
+/** Checks a new table against its method, and returns it as the hooks left it. */
+export function* tableCreated(
+  session: Session,
+  table: RelationDescriptor,
+  elements: readonly unknown[] = [],
+): Writing<RelationDescriptor> {
+  if (table.persistence === 't') requireCapability(table, 'temporary', 'TEMPORARY')
+  for (const hooks of hooksOf(table))
+    if (hooks.created) yield* hooks.created(session, session.catalog.relationOf(table.oid), elements)
+  return session.catalog.relationOf(table.oid)
+}
+
+/** Validates a descriptor that is about to be saved. */
+export function checkDescriptor(before: RelationDescriptor | undefined, after: RelationDescriptor): void {
+  for (const { type } of after.constraints) {
+    if (type === 'p') requireCapability(after, 'primaryKey', 'PRIMARY KEY')
+    if (type === 'u') requireCapability(after, 'unique', 'UNIQUE')
+    if (type === 'f') requireCapability(after, 'foreignKeys', 'a foreign key')
+  }
+  if (before !== undefined) for (const hooks of hooksOf(after)) hooks.checkChange?.(before, after)
+}
+
+/** Validates an ALTER TABLE action. Returns true if a hook has carried it out. */
+export function interceptAlter(session: Session, table: RelationDescriptor, action: AlterTableCmd): boolean {
+  requireCapability(table, 'alter', 'ALTER TABLE')
+  if (hooksOf(table).some((hooks) => hooks.alter?.(session, table, action))) return true
+  if (action.subtype === 'AT_AlterColumnType') requireCapability(table, 'rewrite', 'ALTER COLUMN … TYPE')
+  if (changesMethod(table, action))
+    throw new DbError('feature_not_supported', `"${table.name}" keeps the way in which it is replicated`, {
+      hint: 'Make another table WITH (replication = …) and INSERT … SELECT.',
+    })
+  return false
+}
+
+function changesMethod(table: RelationDescriptor, { subtype, def }: AlterTableCmd): boolean {
+  const items = def !== undefined && 'List' in def ? (def.List.items ?? []) : []
+  const names = items.map((item) => ('DefElem' in item ? item.DefElem.defname : undefined))
+  if (subtype === 'AT_SetRelOptions')
+    return ['replication', 'continuous', 'primary_key'].some((name) => names.includes(name))
+  if (subtype !== 'AT_ResetRelOptions') return false
+  const options = table.options?.filter((option) => !names.includes(option.split('=')[0]))
+  return tableDefiners.of({ ...table, options }) !== tableDefiners.of(table)
+}
+
+export function requireRenamable(relation: RelationDescriptor): void {
+  if (supports(relation, 'rename')) return
+  const { description } = tableDefiners.of(relation)
+  throw new DbError('feature_not_supported', `"${relation.name}" ${description}: it and its columns keep their names`, {
+    hint: 'Make a view with the other names.',
+  })
+}
+
+/** Returns the value of pg_class.reloptions. */
+export function relationOptions(table: RelationDescriptor): readonly string[] | undefined {
+  for (const hooks of hooksOf(table)) {
+    const options = hooks.dumpedOptions?.(table)
+    if (options !== undefined) return options
+  }
+  return table.options
+}

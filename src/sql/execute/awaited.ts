@@ -1,0 +1,26 @@
+/** Waiting for a promise inside a statement. */
+
+import { WAIT } from '../../base/index.ts'
+import type { Execution } from './execution.ts'
+import type { Writing } from './modify/row-writer.ts'
+
+/** The promise's result, by a statement that waits for it. */
+export function* awaited<T>(x: Pick<Execution, 'blocker'>, promise: Promise<T>): Writing<T> {
+  let outcome: { readonly value: T } | { readonly error: unknown } | undefined
+  const settled = promise.then(
+    (value) => {
+      outcome = { value }
+    },
+    (error) => {
+      outcome = { error }
+    },
+  )
+  const result = () => outcome
+  while (result() === undefined) {
+    x.blocker = { ready: () => settled }
+    yield WAIT
+  }
+  const done = result()!
+  if ('error' in done) throw done.error
+  return done.value
+}

@@ -1,0 +1,48 @@
+/**
+ * Transaction participants: a session's writes outside the transactional store.
+ *
+ *   prepare (each) → the store commits, which decides the outcome → commit (each) → end (each)
+ *
+ * After any WAIT the sequence restarts, so `prepare` and `commit` must be idempotent. To survive a crash after the decision,
+ * a participant writes its intent to the transaction in `prepare`.
+ */
+import type { Step } from '../../base/index.ts'
+import type { Transaction } from '../../transaction/index.ts'
+
+export interface TransactionParticipant {
+  /** Set when `prepare` or `commit` returns WAIT. */
+  readonly blocker?: { ready(): Promise<void> } | undefined
+  /** Returns a mark for `rollbackTo`; 0 is the transaction's start. Every statement takes one. */
+  savepoint(): number
+  rollbackTo(mark: number): void
+  /** Returns whether `prepare` has work, which rules out an optimistic commit. */
+  hasWork(tx: Transaction): boolean
+  /** Returns END or WAIT. Throwing aborts the transaction. */
+  prepare(tx: Transaction): Step
+  /** Returns END or WAIT. */
+  commit(): Step
+  /** Discards the transaction's state, after a commit or an abort. */
+  end(): void
+}
+
+export interface Participating {
+  readonly participants: readonly TransactionParticipant[]
+}
+
+export function findParticipant<T>({ participants }: Participating, kind: new (...args: never[]) => T): T | undefined {
+  for (const participant of participants) if (participant instanceof kind) return participant
+  return undefined
+}
+
+const noMarks: readonly number[] = []
+
+/** Allocates only if a participant has writes. */
+export function markParticipants({ participants }: Participating): readonly number[] {
+  for (const participant of participants)
+    if (participant.savepoint() !== 0) return participants.map((p) => p.savepoint())
+  return noMarks
+}
+
+export function rollBackParticipants({ participants }: Participating, marks: readonly number[]): void {
+  for (let i = 0; i < participants.length; i++) participants[i].rollbackTo(marks[i] ?? 0)
+}

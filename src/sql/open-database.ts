@@ -1,0 +1,42 @@
+/** The SQL layer's composition root, and the only file that imports a replication mode. */
+
+import { AutoAnalyze } from './background/auto-analyze.ts'
+import { utilityFields, utilityPortal } from './commands/dispatch.ts'
+import { endTemporaryTables } from './commands/on-commit.ts'
+import { consensusMethod } from './consensus/consensus-method.ts'
+import { registerLocalTables } from './local/local-method.ts'
+import { registerTableMethod, tableMethodServices } from './methods/table-method.ts'
+import { loadParser } from './parse/parser.ts'
+import { Procedures } from './plpgsql/procedures.ts'
+import { Database, type DatabaseOptions } from './session/database/database.ts'
+import { clearTemporaryFiles } from './session/database/spill-files.ts'
+import type { SqlDatabase } from './session-api.ts'
+import { registerCatalogFunctions } from './system/functions/catalog-functions.ts'
+import { registerInformationFunctions } from './system/functions/information-functions.ts'
+import { registerPrivilegeFunctions } from './system/functions/privilege-functions.ts'
+import { registerSessionFunctions } from './system/functions/session-functions.ts'
+import { registerTypeFacts } from './system/functions/type-facts.ts'
+import { registerSystemCatalogs } from './system/views/index.ts'
+
+/** `close` ends background work; the store is the caller's to close after it. */
+export async function openDatabase(options: DatabaseOptions): Promise<SqlDatabase & { close(): Promise<void> }> {
+  await loadParser()
+  registerSessionFunctions()
+  registerCatalogFunctions()
+  registerPrivilegeFunctions()
+  registerInformationFunctions()
+  registerTypeFacts()
+  registerSystemCatalogs()
+  registerTableMethod(consensusMethod)
+  registerLocalTables()
+  if (options.temporaryDirectory !== undefined) await clearTemporaryFiles(options.io, options.temporaryDirectory)
+  const database = new Database(options, {
+    services: [(opened) => new AutoAnalyze(opened), ...tableMethodServices()],
+    routines: (session) => new Procedures(session),
+    utilityPortal,
+    utilityFields,
+    endTemporaryTables,
+  })
+  await database.load()
+  return database
+}

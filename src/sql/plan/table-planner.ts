@@ -1,0 +1,45 @@
+/** The planner's part of a table method: estimates, access paths and the writer. */
+
+import type { Catalog } from '../catalog/catalog.ts'
+import type { RelationDescriptor } from '../catalog/descriptors.ts'
+import { requireCapability, TableMethods, type TableTraits } from '../catalog/table-traits.ts'
+import type { RowWriter, WriterOptions } from '../execute/modify/row-writer.ts'
+import type { ExecutionSession } from '../execute/session.ts'
+import type { Modify, Query } from '../query.ts'
+import type { Condition, Rel } from './joins/rel.ts'
+import type { Order, Path } from './paths/access-path.ts'
+import type { NearestFirst } from './paths/neighbour-path.ts'
+
+export interface ScanRequest {
+  readonly rel: Rel
+  readonly table: RelationDescriptor
+  /** A path must apply each condition that reads only `rel` and the `available` relations. */
+  readonly conditions: readonly Condition[]
+  readonly available: ReadonlySet<Rel>
+  readonly order: Order | undefined
+  readonly nearest: NearestFirst | undefined
+}
+
+export interface EstimateContext extends Pick<ExecutionSession, 'catalog' | 'participants'> {
+  /** Estimates the rows that a relation has in the transactional store. */
+  storedRows(relation: RelationDescriptor): number | undefined
+}
+
+export interface TablePlanner extends TableTraits {
+  /** A materialized view that keeps reading its sources, so its owner must keep the privileges on them. */
+  readonly readsSources?: boolean
+  estimateRows(context: EstimateContext, table: RelationDescriptor): number | undefined
+  paths(request: ScanRequest): Path[]
+  /** Rejects writes that the capabilities allow but this table does not. */
+  checkModify?(table: RelationDescriptor, command: string, modify: Modify): void
+  writer(options: WriterOptions, catalog: Catalog): RowWriter
+}
+
+export const tablePlanners = new TableMethods<TablePlanner>()
+
+/** Throws feature_not_supported unless the table's method supports the statement. */
+export function requireModifiable(table: RelationDescriptor, command: Query['command'], modify: Modify): void {
+  tablePlanners.of(table).checkModify?.(table, command, modify)
+  if (command !== 'select') requireCapability(table, command, command.toUpperCase())
+  if (modify.conflict?.action === 'update') requireCapability(table, 'upsert', 'ON CONFLICT DO UPDATE')
+}

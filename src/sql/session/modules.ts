@@ -1,0 +1,69 @@
+/** The interfaces through which sessions call the folders above them. open-database.ts supplies the implementations. */
+
+import type { Step } from '../../base/index.ts'
+import type { ParameterTypes } from '../bind/context.ts'
+import type { Catalog, Change } from '../catalog/catalog.ts'
+import type { FunctionDescriptor } from '../catalog/descriptors.ts'
+import type { Writing } from '../execute/modify/row-writer.ts'
+import type { TransactionParticipant } from '../execute/participant.ts'
+import type { ExecutionSession } from '../execute/session.ts'
+import type { Node } from '../parse/parser.ts'
+import type { Field, Portal } from '../session-api.ts'
+import type { Type, Value } from '../types/type.ts'
+import type { Database, DatabaseOptions } from './database/database.ts'
+import type { Session } from './session.ts'
+
+/** State or background work that lives as long as the node's SQL layer. */
+export interface DatabaseService {
+  /** Runs once the catalog is loaded. */
+  start?(): void
+  participant?(session: Session): TransactionParticipant
+  catalogChanged?(before: Catalog, database: number, changes: readonly Change[]): void
+  storageDropped?(storage: number): void
+  /** Runs at shutdown, while the catalog is still synchronized. */
+  stop?(): Promise<void>
+  /** Runs after every service has stopped. */
+  close?(): Promise<void>
+}
+
+export type ServiceFactory = (database: Database, options: DatabaseOptions) => DatabaseService | undefined
+
+type RoutineCalls = ExecutionSession['procedures']
+
+/** A session's runtime for user-defined functions and procedures. */
+export interface RoutineRuntime extends RoutineCalls {
+  readonly running: boolean
+  readonly triggerDepth: number
+  /** The call stack, as an error's CONTEXT shows it. */
+  readonly context: string
+  readonly variables: Variables | undefined
+  /** Runs a DO block. */
+  block(source: string): Writing
+  procedure(f: FunctionDescriptor, args: readonly Value[], dynamic: boolean): Writing<ProcedureResult>
+  /** Returns a function that restores the given settings. */
+  remember(settings: readonly string[]): () => void
+  /** Ends suspended calls after an error. */
+  abandon(): void
+}
+
+export interface SqlModules {
+  readonly services: readonly ServiceFactory[]
+  routines(session: Session): RoutineRuntime
+  utilityPortal(session: Session, node: Node, text: string, last: boolean, whole: string): Portal
+  utilityFields(session: Session, node: Node): readonly Field[] | undefined
+  /** Runs the ON COMMIT actions of temporary tables. */
+  endTemporaryTables(session: Session): Step | undefined
+}
+
+/** What CALL gives: a row, when there are columns. */
+export interface ProcedureResult {
+  readonly values: readonly Value[]
+  readonly types: readonly Type[]
+  readonly names: readonly string[]
+}
+
+/** What the SQL in a routine may name besides columns. */
+export interface Variables {
+  readonly parameters: ParameterTypes
+  readonly values: readonly Value[]
+}

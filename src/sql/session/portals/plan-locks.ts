@@ -1,0 +1,40 @@
+/** Table locks, read-only checks and schema fences for a plan that is about to run. */
+import { type Step, WAIT } from '../../../base/index.ts'
+import { rowExclusive } from '../../../transaction/index.ts'
+import type { Plan } from '../../plan/plan.ts'
+import type { Session } from '../session.ts'
+
+/**
+ * A plan whose tables are locked, for work that is no portal's. It is made again when a lock was waited for: what was
+ * waited for may have changed the tables.
+ */
+export function* lockedPlan(session: Session, make: () => Plan): Generator<Step, Plan, void> {
+  for (;;) {
+    const plan = make()
+    const tx = session.transaction()
+    requireWritable(session, plan)
+    let waited = false
+    for (const { key, mode } of plan.locks) {
+      while (tx.lockTable(key, mode) === WAIT) {
+        waited = true
+        session.blocker = tx.blocker
+        yield WAIT
+      }
+    }
+    if (waited) continue
+    relyOnWritten(session, plan)
+    return plan
+  }
+}
+
+/** Raises read_only_sql_transaction, but for temporary tables. */
+export function requireWritable(session: Session, plan: Plan): void {
+  if (!session.tx!.readOnly) return
+  for (const { key, mode } of plan.locks)
+    if (mode >= rowExclusive) session.requireWritable(plan.command.toUpperCase(), session.catalog.relation(Number(key)))
+}
+
+/** The transaction's work relies on the definitions of the tables that the plan writes to, as they are known now. */
+export function relyOnWritten(session: Session, plan: Plan): void {
+  for (const { key, mode } of plan.locks) if (mode >= rowExclusive) session.relyOn(Number(key))
+}

@@ -1,0 +1,33 @@
+/** Table sizes for the planner. */
+
+import type { RelationDescriptor } from '../catalog/descriptors.ts'
+import { storageSpan } from '../execute/tables.ts'
+import { tablePlanners } from '../plan/table-planner.ts'
+import type { Session } from './session.ts'
+
+/** How long an estimate of a table's size is used again. */
+const sizeMicros = 1_000_000
+
+/** Returns a function that asks a table's method for its approximate row count. */
+export function rowEstimator(session: Session): (oid: number) => number | undefined {
+  const sizes = new Map<number, { readonly entries: number; readonly at: number }>()
+  /** Uses the engine's metadata, or ANALYZE's count if this node lacks a replica. */
+  const storedRows = (relation: RelationDescriptor): number | undefined => {
+    const now = session.clock.monotonicMicros()
+    const known = sizes.get(relation.storage)
+    if (known !== undefined && now - known.at < sizeMicros) return known.entries
+    // Storages come and go.
+    if (sizes.size >= 1000) sizes.clear()
+    const span = storageSpan(relation.storage)
+    if (session.database.cluster?.holds(span) === false) return session.catalog.statistics(relation.oid)?.rows
+    const entries = session.database.store.engine.liveKeys(span)
+    sizes.set(relation.storage, { entries, at: now })
+    return entries
+  }
+  return (oid) => {
+    const { catalog, participants } = session
+    const relation = catalog.relation(oid)
+    if (relation === undefined || relation.storage === 0) return undefined
+    return tablePlanners.of(relation).estimateRows({ catalog, participants, storedRows }, relation)
+  }
+}

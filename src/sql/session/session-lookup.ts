@@ -1,0 +1,16 @@
+/** Finds the calling session from a built-in function's type context. */
+import { DbError } from '../../base/index.ts'
+import type { TypeContext } from '../types/type.ts'
+import type { Session } from './session.ts'
+
+const sessions = new WeakMap<TypeContext, Session>()
+
+export function bindSession(types: TypeContext, session: Session): void {
+  sessions.set(types, session)
+}
+
+export function sessionOf(types: TypeContext): Session {
+  const session = sessions.get(types)
+  if (session === undefined) throw new DbError('internal_error', 'a session function was called outside of a session')
+  return session
+}

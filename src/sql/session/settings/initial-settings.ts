@@ -1,0 +1,27 @@
+/** A new session's settings: defaults of the database and the role, then the client's startup parameters. */
+
+import type { Session } from '../session.ts'
+import { maySettleAs, requireSettable } from './roles.ts'
+import { startupOptions } from './startup-options.ts'
+
+export function initializeSettings(session: Session): void {
+  const { options, databaseOid, role } = session
+  session.settings.initialize('session_authorization', options.user)
+  for (const [of, where] of [
+    [0, 0],
+    [0, databaseOid],
+    [role, 0],
+    [role, databaseOid],
+  ]) {
+    for (const text of session.catalog.setting(of, where)?.values ?? []) {
+      const [, name, value] = /^(.*?)=(.*)$/s.exec(text)!
+      if (maySettleAs(session, name, value)) session.settings.initialize(name, value)
+    }
+  }
+  for (const [name, value] of options.parameters) {
+    for (const [n, v] of name === 'options' ? startupOptions(value) : [[name, value]]) {
+      requireSettable(session, n, v)
+      session.settings.initialize(n, v)
+    }
+  }
+}

@@ -1,0 +1,117 @@
+/** Transactional DDL: writes descriptors and schema fences, installs them at commit, and tracks new and dropped storages. */
+
+import type { Transaction } from '../../../transaction/index.ts'
+import type { Change } from '../../catalog/catalog.ts'
+import { descriptorKey, encodeDescriptor, isShared } from '../../catalog/catalog-store.ts'
+import type { Descriptor, RelationDescriptor } from '../../catalog/descriptors.ts'
+import { fenceKey } from '../database/catalog-sync.ts'
+import type { Database } from '../database/database.ts'
+import type { OwnCatalog } from './catalog-overlay.ts'
+
+/** What a fence holds; only its timestamp means something. */
+const fenceMark = Buffer.from('f')
+
+export interface CatalogMark {
+  readonly changes: number
+  readonly madeStorages: number
+  readonly droppedStorages: number
+}
+
+export class CatalogWriter {
+  readonly #database: Database
+  readonly #databaseOid: number
+  readonly #own: OwnCatalog
+  #madeStorages: number[] = []
+  #droppedStorages: number[] = []
+  /** Changes to other databases, by their oids: a new one's objects. */
+  readonly #elsewhere = new Map<number, Change[]>()
+  #hooked = false
+
+  constructor(database: Database, databaseOid: number, overlay: OwnCatalog) {
+    this.#database = database
+    this.#databaseOid = databaseOid
+    this.#own = overlay
+  }
+
+  change(tx: Transaction, database: number, change: Change): void {
+    const { kind, oid, sub, descriptor } = change
+    if (kind === 'relation') {
+      const storage = (descriptor as RelationDescriptor | undefined)?.storage ?? 0
+      if (storage !== 0 && storage !== this.#own.current.relation(oid)?.storage) {
+        tx.makeStorage(storage)
+        this.#madeStorages.push(storage)
+      }
+      if (this.#database.sync !== undefined) this.#fence(tx, oid, descriptor)
+    }
+    const key = descriptorKey(database, kind, oid, sub)
+    if (descriptor === undefined) tx.delete(key)
+    else tx.put(key, encodeDescriptor(descriptor))
+    if (database === this.#databaseOid || isShared(kind)) this.#own.add(change)
+    else if (descriptor !== undefined) this.#elsewhere.set(database, [...(this.#elsewhere.get(database) ?? []), change])
+  }
+
+  dropStorage(storage: number): void {
+    if (storage !== 0) this.#droppedStorages.push(storage)
+  }
+
+  /** Arranges for the commit to install the changes. Idempotent. */
+  prepare(tx: Transaction): void {
+    if (this.#own.changes.length === 0 || this.#hooked) return
+    this.#hooked = true
+    const all = [[this.#databaseOid, this.#own.changes] as const, ...this.#elsewhere]
+    const { sync } = this.#database
+    if (sync === undefined) {
+      for (const [database, changes] of all) tx.onCommit(() => this.#database.install(database, changes))
+      return
+    }
+    const dropped = this.#droppedStorages
+    tx.onPublish(async (at) => {
+      for (const [database, changes] of all) await sync.publish(database, changes, dropped, at)
+    })
+  }
+
+  /** The transaction's work relies on the table's definition as this node knows it. */
+  relyOn(tx: Transaction, table: number): void {
+    const { sync } = this.#database
+    const storage =
+      !sync || this.#own.changes.some((c) => c.oid === table) ? 0 : this.#own.current.relation(table)?.storage
+    if (storage) tx.require(fenceKey(storage), sync!.fenceOf(table))
+  }
+
+  /** The schema fence rejects writes planned on an old descriptor, including our own. */
+  #fence(tx: Transaction, oid: number, next: Descriptor | undefined): void {
+    for (const relation of [this.#own.current.relation(oid), next as RelationDescriptor | undefined]) {
+      const table = relation?.index === undefined ? relation : this.#own.current.relation(relation.index.table)
+      if (!table?.storage) continue
+      this.relyOn(tx, table.oid)
+      tx.put(fenceKey(table.storage), fenceMark)
+    }
+  }
+
+  get mark(): CatalogMark {
+    return {
+      changes: this.#own.changes.length,
+      madeStorages: this.#madeStorages.length,
+      droppedStorages: this.#droppedStorages.length,
+    }
+  }
+
+  rollbackTo(mark: CatalogMark): void {
+    this.#own.cutTo(mark.changes)
+    this.#droppedStorages.length = mark.droppedStorages
+    this.#database.sequences.drop(this.#madeStorages.splice(mark.madeStorages))
+  }
+
+  /** `logged`: the commit may be in the log even though its statement was abandoned. */
+  end(committed: boolean, logged: boolean): void {
+    const made = this.#madeStorages
+    const dropped = this.#droppedStorages
+    this.#own.clear()
+    if (this.#elsewhere.size > 0) this.#elsewhere.clear()
+    this.#hooked = false
+    if (made.length > 0) this.#madeStorages = []
+    if (dropped.length > 0) this.#droppedStorages = []
+    if (committed && dropped.length > 0) this.#database.reclaim(dropped)
+    if (!committed && !logged && made.length > 0) this.#database.sequences.drop(made)
+  }
+}

@@ -1,0 +1,67 @@
+/** Savepoints: a mark in each part of a session's transactional state. */
+
+import { DbError } from '../../../base/index.ts'
+import type { Transaction } from '../../../transaction/index.ts'
+import { markParticipants, rollBackParticipants } from '../../execute/participant.ts'
+import type { Session } from '../session.ts'
+import type { CatalogMark } from './catalog-writer.ts'
+import type { DeferredMark } from './deferred-checks.ts'
+import type { Notifications } from './notifications.ts'
+
+export interface Savepoint {
+  readonly name: string
+  readonly store: ReturnType<Transaction['savepoint']>
+  readonly readOnly: boolean
+  readonly catalog: CatalogMark
+  readonly settings: number
+  readonly deferred: DeferredMark
+  readonly participants: readonly number[]
+  readonly advisory: number
+  readonly notifications: Notifications['mark']
+  readonly portals: number
+}
+
+export function takeSavepoint(session: Session, name: string): Savepoint {
+  const tx = session.transaction()
+  return {
+    name,
+    store: tx.savepoint(),
+    readOnly: tx.readOnly,
+    catalog: session.catalogWriter.mark,
+    settings: session.settings.mark,
+    deferred: session.deferred.mark,
+    participants: markParticipants(session),
+    advisory: session.advisory.mark,
+    notifications: session.notifications.mark,
+    portals: session.portals.mark,
+  }
+}
+
+export function rollBackToSavepoint(session: Session, name: string): void {
+  const at = positionOf(session, name)
+  const mark = session.savepoints[at]
+  session.savepoints.length = at + 1
+  session.tx!.rollbackTo(mark.store)
+  session.tx!.readOnly = mark.readOnly
+  session.catalogWriter.rollbackTo(mark.catalog)
+  session.settings.rollbackTo(mark.settings)
+  session.deferred.rollbackTo(mark.deferred)
+  rollBackParticipants(session, mark.participants)
+  session.advisory.releaseSince(mark.advisory)
+  session.notifications.rollbackTo(mark.notifications)
+  session.portals.rollbackTo(mark.portals)
+  session.cache.clear()
+  session.failed = false
+}
+
+export function releaseSavepoint(session: Session, name: string): void {
+  const at = positionOf(session, name)
+  session.tx!.readOnly = session.savepoints[at].readOnly
+  session.savepoints.length = at
+}
+
+function positionOf({ savepoints }: Session, name: string): number {
+  const at = savepoints.findLastIndex((savepoint) => savepoint.name === name)
+  if (at < 0) throw new DbError('invalid_savepoint_specification', `savepoint "${name}" does not exist`)
+  return at
+}

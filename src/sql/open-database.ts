@@ -3,6 +3,7 @@
 import { AutoAnalyze } from './background/auto-analyze.ts'
 import { utilityFields, utilityPortal } from './commands/dispatch.ts'
 import { endTemporaryTables } from './commands/on-commit.ts'
+import { endWithin } from './commands/transaction-commands.ts'
 import { consensusMethod } from './consensus/consensus-method.ts'
 import { registerLocalTables } from './local/local-method.ts'
 import { registerTableMethod, tableMethodServices } from './methods/table-method.ts'
@@ -27,16 +28,21 @@ export async function openDatabase(options: DatabaseOptions): Promise<SqlDatabas
   registerInformationFunctions()
   registerTypeFacts()
   registerSystemCatalogs()
-  registerTableMethod(consensusMethod)
-  registerLocalTables()
+  registerBuiltinTableMethods()
   if (options.temporaryDirectory !== undefined) await clearTemporaryFiles(options.io, options.temporaryDirectory)
   const database = new Database(options, {
     services: [(opened) => new AutoAnalyze(opened), ...tableMethodServices()],
     routines: (session) => new Procedures(session),
     utilityPortal,
     utilityFields,
+    endWithin,
     endTemporaryTables,
   })
   await database.load()
   return database
+}
+
+export function registerBuiltinTableMethods(): void {
+  registerTableMethod(consensusMethod)
+  registerLocalTables()
 }

@@ -11,17 +11,17 @@ import type { RelationDescriptor, SchemaDescriptor, TypeDescriptor } from '../ca
 import { creationSchema, findRelation, requireSchema, typeIn } from '../catalog/names.ts'
 import type { Node } from '../parse/parser.ts'
 import type { Expr } from '../query.ts'
+import type { DdlContext } from '../session/contexts.ts'
 import { superuser } from '../session/database/database.ts'
 import type { Command, CommandTable } from '../session/portals/utility-portal.ts'
-import type { Session } from '../session/session.ts'
 import { lockTable, takeTurns } from '../session/transaction/table-locks.ts'
 import { dateOid, timestampOid, timestamptzOid } from '../types/oids.ts'
 import type { Type } from '../types/type.ts'
 import { mayInDatabase, requireCreate, requireRelationOwner, requireRight } from './access/privileges.ts'
 
-export type { Command, CommandTable, Session }
+export type { Command, CommandTable, DdlContext }
 
-export function contextOf(session: Session, text = ''): BindContext {
+export function contextOf(session: DdlContext, text = ''): BindContext {
   return session.bindContext(text, new ParameterTypes([], false))
 }
 
@@ -34,7 +34,7 @@ export class Outdated extends DbError {
 
 /** Raises `Outdated` when the relation is not as in the catalog that was `read`, once it is locked. */
 export function* lockRelation(
-  session: Session,
+  session: DdlContext,
   oid: number,
   mode = accessExclusive,
   read = session.catalog,
@@ -47,7 +47,7 @@ type RangeVar = Parameters<typeof lookUpRelation>[1]
 
 /** Takes the turns of a table and of those that its new foreign keys refer to, in one request. */
 export function* queueForForeignKeys(
-  session: Session,
+  session: DdlContext,
   table: RangeVar,
   commands: readonly { def?: { Constraint?: { pktable?: RangeVar } } }[],
 ): Generator<Step, void, void> {
@@ -64,7 +64,7 @@ export function* queueForForeignKeys(
  * @param right who may: the owner, or whoever has the right of that letter; '' where the caller asks
  */
 export function* openRelation(
-  session: Session,
+  session: DdlContext,
   node: any,
   mode = accessExclusive,
   right = 'owner',
@@ -78,13 +78,13 @@ export function* openRelation(
 }
 
 /** Whether a command with IF EXISTS names no relation; the client is told. */
-export function isSkipped(session: Session, node: any, name = node.relation): boolean {
+export function isSkipped(session: DdlContext, node: any, name = node.relation): boolean {
   if (!node.missing_ok || findRelation(session.names, name.schemaname, name.relname) !== undefined) return false
   session.notice(`relation "${name.relname}" does not exist, skipping`)
   return true
 }
 
-export function refuseInBlock(session: Session, command: string): void {
+export function refuseInBlock(session: DdlContext, command: string): void {
   if (session.block === 'explicit')
     throw new DbError('active_sql_transaction', `${command} cannot run inside a transaction block`)
 }
@@ -100,7 +100,7 @@ export function requireUser(relation: RelationDescriptor): void {
 }
 
 /** The schema a new object goes to; `temporary` ones to the session's own. */
-export function targetSchema(session: Session, name: string | undefined, temporary: boolean): SchemaDescriptor {
+export function targetSchema(session: DdlContext, name: string | undefined, temporary: boolean): SchemaDescriptor {
   if (temporary && name !== undefined && !name.startsWith('pg_temp'))
     throw new DbError('invalid_table_definition', 'cannot create temporary relation in non-temporary schema')
   if (temporary || name === 'pg_temp') return temporarySchema(session)
@@ -109,7 +109,7 @@ export function targetSchema(session: Session, name: string | undefined, tempora
   return schema
 }
 
-function schemaNamed(session: Session, name: string | undefined): SchemaDescriptor {
+function schemaNamed(session: DdlContext, name: string | undefined): SchemaDescriptor {
   if (name === undefined) return creationSchema(session.names)
   const oid = requireSchema(session.names, name)
   const schema = session.catalog.schema(oid)
@@ -118,7 +118,7 @@ function schemaNamed(session: Session, name: string | undefined): SchemaDescript
   return schema
 }
 
-function temporarySchema(session: Session): SchemaDescriptor {
+function temporarySchema(session: DdlContext): SchemaDescriptor {
   if (!mayInDatabase(session, 'T'))
     throw new DbError(
       'insufficient_privilege',
@@ -142,7 +142,7 @@ function temporarySchema(session: Session): SchemaDescriptor {
 }
 
 /** Raises duplicate_table when the name is taken in the schema. */
-export function requireFree(session: Session, schema: number, name: string): void {
+export function requireFree(session: DdlContext, schema: number, name: string): void {
   if (session.catalog.relationNamed(schema, name) !== undefined)
     throw new DbError('duplicate_table', `relation "${name}" already exists`)
   if (typeIn(session.catalog, schema, name) !== undefined) {
@@ -165,7 +165,7 @@ export function objectName([first, ...others]: readonly string[], label: string)
 
 /** Such a name with its label numbered until nothing else has it. */
 export function freeName(
-  session: Session,
+  session: DdlContext,
   schema: number,
   parts: readonly string[],
   label: string,
@@ -178,7 +178,7 @@ export function freeName(
 }
 
 /** The row type of a relation and its array type. */
-export function createRowType(session: Session, relation: number, schema: number, name: string): number {
+export function createRowType(session: DdlContext, relation: number, schema: number, name: string): number {
   const oid = session.newOid()
   const arrayOid = session.newOid()
   const row: TypeDescriptor = {
@@ -196,14 +196,14 @@ export function createRowType(session: Session, relation: number, schema: number
   return oid
 }
 
-export function arrayName(session: Session, schema: number, elementName: string): string {
+export function arrayName(session: DdlContext, schema: number, elementName: string): string {
   let name = `_${elementName}`.slice(0, 63)
   while (typeIn(session.catalog, schema, name) !== undefined) name = `_${name}`.slice(0, 63)
   return name
 }
 
 export function arrayType(
-  session: Session,
+  session: DdlContext,
   oid: number,
   schema: number,
   elementName: string,

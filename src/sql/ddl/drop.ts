@@ -19,11 +19,11 @@ import {
   type Command,
   type CommandTable,
   contextOf,
+  type DdlContext,
   lockRelation,
   objectTitle,
   refuseInBlock,
   requireUser,
-  type Session,
 } from './context.ts'
 import { dropExtension } from './database/extensions.ts'
 import {
@@ -59,7 +59,7 @@ const relkinds: Record<string, { kinds: string; label: string; tag: string }> = 
   OBJECT_INDEX: { kinds: 'i', label: 'index', tag: 'DROP INDEX' },
 }
 
-function* drop(session: Session, node: any): Command {
+function* drop(session: DdlContext, node: any): Command {
   const cascade = node.behavior === 'DROP_CASCADE'
   if (node.concurrent) refuseInBlock(session, 'DROP INDEX CONCURRENTLY')
   const relation = relkinds[node.removeType]
@@ -119,7 +119,7 @@ const missingWords: Readonly<Record<string, string>> = {
 }
 
 /** DROP … IF EXISTS of what nobody can have made, as generated scripts begin with. */
-function dropMissing(session: Session, { objects, removeType }: any): { tag: string } {
+function dropMissing(session: DdlContext, { objects, removeType }: any): { tag: string } {
   for (const o of objects as any[]) {
     const name = o.String?.sval ?? nameParts(o.List.items).join('.')
     session.notice(`${missingWords[removeType]} "${name}" does not exist, skipping`)
@@ -128,7 +128,7 @@ function dropMissing(session: Session, { objects, removeType }: any): { tag: str
 }
 
 function* dropRelations(
-  session: Session,
+  session: DdlContext,
   node: any,
   want: { kinds: string; label: string; tag: string },
   cascade: boolean,
@@ -207,12 +207,12 @@ export function usesRelation(expr: Expr | undefined, relation: number): boolean 
 }
 
 /** Views that read a relation. */
-export function viewsOver(session: Session, relation: number): RelationDescriptor[] {
+export function viewsOver(session: DdlContext, relation: number): RelationDescriptor[] {
   return [...session.catalog.relations()].filter((r) => r.view !== undefined && relationsOf(r.view).has(relation))
 }
 
 /** Those that read one of its columns. */
-export function viewsReading(session: Session, relation: number, column: number): RelationDescriptor[] {
+export function viewsReading(session: DdlContext, relation: number, column: number): RelationDescriptor[] {
   return viewsOver(session, relation).filter((v) => usesOf(v.view, undefined).relations.get(relation)?.has(column))
 }
 
@@ -225,7 +225,7 @@ const kindNames: Record<string, string> = {
   c: 'type',
 }
 
-export function describeRelation(session: Session, r: RelationDescriptor): string {
+export function describeRelation(session: DdlContext, r: RelationDescriptor): string {
   const visible = findRelation(session.names, undefined, r.name)?.oid === r.oid
   return `${kindNames[r.relkind]} ${visible ? r.name : `${schemaName(session.names, r.schema)}.${r.name}`}`
 }
@@ -234,7 +234,7 @@ export function describeRelation(session: Session, r: RelationDescriptor): strin
  * Tables that inherit from a relation and views that read it, those of theirs, and so on, by what each depends on. The
  * newest is followed first, as in PostgreSQL, which says what is listed as depending on what.
  */
-function relationsAbove(session: Session, relation: RelationDescriptor): Map<number, Dependent> {
+function relationsAbove(session: DdlContext, relation: RelationDescriptor): Map<number, Dependent> {
   const seen = new Set([relation.oid])
   const out: [number, Dependent][] = []
   const visit = (below: RelationDescriptor): void => {
@@ -259,7 +259,7 @@ export interface Dependent {
 
 /** Without CASCADE nothing may depend on what is dropped; with it the client is told what goes along. */
 export function requireCascade(
-  session: Session,
+  session: DdlContext,
   what: string,
   dependents: readonly Dependent[],
   cascade: boolean,
@@ -277,7 +277,7 @@ export function requireCascade(
 
 /** @param going objects dropped by the same command: they do not stand in the way. */
 export function* dropRelation(
-  session: Session,
+  session: DdlContext,
   relation: RelationDescriptor,
   cascade: boolean,
   going: ReadonlySet<number> = new Set(),
@@ -342,7 +342,7 @@ export function* dropRelation(
       yield* dropRelation(session, session.catalog.relationOf(v.oid), true, told)
 }
 
-function removeRelation(session: Session, relation: RelationDescriptor): void {
+function removeRelation(session: DdlContext, relation: RelationDescriptor): void {
   for (const oid of relation.indexes) {
     const index = session.catalog.relation(oid)
     if (index === undefined) continue
@@ -363,7 +363,7 @@ function removeRelation(session: Session, relation: RelationDescriptor): void {
   if (relation.rowType !== 0) forgetType(session, session.catalog.type(relation.rowType))
 }
 
-function forget(session: Session, relation: RelationDescriptor): void {
+function forget(session: DdlContext, relation: RelationDescriptor): void {
   for (const column of [{ number: 0 }, ...relation.columns]) {
     if (session.catalog.comment(relation.oid, column.number) !== undefined)
       session.change('comment', relation.oid, undefined, column.number)
@@ -372,7 +372,7 @@ function forget(session: Session, relation: RelationDescriptor): void {
 }
 
 /** A range type takes its multirange and the functions that make them along. */
-function forgetType(session: Session, type: TypeDescriptor | undefined): void {
+function forgetType(session: DdlContext, type: TypeDescriptor | undefined): void {
   if (type === undefined) return
   if (type.form === 'range' || type.form === 'multirange')
     for (const f of session.catalog.functions())
@@ -382,11 +382,11 @@ function forgetType(session: Session, type: TypeDescriptor | undefined): void {
   session.change('type', type.oid, undefined)
 }
 
-export function sequencesOf({ catalog }: Session, table: number): RelationDescriptor[] {
+export function sequencesOf({ catalog }: DdlContext, table: number): RelationDescriptor[] {
   return [...catalog.relations()].filter((r) => r.sequence?.ownedTable === table)
 }
 
-function requireNoIdentity({ catalog }: Session, { oid, name, sequence }: RelationDescriptor): void {
+function requireNoIdentity({ catalog }: DdlContext, { oid, name, sequence }: RelationDescriptor): void {
   if (!sequence?.identity) return
   for (const table of catalog.relations()) {
     const c = table.columns.find((c) => c.identitySequence === oid)
@@ -401,7 +401,7 @@ function requireNoIdentity({ catalog }: Session, { oid, name, sequence }: Relati
 
 /** Defaults and views. @param goes whether a relation, or its column, is dropped anyway */
 export function* usersOfSequences(
-  session: Session,
+  session: DdlContext,
   sequences: readonly RelationDescriptor[],
   goes: (table: RelationDescriptor, column?: Column) => boolean,
 ): Iterable<User> {
@@ -422,7 +422,7 @@ export function* usersOfSequences(
       if (!goes(view)) yield* withReaders(session, view, describeRelation(session, sequence))
 }
 
-export function removeDefault(session: Session, table: number, column: number): void {
+export function removeDefault(session: DdlContext, table: number, column: number): void {
   const relation = session.catalog.relation(table)
   if (relation === undefined) return
   saved(session, {
@@ -433,7 +433,7 @@ export function removeDefault(session: Session, table: number, column: number): 
 
 /** Foreign keys look their parents up in it. */
 function* dropIndexWithKeys(
-  session: Session,
+  session: DdlContext,
   index: RelationDescriptor,
   cascade: boolean,
 ): Generator<Step, void, void> {
@@ -451,7 +451,7 @@ function* dropIndexWithKeys(
   }
 }
 
-export function dropIndex(session: Session, index: RelationDescriptor, byConstraint = false): void {
+export function dropIndex(session: DdlContext, index: RelationDescriptor, byConstraint = false): void {
   const table = session.catalog.relationOf(index.index!.table)
   const owner = table.constraints.find((c) => c.index === index.oid && c.type !== 'f')
   if (owner !== undefined && !byConstraint) {
@@ -487,7 +487,7 @@ export function dropIndex(session: Session, index: RelationDescriptor, byConstra
 }
 
 function* dropSchema(
-  session: Session,
+  session: DdlContext,
   name: string,
   cascade: boolean,
   missingOk: boolean,
@@ -552,12 +552,12 @@ function* dropSchema(
 }
 
 /** For IF EXISTS: the schema of a name as notices call it, when it is not there. */
-function missingSchema(session: Session, parts: readonly string[]): string | undefined {
+function missingSchema(session: DdlContext, parts: readonly string[]): string | undefined {
   const schema = parts.at(-2)
   return schema !== undefined && schemaNamed(session.names, schema) === undefined ? `schema "${schema}"` : undefined
 }
 
-function missingType(session: Session, { names, pct_type }: any): string | undefined {
+function missingType(session: DdlContext, { names, pct_type }: any): string | undefined {
   if (pct_type) return undefined
   const parts = nameParts(names)
   return (
@@ -567,7 +567,7 @@ function missingType(session: Session, { names, pct_type }: any): string | undef
 }
 
 function* dropType(
-  session: Session,
+  session: DdlContext,
   node: any,
   cascade: boolean,
   missingOk: boolean,
@@ -600,7 +600,7 @@ function* dropType(
 }
 
 export function* dropTypeWithUsers(
-  session: Session,
+  session: DdlContext,
   descriptor: TypeDescriptor,
   cascade: boolean,
 ): Generator<Step, void, void> {
@@ -667,7 +667,7 @@ function requireNoPart(oid: number, what: string): void {
 }
 
 function* dropRoutine(
-  session: Session,
+  session: DdlContext,
   node: any,
   kind: RoutineKind,
   missingOk: boolean,

@@ -22,10 +22,10 @@ import { awaited } from '../execute/awaited.ts'
 import { lastOf } from '../session/database/catalog-sync.ts'
 import { granted, lockKeys } from '../session/transaction/table-locks.ts'
 import { firstUserOid } from '../types/oids.ts'
-import { type Command, Outdated, type Session } from './context.ts'
+import { type Command, type DdlContext, Outdated } from './context.ts'
 
 /** Runs a command that changes the catalog, as if it came after all that have committed. */
-export function* withClaims(session: Session, run: () => Command): Command {
+export function* withClaims(session: DdlContext, run: () => Command): Command {
   const tx = session.transaction()
   const committed = () => session.database.catalog(session.databaseOid)
   const { sync } = session.database
@@ -56,7 +56,7 @@ export function* withClaims(session: Session, run: () => Command): Command {
 }
 
 /** Afterwards this node's catalog has the last change of each. */
-function* lockWritten(session: Session, { written, names }: Claims): Generator<Step, void, void> {
+function* lockWritten(session: DdlContext, { written, names }: Claims): Generator<Step, void, void> {
   const tx = session.transaction()
   const { sync } = session.database
   const texts = [...written].sort()

@@ -28,11 +28,11 @@ import {
   type CommandTable,
   columnNamed,
   contextOf,
+  type DdlContext,
   isSkipped,
   lockRelation,
   openRelation,
   requireFree,
-  type Session,
 } from './context.ts'
 import { ownDatabase } from './database/databases.ts'
 import { schemaOf } from './database/schemas.ts'
@@ -62,7 +62,7 @@ const relationTags: Record<string, string> = {
   OBJECT_MATVIEW: 'ALTER MATERIALIZED VIEW',
 }
 
-function* rename(session: Session, node: any): Command {
+function* rename(session: DdlContext, node: any): Command {
   const to: string = node.newname
   if (isSkipped(session, node))
     return { tag: relationTags[node.renameType] ?? relationTags[node.relationType] ?? 'ALTER TABLE' }
@@ -215,7 +215,7 @@ function inheritedName(what: string, name: string): DbError {
  * @param inherits how many of a table's parents have it
  */
 function* renamedWith(
-  session: Session,
+  session: DdlContext,
   table: RelationDescriptor,
   node: any,
   what: 'column' | 'constraint',
@@ -236,7 +236,7 @@ function* renamedWith(
 }
 
 /** Gives a type, if there is one, another name or schema. Its array follows. */
-function placeType(session: Session, oid: number, schema: number, name: string): void {
+function placeType(session: DdlContext, oid: number, schema: number, name: string): void {
   const type = session.catalog.type(oid)
   if (type === undefined) return
   const other = session.catalog.typeNamed(schema, name)
@@ -249,7 +249,7 @@ function placeType(session: Session, oid: number, schema: number, name: string):
     session.change('type', array.oid, { ...array, schema, name: arrayName(session, schema, name) })
 }
 
-function placeFunction(session: Session, f: FunctionDescriptor, schema: number, name: string): void {
+function placeFunction(session: DdlContext, f: FunctionDescriptor, schema: number, name: string): void {
   const types = (x: FunctionDescriptor) =>
     inputsOf(x)
       .map((a) => formatType(contextOf(session), a.type, -1))
@@ -262,7 +262,7 @@ function placeFunction(session: Session, f: FunctionDescriptor, schema: number, 
   session.change('function', f.oid, { ...f, schema, name })
 }
 
-function renameRelation(session: Session, relation: RelationDescriptor, to: string): void {
+function renameRelation(session: DdlContext, relation: RelationDescriptor, to: string): void {
   if (session.catalog.relationNamed(relation.schema, to) !== undefined)
     throw new DbError('duplicate_table', `relation "${to}" already exists`)
   saved(session, { ...relation, name: to })
@@ -277,7 +277,7 @@ function renameRelation(session: Session, relation: RelationDescriptor, to: stri
 }
 
 function* renameColumn(
-  session: Session,
+  session: DdlContext,
   table: RelationDescriptor,
   column: number,
   to: string,
@@ -290,7 +290,7 @@ function* renameColumn(
   }
 }
 
-function renameIndexColumns(session: Session, table: RelationDescriptor, column: number, to: string): void {
+function renameIndexColumns(session: DdlContext, table: RelationDescriptor, column: number, to: string): void {
   for (const oid of table.indexes) {
     const index = session.catalog.relationOf(oid)
     const at = index.index!.columns.findIndex((c) => c.column === column)
@@ -298,7 +298,7 @@ function renameIndexColumns(session: Session, table: RelationDescriptor, column:
   }
 }
 
-function typeNamed(session: Session, parts: readonly string[]): TypeDescriptor {
+function typeNamed(session: DdlContext, parts: readonly string[]): TypeDescriptor {
   const oid = findType(contextOf(session), parts)
   const type = oid === undefined ? undefined : session.catalog.type(oid)
   if (type === undefined) throw new DbError('undefined_object', `type "${parts.join('.')}" does not exist`)
@@ -307,13 +307,13 @@ function typeNamed(session: Session, parts: readonly string[]): TypeDescriptor {
 
 const nameOnly = (f: FunctionDescriptor) => f.name
 
-function ownType(session: Session, parts: readonly string[]): TypeDescriptor {
+function ownType(session: DdlContext, parts: readonly string[]): TypeDescriptor {
   const type = typeNamed(session, parts)
   requireTypeOwner(session, type)
   return type
 }
 
-function* setSchema(session: Session, node: any): Command {
+function* setSchema(session: DdlContext, node: any): Command {
   if (isSkipped(session, node)) return { tag: relationTags[node.objectType] }
   const schema = requireSchema(session.names, node.newschema)
   if (session.catalog.schema(schema) === undefined)
@@ -348,7 +348,7 @@ function* setSchema(session: Session, node: any): Command {
   return { tag: `ALTER ${wordOf(node.objectType).toUpperCase()}` }
 }
 
-function moveRelation(session: Session, relation: RelationDescriptor, schema: number): void {
+function moveRelation(session: DdlContext, relation: RelationDescriptor, schema: number): void {
   if (relation.schema === schema) return
   if (relation.persistence === 't' || schema === session.temporarySchema)
     throw new DbError('feature_not_supported', 'cannot move objects into or out of temporary schemas')
@@ -373,7 +373,7 @@ function moveRelation(session: Session, relation: RelationDescriptor, schema: nu
   for (const r of session.catalog.relations()) if (r.sequence?.ownedTable === relation.oid) move(r)
 }
 
-function* setOwner(session: Session, node: any): Command {
+function* setOwner(session: DdlContext, node: any): Command {
   const isSchema = node.objectType === 'OBJECT_SCHEMA'
   const { oid: owner } = isSchema ? granteeOf(session, node.newowner) : roleOf(session, node.newowner)
   const label = String(node.objectType).slice('OBJECT_'.length)

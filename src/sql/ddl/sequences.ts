@@ -10,12 +10,12 @@ import {
   type CommandTable,
   columnNamed,
   contextOf,
+  type DdlContext,
   isSkipped,
   isTemporary,
   openRelation,
   requireFree,
   requireUser,
-  type Session,
   targetSchema,
 } from './context.ts'
 
@@ -38,7 +38,7 @@ function numberOf(arg: any): string {
 
 /** Options of CREATE and ALTER SEQUENCE and of identity columns over `before`. */
 export function sequenceOptions(
-  session: Session,
+  session: DdlContext,
   options: readonly any[],
   type: number = oid.int8Oid,
   before?: SequenceInfo,
@@ -100,7 +100,7 @@ export function sequenceOptions(
   }
 }
 
-function ownedBy(session: Session, arg: any): Partial<SequenceInfo> {
+function ownedBy(session: DdlContext, arg: any): Partial<SequenceInfo> {
   if (arg === undefined) return {}
   const parts: string[] = arg.List.items.map((i: any) => i.String.sval)
   if (parts.length === 1 && parts[0] === 'none') return { ownedTable: undefined, ownedColumn: undefined }
@@ -121,7 +121,7 @@ function ownedBy(session: Session, arg: any): Partial<SequenceInfo> {
 }
 
 export function createSequence(
-  session: Session,
+  session: DdlContext,
   schema: number,
   name: string,
   info: SequenceInfo,
@@ -154,7 +154,7 @@ export function createSequence(
   return id
 }
 
-function* create(session: Session, node: any): Command {
+function* create(session: DdlContext, node: any): Command {
   const { sequence } = node
   const temporary = isTemporary(sequence)
   const schema = targetSchema(session, sequence.schemaname, temporary)
@@ -166,7 +166,7 @@ function* create(session: Session, node: any): Command {
   return { tag: 'CREATE SEQUENCE' }
 }
 
-function* alter(session: Session, node: any): Command {
+function* alter(session: DdlContext, node: any): Command {
   if (isSkipped(session, node, node.sequence)) return { tag: 'ALTER SEQUENCE' }
   const relation = yield* openRelation(session, node.sequence)
   alterSequence(session, relation, node.options ?? [])
@@ -174,12 +174,12 @@ function* alter(session: Session, node: any): Command {
 }
 
 /** The error for what would part a sequence from its table. */
-export function linked({ catalog }: Session, { name, sequence }: RelationDescriptor, message: string): DbError {
+export function linked({ catalog }: DdlContext, { name, sequence }: RelationDescriptor, message: string): DbError {
   const detail = `Sequence "${name}" is linked to table "${catalog.relationOf(sequence!.ownedTable!).name}".`
   return new DbError('feature_not_supported', message, { detail })
 }
 
-export function alterSequence(session: Session, relation: RelationDescriptor, options: readonly any[]): void {
+export function alterSequence(session: DdlContext, relation: RelationDescriptor, options: readonly any[]): void {
   if (relation.sequence === undefined) throw new DbError('wrong_object_type', `"${relation.name}" is not a sequence`)
   if (options.some((o) => o.DefElem.defname === 'owned_by') && relation.sequence.identity)
     throw linked(session, relation, 'cannot change ownership of identity sequence')
@@ -197,7 +197,7 @@ export function alterSequence(session: Session, relation: RelationDescriptor, op
 }
 
 /** The sequence with new storage that begins at a value. */
-export function restarted(session: Session, relation: RelationDescriptor, at: string): RelationDescriptor {
+export function restarted(session: DdlContext, relation: RelationDescriptor, at: string): RelationDescriptor {
   const storage = session.newOid()
   session.dropStorage(relation.storage)
   const info = relation.sequence!

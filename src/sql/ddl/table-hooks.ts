@@ -5,7 +5,7 @@ import type { Catalog } from '../catalog/catalog.ts'
 import type { RelationDescriptor } from '../catalog/descriptors.ts'
 import { requireCapability, supports, type TableKind, TableMethods, type TableTraits } from '../catalog/table-traits.ts'
 import type { Writing } from '../execute/modify/row-writer.ts'
-import type { Session } from '../session/session.ts'
+import type { DdlContext } from '../session/contexts.ts'
 
 /** Hooks run inside the command's transaction and reject the command by throwing. */
 export interface TableHooks {
@@ -14,15 +14,15 @@ export interface TableHooks {
   /** Returns pg_class.reloptions, if a dump needs more than the stored options. */
   dumpedOptions?(table: RelationDescriptor): readonly string[] | undefined
   /** `elements` are the columns and constraints that CREATE TABLE listed. */
-  created?(session: Session, table: RelationDescriptor, elements: readonly unknown[]): Writing
+  created?(session: DdlContext, table: RelationDescriptor, elements: readonly unknown[]): Writing
   /** Runs before each ALTER TABLE action. Returns true if the hook has carried the action out. */
-  alter?(session: Session, table: RelationDescriptor, action: AlterTableCmd): boolean
+  alter?(session: DdlContext, table: RelationDescriptor, action: AlterTableCmd): boolean
   checkChange?(before: RelationDescriptor, after: RelationDescriptor): void
-  optionsSet?(session: Session, table: RelationDescriptor, before: RelationDescriptor): Writing
-  ownerChanged?(session: Session, table: RelationDescriptor, owner: number): void
-  dropping?(session: Session, table: RelationDescriptor): void
+  optionsSet?(session: DdlContext, table: RelationDescriptor, before: RelationDescriptor): Writing
+  ownerChanged?(session: DdlContext, table: RelationDescriptor, owner: number): void
+  dropping?(session: DdlContext, table: RelationDescriptor): void
   /** Runs before CREATE DATABASE copies the table from a template. */
-  copying?(session: Session, table: RelationDescriptor, template: Catalog): Writing
+  copying?(session: DdlContext, table: RelationDescriptor, template: Catalog): Writing
 }
 
 export interface TableDraft {
@@ -34,13 +34,13 @@ export interface TableDraft {
 
 export interface TableDefiner extends TableTraits, TableHooks {
   /** Validates CREATE TABLE, and may add elements and options. */
-  draft?(session: Session, draft: TableDraft): TableDraft
+  draft?(session: DdlContext, draft: TableDraft): TableDraft
   /** Completes a new descriptor before it is first saved. */
-  define?(session: Session, table: RelationDescriptor): Writing<RelationDescriptor>
+  define?(session: DdlContext, table: RelationDescriptor): Writing<RelationDescriptor>
   /** Returns true to accept TRUNCATE without the capability. The method keeps its rows. */
   ignoresTruncate?(table: RelationDescriptor): boolean
   /** Replaces REFRESH for a materialized view that the method maintains. CREATE does not fill such a view. */
-  refresh?(session: Session, view: RelationDescriptor, skipData: boolean): void
+  refresh?(session: DdlContext, view: RelationDescriptor, skipData: boolean): void
 }
 
 export const tableDefiners = new TableMethods<TableDefiner>()
@@ -54,7 +54,7 @@ export function hooksOf(table: TableKind): TableHooks[] {
 
 /** Checks a new table against its method, and returns it as the hooks left it. */
 export function* tableCreated(
-  session: Session,
+  session: DdlContext,
   table: RelationDescriptor,
   elements: readonly unknown[] = [],
 ): Writing<RelationDescriptor> {
@@ -75,7 +75,7 @@ export function checkDescriptor(before: RelationDescriptor | undefined, after: R
 }
 
 /** Validates an ALTER TABLE action. Returns true if a hook has carried it out. */
-export function interceptAlter(session: Session, table: RelationDescriptor, action: AlterTableCmd): boolean {
+export function interceptAlter(session: DdlContext, table: RelationDescriptor, action: AlterTableCmd): boolean {
   requireCapability(table, 'alter', 'ALTER TABLE')
   if (hooksOf(table).some((hooks) => hooks.alter?.(session, table, action))) return true
   if (action.subtype === 'AT_AlterColumnType') requireCapability(table, 'rewrite', 'ALTER COLUMN … TYPE')

@@ -25,11 +25,11 @@ import {
   type CommandTable,
   contextOf,
   createRowType,
+  type DdlContext,
   isTemporary,
   lockRelation,
   openRelation,
   requireFree,
-  type Session,
   targetSchema,
 } from './context.ts'
 import { relationsOf } from './drop.ts'
@@ -47,7 +47,7 @@ export const viewCommands: CommandTable = {
 }
 
 function bindQuery(
-  session: Session,
+  session: DdlContext,
   { node, text, parameters }: Source,
   transitions?: BindContext['transitions'],
 ): Query {
@@ -73,7 +73,7 @@ function sent(node: Node, text: string, variables = none): Source {
 }
 
 /** The query that CREATE TABLE AS EXECUTE names. */
-function* prepared(session: Session, execute: unknown): Generator<Step, Source, void> {
+function* prepared(session: DdlContext, execute: unknown): Generator<Step, Source, void> {
   const { statement, values } = yield* executed(session, execute)
   const { node, text, parameterTypes } = statement
   if (node === undefined || !('SelectStmt' in node))
@@ -86,7 +86,7 @@ function outputs(query: Query): Target[] {
 }
 
 /** Columns of the query's outputs, renamed as written. */
-function columnsOf(session: Session, query: Query, names: readonly string[], tooMany: string): Column[] {
+function columnsOf(session: DdlContext, query: Query, names: readonly string[], tooMany: string): Column[] {
   const targets = outputs(query)
   if (names.length > targets.length) throw new DbError('syntax_error', tooMany)
   const context = contextOf(session)
@@ -112,7 +112,7 @@ function columnsOf(session: Session, query: Query, names: readonly string[], too
   return columns
 }
 
-function* createView(session: Session, node: any, text: string): Command {
+function* createView(session: DdlContext, node: any, text: string): Command {
   const tag = 'CREATE VIEW'
   const name: string = node.view.relname
   const query = bindQuery(session, sent(node.query, text))
@@ -161,7 +161,7 @@ function* createView(session: Session, node: any, text: string): Command {
   return { tag }
 }
 
-function saveView(session: Session, view: RelationDescriptor): void {
+function saveView(session: DdlContext, view: RelationDescriptor): void {
   const reason = checkOption(view) === 'NONE' ? undefined : obstacle(session.catalog, view)
   if (reason !== undefined)
     throw new DbError('feature_not_supported', 'WITH CHECK OPTION is supported only on automatically updatable views', {
@@ -171,11 +171,11 @@ function saveView(session: Session, view: RelationDescriptor): void {
 }
 
 /** A view lives no longer than what it reads. */
-function readsTemporary(session: Session, query: Query): boolean {
+function readsTemporary(session: DdlContext, query: Query): boolean {
   return [...relationsOf(query)].some((oid) => session.catalog.relation(oid)?.persistence === 't')
 }
 
-function checkReplace(session: Session, before: RelationDescriptor, columns: readonly Column[]): void {
+function checkReplace(session: DdlContext, before: RelationDescriptor, columns: readonly Column[]): void {
   if (columns.length < before.columns.length)
     throw new DbError('invalid_table_definition', 'cannot drop columns from view')
   before.columns.forEach((c, i) => {
@@ -202,7 +202,7 @@ function checkReplace(session: Session, before: RelationDescriptor, columns: rea
   })
 }
 
-function* createTableAs(session: Session, node: any, text: string): Command {
+function* createTableAs(session: DdlContext, node: any, text: string): Command {
   const { into } = node
   const materialized = node.objtype === 'OBJECT_MATVIEW'
   const what = materialized ? 'CREATE MATERIALIZED VIEW' : 'CREATE TABLE AS'
@@ -247,7 +247,7 @@ function* createTableAs(session: Session, node: any, text: string): Command {
 
 /** Runs the query and writes its rows to the table. */
 function* fill(
-  session: Session,
+  session: DdlContext,
   table: RelationDescriptor,
   query: Query,
   { text, parameters, values }: Source,
@@ -303,7 +303,7 @@ function* fill(
   return rows
 }
 
-function* refresh(session: Session, node: any, text: string): Command {
+function* refresh(session: DdlContext, node: any, text: string): Command {
   const view = yield* openRelation(session, node.relation)
   if (view.relkind !== 'm') throw new DbError('wrong_object_type', `"${view.name}" is not a materialized view`)
   const method = tableDefiners.of(view)

@@ -6,7 +6,7 @@ import { requireCapability } from '../catalog/table-traits.ts'
 import { saved } from '../ddl/table/constraints.ts'
 import type { TableHooks } from '../ddl/table-hooks.ts'
 import { awaited } from '../execute/awaited.ts'
-import type { Session } from '../session/session.ts'
+import type { DdlContext } from '../session/contexts.ts'
 import { applySource, checkBridged, checkBridgedChange, isBridged, makeOrigin, publishTarget } from './bridge.ts'
 import { declaresKey } from './definition.ts'
 import { claimEventDatabase, eventDatabasesOf, recordEventOwners, transferEventDatabase } from './event-owners.ts'
@@ -46,7 +46,7 @@ export const eventHooks: TableHooks = {
 
 /** Claims and opens the event databases that a table's options name. */
 function* bridge(
-  session: Session,
+  session: DdlContext,
   table: RelationDescriptor,
   before?: RelationDescriptor,
 ): Generator<Step, void, void> {

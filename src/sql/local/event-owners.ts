@@ -6,7 +6,7 @@ import { DbError, type Step } from '../../base/index.ts'
 import type { Catalog } from '../catalog/catalog.ts'
 import type { RelationDescriptor } from '../catalog/descriptors.ts'
 import { roleName } from '../catalog/privileges.ts'
-import type { Session } from '../ddl/context.ts'
+import type { DdlContext } from '../ddl/context.ts'
 import { awaited } from '../execute/awaited.ts'
 import { superuser } from '../session/database/database.ts'
 import { applySource, isBridged, publishTarget } from './bridge.ts'
@@ -25,7 +25,7 @@ export function eventDatabasesOf(catalog: Catalog, table: RelationDescriptor): s
 }
 
 /** Returns the attached tables of all SQL databases, oldest first. `own` replaces its database's committed catalog. */
-function attachedTables({ database }: Session, name: string, own?: Catalog): RelationDescriptor[] {
+function attachedTables({ database }: DdlContext, name: string, own?: Catalog): RelationDescriptor[] {
   return [...database.databases()]
     .map(({ oid }) => (oid === own?.databaseOid ? own : database.catalog(oid)))
     .flatMap((catalog) => catalog.relationsWhere(isAttached).filter((t) => eventDatabasesOf(catalog, t).includes(name)))
@@ -33,11 +33,11 @@ function attachedTables({ database }: Session, name: string, own?: Catalog): Rel
 }
 
 /** Catalog format 1 recorded no owner: there the oldest attached table decides. */
-function ownerOf(session: Session, name: string): number | undefined {
+function ownerOf(session: DdlContext, name: string): number | undefined {
   return (session.catalog.eventDatabaseNamed(name) ?? attachedTables(session, name).at(0))?.owner
 }
 
-function setOwner(session: Session, name: string, owner: number): void {
+function setOwner(session: DdlContext, name: string, owner: number): void {
   const before = session.catalog.eventDatabaseNamed(name)
   if (before?.owner === owner) return
   const oid = before?.oid ?? session.newOid()
@@ -46,7 +46,7 @@ function setOwner(session: Session, name: string, owner: number): void {
 
 /** Throws insufficient_privilege unless the session may attach the table. A new event database gets the table's owner. */
 export function* claimEventDatabase(
-  session: Session,
+  session: DdlContext,
   name: string,
   table: RelationDescriptor,
 ): Generator<Step, void, void> {
@@ -63,13 +63,13 @@ export function* claimEventDatabase(
 }
 
 /** Records implied owners, before the table that implies them is dropped or changed. */
-export function recordEventOwners(session: Session, table: RelationDescriptor): void {
+export function recordEventOwners(session: DdlContext, table: RelationDescriptor): void {
   for (const name of eventDatabasesOf(session.catalog, table))
     setOwner(session, name, ownerOf(session, name) ?? superuser)
 }
 
 /** After ALTER TABLE … OWNER TO: the event database that the table writes follows, once all its tables have that owner. */
-export function transferEventDatabase(session: Session, table: RelationDescriptor, owner: number): void {
+export function transferEventDatabase(session: DdlContext, table: RelationDescriptor, owner: number): void {
   recordEventOwners(session, table)
   const name = writeTarget(session.catalog, table)
   if (name === undefined || !session.rights.owns(ownerOf(session, name)!)) return

@@ -3,7 +3,7 @@
 import type { AlterTableCmd } from '@pgsql/types'
 import { DbError } from '../../base/index.ts'
 import type { RelationDescriptor } from '../catalog/descriptors.ts'
-import { requireFree, type Session } from '../ddl/context.ts'
+import { type DdlContext, requireFree } from '../ddl/context.ts'
 import { saved } from '../ddl/table/constraints.ts'
 import { findParticipant } from '../execute/participant.ts'
 import { LocalSession } from './local-session.ts'
@@ -11,12 +11,12 @@ import { pendingKey } from './local-table.ts'
 import { withoutPendingKey, withPendingKey } from './pending-key.ts'
 
 /** Every script of pg_dump turns this setting off. */
-function isRestoring(session: Session): boolean {
+function isRestoring(session: DdlContext): boolean {
   return !session.settings.on('check_function_bodies')
 }
 
 /** Whether CREATE TABLE comes from a dump and lists a local table's default key column. */
-export function restoresDefaultKey(session: Session, elements: readonly unknown[]): boolean {
+export function restoresDefaultKey(session: DdlContext, elements: readonly unknown[]): boolean {
   return (
     isRestoring(session) &&
     elements.some((element) => (element as { ColumnDef?: { colname: string } }).ColumnDef?.colname === 'key')
@@ -24,7 +24,7 @@ export function restoresDefaultKey(session: Session, elements: readonly unknown[
 }
 
 /** `pg_restore --clean` drops keys before tables. Returns whether the constraint is such a key, which is now pending. */
-export function suspendKey(session: Session, table: RelationDescriptor, { subtype, name }: AlterTableCmd): boolean {
+export function suspendKey(session: DdlContext, table: RelationDescriptor, { subtype, name }: AlterTableCmd): boolean {
   if (subtype !== 'AT_DropConstraint') return false
   if (!isRestoring(session) || !table.constraints.some((c) => c.type === 'p' && c.name === name)) return false
   const pending = withPendingKey(table)
@@ -34,7 +34,7 @@ export function suspendKey(session: Session, table: RelationDescriptor, { subtyp
 }
 
 /** Returns whether the constraint is the pending key. A local table has had that key all along; it now gets its name. */
-export function settlePendingKey(session: Session, table: RelationDescriptor, { def }: AlterTableCmd): boolean {
+export function settlePendingKey(session: DdlContext, table: RelationDescriptor, { def }: AlterTableCmd): boolean {
   if (def === undefined || !('Constraint' in def)) return false
   const { contype, conname: name, keys = [] } = def.Constraint
   if (contype !== 'CONSTR_PRIMARY' || pendingKey(table) === undefined) return false

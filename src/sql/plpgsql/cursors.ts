@@ -6,8 +6,8 @@
  */
 import { DbError, WAIT } from '../../base/index.ts'
 import { requireFinalRun } from '../execute/speculation.ts'
+import type { RoutineContext } from '../session/contexts.ts'
 import { type Cursor, cursorNamed } from '../session/portals/cursor.ts'
-import type { Session } from '../session/session.ts'
 import { textOid } from '../types/oids.ts'
 import type { Value } from '../types/type.ts'
 import type { Frame } from './frame.ts'
@@ -21,10 +21,10 @@ export interface Fetched {
 }
 
 export class Cursors {
-  readonly #session: Session
+  readonly #session: RoutineContext
   readonly #frame: Frame
 
-  constructor(session: Session, frame: Frame) {
+  constructor(session: RoutineContext, frame: Frame) {
     this.#session = session
     this.#frame = frame
   }

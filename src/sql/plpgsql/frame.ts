@@ -7,7 +7,7 @@
 
 import { DbError } from '../../base/index.ts'
 import type { Target } from '../parse/plpgsql/clauses.ts'
-import type { Session } from '../session/session.ts'
+import type { RoutineContext } from '../session/contexts.ts'
 import { CompositeType, SqlRecord } from '../types/container/record.ts'
 import { recordOid } from '../types/oids.ts'
 import type { Type, Value } from '../types/type.ts'
@@ -22,7 +22,7 @@ export class Frame {
   readonly values: Value[]
   /** What has declared the newest variable: where it is the same, so are all names and types. */
   scope: object
-  readonly #session: Session
+  readonly #session: RoutineContext
   /** Variables that may not be assigned to, or not NULL, by position. */
   readonly #limits = new Map<number, 'constant' | 'not null'>()
 
@@ -30,7 +30,7 @@ export class Frame {
   readonly #aliases = new Map<number, number[]>()
 
   constructor(
-    session: Session,
+    session: RoutineContext,
     scope: object,
     names: readonly string[],
     types: readonly number[],

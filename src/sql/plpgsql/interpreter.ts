@@ -14,14 +14,13 @@ import { resolveTypeName } from '../bind/type-name.ts'
 import type { Catalog } from '../catalog/catalog.ts'
 import { collationNamed } from '../catalog/collations.ts'
 import type { FunctionDescriptor } from '../catalog/descriptors.ts'
-import { endWithin } from '../commands/transaction-commands.ts'
 import { parse } from '../parse/parser.ts'
 import { identifier, type Target } from '../parse/plpgsql/clauses.ts'
 import type { BoundCursor } from '../parse/plpgsql/cursor-clauses.ts'
 import type { Block, Placed, Routine, Source, Statement } from '../parse/plpgsql/parser.ts'
+import type { RoutineContext } from '../session/contexts.ts'
 import { columnNames } from '../session/portals/call-portal.ts'
 import type { Cursor } from '../session/portals/cursor.ts'
-import type { Session } from '../session/session.ts'
 import { SqlArray } from '../types/container/array.ts'
 import { CompositeType, SqlRecord } from '../types/container/record.ts'
 import { boolOid, firstUserOid, int4Oid, recordOid, textOid, voidOid } from '../types/oids.ts'
@@ -61,7 +60,7 @@ type Columns = Pick<Answer, 'types' | 'names'>
 const returned = Symbol('returned')
 
 export class Interpreter {
-  readonly #session: Session
+  readonly #session: RoutineContext
   readonly #code: Code
   readonly #frame: Frame
   readonly #queries: Queries
@@ -78,7 +77,7 @@ export class Interpreter {
 
   /** @param found the position of the variable FOUND. */
   constructor(
-    session: Session,
+    session: RoutineContext,
     code: Code,
     frame: Frame,
     found: number,
@@ -218,7 +217,7 @@ export class Interpreter {
       case 'close':
         return this.#cursors.close(s.cursor)
       case 'end':
-        return yield* endWithin(this.#session, this.#level.atomic, s)
+        return yield* this.#session.endWithin(this.#level.atomic, s)
       case 'assign':
         return yield* this.#assign(s)
       case 'raise':

@@ -15,9 +15,9 @@ import { UserCalls } from '../execute/user-calls.ts'
 import { parse } from '../parse/parser.ts'
 import { parseBlock } from '../parse/plpgsql/parser.ts'
 import { requireExecute } from '../plan/query-privileges.ts'
+import type { RoutineContext } from '../session/contexts.ts'
 import type { ProcedureResult, Variables } from '../session/modules.ts'
 import { columnNames } from '../session/portals/call-portal.ts'
-import type { Session } from '../session/session.ts'
 import { SqlArray } from '../types/container/array.ts'
 import { type CompositeType, SqlRecord } from '../types/container/record.ts'
 import {
@@ -64,7 +64,7 @@ function resultOf(f: FunctionDescriptor, values: readonly Value[], frame: Frame)
 }
 
 export class Procedures {
-  readonly #session: Session
+  readonly #session: RoutineContext
   readonly #codes = new WeakMap<FunctionDescriptor, Map<number, { readonly code: Code; readonly table: number }>>()
   #depth = 0
   readonly #held = new Set<Call>()
@@ -75,7 +75,7 @@ export class Procedures {
   triggerDepth = 0
   readonly calls = new UserCalls()
 
-  constructor(session: Session) {
+  constructor(session: RoutineContext) {
     this.#session = session
   }
 

@@ -19,12 +19,12 @@ import { containsSublink } from '../plan/joins/rel.ts'
 import { fieldsOf, makePlan, type Plan } from '../plan/plan.ts'
 import type { Expr, ProcedureCall, Query } from '../query.ts'
 import { assignable } from '../session/casts.ts'
+import type { RoutineContext } from '../session/contexts.ts'
 import type { Variables } from '../session/modules.ts'
 import { withKeys } from '../session/portals/current-row.ts'
 import { type Cursor, openCursor } from '../session/portals/cursor.ts'
 import { lockedPlan } from '../session/portals/plan-locks.ts'
 import { runPlan } from '../session/portals/run-plan.ts'
-import type { Session } from '../session/session.ts'
 import { bindQueryNode, isPlanned, isQuery } from '../session/statements/statements.ts'
 import type { Field } from '../session-api.ts'
 import { SqlRecord } from '../types/container/record.ts'
@@ -143,12 +143,12 @@ function isSimple({ expression }: Place, { query }: Plan): boolean {
 }
 
 export class Queries {
-  readonly #session: Session
+  readonly #session: RoutineContext
   readonly #level: Level
   readonly #frame: Frame
   readonly #places: Places
 
-  constructor(session: Session, frame: Frame, places: Places, level: Level) {
+  constructor(session: RoutineContext, frame: Frame, places: Places, level: Level) {
     this.#level = level
     this.#session = session
     this.#frame = frame

@@ -51,6 +51,7 @@ export interface SqlModules {
   routines(session: Session): RoutineRuntime
   utilityPortal(session: Session, node: Node, text: string, last: boolean, whole: string): Portal
   utilityFields(session: Session, node: Node): readonly Field[] | undefined
+  endWithin(session: Session, atomic: boolean, how: { readonly commit: boolean; readonly chain: boolean }): Writing
   /** Runs the ON COMMIT actions of temporary tables. */
   endTemporaryTables(session: Session): Step | undefined
 }

@@ -551,6 +551,10 @@ export class Session implements SqlSession, ExecutionSession {
     this.blocker = on.blocker
     return WAIT
   }
+  /** COMMIT or ROLLBACK inside a procedure. */
+  endWithin(atomic: boolean, how: { readonly commit: boolean; readonly chain: boolean }): Writing {
+    return this.database.modules.endWithin(this, atomic, how)
+  }
   abort(): void {
     if (this.tx !== undefined && !this.tx.ended) this.tx.rollback()
     this.#ended(false)

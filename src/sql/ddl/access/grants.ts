@@ -21,7 +21,7 @@ import {
 } from '../../catalog/privileges.ts'
 import { functionsByName } from '../../functions/registry.ts'
 import { relationWords } from '../../plan/query-privileges.ts'
-import { type Command, type CommandTable, columnNamed, contextOf, type Session } from '../context.ts'
+import { type Command, type CommandTable, columnNamed, contextOf, type DdlContext } from '../context.ts'
 import { databaseOf } from '../database/databases.ts'
 import { schemaOf } from '../database/schemas.ts'
 import { partNamed, routineOf } from '../routine/routines.ts'
@@ -53,11 +53,11 @@ const columnRights = 'arwx'
 
 /** One GRANT or REVOKE, applied to access lists. */
 class Change {
-  readonly #session: Session
+  readonly #session: DdlContext
   readonly #node: any
   readonly #grantees: readonly number[]
 
-  constructor(session: Session, node: any) {
+  constructor(session: DdlContext, node: any) {
     this.#session = session
     this.#node = node
     this.#grantees = (node.grantees as any[]).map(({ RoleSpec: spec }) => {
@@ -188,7 +188,7 @@ class Change {
   }
 }
 
-function* grant(session: Session, node: any): Command {
+function* grant(session: DdlContext, node: any): Command {
   const tag = node.is_grant ? 'GRANT' : 'REVOKE'
   if (node.grantor !== undefined && roleOf(session, node.grantor).oid !== session.role)
     throw new DbError('feature_not_supported', 'grantor must be current user')
@@ -249,7 +249,7 @@ function* grant(session: Session, node: any): Command {
   }
 }
 
-function grantOnRelation(session: Session, relation: RelationDescriptor, change: Change, node: any): void {
+function grantOnRelation(session: DdlContext, relation: RelationDescriptor, change: Change, node: any): void {
   const subject = relationSubject(relation)
   const isSequence = relation.relkind === 'S'
   if (node.objtype === 'OBJECT_SEQUENCE' && !isSequence)
@@ -262,7 +262,7 @@ function grantOnRelation(session: Session, relation: RelationDescriptor, change:
 }
 
 /** Functions of the system and of extensions are everybody's. */
-function isBuiltin(session: Session, object: any, node: any): boolean {
+function isBuiltin(session: DdlContext, object: any, node: any): boolean {
   const name = nameParts(object.objname).at(-1)!
   const own = session.catalog.functionsNamed(name).length === 0 && functionsByName(name).length > 0
   if (!own && partNamed(session, object) === undefined) return false
@@ -286,7 +286,7 @@ const defaultKinds: Readonly<Record<string, DefaultKind>> = {
   OBJECT_SCHEMA: 'schema',
 }
 
-function* alterDefaults(session: Session, node: any): Command {
+function* alterDefaults(session: DdlContext, node: any): Command {
   const option = (name: string): any[] | undefined =>
     (node.options ?? []).find((o: any) => o.DefElem.defname === name)?.DefElem.arg.List.items
   const roles = option('roles')?.map((r) => roleOf(session, r.RoleSpec).oid) ?? [session.role]
@@ -324,7 +324,7 @@ function* alterDefaults(session: Session, node: any): Command {
 
 /** What need not be noted: nothing was granted, or all was taken back. */
 function isInitial(
-  session: Session,
+  session: DdlContext,
   owner: number,
   schema: number,
   kind: DefaultKind,
@@ -335,7 +335,7 @@ function isInitial(
 }
 
 /** The access list that a new object of the current role begins with. */
-export function initialAcl(session: Session, schema: number, kind: DefaultKind): string[] | undefined {
+export function initialAcl(session: DdlContext, schema: number, kind: DefaultKind): string[] | undefined {
   const role = session.roleOf(session.role)
   const found = (role.defaultAcls ?? []).filter((d) => d.database === session.databaseOid && d.kind === kind)
   const general = found.find((d) => d.schema === 0)?.acl
@@ -359,7 +359,7 @@ function merged(grants: readonly Grant[]): Grant[] {
 
 /** An object with another owner, who takes the former one's place in its lists. */
 export function ownedBy<T extends Descriptor & { readonly owner: number; readonly acl?: readonly string[] }>(
-  session: Session,
+  session: DdlContext,
   object: T,
   owner: number,
 ): T {
@@ -377,12 +377,12 @@ export function ownedBy<T extends Descriptor & { readonly owner: number; readonl
 }
 
 /** Whether a list has rights that the role was granted, or has granted. */
-export function mentions(session: Session, acl: readonly string[] | undefined, role: number): boolean {
+export function mentions(session: DdlContext, acl: readonly string[] | undefined, role: number): boolean {
   return acl !== undefined && parseAcl(session.catalog, acl).some((g) => g.grantee === role || g.grantor === role)
 }
 
 /** Takes back what was granted to the role in this database. */
-export function withoutGrants(session: Session, role: RoleDescriptor): void {
+export function withoutGrants(session: DdlContext, role: RoleDescriptor): void {
   const { catalog } = session
   const { oid } = role
   const granted = (acl: readonly string[] | undefined) => mentions(session, acl, oid)

@@ -7,7 +7,7 @@
 
 import { DbError, type Step } from '../../../base/index.ts'
 import type { RelationDescriptor, RoleDescriptor } from '../../catalog/descriptors.ts'
-import type { Command, CommandTable, Session } from '../context.ts'
+import type { Command, CommandTable, DdlContext } from '../context.ts'
 import { describeRelation, dropRelation } from '../drop.ts'
 import { removeTrigger } from '../routine/triggers.ts'
 import { removeStatistics, replaceStatistics, statisticsWords } from '../table/statistics.ts'
@@ -21,11 +21,11 @@ export const ownershipCommands: CommandTable = {
   DropOwnedStmt: { transactional: 'inside', writes: true, run: dropOwned },
 }
 
-function rolesOf(session: Session, node: any): Set<number> {
+function rolesOf(session: DdlContext, node: any): Set<number> {
   return new Set((node.roles as any[]).map((r) => roleOf(session, r.RoleSpec).oid))
 }
 
-function* reassign(session: Session, node: any): Command {
+function* reassign(session: DdlContext, node: any): Command {
   const roles = rolesOf(session, node)
   const owner = roleOf(session, node.newrole).oid
   for (const oid of [...roles, owner]) requireReach(session, oid, 'reassign')
@@ -46,7 +46,7 @@ function* reassign(session: Session, node: any): Command {
 }
 
 /** A relation's new owner gets its indexes, its row type and its own sequences, too. */
-export function giveRelation(session: Session, relation: RelationDescriptor, owner: number): void {
+export function giveRelation(session: DdlContext, relation: RelationDescriptor, owner: number): void {
   const { catalog } = session
   const parts = relation.indexes.map((oid) => catalog.relationOf(oid))
   for (const r of catalog.relations()) if (r.sequence?.ownedTable === relation.oid) parts.push(r)
@@ -57,12 +57,12 @@ export function giveRelation(session: Session, relation: RelationDescriptor, own
     if (t !== undefined) session.change('type', t.oid, { ...t, owner })
 }
 
-function requireReach(session: Session, role: number, what: string): void {
+function requireReach(session: DdlContext, role: number, what: string): void {
   if (!session.rights.superuser && !session.rights.roles.has(role))
     throw new DbError('insufficient_privilege', `permission denied to ${what} objects`)
 }
 
-function* dropOwned(session: Session, node: any): Command {
+function* dropOwned(session: DdlContext, node: any): Command {
   const roles = rolesOf(session, node)
   for (const oid of roles) requireReach(session, oid, 'drop')
   const cascade = node.behavior === 'DROP_CASCADE'
@@ -97,7 +97,11 @@ function inUse(what: string): DbError {
   })
 }
 
-function* dropRelations(session: Session, roles: ReadonlySet<number>, cascade: boolean): Generator<Step, void, void> {
+function* dropRelations(
+  session: DdlContext,
+  roles: ReadonlySet<number>,
+  cascade: boolean,
+): Generator<Step, void, void> {
   const own = [...session.catalog.relations()].filter((r) => roles.has(r.owner) && r.relkind !== 'i')
   const going = new Set(own.map((r) => r.oid))
   for (const { oid } of own) {
@@ -108,7 +112,7 @@ function* dropRelations(session: Session, roles: ReadonlySet<number>, cascade: b
 }
 
 /** Raises dependent_objects_still_exist for a role that owns objects here, or was granted something. */
-export function refuseDependents(session: Session, role: RoleDescriptor): void {
+export function refuseDependents(session: DdlContext, role: RoleDescriptor): void {
   const { catalog } = session
   const found: { readonly oid: number; readonly text: string }[] = []
   const granted = (acl: readonly string[] | undefined) => mentions(session, acl, role.oid)

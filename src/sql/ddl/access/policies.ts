@@ -12,7 +12,7 @@ import type { Policy, RelationDescriptor } from '../../catalog/descriptors.ts'
 import { findRelation } from '../../catalog/names.ts'
 import { requireCapability } from '../../catalog/table-traits.ts'
 import type { Expr } from '../../query.ts'
-import { bindOver, type Command, type CommandTable, contextOf, openRelation, type Session } from '../context.ts'
+import { bindOver, type Command, type CommandTable, contextOf, type DdlContext, openRelation } from '../context.ts'
 import { describeRelation } from '../drop.ts'
 import { stripped, withObjectIds } from '../table/columns.ts'
 import { saved } from '../table/constraints.ts'
@@ -32,7 +32,7 @@ const commands: Readonly<Record<string, Policy['command']>> = {
   delete: 'd',
 }
 
-function* opened(session: Session, node: any): Generator<Step, RelationDescriptor, void> {
+function* opened(session: DdlContext, node: any): Generator<Step, RelationDescriptor, void> {
   const table = yield* openRelation(session, node)
   if (table.relkind !== 'r') throw new DbError('wrong_object_type', `"${table.name}" is not a table`)
   requireRelationOwner(session, table)
@@ -40,7 +40,7 @@ function* opened(session: Session, node: any): Generator<Step, RelationDescripto
   return table
 }
 
-function rolesOf(session: Session, nodes: readonly any[]): number[] {
+function rolesOf(session: DdlContext, nodes: readonly any[]): number[] {
   const specs = nodes.map((n) => n.RoleSpec)
   if (specs.some((s) => s.roletype === 'ROLESPEC_PUBLIC')) {
     if (specs.length > 1)
@@ -52,7 +52,7 @@ function rolesOf(session: Session, nodes: readonly any[]): number[] {
   return [...new Set(specs.map((s) => roleOf(session, s).oid))]
 }
 
-function test(session: Session, table: RelationDescriptor, node: any): Expr | undefined {
+function test(session: DdlContext, table: RelationDescriptor, node: any): Expr | undefined {
   if (node === undefined) return undefined
   const context = contextOf(session, session.currentText)
   return withObjectIds(
@@ -74,12 +74,12 @@ function requireFree(table: RelationDescriptor, name: string): void {
 }
 
 /** By name, as they are shown and tested. */
-function withPolicies(session: Session, table: RelationDescriptor, policies: readonly Policy[]): void {
+function withPolicies(session: DdlContext, table: RelationDescriptor, policies: readonly Policy[]): void {
   const sorted = policies.toSorted((a, b) => (a.name < b.name ? -1 : 1))
   saved(session, { ...table, policies: sorted.length === 0 ? undefined : sorted })
 }
 
-function replace(session: Session, table: RelationDescriptor, policy: Policy): void {
+function replace(session: DdlContext, table: RelationDescriptor, policy: Policy): void {
   withPolicies(session, table, [...(table.policies ?? []).filter((p) => p.oid !== policy.oid), policy])
 }
 
@@ -90,7 +90,7 @@ function checkTests(command: Policy['command'], using: unknown, check: unknown):
     throw new DbError('syntax_error', 'only WITH CHECK expression allowed for INSERT')
 }
 
-function* create(session: Session, node: any): Command {
+function* create(session: DdlContext, node: any): Command {
   const command = commands[node.cmd_name]
   checkTests(command, node.qual, node.with_check)
   const table = yield* opened(session, node.table)
@@ -109,7 +109,7 @@ function* create(session: Session, node: any): Command {
   return { tag: 'CREATE POLICY' }
 }
 
-function* alter(session: Session, node: any): Command {
+function* alter(session: DdlContext, node: any): Command {
   const table = yield* opened(session, node.table)
   const before = policyNamed(table, node.policy_name)
   checkTests(before.command, node.qual, node.with_check)
@@ -122,14 +122,14 @@ function* alter(session: Session, node: any): Command {
   return { tag: 'ALTER POLICY' }
 }
 
-export function* renamePolicy(session: Session, node: any): Generator<Step, void, void> {
+export function* renamePolicy(session: DdlContext, node: any): Generator<Step, void, void> {
   const table = yield* opened(session, node.relation)
   const policy = policyNamed(table, node.subname)
   requireFree(table, node.newname)
   replace(session, table, { ...policy, name: node.newname })
 }
 
-export function* dropPolicy(session: Session, object: any, missingOk: boolean): Generator<Step, void, void> {
+export function* dropPolicy(session: DdlContext, object: any, missingOk: boolean): Generator<Step, void, void> {
   const parts = nameParts(object.List.items)
   const [name, table] = [parts.at(-1)!, parts.slice(0, -1).join('.')]
   if (missingOk) {
@@ -142,7 +142,7 @@ export function* dropPolicy(session: Session, object: any, missingOk: boolean): 
   removePolicy(session, relation, policyNamed(relation, name))
 }
 
-export function removePolicy(session: Session, { oid }: RelationDescriptor, policy: Policy): void {
+export function removePolicy(session: DdlContext, { oid }: RelationDescriptor, policy: Policy): void {
   if (session.catalog.comment(policy.oid) !== undefined) session.change('comment', policy.oid, undefined)
   const table = session.catalog.relationOf(oid)
   withPolicies(
@@ -153,7 +153,7 @@ export function removePolicy(session: Session, { oid }: RelationDescriptor, poli
 }
 
 /** The policy that table.policy means in COMMENT. */
-export function policyOf(session: Session, parts: readonly string[]): Dependent {
+export function policyOf(session: DdlContext, parts: readonly string[]): Dependent {
   const table = findRelation(session.names, parts.at(-3), parts.at(-2)!)
   if (table === undefined) throw new DbError('undefined_table', `relation "${parts.at(-2)}" does not exist`)
   return { table, policy: policyNamed(table, parts.at(-1)!) }
@@ -165,7 +165,7 @@ export interface Dependent {
 }
 
 /** Policies that read a relation, or one of its columns; a table's own count for columns only. */
-export function policiesReading(session: Session, relation: number, column?: number): Dependent[] {
+export function policiesReading(session: DdlContext, relation: number, column?: number): Dependent[] {
   const out: Dependent[] = []
   for (const table of session.catalog.relations())
     for (const policy of table.policies ?? []) {
@@ -177,12 +177,12 @@ export function policiesReading(session: Session, relation: number, column?: num
 }
 
 /** As those who would drop what it reads are told of it. */
-export function policyWords(session: Session, { table, policy }: Dependent): string {
+export function policyWords(session: DdlContext, { table, policy }: Dependent): string {
   return `policy ${policy.name} on ${describeRelation(session, table)}`
 }
 
 /** DROP OWNED: policies are no longer for the role; those for nobody else are dropped. */
-export function withoutRole(session: Session, role: number): void {
+export function withoutRole(session: DdlContext, role: number): void {
   for (const table of [...session.catalog.relations()])
     for (const policy of (table.policies ?? []).filter((p) => p.roles.includes(role))) {
       const roles = policy.roles.filter((r) => r !== role)

@@ -7,57 +7,57 @@ import { DbError } from '../../../base/index.ts'
 import type { RelationDescriptor, SchemaDescriptor, TypeDescriptor } from '../../catalog/descriptors.ts'
 import { Rights, roleName, schemaSubject } from '../../catalog/privileges.ts'
 import { denied, relationWords } from '../../plan/query-privileges.ts'
-import type { Session } from '../../session/session.ts'
+import type { DdlContext } from '../../session/contexts.ts'
 
 /** @param what as the error calls it: schema shop */
-export function requireOwner(session: Session, owner: number, what: string): void {
+export function requireOwner(session: DdlContext, owner: number, what: string): void {
   if (!session.rights.owns(owner)) throw new DbError('insufficient_privilege', `must be owner of ${what}`)
 }
 
-export function requireRelationOwner(session: Session, relation: RelationDescriptor): void {
+export function requireRelationOwner(session: DdlContext, relation: RelationDescriptor): void {
   requireOwner(session, relation.owner, relationWords(relation))
 }
 
-export function requireTypeOwner(session: Session, type: TypeDescriptor): void {
+export function requireTypeOwner(session: DdlContext, type: TypeDescriptor): void {
   if (!session.rights.owns(type.owner)) requireOwner(session, type.owner, `type ${typeWords(session, type)}`)
 }
 
 /** A type as errors call it: with its schema where the name alone does not find it. */
-export function typeWords(session: Session, { oid }: TypeDescriptor): string {
+export function typeWords(session: DdlContext, { oid }: TypeDescriptor): string {
   return session.types.names.display('regtype', oid)
 }
 
 /** To drop something: whoever owns a schema may drop what is in it. */
-export function requireDroppable(session: Session, object: { owner: number; schema: number }, what: string): void {
+export function requireDroppable(session: DdlContext, object: { owner: number; schema: number }, what: string): void {
   const schema = session.catalog.schema(object.schema)
   if (schema === undefined || !session.rights.owns(schemaSubject(schema).owner))
     requireOwner(session, object.owner, what)
 }
 
-export function requireSchemaOwner(session: Session, schema: SchemaDescriptor): void {
+export function requireSchemaOwner(session: DdlContext, schema: SchemaDescriptor): void {
   requireOwner(session, schemaSubject(schema).owner, `schema ${schema.name}`)
 }
 
 /** The right to a table or sequence, for commands that are no queries. */
-export function requireRight(session: Session, relation: RelationDescriptor, letter: string): void {
+export function requireRight(session: DdlContext, relation: RelationDescriptor, letter: string): void {
   if (!session.rights.mayWith(relation, letter)) throw denied(relation)
 }
 
 /** Temporary objects take a right on the database, others one on their schema. */
-export function requireCreate(session: Session, schema: SchemaDescriptor): void {
+export function requireCreate(session: DdlContext, schema: SchemaDescriptor): void {
   if (schema.oid !== session.temporarySchema && !session.rights.mayWith(schema, 'C'))
     throw new DbError('insufficient_privilege', `permission denied for schema ${schema.name}`)
 }
 
 /** @param letter C: to create schemas, T: temporary tables */
-export function mayInDatabase(session: Session, letter: string): boolean {
+export function mayInDatabase(session: DdlContext, letter: string): boolean {
   const database = session.catalog.database(session.databaseOid)
   if (database === undefined) return true
   return session.rights.may({ kind: 'database', owner: database.owner, acl: database.acl }, letter)
 }
 
 /** To give an object away: whoever gets it must be able to make one there, and the session to act as them. */
-export function requireNewOwner(session: Session, role: number, schema?: number): void {
+export function requireNewOwner(session: DdlContext, role: number, schema?: number): void {
   if (session.rights.superuser) return
   requireMember(session, role)
   const place = schema === undefined ? undefined : session.catalog.schema(schema)
@@ -65,12 +65,12 @@ export function requireNewOwner(session: Session, role: number, schema?: number)
     throw new DbError('insufficient_privilege', `permission denied for schema ${place.name}`)
 }
 
-export function requireDatabaseCreate(session: Session): void {
+export function requireDatabaseCreate(session: DdlContext): void {
   if (!mayInDatabase(session, 'C'))
     throw new DbError('insufficient_privilege', `permission denied for database ${session.databaseName}`)
 }
 
-export function requireMember(session: Session, role: number): void {
+export function requireMember(session: DdlContext, role: number): void {
   if (!session.rights.superuser && !session.rights.memberships.has(role))
     throw new DbError('insufficient_privilege', `must be member of role "${roleName(session.catalog, role)}"`)
 }

@@ -10,7 +10,7 @@ import { superuser } from '../../session/database/database.ts'
 import { timestamptzOid } from '../../types/oids.ts'
 import { builtinType } from '../../types/registry.ts'
 import { plainContext } from '../../types/type.ts'
-import type { Command, CommandTable, Session } from '../context.ts'
+import type { Command, CommandTable, DdlContext } from '../context.ts'
 import { refuseDependents } from './ownership.ts'
 import { storedPassword } from './role-password.ts'
 
@@ -21,7 +21,7 @@ export const roleCommands: CommandTable = {
   GrantRoleStmt: { transactional: 'inside', writes: true, run: grantRole },
 }
 
-function mayCreateRoles(session: Session): boolean {
+function mayCreateRoles(session: DdlContext): boolean {
   return session.rights.superuser || session.rights.role.createRole
 }
 
@@ -30,13 +30,13 @@ function refused(message: string): DbError {
 }
 
 /** Raises insufficient_privilege unless the session may change the role: superusers are for superusers. */
-export function requireRoleAdmin(session: Session, role: RoleDescriptor): void {
+export function requireRoleAdmin(session: DdlContext, role: RoleDescriptor): void {
   if (role.superuser && !session.rights.superuser) throw refused('must be superuser to alter superusers')
   if (!mayCreateRoles(session)) throw refused('permission denied')
 }
 
 /** The attributes that only superusers give, as they are after the options. */
-function requireAttributes(session: Session, before: RoleDescriptor | undefined, options: readonly any[]): void {
+function requireAttributes(session: DdlContext, before: RoleDescriptor | undefined, options: readonly any[]): void {
   if (session.rights.superuser) return
   const names = new Set(options.map((o) => o.DefElem.defname as string))
   if (before === undefined) {
@@ -59,12 +59,12 @@ function requireAttributes(session: Session, before: RoleDescriptor | undefined,
 }
 
 /** A time with its offset, which means the same whatever a session's settings are, and whenever it is read. */
-function absolute(session: Session, text: string): string {
+function absolute(session: DdlContext, text: string): string {
   const type = builtinType(timestamptzOid)
   return type.format(type.parse(text, -1, session.types), plainContext(session.types))
 }
 
-function roleOptions(session: Session, before: RoleDescriptor, options: readonly any[]): RoleDescriptor {
+function roleOptions(session: DdlContext, before: RoleDescriptor, options: readonly any[]): RoleDescriptor {
   let role = before
   for (const o of options) {
     const { defname, arg } = o.DefElem
@@ -115,7 +115,7 @@ function roleOptions(session: Session, before: RoleDescriptor, options: readonly
   return role
 }
 
-function* create(session: Session, node: any): Command {
+function* create(session: DdlContext, node: any): Command {
   const options: any[] = node.options ?? []
   requireAttributes(session, undefined, options)
   if (/^pg_/.test(node.role))
@@ -152,18 +152,18 @@ function* create(session: Session, node: any): Command {
   return { tag: 'CREATE ROLE' }
 }
 
-function named(session: Session, name: string): RoleDescriptor {
+function named(session: DdlContext, name: string): RoleDescriptor {
   const role = session.catalog.roleNamed(name)
   if (role === undefined) throw new DbError('undefined_object', `role "${name}" does not exist`)
   return role
 }
 
 /** Whom rights are granted to, or a schema is given to: predefined roles, too. */
-export function granteeOf(session: Session, spec: any): Group {
+export function granteeOf(session: DdlContext, spec: any): Group {
   return spec.roletype === 'ROLESPEC_CSTRING' ? groupNamed(session, spec.rolename) : roleOf(session, spec)
 }
 
-export function roleOf(session: Session, spec: any): RoleDescriptor {
+export function roleOf(session: DdlContext, spec: any): RoleDescriptor {
   if (spec.roletype === 'ROLESPEC_CURRENT_USER' || spec.roletype === 'ROLESPEC_CURRENT_ROLE')
     return session.roleOf(session.role)
   if (spec.roletype === 'ROLESPEC_SESSION_USER') return session.roleOf(session.sessionRole)
@@ -173,12 +173,12 @@ export function roleOf(session: Session, spec: any): RoleDescriptor {
 /** What one can be a member of: PostgreSQL's predefined roles too. */
 type Group = Pick<RoleDescriptor, 'oid' | 'name'>
 
-function groupNamed(session: Session, name: string): Group {
+function groupNamed(session: DdlContext, name: string): Group {
   const predefined = [...predefinedRoles].find(([, n]) => n === name)
   return predefined === undefined ? named(session, name) : { oid: predefined[0], name }
 }
 
-function addMember(session: Session, oid: number, group: Group, admin: boolean): void {
+function addMember(session: DdlContext, oid: number, group: Group, admin: boolean): void {
   const { catalog } = session
   const member = catalog.role(oid)!
   const itself = catalog.role(group.oid)
@@ -194,7 +194,7 @@ function addMember(session: Session, oid: number, group: Group, admin: boolean):
   })
 }
 
-function removeMember(session: Session, oid: number, group: Group, adminOnly: boolean): void {
+function removeMember(session: DdlContext, oid: number, group: Group, adminOnly: boolean): void {
   const member = session.catalog.role(oid)!
   if (!member.memberOf.includes(group.oid))
     return session.notice(`role "${member.name}" is not a member of role "${group.name}"`, 'WARNING')
@@ -203,7 +203,7 @@ function removeMember(session: Session, oid: number, group: Group, adminOnly: bo
   session.change('role', oid, { ...member, memberOf, adminOf })
 }
 
-function* alter(session: Session, node: any): Command {
+function* alter(session: DdlContext, node: any): Command {
   const role = roleOf(session, node.role)
   const options: any[] = node.options ?? []
   // ALTER GROUP … ADD and DROP USER.
@@ -223,7 +223,7 @@ function* alter(session: Session, node: any): Command {
   return { tag: 'ALTER ROLE' }
 }
 
-export function renameRole(session: Session, role: RoleDescriptor, to: string): void {
+export function renameRole(session: DdlContext, role: RoleDescriptor, to: string): void {
   if (role.oid === session.sessionRole) throw new DbError('feature_not_supported', 'session user cannot be renamed')
   if (role.oid === session.role) throw new DbError('feature_not_supported', 'current user cannot be renamed')
   if (role.superuser && !session.rights.superuser) throw refused('must be superuser to rename superusers')
@@ -232,7 +232,7 @@ export function renameRole(session: Session, role: RoleDescriptor, to: string): 
   session.change('role', role.oid, { ...role, name: to })
 }
 
-function* drop(session: Session, node: any): Command {
+function* drop(session: DdlContext, node: any): Command {
   if (!mayCreateRoles(session)) throw refused('permission denied to drop role')
   for (const r of node.roles as any[]) {
     const role = session.catalog.roleNamed(r.RoleSpec.rolename)
@@ -260,7 +260,7 @@ function* drop(session: Session, node: any): Command {
   return { tag: 'DROP ROLE' }
 }
 
-function* grantRole(session: Session, node: any): Command {
+function* grantRole(session: DdlContext, node: any): Command {
   const options = ((node.opt ?? []) as any[]).map((o) => o.DefElem)
   const admin = options.some((o) => o.defname === 'admin')
   for (const o of options)

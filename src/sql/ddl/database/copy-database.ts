@@ -15,7 +15,7 @@ import type { Descriptor, Kind, RelationDescriptor } from '../../catalog/descrip
 import { requireCapability } from '../../catalog/table-traits.ts'
 import { storageSpan } from '../../execute/tables.ts'
 import { firstUserOid } from '../../types/oids.ts'
-import { lockRelation, Outdated, type Session } from '../context.ts'
+import { type DdlContext, lockRelation, Outdated } from '../context.ts'
 import { hooksOf } from '../table-hooks.ts'
 
 /** Where descriptors and bound trees name objects by their oids; other numbers may look the same. */
@@ -58,7 +58,7 @@ export function* objectsOf(catalog: Catalog, spared: ReadonlySet<number>): Itera
 }
 
 /** Raises feature_not_supported for tables whose rows are events of their own database. */
-export function* copyDatabase(session: Session, source: number, target: number): Generator<Step, void, void> {
+export function* copyDatabase(session: DdlContext, source: number, target: number): Generator<Step, void, void> {
   const catalog = session.database.catalog(source)
   for (const r of catalog.relations()) {
     for (const hooks of hooksOf(r)) if (hooks.copying) yield* hooks.copying(session, r, catalog)
@@ -132,7 +132,7 @@ function isReg(type: number): boolean {
   return type === 26 || type === 24 || (type >= 2202 && type <= 2206) || [3734, 3769, 4089, 4096, 4191].includes(type)
 }
 
-function* copyRows(session: Session, from: number, to: number): Generator<Step, void, void> {
+function* copyRows(session: DdlContext, from: number, to: number): Generator<Step, void, void> {
   const tx = session.transaction()
   const cursor = tx.cursor(storageSpan(from))
   let key = Buffer.alloc(64)

@@ -10,7 +10,7 @@ import { newDatabase, type UsersRequest, usersTopic } from '../../session/databa
 import { requireSignal } from '../../session/signals.ts'
 import { parseBool } from '../../types/bool.ts'
 import { requireMember, requireOwner } from '../access/privileges.ts'
-import { type Command, type CommandTable, Outdated, refuseInBlock, type Session } from '../context.ts'
+import { type Command, type CommandTable, type DdlContext, Outdated, refuseInBlock } from '../context.ts'
 import { optionText } from '../storage-parameters.ts'
 import { copyDatabase, objectsOf } from './copy-database.ts'
 
@@ -35,14 +35,14 @@ const passedOver = [
 const leaveMs = 5_000
 
 /** Raises invalid_catalog_name. */
-export function databaseOf(session: Session, name: string): DatabaseDescriptor {
+export function databaseOf(session: DdlContext, name: string): DatabaseDescriptor {
   const database = session.catalog.databaseNamed(name)
   if (database === undefined) throw new DbError('invalid_catalog_name', `database "${name}" does not exist`)
   return database
 }
 
 /** Raises invalid_catalog_name, insufficient_privilege. */
-export function ownDatabase(session: Session, name: string): DatabaseDescriptor {
+export function ownDatabase(session: DdlContext, name: string): DatabaseDescriptor {
   const database = databaseOf(session, name)
   requireOwner(session, database.owner, `database ${name}`)
   return database
@@ -78,7 +78,7 @@ function withOptions(before: DatabaseDescriptor, options: Options): DatabaseDesc
   }
 }
 
-function* create(session: Session, node: any): Command {
+function* create(session: DdlContext, node: any): Command {
   refuseInBlock(session, 'CREATE DATABASE')
   const { catalog, rights } = session
   const options = optionsOf(node, ['owner', 'template', 'encoding', ...alterable, ...passedOver])
@@ -104,7 +104,7 @@ function* create(session: Session, node: any): Command {
   return { tag: 'CREATE DATABASE' }
 }
 
-function* alter(session: Session, node: any): Command {
+function* alter(session: DdlContext, node: any): Command {
   const options = optionsOf(node, alterable)
   const database = withOptions(ownDatabase(session, node.dbname), options)
   if (options.has('allow_connections') && !database.allowConnections && database.oid === session.databaseOid)
@@ -113,7 +113,7 @@ function* alter(session: Session, node: any): Command {
   return { tag: 'ALTER DATABASE' }
 }
 
-function* drop(session: Session, node: any): Command {
+function* drop(session: DdlContext, node: any): Command {
   refuseInBlock(session, 'DROP DATABASE')
   if (node.missing_ok && session.catalog.databaseNamed(node.dbname) === undefined) {
     session.notice(`database "${node.dbname}" does not exist, skipping`)
@@ -137,7 +137,7 @@ function* drop(session: Session, node: any): Command {
 }
 
 /** Waits until no node has a session in the database; with `force` they are ended. Raises object_in_use. */
-function* vacate(session: Session, { oid, name }: DatabaseDescriptor, force: boolean): Generator<Step, void, void> {
+function* vacate(session: DdlContext, { oid, name }: DatabaseDescriptor, force: boolean): Generator<Step, void, void> {
   const { cluster, io } = session.database
   const deadline = io.clock.monotonicMicros() + leaveMs * 1000
   let request: UsersRequest = { database: oid, ending: [] }

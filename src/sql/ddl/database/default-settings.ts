@@ -10,7 +10,7 @@ import { settingText } from '../../session/settings/setting-text.ts'
 import { checkSetting, settingFacts } from '../../session/settings/settings.ts'
 import { requireOwner } from '../access/privileges.ts'
 import { requireRoleAdmin, roleOf } from '../access/roles.ts'
-import type { Command, CommandTable, Session } from '../context.ts'
+import type { Command, CommandTable, DdlContext } from '../context.ts'
 import { databaseOf } from './databases.ts'
 
 export const defaultSettingCommands: CommandTable = {
@@ -18,11 +18,11 @@ export const defaultSettingCommands: CommandTable = {
   AlterDatabaseSetStmt: { transactional: 'inside', writes: true, run: setForDatabase },
 }
 
-function databaseOid(session: Session, name: string | undefined): number {
+function databaseOid(session: DdlContext, name: string | undefined): number {
   return name === undefined ? 0 : databaseOf(session, name).oid
 }
 
-function* setForRole(session: Session, node: any): Command {
+function* setForRole(session: DdlContext, node: any): Command {
   const of = node.role === undefined ? undefined : roleOf(session, node.role)
   const role = of?.oid ?? 0
   if (of === undefined && !session.rights.superuser)
@@ -32,21 +32,21 @@ function* setForRole(session: Session, node: any): Command {
   return { tag: 'ALTER ROLE' }
 }
 
-function* setForDatabase(session: Session, node: any): Command {
+function* setForDatabase(session: DdlContext, node: any): Command {
   const oid = databaseOid(session, node.dbname)
   requireOwner(session, session.catalog.database(oid)!.owner, `database ${node.dbname}`)
   change(session, 0, oid, node.setstmt)
   return { tag: 'ALTER DATABASE' }
 }
 
-function change(session: Session, oid: number, database: number, node: any): void {
+function change(session: DdlContext, oid: number, database: number, node: any): void {
   const values = settingsWith(session, session.catalog.setting(oid, database)?.values ?? [], node)
   session.change('setting', oid, values.length === 0 ? undefined : { kind: 'setting', oid, database, values }, database)
 }
 
 /** Settings as name=value after a SET or RESET that is written about them. */
 export function settingsWith(
-  session: Session,
+  session: DdlContext,
   before: readonly string[],
   { name, args, kind }: any,
 ): readonly string[] {

@@ -4,7 +4,7 @@ import { type Extension, extensionOf, extensions } from '../../catalog/extension
 import { functionsByName } from '../../functions/registry.ts'
 import { builtinTypeNamed } from '../../types/registry.ts'
 import { mayInDatabase, requireOwner } from '../access/privileges.ts'
-import type { Command, CommandTable, Session } from '../context.ts'
+import type { Command, CommandTable, DdlContext } from '../context.ts'
 import { targetSchema } from '../context.ts'
 import { dropExtensionUsers } from '../routine/function-dependents.ts'
 
@@ -16,7 +16,7 @@ export const extensionCommands: CommandTable = {
 /** pg_extension's own oid, as comments name their objects. */
 const extensionClass = 3079
 
-function* create(session: Session, node: any): Command {
+function* create(session: DdlContext, node: any): Command {
   const name: string = node.extname
   if (session.catalog.extensionNamed(name) !== undefined || name === 'plpgsql') {
     if (!node.if_not_exists) throw new DbError('duplicate_object', `extension "${name}" already exists`)
@@ -49,7 +49,7 @@ function* create(session: Session, node: any): Command {
 }
 
 /** Each has one version. */
-function* update(session: Session, { extname: name, options }: any): Command {
+function* update(session: DdlContext, { extname: name, options }: any): Command {
   const extension = session.catalog.extensionNamed(name)
   if (extension === undefined) throw new DbError('undefined_object', `extension "${name}" does not exist`)
   requireOwner(session, extension.owner, `extension ${name}`)
@@ -65,7 +65,7 @@ function* update(session: Session, { extname: name, options }: any): Command {
 }
 
 /** Raises duplicate_object, duplicate_function when the schema has what the extension brings. */
-function requireNamesFree({ catalog }: Session, { first }: Extension, schema: number): void {
+function requireNamesFree({ catalog }: DdlContext, { first }: Extension, schema: number): void {
   if (first === undefined) return
   for (const t of catalog.types())
     if (t.schema === schema && builtinTypeNamed(t.name, first) !== undefined)
@@ -79,7 +79,7 @@ function requireNamesFree({ catalog }: Session, { first }: Extension, schema: nu
 }
 
 export function* dropExtension(
-  session: Session,
+  session: DdlContext,
   name: string,
   missingOk: boolean,
   cascade: boolean,

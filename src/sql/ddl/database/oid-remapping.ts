@@ -10,7 +10,7 @@ import { usesOf } from '../../bind/dependencies.ts'
 import type { Column, RelationDescriptor } from '../../catalog/descriptors.ts'
 import { renumbered, renumberedIndex } from '../../catalog/inheritance.ts'
 import type { EntryColumn } from '../../query.ts'
-import type { Session } from '../context.ts'
+import type { DdlContext } from '../context.ts'
 import { describeRelation } from '../drop.ts'
 import { saved } from '../table/constraints.ts'
 import { requireNoHolders } from '../table/stored-rows.ts'
@@ -18,7 +18,7 @@ import { rewriteWith } from '../table/table-rewrite.ts'
 
 /** Gives a table, and its partitions, the numbers that columns of the same names have in another one. */
 export function* renumberLike(
-  session: Session,
+  session: DdlContext,
   model: RelationDescriptor,
   { oid }: RelationDescriptor,
 ): Generator<Step, void, void> {
@@ -74,7 +74,7 @@ export function* renumberLike(
 
 /** What other descriptors, and trees with queries in them, say about the table's columns. */
 function tellOthers(
-  session: Session,
+  session: DdlContext,
   table: RelationDescriptor,
   columns: readonly Column[],
   to: (column: number) => number,

@@ -17,7 +17,7 @@ import {
   requireTypeOwner,
 } from '../access/privileges.ts'
 import { granteeOf, requireRoleAdmin } from '../access/roles.ts'
-import { type Command, type CommandTable, columnNamed, contextOf, objectTitle, type Session } from '../context.ts'
+import { type Command, type CommandTable, columnNamed, contextOf, type DdlContext, objectTitle } from '../context.ts'
 import { ownRoutine } from '../routine/routines.ts'
 import { ruleOf } from '../routine/rules.ts'
 import { triggerOf } from '../routine/triggers.ts'
@@ -29,13 +29,13 @@ export const schemaCommands: CommandTable = {
   CommentStmt: { transactional: 'inside', writes: true, run: comment },
 }
 
-export function schemaOf(session: Session, name: string): SchemaDescriptor {
+export function schemaOf(session: DdlContext, name: string): SchemaDescriptor {
   const schema = session.catalog.schemaNamed(name)
   if (schema === undefined) throw new DbError('invalid_schema_name', `schema "${name}" does not exist`)
   return schema
 }
 
-function* createSchema(session: Session, node: any, text: string): Command {
+function* createSchema(session: DdlContext, node: any, text: string): Command {
   const role = node.authrole === undefined ? undefined : granteeOf(session, node.authrole)
   const name: string = node.schemaname ?? role?.name
   requireDatabaseCreate(session)
@@ -64,7 +64,7 @@ const elementOrder = ['CreateSeqStmt', 'CreateStmt', 'ViewStmt', 'IndexStmt', 'C
 
 /** Objects written inside CREATE SCHEMA belong to it, and find each other without its name. */
 function* inside(
-  session: Session,
+  session: DdlContext,
   schema: string,
   role: number | undefined,
   element: any,
@@ -108,7 +108,7 @@ const classes = {
   statistics: 3381,
 }
 
-function* comment(session: Session, node: any): Command {
+function* comment(session: DdlContext, node: any): Command {
   const { oid, sub, classOid } = commentTarget(session, node)
   const text: string | undefined = node.comment === '' ? undefined : node.comment
   session.change('comment', oid, text === undefined ? undefined : { kind: 'comment', oid, sub, classOid, text }, sub)
@@ -116,12 +116,12 @@ function* comment(session: Session, node: any): Command {
 }
 
 /** The relation whose part is commented on. */
-function owned(session: Session, relation: RelationDescriptor): RelationDescriptor {
+function owned(session: DdlContext, relation: RelationDescriptor): RelationDescriptor {
   requireOwner(session, relation.owner, `relation ${relation.name}`)
   return relation
 }
 
-function commentTarget(session: Session, node: any): { oid: number; sub: number; classOid: number } {
+function commentTarget(session: DdlContext, node: any): { oid: number; sub: number; classOid: number } {
   const context = contextOf(session)
   const parts = node.object?.List
     ? nameParts(node.object.List.items)

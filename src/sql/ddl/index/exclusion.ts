@@ -13,7 +13,7 @@ import type { Constraint, IndexColumn, IndexInfo, RelationDescriptor } from '../
 import { factsOf } from '../../catalog/facts.ts'
 import { requireCapability } from '../../catalog/table-traits.ts'
 import { familiesOf, operatorClassByOid } from '../../functions/registry.ts'
-import { bindCondition, columnNamed, contextOf, type Session } from '../context.ts'
+import { bindCondition, columnNamed, contextOf, type DdlContext } from '../context.ts'
 import { stripped } from '../table/columns.ts'
 import { type ConstraintNames, saved } from '../table/constraints.ts'
 import { accessMethod, columnNames, createIndex, writtenColumn } from './indexes.ts'
@@ -21,7 +21,7 @@ import { accessMethod, columnNames, createIndex, writtenColumn } from './indexes
 type Flags = Pick<Constraint, 'deferrable' | 'deferred'>
 
 export function* addExclusion(
-  session: Session,
+  session: DdlContext,
   relation: RelationDescriptor,
   node: any,
   names: ConstraintNames,
@@ -62,7 +62,7 @@ export function* addExclusion(
 
 /** The constraint with its index, which is filled from the rows that are there. */
 export function* createExclusion(
-  session: Session,
+  session: DdlContext,
   relation: RelationDescriptor,
   name: string,
   info: IndexInfo,
@@ -85,7 +85,7 @@ export function* createExclusion(
 }
 
 /** The operator's name, when it can be excluded by. */
-function excludedBy(session: Session, name: readonly string[], column: IndexColumn, method: string): string {
+function excludedBy(session: DdlContext, name: readonly string[], column: IndexColumn, method: string): string {
   const context = contextOf(session)
   const type = baseType(context, column.type)
   const { row } = chooseOperator(context, name, type, type)

@@ -33,6 +33,7 @@ import {
   type CommandTable,
   columnNamed,
   contextOf,
+  type DdlContext,
   freeName,
   openRelation,
   refuseInBlock,
@@ -40,7 +41,6 @@ import {
   refuseSystemColumns,
   requireFree,
   requireImmutable,
-  type Session,
   tableScope,
 } from '../context.ts'
 import { checkParameters, optionsOf, parametrisedIndex } from '../storage-parameters.ts'
@@ -75,7 +75,7 @@ export const indexCommands: CommandTable = {
 }
 
 /** Raises undefined_object. */
-export function accessMethod({ catalog }: Session, name: string): Method {
+export function accessMethod({ catalog }: DdlContext, name: string): Method {
   const method = Object.hasOwn(methods, name) ? methods[name] : undefined
   const extension = method && extensionOf(method.oid)
   if (method === undefined || (extension !== undefined && catalog.extensionNamed(extension) === undefined))
@@ -84,7 +84,7 @@ export function accessMethod({ catalog }: Session, name: string): Method {
 }
 
 /** Whether a column can be indexed without an operator class being named. */
-function hasDefaultClass(session: Session, type: Type, method: string): boolean {
+function hasDefaultClass(session: DdlContext, type: Type, method: string): boolean {
   if (type.oid === hstoreOid) return method !== 'spgist' && method !== 'brin'
   if (method === 'gin') return type.name === 'jsonb' || type.name === 'tsvector' || type.category === 'A'
   if (extensionOf(methods[method].oid) !== undefined)
@@ -103,7 +103,7 @@ function hasDefaultClass(session: Session, type: Type, method: string): boolean 
 
 /** An index column from what is written about it. */
 export function indexColumn(
-  session: Session,
+  session: DdlContext,
   relation: RelationDescriptor,
   part: {
     column?: number
@@ -177,7 +177,7 @@ export function columnNames(
 
 /** Creates an index and fills it. A primary key takes the table over: its rows are kept under the key from then on. */
 export function* createIndex(
-  session: Session,
+  session: DdlContext,
   table: RelationDescriptor,
   name: string,
   info: IndexInfo,
@@ -233,7 +233,7 @@ export function* createIndex(
   return { table: saved(session, next), index: oid }
 }
 
-export function* isEmpty(session: Session, table: RelationDescriptor): Generator<Step, boolean, void> {
+export function* isEmpty(session: DdlContext, table: RelationDescriptor): Generator<Step, boolean, void> {
   const tx = session.transaction()
   const cursor = tx.cursorRelied(storageSpan(table.storage))
   try {
@@ -250,7 +250,7 @@ export function* isEmpty(session: Session, table: RelationDescriptor): Generator
 
 /** Calls `each` with every row of a table, newest versions, own writes included; once more when it was suspended. */
 export function* forEachRow(
-  session: Session,
+  session: DdlContext,
   access: TableAccess,
   each: (key: Uint8Array, values: Value[]) => Generator<Step, void, void> | undefined,
 ): Generator<Step, void, void> {
@@ -297,7 +297,7 @@ export function* forEachRow(
 }
 
 /** A writer of the table as this transaction sees it, with an execution to run it in. */
-export function writerFor(session: Session, relation: RelationDescriptor): { writer: RowWriter; x: Execution } {
+export function writerFor(session: DdlContext, relation: RelationDescriptor): { writer: RowWriter; x: Execution } {
   const builder = session.planBuilder(contextOf(session))
   const { writer } = standaloneWriter(builder, relation)
   const x = new Execution(builder.registers, [], session.transaction(), session)
@@ -308,7 +308,7 @@ export function writerFor(session: Session, relation: RelationDescriptor): { wri
 
 /** Puts all rows of a table into an index that is new and empty. Its functions run as the table's owner, whoever asks. */
 export function* fillIndex(
-  session: Session,
+  session: DdlContext,
   before: RelationDescriptor,
   table: RelationDescriptor,
   oid: number,
@@ -326,7 +326,7 @@ export function* fillIndex(
 }
 
 function* fillEntries(
-  session: Session,
+  session: DdlContext,
   before: RelationDescriptor,
   table: RelationDescriptor,
   oid: number,
@@ -371,7 +371,7 @@ function* fillEntries(
 
 /** Row by row, as if they came now. */
 function* fillExclusion(
-  session: Session,
+  session: DdlContext,
   access: TableAccess,
   writer: RowWriter,
   x: Execution,
@@ -405,7 +405,7 @@ function cannotExclude(
 
 /** Raises unique_violation for the row with a key. */
 function* duplicated(
-  session: Session,
+  session: DdlContext,
   writer: RowWriter,
   x: Execution,
   index: IndexAccess,
@@ -430,7 +430,7 @@ function* duplicated(
 
 /** Copies all rows to the new form of the table, with its own keys and indexes. Old storages are dropped at commit. */
 export function* rewriteTable(
-  session: Session,
+  session: DdlContext,
   before: RelationDescriptor,
   after: RelationDescriptor,
   convert: (values: Value[], x: Execution) => Value[],
@@ -461,7 +461,7 @@ export function containsNull(table: RelationDescriptor, column: string): DbError
 
 /** A check's waits as the command's. */
 export function* relay<T>(
-  session: Session,
+  session: DdlContext,
   x: Execution,
   check: Pick<Generator<Step, T, void>, 'next'>,
 ): Generator<Step, T, void> {
@@ -496,7 +496,7 @@ export function* insertRow(
   writer.put(x, values, key)
 }
 
-function* create(session: Session, node: any): Command {
+function* create(session: DdlContext, node: any): Command {
   if (node.concurrent) refuseInBlock(session, 'CREATE INDEX CONCURRENTLY')
   // CONCURRENTLY too: rows written meanwhile would have no entries. And one at a time: each writes the table's descriptor.
   const table = yield* openRelation(session, node.relation, shareRowExclusive)
@@ -586,7 +586,7 @@ function checkClassOptions(column: IndexColumn, options: readonly string[]): voi
 }
 
 /** An index column from its parse node. */
-export function writtenColumn(session: Session, table: RelationDescriptor, p: any, method: string): IndexColumn {
+export function writtenColumn(session: DdlContext, table: RelationDescriptor, p: any, method: string): IndexColumn {
   const nulls =
     p.nulls_ordering === 'SORTBY_NULLS_FIRST' ? true : p.nulls_ordering === 'SORTBY_NULLS_LAST' ? false : undefined
   const common = {

@@ -21,7 +21,7 @@ import {
 import { growTree } from '../../execute/index/clustering.ts'
 import type { CompiledIndex, RowWriter } from '../../execute/modify/row-writer.ts'
 import type { TableAccess } from '../../execute/tables.ts'
-import type { Session } from '../context.ts'
+import type { DdlContext } from '../context.ts'
 import { forEachRow, relay } from './indexes.ts'
 
 const mostDimensions = 2000
@@ -54,10 +54,10 @@ export function requireCandidates(options: readonly string[]): void {
 export class VectorSample {
   readonly vectors: Vector[] = []
   count = 0
-  readonly #session: Session
+  readonly #session: DdlContext
   readonly #index: CompiledIndex
 
-  constructor(session: Session, index: CompiledIndex) {
+  constructor(session: DdlContext, index: CompiledIndex) {
     this.#session = session
     this.#index = index
   }
@@ -86,7 +86,7 @@ export class VectorSample {
 }
 
 export function* fillNeighbours(
-  session: Session,
+  session: DdlContext,
   access: TableAccess,
   writer: RowWriter,
   x: Execution,

@@ -18,7 +18,7 @@ import { extensionOf } from '../../catalog/extensions.ts'
 import { operatorClassByOid } from '../../functions/registry.ts'
 import { isTrueArray } from '../../types/container/array.ts'
 import { policyWords, removePolicy } from '../access/policies.ts'
-import { lockRelation, type Session } from '../context.ts'
+import { type DdlContext, lockRelation } from '../context.ts'
 import {
   type Dependent,
   describeRelation,
@@ -52,13 +52,13 @@ interface Going {
   in(tree: unknown): string | undefined
 }
 
-export function functionWords(session: Session, { oid }: FunctionDescriptor): string {
+export function functionWords(session: DdlContext, { oid }: FunctionDescriptor): string {
   return `function ${session.types.names.display('regprocedure', oid)}`
 }
 
 /** @param what is dropped, as errors call it */
 export function* dropFunctions(
-  session: Session,
+  session: DdlContext,
   what: string,
   functions: readonly FunctionDescriptor[],
   cascade: boolean,
@@ -69,7 +69,7 @@ export function* dropFunctions(
 }
 
 /** @param seen functions that are known to go */
-export function usersOfFunction(session: Session, f: FunctionDescriptor, seen = new Set([f.oid])): Iterable<User> {
+export function usersOfFunction(session: DdlContext, f: FunctionDescriptor, seen = new Set([f.oid])): Iterable<User> {
   const words = functionWords(session, f)
   const going: Going = {
     column: () => false,
@@ -81,7 +81,7 @@ export function usersOfFunction(session: Session, f: FunctionDescriptor, seen = 
 
 /** Functions that take or return values of the types, and what uses those. */
 export function* functionsOf(
-  session: Session,
+  session: DdlContext,
   types: ReadonlySet<number>,
   needs: string,
   seen: Set<number>,
@@ -103,7 +103,7 @@ export function* functionsOf(
 
 /** Functions whose bodies use something, and what uses those. */
 export function bodiesUsing(
-  session: Session,
+  session: DdlContext,
   has: (uses: Uses) => boolean,
   needs: string,
   seen = new Set<number>(),
@@ -111,7 +111,7 @@ export function bodiesUsing(
   return bodiesWith(session, (tree) => (has(usesOf(tree, undefined)) ? needs : undefined), seen)
 }
 
-function* bodiesWith(session: Session, needsOf: Going['in'], seen: Set<number>): Iterable<User> {
+function* bodiesWith(session: DdlContext, needsOf: Going['in'], seen: Set<number>): Iterable<User> {
   for (const f of session.catalog.functions()) {
     const needs = f.sqlBody === undefined || seen.has(f.oid) ? undefined : needsOf(f.sqlBody.statements)
     if (needs === undefined) continue
@@ -128,7 +128,7 @@ function* bodiesWith(session: Session, needsOf: Going['in'], seen: Set<number>):
 }
 
 /** What uses an extension's types, operators and functions goes before the extension does. */
-export function* dropExtensionUsers(session: Session, { name }: ExtensionDescriptor, cascade: boolean): Dropping {
+export function* dropExtensionUsers(session: DdlContext, { name }: ExtensionDescriptor, cascade: boolean): Dropping {
   const { names } = session.types
   const isPart = (oid: number) => extensionOf(oid) === name
   const typeWords = (oid: number) => `type ${names.display('regtype', oid)}`
@@ -163,7 +163,7 @@ export function* dropExtensionUsers(session: Session, { name }: ExtensionDescrip
  * @param along objects that the same command drops
  */
 export function* dropTypeUsers(
-  session: Session,
+  session: DdlContext,
   type: TypeDescriptor,
   what: string,
   cascade: boolean,
@@ -182,7 +182,7 @@ export function* dropTypeUsers(
   yield* dropUsers(session, what, [...usersOfTypes(session, going, words), ...expressions], cascade)
 }
 
-function* dropUsers(session: Session, what: string, found: readonly User[], cascade: boolean): Dropping {
+function* dropUsers(session: DdlContext, what: string, found: readonly User[], cascade: boolean): Dropping {
   const users = found.filter((u, i) => found.findIndex((other) => other.name === u.name) === i)
   requireCascade(session, what, users, cascade)
   // What uses others stands behind them.
@@ -190,7 +190,7 @@ function* dropUsers(session: Session, what: string, found: readonly User[], casc
 }
 
 /** Columns with the views that show them, functions that take or return values, domains. */
-function* usersOfTypes(session: Session, going: Going, typeWords: (type: number) => string): Iterable<User> {
+function* usersOfTypes(session: DdlContext, going: Going, typeWords: (type: number) => string): Iterable<User> {
   const { catalog } = session
   const isPart = going.column
   const columns = [...catalog.relations()]
@@ -224,7 +224,7 @@ function* usersOfTypes(session: Session, going: Going, typeWords: (type: number)
   }
 }
 
-function* usersOf(session: Session, going: Going, seen = new Set<number>()): Iterable<User> {
+function* usersOf(session: DdlContext, going: Going, seen = new Set<number>()): Iterable<User> {
   const { catalog } = session
   for (const r of catalog.relations()) {
     const name = describeRelation(session, r)
@@ -334,7 +334,7 @@ function* usersOf(session: Session, going: Going, seen = new Set<number>()): Ite
 }
 
 /** What an index needs; undefined also when a column goes that it is made of: it goes with that. */
-function indexNeeds({ catalog }: Session, going: Going, index: IndexInfo): string | undefined {
+function indexNeeds({ catalog }: DdlContext, going: Going, index: IndexInfo): string | undefined {
   const expressions = [index.columns.map((c) => c.expr), index.predicate]
   const read = usesOf(expressions, index.table).relations.get(index.table)
   const { columns } = catalog.relationOf(index.table)
@@ -347,7 +347,12 @@ function indexNeeds({ catalog }: Session, going: Going, index: IndexInfo): strin
 }
 
 /** A view, and those that read it. */
-export function* withReaders(session: Session, view: RelationDescriptor, needs: string, going?: Going): Iterable<User> {
+export function* withReaders(
+  session: DdlContext,
+  view: RelationDescriptor,
+  needs: string,
+  going?: Going,
+): Iterable<User> {
   const name = describeRelation(session, view)
   const above = viewsOver(session, view.oid)
   const others = new Set(above.map((v) => v.oid))

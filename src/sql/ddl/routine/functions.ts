@@ -16,7 +16,7 @@ import { parseBlock } from '../../parse/plpgsql/parser.ts'
 import { recordOid, triggerOid } from '../../types/oids.ts'
 import { initialAcl } from '../access/grants.ts'
 import { requireOwner } from '../access/privileges.ts'
-import { type Command, type CommandTable, contextOf, objectTitle, type Session } from '../context.ts'
+import { type Command, type CommandTable, contextOf, type DdlContext, objectTitle } from '../context.ts'
 import { settingsWith } from '../database/default-settings.ts'
 import { optionText } from '../storage-parameters.ts'
 import { stripped } from '../table/columns.ts'
@@ -42,7 +42,7 @@ const modes: Record<string, FunctionDescriptor['args'][number]['mode']> = {
   FUNC_PARAM_DEFAULT: 'i',
 }
 
-function* create(session: Session, node: any, text: string): Command {
+function* create(session: DdlContext, node: any, text: string): Command {
   const context = contextOf(session)
   const tag = node.is_procedure ? 'CREATE PROCEDURE' : 'CREATE FUNCTION'
   const { schema, name } = placeOf(session, nameParts(node.funcname))
@@ -121,7 +121,7 @@ function* create(session: Session, node: any, text: string): Command {
 
 /** The function that a new one takes the place of. Raises duplicate_function, and where its callers would not fit the new one. */
 function replaced(
-  session: Session,
+  session: DdlContext,
   f: Pick<FunctionDescriptor, 'schema' | 'name' | 'prokind' | 'args' | 'result'>,
   replace: boolean | undefined,
 ): FunctionDescriptor | undefined {
@@ -161,7 +161,7 @@ function replaced(
 
 /** The function after the clauses that CREATE and ALTER have in common. */
 function withAttributes(
-  session: Session,
+  session: DdlContext,
   before: FunctionDescriptor,
   clauses: readonly any[] = [],
 ): FunctionDescriptor {
@@ -220,7 +220,7 @@ function checkTriggerFunction(name: string, languageName: string, args: number):
 }
 
 /** CREATE AGGREGATE name (types) (SFUNC = …, STYPE = …). */
-function* define(session: Session, node: any): Command {
+function* define(session: DdlContext, node: any): Command {
   if (node.kind !== 'OBJECT_AGGREGATE')
     throw new DbError('feature_not_supported', `CREATE ${objectTitle(node.kind)} is not supported`)
   const context = contextOf(session)
@@ -300,14 +300,14 @@ function aggregatePart(context: BindContext, parts: readonly string[], types: re
   throw new DbError('undefined_function', `function ${signature(context, parts, types)} does not exist`)
 }
 
-function* language(_session: Session, node: any): Command {
+function* language(_session: DdlContext, node: any): Command {
   if (node.plname !== 'plpgsql')
     throw new DbError('feature_not_supported', `language "${node.plname}" is not available`)
   if (!node.replace) throw new DbError('duplicate_object', 'language "plpgsql" already exists')
   return { tag: 'CREATE LANGUAGE' }
 }
 
-function* alter(session: Session, node: any): Command {
+function* alter(session: DdlContext, node: any): Command {
   const kind: RoutineKind = node.objtype
   const f = ownRoutine(session, node.func, kind)
   session.change('function', f.oid, withAttributes(session, f, node.actions))
@@ -322,7 +322,7 @@ function requireAllowed(option: string): void {
     throw new DbError('invalid_function_definition', 'invalid attribute in procedure definition')
 }
 
-function* runDo(session: Session, node: any): Command {
+function* runDo(session: DdlContext, node: any): Command {
   const options = new Map(((node.args ?? []) as any[]).map((o) => [o.DefElem.defname as string, o.DefElem.arg]))
   const languageName = options.get('language')?.String?.sval ?? 'plpgsql'
   if (languageName !== 'plpgsql')

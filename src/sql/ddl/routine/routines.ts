@@ -6,7 +6,7 @@ import type { FunctionDescriptor } from '../../catalog/descriptors.ts'
 import { extensionOf } from '../../catalog/extensions.ts'
 import { effectivePath, requireSchema } from '../../catalog/names.ts'
 import { requireOwner } from '../access/privileges.ts'
-import { contextOf, type Session } from '../context.ts'
+import { contextOf, type DdlContext } from '../context.ts'
 
 /** OBJECT_ROUTINE: whatever it is. */
 export type RoutineKind = 'OBJECT_FUNCTION' | 'OBJECT_PROCEDURE' | 'OBJECT_ROUTINE' | 'OBJECT_AGGREGATE'
@@ -33,7 +33,7 @@ export function wordOf(kind: RoutineKind): string {
 }
 
 /** Raises undefined_function, ambiguous_function, wrong_object_type. */
-export function routineOf(session: Session, node: any, kind: RoutineKind): FunctionDescriptor {
+export function routineOf(session: DdlContext, node: any, kind: RoutineKind): FunctionDescriptor {
   const found = findRoutine(session, node, kind)
   if (found !== undefined) return found
   const parts = nameParts(node.objname)
@@ -48,7 +48,7 @@ export function routineOf(session: Session, node: any, kind: RoutineKind): Funct
 
 /** The same of one that the session may change. @param shown what the error calls it; undefined: as it is written */
 export function ownRoutine(
-  session: Session,
+  session: DdlContext,
   node: any,
   kind: RoutineKind,
   shown?: (f: FunctionDescriptor) => string,
@@ -58,13 +58,13 @@ export function ownRoutine(
   return f
 }
 
-function argumentTypes(session: Session, node: any): number[] {
+function argumentTypes(session: DdlContext, node: any): number[] {
   const context = contextOf(session)
   return ((node.objargs ?? []) as any[]).map((a) => resolveTypeName(context, a.TypeName).type)
 }
 
 /** The function of an extension that a command means. */
-export function partNamed(session: Session, node: any): number | undefined {
+export function partNamed(session: DdlContext, node: any): number | undefined {
   const types = node.args_unspecified ? undefined : String(argumentTypes(session, node))
   return candidatesNamed(contextOf(session), nameParts(node.objname)).find(
     (f) => extensionOf(f.oid) !== undefined && (types === undefined || String(f.args) === types),
@@ -72,7 +72,7 @@ export function partNamed(session: Session, node: any): number | undefined {
 }
 
 /** Undefined when there is none. Raises ambiguous_function, wrong_object_type. */
-export function findRoutine(session: Session, node: any, kind: RoutineKind): FunctionDescriptor | undefined {
+export function findRoutine(session: DdlContext, node: any, kind: RoutineKind): FunctionDescriptor | undefined {
   const parts = nameParts(node.objname)
   const name = parts[parts.length - 1]
   const path = parts.length > 1 ? [requireSchema(session.names, parts[parts.length - 2])] : effectivePath(session.names)

@@ -15,7 +15,7 @@ import type { RelationDescriptor, Rule } from '../../catalog/descriptors.ts'
 import { findRelation } from '../../catalog/names.ts'
 import { requireCapability } from '../../catalog/table-traits.ts'
 import type { Entry, Query, Target } from '../../query.ts'
-import { type Command, type CommandTable, contextOf, openRelation, type Session } from '../context.ts'
+import { type Command, type CommandTable, contextOf, type DdlContext, openRelation } from '../context.ts'
 import { describeRelation } from '../drop.ts'
 import { stripped, withObjectIds } from '../table/columns.ts'
 import { saved } from '../table/constraints.ts'
@@ -32,7 +32,7 @@ const events: Readonly<Record<string, Rule['event']>> = {
 
 const unsupported = (message: string, hint?: string) => new DbError('feature_not_supported', message, { hint })
 
-function* opened(session: Session, node: any): Generator<Step, RelationDescriptor, void> {
+function* opened(session: DdlContext, node: any): Generator<Step, RelationDescriptor, void> {
   const relation = yield* openRelation(session, node)
   if (relation.relkind !== 'r' && relation.relkind !== 'v')
     throw new DbError('wrong_object_type', `"${relation.name}" is not a table or view`)
@@ -46,13 +46,13 @@ function ruleNamed(relation: RelationDescriptor, name: string): Rule {
   return found
 }
 
-function withRules(session: Session, { oid }: RelationDescriptor, change: (rules: readonly Rule[]) => Rule[]): void {
+function withRules(session: DdlContext, { oid }: RelationDescriptor, change: (rules: readonly Rule[]) => Rule[]): void {
   const relation = session.catalog.relationOf(oid)
   const rules = change(relation.rules ?? []).sort((a, b) => (a.name < b.name ? -1 : 1))
   saved(session, { ...relation, rules: rules.length === 0 ? undefined : rules })
 }
 
-function* create(session: Session, node: any): Command {
+function* create(session: DdlContext, node: any): Command {
   const relation = yield* opened(session, node.relation)
   requireCapability(relation, 'rules', 'CREATE RULE')
   const event = events[node.event]
@@ -72,7 +72,7 @@ function* create(session: Session, node: any): Command {
 }
 
 /** OLD and NEW as entries of a query around the actions; see the descriptor. */
-function bindRule(session: Session, relation: RelationDescriptor, node: any, event: Rule['event']): Query {
+function bindRule(session: DdlContext, relation: RelationDescriptor, node: any, event: Rule['event']): Query {
   const context = contextOf(session, session.currentText)
   const scope = new QueryScope(context, undefined)
   const [old, fresh] = ['old', 'new'].map((alias) => scope.addEntry(relationEntry(relation, alias)))
@@ -119,7 +119,7 @@ function actionsOf(query: Query): Query[] {
 }
 
 /** What a rule returns are rows of its relation, in place of the statement's own. */
-function checkReturning(session: Session, relation: RelationDescriptor, query: Query, instead: boolean): void {
+function checkReturning(session: DdlContext, relation: RelationDescriptor, query: Query, instead: boolean): void {
   const lists = actionsOf(query).flatMap((a): (readonly Target[])[] =>
     a.modify?.returning ? [a.modify.returning] : [],
   )
@@ -142,7 +142,7 @@ function checkReturning(session: Session, relation: RelationDescriptor, query: Q
   if (lists[0].length < columns.length) throw refused('RETURNING list has too few entries')
 }
 
-export function* renameRule(session: Session, node: any): Generator<Step, void, void> {
+export function* renameRule(session: DdlContext, node: any): Generator<Step, void, void> {
   const relation = yield* opened(session, node.relation)
   const to: string = node.newname
   const rule = ruleNamed(relation, node.subname)
@@ -152,7 +152,7 @@ export function* renameRule(session: Session, node: any): Generator<Step, void, 
 }
 
 /** ALTER TABLE … ENABLE and DISABLE RULE. */
-export function enableRule(session: Session, relation: RelationDescriptor, cmd: any): void {
+export function enableRule(session: DdlContext, relation: RelationDescriptor, cmd: any): void {
   const enabled = { AT_EnableRule: 'O', AT_EnableAlwaysRule: 'A', AT_EnableReplicaRule: 'R', AT_DisableRule: 'D' }[
     cmd.subtype as string
   ] as Rule['enabled']
@@ -160,7 +160,7 @@ export function enableRule(session: Session, relation: RelationDescriptor, cmd: 
   withRules(session, relation, (rules) => rules.map((r) => (r === rule ? { ...r, enabled } : r)))
 }
 
-export function* dropRule(session: Session, object: any, missingOk: boolean): Generator<Step, void, void> {
+export function* dropRule(session: DdlContext, object: any, missingOk: boolean): Generator<Step, void, void> {
   const parts = nameParts(object.List.items)
   const name = parts.at(-1)!
   if (missingOk) {
@@ -180,14 +180,14 @@ export function* dropRule(session: Session, object: any, missingOk: boolean): Ge
   removeRule(session, { relation, rule: ruleNamed(relation, name) })
 }
 
-export function removeRule(session: Session, { relation, rule }: Dependent): void {
+export function removeRule(session: DdlContext, { relation, rule }: Dependent): void {
   if (session.catalog.relation(relation.oid) === undefined) return
   if (session.catalog.comment(rule.oid) !== undefined) session.change('comment', rule.oid, undefined)
   withRules(session, relation, (rules) => rules.filter((r) => r.oid !== rule.oid))
 }
 
 /** The rule that relation.rule means in COMMENT. */
-export function ruleOf(session: Session, parts: readonly string[]): Dependent {
+export function ruleOf(session: DdlContext, parts: readonly string[]): Dependent {
   const relation = findRelation(session.names, parts.at(-3), parts.at(-2)!)
   if (relation === undefined) throw new DbError('undefined_table', `relation "${parts.at(-2)}" does not exist`)
   return { relation, rule: ruleNamed(relation, parts.at(-1)!) }
@@ -199,7 +199,7 @@ export interface Dependent {
 }
 
 /** Rules that use a relation, or one of its columns; a relation's own count for columns only. */
-export function rulesUsing(session: Session, relation: number, column?: number): Dependent[] {
+export function rulesUsing(session: DdlContext, relation: number, column?: number): Dependent[] {
   const found = [...session.catalog.relations()].flatMap((r) =>
     (r.rules ?? []).flatMap((rule) => {
       const used = usesOf(rule.query, undefined).relations.get(relation)
@@ -211,6 +211,6 @@ export function rulesUsing(session: Session, relation: number, column?: number):
 }
 
 /** As those who would drop what it uses are told of it. */
-export function ruleWords(session: Session, { relation, rule }: Dependent): string {
+export function ruleWords(session: DdlContext, { relation, rule }: Dependent): string {
   return `rule ${rule.name} on ${describeRelation(session, relation)}`
 }

@@ -4,7 +4,7 @@ import { isPolymorphic } from '../../bind/coerce.ts'
 import { formatType } from '../../bind/type-name.ts'
 import type { FunctionDescriptor } from '../../catalog/descriptors.ts'
 import * as oid from '../../types/oids.ts'
-import { contextOf, type Session } from '../context.ts'
+import { contextOf, type DdlContext } from '../context.ts'
 
 /** Pseudo types in groups: one of the second list among the arguments says what each of the first is. */
 const settledBy: readonly (readonly [results: readonly number[], by: readonly number[]])[] = [
@@ -33,7 +33,7 @@ const settledBy: readonly (readonly [results: readonly number[], by: readonly nu
 ]
 
 /** Raises invalid_function_definition for a result that calls leave open; `what`: result or transition. */
-export function requireSettled(session: Session, result: number, inputs: readonly number[], what = 'result'): void {
+export function requireSettled(session: DdlContext, result: number, inputs: readonly number[], what = 'result'): void {
   const by = settledBy.find(([results]) => results.includes(result))?.[1]
   if (by === undefined || inputs.some((t) => by.includes(t))) return
   const name = (type: number) => formatType(contextOf(session), type, -1)
@@ -46,7 +46,7 @@ export function requireSettled(session: Session, result: number, inputs: readonl
 
 /** Raises what the language does of pseudo types that its functions cannot handle. */
 export function requireUsableTypes(
-  session: Session,
+  session: DdlContext,
   language: string,
   args: FunctionDescriptor['args'],
   result: number,

@@ -16,11 +16,11 @@ import { describe } from '../../parse/statement-names.ts'
 import type { Expr, Query } from '../../query.ts'
 import { isQuery } from '../../session/statements/statements.ts'
 import { recordOid, voidOid } from '../../types/oids.ts'
-import type { Session } from '../context.ts'
+import type { DdlContext } from '../context.ts'
 import { stripped, withObjectIds } from '../table/columns.ts'
 
 /** @param f as it will be, but for its body */
-export function bindBody(session: Session, f: FunctionDescriptor, node: any, text: string): SqlBody {
+export function bindBody(session: DdlContext, f: FunctionDescriptor, node: any, text: string): SqlBody {
   const inputs = inputsOf(f)
   if (f.language !== 'sql') throw invalid('inline SQL function body only valid for language SQL')
   if (inputs.some((a) => isPolymorphic(a.type)))
@@ -44,7 +44,7 @@ export function bindBody(session: Session, f: FunctionDescriptor, node: any, tex
   }
 }
 
-function bindStatement(session: Session, context: BindContext, node: Node): Query {
+function bindStatement(session: DdlContext, context: BindContext, node: Node): Query {
   const kind = Object.keys(node)[0]
   if (!isQuery(kind)) {
     const command = kind === 'TransactionStmt' ? (node as any)[kind].kind.slice('TRANS_STMT_'.length) : describe(kind)

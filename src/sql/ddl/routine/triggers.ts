@@ -25,7 +25,7 @@ import type { Node } from '../../parse/parser.ts'
 import { requireExecute } from '../../plan/query-privileges.ts'
 import type { Expr, Var } from '../../query.ts'
 import { triggerOid } from '../../types/oids.ts'
-import { type Command, type CommandTable, columnNamed, contextOf, openRelation, type Session } from '../context.ts'
+import { type Command, type CommandTable, columnNamed, contextOf, type DdlContext, openRelation } from '../context.ts'
 import { writerFor } from '../index/indexes.ts'
 import { stripped, withObjectIds } from '../table/columns.ts'
 import { saved } from '../table/constraints.ts'
@@ -38,7 +38,7 @@ export const triggerCommands: CommandTable = {
 const bits: Readonly<Record<TriggerEvent, number>> = { insert: 4, delete: 8, update: 16, truncate: 32 }
 
 /** The function without arguments that has the name, PostgreSQL's own too. */
-function triggerFunction(session: Session, parts: readonly string[]): number {
+function triggerFunction(session: DdlContext, parts: readonly string[]): number {
   const name = parts.join('.')
   const row = candidatesNamed(contextOf(session), parts).find((f) => f.args.length === 0)
   if (row === undefined) throw new DbError('undefined_function', `function ${name}() does not exist`)
@@ -51,7 +51,7 @@ function triggerFunction(session: Session, parts: readonly string[]): number {
   return func.oid
 }
 
-function* create(session: Session, node: any, text: string): Command {
+function* create(session: DdlContext, node: any, text: string): Command {
   const table = yield* openRelation(session, node.relation, accessExclusive, 't')
   const timing = node.timing === 2 ? 'before' : node.timing === 64 ? 'instead' : 'after'
   const perRow = node.row === true
@@ -99,7 +99,7 @@ function* create(session: Session, node: any, text: string): Command {
 }
 
 /** Writes a trigger, or removes it, and its place in the table's list. */
-function setTrigger(session: Session, tableOid: number, oid: number, trigger: TriggerDescriptor | undefined): void {
+function setTrigger(session: DdlContext, tableOid: number, oid: number, trigger: TriggerDescriptor | undefined): void {
   const table = session.catalog.relationOf(tableOid)
   session.change('trigger', oid, trigger)
   const others = (table.triggers ?? []).filter((t) => t !== oid)
@@ -140,7 +140,12 @@ function checkPlace(
 
 /** The names that REFERENCING gives to the rows that a statement changes. */
 /** Raises feature_not_supported for a table whose triggers see transition tables row by row: those of a part would not be whole. */
-export function refuseRowTransitions(session: Session, table: RelationDescriptor, part: string, detail: string): void {
+export function refuseRowTransitions(
+  session: DdlContext,
+  table: RelationDescriptor,
+  part: string,
+  detail: string,
+): void {
   const reader = session.catalog.triggersOf(table.oid).find((t) => t.perRow && (t.oldTable ?? t.newTable) !== undefined)
   if (reader !== undefined)
     throw new DbError(
@@ -193,7 +198,7 @@ function transitionsOf(
 
 /** WHEN over OLD and NEW, which are entries 0 and 1. */
 function bindWhen(
-  session: Session,
+  session: DdlContext,
   table: RelationDescriptor,
   node: Node,
   text: string,
@@ -235,7 +240,7 @@ function bindWhen(
   return withObjectIds(session, stripped(session, expr))
 }
 
-function triggerNamed(session: Session, table: RelationDescriptor, name: string): TriggerDescriptor {
+function triggerNamed(session: DdlContext, table: RelationDescriptor, name: string): TriggerDescriptor {
   const found = session.catalog.triggersOf(table.oid).find((t) => t.name === name)
   if (found === undefined)
     throw new DbError('undefined_object', `trigger "${name}" for table "${table.name}" does not exist`)
@@ -243,13 +248,13 @@ function triggerNamed(session: Session, table: RelationDescriptor, name: string)
 }
 
 /** The table and the trigger that table.trigger means in DROP and COMMENT. */
-function* opened(session: Session, object: any): Generator<Step, { table: RelationDescriptor; name: string }, void> {
+function* opened(session: DdlContext, object: any): Generator<Step, { table: RelationDescriptor; name: string }, void> {
   const parts = nameParts(object.List.items)
   const table = yield* openRelation(session, { schemaname: parts.at(-3), relname: parts.at(-2) })
   return { table, name: parts.at(-1)! }
 }
 
-export function* dropTrigger(session: Session, object: any, missingOk: boolean): Generator<Step, void, void> {
+export function* dropTrigger(session: DdlContext, object: any, missingOk: boolean): Generator<Step, void, void> {
   const parts = nameParts(object.List.items)
   if (missingOk && findRelation(session.names, parts.at(-3), parts.at(-2)!) === undefined) {
     session.notice(`relation "${parts.slice(0, -1).join('.')}" does not exist, skipping`)
@@ -263,12 +268,12 @@ export function* dropTrigger(session: Session, object: any, missingOk: boolean):
   removeTrigger(session, triggerNamed(session, table, name))
 }
 
-export function removeTrigger(session: Session, trigger: TriggerDescriptor): void {
+export function removeTrigger(session: DdlContext, trigger: TriggerDescriptor): void {
   if (session.catalog.comment(trigger.oid) !== undefined) session.change('comment', trigger.oid, undefined)
   setTrigger(session, trigger.table, trigger.oid, undefined)
 }
 
-export function* renameTrigger(session: Session, node: any): Generator<Step, void, void> {
+export function* renameTrigger(session: DdlContext, node: any): Generator<Step, void, void> {
   const table = yield* openRelation(session, node.relation)
   const trigger = triggerNamed(session, table, node.subname)
   if (session.catalog.triggersOf(table.oid).some((t) => t.name === node.newname))
@@ -276,13 +281,13 @@ export function* renameTrigger(session: Session, node: any): Generator<Step, voi
   setTrigger(session, table.oid, trigger.oid, { ...trigger, name: node.newname })
 }
 
-export function triggerOf(session: Session, parts: readonly string[]): TriggerDescriptor {
+export function triggerOf(session: DdlContext, parts: readonly string[]): TriggerDescriptor {
   const range = { schemaname: parts.at(-3), relname: parts.at(-2)! } as never
   return triggerNamed(session, lookUpRelation(contextOf(session), range), parts.at(-1)!)
 }
 
 /** Whoever turns foreign keys off could leave rows that refer to nothing. */
-function refuseSystemTriggers(session: Session, table: RelationDescriptor): void {
+function refuseSystemTriggers(session: DdlContext, table: RelationDescriptor): void {
   const own = table.constraints.find((c) => c.type === 'f')
   const other = referencesTo(session.catalog, table.oid)[0]?.constraint
   const name = own === undefined ? other && `a_${other.oid}` : `c_${own.oid}`
@@ -291,7 +296,7 @@ function refuseSystemTriggers(session: Session, table: RelationDescriptor): void
 }
 
 /** ALTER TABLE … ENABLE and DISABLE TRIGGER: one, those of users, or ALL, among them those of foreign keys. */
-export function enableTriggers(session: Session, table: RelationDescriptor, cmd: any): void {
+export function enableTriggers(session: DdlContext, table: RelationDescriptor, cmd: any): void {
   const [, verb, which] = /^AT_(EnableAlways|EnableReplica|Enable|Disable)Trig(All|User)?$/.exec(cmd.subtype)!
   const enabled = { EnableAlways: 'A', EnableReplica: 'R', Enable: 'O', Disable: 'D' }[
     verb
@@ -305,7 +310,7 @@ export function enableTriggers(session: Session, table: RelationDescriptor, cmd:
 
 /** TRUNCATE has statement triggers only. */
 export function* runStatementTriggers(
-  session: Session,
+  session: DdlContext,
   table: RelationDescriptor,
   timing: 'before' | 'after',
 ): Generator<Step, void, void> {

@@ -22,11 +22,11 @@ import {
   type CommandTable,
   columnNamed,
   contextOf,
+  type DdlContext,
   isSkipped,
   lockRelation,
   openRelation,
   queueForForeignKeys,
-  type Session,
 } from '../context.ts'
 import {
   describeRelation,
@@ -83,7 +83,7 @@ const tags: Record<string, string> = {
   OBJECT_TYPE: 'ALTER TYPE',
 }
 
-function* alter(session: Session, node: any): Command {
+function* alter(session: DdlContext, node: any): Command {
   const tag = tags[node.objtype] ?? 'ALTER TABLE'
   if (isSkipped(session, node)) return { tag }
   const cmds = (node.cmds as any[]).map((n) => n.AlterTableCmd)
@@ -122,7 +122,7 @@ function inOrder(cmds: readonly any[], retyped: readonly any[]): any[] {
 
 /** What is changed of a table changes in its partitions, and in those that inherit from it. */
 function* actionWithOthers(
-  session: Session,
+  session: DdlContext,
   oid: number,
   cmd: any,
   only: boolean,
@@ -143,7 +143,7 @@ function* actionWithOthers(
 }
 
 /** The same for the partitions of a table, which has changed already. */
-function* changeParts(session: Session, before: RelationDescriptor, cmd: any): Generator<Step, void, void> {
+function* changeParts(session: DdlContext, before: RelationDescriptor, cmd: any): Generator<Step, void, void> {
   const { columns, partitioning } = session.catalog.relationOf(before.oid)
   if (cmd.subtype === 'AT_AddConstraint' || cmd.subtype === 'AT_AddIndexConstraint')
     return yield* alignParts(session, before.oid)
@@ -178,7 +178,7 @@ const otherKinds: Readonly<Record<string, string>> = {
   S: 'sequences',
 }
 
-function* action(session: Session, oid: number, cmd: any): Generator<Step, void, void> {
+function* action(session: DdlContext, oid: number, cmd: any): Generator<Step, void, void> {
   const table = session.catalog.relationOf(oid)
   const [name, { relkind }] = [ofTables[cmd.subtype], table]
   if (name !== undefined && relkind in otherKinds) {
@@ -350,7 +350,7 @@ function* action(session: Session, oid: number, cmd: any): Generator<Step, void,
 
 /** Marks the one index of the table that has the name, or none. */
 function chooseIndex(
-  session: Session,
+  session: DdlContext,
   table: RelationDescriptor,
   mark: 'clustered' | 'replicaIdentity',
   name: string | undefined,
@@ -377,7 +377,7 @@ function statisticsColumn(relation: RelationDescriptor, { name, num }: any): Col
   )
 }
 
-function replaceColumn(session: Session, oid: number, column: Column): void {
+function replaceColumn(session: DdlContext, oid: number, column: Column): void {
   const table = session.catalog.relationOf(oid)
   saved(session, { ...table, columns: table.columns.map((c) => (c.number === column.number ? column : c)) })
 }
@@ -397,7 +397,7 @@ function constraintNamed(table: RelationDescriptor, name: string): Constraint {
 
 /** @param inherited the column as the table has it from the one above */
 function* addColumn(
-  session: Session,
+  session: DdlContext,
   table: RelationDescriptor,
   cmd: any,
   inherited?: Column,
@@ -466,7 +466,7 @@ function* addColumn(
 }
 
 /** Whether every row gets the same value: no columns, nothing volatile. now() counts, as in PostgreSQL. */
-function isConstant(session: Session, expr: Expr): boolean {
+function isConstant(session: DdlContext, expr: Expr): boolean {
   if (columnsOf(expr).length > 0 || expr.kind === 'nextval') return false
   const builder = session.planBuilder(contextOf(session))
   const { scope } = standaloneWriter(builder, { ...[...session.catalog.relations()][0], constraints: [], indexes: [] })
@@ -474,19 +474,19 @@ function isConstant(session: Session, expr: Expr): boolean {
 }
 
 /** Whether an exclusion constraint reads the column in an expression. */
-function computesWith(session: Session, { index }: Constraint, column: number): boolean {
+function computesWith(session: DdlContext, { index }: Constraint, column: number): boolean {
   const { columns, predicate } = session.catalog.relationOf(index!).index!
   return [predicate, ...columns.map((c) => c.expr)].some((e) => e !== undefined && columnsOf(e).includes(column))
 }
 
 /** The columns of the index that enforces a constraint, or that a foreign key refers to. */
-function columnsOfKey(session: Session, { index }: Constraint): number[] {
+function columnsOfKey(session: DdlContext, { index }: Constraint): number[] {
   const { columns, include } = session.catalog.relationOf(index!).index!
   return [...columns.map((c) => c.column), ...include]
 }
 
 export function* dropColumn(
-  session: Session,
+  session: DdlContext,
   table: RelationDescriptor,
   name: string,
   cascade: boolean,
@@ -587,7 +587,7 @@ export function* dropColumn(
 }
 
 /** A type of the system that is stored alike: rows keep the column longer than a user's type may be there. */
-function lastingType(session: Session, type: number): number {
+function lastingType(session: DdlContext, type: number): number {
   return type < 16_384 ? type : storedAs[session.types.types.type(type).storage]
 }
 const storedAs: Record<StorageKind, number> = {
@@ -603,7 +603,7 @@ const storedAs: Record<StorageKind, number> = {
   bytes: 25,
 }
 
-export function removeConstraint(session: Session, table: number, constraint: number): void {
+export function removeConstraint(session: DdlContext, table: number, constraint: number): void {
   const now = session.catalog.relationOf(table)
   const found = now.constraints.find((c) => c.oid === constraint)
   saved(session, { ...now, constraints: now.constraints.filter((c) => c.oid !== constraint) })
@@ -611,7 +611,7 @@ export function removeConstraint(session: Session, table: number, constraint: nu
     dropIndex(session, session.catalog.relationOf(found.index), true)
 }
 
-function setDefault(session: Session, table: RelationDescriptor, cmd: any): void {
+function setDefault(session: DdlContext, table: RelationDescriptor, cmd: any): void {
   const column = columnNamed(table, cmd.name)
   if (column.identity !== undefined)
     throw new DbError('syntax_error', `column "${column.name}" of relation "${table.name}" is an identity column`)
@@ -623,7 +623,7 @@ function setDefault(session: Session, table: RelationDescriptor, cmd: any): void
   })
 }
 
-function* setNotNull(session: Session, table: RelationDescriptor, name: string): Generator<Step, void, void> {
+function* setNotNull(session: DdlContext, table: RelationDescriptor, name: string): Generator<Step, void, void> {
   const column = columnNamed(table, name)
   if (column.notNull) return
   const access = session.tables.access(session.catalog, table)
@@ -634,7 +634,7 @@ function* setNotNull(session: Session, table: RelationDescriptor, name: string):
   replaceColumn(session, table.oid, { ...column, notNull: true })
 }
 
-function dropNotNull(session: Session, table: RelationDescriptor, name: string): void {
+function dropNotNull(session: DdlContext, table: RelationDescriptor, name: string): void {
   const column = columnNamed(table, name)
   if (table.constraints.some((c) => c.type === 'p' && c.columns.includes(column.number))) {
     throw new DbError('invalid_table_definition', `column "${name}" is in a primary key`)
@@ -644,7 +644,7 @@ function dropNotNull(session: Session, table: RelationDescriptor, name: string):
   replaceColumn(session, table.oid, { ...column, notNull: false })
 }
 
-function setIdentity(session: Session, table: RelationDescriptor, cmd: any): void {
+function setIdentity(session: DdlContext, table: RelationDescriptor, cmd: any): void {
   const column = columnNamed(table, cmd.name)
   if (column.identitySequence === undefined)
     throw new DbError(
@@ -660,7 +660,7 @@ function setIdentity(session: Session, table: RelationDescriptor, cmd: any): voi
   }
 }
 
-function dropIdentity(session: Session, table: RelationDescriptor, cmd: any): void {
+function dropIdentity(session: DdlContext, table: RelationDescriptor, cmd: any): void {
   const column = columnNamed(table, cmd.name)
   if (column.identitySequence === undefined) {
     if (!cmd.missing_ok)
@@ -679,7 +679,7 @@ function dropIdentity(session: Session, table: RelationDescriptor, cmd: any): vo
   }
 }
 
-function* setOptions(session: Session, table: RelationDescriptor, cmd: any): Generator<Step, void, void> {
+function* setOptions(session: DdlContext, table: RelationDescriptor, cmd: any): Generator<Step, void, void> {
   const next = saved(session, { ...table, options: changedOptions(table.options, cmd, kindOf(table)) })
   if (cmd.subtype === 'AT_SetRelOptions')
     for (const hooks of hooksOf(next)) if (hooks.optionsSet) yield* hooks.optionsSet(session, next, table)
@@ -688,7 +688,7 @@ function* setOptions(session: Session, table: RelationDescriptor, cmd: any): Gen
 // ---- constraints
 
 export function* addAndCheck(
-  session: Session,
+  session: DdlContext,
   table: RelationDescriptor,
   written: WrittenConstraint,
   names = new ConstraintNames(session, table),
@@ -702,14 +702,14 @@ export function* addAndCheck(
 }
 
 /** The columns of a key that is to be added: those listed, the one it stands at, or those of the index it adopts. */
-function keyColumns(session: Session, table: RelationDescriptor, { node, column }: WrittenConstraint): Column[] {
+function keyColumns(session: DdlContext, table: RelationDescriptor, { node, column }: WrittenConstraint): Column[] {
   if (node.indexname) return adoptable(session, table, node).index!.columns.map((c) => table.columns[c.column - 1])
   const names: string[] = node.keys === undefined ? [column!.name] : node.keys.map((k: any) => k.String.sval)
   return names.map((n) => columnNamed(table, n))
 }
 
 function* requireNoNulls(
-  session: Session,
+  session: DdlContext,
   table: RelationDescriptor,
   key: readonly Column[],
 ): Generator<Step, void, void> {
@@ -722,7 +722,7 @@ function* requireNoNulls(
   })
 }
 
-function* validate(session: Session, table: RelationDescriptor, name: string): Generator<Step, void, void> {
+function* validate(session: DdlContext, table: RelationDescriptor, name: string): Generator<Step, void, void> {
   const c = constraintNamed(table, name)
   if (c.validated) return
   yield* checkRows(session, table, c)
@@ -730,7 +730,7 @@ function* validate(session: Session, table: RelationDescriptor, name: string): G
 }
 
 function* dropConstraint(
-  session: Session,
+  session: DdlContext,
   table: RelationDescriptor,
   cmd: any,
   cascade: boolean,
@@ -761,7 +761,7 @@ function* dropConstraint(
 }
 
 /** Without its primary key a table's rows are kept under row ids: they move to new storage. */
-function* dropPrimary(session: Session, table: RelationDescriptor, c: Constraint): Generator<Step, void, void> {
+function* dropPrimary(session: DdlContext, table: RelationDescriptor, c: Constraint): Generator<Step, void, void> {
   const index = session.catalog.relationOf(c.index!)
   const clustered = index.storage === table.storage
   const bare: RelationDescriptor = {

@@ -22,7 +22,15 @@ import { operatorClasses } from '../../functions/registry.ts'
 import { type Node, parse } from '../../parse/parser.ts'
 import type { Expr } from '../../query.ts'
 import { policiesReading, policyWords } from '../access/policies.ts'
-import { bindCondition, bindOver, columnNamed, contextOf, lockRelation, type Session, tableScope } from '../context.ts'
+import {
+  bindCondition,
+  bindOver,
+  columnNamed,
+  contextOf,
+  type DdlContext,
+  lockRelation,
+  tableScope,
+} from '../context.ts'
 import { describeRelation, viewsReading } from '../drop.ts'
 import { indexColumn, isEmpty } from '../index/indexes.ts'
 import { bodiesUsing } from '../routine/function-dependents.ts'
@@ -48,7 +56,7 @@ interface Retyping {
 
 /** All of one statement at once: each USING reads the old row, and constraints need only make sense of the new one. */
 export function* alterTypes(
-  session: Session,
+  session: DdlContext,
   table: RelationDescriptor,
   cmds: readonly any[],
 ): Generator<Step, void, void> {
@@ -83,7 +91,7 @@ export function* alterTypes(
 }
 
 function targetOf(
-  session: Session,
+  session: DdlContext,
   table: RelationDescriptor,
   cmd: any,
 ): Pick<Column, 'type' | 'typmod' | 'collation'> {
@@ -103,7 +111,7 @@ function asWritten(e: Expr): Expr {
   return asWritten(e.kind === 'func' ? e.args[0] : e.arg)
 }
 
-function retyping(session: Session, table: RelationDescriptor, cmd: any): Retyping {
+function retyping(session: DdlContext, table: RelationDescriptor, cmd: any): Retyping {
   const column = columnNamed(table, cmd.name)
   const def = cmd.def.ColumnDef
   const context = contextOf(session)
@@ -171,7 +179,7 @@ function retyping(session: Session, table: RelationDescriptor, cmd: any): Retypi
 
 /** Foreign keys from and to columns must fit their new types, and hold of their values where a table was written anew. */
 export function* checkForeignKeys(
-  session: Session,
+  session: DdlContext,
   before: Catalog,
   oid: number,
   names: readonly string[],
@@ -192,7 +200,7 @@ export function* checkForeignKeys(
 }
 
 /** A composite type has no rows of its own; tables that have columns of it stand in the way. */
-function alterAttribute(session: Session, type: RelationDescriptor, cmd: any): void {
+function alterAttribute(session: DdlContext, type: RelationDescriptor, cmd: any): void {
   const column = columnNamed(type, cmd.name)
   const changed: Column = { ...column, ...targetOf(session, type, cmd) }
   requireNoHolders(session, type)
@@ -201,7 +209,7 @@ function alterAttribute(session: Session, type: RelationDescriptor, cmd: any): v
 }
 
 /** Raises feature_not_supported for a column that a view, a function, a generated column or a trigger reads. */
-function refuseUsers(session: Session, table: RelationDescriptor, column: Column): void {
+function refuseUsers(session: DdlContext, table: RelationDescriptor, column: Column): void {
   const { name, number } = column
   const refuse = (by: string, detail: string) => {
     throw new DbError('feature_not_supported', `cannot alter type of a column used ${by}`, { detail })
@@ -227,7 +235,7 @@ function refuseUsers(session: Session, table: RelationDescriptor, column: Column
 }
 
 /** Widening a varchar and the like leaves the stored bytes as they are. */
-function unchangedBytes(session: Session, before: Column, after: Column): boolean {
+function unchangedBytes(session: DdlContext, before: Column, after: Column): boolean {
   const a = session.types.types.type(before.type)
   const b = session.types.types.type(after.type)
   const texts = [25, 1043]
@@ -241,7 +249,7 @@ function unchangedBytes(session: Session, before: Column, after: Column): boolea
  * text: it may mean other operators now, or none.
  */
 function retypeDependents(
-  session: Session,
+  session: DdlContext,
   before: RelationDescriptor,
   changes: ReadonlyMap<number, Retyping>,
 ): RelationDescriptor {

@@ -16,11 +16,11 @@ import { plainContext, type Type, type TypeLookup } from '../../types/type.ts'
 import {
   bindOver,
   contextOf,
+  type DdlContext,
   freeName,
   refuseSubqueries,
   refuseSystemColumns,
   requireImmutable,
-  type Session,
 } from '../context.ts'
 import { createSequence, sequenceOptions } from '../sequences.ts'
 
@@ -42,7 +42,7 @@ export interface Place {
 }
 
 /** The type of a column that tables and views may have. Raises invalid_table_definition. */
-export function columnType(session: Session, name: string, oid: number): Type {
+export function columnType(session: DdlContext, name: string, oid: number): Type {
   const type = session.types.types.type(oid)
   if (type.kind !== 'p') return type
   const shown = formatType(contextOf(session), oid, -1)
@@ -50,7 +50,7 @@ export function columnType(session: Session, name: string, oid: number): Type {
 }
 
 /** The column of a ColumnDef, without its table-level constraints. Its sequence, if any, is created. */
-export function defineColumn(session: Session, place: Place, def: any, number: number): Column {
+export function defineColumn(session: DdlContext, place: Place, def: any, number: number): Column {
   const context = contextOf(session, session.currentText)
   const typeName = nameParts(def.typeName.names)
   const serial = typeName.length === 1 && !def.typeName.arrayBounds ? serials[typeName[0]] : undefined
@@ -130,7 +130,7 @@ export function bindWithoutColumns(scope: QueryScope, node: Node, what: string):
 }
 
 /** A DEFAULT expression, converted to the column's type; undefined for DEFAULT NULL. */
-export function bindDefault(session: Session, column: Column, node: Node): Expr | undefined {
+export function bindDefault(session: DdlContext, column: Column, node: Node): Expr | undefined {
   const context = contextOf(session, session.currentText)
   const scope = new QueryScope(context, undefined)
   scope.clause = 'default'
@@ -151,12 +151,12 @@ export function bindDefault(session: Session, column: Column, node: Node): Expr 
   return withObjectIds(session, stripped(session, expr))
 }
 
-function validate(session: Session, e: Expr & { kind: 'const' }): void {
+function validate(session: DdlContext, e: Expr & { kind: 'const' }): void {
   session.types.types.type(e.type).parse(e.text!, e.typmod, session.types)
 }
 
 /** Stored expressions carry no text positions, and times that mean the same in every session: DateStyle and TimeZone differ. */
-export function stripped<T extends Expr>(session: Session, expr: T): T {
+export function stripped<T extends Expr>(session: DdlContext, expr: T): T {
   const plain = plainContext(session.types)
   return JSON.parse(
     JSON.stringify(expr, (key, value) => {
@@ -178,7 +178,7 @@ function isTime(types: TypeLookup, oid: number): boolean {
 }
 
 /** Stored expressions name relations and the like by object id, so that they follow renames. */
-export function withObjectIds<T extends Expr>(session: Session, expr: T): T {
+export function withObjectIds<T extends Expr>(session: DdlContext, expr: T): T {
   return JSON.parse(JSON.stringify(expr), (_key, value) => {
     if (value === null || typeof value !== 'object' || value.kind !== 'const' || typeof value.text !== 'string')
       return value
@@ -189,7 +189,7 @@ export function withObjectIds<T extends Expr>(session: Session, expr: T): T {
 }
 
 /** Columns GENERATED ALWAYS AS (…) are bound when all columns are known. */
-export function bindGenerated(session: Session, relation: RelationDescriptor, column: Column, node: Node): Expr {
+export function bindGenerated(session: DdlContext, relation: RelationDescriptor, column: Column, node: Node): Expr {
   const context = contextOf(session, session.currentText)
   const raw = bindOver(context, relation, node, 'generated')
   refuseSubqueries(raw, 'GENERATED')
@@ -211,7 +211,7 @@ export function refuseNestedGeneration({ columns }: RelationDescriptor): void {
   }
 }
 
-function serialDefault(session: Session, place: Place, column: Column): Expr {
+function serialDefault(session: DdlContext, place: Place, column: Column): Expr {
   const name = freeName(session, place.schema, [place.tableName, column.name], 'seq')
   const info: SequenceInfo = {
     ...sequenceOptions(session, [], column.type),
@@ -231,7 +231,7 @@ export function requireIdentityType(type: number): void {
     throw new DbError('invalid_parameter_value', 'identity column type must be smallint, integer, or bigint')
 }
 
-export function identityColumn(session: Session, place: Place, column: Column, constraint: any): Column {
+export function identityColumn(session: DdlContext, place: Place, column: Column, constraint: any): Column {
   requireIdentityType(column.type)
   const options = (constraint.options ?? []) as any[]
   const named = options.find((o) => o.DefElem.defname === 'sequence_name')?.DefElem.arg.List.items

@@ -15,11 +15,11 @@ import {
   bindCondition,
   columnNamed,
   contextOf,
+  type DdlContext,
   freeName,
   objectName,
   openRelation,
   refuseSystemColumns,
-  type Session,
 } from '../context.ts'
 import { addExclusion } from '../index/exclusion.ts'
 import { createIndex, indexColumn } from '../index/indexes.ts'
@@ -30,11 +30,11 @@ import { requireKeyColumns } from './partitions.ts'
 
 /** What stands in the way of a constraint's name, and which names this command has given. */
 export class ConstraintNames {
-  readonly #session: Session
+  readonly #session: DdlContext
   readonly #relation: RelationDescriptor
   readonly used = new Set<string>()
 
-  constructor(session: Session, relation: RelationDescriptor) {
+  constructor(session: DdlContext, relation: RelationDescriptor) {
     this.#session = session
     this.#relation = relation
     for (const c of relation.constraints) this.used.add(c.name)
@@ -72,7 +72,7 @@ export interface WrittenConstraint {
 
 /** The table with the constraint added; indexes are created (and filled when the table has rows). */
 export function* addConstraint(
-  session: Session,
+  session: DdlContext,
   relation: RelationDescriptor,
   written: WrittenConstraint,
   names: ConstraintNames,
@@ -123,7 +123,7 @@ export function* addConstraint(
   }
 }
 
-export function saved(session: Session, relation: RelationDescriptor): RelationDescriptor {
+export function saved(session: DdlContext, relation: RelationDescriptor): RelationDescriptor {
   const before = session.catalog.relation(relation.oid)
   checkDescriptor(before, relation)
   session.change('relation', relation.oid, relation)
@@ -131,7 +131,7 @@ export function saved(session: Session, relation: RelationDescriptor): RelationD
 }
 
 function* addKey(
-  session: Session,
+  session: DdlContext,
   relation: RelationDescriptor,
   written: WrittenConstraint,
   names: ConstraintNames,
@@ -197,7 +197,7 @@ function* addKey(
 }
 
 /** A table's primary or unique key as it would be written for another with the same columns. */
-export function keyLike(session: Session, table: RelationDescriptor, key: Constraint): WrittenConstraint {
+export function keyLike(session: DdlContext, table: RelationDescriptor, key: Constraint): WrittenConstraint {
   const { include, nullsNotDistinct } = session.catalog.relationOf(key.index!).index!
   const name = (n: number) => ({ String: { sval: table.columns[n - 1].name } })
   const node = {
@@ -212,7 +212,7 @@ export function keyLike(session: Session, table: RelationDescriptor, key: Constr
 }
 
 /** The index that ADD CONSTRAINT … USING INDEX names. Raises what PostgreSQL does of one that cannot stand for a key. */
-export function adoptable(session: Session, relation: RelationDescriptor, node: any): RelationDescriptor {
+export function adoptable(session: DdlContext, relation: RelationDescriptor, node: any): RelationDescriptor {
   const indexName: string = node.indexname
   const refused = (code: ConstructorParameters<typeof DbError>[0], message: string, detail?: string) =>
     errorAt(contextOf(session, session.currentText), node.location, new DbError(code, message, { detail }))
@@ -236,7 +236,7 @@ export function adoptable(session: Session, relation: RelationDescriptor, node: 
 
 /** ADD CONSTRAINT … USING INDEX: the index takes the constraint's name. The caller has looked for NULLs. */
 function adoptIndex(
-  session: Session,
+  session: DdlContext,
   relation: RelationDescriptor,
   node: any,
   names: ConstraintNames,
@@ -269,7 +269,7 @@ function adoptIndex(
 }
 
 function* addForeignKey(
-  session: Session,
+  session: DdlContext,
   relation: RelationDescriptor,
   written: WrittenConstraint,
   names: ConstraintNames,
@@ -335,7 +335,7 @@ function* addForeignKey(
 
 /** Raises datatype_mismatch for a foreign key whose columns cannot be compared with those that it refers to. */
 export function requireComparable(
-  session: Session,
+  session: DdlContext,
   child: RelationDescriptor,
   parent: RelationDescriptor,
   key: Constraint,
@@ -360,7 +360,7 @@ function comparable(context: BindContext, key: number, type: number): boolean {
 }
 
 function referencedKey(
-  session: Session,
+  session: DdlContext,
   parent: RelationDescriptor,
   node: any,
 ): { referenced: number[]; index: number } {

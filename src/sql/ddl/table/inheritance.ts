@@ -22,7 +22,7 @@ import {
   withHeirs,
 } from '../../catalog/inheritance.ts'
 import { requireCapability } from '../../catalog/table-traits.ts'
-import { contextOf, lockRelation, openRelation, type Session } from '../context.ts'
+import { contextOf, type DdlContext, lockRelation, openRelation } from '../context.ts'
 import { refuseRowTransitions } from '../routine/triggers.ts'
 import { saved } from './constraints.ts'
 import { checkRows } from './table-rewrite.ts'
@@ -32,7 +32,7 @@ type Running<T = void> = Generator<Step, T, void>
 const mismatch = (message: string, detail?: string) => new DbError('datatype_mismatch', message, { detail })
 const invalid = (message: string, hint?: string) => new DbError('invalid_column_definition', message, { hint })
 
-function typeText(session: Session, c: Column): string {
+function typeText(session: DdlContext, c: Column): string {
   return formatType(contextOf(session), c.type, c.typmod)
 }
 
@@ -59,7 +59,7 @@ export function requireParentCollation(child: RelationDescriptor, own: Column, p
 
 /** The tables that INHERITS names. Raises what PostgreSQL does of those that cannot be inherited from. */
 export function* openParents(
-  session: Session,
+  session: DdlContext,
   names: readonly any[],
   temporary: boolean,
 ): Running<RelationDescriptor[]> {
@@ -105,13 +105,13 @@ export class NewColumns {
   readonly list: Column[] = []
   /** CHECK constraints that are inherited. */
   readonly checks: Constraint[] = []
-  readonly #session: Session
+  readonly #session: DdlContext
   readonly #declared: string[] = []
   /** Columns whose parents do not agree, and on what. */
   readonly #conflicts = new Map<string, 'default values' | 'generation expressions'>()
   #next: number
 
-  constructor(session: Session, parents: readonly RelationDescriptor[]) {
+  constructor(session: DdlContext, parents: readonly RelationDescriptor[]) {
     this.#session = session
     for (const parent of parents) this.#inherit(parent)
     this.#next = this.list.length
@@ -236,21 +236,21 @@ export class NewColumns {
 }
 
 /** The table, which is there, is among those that inherit from its parents. */
-export function joinParents(session: Session, table: RelationDescriptor): void {
+export function joinParents(session: DdlContext, table: RelationDescriptor): void {
   for (const oid of table.parents ?? []) {
     const parent = session.catalog.relationOf(oid)
     saved(session, { ...parent, heirs: [...(parent.heirs ?? []), table.oid].sort((a, b) => a - b) })
   }
 }
 
-export function leaveParent(session: Session, parent: RelationDescriptor, heir: number): void {
+export function leaveParent(session: DdlContext, parent: RelationDescriptor, heir: number): void {
   const heirs = parent.heirs!.filter((oid) => oid !== heir)
   saved(session, { ...parent, heirs: heirs.length === 0 ? undefined : heirs })
 }
 
 // ---- INHERIT and NO INHERIT
 
-export function* addParent(session: Session, table: RelationDescriptor, name: any): Running {
+export function* addParent(session: DdlContext, table: RelationDescriptor, name: any): Running {
   const refused = (message: string) => new DbError('wrong_object_type', message)
   if (table.partitioning !== undefined) throw refused('cannot change inheritance of partitioned table')
   if (table.partitionOf !== undefined) throw refused('cannot change inheritance of a partition')
@@ -295,7 +295,7 @@ export function* addParent(session: Session, table: RelationDescriptor, name: an
   saved(session, { ...table, parents: [...(table.parents ?? []), parent.oid] })
 }
 
-export function* dropParent(session: Session, table: RelationDescriptor, name: any): Running {
+export function* dropParent(session: DdlContext, table: RelationDescriptor, name: any): Running {
   if (table.partitionOf !== undefined)
     throw new DbError('wrong_object_type', 'cannot change inheritance of a partition')
   const parent = yield* openRelation(session, name)
@@ -306,14 +306,14 @@ export function* dropParent(session: Session, table: RelationDescriptor, name: a
 }
 
 /** The table without one of its parents: what no other has is its own from now on. */
-function orphan(session: Session, table: RelationDescriptor, parent: number): void {
+function orphan(session: DdlContext, table: RelationDescriptor, parent: number): void {
   const left = table.parents!.filter((oid) => oid !== parent)
   const after = { ...table, parents: left.length === 0 ? undefined : left }
   saved(session, withOwn(session, after))
 }
 
 /** What is there for none of the table's parents any more counts as declared. */
-function withOwn(session: Session, table: RelationDescriptor): RelationDescriptor {
+function withOwn(session: DdlContext, table: RelationDescriptor): RelationDescriptor {
   const { catalog } = session
   return {
     ...table,
@@ -329,7 +329,7 @@ function withOwn(session: Session, table: RelationDescriptor): RelationDescripto
 // ---- ALTER TABLE of those that inherit, and of those that are inherited from
 
 /** Raises what PostgreSQL does of changes that would set a table apart from those above it. */
-export function refuseInherited(session: Session, table: RelationDescriptor, cmd: any): void {
+export function refuseInherited(session: DdlContext, table: RelationDescriptor, cmd: any): void {
   const { catalog } = session
   const refused = (message: string) => new DbError('invalid_table_definition', message)
   const part = table.partitionOf
@@ -361,13 +361,13 @@ export function refuseInherited(session: Session, table: RelationDescriptor, cmd
 
 /** ALTER TABLE's own steps, for the tables that a change goes on to. */
 export interface Alterations {
-  action(session: Session, oid: number, cmd: any): Running
-  addColumn(session: Session, table: RelationDescriptor, cmd: any, column: Column): Running
+  action(session: DdlContext, oid: number, cmd: any): Running
+  addColumn(session: DdlContext, table: RelationDescriptor, cmd: any, column: Column): Running
 }
 
 /** What a change of a table, which is made, is to those that inherit from it. @param only ALTER TABLE ONLY */
 export function* changeHeirs(
-  session: Session,
+  session: DdlContext,
   before: RelationDescriptor,
   cmd: any,
   only: boolean,
@@ -427,11 +427,11 @@ export function* changeHeirs(
   }
 }
 
-function hasColumn(session: Session, oid: number, name: string): boolean {
+function hasColumn(session: DdlContext, oid: number, name: string): boolean {
   return liveColumn(session.catalog.relationOf(oid), name) !== undefined
 }
 
-function* alterAll(session: Session, table: RelationDescriptor, cmd: any, steps: Alterations): Running {
+function* alterAll(session: DdlContext, table: RelationDescriptor, cmd: any, steps: Alterations): Running {
   for (const { oid } of withHeirs(session.catalog, table).slice(1)) {
     yield* lockRelation(session, oid)
     yield* steps.action(session, oid, cmd)
@@ -439,7 +439,7 @@ function* alterAll(session: Session, table: RelationDescriptor, cmd: any, steps:
 }
 
 /** The table's newest column is one of its heirs', too. */
-function* spreadColumn(session: Session, table: RelationDescriptor, cmd: any, steps: Alterations): Running {
+function* spreadColumn(session: DdlContext, table: RelationDescriptor, cmd: any, steps: Alterations): Running {
   const column = table.columns[table.columns.length - 1]
   if (column.identity !== undefined)
     throw new DbError(
@@ -473,7 +473,7 @@ function newChecks(before: RelationDescriptor, table: RelationDescriptor): Const
 }
 
 /** The CHECK constraints that a table has got are its heirs', too. */
-function* spreadChecks(session: Session, before: RelationDescriptor): Running {
+function* spreadChecks(session: DdlContext, before: RelationDescriptor): Running {
   const table = session.catalog.relationOf(before.oid)
   for (const c of newChecks(before, table))
     for (const oid of table.heirs ?? []) {
@@ -495,7 +495,7 @@ function* spreadChecks(session: Session, before: RelationDescriptor): Running {
 
 /** Raises what PostgreSQL does of a constraint that is there and cannot be the one that is added. */
 export function mergeCheck(
-  session: Session,
+  session: DdlContext,
   table: RelationDescriptor,
   own: Constraint,
   added: Pick<Constraint, 'check' | 'noInherit' | 'validated'>,
@@ -514,7 +514,13 @@ export function mergeCheck(
 }
 
 /** A column or constraint that a table no longer has goes from its heirs, where they have it for no other reason. */
-function* withdraw(session: Session, before: RelationDescriptor, cmd: any, only: boolean, steps: Alterations): Running {
+function* withdraw(
+  session: DdlContext,
+  before: RelationDescriptor,
+  cmd: any,
+  only: boolean,
+  steps: Alterations,
+): Running {
   const column = cmd.subtype === 'AT_DropColumn'
   for (const oid of before.heirs ?? []) {
     yield* lockRelation(session, oid)

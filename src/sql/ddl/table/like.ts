@@ -8,7 +8,7 @@ import { mapVars } from '../../bind/scope.ts'
 import type { Column, IndexInfo, RelationDescriptor } from '../../catalog/descriptors.ts'
 import type { Expr } from '../../query.ts'
 import { requireRight } from '../access/privileges.ts'
-import { contextOf, freeName, type Session } from '../context.ts'
+import { contextOf, type DdlContext, freeName } from '../context.ts'
 import { createExclusion } from '../index/exclusion.ts'
 import { columnNames, createIndex } from '../index/indexes.ts'
 import { identityColumn, type Place } from './columns.ts'
@@ -41,7 +41,7 @@ function moved({ numbers }: Like, expr: Expr): Expr {
 }
 
 /** Adds the columns to those of the new table. */
-export function likeColumns(session: Session, place: Place, clause: any, columns: NewColumns): Like {
+export function likeColumns(session: DdlContext, place: Place, clause: any, columns: NewColumns): Like {
   const source = lookUpRelation(contextOf(session), clause.relation)
   requireRight(session, source, 'r')
   const options: number = clause.options ?? 0
@@ -72,7 +72,7 @@ export function likeColumns(session: Session, place: Place, clause: any, columns
 }
 
 /** The table with the source's CHECK constraints; comments on columns are copied with them. */
-export function likeChecks(session: Session, table: RelationDescriptor, like: Like): RelationDescriptor {
+export function likeChecks(session: DdlContext, table: RelationDescriptor, like: Like): RelationDescriptor {
   const { source, options, numbers } = like
   if (options & including.comments)
     for (const [from, to] of numbers) {
@@ -94,7 +94,7 @@ export function likeChecks(session: Session, table: RelationDescriptor, like: Li
 }
 
 /** Keys, indexes and statistics objects get names of their own. */
-export function* likeIndexes(session: Session, oid: number, like: Like): Generator<Step, void, void> {
+export function* likeIndexes(session: DdlContext, oid: number, like: Like): Generator<Step, void, void> {
   const { source, options, numbers } = like
   if (options & including.statistics) likeStatistics(session, session.catalog.relationOf(oid), source, numbers)
   if (!(options & including.indexes)) return

@@ -13,7 +13,7 @@ import { deparserOver } from '../../deparse/definitions.ts'
 import { deparse } from '../../deparse/expression.ts'
 import { evaluate } from '../../session/statements/execute-arguments.ts'
 import { plainContext } from '../../types/type.ts'
-import { contextOf, type Session } from '../context.ts'
+import { contextOf, type DdlContext } from '../context.ts'
 import { bindWithoutColumns } from './columns.ts'
 
 const invalid = (message: string, detail?: string) => new DbError('invalid_object_definition', message, { detail })
@@ -21,7 +21,7 @@ const unfit = (message: string) => new DbError('invalid_table_definition', messa
 
 /** The text of a value for the part `i` of the key. */
 function* valueText(
-  session: Session,
+  session: DdlContext,
   parent: RelationDescriptor,
   i: number,
   node: any,
@@ -46,7 +46,7 @@ function* valueText(
 }
 
 export function* boundOf(
-  session: Session,
+  session: DdlContext,
   parent: RelationDescriptor,
   spec: any,
 ): Generator<Step, PartitionBound, void> {
@@ -96,7 +96,7 @@ export function* boundOf(
 
 /** Raises invalid_object_definition for a bound that takes rows of another partition. */
 export function requireRoom(
-  session: Session,
+  session: DdlContext,
   parent: RelationDescriptor,
   name: string,
   bound: PartitionBound,

@@ -31,6 +31,7 @@ import {
   bindOver,
   columnNamed,
   contextOf,
+  type DdlContext,
   freeName,
   lockRelation,
   openRelation,
@@ -38,7 +39,6 @@ import {
   refuseSubqueries,
   requireFree,
   requireImmutable,
-  type Session,
 } from '../context.ts'
 import { renumberLike } from '../database/oid-remapping.ts'
 import { columnNames, createIndex, forEachRow } from '../index/indexes.ts'
@@ -59,7 +59,7 @@ const wrong = (message: string) => new DbError('wrong_object_type', message)
 const mismatch = (message: string, detail?: string) => new DbError('datatype_mismatch', message, { detail })
 
 /** PARTITION BY. */
-export function partitioningOf(session: Session, table: RelationDescriptor, spec: any): Partitioning {
+export function partitioningOf(session: DdlContext, table: RelationDescriptor, spec: any): Partitioning {
   requireCapability(table, 'partitioning', 'PARTITION BY')
   const strategy = String(spec.strategy).slice('PARTITION_STRATEGY_'.length).toLowerCase() as Partitioning['strategy']
   if (strategy === 'list' && spec.partParams.length > 1)
@@ -100,7 +100,7 @@ export function partitioningOf(session: Session, table: RelationDescriptor, spec
   return { strategy, columns, exprs: exprs.length === 0 ? undefined : exprs, collations, parts: [] }
 }
 
-function columnOfKey(session: Session, table: RelationDescriptor, { name, location }: any): Expr {
+function columnOfKey(session: DdlContext, table: RelationDescriptor, { name, location }: any): Expr {
   const column = table.columns.find((c) => !c.dropped && c.name === name)
   if (column !== undefined) {
     const { number, type, typmod } = column
@@ -112,7 +112,7 @@ function columnOfKey(session: Session, table: RelationDescriptor, { name, locati
   throw errorAt(contextOf(session, session.currentText), location, error)
 }
 
-function expressionOfKey(session: Session, table: RelationDescriptor, node: any, place: number): Expr {
+function expressionOfKey(session: DdlContext, table: RelationDescriptor, node: any, place: number): Expr {
   const context = contextOf(session, session.currentText)
   const key = stripped(session, bindOver(context, table, node, 'partition key'))
   refuseSubqueries(key, 'PARTITION')
@@ -171,7 +171,7 @@ function requireSameLifetime(parent: RelationDescriptor, temporary: boolean, ver
 
 /** CREATE TABLE … PARTITION OF. */
 export function* createPartition(
-  session: Session,
+  session: DdlContext,
   node: any,
   schema: number,
   temporary: boolean,
@@ -217,7 +217,7 @@ export function* createPartition(
 }
 
 /** Makes a table, whose bound is written, one of the parent's partitions. */
-function* join(session: Session, parent: RelationDescriptor, oid: number): Running {
+function* join(session: DdlContext, parent: RelationDescriptor, oid: number): Running {
   const partitioning = parent.partitioning!
   saved(session, { ...parent, partitioning: { ...partitioning, parts: [...partitioning.parts, oid] } })
   const other = defaultPartition(session, parent)
@@ -230,19 +230,19 @@ function* join(session: Session, parent: RelationDescriptor, oid: number): Runni
   yield* align(session, session.catalog.relationOf(parent.oid), oid)
 }
 
-function defaultPartition({ catalog }: Session, parent: RelationDescriptor): RelationDescriptor | undefined {
+function defaultPartition({ catalog }: DdlContext, parent: RelationDescriptor): RelationDescriptor | undefined {
   return parent
     .partitioning!.parts.map((p) => catalog.relationOf(p))
     .find((p) => p.partitionOf!.bound.kind === 'default')
 }
 
 /** Which rows a partition takes depends on the tables above and beside it: plans that write to it must be made anew. */
-function renewBounds(session: Session, oid: number): void {
+function renewBounds(session: DdlContext, oid: number): void {
   for (const table of withParts(session.catalog, oid)) saved(session, { ...table })
 }
 
 /** Raises check_violation when a partition, whose bounds have narrowed, has rows that belong elsewhere. */
-function* requireRows(session: Session, part: RelationDescriptor, message: string): Running {
+function* requireRows(session: DdlContext, part: RelationDescriptor, message: string): Running {
   for (const { oid } of withParts(session.catalog, part.oid)) yield* lockRelation(session, oid)
   renewBounds(session, part.oid)
   for (const leaf of leavesOf(session.catalog, part)) {
@@ -259,7 +259,7 @@ function* requireRows(session: Session, part: RelationDescriptor, message: strin
 }
 
 /** ALTER TABLE … ATTACH PARTITION; of an index: it becomes a part of the other. */
-export function* attachPartition(session: Session, parent: RelationDescriptor, command: any): Running {
+export function* attachPartition(session: DdlContext, parent: RelationDescriptor, command: any): Running {
   const part = yield* openRelation(session, command.name)
   requireRelationOwner(session, part)
   if (parent.index !== undefined) return attachIndex(session, parent, part)
@@ -294,7 +294,7 @@ export function* attachPartition(session: Session, parent: RelationDescriptor, c
   )
 }
 
-function attachIndex(session: Session, parent: RelationDescriptor, { oid, name, index }: RelationDescriptor): void {
+function attachIndex(session: DdlContext, parent: RelationDescriptor, { oid, name, index }: RelationDescriptor): void {
   if (index === undefined) throw invalid(`"${name}" is not an index`)
   if (index.partOf === parent.oid) return
   const { catalog } = session
@@ -318,7 +318,7 @@ function attachIndex(session: Session, parent: RelationDescriptor, { oid, name, 
   markConstraint(session, table.oid, index.constraint, constraint)
 }
 
-function requireColumns(session: Session, parent: RelationDescriptor, part: RelationDescriptor): void {
+function requireColumns(session: DdlContext, parent: RelationDescriptor, part: RelationDescriptor): void {
   const live = (t: RelationDescriptor) => t.columns.filter((c) => !c.dropped)
   for (const c of live(part))
     if (!live(parent).some((p) => p.name === c.name))
@@ -342,7 +342,7 @@ function requireColumns(session: Session, parent: RelationDescriptor, part: Rela
 }
 
 /** ALTER TABLE … DETACH PARTITION. */
-export function* detachPartition(session: Session, parent: RelationDescriptor, command: any): Running {
+export function* detachPartition(session: DdlContext, parent: RelationDescriptor, command: any): Running {
   if (command.concurrent) refuseInBlock(session, 'ALTER TABLE ... DETACH CONCURRENTLY')
   requirePartitioned(parent)
   const part = yield* openRelation(session, command.name)
@@ -360,7 +360,7 @@ export function* detachPartition(session: Session, parent: RelationDescriptor, c
 }
 
 /** Raises foreign_key_violation when rows of other tables refer to some of a partition that is to go, by way of what it is in. */
-function* requireUnreferenced(session: Session, parent: RelationDescriptor, part: RelationDescriptor): Running {
+function* requireUnreferenced(session: DdlContext, parent: RelationDescriptor, part: RelationDescriptor): Running {
   const { catalog, types } = session
   const leaves = new Set(leavesOf(catalog, part).map((t) => t.oid))
   for (const above of [parent, ...ancestorsOf(catalog, parent)]) {
@@ -391,7 +391,7 @@ function* requireUnreferenced(session: Session, parent: RelationDescriptor, part
   }
 }
 
-export function leavePartitioning(session: Session, parent: RelationDescriptor, part: number): void {
+export function leavePartitioning(session: DdlContext, parent: RelationDescriptor, part: number): void {
   const partitioning = parent.partitioning!
   saved(session, {
     ...parent,
@@ -404,20 +404,20 @@ export function leavePartitioning(session: Session, parent: RelationDescriptor, 
 // ---- what partitions have of the table above them
 
 /** Sees to it that all partitions have the constraints and indexes of the table. */
-export function* alignParts(session: Session, oid: number): Running {
+export function* alignParts(session: DdlContext, oid: number): Running {
   for (const part of session.catalog.relationOf(oid).partitioning?.parts ?? []) {
     yield* lockRelation(session, part)
     yield* align(session, session.catalog.relationOf(oid), part)
   }
 }
 
-function* align(session: Session, parent: RelationDescriptor, oid: number): Running {
+function* align(session: DdlContext, parent: RelationDescriptor, oid: number): Running {
   for (const c of parent.constraints) yield* alignConstraint(session, parent, c, oid)
   for (const index of parent.indexes) yield* alignIndex(session, session.catalog.relationOf(index), oid)
   yield* alignParts(session, oid)
 }
 
-function* alignConstraint(session: Session, parent: RelationDescriptor, c: Constraint, oid: number): Running {
+function* alignConstraint(session: DdlContext, parent: RelationDescriptor, c: Constraint, oid: number): Running {
   const part = session.catalog.relationOf(oid)
   if (part.constraints.some((own) => own.partOf === c.oid)) return
   let alike = part.constraints.find((own) => own.partOf === undefined && sameConstraint(session, c, own))
@@ -442,17 +442,17 @@ function* alignConstraint(session: Session, parent: RelationDescriptor, c: Const
   if (c.type === 'p' || c.type === 'u') markIndex(session, alike.index!, c.index!)
 }
 
-function markConstraint(session: Session, table: number, part: number, of: number): void {
+function markConstraint(session: DdlContext, table: number, part: number, of: number): void {
   const now = session.catalog.relationOf(table)
   saved(session, { ...now, constraints: now.constraints.map((c) => (c.oid === part ? { ...c, partOf: of } : c)) })
 }
 
-function markIndex(session: Session, part: number, of: number): void {
+function markIndex(session: DdlContext, part: number, of: number): void {
   const index = session.catalog.relationOf(part)
   session.change('relation', part, { ...index, index: { ...index.index!, partOf: of } })
 }
 
-function* alignIndex(session: Session, { oid: of, index: info }: RelationDescriptor, oid: number): Running {
+function* alignIndex(session: DdlContext, { oid: of, index: info }: RelationDescriptor, oid: number): Running {
   const part = session.catalog.relationOf(oid)
   const own = part.indexes.map((i) => session.catalog.relationOf(i))
   if (info!.constraint !== undefined || own.some((i) => i.index!.partOf === of)) return
@@ -476,7 +476,7 @@ function shapeOf({ columns, include, unique, nullsNotDistinct, predicate, method
   return JSON.stringify([keys, include, unique, nullsNotDistinct, predicate && exprKey(predicate), method])
 }
 
-function sameConstraint(session: Session, a: Constraint, b: Constraint): boolean {
+function sameConstraint(session: DdlContext, a: Constraint, b: Constraint): boolean {
   if (a.type !== b.type) return false
   if (a.type === 'c') return a.name === b.name && exprKey(a.check!) === exprKey(b.check!)
   if (a.type === 'f')
@@ -489,7 +489,7 @@ function sameConstraint(session: Session, a: Constraint, b: Constraint): boolean
  * Whether ALTER TABLE ONLY, which is done to a partitioned table, leaves its partitions alone. Raises what PostgreSQL does of
  * changes that they cannot do without.
  */
-export function sparesParts({ catalog }: Session, before: RelationDescriptor, cmd: any): boolean {
+export function sparesParts({ catalog }: DdlContext, before: RelationDescriptor, cmd: any): boolean {
   const [table, ...parts] = withParts(catalog, before.oid)
   if (parts.length === 0) return true
   const hint = 'Do not specify the ONLY keyword.'

@@ -17,10 +17,10 @@ import {
   type Command,
   type CommandTable,
   contextOf,
+  type DdlContext,
   lockRelation,
   objectName,
   openRelation,
-  type Session,
   targetSchema,
 } from '../context.ts'
 import { saved } from './constraints.ts'
@@ -34,13 +34,13 @@ const mostColumns = 8
 const highestTarget = 10_000
 const kindNames: Readonly<Record<string, 'd' | 'f' | 'm'>> = { ndistinct: 'd', dependencies: 'f', mcv: 'm' }
 
-function statisticsIn(session: Session, schema: number, name: string): TableStatistics | undefined {
+function statisticsIn(session: DdlContext, schema: number, name: string): TableStatistics | undefined {
   for (const s of session.catalog.statisticsObjects())
     if (s.object.schema === schema && s.object.name === name) return s
   return undefined
 }
 
-function findStatistics(session: Session, parts: readonly string[]): TableStatistics | undefined {
+function findStatistics(session: DdlContext, parts: readonly string[]): TableStatistics | undefined {
   const name = parts.at(-1)!
   if (parts.length > 1) return statisticsIn(session, searchedSchema(session.names, parts.at(-2)!), name)
   for (const schema of effectivePath(session.names)) {
@@ -50,18 +50,18 @@ function findStatistics(session: Session, parts: readonly string[]): TableStatis
   return undefined
 }
 
-export function statisticsVisible(session: Session, { oid, name }: StatisticsObject): boolean {
+export function statisticsVisible(session: DdlContext, { oid, name }: StatisticsObject): boolean {
   return findStatistics(session, [name])?.object.oid === oid
 }
 
 /** As errors call it. */
-export function statisticsWords(session: Session, object: StatisticsObject): string {
+export function statisticsWords(session: DdlContext, object: StatisticsObject): string {
   const place = statisticsVisible(session, object) ? '' : `${schemaName(session.names, object.schema)}.`
   return `statistics object ${place}${object.name}`
 }
 
 /** Raises undefined_object, and insufficient_privilege for those of others. */
-export function ownStatistics(session: Session, parts: readonly string[]): TableStatistics {
+export function ownStatistics(session: DdlContext, parts: readonly string[]): TableStatistics {
   const found = findStatistics(session, parts)
   if (found === undefined)
     throw new DbError('undefined_object', `statistics object "${parts.join('.')}" does not exist`)
@@ -70,26 +70,26 @@ export function ownStatistics(session: Session, parts: readonly string[]): Table
 }
 
 /** The same, with its table locked against other changes of its kind. */
-function* opened(session: Session, parts: readonly string[]): Generator<Step, TableStatistics, void> {
+function* opened(session: DdlContext, parts: readonly string[]): Generator<Step, TableStatistics, void> {
   yield* lockRelation(session, ownStatistics(session, parts).table.oid, shareUpdateExclusive)
   return ownStatistics(session, parts)
 }
 
 /** Puts an object into its table's list in place of the one with its id. */
-export function replaceStatistics(session: Session, table: number, object: StatisticsObject): void {
+export function replaceStatistics(session: DdlContext, table: number, object: StatisticsObject): void {
   const now = session.catalog.relationOf(table)
   const others = (now.statisticsObjects ?? []).filter((s) => s.oid !== object.oid)
   saved(session, { ...now, statisticsObjects: [...others, object] })
 }
 
-export function removeStatistics(session: Session, { table, object }: TableStatistics): void {
+export function removeStatistics(session: DdlContext, { table, object }: TableStatistics): void {
   if (session.catalog.comment(object.oid) !== undefined) session.change('comment', object.oid, undefined)
   const now = session.catalog.relationOf(table.oid)
   const left = now.statisticsObjects!.filter((s) => s.oid !== object.oid)
   saved(session, { ...now, statisticsObjects: left.length === 0 ? undefined : left })
 }
 
-function requireFreeName(session: Session, schema: number, name: string): void {
+function requireFreeName(session: DdlContext, schema: number, name: string): void {
   if (statisticsIn(session, schema, name) === undefined) return
   const place = schemaName(session.names, schema)
   throw new DbError('duplicate_object', `statistics object "${name}" already exists in schema "${place}"`)
@@ -97,7 +97,7 @@ function requireFreeName(session: Session, schema: number, name: string): void {
 
 /** table_columns_stat, numbered until nothing else has the name. */
 function freeStatisticsName(
-  session: Session,
+  session: DdlContext,
   table: RelationDescriptor,
   schema: number,
   columns: readonly number[],
@@ -109,7 +109,7 @@ function freeStatisticsName(
   }
 }
 
-function* create(session: Session, node: any): Command {
+function* create(session: DdlContext, node: any): Command {
   if (node.relations.length !== 1 || node.relations[0].RangeVar === undefined)
     throw new DbError('feature_not_supported', 'only a single relation is allowed in CREATE STATISTICS')
   const table = yield* openRelation(session, node.relations[0].RangeVar, shareUpdateExclusive, '')
@@ -153,7 +153,7 @@ function* create(session: Session, node: any): Command {
   return { tag }
 }
 
-function columnsWritten(session: Session, table: RelationDescriptor, elements: readonly any[]): number[] {
+function columnsWritten(session: DdlContext, table: RelationDescriptor, elements: readonly any[]): number[] {
   if (elements.length > mostColumns)
     throw new DbError('too_many_columns', `cannot have more than ${mostColumns} columns in statistics`)
   return elements.map(({ StatsElem: { name, expr } }) => {
@@ -179,7 +179,7 @@ function columnsWritten(session: Session, table: RelationDescriptor, elements: r
 }
 
 /** ALTER STATISTICS … SET STATISTICS. */
-function* alter(session: Session, node: any): Command {
+function* alter(session: DdlContext, node: any): Command {
   const parts = nameParts(node.defnames)
   const tag = 'ALTER STATISTICS'
   const wanted: number = node.stxstattarget?.Integer.ival ?? 0
@@ -195,26 +195,26 @@ function* alter(session: Session, node: any): Command {
   return { tag }
 }
 
-export function* renameStatistics(session: Session, node: any): Generator<Step, void, void> {
+export function* renameStatistics(session: DdlContext, node: any): Generator<Step, void, void> {
   const { table, object } = yield* opened(session, nameParts(node.object.List.items))
   requireFreeName(session, object.schema, node.newname)
   requireCreate(session, session.catalog.schema(object.schema)!)
   replaceStatistics(session, table.oid, { ...object, name: node.newname })
 }
 
-export function* moveStatistics(session: Session, node: any, schema: number): Generator<Step, void, void> {
+export function* moveStatistics(session: DdlContext, node: any, schema: number): Generator<Step, void, void> {
   const { table, object } = yield* opened(session, nameParts(node.object.List.items))
   if (object.schema !== schema) requireFreeName(session, schema, object.name)
   replaceStatistics(session, table.oid, { ...object, schema })
 }
 
-export function* giveStatistics(session: Session, node: any, owner: number): Generator<Step, void, void> {
+export function* giveStatistics(session: DdlContext, node: any, owner: number): Generator<Step, void, void> {
   const { table, object } = yield* opened(session, nameParts(node.object.List.items))
   requireNewOwner(session, owner, object.schema)
   replaceStatistics(session, table.oid, { ...object, owner })
 }
 
-export function* dropStatistics(session: Session, object: any, missingOk: boolean): Generator<Step, void, void> {
+export function* dropStatistics(session: DdlContext, object: any, missingOk: boolean): Generator<Step, void, void> {
   const parts = nameParts(object.List.items)
   if (missingOk && parts.length > 1 && schemaNamed(session.names, parts.at(-2)!) === undefined)
     return session.notice(`schema "${parts.at(-2)}" does not exist, skipping`)
@@ -225,14 +225,18 @@ export function* dropStatistics(session: Session, object: any, missingOk: boolea
 }
 
 /** The table without statistics objects that a column is part of, and without what was found of it. */
-export function withoutStatisticsOf(session: Session, table: RelationDescriptor, column: number): RelationDescriptor {
+export function withoutStatisticsOf(
+  session: DdlContext,
+  table: RelationDescriptor,
+  column: number,
+): RelationDescriptor {
   const left = table.statisticsObjects?.filter((s) => !s.columns.includes(column))
   forgetStatisticsOf(session, table, column)
   return left === undefined ? table : { ...table, statisticsObjects: left.length === 0 ? undefined : left }
 }
 
 /** What ANALYZE has found of a column together with others does not hold any more. */
-export function forgetStatisticsOf(session: Session, table: RelationDescriptor, column: number): void {
+export function forgetStatisticsOf(session: DdlContext, table: RelationDescriptor, column: number): void {
   const known = session.catalog.statistics(table.oid)
   const gone = new Set(table.statisticsObjects?.filter((s) => s.columns.includes(column)).map((s) => s.oid))
   if (known === undefined) return
@@ -242,7 +246,7 @@ export function forgetStatisticsOf(session: Session, table: RelationDescriptor, 
 
 /** CREATE TABLE (LIKE … INCLUDING STATISTICS). */
 export function likeStatistics(
-  session: Session,
+  session: DdlContext,
   table: RelationDescriptor,
   source: RelationDescriptor,
   numbers: ReadonlyMap<number, number>,

@@ -12,14 +12,14 @@ import { shareUpdateExclusive } from '../../../transaction/index.ts'
 import type { Column, RelationDescriptor } from '../../catalog/descriptors.ts'
 import type { Expr } from '../../query.ts'
 import { SqlRecord } from '../../types/container/record.ts'
-import { lockRelation, type Session } from '../context.ts'
+import { type DdlContext, lockRelation } from '../context.ts'
 import { describeRelation } from '../drop.ts'
 import { type Conversion, convertDefinitions, converting, holding } from '../type/stored-values.ts'
 import { saved } from './constraints.ts'
 import { rewriteWith } from './table-rewrite.ts'
 
 /** Tables with columns whose values have rows of a table in them. */
-export function holdersOf(session: Session, table: RelationDescriptor): RelationDescriptor[] {
+export function holdersOf(session: DdlContext, table: RelationDescriptor): RelationDescriptor[] {
   if (table.rowType === 0) return []
   const holds = holding(session, table.rowType)
   return [...session.catalog.relations()].filter(
@@ -28,7 +28,7 @@ export function holdersOf(session: Session, table: RelationDescriptor): Relation
 }
 
 /** Raises feature_not_supported where others hold rows of a table, or values of a composite type, that is to change. */
-export function requireNoHolders(session: Session, table: RelationDescriptor): void {
+export function requireNoHolders(session: DdlContext, table: RelationDescriptor): void {
   const [holder] = holdersOf(session, table)
   if (holder === undefined) return
   const holds = holding(session, table.rowType)
@@ -42,13 +42,13 @@ export function requireNoHolders(session: Session, table: RelationDescriptor): v
 }
 
 /** Raises invalid_table_definition for a column's type that has the table's rows in it. */
-export function refuseSelfHolding(session: Session, table: RelationDescriptor, type: number): void {
+export function refuseSelfHolding(session: DdlContext, table: RelationDescriptor, type: number): void {
   if (holding(session, table.rowType)(type))
     throw new DbError('invalid_table_definition', `composite type ${table.name} cannot be made a member of itself`)
 }
 
 /** Views that read one column of a table's rows as a field of a value. */
-export function viewsOfField(session: Session, table: RelationDescriptor, column: Column): RelationDescriptor[] {
+export function viewsOfField(session: DdlContext, table: RelationDescriptor, column: Column): RelationDescriptor[] {
   const field = placeOf(table, column)
   return [...session.catalog.relations()].filter((r) => r.view !== undefined && reads(r.view, table.rowType, field))
 }
@@ -93,7 +93,7 @@ function varsOf(node: any, entry: number, up: number): any[] {
 
 /** Takes a column out of all values and expressions, before the table loses it. */
 export function* withoutField(
-  session: Session,
+  session: DdlContext,
   table: RelationDescriptor,
   column: Column,
 ): Generator<Step, void, void> {
@@ -118,7 +118,7 @@ export function* withoutField(
 }
 
 /** Whoever has read such values by the table's old definition reads them by the new one. */
-export function* renewHolders(session: Session, table: number): Generator<Step, void, void> {
+export function* renewHolders(session: DdlContext, table: number): Generator<Step, void, void> {
   for (const { oid } of holdersOf(session, session.catalog.relationOf(table))) {
     yield* lockRelation(session, oid, shareUpdateExclusive)
     saved(session, { ...session.catalog.relationOf(oid) })
@@ -126,7 +126,7 @@ export function* renewHolders(session: Session, table: number): Generator<Step, 
 }
 
 function changeTrees(
-  session: Session,
+  session: DdlContext,
   table: RelationDescriptor,
   column: Column,
   at: number,

@@ -12,12 +12,12 @@ import { compile } from '../../plan/expressions/compile.ts'
 import { retarget, standaloneWriter } from '../../plan/modify/plan-modify.ts'
 import type { Expr } from '../../query.ts'
 import type { Value } from '../../types/type.ts'
-import { contextOf, type Session } from '../context.ts'
+import { contextOf, type DdlContext } from '../context.ts'
 import { forEachRow, relay, rewriteTable } from '../index/indexes.ts'
 
 /** Rewrites all rows with a column's value computed for each. */
 export function* recompute(
-  session: Session,
+  session: DdlContext,
   before: RelationDescriptor,
   after: RelationDescriptor,
   column: number,
@@ -33,7 +33,7 @@ export function* recompute(
 
 /** Rows with new contents: a new storage for the table and its indexes. */
 export function* rewriteWith(
-  session: Session,
+  session: DdlContext,
   before: RelationDescriptor,
   after: RelationDescriptor,
   convert: (values: Value[]) => Value[],
@@ -51,7 +51,7 @@ export function* rewriteWith(
 
 /** A function of a row's values for an expression over the table's columns. */
 export function rowExpression(
-  session: Session,
+  session: DdlContext,
   table: RelationDescriptor,
   expr: Expr,
 ): (values: readonly Value[]) => Value {
@@ -69,7 +69,7 @@ export function rowExpression(
 }
 
 /** Every row must satisfy a new check or foreign key. */
-export function* checkRows(session: Session, table: RelationDescriptor, c: Constraint): Generator<Step, void, void> {
+export function* checkRows(session: DdlContext, table: RelationDescriptor, c: Constraint): Generator<Step, void, void> {
   if (c.type !== 'c' && c.type !== 'f') return
   const access = session.tables.access(session.catalog, table)
   if (c.type === 'c') {

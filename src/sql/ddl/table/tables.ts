@@ -15,11 +15,11 @@ import {
   type CommandTable,
   contextOf,
   createRowType,
+  type DdlContext,
   isTemporary,
   lockRelation,
   openRelation,
   requireFree,
-  type Session,
   targetSchema,
 } from '../context.ts'
 import { runStatementTriggers } from '../routine/triggers.ts'
@@ -40,7 +40,7 @@ export const tableCommands: CommandTable = {
 
 const maxColumns = 1600
 
-function* create(session: Session, node: any, text: string): Command {
+function* create(session: DdlContext, node: any, text: string): Command {
   const { relation } = node
   const temporary = isTemporary(relation)
   let schema: SchemaDescriptor
@@ -68,7 +68,7 @@ function* create(session: Session, node: any, text: string): Command {
 }
 
 function* createTable(
-  session: Session,
+  session: DdlContext,
   node: any,
   schema: number,
   temporary: boolean,
@@ -142,7 +142,7 @@ function* createTable(
 
 /** Keys come first: foreign keys of the table may refer to them. Deferral clauses belong to the constraint before. */
 export function* addConstraints(
-  session: Session,
+  session: DdlContext,
   relation: RelationDescriptor,
   written: readonly WrittenConstraint[],
 ): Generator<Step, RelationDescriptor, void> {
@@ -177,7 +177,7 @@ export function mergeAttributes(written: readonly WrittenConstraint[]): WrittenC
 }
 
 export function newTable(
-  session: Session,
+  session: DdlContext,
   oid: number,
   name: string,
   schema: number,
@@ -213,7 +213,7 @@ export function newTable(
   }
 }
 
-function* truncate(session: Session, node: any): Command {
+function* truncate(session: DdlContext, node: any): Command {
   const tables: RelationDescriptor[] = []
   for (const n of node.relations as any[]) {
     const relation = yield* openRelation(session, n.RangeVar, accessExclusive, 'D')
@@ -263,7 +263,7 @@ function* truncate(session: Session, node: any): Command {
 }
 
 /** New storage for the table and its indexes: the old one is dropped at commit. */
-export function emptyTable(session: Session, table: RelationDescriptor, restart: boolean): void {
+export function emptyTable(session: DdlContext, table: RelationDescriptor, restart: boolean): void {
   const storage = session.newOid()
   session.dropStorage(table.storage)
   for (const oid of table.indexes) {

@@ -5,7 +5,7 @@
 import { DbError } from '../../../base/index.ts'
 import { formatType, resolveTypeName } from '../../bind/type-name.ts'
 import type { RelationDescriptor } from '../../catalog/descriptors.ts'
-import { contextOf, type Session } from '../context.ts'
+import { contextOf, type DdlContext } from '../context.ts'
 import { saved } from './constraints.ts'
 
 const wrong = (message: string) => new DbError('wrong_object_type', message)
@@ -14,7 +14,7 @@ const mismatch = (message: string) => new DbError('datatype_mismatch', message)
 const live = (r: RelationDescriptor) => r.columns.filter((c) => !c.dropped)
 
 /** The relation that stands for a type that was made as a composite one. */
-function compositeNamed(session: Session, node: any): RelationDescriptor {
+function compositeNamed(session: DdlContext, node: any): RelationDescriptor {
   const context = contextOf(session, session.currentText)
   const { type } = resolveTypeName(context, node)
   const relation = session.catalog.relation(session.catalog.type(type)?.relation ?? 0)
@@ -23,7 +23,7 @@ function compositeNamed(session: Session, node: any): RelationDescriptor {
 }
 
 /** The type of the table that a statement makes, and its elements with a definition for each attribute. */
-export function typedDefinition(session: Session, node: any): { ofType: number; tableElts: any[] } {
+export function typedDefinition(session: DdlContext, node: any): { ofType: number; tableElts: any[] } {
   const type = compositeNamed(session, node.ofTypename)
   const written = (node.tableElts ?? []) as any[]
   const options = written.flatMap((e) => e.ColumnDef ?? [])
@@ -39,7 +39,7 @@ export function typedDefinition(session: Session, node: any): { ofType: number; 
   return { ofType: type.rowType, tableElts: [...columns, ...written.filter((e) => e.ColumnDef === undefined)] }
 }
 
-export function typedTables({ catalog }: Session, type: number): RelationDescriptor[] {
+export function typedTables({ catalog }: DdlContext, type: number): RelationDescriptor[] {
   return [...catalog.relations()].filter((r) => r.ofType === type)
 }
 
@@ -57,7 +57,11 @@ export function refuseTyped({ ofType }: RelationDescriptor, subtype: string): vo
 }
 
 /** The tables that change with a type. Raises dependent_objects_still_exist without CASCADE. */
-export function tablesChangedWith(session: Session, type: RelationDescriptor, cascade: boolean): RelationDescriptor[] {
+export function tablesChangedWith(
+  session: DdlContext,
+  type: RelationDescriptor,
+  cascade: boolean,
+): RelationDescriptor[] {
   const tables = type.relkind === 'c' ? typedTables(session, type.rowType) : []
   if (tables.length > 0 && !cascade)
     throw new DbError(
@@ -69,7 +73,7 @@ export function tablesChangedWith(session: Session, type: RelationDescriptor, ca
 }
 
 /** ALTER TABLE … OF. */
-export function addType(session: Session, table: RelationDescriptor, node: any): void {
+export function addType(session: DdlContext, table: RelationDescriptor, node: any): void {
   const type = compositeNamed(session, node)
   if (table.parents !== undefined) throw wrong('typed tables cannot inherit')
   const own = live(table)
@@ -87,7 +91,7 @@ export function addType(session: Session, table: RelationDescriptor, node: any):
 }
 
 /** ALTER TABLE … NOT OF. */
-export function removeType(session: Session, table: RelationDescriptor): void {
+export function removeType(session: DdlContext, table: RelationDescriptor): void {
   if (table.ofType === undefined) throw wrong(`"${table.name}" is not a typed table`)
   saved(session, { ...table, ofType: undefined })
 }

@@ -14,7 +14,7 @@ import type { PartitionBound, RelationDescriptor, TypeDescriptor } from '../../c
 import { partitionKeyOf } from '../../catalog/partitions.ts'
 import { requireCapability } from '../../catalog/table-traits.ts'
 import type { Value } from '../../types/type.ts'
-import { lockRelation, type Session } from '../context.ts'
+import { type DdlContext, lockRelation } from '../context.ts'
 import { forEachRow } from '../index/indexes.ts'
 import { saved } from '../table/constraints.ts'
 import { forgetStatisticsOf } from '../table/statistics.ts'
@@ -22,7 +22,7 @@ import { rewriteWith } from '../table/table-rewrite.ts'
 import { convertDefinitions, convertedText, converting, holding } from './stored-values.ts'
 
 export function* renameLabel(
-  session: Session,
+  session: DdlContext,
   type: TypeDescriptor,
   from: string,
   to: string,
@@ -66,7 +66,7 @@ export function* renameLabel(
 }
 
 function convertBounds(
-  session: Session,
+  session: DdlContext,
   parent: RelationDescriptor,
   text: (type: number, value: string) => string,
 ): void {

@@ -15,14 +15,14 @@ import type { FunctionDescriptor } from '../../catalog/descriptors.ts'
 import { typeIn } from '../../catalog/names.ts'
 import { textOid } from '../../types/oids.ts'
 import { initialAcl } from '../access/grants.ts'
-import { type Command, contextOf, type Session } from '../context.ts'
+import { type Command, contextOf, type DdlContext } from '../context.ts'
 import { addType, placeOf, requireFreeType } from './types.ts'
 
 /** What orders values, counts them or measures between them: ranges take a type as it is. */
 const unsupported = new Set(['subtype_opclass', 'canonical'])
 const known = new Set(['subtype', 'collation', 'subtype_diff', 'multirange_type_name', ...unsupported])
 
-export function* createRange(session: Session, node: any): Command {
+export function* createRange(session: DdlContext, node: any): Command {
   const { schema, name } = placeOf(session, nameParts(node.typeName))
   requireFreeType(session, schema, name)
   const options = new Map<string, any>(node.params.map(({ DefElem: e }: any) => [e.defname, e.arg]))
@@ -90,7 +90,7 @@ export function* createRange(session: Session, node: any): Command {
 }
 
 /** Where the multirange type goes, and by what name. */
-function severalOf(session: Session, schema: number, range: string, given: any): { schema: number; name: string } {
+function severalOf(session: DdlContext, schema: number, range: string, given: any): { schema: number; name: string } {
   if (given !== undefined) {
     const place = placeOf(session, nameParts(given.TypeName.names))
     requireFreeType(session, place.schema, place.name)

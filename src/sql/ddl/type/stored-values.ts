@@ -9,10 +9,10 @@ import { SqlMultirange } from '../../types/container/multirange.ts'
 import { type Bound, SqlRange } from '../../types/container/range.ts'
 import { SqlRecord } from '../../types/container/record.ts'
 import { plainContext, type Value } from '../../types/type.ts'
-import type { Session } from '../context.ts'
+import type { DdlContext } from '../context.ts'
 
 /** The types that a user's type is made of. */
-function partsOf({ catalog }: Session, oid: number): number[] {
+function partsOf({ catalog }: DdlContext, oid: number): number[] {
   const type = catalog.type(oid)
   if (type?.relation !== undefined)
     return catalog.relation(type.relation)?.columns.flatMap((c) => (c.dropped ? [] : c.type)) ?? []
@@ -21,7 +21,7 @@ function partsOf({ catalog }: Session, oid: number): number[] {
 }
 
 /** Whether values of a type are, or may have in them, those of the `held` one. */
-export function holding(session: Session, held: number): (type: number) => boolean {
+export function holding(session: DdlContext, held: number): (type: number) => boolean {
   const known = new Map([[held, true]])
   const holds = (oid: number): boolean => {
     if (!known.has(oid)) {
@@ -36,7 +36,7 @@ export function holding(session: Session, held: number): (type: number) => boole
 export type Conversion = (type: number, value: Value) => Value
 
 /** Changes the values of the `held` type within those of any type. */
-export function converting(session: Session, held: number, change: (value: Value) => Value): Conversion {
+export function converting(session: DdlContext, held: number, change: (value: Value) => Value): Conversion {
   const holds = holding(session, held)
   const convert: Conversion = (type, value) => {
     if (value === null || value === undefined || !holds(type)) return value
@@ -60,7 +60,7 @@ export function converting(session: Session, held: number, change: (value: Value
 }
 
 /** The same for a value as the catalog keeps it. */
-export function convertedText(session: Session, convert: Conversion, oid: number, text: string): string {
+export function convertedText(session: DdlContext, convert: Conversion, oid: number, text: string): string {
   const [type, plain] = [session.types.types.type(oid), plainContext(session.types)]
   return type.format(convert(oid, type.parse(text, -1, plain)), plain)
 }
@@ -71,7 +71,7 @@ export function convertedText(session: Session, convert: Conversion, oid: number
  * @param other what becomes of the other nodes of descriptors that mention the type
  */
 export function convertDefinitions(
-  session: Session,
+  session: DdlContext,
   held: number,
   convert: Conversion,
   other: (node: any, of: { readonly name: string }) => unknown,

@@ -19,9 +19,9 @@ import {
   type CommandTable,
   contextOf,
   createRowType,
+  type DdlContext,
   lockRelation,
   requireFree,
-  type Session,
   targetSchema,
 } from '../context.ts'
 import { forEachRow } from '../index/indexes.ts'
@@ -42,18 +42,18 @@ export const typeCommands: CommandTable = {
   AlterDomainStmt: { transactional: 'inside', writes: true, run: alterDomain },
 }
 
-export function placeOf(session: Session, parts: readonly string[]): { schema: number; name: string } {
+export function placeOf(session: DdlContext, parts: readonly string[]): { schema: number; name: string } {
   const schema = targetSchema(session, parts.length > 1 ? parts[parts.length - 2] : undefined, false).oid
   return { schema, name: parts[parts.length - 1] }
 }
 
-export function requireFreeType(session: Session, schema: number, name: string): void {
+export function requireFreeType(session: DdlContext, schema: number, name: string): void {
   if (typeIn(session.catalog, schema, name) !== undefined)
     throw new DbError('duplicate_object', `type "${name}" already exists`)
 }
 
 export function addType(
-  session: Session,
+  session: DdlContext,
   make: (oid: number, array: number) => TypeDescriptor,
   oid = session.newOid(),
 ): TypeDescriptor {
@@ -64,7 +64,7 @@ export function addType(
   return type
 }
 
-function* createEnum(session: Session, node: any): Command {
+function* createEnum(session: DdlContext, node: any): Command {
   const { schema, name } = placeOf(session, nameParts(node.typeName))
   requireFreeType(session, schema, name)
   const labels = ((node.vals ?? []) as any[]).map((v) => v.String?.sval ?? '')
@@ -90,7 +90,7 @@ function checkLabel(label: string): void {
     throw new DbError('invalid_name', `invalid enum label "${label}"`, { detail: 'Labels must be 63 bytes or less.' })
 }
 
-function* alterEnum(session: Session, node: any): Command {
+function* alterEnum(session: DdlContext, node: any): Command {
   const context = contextOf(session)
   const parts = nameParts(node.typeName)
   const oid = findType(context, parts)
@@ -130,7 +130,7 @@ function* alterEnum(session: Session, node: any): Command {
   return { tag: 'ALTER TYPE' }
 }
 
-function* createComposite(session: Session, node: any): Command {
+function* createComposite(session: DdlContext, node: any): Command {
   const { typevar } = node
   const { oid: schema } = targetSchema(session, typevar.schemaname, false)
   requireFreeType(session, schema, typevar.relname)
@@ -171,7 +171,7 @@ function* createComposite(session: Session, node: any): Command {
   return { tag: 'CREATE TYPE' }
 }
 
-function* createDomain(session: Session, node: any): Command {
+function* createDomain(session: DdlContext, node: any): Command {
   const { schema, name } = placeOf(session, nameParts(node.domainname))
   requireFreeType(session, schema, name)
   const context = contextOf(session)
@@ -202,7 +202,7 @@ function* createDomain(session: Session, node: any): Command {
   return { tag: 'CREATE DOMAIN' }
 }
 
-function domainDefault(session: Session, node: Node, base: { type: number; typmod: number }): Expr | undefined {
+function domainDefault(session: DdlContext, node: Node, base: { type: number; typmod: number }): Expr | undefined {
   const context = contextOf(session)
   const scope = new QueryScope(context, undefined)
   scope.clause = 'default'
@@ -215,7 +215,7 @@ function domainDefault(session: Session, node: Node, base: { type: number; typmo
 
 /** VALUE stands for the value tested. */
 function domainCheck(
-  session: Session,
+  session: DdlContext,
   c: any,
   base: { type: number; typmod: number },
   domain: string,
@@ -245,7 +245,7 @@ function domainCheck(
   }
 }
 
-function* alterDomain(session: Session, node: any): Command {
+function* alterDomain(session: DdlContext, node: any): Command {
   const context = contextOf(session)
   const parts = nameParts(node.typeName)
   const oid = findType(context, parts)
@@ -291,7 +291,7 @@ function* alterDomain(session: Session, node: any): Command {
 
 /** What tables hold of a domain must be what it allows now. Raises check_violation, not_null_violation. */
 function* checkValues(
-  session: Session,
+  session: DdlContext,
   domain: TypeDescriptor,
   added: 'check' | 'not null',
 ): Generator<Step, void, void> {
@@ -320,7 +320,7 @@ function* checkValues(
 }
 
 function* checkColumn(
-  session: Session,
+  session: DdlContext,
   table: RelationDescriptor,
   column: Column,
   added: 'check' | 'not null',

@@ -13,7 +13,7 @@ import { KeptRows } from '../../execute/operators/row-store.ts'
 import type { Plan } from '../../plan/plan.ts'
 import type { Field, Portal, RowSink } from '../../session-api.ts'
 import type { Value } from '../../types/type.ts'
-import type { Session } from '../session.ts'
+import type { RoutineContext } from '../contexts.ts'
 import { Effects } from '../transaction/statement-undo.ts'
 import { lockedPlan } from './plan-locks.ts'
 import { PlanRun } from './run-plan.ts'
@@ -37,7 +37,7 @@ export interface Passage {
 
 /** Opens a cursor over a plan, whose tables are locked first. */
 export function* openCursor(
-  session: Session,
+  session: RoutineContext,
   make: () => Plan,
   values: readonly Value[],
   options: CursorOptions,
@@ -48,7 +48,7 @@ export function* openCursor(
 }
 
 /** Raises invalid_cursor_name. */
-export function cursorNamed(session: Session, name: string): Cursor {
+export function cursorNamed(session: RoutineContext, name: string): Cursor {
   const cursor = session.portals.get(name)
   if (!(cursor instanceof Cursor)) throw new DbError('invalid_cursor_name', `cursor "${name}" does not exist`)
   return cursor
@@ -77,7 +77,7 @@ export class Cursor implements Portal {
   /** It locks the rows of these tables. */
   readonly locks: boolean
   readonly #tx: Transaction
-  readonly #session: Session
+  readonly #session: RoutineContext
   readonly #run: PlanRun
   readonly #writes: boolean
   readonly #slots: readonly number[]
@@ -90,7 +90,7 @@ export class Cursor implements Portal {
   /** An error came out of it. */
   #failed = false
 
-  constructor(session: Session, plan: Plan, values: readonly Value[], options: CursorOptions) {
+  constructor(session: RoutineContext, plan: Plan, values: readonly Value[], options: CursorOptions) {
     this.#session = session
     this.scroll = options.scroll ?? plan.query.marks.length === 0
     this.held = options.held

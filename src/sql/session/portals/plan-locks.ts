@@ -2,13 +2,13 @@
 import { type Step, WAIT } from '../../../base/index.ts'
 import { rowExclusive } from '../../../transaction/index.ts'
 import type { Plan } from '../../plan/plan.ts'
-import type { Session } from '../session.ts'
+import type { StatementContext } from '../contexts.ts'
 
 /**
  * A plan whose tables are locked, for work that is no portal's. It is made again when a lock was waited for: what was
  * waited for may have changed the tables.
  */
-export function* lockedPlan(session: Session, make: () => Plan): Generator<Step, Plan, void> {
+export function* lockedPlan(session: StatementContext, make: () => Plan): Generator<Step, Plan, void> {
   for (;;) {
     const plan = make()
     const tx = session.transaction()
@@ -28,13 +28,13 @@ export function* lockedPlan(session: Session, make: () => Plan): Generator<Step,
 }
 
 /** Raises read_only_sql_transaction, but for temporary tables. */
-export function requireWritable(session: Session, plan: Plan): void {
+export function requireWritable(session: StatementContext, plan: Plan): void {
   if (!session.tx!.readOnly) return
   for (const { key, mode } of plan.locks)
     if (mode >= rowExclusive) session.requireWritable(plan.command.toUpperCase(), session.catalog.relation(Number(key)))
 }
 
 /** The transaction's work relies on the definitions of the tables that the plan writes to, as they are known now. */
-export function relyOnWritten(session: Session, plan: Plan): void {
+export function relyOnWritten(session: StatementContext, plan: Plan): void {
   for (const { key, mode } of plan.locks) if (mode >= rowExclusive) session.relyOn(Number(key))
 }

@@ -13,7 +13,7 @@ import { Execution, suspended } from '../../execute/execution.ts'
 import type { Plan } from '../../plan/plan.ts'
 import type { Field } from '../../session-api.ts'
 import type { Value } from '../../types/type.ts'
-import type { Session } from '../session.ts'
+import type { StatementContext } from '../contexts.ts'
 import { Effects } from '../transaction/statement-undo.ts'
 
 export interface PlanResult {
@@ -26,7 +26,7 @@ export interface PlanResult {
 
 /** A plan that is run a step at a time. Its tables are locked, and its statement has begun. */
 export class PlanRun {
-  readonly #session: Session
+  readonly #session: StatementContext
   readonly #plan: Plan
   readonly #values: readonly Value[]
   x: Execution
@@ -34,7 +34,7 @@ export class PlanRun {
   #rested = true
 
   /** @param rowGoal see `Operator.rowGoal`; a cursor may stop after any row */
-  constructor(session: Session, plan: Plan, values: readonly Value[], rowGoal = 1) {
+  constructor(session: StatementContext, plan: Plan, values: readonly Value[], rowGoal = 1) {
     if (plan.builder.clustered) plan.operator.expect(rowGoal)
     this.#session = session
     this.#plan = plan
@@ -117,7 +117,7 @@ export class PlanRun {
  * @param most it ends after so many rows
  */
 export function* runPlan(
-  session: Session,
+  session: StatementContext,
   plan: Plan,
   fields: readonly Field[],
   values: readonly Value[],

@@ -10,6 +10,7 @@
 import { DbError } from '../../../base/index.ts'
 import { membershipsOf } from '../../catalog/privileges.ts'
 import type { Terms } from '../../execute/session.ts'
+import type { DdlContext } from '../contexts.ts'
 import type { Session } from '../session.ts'
 import { settingFacts } from './settings.ts'
 
@@ -26,7 +27,7 @@ export function settleRoles(session: Session): void {
 }
 
 /** Raises insufficient_privilege when the session may not set the parameter to the value. */
-export function requireSettable(session: Session, name: string, value: string | undefined): void {
+export function requireSettable(session: DdlContext, name: string, value: string | undefined): void {
   const { catalog } = session
   const key = name.toLowerCase()
   if (key !== 'role' && key !== 'session_authorization') {

@@ -12,11 +12,11 @@ import { compile } from '../../plan/expressions/compile.ts'
 import { PlanScope } from '../../plan/scope.ts'
 import type { Expr } from '../../query.ts'
 import type { Value } from '../../types/type.ts'
-import type { Session } from '../session.ts'
+import type { DdlContext } from '../contexts.ts'
 import type { PreparedStatement } from './statements.ts'
 
 /** The value of a bound expression without columns. */
-export function evaluate(session: Session, expr: Expr): Generator<Step, Value, void> {
+export function evaluate(session: DdlContext, expr: Expr): Generator<Step, Value, void> {
   const builder = session.planBuilder(session.bindContext('', new ParameterTypes([], false)))
   const compiled = compile(new PlanScope(builder, emptyQuery(), undefined), expr)
   const x = new Execution(builder.registers, [], session.transaction(), session)
@@ -26,7 +26,7 @@ export function evaluate(session: Session, expr: Expr): Generator<Step, Value, v
 
 /** The statement that EXECUTE names, and the values that it gives. */
 export function* executed(
-  session: Session,
+  session: DdlContext,
   node: any,
   values: Value[] = [],
 ): Generator<Step, { statement: PreparedStatement; values: Value[] }, void> {
@@ -39,7 +39,7 @@ export function* executed(
   return { statement, values }
 }
 
-export function preparedNamed(session: Session, node: any): PreparedStatement {
+export function preparedNamed(session: DdlContext, node: any): PreparedStatement {
   const statement = session.statements.get(node.name) as PreparedStatement | undefined
   if (statement === undefined)
     throw new DbError('invalid_sql_statement_name', `prepared statement "${node.name}" does not exist`)

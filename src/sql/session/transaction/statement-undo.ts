@@ -1,19 +1,19 @@
 /** What a statement does to its transaction, to be taken back when it starts over. Its locks stay. */
 
 import { markParticipants, rollBackParticipants } from '../../execute/participant.ts'
-import type { Session } from '../session.ts'
+import type { StatementContext } from '../contexts.ts'
 import type { DeferredMark } from './deferred-checks.ts'
 import type { Notifications } from './notifications.ts'
 
 export class Effects {
-  readonly #session: Session
+  readonly #session: StatementContext
   readonly #overlay: number
   readonly #participants: readonly number[]
   readonly #deferred: DeferredMark
   readonly #notifications: Notifications['mark']
 
   /** Before the statement begins. */
-  constructor(session: Session) {
+  constructor(session: StatementContext) {
     this.#session = session
     this.#overlay = session.transaction().overlay.mark
     this.#participants = markParticipants(session)

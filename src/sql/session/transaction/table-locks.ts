@@ -5,10 +5,10 @@ import { nameKey } from '../../catalog/catalog-store.ts'
 import { Execution } from '../../execute/execution.ts'
 import { lock } from '../../execute/modify/row-locks.ts'
 import { forEachPrefetched } from '../../execute/prefetch.ts'
-import type { Session } from '../session.ts'
+import type { StatementContext } from '../contexts.ts'
 
 /** Asks the transaction for a lock until it has it. */
-export function* granted(session: Session, ask: () => Step): Generator<Step, void, void> {
+export function* granted(session: StatementContext, ask: () => Step): Generator<Step, void, void> {
   while (ask() === WAIT) {
     session.blocker = session.transaction().blocker
     yield WAIT
@@ -16,7 +16,12 @@ export function* granted(session: Session, ask: () => Step): Generator<Step, voi
 }
 
 /** Locks a table, whatever becomes of it meanwhile. Raises lock_not_available when it is not to `wait`. */
-export function* lockTable(session: Session, oid: number, mode: number, wait = true): Generator<Step, void, void> {
+export function* lockTable(
+  session: StatementContext,
+  oid: number,
+  mode: number,
+  wait = true,
+): Generator<Step, void, void> {
   const tx = session.transaction()
   if (wait && mode > share) yield* takeTurns(session, [oid])
   yield* granted(session, () => tx.lockTable(String(oid), mode, wait))
@@ -26,7 +31,7 @@ export function* lockTable(session: Session, oid: number, mode: number, wait = t
  * Each node takes a strong table lock locally first, so two nodes could deadlock. They queue on one key per table before.
  * A session that has a lock on the table skips the queue, whose head may be waiting for it.
  */
-export function* takeTurns(session: Session, tables: readonly number[]): Generator<Step, void, void> {
+export function* takeTurns(session: StatementContext, tables: readonly number[]): Generator<Step, void, void> {
   const { batch, store } = session.transaction()
   if (batch === undefined) return
   const unlocked = tables.map(String).filter((oid) => store.tables.modesOf(session.owner, oid) === 0)
@@ -37,7 +42,7 @@ export function* takeTurns(session: Session, tables: readonly number[]): Generat
 }
 
 /** Locks keys in order, with one request if they are free. */
-export function* lockKeys(session: Session, keys: readonly Uint8Array[]): Generator<Step, void, void> {
+export function* lockKeys(session: StatementContext, keys: readonly Uint8Array[]): Generator<Step, void, void> {
   const x = new Execution(0, [], session.transaction(), session)
   x.deadline = Number.POSITIVE_INFINITY
   for (const step of forEachPrefetched(x, keys, (key) => lock(x, key, forUpdate))) {

@@ -5,7 +5,7 @@ import { importsOf } from './rules.ts'
 export type Import = readonly [from: string, to: string]
 
 /** Each of these counts as one folder: its subfolders group files by topic and may import each other. */
-const groupedByTopic = ['ddl', 'execute', 'functions', 'plan', 'session', 'types'].map((name) => `src/sql/${name}`)
+const groupedByTopic = ['ddl', 'execute', 'plan', 'session', 'types'].map((name) => `src/sql/${name}`)
 
 const compositionRoot = 'src/sql/open-database.ts'
 const modes = ['src/sql/consensus/', 'src/sql/local/']

@@ -1,3 +1,9 @@
+/**
+ * Where in routines a session is, as errors and notices tell it in their CONTEXT: the innermost first.
+ *
+ *   SQL statement "insert into t values (x)"                   what it runs, when that is SQL
+ *   PL/pgSQL function add(integer) line 4 at SQL statement     then the same of who called it
+ */
 import type { NamedTransition } from '../execute/constraints/transition-tables.ts'
 import type { Placed, Statement, Variable } from '../parse/plpgsql/parser.ts'
 import type { Variables } from '../session/modules.ts'

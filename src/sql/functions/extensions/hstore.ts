@@ -13,8 +13,8 @@ import { utf8Length } from '../../types/string/code-points.ts'
 import type { TypeContext, Value } from '../../types/type.ts'
 import type { FunctionCode, FunctionMaker } from '../function.ts'
 import { hashBytes, hashBytesSeeded } from '../hash.ts'
+import { hstoreJson, hstoreJsonb } from '../json/hstore-json.ts'
 import { columnsOf } from '../json/json-output.ts'
-import { hstoreJson, hstoreJsonb } from './hstore-json.ts'
 
 const textArray = (items: readonly (string | null)[]): SqlArray => arrayOf(textOid, items)
 

@@ -18,8 +18,8 @@ import { fromInteger, isFiniteNumeric, type Numeric, parseNumeric } from '../../
 import { hstoreOid } from '../../types/oids.ts'
 import type { Type, TypeContext, Value } from '../../types/type.ts'
 import { DomainType } from '../../types/user-types.ts'
-import { hstoreJson, hstoreJsonb } from '../extensions/hstore-json.ts'
 import type { CallSite, FunctionCode, FunctionMaker } from '../function.ts'
+import { hstoreJson, hstoreJsonb } from './hstore-json.ts'
 
 /** How values of one type become JSON, both ways. */
 export interface JsonForm {

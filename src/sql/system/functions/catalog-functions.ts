@@ -1,7 +1,7 @@
 /**
  * Functions that read the catalog: definitions as text, names of objects, visibility, comments, sizes.
  *
- * Not here: privileges (privilege-functions.ts), relations of pg_catalog (catalog/system).
+ * Not here: privileges (privilege-functions.ts), relations of pg_catalog (system/views).
  */
 import { DbError } from '../../../base/index.ts'
 import { candidatesNamed, functionRow } from '../../bind/calls.ts'

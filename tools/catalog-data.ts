@@ -97,11 +97,28 @@ const queries: Record<string, string> = {
     from pg_timezone_names where name !~ '^(posix|right/|localtime|Factory)' order by name collate "C"`,
 }
 
-/** Functions that PostgreSQL has not, as lines of COPY. */
+/** LatticeDB's own functions and views, as lines of COPY. */
 const own: Readonly<Record<string, readonly string[]>> = {
   pg_proc: [
     '15001\tulid\t11\t12\t1\t0\t0\t-\tf\tf\tt\tt\tf\tv\ts\t0\t0\t25\t\t\\N\t\\N\t\\N\t\\N\tulid',
     '15002\trow_ctid\t11\t12\t1\t0\t0\t-\tf\tf\tt\tt\tf\ti\ts\t1\t0\t27\t17\t\\N\t\\N\t\\N\t\\N\trow_ctid',
+    '15003\tlattice_cancel_job\t11\t12\t1\t0\t0\t-\tf\tf\tf\tt\tf\tv\tu\t1\t0\t16\t20\t\\N\t\\N\t\\N\t\\N\tlattice_cancel_job',
+  ],
+  pg_class: ['15004\tlattice_jobs\t11\t0\t0\tf\tv\t13\tn'],
+  pg_attribute: [
+    '15004\tid\t20\t8\t1\t0\t-1\tt\td\tp\tf\t0',
+    '15004\tkind\t25\t-1\t2\t0\t-1\tf\ti\tx\tf\t100',
+    '15004\tdescription\t25\t-1\t3\t0\t-1\tf\ti\tx\tf\t100',
+    '15004\tdatabase\t25\t-1\t4\t0\t-1\tf\ti\tx\tf\t100',
+    '15004\towner\t25\t-1\t5\t0\t-1\tf\ti\tx\tf\t100',
+    '15004\tstate\t25\t-1\t6\t0\t-1\tf\ti\tx\tf\t100',
+    '15004\tphase\t25\t-1\t7\t0\t-1\tf\ti\tx\tf\t100',
+    '15004\trows_done\t20\t8\t8\t0\t-1\tt\td\tp\tf\t0',
+    '15004\tnode\t23\t4\t9\t0\t-1\tt\ti\tp\tf\t0',
+    '15004\tattempts\t23\t4\t10\t0\t-1\tt\ti\tp\tf\t0',
+    '15004\tcreated\t1184\t8\t11\t0\t-1\tt\td\tp\tf\t0',
+    '15004\tfinished\t1184\t8\t12\t0\t-1\tt\td\tp\tf\t0',
+    '15004\terror\t25\t-1\t13\t0\t-1\tf\ti\tx\tf\t100',
   ],
 }
 

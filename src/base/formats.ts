@@ -41,6 +41,8 @@ export const formats = {
   partitionLog: { title: 'partition log entry', current: 1, oldest: 1, media: ['disk', 'peer'] },
   /** Replica records, prepares, commit records and chunks under storage id 0. */
   partitionState: { title: 'partition state', current: 1, oldest: 1, media: ['disk', 'peer'] },
+  /** Job records, with the payloads and checkpoints of all job kinds. */
+  job: { title: 'job record', current: 1, oldest: 1, media: ['disk', 'peer'] },
   /** Outbox entries and bridge state. Version 1 kept the outbox under the cluster's storage id. */
   outbox: { title: 'outbox', current: 2, oldest: 1, media: ['disk', 'peer'] },
 
@@ -106,6 +108,7 @@ export const storageIds = {
   cluster: 3,
   bridges: 5,
   outbox: 6,
+  jobs: 7,
   /** Tables and indexes have ids from here on. */
   firstUser: 16_384,
 } as const

@@ -33,7 +33,7 @@ import {
 import { ByteWriter } from '../encoding/index.ts'
 import { type Io, readText, writeText } from '../io/index.ts'
 import { ClockGuard, decodeRoute, encodeRoute, firstKey, Host } from '../replication/index.ts'
-import { type CommitLog, openCommitLog, openEngine } from '../storage/index.ts'
+import { type CommitLog, type Engine, openCommitLog, openEngine } from '../storage/index.ts'
 import { ClusterStore, LockOwner, TransactionMachine } from '../transaction/index.ts'
 import {
   type JoinOptions,
@@ -47,6 +47,7 @@ import {
 } from '../wire/index.ts'
 import { Controller } from './controller.ts'
 import { searchSeeds } from './seed-search.ts'
+import { prepareConversion, releaseStandaloneLog } from './standalone-conversion.ts'
 import type { OpenedStore } from './store.ts'
 
 /** Object ids of users begin here, as in PostgreSQL; the first node owns them all. */
@@ -148,7 +149,8 @@ class Opening {
     this.#opened.push(() => log.close())
     const engine = await openEngine({ io, directory, cacheBytes, memtableBytes, ballast: log.ballast })
     this.#opened.push(() => engine.close())
-    const { file, known, fresh } = await this.#identify(log)
+    const { file, known, fresh } = await this.#identify(log, engine)
+    releaseStandaloneLog(log)
     const { identity } = file
     this.#clusterId = identity.clusterId
     this.#version = new ClusterVersion(io, file, this.#supported)
@@ -156,7 +158,10 @@ class Opening {
     await this.#allocator.ready()
     const transport = await this.#listen(identity)
     const clockGuard = this.#guardClock(identity.nodeId, () => host)
-    const clock = new HybridClock(() => clockGuard.wallMicros(), engine.newestInTables)
+    const clock = new HybridClock(
+      () => clockGuard.wallMicros(),
+      Math.max(engine.newestInTables, engine.collectedBefore),
+    )
     this.#membership = this.#startMembership(transport, identity, known)
     if (!fresh) this.#search(identity)
     const machine = new TransactionMachine(engine, clock, io)
@@ -249,23 +254,28 @@ class Opening {
   }
 
   /** Who we are: as the directory says, or new in a cluster, or the first of one. */
-  async #identify(log: CommitLog): Promise<{ file: IdentityFile; known: readonly Member[]; fresh: boolean }> {
+  async #identify(
+    log: CommitLog,
+    engine: Engine,
+  ): Promise<{ file: IdentityFile; known: readonly Member[]; fresh: boolean }> {
     const { io, directory, seeds, peer, locality, certificates, insecure } = this.#options
     const found = await IdentityFile.open(io, directory)
     if (found !== undefined) return { file: found, known: await this.#findPeers(found.identity), fresh: false }
-    if (log.streams().length > 0) {
-      const message = `the directory ${directory} holds the data of a node of its own, which is part of no cluster`
+    const standalone = log.streams().length > 0
+    if (standalone && seeds.length > 0) {
+      const message = `the directory ${directory} holds the data of a standalone node, which cannot join an existing cluster`
       throw new DbError('object_not_in_prerequisite_state', message, {
-        hint: 'Start it without --peer and --join, or start with an empty directory and load a dump of the data.',
+        hint: 'Start it with --peer and without --join to make it the first node of a new cluster, or join with an empty directory.',
       })
     }
     const token = drawToken(io)
     if (seeds.length === 0) {
+      const first = standalone ? await prepareConversion(io, log, engine) : identifiers.first
       const identity = {
         clusterId: drawToken(io),
         nodeId: founder,
         token,
-        ranges: [identifiers],
+        ranges: [{ ...identifiers, first }],
         clusterVersion: this.#supported.current,
       }
       return { file: await IdentityFile.create(io, directory, identity), known: [], fresh: true }

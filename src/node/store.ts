@@ -78,31 +78,7 @@ async function openDurable(
     opened.push(() => log.close())
     const engine = await openEngine({ io, directory, cacheBytes, holdFlush, ballast: log.ballast })
     opened.push(() => engine.close())
-    const store = new TransactionStore(io, engine)
-    const openReplica = () =>
-      SoloReplica.open({
-        log,
-        engine,
-        machine: store,
-        stream,
-        partStream,
-        nodeId,
-        isForeign: isLegacyEventWrite,
-        progress: (done, total) => io.log.info('replaying-log', { done, total }),
-      })
-    let replica = await openReplica()
-    const legacy = await findLegacySpaces(io, engine)
-    if (legacy.length > 0) {
-      await (await import('./skipped-commits.ts')).recoverSkippedCommits(log, store, replica)
-      await (await import('./event-migration.ts')).migrateEvents(io, log, engine, legacy)
-      // The migration may have appended to the replica's stream.
-      replica = await openReplica()
-    }
-    store.attach(replica)
-    // With nothing left to replay, only the tables tell how far time had come, or the threshold that took their newest.
-    const reached = Math.max(engine.newestInTables, engine.collectedBefore)
-    store.clock.observe(reached)
-    store.visible = Math.max(store.visible, reached)
+    const { store, replica } = await recoverStandalone(io, log, engine)
     opened.push(() => replica.close())
     const stopHousekeeping = keepHouse(io, store, engine, holdFlush ? undefined : log)
     const close = async () => {
@@ -114,6 +90,40 @@ async function openDurable(
     await closeAll(opened)
     throw error
   }
+}
+
+/** Replays a standalone node's log and migrates older formats. */
+export async function recoverStandalone(
+  io: Io,
+  log: CommitLog,
+  engine: Engine,
+): Promise<{ store: TransactionStore; replica: SoloReplica }> {
+  const store = new TransactionStore(io, engine)
+  const openReplica = () =>
+    SoloReplica.open({
+      log,
+      engine,
+      machine: store,
+      stream,
+      partStream,
+      nodeId,
+      isForeign: isLegacyEventWrite,
+      progress: (done, total) => io.log.info('replaying-log', { done, total }),
+    })
+  let replica = await openReplica()
+  const legacy = await findLegacySpaces(io, engine)
+  if (legacy.length > 0) {
+    await (await import('./skipped-commits.ts')).recoverSkippedCommits(log, store, replica)
+    await (await import('./event-migration.ts')).migrateEvents(io, log, engine, legacy)
+    // The migration may have appended to the replica's stream.
+    replica = await openReplica()
+  }
+  store.attach(replica)
+  // With nothing left to replay, only the tables tell how far time had come, or the threshold that took their newest.
+  const reached = Math.max(engine.newestInTables, engine.collectedBefore)
+  store.clock.observe(reached)
+  store.visible = Math.max(store.visible, reached)
+  return { store, replica }
 }
 
 /** A node of a cluster has only some of the cluster's data, and others count on what it has. */

@@ -5,6 +5,7 @@ import { utilityFields, utilityPortal } from './commands/dispatch.ts'
 import { endTemporaryTables } from './commands/on-commit.ts'
 import { endWithin } from './commands/transaction-commands.ts'
 import { consensusMethod } from './consensus/consensus-method.ts'
+import { registerJobs } from './jobs/index.ts'
 import { registerLocalTables } from './local/local-method.ts'
 import { registerTableMethod, tableMethodServices } from './methods/table-method.ts'
 import { loadParser } from './parse/parser.ts'
@@ -38,6 +39,7 @@ export async function openDatabase(options: DatabaseOptions): Promise<SqlDatabas
     endWithin,
     endTemporaryTables,
   })
+  registerJobs(database)
   await database.load()
   return database
 }

@@ -115,7 +115,7 @@ test('directories and nodes of others are refused', { timeout: 60_000 }, async (
   await alone.end('SIGTERM')
   const peer = `127.0.0.1:${await freePort()}`
   const join1 = ['--peer', peer, '--join', ours.peerAddress(1)]
-  await assert.rejects(startNode(solo, { args: join1 }), /holds the data of a node of its own/)
+  await assert.rejects(startNode(solo, { args: join1 }), /holds the data of a standalone node/)
   await startNode(solo).then((node) => node.end('SIGTERM'))
   // A directory of another cluster.
   await theirs.node(1).end('SIGTERM')

@@ -9,6 +9,9 @@ export type Files = Record<string, { readonly length: number; readonly latin1: s
 
 const fixtures = join(import.meta.dirname, 'fixtures')
 
+/** A simulated time after all commits of the standalone fixtures, which were written by the real clock. */
+export const afterFixturesMicros = 5 * 365 * 86_400e6
+
 export function fixtureNames(): string[] {
   return readdirSync(fixtures).sort()
 }

@@ -9,7 +9,15 @@ import { EventStore } from '../../src/client/events/index.ts'
 import { open } from '../../src/client/index.ts'
 import { SimCluster } from '../../src/testing/sim-cluster.ts'
 import { withoutChromium } from '../browser/chromium.ts'
-import { type Files, fixtureNames, loadFixture, readDirectory, writeDirectory, writeSimDisk } from './archive.ts'
+import {
+  afterFixturesMicros,
+  type Files,
+  fixtureNames,
+  loadFixture,
+  readDirectory,
+  writeDirectory,
+  writeSimDisk,
+} from './archive.ts'
 import { checkReads, checkWrites, useEvents } from './contents.ts'
 import { importDatabases, withPage } from './indexed-db.ts'
 
@@ -62,6 +70,36 @@ for (const name of fixtureNames()) {
       }
       await checkWrites(cluster.connect(1))
       for (const node of cluster.nodes) await cluster.crash(node)
+    }
+  })
+
+  test(`${name}: a standalone directory grows into a cluster that outlives its first node`, async () => {
+    await using cluster = new SimCluster({
+      onWorld: (world) => {
+        world.nowMicros = afterFixturesMicros
+        const create = world.disk.bind(world)
+        world.disk = (host) => {
+          const disk = create(host)
+          if (host === 'clients') return disk
+          world.disk = create
+          writeSimDisk(disk, loadFixture(name, 'standalone'))
+          return disk
+        }
+      },
+    })
+    await cluster.boot()
+    await cluster.connect(1).query('create table added (id int)')
+    await checkWrites(cluster.connect(1))
+    await cluster.advance('30s')
+    await cluster.crash(1)
+    await cluster.advance('10s')
+    for (const node of [2, 3]) {
+      const db = cluster.connect(node)
+      await checkWrites(db)
+      await checkReads(db)
+      assert.deepEqual((await db.query('select relname from pg_class order by oid desc limit 1')).rows, [
+        { relname: 'added' },
+      ])
     }
   })
 

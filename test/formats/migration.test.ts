@@ -4,29 +4,38 @@ import { test } from 'node:test'
 import { formats } from '../../src/base/index.ts'
 import { EmbeddedChannel } from '../../src/client/embedded-channel.ts'
 import { SessionClient } from '../../src/client/session-client.ts'
-import { openDatabase } from '../../src/node/database.ts'
+import { openClusterDatabase, openDatabase } from '../../src/node/database.ts'
 import { checkFormat } from '../../src/storage/index.ts'
 import type { DiskOperation } from '../../src/testing/sim-disk.ts'
 import type { SimIo } from '../../src/testing/sim-io.ts'
-import { simIo } from '../../src/testing/sim-world.ts'
-import { loadFixture, writeSimDisk } from './archive.ts'
+import { SimWorld, simIo } from '../../src/testing/sim-world.ts'
+import { afterFixturesMicros, type Files, loadFixture, writeSimDisk } from './archive.ts'
 import { checkReads } from './contents.ts'
 
 const files = loadFixture('0.0.1', 'standalone')
 /** A power cut at one of these leaves the same disk as a power cut just before the next operation. */
 const readOnly = new Set(['list', 'size', 'read', 'close'])
 
-async function openAndCheck(io: SimIo): Promise<void> {
-  const { database } = await openDatabase({ io, directory: '/data', cacheBytes: 1 << 20, segmentBytes: 1 << 20 })
+const storage = { directory: '/data', cacheBytes: 1 << 20, segmentBytes: 1 << 20, memtableBytes: 4 << 20 }
+const standalone = (io: SimIo) => openDatabase({ ...storage, io })
+
+function clusterNode(io: SimIo, host = 'localhost'): ReturnType<typeof standalone> {
+  const addresses = { peer: { host, port: 7400 }, pg: { host, port: 7432 }, httpPort: 7480 }
+  return openClusterDatabase({ ...storage, ...addresses, io, seeds: [], locality: {}, insecure: true })
+}
+
+async function openAndCheck(io: SimIo, open: typeof standalone): Promise<void> {
+  const { database } = await open(io)
   const connect = async () => new EmbeddedChannel(io, database, 'lattice', 'lattice', '')
   await checkReads(new SessionClient({ io, connect, maxSessions: 1, onClose: async () => {} }))
   assert.equal((await checkFormat(io, '/data')).layout, formats.directory.current)
 }
 
 /** Returns the number of crash points. `skips` plants a bug by dropping disk operations. */
-async function crashEverywhere(skips: (operation: DiskOperation) => boolean): Promise<number> {
+async function crashEverywhere(skips: (operation: DiskOperation) => boolean, open = standalone): Promise<number> {
   for (let point = 1; ; point++) {
     const { world, disk, io } = simIo(`migration ${point}`)
+    if (open === clusterNode) world.nowMicros = afterFixturesMicros
     writeSimDisk(disk, files)
     let count = 0
     disk.onOperation = (operation) => {
@@ -34,13 +43,13 @@ async function crashEverywhere(skips: (operation: DiskOperation) => boolean): Pr
       return skips(operation) ? 'skip' : undefined
     }
     await world.run(
-      () => openAndCheck(io),
+      () => openAndCheck(io, open),
       () => io.dead,
     )
     if (!io.dead) return point - 1
     disk.onOperation = undefined
     await world
-      .run(() => openAndCheck(world.node(disk)))
+      .run(() => openAndCheck(world.node(disk), open))
       .catch((cause: Error) => {
         throw new Error(`after a crash at operation ${point}: ${cause.message}`, { cause })
       })
@@ -51,6 +60,49 @@ test('a migration resumes after a crash at any disk operation', async (t) => {
   const points = await crashEverywhere(() => false)
   t.diagnostic(`${points} crash points`)
   assert.ok(points > 15)
+})
+
+test('conversion to a cluster resumes after a crash at any disk operation', async (t) => {
+  const points = await crashEverywhere(() => false, clusterNode)
+  t.diagnostic(`${points} crash points`)
+  assert.ok(points > 30)
+})
+
+test('planted bug: conversion does not sync its SSTable', async () => {
+  const skips = ({ kind, path }: DiskOperation) => kind === 'sync' && path.endsWith('.table')
+  await assert.rejects(crashEverywhere(skips, clusterNode), /after a crash/)
+})
+
+test("the migration of a cluster node's directory resumes after a crash at any disk operation", async (t) => {
+  // Two of the three nodes, so that every quorum needs the one that crashed.
+  const fixture = Object.entries(loadFixture<Record<string, Files>>('0.0.1', 'cluster'))
+    .filter(([host]) => host !== 'clients')
+    .slice(0, 2)
+  for (let point = 1; ; point++) {
+    const world = new SimWorld(point)
+    world.nowMicros = 3_600_000_000
+    const disks = fixture.map(([host]) => world.disk(host))
+    for (const [i, disk] of disks.entries()) writeSimDisk(disk, fixture[i][1])
+    const [other, victim] = disks
+    let count = 0
+    victim.onOperation = ({ kind }) => (!readOnly.has(kind) && ++count === point ? 'crash' : undefined)
+    const io = world.node(victim, victim.name)
+    // Without a quorum the node migrates its directory and then waits.
+    await world.run(
+      () => clusterNode(io, victim.name),
+      () => io.dead || world.nowMicros > 3_601_000_000,
+    )
+    if (!io.dead) {
+      t.diagnostic(`${point - 1} crash points`)
+      return assert.ok(point > 15)
+    }
+    await world.run(() =>
+      Promise.all([
+        clusterNode(world.node(other, other.name), other.name),
+        openAndCheck(world.node(victim, victim.name), (next) => clusterNode(next, victim.name)),
+      ]),
+    )
+  }
 })
 
 test('planted bug: a version file is renamed without being synced', async () => {

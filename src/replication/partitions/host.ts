@@ -198,7 +198,7 @@ export class Host {
 
   /** No replica has ever been here. */
   get unborn(): boolean {
-    return this.replicas.size === 0 && this.#node.empty
+    return this.replicas.size === 0 && this.#tombstones.size === 0
   }
 
   /** Makes the first partition of a new cluster, with its one replica here. */

@@ -4,7 +4,9 @@
  *
  * Not here: what statistics are (maintenance-commands.ts), what cells need (cell-maintenance.ts).
  */
+
 import type { Step } from '../../base/index.ts'
+import type { Job } from '../../jobs/index.ts'
 import type { RelationDescriptor } from '../catalog/descriptors.ts'
 import { tendCells } from '../commands/cell-maintenance.ts'
 import { analyzeTable, hasStatistics } from '../commands/maintenance-commands.ts'
@@ -13,6 +15,7 @@ import { type Background, inBackground } from '../session/database/background.ts
 import { type Database, superuser } from '../session/database/database.ts'
 import type { Session } from '../session/session.ts'
 
+const kind = 'analyze'
 const periodMs = 15_000
 /** Rest between slices, several times as long as they are: clients' statements come first. */
 const restMs = 10
@@ -29,6 +32,7 @@ export class AutoAnalyze {
 
   constructor(database: Database) {
     this.#database = database
+    database.jobs.register(kind, { run: (job) => this.#run(job) })
   }
 
   start(): void {
@@ -49,7 +53,7 @@ export class AutoAnalyze {
       this.#underWay = this.#round().then(
         () => this.#schedule(),
         (error) => {
-          this.#database.io.log.warn('automatic-analyze-failed', { error: String(error) })
+          if (!this.#stopped) this.#database.io.log.warn('automatic-analyze-failed', { error: String(error) })
           this.#schedule()
         },
       )
@@ -93,7 +97,16 @@ export class AutoAnalyze {
   }
 
   async #analyze(databaseOid: number, relation: RelationDescriptor): Promise<void> {
-    await inBackground(this.#background(databaseOid), superuser, (session) => this.#read(session, relation.oid))
+    const { oid: table, name: description, owner } = relation
+    const id = this.#database.newOid()
+    await this.#database.jobs.run({ id, kind, description, database: databaseOid, owner, payload: { table } })
+  }
+
+  async #run({ record, signal }: Job): Promise<void> {
+    const { table } = record.payload as { table: number }
+    const background = { ...this.#background(record.database), stopped: () => signal.aborted || this.#database.io.dead }
+    await inBackground(background, superuser, (session) => this.#read(session, table))
+    signal.throwIfAborted()
   }
 
   *#read(session: Session, oid: number): Generator<Step, void, void> {

@@ -509,7 +509,11 @@ function inferIndexes(
   const keys = new Set(wanted.map(exprKey))
   const out = relation.indexes.filter((id) => {
     const index = catalog.relationOf(id).index!
-    if (!(index.unique || index.deferrable) || !conjuncts(index.predicate).every((c) => known.has(exprKey(c))))
+    if (
+      index.build ||
+      !(index.unique || index.deferrable) ||
+      !conjuncts(index.predicate).every((c) => known.has(exprKey(c)))
+    )
       return false
     const own = new Set(index.columns.map((c) => exprKey(c.column > 0 ? columnExpr(relation, c.column) : c.expr!)))
     return own.size === keys.size && [...own].every((k) => keys.has(k))

@@ -155,7 +155,17 @@ export interface IndexColumn {
   readonly collation: number
 }
 
+/** The states of an online index build (jobs/index-build.ts). */
+export type IndexBuildState = 'queued' | 'delete-only' | 'write-only' | 'backfill' | 'filled' | 'dropping'
+
+/** Whether writers remove entries from the index but add none. */
+export function isDeleteOnly({ build }: IndexInfo): boolean {
+  return build !== undefined && (build === 'queued' || build === 'delete-only' || build === 'dropping')
+}
+
 export interface IndexInfo {
+  /** Set until an online build completes. Queries and constraints must not rely on the index meanwhile. */
+  readonly build?: IndexBuildState
   readonly table: number
   readonly columns: readonly IndexColumn[]
   readonly include: readonly number[]

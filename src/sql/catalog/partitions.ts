@@ -59,6 +59,7 @@ export function withParts(catalog: Catalog, oid: number): RelationDescriptor[] {
 
 /** An index that was made ON ONLY a partitioned table is not valid until those of all partitions are attached. */
 export function isValidIndex(catalog: Catalog, index: number): boolean {
+  if (catalog.relationOf(index).index!.build !== undefined) return false
   const [, ...parts] = withParts(catalog, catalog.relationOf(index).index!.table)
   return parts.every((part) => indexOfPart(catalog, part, index) !== index)
 }

@@ -45,6 +45,9 @@ export function utilityPortal(session: Session, node: Node, text: string, last: 
       throw new DbError('read_only_sql_transaction', `cannot execute ${describe(kind)} in a read-only transaction`)
     }
     refuseLaterGrammar(inner)
+    const alone = !session.inBlock && session.tx?.statement === 1
+    const special = alone ? session.database.autocommitCommands.get(kind)?.(session, inner) : undefined
+    if (special !== undefined) return special
     const run = () => entry.run(session, inner, whole)
     return entry.writes ? withClaims(session, run) : run()
   })

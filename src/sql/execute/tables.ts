@@ -5,8 +5,10 @@
  * keys are `storage id │ index columns │ row key's tail (unless unique and without nulls)`, their value is that tail.
  * docs/formats/keys.md has the picture.
  */
+
 import { assert, DbError } from '../../base/index.ts'
 import { ByteWriter, RowLayout } from '../../encoding/index.ts'
+import type { Found } from '../../storage/index.ts'
 import type { Catalog } from '../catalog/catalog.ts'
 import type { IndexColumn, IndexInfo, RelationDescriptor } from '../catalog/descriptors.ts'
 import { renumberedIndex, seenFromAbove } from '../catalog/inheritance.ts'
@@ -127,6 +129,13 @@ export class TableAccess {
     this.indexes = indexes.filter((i) => i !== this.primary && !isInverted(i.info) && !isNeighbourIndex(i.info))
     this.keyColumns = this.primary?.info.columns.map((c) => c.column) ?? []
     this.key = this.primary?.codec ?? new KeyCodec(descriptor.storage, [])
+  }
+
+  /** Decodes all columns of the row that a point read found. */
+  readRow({ slab, valueStart }: Found): Value[] {
+    return this.descriptor.columns.map((c) =>
+      c.dropped ? null : this.read(c.number, slab.bytes, slab.view, valueStart),
+    )
   }
 
   /** Raises serialization_failure for a later one: DDL that could not lock this node out has overtaken the statement. */

@@ -109,7 +109,8 @@ export class Outbox {
     const collect = (key: Uint8Array, value: Uint8Array, at: Timestamp): void => {
       if (key.length !== keyBytes) return
       const node = new DataView(key.buffer, key.byteOffset, key.length).getUint32(4)
-      if (node === this.#place.node)
+      // Node 1 inherits the entries of the standalone node that it was converted from.
+      if (node === this.#place.node || (node === 0 && this.#place.node === 1))
         found.push([{ key: key.slice(), batch: JSON.parse(Buffer.from(value).toString()) as OutboxBatch }, at])
     }
     // Outbox format 1 shared the cluster's storage id. Delivering those entries deletes them, which migrates them.

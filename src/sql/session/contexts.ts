@@ -38,6 +38,7 @@ export interface DdlContext
       Session,
       | 'change'
       | 'changeIn'
+      | 'changeUnfenced'
       | 'changes'
       | 'dropStorage'
       | 'newOid'

@@ -608,6 +608,16 @@ export class Session implements SqlSession, ExecutionSession {
   change(kind: Kind, oid: number, descriptor: Descriptor | undefined, sub = 0): void {
     this.changeIn(this.databaseOid, kind, oid, descriptor, sub)
   }
+  /** Changes a relation in a way that writes planned on its previous descriptor can safely ignore. */
+  changeUnfenced(oid: number, descriptor: RelationDescriptor | undefined): void {
+    this.relyOn(oid)
+    this.catalogWriter.change(
+      this.transaction(),
+      this.databaseOid,
+      { kind: 'relation', oid, sub: 0, descriptor },
+      false,
+    )
+  }
   /** A change to another database is not seen here, but for shared objects. */
   changeIn(database: number, kind: Kind, oid: number, descriptor: Descriptor | undefined, sub = 0): void {
     this.catalogWriter.change(this.transaction(), database, { kind, oid, sub, descriptor })

@@ -175,21 +175,13 @@ export function columnNames(
   return names
 }
 
-/** Creates an index and fills it. A primary key takes the table over: its rows are kept under the key from then on. */
-export function* createIndex(
-  session: DdlContext,
+export function indexDescriptor(
   table: RelationDescriptor,
-  name: string,
+  { oid, storage, name }: Pick<RelationDescriptor, 'oid' | 'storage' | 'name'>,
   info: IndexInfo,
-): Generator<Step, { table: RelationDescriptor; index: number }, void> {
-  requireFree(session, table.schema, name)
-  const oid = session.newOid()
-  const empty = yield* isEmpty(session, table)
-  const clustered = info.primary && table.relkind === 'r' && table.partitioning === undefined
-  // The table's keys change form: with rows, they move to new storage.
-  const storage = clustered ? (empty ? table.storage : session.newOid()) : session.newOid()
+): RelationDescriptor {
   const names = columnNames(table, info)
-  const index: RelationDescriptor = {
+  return {
     kind: 'relation',
     oid,
     name,
@@ -212,8 +204,24 @@ export function* createIndex(
     indexes: [],
     rowType: 0,
     // What was chosen of an index is not of those that are made like it.
-    index: { ...info, clustered: undefined, replicaIdentity: undefined },
+    index: { ...info, build: undefined, clustered: undefined, replicaIdentity: undefined },
   }
+}
+
+/** Creates an index and fills it. A primary key takes the table over: its rows are kept under the key from then on. */
+export function* createIndex(
+  session: DdlContext,
+  table: RelationDescriptor,
+  name: string,
+  info: IndexInfo,
+): Generator<Step, { table: RelationDescriptor; index: number }, void> {
+  requireFree(session, table.schema, name)
+  const oid = session.newOid()
+  const empty = yield* isEmpty(session, table)
+  const clustered = info.primary && table.relkind === 'r' && table.partitioning === undefined
+  // The table's keys change form: with rows, they move to new storage.
+  const storage = clustered ? (empty ? table.storage : session.newOid()) : session.newOid()
+  const index = indexDescriptor(table, { oid, storage, name }, info)
   session.change('relation', oid, index)
   const next: RelationDescriptor = {
     ...table,
@@ -253,9 +261,8 @@ export function* forEachRow(
   session: DdlContext,
   access: TableAccess,
   each: (key: Uint8Array, values: Value[]) => Generator<Step, void, void> | undefined,
+  cursor = session.transaction().cursorRelied(storageSpan(access.descriptor.storage)),
 ): Generator<Step, void, void> {
-  const tx = session.transaction()
-  const cursor = tx.cursorRelied(storageSpan(access.descriptor.storage))
   const { columns } = access.descriptor
   try {
     for (;;) {
@@ -416,12 +423,18 @@ function* duplicated(
     session.blocker = x.tx.blocker
     yield WAIT
   }
-  const { found } = x.tx
-  const values = access.descriptor.columns.map((c) =>
-    c.dropped ? null : access.read(c.number, found.slab.bytes, found.slab.view, found.valueStart),
-  )
+  throw yield* duplicateKeyError(writer, x, index, access.readRow(x.tx.found))
+}
+
+export function* duplicateKeyError(
+  writer: RowWriter,
+  x: Execution,
+  index: IndexAccess,
+  values: readonly Value[],
+): Generator<Step, DbError, void> {
+  const { access } = writer.options
   const key = yield* patiently(x, () => writer.describeKey(x, index, values))
-  throw new DbError('unique_violation', `could not create unique index "${index.descriptor.name}"`, {
+  return new DbError('unique_violation', `could not create unique index "${index.descriptor.name}"`, {
     detail: `Key ${key} is duplicated.`,
     table: access.descriptor.name,
     constraint: index.descriptor.name,
@@ -498,8 +511,29 @@ export function* insertRow(
 
 function* create(session: DdlContext, node: any): Command {
   if (node.concurrent) refuseInBlock(session, 'CREATE INDEX CONCURRENTLY')
-  // CONCURRENTLY too: rows written meanwhile would have no entries. And one at a time: each writes the table's descriptor.
-  const table = yield* openRelation(session, node.relation, shareRowExclusive)
+  const definition = yield* defineIndex(session, node, shareRowExclusive)
+  if (definition === undefined) return { tag: 'CREATE INDEX' }
+  const { table, name, info, options } = definition
+  const { index } = yield* createIndex(session, table, name, info)
+  if (options.length > 0) saved(session, { ...session.catalog.relationOf(index), options })
+  if (node.relation.inh) yield* alignParts(session, table.oid)
+  return { tag: 'CREATE INDEX' }
+}
+
+interface IndexDefinition {
+  readonly table: RelationDescriptor
+  readonly name: string
+  readonly info: IndexInfo
+  readonly options: readonly string[]
+}
+
+/** Locks the table and binds CREATE INDEX. Returns undefined if IF NOT EXISTS skips it. */
+export function* defineIndex(
+  session: DdlContext,
+  node: any,
+  lockMode: number,
+): Generator<Step, IndexDefinition | undefined, void> {
+  const table = yield* openRelation(session, node.relation, lockMode)
   requireCreate(session, session.catalog.schema(table.schema)!)
   if (table.relkind !== 'r' && table.relkind !== 'm')
     throw new DbError('wrong_object_type', `cannot create index on relation "${table.name}"`)
@@ -511,7 +545,7 @@ function* create(session: DdlContext, node: any): Command {
   if (node.idxname && session.catalog.relationNamed(table.schema, node.idxname) !== undefined) {
     if (!node.if_not_exists) throw new DbError('duplicate_table', `relation "${node.idxname}" already exists`)
     session.notice(`relation "${node.idxname}" already exists, skipping`, 'NOTICE', { code: 'duplicate_table' })
-    return { tag: 'CREATE INDEX' }
+    return undefined
   }
   const parts = (node.indexParams as any[]).map((p) => p.IndexElem)
   const lacks = (what: string) =>
@@ -565,10 +599,7 @@ function* create(session: DdlContext, node: any): Command {
       )
     if (info.unique) requireKeyColumns(table, info, 'UNIQUE')
   }
-  const { index } = yield* createIndex(session, table, name, info)
-  if (options.length > 0) saved(session, { ...session.catalog.relationOf(index), options })
-  if (node.relation.inh) yield* alignParts(session, table.oid)
-  return { tag: 'CREATE INDEX' }
+  return { table, name, info, options }
 }
 
 /** GiST keeps signatures of words and trigrams, and may be told how long. Here entries are exact, and have none. */

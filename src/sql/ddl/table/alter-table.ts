@@ -69,6 +69,7 @@ import { refuseSelfHolding, renewHolders, viewsOfField, withoutField } from './s
 import { checkRows, recompute } from './table-rewrite.ts'
 import { mergeAttributes } from './tables.ts'
 import { addType, refuseTyped, removeType, tablesChangedWith } from './typed-tables.ts'
+import { validateRows } from './validate-constraint.ts'
 
 export const alterTableCommands: CommandTable = {
   AlterTableStmt: { transactional: 'inside', writes: true, run: alter },
@@ -121,7 +122,7 @@ function inOrder(cmds: readonly any[], retyped: readonly any[]): any[] {
 }
 
 /** What is changed of a table changes in its partitions, and in those that inherit from it. */
-function* actionWithOthers(
+export function* actionWithOthers(
   session: DdlContext,
   oid: number,
   cmd: any,
@@ -151,7 +152,7 @@ function* changeParts(session: DdlContext, before: RelationDescriptor, cmd: any)
     const part = session.catalog.relationOf(oid)
     const own = partCommand(before, part, cmd)
     if (own === undefined) continue
-    yield* lockRelation(session, oid)
+    yield* lockRelation(session, oid, cmd.subtype === 'AT_ValidateConstraint' ? shareUpdateExclusive : undefined)
     if (cmd.subtype === 'AT_AddColumn') {
       if (part.columns.length < columns.length) yield* addColumn(session, part, cmd, columns[columns.length - 1])
     } else yield* action(session, oid, own)
@@ -725,8 +726,8 @@ function* requireNoNulls(
 function* validate(session: DdlContext, table: RelationDescriptor, name: string): Generator<Step, void, void> {
   const c = constraintNamed(table, name)
   if (c.validated) return
-  yield* checkRows(session, table, c)
-  saved(session, replaceConstraint(table, { ...c, validated: true }))
+  yield* validateRows(session, table, c)
+  session.changeUnfenced(table.oid, replaceConstraint(table, { ...c, validated: true }))
 }
 
 function* dropConstraint(

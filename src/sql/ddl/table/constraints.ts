@@ -220,6 +220,7 @@ export function adoptable(session: DdlContext, relation: RelationDescriptor, nod
   if (index?.index === undefined) throw refused('undefined_object', `index "${indexName}" does not exist`)
   const { index: info } = index
   const state = 'object_not_in_prerequisite_state'
+  if (info.build) throw refused(state, `index "${indexName}" is not valid`)
   if (info.constraint !== undefined)
     throw refused(state, `index "${indexName}" is already associated with a constraint`)
   if (info.table !== relation.oid)

@@ -9,6 +9,7 @@
  */
 
 import { DbError, type Step } from '../../../base/index.ts'
+import { shareUpdateExclusive } from '../../../transaction/index.ts'
 import { exprKey } from '../../bind/scope.ts'
 import { formatType } from '../../bind/type-name.ts'
 import { collationName, defaultCollation, sameOrder } from '../../catalog/collations.ts'
@@ -433,7 +434,7 @@ function hasColumn(session: DdlContext, oid: number, name: string): boolean {
 
 function* alterAll(session: DdlContext, table: RelationDescriptor, cmd: any, steps: Alterations): Running {
   for (const { oid } of withHeirs(session.catalog, table).slice(1)) {
-    yield* lockRelation(session, oid)
+    yield* lockRelation(session, oid, cmd.subtype === 'AT_ValidateConstraint' ? shareUpdateExclusive : undefined)
     yield* steps.action(session, oid, cmd)
   }
 }

@@ -454,7 +454,7 @@ function markIndex(session: DdlContext, part: number, of: number): void {
 
 function* alignIndex(session: DdlContext, { oid: of, index: info }: RelationDescriptor, oid: number): Running {
   const part = session.catalog.relationOf(oid)
-  const own = part.indexes.map((i) => session.catalog.relationOf(i))
+  const own = part.indexes.map((i) => session.catalog.relationOf(i)).filter((i) => !i.index!.build)
   if (info!.constraint !== undefined || own.some((i) => i.index!.partOf === of)) return
   const alike = own.find((i) => i.index!.partOf === undefined && shapeOf(i.index!) === shapeOf(info!))
   if (alike !== undefined) return markIndex(session, alike.oid, of)

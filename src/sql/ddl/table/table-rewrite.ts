@@ -68,6 +68,14 @@ export function rowExpression(
   }
 }
 
+export function checkViolated(table: RelationDescriptor, c: Constraint): DbError {
+  return new DbError(
+    'check_violation',
+    `check constraint "${c.name}" of relation "${table.name}" is violated by some row`,
+    { table: table.name, constraint: c.name },
+  )
+}
+
 /** Every row must satisfy a new check or foreign key. */
 export function* checkRows(session: DdlContext, table: RelationDescriptor, c: Constraint): Generator<Step, void, void> {
   if (c.type !== 'c' && c.type !== 'f') return
@@ -76,11 +84,7 @@ export function* checkRows(session: DdlContext, table: RelationDescriptor, c: Co
     const test = rowExpression(session, table, c.check!)
     yield* forEachRow(session, access, (_key, values) => {
       if (test(values) === false) {
-        throw new DbError(
-          'check_violation',
-          `check constraint "${c.name}" of relation "${table.name}" is violated by some row`,
-          { table: table.name, constraint: c.name },
-        )
+        throw checkViolated(table, c)
       }
       return undefined
     })

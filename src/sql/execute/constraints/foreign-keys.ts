@@ -4,7 +4,7 @@
  *
  * Checks run when the statement ends, or at commit when deferred. They read newest versions, own writes included.
  */
-import { DbError, ROW } from '../../../base/index.ts'
+import { DbError, ROW, WAIT } from '../../../base/index.ts'
 import { ByteWriter } from '../../../encoding/index.ts'
 import { forKeyShare, forNoKeyUpdate, forUpdate, keyText } from '../../../transaction/index.ts'
 import type { Catalog } from '../../catalog/catalog.ts'
@@ -149,11 +149,28 @@ export function* checkParent(
   if (!(yield* hasParent(x, child, c, key)) && !isDry(x)) throw noParent(x, child, c, key)
 }
 
+/** Returns the error for a row without a parent at the snapshot. Takes no lock and relies on no schema fence. */
+export function* parentViolation(
+  x: Execution,
+  child: RelationDescriptor,
+  c: Constraint,
+  values: readonly Value[],
+): Writing<DbError | undefined> {
+  const key = keyValues(c.columns, values)
+  return (yield* hasParent(x, child, c, key, false)) ? undefined : noParent(x, child, c, key)
+}
+
 /** Locks the parent; true also when the key needs none. */
-function* hasParent(x: Execution, child: RelationDescriptor, c: Constraint, own: readonly Value[]): Writing<boolean> {
+function* hasParent(
+  x: Execution,
+  child: RelationDescriptor,
+  c: Constraint,
+  own: readonly Value[],
+  locking = true,
+): Writing<boolean> {
   const foreign = c.foreign!
   if (own.includes(null)) return foreign.match === 's' || own.every((v) => v === null)
-  x.session.relyOn(foreign.table)
+  if (locking) x.session.relyOn(foreign.table)
   const { catalog } = x.session
   const named = catalog.relationOf(foreign.table)
   const key = keyAs(x, own, child, c.columns, named, foreign.columns)
@@ -162,7 +179,7 @@ function* hasParent(x: Execution, child: RelationDescriptor, c: Constraint, own:
   const holding = named.partitioning === undefined ? named : partitionWith(x, named, foreign.columns, key)
   if (holding === undefined) return false
   const index = holding === named ? c.index! : indexOfPart(catalog, holding, c.index!)
-  return yield* lockByIndex(x, x.session.tables.access(catalog, holding), index, foreign.columns, key)
+  return yield* lockByIndex(x, x.session.tables.access(catalog, holding), index, foreign.columns, key, locking)
 }
 
 function noParent(x: Execution, child: RelationDescriptor, c: Constraint, key: readonly Value[]): DbError {
@@ -201,6 +218,7 @@ function* lockByIndex(
   indexOid: number,
   columns: readonly number[],
   key: readonly Value[],
+  locking = true,
 ): Writing<boolean> {
   const index = [table.primary, ...table.indexes].find((i) => i?.descriptor.oid === indexOid)
   if (index === undefined) throw new DbError('internal_error', `index ${indexOid} of a foreign key is gone`)
@@ -210,6 +228,12 @@ function* lockByIndex(
     index.codec.write(i, key[columns.indexOf(column.column)], out)
   })
   const entry = out.copy()
+  while (!locking) {
+    const step = x.tx.get(entry)
+    if (step !== WAIT) return step === ROW
+    x.blocker = x.tx.blocker
+    yield WAIT
+  }
   for (;;) {
     let rowKey = entry
     if (index !== table.primary) {

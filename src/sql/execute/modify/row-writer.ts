@@ -7,11 +7,13 @@
  *
  * Not here: foreign keys (foreign-keys.ts), which rows to write (modify.ts).
  */
+
 import { DbError, END, ROW, type Step } from '../../../base/index.ts'
 import { ByteWriter } from '../../../encoding/index.ts'
 import { maxKeyBytes } from '../../../storage/index.ts'
 import { forNoKeyUpdate, forShare, forUpdate, conflict as serializationFailure } from '../../../transaction/index.ts'
 import { quoteIdentifier } from '../../bind/type-name.ts'
+import { isDeleteOnly } from '../../catalog/descriptors.ts'
 import type { Value } from '../../types/type.ts'
 import { checkLater } from '../constraints/deferred-unique.ts'
 import {
@@ -288,6 +290,19 @@ export class RowWriter {
     return false
   }
 
+  /** Returns the key of the row that a locked unique entry points to. */
+  *entryOwner(x: Execution, entry: Uint8Array): Writing<Uint8Array | undefined> {
+    return (yield* latest(x, entry)) === ROW ? this.#rowFound(x) : undefined
+  }
+
+  /** While a unique index is being built, a row's entry may belong to a duplicate of the row, and must then stay. */
+  *#owns(x: Execution, entry: IndexEntry, row: Uint8Array): Writing<boolean> {
+    if (!entry.unique) return true
+    yield* lock(x, entry.key, forNoKeyUpdate)
+    const owner = yield* this.entryOwner(x, entry.key)
+    return owner === undefined || equalBytes(owner, row)
+  }
+
   #rowFound({ tx: { found } }: Execution): Uint8Array {
     return this.rowKey(found.slab.bytes, found.valueStart, found.valueEnd)
   }
@@ -373,10 +388,11 @@ export class RowWriter {
   #putEntries(x: Execution, values: readonly Value[], key: Uint8Array): void {
     for (const index of this.options.indexes) {
       const entry = this.indexEntry(x, index, values, key)
-      if (entry !== undefined) this.#putEntry(x, index, entry, values, key)
+      if (entry !== undefined && !isDeleteOnly(index.access.info)) this.#putEntry(x, index, entry, values, key)
     }
     for (const index of this.options.inverted)
-      for (const entry of this.invertedKeys(x, index, values, key)) x.tx.put(entry, key, 4, key.length)
+      if (!isDeleteOnly(index.access.info))
+        for (const entry of this.invertedKeys(x, index, values, key)) x.tx.put(entry, key, 4, key.length)
     for (const index of this.options.neighbours) putVector(x, this, index, values, key)
     for (const e of this.options.exclusions) putExcluded(x, this, e, values, key)
   }
@@ -412,7 +428,7 @@ export class RowWriter {
     const text = (k: Uint8Array) => Buffer.from(k.buffer, k.byteOffset, k.length).toString('latin1')
     const before = new Map(this.invertedKeys(x, index, oldValues, oldKey).map((k) => [text(k), k]))
     for (const entry of this.invertedKeys(x, index, values, key))
-      if (!before.delete(text(entry))) x.tx.put(entry, key, 4, key.length)
+      if (!before.delete(text(entry)) && !isDeleteOnly(index.access.info)) x.tx.put(entry, key, 4, key.length)
     for (const entry of before.values()) x.tx.delete(entry)
   }
 
@@ -438,8 +454,13 @@ export class RowWriter {
     }
     for (const index of indexes) {
       const before = this.indexEntry(x, index, oldValues, oldKey)
-      const after = this.indexEntry(x, index, values, key)
-      const moved = before === undefined || after === undefined ? before !== after : !equalBytes(before.key, after.key)
+      const { info } = index.access
+      let after = this.indexEntry(x, index, values, key)
+      let moved = before === undefined || after === undefined ? before !== after : !equalBytes(before.key, after.key)
+      if (info.build !== undefined) {
+        moved ||= keyChanged
+        if (isDeleteOnly(info)) after = undefined
+      }
       if (moved && index.access.info.unique) yield* lock(x, oldKey, forUpdate)
       if (moved && after?.unique) {
         const locks = x.tx.lockCount
@@ -449,7 +470,8 @@ export class RowWriter {
         if (owner !== 'free' && !equalBytes(owner, oldKey))
           throw yield* this.#violation(x, values, { key: owner, index: index.access })
       }
-      if (moved && before !== undefined) x.tx.delete(before.key)
+      if (moved && before !== undefined && (!info.build || (yield* this.#owns(x, before, oldKey))))
+        x.tx.delete(before.key)
       if (after !== undefined && (moved || keyChanged)) this.#putEntry(x, index, after, values, key)
     }
     if (!isDry(x))
@@ -470,12 +492,14 @@ export class RowWriter {
   }
 
   *delete(x: Execution, key: Uint8Array, values: readonly Value[]): Writing {
-    if (isDry(x)) return
+    if (isDry(x) && !this.options.indexes.some((i) => i.access.info.build)) return
     if (this.#suspending.length > 0) yield* this.#indexing(x, values)
     for (const index of this.options.indexes) {
       const entry = this.indexEntry(x, index, values, key)
-      if (entry !== undefined) x.tx.delete(entry.key)
+      if (entry !== undefined && (!index.access.info.build || (yield* this.#owns(x, entry, key))))
+        x.tx.delete(entry.key)
     }
+    if (isDry(x)) return
     for (const index of this.options.inverted)
       for (const entry of this.invertedKeys(x, index, values, key)) x.tx.delete(entry)
     for (const e of this.options.exclusions) deleteExcluded(x, this, e, values, key)

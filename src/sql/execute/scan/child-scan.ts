@@ -32,7 +32,7 @@ export class ChildScan {
     this.#table = table
     this.#columns = columns
     this.#key = key
-    this.#index = [table.primary, ...table.indexes].find((i) => i !== undefined && covers(i, columns))
+    this.#index = [table.primary, ...table.indexes].find((i) => i !== undefined && !i.info.build && covers(i, columns))
     this.#cursor = x.tx.cursorLatest(this.#span())
   }
 

@@ -110,7 +110,7 @@ export function isIndexed(scope: PlanScope, { relation, column }: ColumnRef): bo
   const { catalog } = scope.builder.context.names
   return (catalog.relation(relation)?.indexes ?? []).some((oid) => {
     const info = catalog.relationOf(oid).index!
-    return info.columns[0].column === column && !info.predicate && !info.exclusion && !isInverted(info)
+    return info.columns[0].column === column && !info.build && !info.predicate && !info.exclusion && !isInverted(info)
   })
 }
 
@@ -120,7 +120,7 @@ function isUnique(scope: PlanScope, relation: number, column: number): boolean {
   return (
     table?.indexes.some((i) => {
       const index = catalog.relation(i)?.index
-      return index?.unique === true && index.columns.length === 1 && index.columns[0].column === column
+      return index?.unique === true && !index.build && index.columns.length === 1 && index.columns[0].column === column
     }) ?? false
   )
 }

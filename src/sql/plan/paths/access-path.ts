@@ -190,7 +190,10 @@ function indexPaths(
   order: Order | undefined,
 ): Path[] {
   const out: Path[] = []
-  const ways: (IndexAccess | undefined)[] = [...(access.primary === undefined ? [] : [undefined]), ...access.indexes]
+  const ways: (IndexAccess | undefined)[] = [
+    ...(access.primary === undefined ? [] : [undefined]),
+    ...access.indexes.filter((i) => !i.info.build),
+  ]
   for (const way of ways) {
     const index = way ?? access.primary!
     if (index.info.predicate !== undefined && !implied(rel, index.info.predicate, conditions)) continue

@@ -70,6 +70,7 @@ export function invertedPaths(
 ): Path[] {
   const out: Path[] = []
   for (const index of access.inverted) {
+    if (index.info.build) continue
     if (index.info.predicate !== undefined && !implied(rel, index.info.predicate, conditions)) continue
     for (const c of conditions)
       index.info.columns.forEach((key, column) => {

@@ -51,6 +51,7 @@ export function neighbourPaths(
     Math.min(total, Math.max(seen, tested)) * rowCost * 1.5 +
     tested * rowCost * 4
   for (const index of access.neighbours) {
+    if (index.info.build) continue
     const { info } = index
     const query = queryOf(rel, index, wanted)
     if (query === undefined) continue

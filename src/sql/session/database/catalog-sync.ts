@@ -253,10 +253,3 @@ function catalogSpan(): { start: Uint8Array; end: Uint8Array } {
   end.u32(catalogStorage + 1)
   return { start: start.copy(), end: end.copy() }
 }
-
-/** The key that stands for a table's definition; rows of its storage come after it. */
-export function fenceKey(storage: number): Uint8Array {
-  const out = new ByteWriter(4)
-  out.u32(storage)
-  return out.copy()
-}

@@ -4,6 +4,7 @@
 
 import { DbError, END, type Step, type Timestamp, WAIT } from '../../../base/index.ts'
 import type { Io } from '../../../io/index.ts'
+import { JobRunner } from '../../../jobs/index.ts'
 import { type ClusterStore, LockOwner, type TransactionStore } from '../../../transaction/index.ts'
 import { Catalog, type Change } from '../../catalog/catalog.ts'
 import {
@@ -28,6 +29,7 @@ import { timestamptzOid } from '../../types/oids.ts'
 import { builtinType } from '../../types/registry.ts'
 import { plainContext, type Type, type TypeContext } from '../../types/type.ts'
 import type { DatabaseService, SqlModules } from '../modules.ts'
+import type { Command } from '../portals/utility-portal.ts'
 import { Session } from '../session.ts'
 import { defaultMaxConnections } from '../settings/settings.ts'
 import { terminated } from '../signals.ts'
@@ -77,6 +79,15 @@ export const superuser = 10
 const microsTo2000 = 946_684_800_000_000
 const secondSuperuser = 16383
 
+/** Returns the first object id above all that a standalone node has reserved. */
+export async function firstUnusedOid(store: TransactionStore): Promise<number> {
+  let first = firstOid
+  await store.scan({ start: sequenceKey(oidCounter), end: sequenceKey(oidCounter + 1) }, (_key, value) => {
+    first = Number(Buffer.from(value).toString().split(' ')[0]) + 1
+  })
+  return first
+}
+
 export class Database implements SqlDatabase {
   readonly io: Io
   readonly store: TransactionStore
@@ -87,6 +98,9 @@ export class Database implements SqlDatabase {
   /** See BindContext. */
   readonly fenceOf: ((table: number) => number) | undefined
   readonly sequences: Sequences
+  readonly jobs: JobRunner
+  /** By parse node: may take over a statement that is alone in its transaction, and commit it. */
+  readonly autocommitCommands = new Map<string, (session: Session, node: unknown) => Command | undefined>()
   readonly cells = new KnownCells()
   readonly parses: ParseQueue
   readonly passwords: PasswordQueue
@@ -122,6 +136,7 @@ export class Database implements SqlDatabase {
       this.fenceOf = (table) => sync.fenceOf(table)
       ;(this.store as ClusterStore).leaseholder.compileProgram = (bytes) => programs.compile(bytes)
     }
+    this.jobs = new JobRunner(options.io, options.store, options.cluster)
     this.parses = new ParseQueue(options.io.tasks)
     this.passwords = new PasswordQueue(options.io.tasks)
     this.sequences = new Sequences(options.store, options.cluster)
@@ -139,10 +154,9 @@ export class Database implements SqlDatabase {
     await readAll(this.store, sequenceStorage, (key, value) => {
       const storage = new DataView(key.buffer, key.byteOffset).getUint32(4)
       const text = Buffer.from(value).toString()
-      if (storage === oidCounter) this.#nextOid = Math.max(this.#nextOid, Number(text.split(' ')[0]) + 1)
-      else this.sequences.load(storage, text)
+      if (storage !== oidCounter) this.sequences.load(storage, text)
     })
-    this.#oidLimit = this.#nextOid
+    if (this.cluster === undefined) this.#oidLimit = this.#nextOid = await firstUnusedOid(this.store)
     let stored: readonly StoredChange[] = []
     while (stored.length === 0) {
       stored = this.sync === undefined ? await readCatalog(this.store) : await this.sync.load()
@@ -152,6 +166,7 @@ export class Database implements SqlDatabase {
     await this.#reclaimMissed(stored, this.sync?.readAt ?? this.store.visible)
     await this.#dropLeftovers(stored)
     this.sync?.start()
+    this.jobs.start()
     for (const service of this.services) service.start?.()
   }
 
@@ -276,8 +291,9 @@ export class Database implements SqlDatabase {
   /** Other nodes' sessions may live. */
   #isOwnTemporary(schema: string): boolean {
     const process = Number(/^pg_temp_(\d+)$/.exec(schema)?.[1] ?? -1)
-    const first = this.cluster === undefined ? 0 : this.cluster.nodeId * processesPerNode
-    return process >= first && (this.cluster === undefined || process < first + processesPerNode)
+    // Node 1 inherits the schemas of the standalone node (0) that it was converted from.
+    const node = Math.max(1, Math.floor(process / processesPerNode))
+    return process >= 0 && (this.cluster === undefined || node === this.cluster.nodeId)
   }
 
   knows(database: number): boolean {
@@ -389,7 +405,9 @@ export class Database implements SqlDatabase {
   /** Stops background work; sessions end with their connections. */
   async close(): Promise<void> {
     this.#closed = true
+    const jobsClosed = this.jobs.close()
     for (const service of this.services) await service.stop?.()
+    await jobsClosed
     this.sync?.stop()
     this.#reclaiming?.cancel()
     for (const service of this.services) await service.close?.()

@@ -60,7 +60,9 @@ export class OwnCatalog {
   /** Raises serialization_failure for an index or a table that others have filled after the snapshot: it would seem empty. */
   requireFilled({ oid, name, storage, index }: RelationDescriptor): void {
     const then = this.#atSnapshot
-    if (then === undefined || then.relation(oid)?.storage === storage) return
+    if (then === undefined) return
+    const before = then.relation(oid)
+    if (before?.storage === storage && (before.index?.build ?? 'filled') === 'filled') return
     // A new table did have no rows then; what we have filled ourselves we see.
     if (then.relation(index?.table ?? oid) === undefined || this.#everybodys().relation(oid)?.storage !== storage)
       return

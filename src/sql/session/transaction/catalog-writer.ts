@@ -4,12 +4,9 @@ import type { Transaction } from '../../../transaction/index.ts'
 import type { Change } from '../../catalog/catalog.ts'
 import { descriptorKey, encodeDescriptor, isShared } from '../../catalog/catalog-store.ts'
 import type { Descriptor, RelationDescriptor } from '../../catalog/descriptors.ts'
-import { fenceKey } from '../database/catalog-sync.ts'
+import { fencedStorage, fenceKey, raiseFences } from '../../catalog/schema-fence.ts'
 import type { Database } from '../database/database.ts'
 import type { OwnCatalog } from './catalog-overlay.ts'
-
-/** What a fence holds; only its timestamp means something. */
-const fenceMark = Buffer.from('f')
 
 export interface CatalogMark {
   readonly changes: number
@@ -33,7 +30,7 @@ export class CatalogWriter {
     this.#own = overlay
   }
 
-  change(tx: Transaction, database: number, change: Change): void {
+  change(tx: Transaction, database: number, change: Change, fenced = true): void {
     const { kind, oid, sub, descriptor } = change
     if (kind === 'relation') {
       const storage = (descriptor as RelationDescriptor | undefined)?.storage ?? 0
@@ -41,7 +38,7 @@ export class CatalogWriter {
         tx.makeStorage(storage)
         this.#madeStorages.push(storage)
       }
-      if (this.#database.sync !== undefined) this.#fence(tx, oid, descriptor)
+      if (fenced && this.#database.sync !== undefined) this.#fence(tx, oid, descriptor)
     }
     const key = descriptorKey(database, kind, oid, sub)
     if (descriptor === undefined) tx.delete(key)
@@ -74,7 +71,7 @@ export class CatalogWriter {
   relyOn(tx: Transaction, table: number): void {
     const { sync } = this.#database
     const storage =
-      !sync || this.#own.changes.some((c) => c.oid === table) ? 0 : this.#own.current.relation(table)?.storage
+      !sync || this.#own.changes.some((c) => c.oid === table) ? 0 : fencedStorage(this.#own.current, table)
     if (storage) tx.require(fenceKey(storage), sync!.fenceOf(table))
   }
 
@@ -84,7 +81,7 @@ export class CatalogWriter {
       const table = relation?.index === undefined ? relation : this.#own.current.relation(relation.index.table)
       if (!table?.storage) continue
       this.relyOn(tx, table.oid)
-      tx.put(fenceKey(table.storage), fenceMark)
+      raiseFences(tx, this.#own.current, table)
     }
   }
 

@@ -1,0 +1,2 @@
+export { isFinished, type JobRecord, type JobSpec } from './records.ts'
+export { type Job, type JobKind, JobRunner } from './runner.ts'

@@ -1,0 +1,272 @@
+/**
+ * The job runner: leases, adoption, retries and cancellation.
+ *
+ *   running ─► succeeded
+ *      └─ error or cancel ─► reverting ─► failed, cancelled
+ *
+ * A job starts on the node that creates it. When its lease expires, the leaseholder of the job records adopts it.
+ * The lease only avoids duplicate work: a paused node may run on briefly, so a kind's steps must be idempotent.
+ */
+import { DbError } from '../base/index.ts'
+import type { Io, Timer } from '../io/index.ts'
+import type { Transaction, TransactionStore } from '../transaction/index.ts'
+import {
+  isFinished,
+  type JobError,
+  type JobRecord,
+  type JobSpec,
+  jobKey,
+  putRecord,
+  type RecordChange,
+  readRecords,
+  transact,
+  updateRecord,
+} from './records.ts'
+
+const leaseMicros = 10_000_000
+const heartbeatMs = 3_000
+const retryMs = 200
+/** Finished jobs kept per kind. */
+const historyLength = 100
+const cancelled: JobError = { code: 'query_canceled', message: 'the job was cancelled' }
+
+export interface Job {
+  /** The record when this run began. */
+  readonly record: JobRecord
+  /** Aborted by cancellation, loss of the lease and shutdown. */
+  readonly signal: AbortSignal
+  /** Saves progress durably. Throws if the job must stop. */
+  save(progress: Pick<JobRecord, 'checkpoint' | 'phase' | 'rows'>): Promise<void>
+  /** Throws if the job must stop. */
+  pause(ms: number): Promise<void>
+}
+
+export interface JobKind {
+  /** Continues from the record's checkpoint. Called again after a transient error. */
+  run(job: Job): Promise<void>
+  /** Undoes partial work, and is retried until it returns. 'succeeded' reports that the work was already complete. */
+  revert?(job: Job): Promise<'succeeded' | undefined>
+}
+
+interface Cluster {
+  readonly nodeId: number
+  leads(key: Uint8Array): boolean
+}
+
+interface Lease {
+  record: JobRecord
+  controller: AbortController
+  lost: boolean
+  done?: Promise<void>
+}
+
+export class JobRunner {
+  readonly #io: Io
+  readonly #store: TransactionStore
+  readonly #cluster: Cluster | undefined
+  readonly #kinds = new Map<string, JobKind>()
+  readonly #leases = new Map<number, Lease>()
+  #timer: Timer | undefined
+  #heartbeat: Promise<void> | undefined
+  #closed = false
+  /** Whether a standalone node may have an unfinished job that it is not running. */
+  #mayHaveOrphans = true
+
+  constructor(io: Io, store: TransactionStore, cluster: Cluster | undefined) {
+    this.#io = io
+    this.#store = store
+    this.#cluster = cluster
+  }
+
+  register(name: string, kind: JobKind): void {
+    this.#kinds.set(name, kind)
+  }
+
+  /** Starts renewing leases and adopting jobs. */
+  start(): void {
+    if (this.#stopped) return
+    this.#timer = this.#io.tasks.after(heartbeatMs, () => {
+      this.#heartbeat = this.#renewAndAdopt()
+        .catch((error) => this.#io.log.info('job-heartbeat-failed', { error: String(error) }))
+        .then(() => this.start())
+    })
+    this.#timer.unref?.()
+  }
+
+  /** Interrupts the jobs that run here. They resume on another node or after a restart. */
+  async close(): Promise<void> {
+    this.#closed = true
+    this.#timer?.cancel()
+    const leases = [...this.#leases.values()]
+    for (const lease of leases) interrupt(lease)
+    await Promise.all([this.#heartbeat, ...leases.map(({ done }) => done)])
+  }
+
+  /** Writes a job's record. The job starts when the transaction commits. */
+  create(tx: Transaction, spec: JobSpec): void {
+    const createdMicros = this.#io.clock.wallMicros()
+    const record: JobRecord = { ...spec, ...this.#newLease(), state: 'running', attempt: 1, createdMicros }
+    putRecord(tx, record)
+    tx.onEnd(() => {
+      if (tx.commitTimestamp > 0) this.#launch(record)
+    })
+  }
+
+  /** Creates a job and waits for it. */
+  async run(spec: JobSpec): Promise<void> {
+    await transact(this.#store, (tx) => this.create(tx, spec))
+    await this.wait(spec.id)
+  }
+
+  list(): Promise<JobRecord[]> {
+    return readRecords(this.#store)
+  }
+
+  /** Waits until a job finishes on any node, and throws its error. */
+  async wait(id: number): Promise<void> {
+    while (!this.#stopped) {
+      const lease = this.#leases.get(id)
+      await (lease?.done ?? this.#sleep(retryMs))
+      if (this.#stopped) break
+      const records = lease ? [lease.record] : await readRecords(this.#store, id).catch(ignoreTransient)
+      if (records?.length === 0) throw new DbError('undefined_object', `job ${id} does not exist`)
+      if (records === undefined || !isFinished(records[0])) continue
+      const { error } = records[0]
+      if (error === undefined) return
+      throw new DbError(error.code, error.message, error)
+    }
+    throw new DbError('admin_shutdown', `the node is stopping; job ${id} will resume`)
+  }
+
+  /** Requests cancellation. Returns false unless the job was running. `authorize` may throw. */
+  async cancel(id: number, authorize?: (record: JobRecord) => void): Promise<boolean> {
+    const changed = await updateRecord(this.#store, id, (record) => {
+      authorize?.(record)
+      return record.state === 'running' ? { state: 'reverting', error: cancelled } : undefined
+    })
+    const lease = this.#leases.get(id)
+    if (changed !== undefined && lease !== undefined) interrupt(lease)
+    return changed !== undefined
+  }
+
+  get #stopped(): boolean {
+    return this.#closed || this.#io.dead
+  }
+
+  #newLease(): Pick<JobRecord, 'node' | 'leaseEndMicros'> {
+    return { node: this.#cluster?.nodeId ?? 0, leaseEndMicros: this.#io.clock.wallMicros() + leaseMicros }
+  }
+
+  #sleep(ms: number): Promise<void> {
+    return new Promise((done) => this.#io.tasks.after(ms, done))
+  }
+
+  async #renewAndAdopt(): Promise<void> {
+    if (this.#cluster !== undefined)
+      await Promise.all([...this.#leases.values()].map((lease) => this.#update(lease, () => ({}))))
+    if (this.#stopped || !(this.#cluster?.leads(jobKey(0)) ?? this.#mayHaveOrphans)) return
+    const isOrphan = (record: JobRecord): boolean =>
+      !isFinished(record) &&
+      !this.#leases.has(record.id) &&
+      this.#kinds.has(record.kind) &&
+      (record.node === 0 || record.leaseEndMicros < this.#io.clock.wallMicros())
+    for (const { id } of (await this.list()).filter(isOrphan)) {
+      const adopted = await updateRecord(this.#store, id, (record) =>
+        isOrphan(record) ? { ...this.#newLease(), attempt: record.attempt + 1 } : undefined,
+      )
+      if (adopted !== undefined) this.#launch(adopted)
+    }
+    this.#mayHaveOrphans = false
+  }
+
+  /** Changes the record under the lease, renews the lease, and interrupts a run that is out of date. */
+  async #update(lease: Lease, change: RecordChange): Promise<void> {
+    const { id, attempt, state } = lease.record
+    const record = await updateRecord(this.#store, id, (stored) =>
+      stored.attempt === attempt && !isFinished(stored) ? { ...change(stored), ...this.#newLease() } : undefined,
+    )
+    if (record === undefined) lease.lost = true
+    else lease.record = record
+    if (record?.state !== state) interrupt(lease)
+  }
+
+  #launch(record: JobRecord): void {
+    const lease: Lease = { record, controller: new AbortController(), lost: false }
+    this.#leases.set(record.id, lease)
+    lease.done = this.#drive(lease).finally(() => this.#leases.delete(record.id))
+  }
+
+  async #drive(lease: Lease): Promise<void> {
+    await this.#io.tasks.yield()
+    for (let failures = 0; !this.#stopped && !lease.lost && !isFinished(lease.record); ) {
+      try {
+        await this.#advance(lease)
+      } catch (error) {
+        if (this.#stopped) return
+        this.#io.log.info('job-retry', { job: lease.record.id, error: String(error) })
+        await this.#sleep(retryMs * Math.min(++failures, 10))
+      }
+    }
+  }
+
+  /** Takes the job to its next state. */
+  async #advance(lease: Lease): Promise<void> {
+    lease.controller = new AbortController()
+    await this.#update(lease, () => ({}))
+    const job = this.#jobOf(lease)
+    if (job.signal.aborted) return
+    const { kind: name, state, error } = job.record
+    const kind = this.#kinds.get(name)!
+    if (state === 'reverting') {
+      const outcome = await kind.revert?.(job)
+      return this.#finish(lease, outcome ?? (error?.code === cancelled.code ? 'cancelled' : 'failed'))
+    }
+    try {
+      await kind.run(job)
+    } catch (cause) {
+      if (job.signal.aborted) return
+      if (isTransient(cause)) throw cause
+      return this.#update(lease, (stored) => ({ state: 'reverting', error: stored.error ?? describeError(cause) }))
+    }
+    await this.#finish(lease, 'succeeded')
+  }
+
+  #jobOf(lease: Lease): Job {
+    const { signal } = lease.controller
+    return {
+      record: lease.record,
+      signal,
+      save: (progress) => this.#update(lease, () => progress).then(() => signal.throwIfAborted()),
+      pause: (ms) => this.#sleep(ms).then(() => signal.throwIfAborted()),
+    }
+  }
+
+  async #finish(lease: Lease, state: JobRecord['state']): Promise<void> {
+    const end = { state, finishedMicros: this.#io.clock.wallMicros(), checkpoint: undefined, phase: undefined }
+    await this.#update(lease, ({ error }) => ({ ...end, error: state === 'succeeded' ? undefined : error }))
+    const history = (await this.list()).filter((record) => record.kind === lease.record.kind && isFinished(record))
+    const expired = history.sort((a, b) => b.finishedMicros! - a.finishedMicros!).slice(historyLength)
+    await transact(this.#store, (tx) => {
+      for (const { id } of expired) tx.delete(jobKey(id))
+    })
+  }
+}
+
+function interrupt({ controller }: Lease): void {
+  controller.abort(new DbError('query_canceled', 'the job was interrupted'))
+}
+
+/** Connection failures, conflicts and ambiguous commits. */
+function isTransient(error: unknown): boolean {
+  return error instanceof DbError && (error.retryable || /^(08|40)/.test(error.sqlstate))
+}
+
+function ignoreTransient(error: unknown): undefined {
+  if (!isTransient(error)) throw error
+}
+
+function describeError(error: unknown): JobError {
+  if (!(error instanceof DbError)) return { code: 'internal_error', message: String(error) }
+  const { code, message, detail, hint, schema, table, constraint } = error
+  return { code, message, detail, hint, schema, table, constraint }
+}

@@ -1,0 +1,39 @@
+/** Schema fences: keys that DDL writes and that every write relies on, so a write planned on an old descriptor fails. */
+import { ByteWriter } from '../../encoding/index.ts'
+import type { Transaction } from '../../transaction/index.ts'
+import type { Catalog } from './catalog.ts'
+import type { RelationDescriptor } from './descriptors.ts'
+
+/** Only a fence's timestamp has meaning. */
+const mark = Buffer.from('f')
+
+/** The bare storage id, which sorts before the storage's rows. */
+export function fenceKey(storage: number): Uint8Array {
+  const out = new ByteWriter(4)
+  out.u32(storage)
+  return out.copy()
+}
+
+export function raiseFence(tx: Transaction, storage: number): void {
+  tx.put(fenceKey(storage), mark)
+}
+
+/** The storage whose fence a table's writers rely on. Online index builds alternate it (jobs/index-build.ts). */
+export function fencedStorage(catalog: Catalog, oid: number): number | undefined {
+  const table = catalog.relation(oid)
+  if (table === undefined) return undefined
+  for (const id of table.indexes) {
+    const index = catalog.relation(id)
+    if (index?.index?.build === 'delete-only') return index.storage
+  }
+  return table.storage
+}
+
+/** Rejects all writes planned on earlier descriptors of the table. */
+export function raiseFences(tx: Transaction, catalog: Catalog, table: RelationDescriptor): void {
+  raiseFence(tx, table.storage)
+  for (const id of table.indexes) {
+    const index = catalog.relation(id)
+    if (index?.index?.build !== undefined) raiseFence(tx, index.storage)
+  }
+}

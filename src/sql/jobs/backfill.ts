@@ -1,0 +1,127 @@
+/**
+ * One batch of an index backfill. Each row is share-locked and read again, so its entries cannot go stale before the commit.
+ * The batch waits for a row lock only while it holds none, so it cannot deadlock a writer. Busy rows go to the next batch.
+ */
+
+import { ROW, WAIT } from '../../base/index.ts'
+import { forShare, keyText, rowExclusive, successor, textKey } from '../../transaction/index.ts'
+import type { RelationDescriptor } from '../catalog/descriptors.ts'
+import { relay, writerFor } from '../ddl/index/indexes.ts'
+import type { Execution } from '../execute/execution.ts'
+import { lock } from '../execute/modify/row-locks.ts'
+import type { RowWriter } from '../execute/modify/row-writer.ts'
+import { forEachPrefetched } from '../execute/prefetch.ts'
+import { isDry } from '../execute/speculation.ts'
+import { storageSpan } from '../execute/tables.ts'
+import type { Session } from '../session/session.ts'
+import { lockTable } from '../session/transaction/table-locks.ts'
+import { backfillRow } from './backfill-row.ts'
+import type { Steps } from './job-session.ts'
+
+const batchRows = 512
+const batchBytes = 1 << 20
+
+export interface BackfillCheckpoint {
+  /** The storage ids of the table and the index. A rewrite changes them, which restarts the backfill. */
+  readonly storages: readonly [number, number]
+  /** The key where the scan continues; undefined at the end. */
+  readonly next: string | undefined
+  /** The end of the scan: writers have indexed all later rows. */
+  readonly end: string
+  readonly skipped: readonly string[]
+  readonly rows: number
+}
+
+const text = (key: Uint8Array): string => keyText(key, 0, key.length)
+
+export function isCheckpointOf(
+  at: BackfillCheckpoint | undefined,
+  table: RelationDescriptor,
+  index: RelationDescriptor,
+): boolean {
+  return at?.storages[0] === table.storage && at.storages[1] === index.storage
+}
+
+/** Returns the next checkpoint, or undefined if the index needs no backfill any more. */
+export function* backfillBatch(
+  session: Session,
+  tableOid: number,
+  oid: number,
+  saved: BackfillCheckpoint | undefined,
+): Steps<BackfillCheckpoint | undefined> {
+  yield* lockTable(session, tableOid, rowExclusive)
+  const index = session.catalog.relation(oid)
+  if (index?.index?.build !== 'backfill') return undefined
+  const table = session.catalog.relationOf(tableOid)
+  session.startStatement()
+  session.relyOn(tableOid)
+  const owner = { role: table.owner, restricted: true }
+  const { writer, x } = session.actingAs(owner, () => writerFor(session, table))
+  const steps = isCheckpointOf(saved, table, index)
+    ? indexRows(x, writer, oid, saved!)
+    : firstCheckpoint(x, table, index)
+  try {
+    return yield* relay(session, x, {
+      next: () =>
+        session.actingAs(owner, () => {
+          x.deadline = session.database.io.clock.monotonicMicros() + 5_000
+          return steps.next()
+        }),
+    })
+  } finally {
+    steps.return(saved!)
+  }
+}
+
+function* firstCheckpoint(
+  x: Execution,
+  table: RelationDescriptor,
+  index: RelationDescriptor,
+): Steps<BackfillCheckpoint> {
+  const span = storageSpan(table.storage)
+  const [last] = yield* readKeys(x, span, true)
+  const range =
+    last === undefined ? { next: undefined, end: '' } : { next: text(span.start), end: text(successor(last)) }
+  return { ...range, storages: [table.storage, index.storage], skipped: [], rows: 0 }
+}
+
+function* readKeys(x: Execution, span: ReturnType<typeof storageSpan>, reverse: boolean): Steps<Uint8Array[]> {
+  const cursor = x.tx.cursor(span, reverse)
+  const keys: Uint8Array[] = []
+  try {
+    for (let bytes = 0; ; ) {
+      const step = cursor.next()
+      if (step === WAIT) {
+        x.blocker = cursor
+        yield WAIT
+        continue
+      }
+      if (step !== ROW) return keys
+      const { count, slabs, slab, keyStart, keyEnd, valueStart, valueEnd } = cursor.batch
+      for (let i = 0; i < count; i++) {
+        keys.push(new Uint8Array(slabs[slab[i]].bytes.subarray(keyStart[i], keyEnd[i])))
+        bytes += valueEnd[i] - valueStart[i]
+        if (keys.length === batchRows || bytes >= batchBytes) return keys
+      }
+    }
+  } finally {
+    cursor.close()
+  }
+}
+
+function* indexRows(x: Execution, writer: RowWriter, oid: number, at: BackfillCheckpoint): Steps<BackfillCheckpoint> {
+  let { next } = at
+  let keys: Uint8Array[] = at.skipped.map(textKey)
+  if (keys.length > 0) yield* lock(x, keys[0], forShare)
+  else if (next !== undefined) {
+    keys = yield* readKeys(x, { start: textKey(next), end: textKey(at.end) }, false)
+    next = keys.length === 0 ? at.end : text(successor(keys[keys.length - 1]))
+    if (next === at.end) next = undefined
+  }
+  const skipped: string[] = []
+  yield* forEachPrefetched(x, keys, function* (key) {
+    const done = (yield* lock(x, key, forShare, 'skip')) && (yield* backfillRow(x, writer, oid, key))
+    if (!done && !isDry(x)) skipped.push(text(key))
+  })
+  return { ...at, next, skipped, rows: at.rows + keys.length - skipped.length }
+}

@@ -1,0 +1,41 @@
+/**
+ * Waits for older transactions on all reachable nodes, without queueing for a lock that would block newer ones.
+ * Transactions on unreachable nodes are left to the schema fence.
+ */
+import type { Job } from '../../jobs/index.ts'
+import { accessShare, type Transaction } from '../../transaction/index.ts'
+import type { Database } from '../session/database/database.ts'
+
+const topic = 'drain'
+
+/** The writers of a table, or the transactions in a database that keep one snapshot. */
+type Selector = { readonly writersOf: number } | { readonly snapshotsIn: number }
+
+function localTransactions({ store, sessions }: Database, selector: Selector): number[] {
+  if ('writersOf' in selector) {
+    const writes = (tx: Pick<Transaction, 'owner'>): boolean =>
+      (store.tables.modesOf(tx.owner, String(selector.writersOf)) & ~(1 << accessShare)) !== 0
+    return [...store.active].filter(writes).map(({ id }) => id)
+  }
+  return [...sessions.values()].flatMap(({ tx, databaseOid }) =>
+    databaseOid === selector.snapshotsIn && tx && !tx.ended && tx.statement > 0 && tx.isolation !== 'read committed'
+      ? tx.id
+      : [],
+  )
+}
+
+export function serveDrains(database: Database): void {
+  database.cluster?.onBroadcast(topic, (selector: Selector) => localTransactions(database, selector))
+}
+
+export async function drainTransactions(database: Database, job: Job, selector: Selector): Promise<void> {
+  const list = async (): Promise<Set<unknown>> => {
+    const remote = (await database.cluster?.broadcast(topic, selector))?.values() ?? []
+    return new Set([localTransactions(database, selector), ...remote].flatMap((ids) => ids ?? []))
+  }
+  for (let older = [...(await list())], ms = 5; older.length > 0; ms = Math.min(2 * ms, 200)) {
+    await job.pause(ms)
+    const open = await list()
+    older = older.filter((id) => open.has(id))
+  }
+}

@@ -3,6 +3,7 @@ import assert from 'node:assert/strict'
 import { mkdtempDisposableSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
+import { setImmediate } from 'node:timers/promises'
 import type { Client } from '../../src/client/client.ts'
 import type { SimDisk } from '../../src/testing/sim-disk.ts'
 import { type Files, readDirectory, readSimDisk, saveFixture } from './archive.ts'
@@ -35,6 +36,25 @@ async function standalone(directory: string): Promise<Files> {
   return readDirectory(directory)
 }
 
+/** An index build in the middle of its backfill, waiting for a locked row. */
+async function unfinishedJob(directory: string): Promise<Files> {
+  await using db = await open(directory)
+  await db.query('create table t as select g as v from generate_series(1, 5000) g')
+  const building = db.query('create unique index concurrently i on t (v)')
+  const reach = async (rows: number): Promise<void> => {
+    while ((await db.query('select from lattice_jobs where rows_done >= $1', [rows])).rowCount === 0)
+      await setImmediate()
+  }
+  await reach(0)
+  const files = await db.transaction(async (tx) => {
+    await tx.query('select from t where v = 5000 for update')
+    await reach(4999)
+    return readDirectory(directory)
+  })
+  await building
+  return files
+}
+
 async function threeNodes(): Promise<Record<string, Files>> {
   sizes.memtableBytes = 16 << 20
   const disks: SimDisk[] = []
@@ -60,6 +80,7 @@ async function threeNodes(): Promise<Record<string, Files>> {
 }
 
 using scratch = mkdtempDisposableSync(join(tmpdir(), 'lattice-fixture-'))
+if (name !== '0.0.1') saveFixture(name, 'jobs', await unfinishedJob(join(scratch.path, 'jobs')))
 saveFixture(name, 'standalone', await standalone(join(scratch.path, 'sql')))
 saveFixture(name, 'cluster', await threeNodes())
 const append = [1, 20, 300]

@@ -9,7 +9,7 @@ import { checkFormat } from '../../src/storage/index.ts'
 import type { DiskOperation } from '../../src/testing/sim-disk.ts'
 import type { SimIo } from '../../src/testing/sim-io.ts'
 import { SimWorld, simIo } from '../../src/testing/sim-world.ts'
-import { afterFixturesMicros, type Files, loadFixture, writeSimDisk } from './archive.ts'
+import { afterFixturesMicros, type Files, fixtureNames, loadFixture, writeSimDisk } from './archive.ts'
 import { checkReads } from './contents.ts'
 
 const files = loadFixture('0.0.1', 'standalone')
@@ -104,6 +104,27 @@ test("the migration of a cluster node's directory resumes after a crash at any d
     )
   }
 })
+
+for (const name of fixtureNames().filter((release) => release !== '0.0.1'))
+  for (const open of [standalone, clusterNode])
+    test(`${name}: an unfinished job resumes from its checkpoint (${open.name})`, async () => {
+      const { world, disk, io } = simIo(name)
+      world.nowMicros = afterFixturesMicros
+      writeSimDisk(disk, loadFixture(name, 'jobs'))
+      await world.run(async () => {
+        const { database } = await open(io)
+        const connect = async () => new EmbeddedChannel(io, database, 'lattice', 'lattice', '')
+        const db = new SessionClient({ io, connect, maxSessions: 1, onClose: async () => {} })
+        await new Promise<void>((done) => io.tasks.after(10_000, done))
+        assert.deepEqual(await db.sql`select state, attempts, rows_done::int from lattice_jobs`, [
+          { state: 'succeeded', attempts: 2, rows_done: 5000 },
+        ])
+        assert.equal(
+          (await db.query('insert into t select generate_series(1, 5001) on conflict (v) do nothing')).rowCount,
+          1,
+        )
+      })
+    })
 
 test('planted bug: a version file is renamed without being synced', async () => {
   const skips = ({ kind, path }: DiskOperation) => kind === 'sync' && path.endsWith('.new')

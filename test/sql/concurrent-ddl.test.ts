@@ -61,12 +61,13 @@ for (const where of ['alone', 'in a cluster'])
     const here = cluster?.connect(2) ?? (await open(':memory:'))
     const there = cluster?.connect(3) ?? here
     after(() => (cluster ?? here)[Symbol.asyncDispose]())
-    /** Until a statement has ended, or waits for a lock. */
+    /** Until a statement has ended, or waits for a lock or for older writers. */
     async function stalled(statement: Promise<unknown>): Promise<void> {
       if (cluster !== undefined) return cluster.advance('100ms')
       const ended = statement.then(() => true)
-      while (!(await value(here, 'select true from pg_locks where not granted')))
-        if (await Promise.race([ended, setImmediate(false)])) return
+      const waiting = `select true from pg_locks where not granted
+        union all select true from lattice_jobs where phase = 'delete-only'`
+      while (!(await value(here, waiting))) if (await Promise.race([ended, setImmediate(false)])) return
     }
 
     for (const [first, second, outcome] of meetings)

@@ -10,7 +10,7 @@ import type { PartitionDescriptor, PartitionReplica } from '../../replication/in
 import { storageId } from '../buffer/overlay.ts'
 
 /** A fence's key is the bare storage id. */
-const fenceBytes = 4
+export const fenceBytes = 4
 
 interface Cached {
   readonly term: number

@@ -264,7 +264,8 @@ export class LargeCommits {
       const met = this.#at.blocking(text, maxTimestamp, transaction)
       if (met !== undefined) return met
       while (engine.get(key, maxTimestamp, found) === WAIT) await found.ready()
-      if (this.#at.keyChanged(found, at)) throw aborted('a row that it relied on was changed by another transaction')
+      if (this.#at.keyChanged(key, found, at))
+        throw aborted('a row that it relied on was changed by another transaction')
       if (i % sliceKeys === sliceKeys - 1) await io.tasks.yield()
     }
     for (const span of checks.spans) {

@@ -47,7 +47,7 @@ import {
   stampWrite,
   writeHeader,
 } from './entry.ts'
-import { FenceCache, isCachedFence } from './fence-cache.ts'
+import { FenceCache, fenceBytes, isCachedFence } from './fence-cache.ts'
 import { FollowerReads } from './follower-reads.ts'
 import { type Blocking, InFlight, mayWait } from './in-flight.ts'
 import { LargeCommits } from './large-commits.ts'
@@ -242,7 +242,9 @@ export class Leaseholder implements MachineEvents {
   }
 
   /** Whether what was found of a key may differ from what was read at the timestamp: a deletion since then may be gone. */
-  keyChanged({ timestamp }: Found, at: Timestamp): boolean {
+  keyChanged(key: Uint8Array, { timestamp }: Found, at: Timestamp): boolean {
+    // Schema fences are never deleted. A table converted from a standalone node has none yet.
+    if (key.length === fenceBytes) return timestamp > at
     return timestamp > at || (timestamp === 0 && at > 0 && at < this.engine.collectedBefore)
   }
 
@@ -689,7 +691,7 @@ export class Leaseholder implements MachineEvents {
         throw aborted('a row that it relied on is being changed by another transaction')
       }
       if (this.engine.get(key, limit, this.#found) === WAIT) return this.#found.ready()
-      if (optimistic ? this.#found.timestamp !== at : this.keyChanged(this.#found, at))
+      if (optimistic ? this.#found.timestamp !== at : this.keyChanged(key, this.#found, at))
         throw aborted('a row that it relied on was changed by another transaction')
     }
     for (const span of checks.spans) {

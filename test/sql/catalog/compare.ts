@@ -29,7 +29,11 @@ function cell(value: string | null): string {
 }
 
 export function normalRows(answer: Answer): string[] {
-  return (answer.rows ?? []).map((row) => row.map(cell).join(' │ ')).sort()
+  // Listings of pg_catalog include LatticeDB's own view.
+  return (answer.rows ?? [])
+    .filter((row) => !row.includes('lattice_jobs'))
+    .map((row) => row.map(cell).join(' │ '))
+    .sort()
 }
 
 export function kept(answer: Answer): Kept {

@@ -1,12 +1,16 @@
-/** The SQL layer's composition root, and the only file that imports a replication mode. */
+/** The SQL layer's composition root, and the only file that imports a table or index method. */
 
 import { AutoAnalyze } from './background/auto-analyze.ts'
 import { utilityFields, utilityPortal } from './commands/dispatch.ts'
 import { endTemporaryTables } from './commands/on-commit.ts'
 import { endWithin } from './commands/transaction-commands.ts'
 import { consensusMethod } from './consensus/consensus-method.ts'
+import { btreeMethod } from './indexes/btree/btree-method.ts'
+import { invertedMethod } from './indexes/inverted/inverted-method.ts'
+import { vectorMethod } from './indexes/vector/vector-method.ts'
 import { registerJobs } from './jobs/index.ts'
 import { registerLocalTables } from './local/local-method.ts'
+import { indexMethodServices, registerIndexMethod } from './methods/index-method.ts'
 import { registerTableMethod, tableMethodServices } from './methods/table-method.ts'
 import { loadParser } from './parse/parser.ts'
 import { Procedures } from './plpgsql/procedures.ts'
@@ -29,10 +33,10 @@ export async function openDatabase(options: DatabaseOptions): Promise<SqlDatabas
   registerInformationFunctions()
   registerTypeFacts()
   registerSystemCatalogs()
-  registerBuiltinTableMethods()
+  registerBuiltinMethods()
   if (options.temporaryDirectory !== undefined) await clearTemporaryFiles(options.io, options.temporaryDirectory)
   const database = new Database(options, {
-    services: [(opened) => new AutoAnalyze(opened), ...tableMethodServices()],
+    services: [(opened) => new AutoAnalyze(opened), ...indexMethodServices(), ...tableMethodServices()],
     routines: (session) => new Procedures(session),
     utilityPortal,
     utilityFields,
@@ -44,7 +48,8 @@ export async function openDatabase(options: DatabaseOptions): Promise<SqlDatabas
   return database
 }
 
-export function registerBuiltinTableMethods(): void {
+export function registerBuiltinMethods(): void {
+  for (const method of [btreeMethod, invertedMethod, vectorMethod]) registerIndexMethod(method)
   registerTableMethod(consensusMethod)
   registerLocalTables()
 }

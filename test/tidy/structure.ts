@@ -1,4 +1,4 @@
-/** Rules on the import graph, type imports included: no cycles between folders, and no imports of a replication mode. */
+/** Rules on the import graph, type imports included: no cycles between folders, and no imports of a table or index method. */
 import { dirname, join } from 'node:path'
 import { importsOf } from './rules.ts'
 
@@ -8,7 +8,9 @@ export type Import = readonly [from: string, to: string]
 const groupedByTopic = ['ddl', 'execute', 'plan', 'session', 'types'].map((name) => `src/sql/${name}`)
 
 const compositionRoot = 'src/sql/open-database.ts'
-const modes = ['src/sql/consensus/', 'src/sql/local/']
+const modes = ['consensus', 'local', 'indexes/btree', 'indexes/inverted', 'indexes/vector'].map(
+  (name) => `src/sql/${name}/`,
+)
 
 /** Data files import nothing, so they are left out. */
 export function fileImports(file: string, text: string): Import[] {

@@ -1,15 +1,15 @@
 /**
  * Automatic ANALYZE: now and then the tables whose size has moved away from their statistics are read again, one at a
- * time and in slices with rests between them, by a session of the node's own. So are cells of neighbour indexes looked after.
+ * time and in slices with rests between them, by a session of the node's own. Each round also runs index maintenance.
  *
- * Not here: what statistics are (maintenance-commands.ts), what cells need (cell-maintenance.ts).
+ * Not here: what statistics are (maintenance-commands.ts).
  */
 
 import type { Step } from '../../base/index.ts'
 import type { Job } from '../../jobs/index.ts'
 import type { RelationDescriptor } from '../catalog/descriptors.ts'
-import { tendCells } from '../commands/cell-maintenance.ts'
 import { analyzeTable, hasStatistics } from '../commands/maintenance-commands.ts'
+import { maintainIndexes } from '../ddl/index/index-definer.ts'
 import { storageSpan } from '../execute/tables.ts'
 import { type Background, inBackground } from '../session/database/background.ts'
 import { type Database, superuser } from '../session/database/database.ts'
@@ -69,7 +69,7 @@ export class AutoAnalyze {
         if (relation.persistence === 't') continue
         if (hasStatistics(relation) && this.#ours(relation) && this.#outdated(databaseOid, relation))
           await this.#analyze(databaseOid, relation)
-        await tendCells(this.#background(databaseOid), relation, false)
+        await maintainIndexes(this.#background(databaseOid), relation, false)
       }
     }
   }

@@ -13,17 +13,16 @@ import type {
 import { supports } from '../catalog/table-traits.ts'
 import { requireRelationOwner } from '../ddl/access/privileges.ts'
 import { contextOf, lockRelation, refuseInBlock } from '../ddl/context.ts'
+import { indexDefiners, maintainIndexes } from '../ddl/index/index-definer.ts'
 import { fillIndex } from '../ddl/index/indexes.ts'
 import { withClaims } from '../ddl/object-locks.ts'
 import { awaited } from '../execute/awaited.ts'
-import { isNeighbourIndex } from '../execute/index/cells.ts'
 import { GradualSort } from '../execute/operators/incremental-sort.ts'
 import { valueBytes } from '../execute/row-bytes.ts'
 import { storageSpan } from '../execute/tables.ts'
 import type { Command, CommandTable } from '../session/portals/utility-portal.ts'
 import type { Session } from '../session/session.ts'
 import { plainContext, type Type, type Value } from '../types/type.ts'
-import { tendCells } from './cell-maintenance.ts'
 import { jointStatistics, type SampledColumn } from './multicolumn-statistics.ts'
 
 export const maintenanceCommands: CommandTable = {
@@ -63,7 +62,7 @@ function* vacuum(session: Session, node: any): Command {
   let over = false
   const background = { database, databaseOid, restMs: 0, stopped: () => over || database.io.dead }
   try {
-    for (const r of owned) if (r.oid >= 16384) yield* awaited(session, tendCells(background, r, isVacuum))
+    for (const r of owned) if (r.oid >= 16384) yield* awaited(session, maintainIndexes(background, r, isVacuum))
   } finally {
     over = true
   }
@@ -101,13 +100,13 @@ function* checkpoint(session: Session): Command {
 function* reindex(session: Session, node: any): Command {
   if (node.params?.some((o: any) => o.DefElem.defname === 'concurrently'))
     refuseInBlock(session, 'REINDEX CONCURRENTLY')
-  // Indexes are kept in step with their rows by construction. Those of near vectors are better for being made anew.
+  // Indexes always match their rows, so only those that degrade with use are rebuilt.
   if (node.relation === undefined) return { tag: 'REINDEX' }
   const relation = lookUpRelation(contextOf(session), node.relation)
   requireRelationOwner(session, relation)
   const table = relation.index === undefined ? relation : session.catalog.relationOf(relation.index.table)
   for (const oid of relation.index === undefined ? relation.indexes : [relation.oid]) {
-    if (!isNeighbourIndex(session.catalog.relationOf(oid).index!)) continue
+    if (!indexDefiners.of(session.catalog.relationOf(oid).index!).degrades) continue
     yield* lockRelation(session, table.oid, share)
     const index = session.catalog.relationOf(oid)
     session.dropStorage(index.storage)

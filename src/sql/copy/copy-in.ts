@@ -203,10 +203,9 @@ export class CopyIn implements Portal {
 
   /** Texts that nobody looks at on their way into the row need not become strings. */
   #passedOn(): (TextSlice | undefined)[] {
-    const { generated, checks, indexes, inverted, neighbours, exclusions, belongs, triggers, access } =
-      this.#writer.options
+    const { generated, checks, indexes, unordered, exclusions, belongs, triggers, access } = this.#writer.options
     const seen =
-      [generated, checks, indexes, inverted, neighbours, exclusions].some((list) => list.length > 0) ||
+      [generated, checks, indexes, unordered, exclusions].some((list) => list.length > 0) ||
       belongs !== undefined ||
       this.#relation.constraints.some((c) => c.type === 'f') ||
       triggers !== undefined ||

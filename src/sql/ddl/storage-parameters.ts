@@ -10,9 +10,12 @@
 import { DbError } from '../../base/index.ts'
 import type { RelationDescriptor } from '../catalog/descriptors.ts'
 import { parseBool } from '../types/bool.ts'
+import { findAccessMethod, type IndexParameters } from './index/index-definer.ts'
 import { hooksOf } from './table-hooks.ts'
 
-export type Parametrised = 'table' | 'materialized view' | 'view' | 'index' | 'hnsw' | 'ivfflat' | 'column'
+type Kind = 'table' | 'materialized view' | 'view' | 'index' | 'column'
+/** A kind of object, or the parameters that an access method declares. */
+export type Parametrised = Kind | IndexParameters
 
 const vacuum = [
   'autovacuum_enabled',
@@ -42,7 +45,7 @@ const heap = [
   'autovacuum_analyze_scale_factor',
   'user_catalog_table',
 ]
-const names: Record<Parametrised, ReadonlySet<string>> = {
+const names: Record<Kind, ReadonlySet<string>> = {
   table: new Set([...heap, 'oids', 'replication']),
   'materialized view': new Set([...heap, 'continuous', 'replication']),
   view: new Set(['check_option', 'security_barrier', 'security_invoker']),
@@ -54,17 +57,9 @@ const names: Record<Parametrised, ReadonlySet<string>> = {
     'fastupdate',
     'gin_pending_list_limit',
   ]),
-  hnsw: new Set(['m', 'ef_construction']),
-  ivfflat: new Set(['lists']),
   column: new Set(['n_distinct', 'n_distinct_inherited']),
 }
-/** What the parameters of neighbour indexes may be. */
-const ranges: Readonly<Record<string, readonly [least: number, most: number]>> = {
-  m: [2, 100],
-  ef_construction: [4, 1000],
-  lists: [1, 32768],
-}
-const ours: Partial<Record<Parametrised, string>> = {
+const ours: Partial<Record<Kind, string>> = {
   table: 'Of LatticeDB there are replication, "merge.COLUMN", "publish.to" and "apply.from".',
   'materialized view': 'Of LatticeDB there is continuous.',
 }
@@ -93,8 +88,12 @@ export function optionsOf(node: any): string[] {
 export function checkParameters(options: readonly string[], kind: Parametrised): void {
   for (const option of options) {
     const name = option.slice(0, option.indexOf('='))
+    if (typeof kind === 'object') {
+      if (!Object.hasOwn(kind, name)) throw new DbError('invalid_parameter_value', `unrecognized parameter "${name}"`)
+      checkRange(name, option.slice(name.length + 1), kind[name])
+      continue
+    }
     if (names[kind].has(name)) {
-      if (kind === 'hnsw' || kind === 'ivfflat') checkRange(name, option.slice(name.length + 1))
       if (kind === 'view') checkViewOption(name, option.slice(name.length + 1))
       continue
     }
@@ -128,8 +127,7 @@ function checkViewOption(name: string, value: string): void {
     throw refused('enum', 'Valid values are "local" and "cascaded".')
 }
 
-function checkRange(name: string, value: string): void {
-  const [least, most] = ranges[name]
+function checkRange(name: string, value: string, [least, most]: IndexParameters[string]): void {
   if (!/^-?\d+$/.test(value))
     throw new DbError('invalid_parameter_value', `invalid value for integer option "${name}": ${value}`)
   if (Number(value) < least || Number(value) > most)
@@ -138,12 +136,8 @@ function checkRange(name: string, value: string): void {
     })
 }
 
-export function parametrisedIndex(method: string): Parametrised {
-  return method === 'hnsw' || method === 'ivfflat' ? method : 'index'
-}
-
 export function kindOf({ relkind, index }: RelationDescriptor): Parametrised {
   if (relkind === 'v') return 'view'
-  if (index !== undefined) return parametrisedIndex(index.method)
+  if (index !== undefined) return findAccessMethod(index.method)?.parameters ?? 'index'
   return relkind === 'm' ? 'materialized view' : 'table'
 }

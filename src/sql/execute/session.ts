@@ -11,7 +11,6 @@ import type { TypeContext, Value } from '../types/type.ts'
 import type { NamedTransition } from './constraints/transition-tables.ts'
 import type { TriggerCall } from './constraints/triggers.ts'
 import type { Eval, Execution } from './execution.ts'
-import type { KnownCells } from './index/cells.ts'
 import type { Writing } from './modify/row-writer.ts'
 import type { Participating } from './participant.ts'
 import type { Sequences } from './sequences.ts'
@@ -51,10 +50,9 @@ export interface ExecutionSession extends SystemSession, Participating {
   readonly names: NameScope
   readonly tables: Tables
   readonly sequences: Sequences
-  /** What is known of the cells of neighbour indexes. */
-  readonly cells: KnownCells
-  /** hnsw.ef_search or ivfflat.probes. */
-  searchEffort(method: string): number
+  numberSetting(name: string): number
+  /** Returns the node's service of that class. */
+  service<T>(kind: new (...args: never[]) => T): T
   /** The execution whose expression is being evaluated. */
   running: Execution | undefined
   /** What the session's last WAIT waits for. */

@@ -11,11 +11,10 @@ import { ByteWriter, RowLayout } from '../../encoding/index.ts'
 import type { Found } from '../../storage/index.ts'
 import type { Catalog } from '../catalog/catalog.ts'
 import type { IndexColumn, IndexInfo, RelationDescriptor } from '../catalog/descriptors.ts'
+import { indexTraits } from '../catalog/index-traits.ts'
 import { renumberedIndex, seenFromAbove } from '../catalog/inheritance.ts'
 import { firstUserOid, textOid } from '../types/oids.ts'
 import type { Type, TypeLookup, Value } from '../types/type.ts'
-import { isNeighbourIndex } from './index/cells.ts'
-import { isInverted } from './index/inverted.ts'
 
 /** Markers before each key column; NULL sorts after values, or before them when the index says so. */
 const nullFirst = 0
@@ -64,6 +63,8 @@ export interface IndexAccess {
   readonly descriptor: RelationDescriptor
   readonly info: IndexInfo
   readonly codec: KeyCodec
+  /** See `IndexTraits.ordered`. */
+  readonly ordered: boolean
 }
 
 export class TableAccess {
@@ -82,12 +83,12 @@ export class TableAccess {
   readonly key: KeyCodec
   readonly keyColumns: readonly number[]
   readonly primary: IndexAccess | undefined
-  /** Secondary indexes, in creation order. */
+  /** The ordered secondary indexes, in creation order. */
   readonly indexes: readonly IndexAccess[]
-  /** Those with an entry for each part of a value (inverted.ts). */
-  readonly inverted: readonly IndexAccess[]
-  /** Those of near vectors (cells.ts). */
-  readonly neighbours: readonly IndexAccess[]
+  /** The indexes whose methods supply their own writers. */
+  readonly unordered: readonly IndexAccess[]
+  /** The primary key, `indexes` and `unordered`. */
+  readonly searchable: readonly IndexAccess[]
   /** Those of exclusion constraints (exclusion.ts). */
   readonly exclusions: readonly IndexAccess[]
 
@@ -124,9 +125,9 @@ export class TableAccess {
     this.exclusions = all.filter((i) => i.info.exclusion !== undefined)
     const indexes = all.filter((i) => i.info.exclusion === undefined)
     this.primary = indexes.find((i) => i.info.primary && i.descriptor.storage === descriptor.storage)
-    this.inverted = indexes.filter((i) => isInverted(i.info))
-    this.neighbours = indexes.filter((i) => isNeighbourIndex(i.info))
-    this.indexes = indexes.filter((i) => i !== this.primary && !isInverted(i.info) && !isNeighbourIndex(i.info))
+    this.indexes = indexes.filter((i) => i !== this.primary && i.ordered)
+    this.unordered = indexes.filter((i) => !i.ordered)
+    this.searchable = [...(this.primary ? [this.primary] : []), ...this.indexes, ...this.unordered]
     this.keyColumns = this.primary?.info.columns.map((c) => c.column) ?? []
     this.key = this.primary?.codec ?? new KeyCodec(descriptor.storage, [])
   }
@@ -159,16 +160,11 @@ export class TableAccess {
 function indexAccess(descriptor: RelationDescriptor, lookup: TypeLookup): IndexAccess {
   const info = descriptor.index
   assert(info !== undefined, 'an index has index information')
-  return {
-    descriptor,
-    info,
-    codec: new KeyCodec(
-      descriptor.storage,
-      isInverted(info)
-        ? [{ type: lookup.type(textOid), descending: false, nullsFirst: false }]
-        : info.columns.map((c) => keyColumn(c, lookup)),
-    ),
-  }
+  const { ordered = false, keyTypes } = indexTraits.of(info)
+  const columns =
+    keyTypes?.map((type) => ({ type: lookup.type(type), descending: false, nullsFirst: false })) ??
+    info.columns.map((c) => keyColumn(c, lookup))
+  return { descriptor, info, codec: new KeyCodec(descriptor.storage, columns), ordered }
 }
 
 export function keyColumn(column: IndexColumn, lookup: TypeLookup): KeyColumn {
@@ -217,9 +213,7 @@ export class Tables {
 }
 
 function sameIndexes(catalog: Catalog, access: TableAccess): boolean {
-  if (access.primary !== undefined && catalog.relation(access.primary.descriptor.oid) !== access.primary.descriptor)
-    return false
-  for (const i of [...access.indexes, ...access.inverted, ...access.neighbours, ...access.exclusions])
+  for (const i of [...access.searchable, ...access.exclusions])
     if (catalog.relation(i.descriptor.oid) !== i.descriptor) return false
   return true
 }

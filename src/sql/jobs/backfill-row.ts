@@ -3,7 +3,6 @@ import { ROW } from '../../base/index.ts'
 import { forNoKeyUpdate } from '../../transaction/index.ts'
 import { duplicateKeyError } from '../ddl/index/indexes.ts'
 import { type Execution, patiently } from '../execute/execution.ts'
-import { fewEntries, findCell, indexedVector, putEntry } from '../execute/index/cells.ts'
 import { latest, lock } from '../execute/modify/row-locks.ts'
 import { equalBytes, type RowWriter } from '../execute/modify/row-writer.ts'
 import { isDry } from '../execute/speculation.ts'
@@ -12,10 +11,9 @@ import type { Steps } from './job-session.ts'
 /** The caller has locked the row. Returns false if another transaction holds its unique key. */
 export function* backfillRow(x: Execution, writer: RowWriter, oid: number, key: Uint8Array): Steps<boolean> {
   if ((yield* latest(x, key)) !== ROW) return true
-  const { access, indexes, inverted, neighbours } = writer.options
+  const { access, indexes } = writer.options
   const values = access.readRow(x.tx.found)
-  const isTarget = (index: { access: { descriptor: { oid: number } } }): boolean => index.access.descriptor.oid === oid
-  const ordered = indexes.find(isTarget)
+  const ordered = indexes.find((index) => index.access.descriptor.oid === oid)
   const entry = ordered && (yield* patiently(x, () => writer.indexEntry(x, ordered, values, key)))
   if (entry?.unique) {
     if (!(yield* lock(x, entry.key, forNoKeyUpdate, 'skip'))) return false
@@ -25,18 +23,10 @@ export function* backfillRow(x: Execution, writer: RowWriter, oid: number, key: 
   }
   if (isDry(x)) return true
   if (entry !== undefined) x.tx.put(entry.key, key, 4, key.length)
-  const gin = inverted.find(isTarget)
-  if (gin !== undefined)
-    for (const token of yield* patiently(x, () => writer.invertedKeys(x, gin, values, key)))
-      x.tx.put(token, key, 4, key.length)
-  const vector = neighbours.find(isTarget)
-  const point = vector && (yield* patiently(x, () => indexedVector(x, writer, vector, values)))
-  if (point !== undefined) {
-    const { cells } = x.session
-    const { storage } = vector!.access.codec
-    const cell = yield* findCell(x, cells, vector!.access, point)
-    putEntry(x, cell, storage, point, key)
-    if (cell.added % fewEntries === 0) cells.wear(storage, cell.key)
-  }
+  const unordered = writer.indexWriter(oid)
+  if (unordered === undefined) return true
+  if (unordered.index.suspends) yield* patiently(x, () => writer.evaluate(x, unordered.index, values))
+  if (unordered.prepare) yield* unordered.prepare(x, writer, values)
+  unordered.insert(x, writer, values, key)
   return true
 }

@@ -17,8 +17,8 @@ import type { Job, JobKind } from '../../jobs/index.ts'
 import { shareUpdateExclusive } from '../../transaction/index.ts'
 import type { IndexBuildState, RelationDescriptor } from '../catalog/descriptors.ts'
 import { raiseFence } from '../catalog/schema-fence.ts'
-import { tendCells } from '../commands/cell-maintenance.ts'
 import { lockRelation } from '../ddl/context.ts'
+import { maintainIndexes } from '../ddl/index/index-definer.ts'
 import { defineIndex, indexDescriptor } from '../ddl/index/indexes.ts'
 import { withClaims } from '../ddl/object-locks.ts'
 import type { Database } from '../session/database/database.ts'
@@ -122,7 +122,11 @@ class IndexBuild {
     this.#checkpoint = after
     const table = database.catalog(record.database).relation(tableOid)
     if (after === undefined || table === undefined) return
-    await tendCells({ database, databaseOid: record.database, restMs: 0, stopped: () => signal.aborted }, table, false)
+    await maintainIndexes(
+      { database, databaseOid: record.database, restMs: 0, stopped: () => signal.aborted },
+      table,
+      false,
+    )
     if (after.next === undefined && after.skipped.length === 0) await this.#transition('backfill', 'filled')
     else if (after.rows === before?.rows) await this.#job.pause(50)
   }

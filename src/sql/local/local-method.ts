@@ -57,7 +57,7 @@ const localMethod: TableMethod = {
   checkModify: checkLocalChange,
   writer: (options, catalog) =>
     new LocalRowWriter(
-      { ...options, indexes: [], inverted: [], neighbours: [], exclusions: [] },
+      { ...options, indexes: [], unordered: [], exclusions: [] },
       storeName(catalog, options.access.descriptor),
     ),
   acceptsOption: (name) => /^(primary_key$|merge\.|missing\.)/.test(name),

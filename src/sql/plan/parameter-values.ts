@@ -24,7 +24,7 @@ export function wantsValues(rel: Rel, access: TableAccess, { expr, scope }: Cond
   const read = columnsOf(asStored(rel, scope, expr))
   const reads = (e: Expr | undefined) => e !== undefined && columnsOf(e).some((c) => read.includes(c))
   const like = expr.kind === 'func' && expr.operator === likeOperator
-  return [...(access.primary ? [access.primary] : []), ...access.indexes, ...access.inverted].some(
+  return access.searchable.some(
     ({ info }) => reads(info.predicate) || info.columns.some((c) => reads(c.expr) || (like && read.includes(c.column))),
   )
 }

@@ -6,9 +6,9 @@ import { requireCapability, TableMethods, type TableTraits } from '../catalog/ta
 import type { RowWriter, WriterOptions } from '../execute/modify/row-writer.ts'
 import type { ExecutionSession } from '../execute/session.ts'
 import type { Modify, Query } from '../query.ts'
+import type { NearestFirst } from './index-planner.ts'
 import type { Condition, Rel } from './joins/rel.ts'
 import type { Order, Path } from './paths/access-path.ts'
-import type { NearestFirst } from './paths/neighbour-path.ts'
 
 export interface ScanRequest {
   readonly rel: Rel

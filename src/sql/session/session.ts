@@ -15,7 +15,6 @@ import type { Deferrable, Descriptor, Kind, RelationDescriptor, RoleDescriptor }
 import { effectivePath, type NameScope, schemaName, splitPath } from '../catalog/names.ts'
 import { Rights } from '../catalog/privileges.ts'
 import type { Eval, Execution } from '../execute/execution.ts'
-import type { KnownCells } from '../execute/index/cells.ts'
 import type { Writing } from '../execute/modify/row-writer.ts'
 import type { TransactionParticipant } from '../execute/participant.ts'
 import type { Sequences } from '../execute/sequences.ts'
@@ -165,8 +164,11 @@ export class Session implements SqlSession, ExecutionSession {
   get sequences(): Sequences {
     return this.database.sequences
   }
-  get cells(): KnownCells {
-    return this.database.cells
+  numberSetting(name: string): number {
+    return this.settings.number(name)
+  }
+  service<T>(kind: new (...args: never[]) => T): T {
+    return this.database.service(kind)
   }
   get catalog(): Catalog {
     return this.#own.current
@@ -204,8 +206,6 @@ export class Session implements SqlSession, ExecutionSession {
   workMemory = 0
   statementTimeout = 0
   planCache = true
-  readonly searchEffort = (method: string) =>
-    this.settings.number(method === 'hnsw' ? 'hnsw.ef_search' : 'ivfflat.probes')
   #defaultIsolation: Isolation = 'read committed'
   #defaultReadOnly = false
   /** How old what is read may be. Milliseconds. */

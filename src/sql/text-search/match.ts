@@ -6,7 +6,7 @@
  *
  *   fat <-> cat   over  fat:1,4 cat:2   →   ends at 2, 1 wide
  *
- * Not here: ranks (rank.ts), which rows to look at (execute/index/inverted.ts).
+ * Not here: ranks (rank.ts), which rows to look at (indexes/inverted/tokens.ts).
  */
 import { compareText } from '../types/string/code-points.ts'
 import type { JoinNode, QueryNode, TsQuery, WordNode } from '../types/string/tsquery.ts'

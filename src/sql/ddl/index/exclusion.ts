@@ -16,7 +16,8 @@ import { familiesOf, operatorClassByOid } from '../../functions/registry.ts'
 import { bindCondition, columnNamed, contextOf, type DdlContext } from '../context.ts'
 import { stripped } from '../table/columns.ts'
 import { type ConstraintNames, saved } from '../table/constraints.ts'
-import { accessMethod, columnNames, createIndex, writtenColumn } from './indexes.ts'
+import { accessMethod } from './index-definer.ts'
+import { columnNames, createIndex, writtenColumn } from './indexes.ts'
 
 type Flags = Pick<Constraint, 'deferrable' | 'deferred'>
 
@@ -35,8 +36,7 @@ export function* addExclusion(
     )
   requireCapability(relation, 'exclusion', 'an exclusion constraint')
   const method: string = node.access_method ?? 'btree'
-  accessMethod(session, method)
-  if (['gin', 'brin', 'hnsw', 'ivfflat'].includes(method))
+  if (accessMethod(session, method).exclusion === undefined)
     throw new DbError('feature_not_supported', `access method "${method}" does not support exclusion constraints`)
   const parts = (node.exclusions as any[]).map((e) => e.List.items)
   const columns = parts.map(([element]) => writtenColumn(session, relation, element.IndexElem, method))
@@ -94,7 +94,7 @@ function excludedBy(session: DdlContext, name: readonly string[], column: IndexC
   if (row.commutator !== row.oid)
     throw refused(`${shown} is not commutative`, 'Only commutative operators can be used in exclusion constraints.')
   const related =
-    method === 'gist' || method === 'spgist'
+    accessMethod(session, method).exclusion === 'overlap'
       ? row.name === '=' || row.name === '<>' || familiesOf(row.oid).some((f) => f.method === 783)
       : row.name === '='
   if (!related) {

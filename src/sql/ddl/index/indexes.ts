@@ -7,7 +7,7 @@ import { figureName } from '../../bind/target.ts'
 import { formatType, nameParts } from '../../bind/type-name.ts'
 import { collationNamed } from '../../catalog/collations.ts'
 import type { IndexColumn, IndexInfo, RelationDescriptor } from '../../catalog/descriptors.ts'
-import { extensionOf, schemaOfFact } from '../../catalog/extensions.ts'
+import { schemaOfFact } from '../../catalog/extensions.ts'
 import { requireCapability } from '../../catalog/table-traits.ts'
 import { classInput } from '../../catalog/type-lookup.ts'
 import { runChecks } from '../../execute/constraints/checks.ts'
@@ -18,14 +18,13 @@ import {
   putExcluded,
 } from '../../execute/constraints/exclusion.ts'
 import { Execution, patiently, suspended } from '../../execute/execution.ts'
-import { isInvertedInGist } from '../../execute/index/inverted.ts'
+import { TermWriter } from '../../execute/modify/index-writer.ts'
 import type { RowWriter } from '../../execute/modify/row-writer.ts'
 import { type IndexAccess, storageSpan, type TableAccess } from '../../execute/tables.ts'
 import { castBetween, defaultOperatorClass, operatorClassByOid, operatorClassNamed } from '../../functions/registry.ts'
 import { standaloneWriter } from '../../plan/modify/plan-modify.ts'
 import type { Expr } from '../../query.ts'
-import { hstoreOid } from '../../types/oids.ts'
-import type { Type, Value } from '../../types/type.ts'
+import type { Value } from '../../types/type.ts'
 import { requireCreate } from '../access/privileges.ts'
 import {
   bindCondition,
@@ -43,62 +42,17 @@ import {
   requireImmutable,
   tableScope,
 } from '../context.ts'
-import { checkParameters, optionsOf, parametrisedIndex } from '../storage-parameters.ts'
+import { checkParameters, optionsOf } from '../storage-parameters.ts'
 import { stripped } from '../table/columns.ts'
 import { saved } from '../table/constraints.ts'
 import { alignParts, requireKeyColumns } from '../table/partitions.ts'
+import { accessMethod, indexDefiners } from './index-definer.ts'
 import { EntryBytes, IndexEntries } from './index-entries.ts'
-import { fillNeighbours, requireCandidates, requireDimensions } from './neighbour-indexes.ts'
 
-interface Method {
-  readonly oid: number
-  readonly ordered?: true
-  readonly includes?: true
-  readonly columns?: 1
-}
-
-/** GIN, and GiST over tsvector and trigrams, are execute/index/inverted.ts; the others are kept as ordered indexes, which answer what a hash or a summary would. */
-const methods: Readonly<Record<string, Method>> = {
-  btree: { oid: 403, ordered: true, includes: true },
-  gist: { oid: 783, includes: true },
-  spgist: { oid: 4000, includes: true, columns: 1 },
-  hash: { oid: 405, columns: 1 },
-  brin: { oid: 3580 },
-  gin: { oid: 2742 },
-  ivfflat: { oid: 15_597, columns: 1 },
-  hnsw: { oid: 15_598, columns: 1 },
-}
 const maxKeyColumns = 32
 
 export const indexCommands: CommandTable = {
   IndexStmt: { transactional: 'inside', writes: true, run: create },
-}
-
-/** Raises undefined_object. */
-export function accessMethod({ catalog }: DdlContext, name: string): Method {
-  const method = Object.hasOwn(methods, name) ? methods[name] : undefined
-  const extension = method && extensionOf(method.oid)
-  if (method === undefined || (extension !== undefined && catalog.extensionNamed(extension) === undefined))
-    throw new DbError('undefined_object', `access method "${name}" does not exist`)
-  return method
-}
-
-/** Whether a column can be indexed without an operator class being named. */
-function hasDefaultClass(session: DdlContext, type: Type, method: string): boolean {
-  if (type.oid === hstoreOid) return method !== 'spgist' && method !== 'brin'
-  if (method === 'gin') return type.name === 'jsonb' || type.name === 'tsvector' || type.category === 'A'
-  if (extensionOf(methods[method].oid) !== undefined)
-    return defaultOperatorClass(methods[method].oid, type.oid) !== undefined
-  if (method !== 'gist' && method !== 'spgist') return type.ordered
-  if (type.kind === 'd') return hasDefaultClass(session, session.types.types.type(type.base), method)
-  if (type.kind === 'r' || (method === 'gist' && (type.kind === 'm' || type.name === 'tsvector'))) return true
-  const scalar = type.ordered && type.category !== 'A' && type.kind !== 'c' && type.name !== 'jsonb'
-  return (
-    method === 'gist' &&
-    scalar &&
-    extensionOf(type.oid) === undefined &&
-    session.catalog.extensionNamed('btree_gist') !== undefined
-  )
 }
 
 /** An index column from what is written about it. */
@@ -120,7 +74,8 @@ export function indexColumn(
   const type = column?.type ?? part.expr!.type
   const t = session.types.types.type(type)
   const method = part.method ?? 'btree'
-  if (part.opclass === undefined && !hasDefaultClass(session, t, method)) {
+  const am = accessMethod(session, method)
+  if (part.opclass === undefined && !am.hasDefaultClass(t, session)) {
     throw new DbError(
       'undefined_object',
       `data type ${formatType(contextOf(session), type, -1)} has no default operator class for access method "${method}"`,
@@ -129,7 +84,7 @@ export function indexColumn(
       },
     )
   }
-  let opclass = part.opclass === undefined ? undefined : operatorClassNamed(methods[method].oid, part.opclass)
+  let opclass = part.opclass === undefined ? undefined : operatorClassNamed(am.oid, part.opclass)
   if (part.opclass !== undefined && (opclass === undefined || schemaOfFact(session.catalog, opclass.oid) === undefined))
     throw new DbError(
       'undefined_object',
@@ -142,12 +97,11 @@ export function indexColumn(
       'datatype_mismatch',
       `operator class "${part.opclass}" does not accept data type ${formatType(contextOf(session), type, -1)}`,
     )
-  opclass ??= defaultOperatorClass(methods[method].oid, input)
+  opclass ??= defaultOperatorClass(am.oid, input)
   const typmod = column?.typmod ?? part.expr?.typmod ?? -1
-  if (extensionOf(methods[method].oid) !== undefined) requireDimensions(typmod, method)
   const collation = part.collation === undefined ? undefined : collationNamed(part.collation)
   const descending = part.descending === true
-  return {
+  const result: IndexColumn = {
     column: part.column ?? 0,
     expr: part.expr,
     name: part.name,
@@ -158,6 +112,8 @@ export function indexColumn(
     opclass: opclass?.oid ?? 0,
     collation: collation ?? column?.collation ?? (t.category === 'S' ? 100 : 0),
   }
+  am.checkColumn?.(result)
+  return result
 }
 
 /** What an index calls its columns: each has a name of its own. */
@@ -342,15 +298,17 @@ function* fillEntries(
   const access = session.tables.access(session.catalog, before)
   const exclusion = writer.options.exclusions.find((e) => e.access.descriptor.oid === oid)
   if (exclusion !== undefined) return yield* fillExclusion(session, access, writer, x, exclusion)
-  const neighbours = writer.options.neighbours.find((i) => i.access.descriptor.oid === oid)
-  if (neighbours !== undefined) return yield* fillNeighbours(session, access, writer, x, neighbours)
-  const inverted = writer.options.inverted.find((i) => i.access.descriptor.oid === oid)
+  const unordered = writer.indexWriter(oid)
+  if (unordered !== undefined && !(unordered instanceof TermWriter)) {
+    const { index } = unordered
+    return yield* indexDefiners.of(index.access.info).build!({ session, source: access, writer, x, index })
+  }
   const compiled = writer.options.indexes.find((i) => i.access.descriptor.oid === oid)!
   const tx = session.transaction()
   const entries = new IndexEntries()
   yield* forEachRow(session, access, (key, values) => {
-    if (inverted !== undefined) {
-      for (const entry of writer.invertedKeys(x, inverted, values, key)) entries.add(entry, key, 0)
+    if (unordered !== undefined) {
+      for (const entry of unordered.entries(x, writer, values, key)) entries.add(entry, key, 0)
       return undefined
     }
     const entry = writer.indexEntry(x, compiled, values, key)
@@ -539,9 +497,9 @@ export function* defineIndex(
     throw new DbError('wrong_object_type', `cannot create index on relation "${table.name}"`)
   requireCapability(table, 'indexes', 'CREATE INDEX')
   const method = node.accessMethod ?? 'btree'
-  accessMethod(session, method)
+  const am = accessMethod(session, method)
   const options = optionsOf(node)
-  checkParameters(options, parametrisedIndex(method))
+  checkParameters(options, am.parameters ?? 'index')
   if (node.idxname && session.catalog.relationNamed(table.schema, node.idxname) !== undefined) {
     if (!node.if_not_exists) throw new DbError('duplicate_table', `relation "${node.idxname}" already exists`)
     session.notice(`relation "${node.idxname}" already exists, skipping`, 'NOTICE', { code: 'duplicate_table' })
@@ -550,22 +508,22 @@ export function* defineIndex(
   const parts = (node.indexParams as any[]).map((p) => p.IndexElem)
   const lacks = (what: string) =>
     new DbError('feature_not_supported', `access method "${method}" does not support ${what}`)
-  if (node.unique && !methods[method].ordered) throw lacks('unique indexes')
-  if (methods[method].columns === 1 && parts.length > 1) throw lacks('multicolumn indexes')
-  if (!methods[method].ordered && parts.some((p) => p.ordering !== 'SORTBY_DEFAULT')) throw lacks('ASC/DESC options')
-  if (!methods[method].ordered && parts.some((p) => p.nulls_ordering !== 'SORTBY_NULLS_DEFAULT'))
+  if (node.unique && !am.sorted) throw lacks('unique indexes')
+  if (!am.multicolumn && parts.length > 1) throw lacks('multicolumn indexes')
+  if (!am.sorted && parts.some((p) => p.ordering !== 'SORTBY_DEFAULT')) throw lacks('ASC/DESC options')
+  if (!am.sorted && parts.some((p) => p.nulls_ordering !== 'SORTBY_NULLS_DEFAULT'))
     throw lacks('NULLS FIRST/LAST options')
-  if (node.indexIncludingParams && !methods[method].includes) throw lacks('included columns')
+  if (node.indexIncludingParams && !am.includes) throw lacks('included columns')
   if (parts.length > maxKeyColumns)
     throw new DbError('too_many_columns', `cannot use more than ${maxKeyColumns} columns in an index`)
   const columns = parts.map((p) => writtenColumn(session, table, p, method))
-  if (method === 'hnsw') requireCandidates(options)
-  if (method === 'gist' && new Set(columns.map(isInvertedInGist)).size > 1)
+  am.checkParameters?.(options)
+  if (new Set(columns.map((column) => indexDefiners.of({ method, columns: [column] }))).size > 1)
     throw new DbError(
       'feature_not_supported',
-      'GiST indexes over words or trigrams and other values are not supported',
+      `these columns need different structures and cannot share one ${method} index`,
       {
-        hint: 'Make an index for each.',
+        hint: 'Create an index for each column.',
       },
     )
   const include = ((node.indexIncludingParams ?? []) as any[]).map((p) => columnNamed(table, p.IndexElem.name).number)
@@ -602,18 +560,15 @@ export function* defineIndex(
   return { table, name, info, options }
 }
 
-/** GiST keeps signatures of words and trigrams, and may be told how long. Here entries are exact, and have none. */
-function checkClassOptions(column: IndexColumn, options: readonly string[]): void {
-  const wrong = (message: string, detail?: string) => new DbError('invalid_parameter_value', message, { detail })
-  for (const option of options) {
-    const [name, length] = option.split('=')
-    const { method, name: opclass } = operatorClassByOid(column.opclass)!
-    if (method !== methods.gist.oid || !isInvertedInGist(column))
-      throw wrong(`operator class ${opclass} has no options`)
-    if (name !== 'siglen') throw wrong(`unrecognized parameter "${name}"`)
-    if (!(Number(length) >= 1 && Number(length) <= 2024))
-      throw wrong(`value ${length} out of bounds for option "siglen"`, 'Valid values are between "1" and "2024".')
-  }
+function checkClassOptions(method: string, column: IndexColumn, options: readonly string[]): void {
+  if (options.length === 0) return
+  const parameters = indexDefiners.of({ method, columns: [column] }).classParameters?.(method)
+  if (parameters === undefined)
+    throw new DbError(
+      'invalid_parameter_value',
+      `operator class ${operatorClassByOid(column.opclass)?.name} has no options`,
+    )
+  checkParameters(options, parameters)
 }
 
 /** An index column from its parse node. */
@@ -629,7 +584,7 @@ export function writtenColumn(session: DdlContext, table: RelationDescriptor, p:
   }
   if (p.name) {
     const column = indexColumn(session, table, { ...common, column: columnNamed(table, p.name, true).number })
-    checkClassOptions(column, optionsOf({ options: p.opclassopts }))
+    checkClassOptions(method, column, optionsOf({ options: p.opclassopts }))
     return column
   }
   const expr = stripped(session, bindExpr(tableScope(contextOf(session, session.currentText), table, 'index'), p.expr))

@@ -26,11 +26,10 @@ import {
 } from '../constraints/exclusion.ts'
 import type { TableTriggers } from '../constraints/triggers.ts'
 import { type Execution, patiently } from '../execution.ts'
-import { indexedVector, prepareVector, putVector, sameVector } from '../index/cells.ts'
-import { entryTokens, type Tokens } from '../index/inverted.ts'
 import type { RowEval } from '../journal.ts'
 import { isDry, requireRealRun } from '../speculation.ts'
 import type { IndexAccess, TableAccess } from '../tables.ts'
+import type { IndexWriter } from './index-writer.ts'
 import { markMoved } from './moved-rows.ts'
 import { latest, latestEntry, lock, newest } from './row-locks.ts'
 
@@ -48,11 +47,6 @@ export interface CompiledIndex {
   readonly suspends: boolean
 }
 
-export interface CompiledInverted extends CompiledIndex {
-  /** What the values of each column are looked up by. */
-  readonly tokens: readonly Tokens[]
-}
-
 export interface CompiledCheck {
   readonly name: string
   readonly test: RowEval
@@ -63,8 +57,7 @@ export interface WriterOptions {
   /** Register of each column by attribute number − 1, for checks, generated columns and index expressions. */
   readonly registers: readonly number[]
   readonly indexes: readonly CompiledIndex[]
-  readonly inverted: readonly CompiledInverted[]
-  readonly neighbours: readonly CompiledIndex[]
+  readonly unordered: readonly IndexWriter[]
   readonly exclusions: readonly CompiledExclusion[]
   readonly checks: readonly CompiledCheck[]
   /** Generated columns by attribute number. */
@@ -109,8 +102,8 @@ export class RowWriter {
 
   constructor(options: WriterOptions) {
     this.options = options
-    const { indexes, inverted, neighbours, exclusions } = options
-    this.#suspending = [...indexes, ...inverted, ...neighbours, ...exclusions].filter((i) => i.suspends)
+    const { indexes, unordered, exclusions } = options
+    this.#suspending = [...indexes, ...unordered.map((w) => w.index), ...exclusions].filter((i) => i.suspends)
   }
 
   /** Rows are locked before they are changed. */
@@ -146,10 +139,14 @@ export class RowWriter {
   /** Lets users' functions compute what indexes have of a row, beforehand: the writing of its entries cannot be suspended. */
   #indexing(x: Execution, values: readonly Value[]): Writing {
     return patiently(x, () => {
-      this.load(x, values)
-      for (const { predicate, exprs } of this.#suspending)
-        if (predicate === undefined || predicate(x, values) === true) for (const e of exprs) e?.(x, values)
+      for (const index of this.#suspending) this.evaluate(x, index, values)
     })
+  }
+
+  /** Evaluates an index's predicate and expressions, which remember their results for the row. May be suspended. */
+  evaluate(x: Execution, { predicate, exprs }: CompiledIndex, values: readonly Value[]): void {
+    this.load(x, values)
+    if (predicate === undefined || predicate(x, values) === true) for (const e of exprs) e?.(x, values)
   }
 
   /** Computes generated columns, then tests NOT NULL and CHECK constraints. May be suspended. */
@@ -239,7 +236,7 @@ export class RowWriter {
         x.tx.unlockSince(locks)
         return { key: there.key, index: e.access, excluding: there.values }
       }
-      for (const index of this.options.neighbours) yield* prepareVector(x, this, index, values)
+      for (const index of this.options.unordered) if (index.prepare) yield* index.prepare(x, this, values)
       return undefined
     }
   }
@@ -359,9 +356,10 @@ export class RowWriter {
 
   /** Whether `append` may be used at all. */
   get appendable(): boolean {
-    const { exclusions, neighbours, indexes } = this.options
+    const { exclusions, unordered, indexes } = this.options
     return (
-      exclusions.length + neighbours.length + this.#suspending.length === 0 &&
+      exclusions.length + this.#suspending.length === 0 &&
+      unordered.every((i) => i.prepare === undefined) &&
       indexes.every((i) => !i.access.info.unique)
     )
   }
@@ -390,46 +388,12 @@ export class RowWriter {
       const entry = this.indexEntry(x, index, values, key)
       if (entry !== undefined && !isDeleteOnly(index.access.info)) this.#putEntry(x, index, entry, values, key)
     }
-    for (const index of this.options.inverted)
-      if (!isDeleteOnly(index.access.info))
-        for (const entry of this.invertedKeys(x, index, values, key)) x.tx.put(entry, key, 4, key.length)
-    for (const index of this.options.neighbours) putVector(x, this, index, values, key)
+    for (const index of this.options.unordered) index.insert(x, this, values, key)
     for (const e of this.options.exclusions) putExcluded(x, this, e, values, key)
   }
 
-  /** The keys of a row's entries in an inverted index. */
-  invertedKeys(x: Execution, index: CompiledInverted, values: readonly Value[], key: Uint8Array): Uint8Array[] {
-    if (index.needsRegisters) this.load(x, values)
-    if (index.predicate !== undefined && index.predicate(x, values) !== true) return []
-    const { codec, info } = index.access
-    const out: Uint8Array[] = []
-    info.columns.forEach(({ column }, i) => {
-      const value = index.exprs[i] === undefined ? values[column - 1] : index.exprs[i](x, values)
-      if (value === null || value === undefined) return
-      for (const token of entryTokens(index.tokens[i](value), i)) {
-        codec.start(this.#index)
-        codec.write(0, token, this.#index)
-        this.#index.range(key, 4, key.length)
-        out.push(this.#index.copy())
-      }
-    })
-    return out
-  }
-
-  /** Takes out the entries that the row no longer has, and adds the new ones. */
-  #changeInverted(
-    x: Execution,
-    index: CompiledInverted,
-    oldKey: Uint8Array,
-    oldValues: readonly Value[],
-    key: Uint8Array,
-    values: readonly Value[],
-  ): void {
-    const text = (k: Uint8Array) => Buffer.from(k.buffer, k.byteOffset, k.length).toString('latin1')
-    const before = new Map(this.invertedKeys(x, index, oldValues, oldKey).map((k) => [text(k), k]))
-    for (const entry of this.invertedKeys(x, index, values, key))
-      if (!before.delete(text(entry)) && !isDeleteOnly(index.access.info)) x.tx.put(entry, key, 4, key.length)
-    for (const entry of before.values()) x.tx.delete(entry)
+  indexWriter(oid: number): IndexWriter | undefined {
+    return this.options.unordered.find(({ index }) => index.access.descriptor.oid === oid)
   }
 
   #putEntry(x: Execution, index: CompiledIndex, entry: IndexEntry, values: readonly Value[], key: Uint8Array): void {
@@ -474,14 +438,8 @@ export class RowWriter {
         x.tx.delete(before.key)
       if (after !== undefined && (moved || keyChanged)) this.#putEntry(x, index, after, values, key)
     }
-    if (!isDry(x))
-      for (const index of this.options.inverted) this.#changeInverted(x, index, oldKey, oldValues, key, values)
-    for (const index of this.options.neighbours) {
-      const before = indexedVector(x, this, index, oldValues)
-      if (!keyChanged && sameVector(before, indexedVector(x, this, index, values))) continue
-      yield* prepareVector(x, this, index, values)
-      putVector(x, this, index, values, key)
-    }
+    for (const index of this.options.unordered)
+      yield* index.update(x, this, { key: oldKey, row: oldValues }, { key, row: values })
     for (const e of this.options.exclusions)
       yield* updateExcluded(x, this, e, { key: oldKey, row: oldValues }, { key, row: values })
     if (keyChanged) {
@@ -500,8 +458,7 @@ export class RowWriter {
         x.tx.delete(entry.key)
     }
     if (isDry(x)) return
-    for (const index of this.options.inverted)
-      for (const entry of this.invertedKeys(x, index, values, key)) x.tx.delete(entry)
+    for (const index of this.options.unordered) index.delete(x, this, values, key)
     for (const e of this.options.exclusions) deleteExcluded(x, this, e, values, key)
     x.tx.delete(key)
   }

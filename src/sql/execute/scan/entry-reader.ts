@@ -24,7 +24,6 @@ import {
   varcharOid,
 } from '../../types/oids.ts'
 import type { Type, Value } from '../../types/type.ts'
-import { isInverted } from '../index/inverted.ts'
 import { type IndexAccess, type KeyColumn, present, type TableAccess } from '../tables.ts'
 
 /** How a type's key bytes differ from its binary form: the sign bit is flipped, a NUL follows, not at all. */
@@ -67,7 +66,7 @@ export class EntryReader {
     index: IndexAccess,
     registers: ReadonlyMap<number, number>,
   ): EntryReader | undefined {
-    if (isInverted(index.info)) return undefined
+    if (!index.ordered) return undefined
     const missing = new Map([...registers].filter(([column]) => column > 0))
     const parts = (columns: readonly KeyColumn[], numbers: readonly number[]): Part[] => {
       const out: Part[] = []

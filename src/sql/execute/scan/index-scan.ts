@@ -8,11 +8,11 @@ import type { EngineCursor, EntryBatch } from '../../../storage/index.ts'
 import type { BatchedAccess } from '../../../transaction/index.ts'
 import type { Value } from '../../types/type.ts'
 import type { Eval, Execution, NodeDescription } from '../execution.ts'
-import { SharedEntries } from '../index/shared-entries.ts'
 import { fetchWanted, windowRows } from '../prefetch.ts'
 import { after, type IndexAccess, type KeyCodec, storageSpan } from '../tables.ts'
 import { EntryReader } from './entry-reader.ts'
 import { BatchedScan, type ScanOptions } from './scan.ts'
+import { SharedEntries } from './shared-entries.ts'
 
 /** Bounds of an index scan. Values are computed when it opens, from parameters and outer rows. */
 export interface IndexRange {

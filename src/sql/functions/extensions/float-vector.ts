@@ -2,7 +2,7 @@
  * What the extension vector (pgvector) adds to its type: distances, arithmetic, comparisons, casts, avg and sum.
  *
  * Distances are sums of doubles, where pgvector's are of singles: last digits may differ.
- * Not here: the type (types/extensions/float-vector.ts), indexes of near vectors (execute/index/cells.ts).
+ * Not here: the type (types/extensions/float-vector.ts), indexes of near vectors (indexes/vector/cells.ts).
  */
 import { DbError } from '../../../base/index.ts'
 import { arrayOf, type SqlArray } from '../../types/container/array.ts'

@@ -6,7 +6,7 @@
  * A trigram is a number of three bytes, as in PostgreSQL: its letters where they are ASCII, else a hash of them. The bytes'
  * first bits are turned, so that numbers sort as PostgreSQL's signed bytes do.
  *
- * Not here: what patterns ask of trigrams (trigram-patterns.ts), indexes (execute/index/inverted.ts).
+ * Not here: what patterns ask of trigrams (trigram-patterns.ts), indexes (indexes/inverted/tokens.ts).
  */
 import { arrayOf } from '../../types/container/array.ts'
 import { textOid } from '../../types/oids.ts'

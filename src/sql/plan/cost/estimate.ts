@@ -6,10 +6,10 @@
 import { DbError } from '../../../base/index.ts'
 import { forEachChild } from '../../bind/scope.ts'
 import type { ColumnStatistics } from '../../catalog/descriptors.ts'
+import { indexTraits } from '../../catalog/index-traits.ts'
 import { sampledValue } from '../../catalog/sampled-value.ts'
 import { systemRelation } from '../../catalog/system-schema.ts'
 import type { Execution } from '../../execute/execution.ts'
-import { isInverted } from '../../execute/index/inverted.ts'
 import { operatorByOid } from '../../functions/registry.ts'
 import type { Expr } from '../../query.ts'
 import { firstUserOid } from '../../types/oids.ts'
@@ -110,7 +110,13 @@ export function isIndexed(scope: PlanScope, { relation, column }: ColumnRef): bo
   const { catalog } = scope.builder.context.names
   return (catalog.relation(relation)?.indexes ?? []).some((oid) => {
     const info = catalog.relationOf(oid).index!
-    return info.columns[0].column === column && !info.build && !info.predicate && !info.exclusion && !isInverted(info)
+    return (
+      info.columns[0].column === column &&
+      !info.build &&
+      !info.predicate &&
+      !info.exclusion &&
+      indexTraits.of(info).ordered
+    )
   })
 }
 

@@ -10,18 +10,18 @@ import type { RelationDescriptor } from '../../catalog/descriptors.ts'
 import { indexOfPart } from '../../catalog/partitions.ts'
 import { keeperFromBelow } from '../../execute/constraints/triggers.ts'
 import type { Eval } from '../../execute/execution.ts'
-import { tokensOf } from '../../execute/index/inverted.ts'
 import { oncePerRow, type RowEval } from '../../execute/journal.ts'
 import type { Recheck } from '../../execute/modify/lock-rows.ts'
 import { type ChangeOptions, type ConflictAction, Delete, Insert, Update } from '../../execute/modify/modify.ts'
 import { partitionTest } from '../../execute/modify/partition-router.ts'
-import type { CompiledIndex, CompiledInverted, RowWriter } from '../../execute/modify/row-writer.ts'
+import type { CompiledIndex, RowWriter } from '../../execute/modify/row-writer.ts'
 import type { Computation } from '../../execute/operators/basic.ts'
 import { RowDecoder } from '../../execute/scan/decoder.ts'
 import { type IndexAccess, storageOfKey, type TableAccess } from '../../execute/tables.ts'
 import type { Expr, Modify, Query, Target } from '../../query.ts'
-import { compile, typeOf } from '../expressions/compile.ts'
+import { compile } from '../expressions/compile.ts'
 import { exprText } from '../expressions/expr-text.ts'
+import { indexPlanners } from '../index-planner.ts'
 import { condition, Rel, setRel } from '../joins/rel.ts'
 import { compileAll } from '../paths/access-path.ts'
 import { byStorage, type Member, membersOf, ownColumns } from '../paths/members.ts'
@@ -70,17 +70,10 @@ export function makeWriter(scope: PlanScope, entry: number, access: TableAccess)
     }
   }
   const indexes = access.indexes.map(compiled)
-  const neighbours = access.neighbours.map(compiled)
   const exclusions = access.exclusions.map((index) => compileExclusion(scope, descriptor, compiled(index)))
   // A row may have thousands of entries, or is compared with many centroids.
-  if (access.inverted.length + access.neighbours.length > 0) scope.builder.slowDown(16)
-  const inverted = access.inverted.map((index): CompiledInverted => {
-    const tokens = index.info.columns.map((c) => {
-      const type = typeOf(scope, c.type)
-      return tokensOf(type, c.opclass, type.element === 0 ? undefined : typeOf(scope, type.element))
-    })
-    return { ...compiled(index), tokens }
-  })
+  if (access.unordered.length > 0) scope.builder.slowDown(16)
+  const unordered = access.unordered.map((index) => indexPlanners.of(index.info).writer!(compiled(index), scope))
   const checks = descriptor.constraints.filter((c) => c.type === 'c').map((c) => ({ name: c.name, test: on(c.check!) }))
   const generated = descriptor.columns
     .filter((c) => !c.dropped && c.generated !== undefined)
@@ -88,7 +81,7 @@ export function makeWriter(scope: PlanScope, entry: number, access: TableAccess)
   const triggers = compileTriggers(scope.builder, descriptor)
   const { context } = scope.builder
   const belongs = partitionTest(context.names.catalog, descriptor, context.types, keyCompiler(scope.builder))
-  const options = { access, registers, indexes, inverted, neighbours, exclusions, checks, generated, triggers, belongs }
+  const options = { access, registers, indexes, unordered, exclusions, checks, generated, triggers, belongs }
   return tablePlanners.of(descriptor).writer(options, context.names.catalog)
 }
 

@@ -3,7 +3,7 @@
  * from relations already joined (the inner side of a nested loop).
  */
 
-import { conjuncts, exprKey } from '../../bind/scope.ts'
+import { exprKey } from '../../bind/scope.ts'
 import type { KeyPart } from '../../catalog/partitions.ts'
 import type { Eval, Operator } from '../../execute/execution.ts'
 import { Journal } from '../../execute/journal.ts'
@@ -11,41 +11,26 @@ import { readingExpressions } from '../../execute/lookahead.ts'
 import { Filter } from '../../execute/operators/basic.ts'
 import type { KeyCondition } from '../../execute/scan/append.ts'
 import { CurrentRowScan } from '../../execute/scan/current-row.ts'
-import { type IndexRange, IndexScan, nullKey } from '../../execute/scan/index-scan.ts'
 import { SeqScan } from '../../execute/scan/scan.ts'
-import type { IndexAccess, TableAccess } from '../../execute/tables.ts'
+import type { TableAccess } from '../../execute/tables.ts'
 import type { Func, SortItem } from '../../query.ts'
 import { batchFilter } from '../clauses/batch-plan.ts'
 import { readsPerRow, remoteCost } from '../cluster-planning.ts'
-import { listLength, relationRows, selectivity } from '../cost/estimate.ts'
+import { relationRows } from '../cost/estimate.ts'
 import { combinedSelectivity } from '../cost/multicolumn-estimate.ts'
 import { compile } from '../expressions/compile.ts'
 import { conjunctionText, exprText } from '../expressions/expr-text.ts'
+import { type IndexRequest, indexPlanners, type NearestFirst } from '../index-planner.ts'
 import type { Condition, Rel } from '../joins/rel.ts'
 import { wantsValues } from '../parameter-values.ts'
 import { remoteWork } from '../remote-program.ts'
 import type { PlanScope } from '../scope.ts'
-import { invertedPaths } from './inverted-path.ts'
-import {
-  atLeast,
-  atMost,
-  type Bound,
-  boundsOf,
-  boundText,
-  compileBound,
-  equal,
-  implied,
-  isNullTest,
-  type KeyColumn,
-  sortsAs,
-} from './key-bounds.ts'
-import { type NearestFirst, neighbourPaths } from './neighbour-path.ts'
+import { boundsOf, compileBound, implied } from './key-bounds.ts'
 import { unionPath } from './union-path.ts'
 
 /** Cost units are those of PostgreSQL: one sequential page is 1. */
 export const rowCost = 0.01
-const lookupCost = 0.06
-const fetchCost = 0.03
+export const lookupCost = 0.06
 
 export function cheapest(paths: readonly Path[]): Path {
   let best = paths[0]
@@ -117,15 +102,10 @@ export function relationPaths(
     ordered: false,
     build: () => withReadsAbove(usable, (own) => wholeScan(rel, access, own, total)),
   })
-  out.push(...indexPaths(rel, access, usable, total, rows, order))
-  if (access.inverted.length > 0) out.push(...invertedPaths(rel, access, usable, total, rows))
-  if (nearest !== undefined) out.push(...neighbourPaths(rel, access, usable, total, rows, nearest))
+  out.push(...indexPaths({ rel, access, conditions: usable, total, rows, order, nearest }))
   for (const c of usable) {
     const path = unionPath(rel, c, usable, rows, (chosen) => {
-      const ways = [
-        ...indexPaths(rel, access, chosen, total, total, undefined),
-        ...invertedPaths(rel, access, chosen, total, total),
-      ]
+      const ways = indexPaths({ rel, access, conditions: chosen, total, rows: total })
       return ways.length === 0 ? undefined : cheapest(ways)
     })
     if (path !== undefined) out.push(path)
@@ -136,7 +116,7 @@ export function relationPaths(
 }
 
 /** Whether a scan runs again for each row of another relation or query. */
-function isRepeated(rel: Rel, conditions: readonly Condition[]): boolean {
+export function isRepeated(rel: Rel, conditions: readonly Condition[]): boolean {
   return rel.scope.builder.clustered && (rel.scope.correlated || conditions.some((c) => c.rels.size > 1))
 }
 
@@ -180,27 +160,14 @@ function currentPath(rel: Rel, access: TableAccess, current: Condition, conditio
   }
 }
 
-/** A path for each index whose first columns the conditions bound, or that delivers the order. */
-function indexPaths(
-  rel: Rel,
-  access: TableAccess,
-  conditions: readonly Condition[],
-  total: number,
-  rows: number,
-  order: Order | undefined,
-): Path[] {
-  const out: Path[] = []
-  const ways: (IndexAccess | undefined)[] = [
-    ...(access.primary === undefined ? [] : [undefined]),
-    ...access.indexes.filter((i) => !i.info.build),
-  ]
-  for (const way of ways) {
-    const index = way ?? access.primary!
-    if (index.info.predicate !== undefined && !implied(rel, index.info.predicate, conditions)) continue
-    const path = indexPath(rel, access, way, index, conditions, total, rows, order)
-    if (path !== undefined) out.push(path)
-  }
-  return out
+/** Asks the method of each valid index, the primary key included, for its paths. */
+function indexPaths(request: IndexRequest): Path[] {
+  const { rel, access, conditions } = request
+  return access.searchable.flatMap((index) => {
+    const { build, predicate } = index.info
+    if (build || (predicate !== undefined && !implied(rel, predicate, conditions))) return []
+    return indexPlanners.of(index.info).paths(index, request)
+  })
 }
 
 export function scanOptions(rel: Rel, access: TableAccess, conditions: readonly Condition[]) {
@@ -251,129 +218,6 @@ function allTrue(evals: readonly Eval[]): Eval {
   }
 }
 
-/** What conditions say of an index: its first columns are equal to something, or NULL, and the next one is in a range. */
-interface Search {
-  readonly equals: (Bound | Condition)[]
-  lower?: Bound
-  upper?: Bound
-  notNull?: Condition
-}
-
-const isBound = (test: Bound | Condition): test is Bound => 'strategy' in test
-
-function searchOf(rel: Rel, index: IndexAccess, conditions: readonly Condition[]): Search {
-  const equals: Search['equals'] = []
-  for (const key of index.info.columns) {
-    const bounds = conditions.flatMap((c) => boundsOf(rel, c, key))
-    const fixed =
-      bounds.find((b) => b.strategy === equal && !b.list) ??
-      conditions.find((c) => isNullTest(rel, c, key, false)) ??
-      (equals.some((e) => isBound(e) && e.list) ? undefined : bounds.find((b) => b.strategy === equal))
-    if (fixed === undefined) {
-      bounds.sort((a, b) => selectivity(a.condition) - selectivity(b.condition))
-      const notNull = conditions.find((c) => isNullTest(rel, c, key, true))
-      return {
-        equals,
-        lower: bounds.find((b) => b.strategy > equal),
-        upper: bounds.find((b) => b.strategy < equal),
-        notNull,
-      }
-    }
-    equals.push(fixed)
-  }
-  return { equals }
-}
-
-function testsOf({ equals, lower, upper, notNull }: Search): (Bound | Condition)[] {
-  return [...equals, lower, upper, notNull].filter((test) => test !== undefined)
-}
-
-function indexPath(
-  rel: Rel,
-  access: TableAccess,
-  way: IndexAccess | undefined,
-  index: IndexAccess,
-  conditions: readonly Condition[],
-  total: number,
-  rows: number,
-  order: Order | undefined,
-): Path | undefined {
-  const { columns, predicate } = index.info
-  const search = searchOf(rel, index, conditions)
-  const { equals } = search
-  const list = equals.filter(isBound).find((b) => b.list)
-  const ordered = order && list === undefined ? directionFor(rel, access, index, equals.length, order) : undefined
-  const tests = testsOf(search)
-  if (tests.length === 0 && ordered === undefined && predicate === undefined) return undefined
-  const conditionOf = (test: Bound | Condition) => (isBound(test) ? test.condition : test)
-  const consumed = tests.filter((test) => !isBound(test) || test.exact).map(conditionOf)
-  const rest = conditions.filter((c) => !consumed.includes(c))
-  const unique = index.info.unique && equals.length === columns.length && equals.every(isBound)
-  const lookups = list === undefined ? 1 : listLength(list.condition.scope, list.value)
-  // A partial index has no other rows than those of its predicate.
-  const narrowing = conditions.filter((c) => conjuncts(predicate).some((p) => implied(rel, p, [c])))
-  const selected = unique
-    ? lookups
-    : Math.max(1, total * combinedSelectivity([...new Set([...tests.map(conditionOf), ...narrowing])]))
-  const { batchRows } = rel.scope.builder
-  const penalty = rel.scope.builder.penalty('indexscan')
-  const perRow = way === undefined ? rowCost * 1.2 : rowCost + fetchCost
-  const reads = {
-    rounds: way === undefined ? 1 : 2,
-    keys: (unique ? lookups : 0) + (way === undefined ? 0 : selected),
-    spans: unique ? 0 : lookups,
-    rows: unique ? 0 : selected,
-  }
-  return {
-    rows: Math.min(rows, selected),
-    cost:
-      penalty +
-      lookupCost * lookups +
-      selected * perRow * (1 + 0.25 * rest.length) +
-      remoteCost(rel.scope.builder, reads, isRepeated(rel, conditions)),
-    startup: penalty,
-    ordered: ordered !== undefined,
-    build: () =>
-      withReadsAbove(
-        rest,
-        (own) =>
-          new IndexScan({
-            ...scanOptions(rel, access, own),
-            index: way,
-            unique,
-            // A key range of the table itself brings rows in batches.
-            batch: way === undefined && !unique && selected >= batchRows ? batchFilter(rel, access, own) : undefined,
-            reverse: ordered === 'reverse',
-            range: makeRange(search),
-          }),
-      ),
-  }
-}
-
-function makeRange(search: Search): IndexRange {
-  const { equals, lower, upper, notNull } = search
-  const uses = new Set<number>()
-  const evalOf = (b: Bound): Eval => {
-    const compiled = compileBound(b)
-    for (const u of compiled.uses) uses.add(u)
-    return compiled.eval
-  }
-  const end = (b: Bound | undefined) =>
-    b && { value: evalOf(b), inclusive: b.strategy === atMost || b.strategy === atLeast }
-  const texts = new Set(
-    testsOf(search).map((test) => (isBound(test) ? boundText(test) : exprText(test.scope, test.expr))),
-  )
-  return {
-    equals: equals.map((test) => (isBound(test) ? evalOf(test) : () => nullKey)),
-    list: equals.findIndex((test) => isBound(test) && test.list),
-    lower: end(lower),
-    upper: end(upper),
-    notNull: notNull !== undefined,
-    text: texts.size === 0 ? undefined : conjunctionText([...texts]),
-    uses,
-  }
-}
-
 /** What conditions say of a part of the key that a table is partitioned by. */
 export function keyConditions(rel: Rel, conditions: readonly Condition[], key: KeyPart): KeyCondition[] {
   return conditions.flatMap((c) =>
@@ -384,31 +228,4 @@ export function keyConditions(rel: Rel, conditions: readonly Condition[], key: K
       return { part: exprKey(key.expr), strategy: b.strategy, value, list: b.list === true, constant: known }
     }),
   )
-}
-
-/** Which way to read the index for the order, when so many of its columns are fixed; undefined: neither gives it. */
-function directionFor(
-  rel: Rel,
-  { primary, descriptor }: TableAccess,
-  index: IndexAccess,
-  fixed: number,
-  { scope, keys }: Order,
-): 'forward' | 'reverse' | undefined {
-  // Entries that are equal stand in the order of their rows' keys.
-  const columns = [...index.info.columns, ...(primary === undefined || primary === index ? [] : primary.info.columns)]
-  let direction: 'forward' | 'reverse' | undefined
-  let at = fixed
-  for (const wanted of keys) {
-    const isWanted = (key: KeyColumn) => sortsAs(rel, scope, wanted.expr, key)
-    // A column that is fixed, or was sorted by, may stand anywhere in the order.
-    if (columns.slice(0, at).some(isWanted)) continue
-    const column = columns[at++]
-    if (column === undefined || !isWanted(column)) return undefined
-    const same = column.descending === wanted.descending
-    const hasNulls = !descriptor.columns[column.column - 1]?.notNull
-    if (hasNulls && same !== (column.nullsFirst === wanted.nullsFirst)) return undefined
-    if (direction === (same ? 'reverse' : 'forward')) return undefined
-    direction = same ? 'forward' : 'reverse'
-  }
-  return direction ?? 'forward'
 }

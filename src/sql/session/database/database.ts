@@ -20,7 +20,6 @@ import { withoutHeirs } from '../../catalog/inheritance.ts'
 import { Rights } from '../../catalog/privileges.ts'
 import { CatalogTypes } from '../../catalog/type-lookup.ts'
 import type { SqlCluster } from '../../cluster-port.ts'
-import { KnownCells } from '../../execute/index/cells.ts'
 import { Sequences, sequenceKey, sequenceStorage } from '../../execute/sequences.ts'
 import { storageSpan } from '../../execute/tables.ts'
 import type { SqlEvents } from '../../local-port.ts'
@@ -101,7 +100,6 @@ export class Database implements SqlDatabase {
   readonly jobs: JobRunner
   /** By parse node: may take over a statement that is alone in its transaction, and commit it. */
   readonly autocommitCommands = new Map<string, (session: Session, node: unknown) => Command | undefined>()
-  readonly cells = new KnownCells()
   readonly parses: ParseQueue
   readonly passwords: PasswordQueue
   readonly modules: SqlModules
@@ -382,11 +380,15 @@ export class Database implements SqlDatabase {
     return this.#nextOid++
   }
 
+  service<T>(kind: new (...args: never[]) => T): T {
+    for (const service of this.services) if (service instanceof kind) return service
+    throw new Error(`no service ${kind.name} is registered`)
+  }
+
   /** Gives the space of dropped storages back, several at a time. What a stop interrupts, the next start finds. */
   reclaim(storages: readonly number[]): void {
     this.sequences.drop(storages)
     for (const storage of storages) {
-      this.cells.forget(storage)
       for (const service of this.services) service.storageDropped?.(storage)
       this.#dead.push(storage)
     }

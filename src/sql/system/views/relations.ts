@@ -15,6 +15,7 @@ import { builtinLayout, factsOf, type TypeLayout } from '../../catalog/facts.ts'
 import { columnParents } from '../../catalog/inheritance.ts'
 import { isValidIndex, partitionKeyOf } from '../../catalog/partitions.ts'
 import { systemAcl } from '../../catalog/privileges.ts'
+import { findAccessMethod } from '../../ddl/index/index-definer.ts'
 import { relationOptions } from '../../ddl/table-hooks.ts'
 import { defaultOperatorClass } from '../../functions/registry.ts'
 import type { Expr } from '../../query.ts'
@@ -28,7 +29,7 @@ const compressionCodes: Record<string, string> = { pglz: 'p', lz4: 'l' }
 
 /** An index method's object id. */
 export function accessMethod(method: string): number {
-  return Number(factsOf('pg_am').find((f) => f.amname === method)!.oid)
+  return findAccessMethod(method)!.oid
 }
 
 /** An object id for what has none in the catalog: a default (by column) or a view's rule (column 0). Above users' own. */

@@ -12,9 +12,9 @@
  * Every row also has the empty token, for searches that ask for nothing. Rows that are found are tested again: a token may
  * stand for more than one value.
  *
- * Not here: which conditions are searches (plan/paths/inverted-path.ts).
+ * Not here: which conditions are searches (inverted-path.ts).
  */
-import type { IndexColumn, IndexInfo } from '../../catalog/descriptors.ts'
+import type { IndexColumn } from '../../catalog/descriptors.ts'
 import { trigramsOf } from '../../functions/extensions/trigrams.ts'
 import type { Hstore } from '../../types/extensions/hstore.ts'
 import { formatJsonb, type Jsonb, JsonObject } from '../../types/json/jsonb.ts'
@@ -29,11 +29,7 @@ const gistHstoreOps = 15925
 /** Of GiST and GIN. */
 const trigramOps = new Set([gistTrigramOps, 15752])
 
-/** GiST indexes over tsvector, hstore and trigrams are kept as GIN ones, which find the same rows. */
-export function isInverted({ method, columns, exclusion }: IndexInfo): boolean {
-  return method === 'gin' || (method === 'gist' && exclusion === undefined && isInvertedInGist(columns[0]))
-}
-
+/** GiST indexes over tsvector, hstore and trigrams are stored as GIN indexes, which find the same rows. */
 export function isInvertedInGist({ type, opclass }: IndexColumn): boolean {
   return type === tsvectorOid || opclass === gistTrigramOps || opclass === gistHstoreOps
 }

@@ -1,15 +1,17 @@
 /**
  * Indexes of near vectors over rows that are there: the tree comes from a sample of them, then each row goes to its cell.
  *
- * Not here: what the index is made of (execute/index/cells.ts).
+ * Not here: what the index is made of (cells.ts).
  */
-import { DbError, type Step, YIELD } from '../../../base/index.ts'
-import type { Execution } from '../../execute/execution.ts'
+import { type Step, YIELD } from '../../../base/index.ts'
+import type { DdlContext } from '../../ddl/context.ts'
+import type { IndexBuild } from '../../ddl/index/index-definer.ts'
+import { forEachRow, relay } from '../../ddl/index/indexes.ts'
+import type { CompiledIndex } from '../../execute/modify/row-writer.ts'
 import {
   Cell,
   findCell,
   fullCell,
-  indexedVector,
   KnownCells,
   metricOf,
   putChildren,
@@ -17,38 +19,13 @@ import {
   rootCell,
   scaleOf,
   type Vector,
-} from '../../execute/index/cells.ts'
-import { growTree } from '../../execute/index/clustering.ts'
-import type { CompiledIndex, RowWriter } from '../../execute/modify/row-writer.ts'
-import type { TableAccess } from '../../execute/tables.ts'
-import type { DdlContext } from '../context.ts'
-import { forEachRow, relay } from './indexes.ts'
+} from './cells.ts'
+import { growTree } from './clustering.ts'
+import { indexedVector } from './vector-writer.ts'
 
-const mostDimensions = 2000
 /** Vectors of a sample: so many, or as many as fit into so many floats. */
 const sampled = 1 << 14
 const sampledFloats = 1 << 24
-
-/** Raises invalid_parameter_value, program_limit_exceeded. @param typmod of the column */
-export function requireDimensions(typmod: number, method: string): void {
-  if (typmod < 0)
-    throw new DbError('invalid_parameter_value', 'column does not have dimensions', {
-      hint: 'Give it the type vector(n), or index an expression: (embedding::vector(n)).',
-    })
-  if (typmod > mostDimensions)
-    throw new DbError(
-      'program_limit_exceeded',
-      `column cannot have more than ${mostDimensions} dimensions for ${method} index`,
-    )
-}
-
-/** Raises invalid_parameter_value when hnsw's parameters do not fit each other. */
-export function requireCandidates(options: readonly string[]): void {
-  const read = (name: string, usual: number) =>
-    Number(options.find((o) => o.startsWith(`${name}=`))?.slice(name.length + 1) ?? usual)
-  if (read('ef_construction', 64) < 2 * read('m', 16))
-    throw new DbError('invalid_parameter_value', 'ef_construction must be greater than or equal to 2 * m')
-}
 
 /** Draws from what is added so that each has the same chance (Vitter's R); vectors lie where centroids do. */
 export class VectorSample {
@@ -85,16 +62,10 @@ export class VectorSample {
   }
 }
 
-export function* fillNeighbours(
-  session: DdlContext,
-  access: TableAccess,
-  writer: RowWriter,
-  x: Execution,
-  index: CompiledIndex,
-): Generator<Step, void, void> {
+export function* buildVectorIndex({ session, source, writer, x, index }: IndexBuild): Generator<Step, void, void> {
   const { codec } = index.access
   const sample = new VectorSample(session, index)
-  yield* forEachRow(session, access, (_key, row) => {
+  yield* forEachRow(session, source, (_key, row) => {
     const v = indexedVector(x, writer, index, row)
     if (v !== undefined) sample.add(v)
     return undefined
@@ -105,9 +76,9 @@ export function* fillNeighbours(
   const add = function* (key: Uint8Array, v: Vector): Generator<Step, void, void> {
     const cell = yield* findCell(x, cells, index.access, v)
     putEntry(x, cell, codec.storage, v, key)
-    if (cell.added > fullCell) session.cells.wear(codec.storage, cell.key)
+    if (cell.added > fullCell) session.service(KnownCells).wear(codec.storage, cell.key)
   }
-  yield* forEachRow(session, access, (key, row) => {
+  yield* forEachRow(session, source, (key, row) => {
     const v = indexedVector(x, writer, index, row)
     return v && relay(session, x, add(key, v))
   })

@@ -7,12 +7,16 @@
  *
  * Not here: when it runs (auto-analyze.ts, maintenance-commands.ts).
  */
-import { DbError, ROW, type Step, WAIT, YIELD } from '../../base/index.ts'
-import { forUpdate, keyText, rowExclusive } from '../../transaction/index.ts'
-import type { RelationDescriptor } from '../catalog/descriptors.ts'
-import { relay, writerFor } from '../ddl/index/indexes.ts'
-import { VectorSample } from '../ddl/index/neighbour-indexes.ts'
-import { type Execution, patiently } from '../execute/execution.ts'
+import { DbError, ROW, type Step, WAIT, YIELD } from '../../../base/index.ts'
+import { forUpdate, keyText, rowExclusive } from '../../../transaction/index.ts'
+import type { RelationDescriptor } from '../../catalog/descriptors.ts'
+import { relay, writerFor } from '../../ddl/index/indexes.ts'
+import { type Execution, patiently } from '../../execute/execution.ts'
+import { latest, lock } from '../../execute/modify/row-locks.ts'
+import type { CompiledIndex, RowWriter, Writing } from '../../execute/modify/row-writer.ts'
+import { prefixSpan } from '../../execute/tables.ts'
+import { type Background, inBackground } from '../../session/database/background.ts'
+import type { Session } from '../../session/session.ts'
 import {
   type Cell,
   childCell,
@@ -21,22 +25,16 @@ import {
   fewEntries,
   findCell,
   fullCell,
-  indexedVector,
-  isNeighbourIndex,
   KnownCells,
   putChildren,
   putEntry,
   readVector,
   rootCell,
-  sameVector,
   type Vector,
   type WornCells,
-} from '../execute/index/cells.ts'
-import { latest, lock } from '../execute/modify/row-locks.ts'
-import type { CompiledIndex, RowWriter, Writing } from '../execute/modify/row-writer.ts'
-import { prefixSpan } from '../execute/tables.ts'
-import { type Background, inBackground } from '../session/database/background.ts'
-import type { Session } from '../session/session.ts'
+} from './cells.ts'
+import { VectorSample } from './vector-build.ts'
+import { indexedVector, sameVector } from './vector-writer.ts'
 
 interface Entry {
   readonly key: Uint8Array
@@ -46,29 +44,29 @@ interface Entry {
 }
 
 /** @param thorough looks at every cell, not only at those that were noted */
-export async function tendCells(background: Background, table: RelationDescriptor, thorough: boolean): Promise<void> {
-  const { database, databaseOid } = background
-  const { cells } = database
-  for (const oid of table.indexes) {
-    const index = database.catalog(databaseOid).relation(oid)
-    if (index === undefined || !isNeighbourIndex(index.index!)) continue
-    const { storage } = index
-    // What is noted from now on is for the next time: there is an end, however much is written.
-    const worn = cells.takeWorn(storage)
-    if (thorough) worn.add(rootCell(storage))
-    let known = new KnownCells()
-    for (let cell = worn.next(); cell !== undefined; cell = worn.next()) {
-      const upkeep = new CellUpkeep(index, cell, known, worn, thorough)
-      try {
-        while (!upkeep.done && !background.stopped())
-          await inBackground(background, table.owner, (session) => upkeep.step(session))
-      } catch (error) {
-        if (!(error instanceof DbError)) throw error
-        // Somebody is changing the table, or has tended the cell. What was found of the tree may not have come to be.
-        known = new KnownCells()
-      }
-      if (!upkeep.done) cells.wear(storage, cell)
+export async function tendCells(
+  background: Background,
+  table: RelationDescriptor,
+  index: RelationDescriptor,
+  thorough: boolean,
+): Promise<void> {
+  const cells = background.database.service(KnownCells)
+  const { storage } = index
+  // What is noted from now on is for the next time: there is an end, however much is written.
+  const worn = cells.takeWorn(storage)
+  if (thorough) worn.add(rootCell(storage))
+  let known = new KnownCells()
+  for (let cell = worn.next(); cell !== undefined; cell = worn.next()) {
+    const upkeep = new CellUpkeep(index, cell, known, worn, thorough)
+    try {
+      while (!upkeep.done && !background.stopped())
+        await inBackground(background, table.owner, (session) => upkeep.step(session))
+    } catch (error) {
+      if (!(error instanceof DbError)) throw error
+      // Somebody is changing the table, or has tended the cell. What was found of the tree may not have come to be.
+      known = new KnownCells()
     }
+    if (!upkeep.done) cells.wear(storage, cell)
   }
 }
 
@@ -100,7 +98,7 @@ class CellUpkeep {
       return
     }
     const { writer, x } = writerFor(session, table)
-    const compiled = writer.options.neighbours.find((i) => i.access.descriptor.oid === oid)!
+    const compiled = writer.indexWriter(oid)!.index
     // That takes long: nothing is locked yet.
     const first = this.#from === undefined
     const grown = first && !(yield* relay(session, x, this.#hasChildren(x))) ? yield* this.#grow(session, compiled) : []

@@ -4,45 +4,32 @@
  */
 
 import type { Operator } from '../../execute/execution.ts'
-import { metricOf } from '../../execute/index/cells.ts'
-import { NeighbourScan } from '../../execute/index/neighbour-scan.ts'
 import { Project } from '../../execute/operators/basic.ts'
 import { Sort } from '../../execute/operators/sort.ts'
 import { SeqScan } from '../../execute/scan/scan.ts'
 import type { IndexAccess, TableAccess } from '../../execute/tables.ts'
 import { operatorClasses } from '../../functions/catalog-rows.ts'
 import { familiesOf } from '../../functions/registry.ts'
-import type { Expr, Func } from '../../query.ts'
-import { compile, typeOf } from '../expressions/compile.ts'
-import { exprText } from '../expressions/expr-text.ts'
-import { type Condition, type Rel, relsOf } from '../joins/rel.ts'
-import type { PlanScope } from '../scope.ts'
-import { type Path, rowCost, scanOptions } from './access-path.ts'
-import { implied, matchesKey } from './key-bounds.ts'
-
-/** ORDER BY distance LIMIT count OFFSET offset. */
-export interface NearestFirst {
-  readonly scope: PlanScope
-  readonly distance: Func
-  readonly count: Expr
-  readonly offset: Expr | undefined
-  /** About what the two come to. */
-  readonly expected: number
-}
+import { compile, typeOf } from '../../plan/expressions/compile.ts'
+import { exprText } from '../../plan/expressions/expr-text.ts'
+import type { IndexRequest, NearestFirst } from '../../plan/index-planner.ts'
+import { type Condition, type Rel, relsOf } from '../../plan/joins/rel.ts'
+import { type Path, rowCost, scanOptions } from '../../plan/paths/access-path.ts'
+import { matchesKey } from '../../plan/paths/key-bounds.ts'
+import type { Expr } from '../../query.ts'
+import { metricOf } from './cells.ts'
+import { NeighbourScan } from './neighbour-scan.ts'
 
 /** Entries that a search sees with the usual settings, and what the cells cost that they are in. */
 const seen = 2560
 const cellsCost = 15
 
 export function neighbourPaths(
-  rel: Rel,
-  access: TableAccess,
-  conditions: readonly Condition[],
-  total: number,
-  rows: number,
-  wanted: NearestFirst,
+  index: IndexAccess,
+  { rel, access, conditions, total, rows, nearest: wanted }: IndexRequest,
 ): Path[] {
-  const out: Path[] = []
+  const query = wanted && queryOf(rel, index, wanted)
+  if (wanted === undefined || query === undefined) return []
   // So many rows have to be tested until enough have passed.
   const tested = Math.min(total, (wanted.expected * total) / rows)
   const cost =
@@ -50,16 +37,8 @@ export function neighbourPaths(
     cellsCost +
     Math.min(total, Math.max(seen, tested)) * rowCost * 1.5 +
     tested * rowCost * 4
-  for (const index of access.neighbours) {
-    if (index.info.build) continue
-    const { info } = index
-    const query = queryOf(rel, index, wanted)
-    if (query === undefined) continue
-    if (info.predicate !== undefined && !implied(rel, info.predicate, conditions)) continue
-    const build = () => makeScan(rel, access, index, conditions, wanted, query)
-    out.push({ rows, cost, startup: cost, ordered: true, build })
-  }
-  return out
+  const build = () => makeScan(rel, access, index, conditions, wanted, query)
+  return [{ rows, cost, startup: cost, ordered: true, build }]
 }
 
 /** What the indexed column is compared with. */

@@ -7,7 +7,7 @@
  *
  * A token that takes more effort than it spares, as it leaves out few rows or has very many, is not looked at any further.
  *
- * Not here: choosing tokens (inverted.ts), fetching rows (index-scan.ts).
+ * Not here: choosing tokens (indexes/inverted/tokens.ts), fetching rows (index-scan.ts).
  */
 import { END, ROW, type Step, WAIT } from '../../../base/index.ts'
 import type { EngineCursor, EntryBatch } from '../../../storage/index.ts'

@@ -13,26 +13,21 @@
  * the vector.
  *
  * After SPFresh (Xu et al., SOSP 2023). Not here: finding centroids (clustering.ts), searches (neighbour-scan.ts), upkeep
- * (commands/cell-maintenance.ts).
+ * (cell-maintenance.ts).
  */
 import { ROW } from '../../../base/index.ts'
 import { ByteWriter } from '../../../encoding/index.ts'
 import { keyText, type Transaction, textKey } from '../../../transaction/index.ts'
 import type { IndexInfo } from '../../catalog/descriptors.ts'
+import type { Execution } from '../../execute/execution.ts'
+import { latest } from '../../execute/modify/row-locks.ts'
+import type { Writing } from '../../execute/modify/row-writer.ts'
+import type { IndexAccess } from '../../execute/tables.ts'
 import { operatorClasses } from '../../functions/catalog-rows.ts'
 import { floatVectorCode } from '../../functions/extensions/float-vector.ts'
-import type { Value } from '../../types/type.ts'
-import type { Execution } from '../execution.ts'
-import { latest } from '../modify/row-locks.ts'
-import type { CompiledIndex, RowWriter, Writing } from '../modify/row-writer.ts'
-import { isDry } from '../speculation.ts'
-import type { IndexAccess } from '../tables.ts'
+import type { DatabaseService } from '../../session/modules.ts'
 
 export type Vector = Float32Array
-
-export function isNeighbourIndex({ method }: IndexInfo): boolean {
-  return method === 'hnsw' || method === 'ivfflat'
-}
 
 /** A cell with more entries is given children. */
 export const fullCell = 256
@@ -202,7 +197,7 @@ export class WornCells {
 const mostFloats = 1 << 26
 
 /** The trees of a node's indexes as far as it has seen them: what is known stays true, but cells may have children by now. */
-export class KnownCells {
+export class KnownCells implements DatabaseService {
   readonly #roots = new Map<number, Cell>()
   readonly #worn = new Map<number, WornCells>()
   #floats = 0
@@ -222,6 +217,10 @@ export class KnownCells {
       this.#floats = centroids.length
     }
     cell.divide(centroids, dimensions)
+  }
+
+  storageDropped(storage: number): void {
+    this.forget(storage)
   }
 
   forget(storage: number): void {
@@ -258,48 +257,4 @@ export function* findCell(x: Execution, cells: KnownCells, { info, codec }: Inde
     readVector(slab.view, valueStart, centroids)
     cells.learn(cell, centroids, v.length)
   }
-}
-
-// ---- writing rows
-
-/** What the index has of a row; undefined: nothing, as of NULL and, by direction, of zeros. */
-export function indexedVector(
-  x: Execution,
-  writer: RowWriter,
-  { access, exprs, predicate, needsRegisters }: CompiledIndex,
-  row: readonly Value[],
-): Vector | undefined {
-  if (needsRegisters) writer.load(x, row)
-  if (predicate !== undefined && predicate(x, row) !== true) return undefined
-  const { info } = access
-  const v: Vector | null = exprs[0] === undefined ? row[info.columns[0].column - 1] : exprs[0](x, row)
-  return v && Number.isFinite(scaleOf(metricOf(info), v)) ? v : undefined
-}
-
-/** Looks where the row's vector belongs, for `putVector`, which cannot wait. */
-export function* prepareVector(x: Execution, writer: RowWriter, index: CompiledIndex, row: readonly Value[]): Writing {
-  const v = indexedVector(x, writer, index, row)
-  if (v !== undefined && !isDry(x)) yield* findCell(x, x.session.cells, index.access, v)
-}
-
-export function putVector(
-  x: Execution,
-  writer: RowWriter,
-  index: CompiledIndex,
-  row: readonly Value[],
-  rowKey: Uint8Array,
-): void {
-  const v = indexedVector(x, writer, index, row)
-  if (v === undefined || isDry(x)) return
-  const { info, codec } = index.access
-  const { cells } = x.session
-  const cell = cells.find(codec.storage, v, scaleOf(metricOf(info), v))
-  putEntry(x, cell, codec.storage, v, rowKey)
-  if (cell.added % fewEntries === 0) cells.wear(codec.storage, cell.key)
-}
-
-export function sameVector(a: Vector | undefined, b: Vector | undefined): boolean {
-  if (a === undefined || b === undefined || a.length !== b.length) return a === b
-  for (let i = 0; i < a.length; i++) if (a[i] !== b[i]) return false
-  return true
 }

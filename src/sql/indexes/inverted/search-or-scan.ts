@@ -3,7 +3,7 @@
  * known once the value is that is searched for.
  */
 import type { Step } from '../../../base/index.ts'
-import { type Execution, type NodeDescription, Operator } from '../execution.ts'
+import { type Execution, type NodeDescription, Operator } from '../../execute/execution.ts'
 
 export class SearchOrScan extends Operator {
   readonly #search: Operator

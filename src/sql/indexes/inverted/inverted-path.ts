@@ -6,6 +6,19 @@
  */
 import { rowKey } from '../../bind/scope.ts'
 import type { Eval, Execution, Operator } from '../../execute/execution.ts'
+import { type IndexRange, IndexScan } from '../../execute/scan/index-scan.ts'
+import { IndexUnion } from '../../execute/scan/index-union.ts'
+import type { IndexAccess, TableAccess } from '../../execute/tables.ts'
+import { selectivity } from '../../plan/cost/estimate.ts'
+import { compile, typeOf } from '../../plan/expressions/compile.ts'
+import { exprText } from '../../plan/expressions/expr-text.ts'
+import type { IndexRequest } from '../../plan/index-planner.ts'
+import { type Condition, type Rel, relsOf } from '../../plan/joins/rel.ts'
+import { type Path, rowCost, scanOptions } from '../../plan/paths/access-path.ts'
+import { matchesKey } from '../../plan/paths/key-bounds.ts'
+import type { Expr } from '../../query.ts'
+import type { TsQuery } from '../../types/string/tsquery.ts'
+import type { Value } from '../../types/type.ts'
 import {
   entryToken,
   entryTokens,
@@ -16,19 +29,7 @@ import {
   lookUpsOf,
   rarest,
   tokensOf,
-} from '../../execute/index/inverted.ts'
-import { type IndexRange, IndexScan } from '../../execute/scan/index-scan.ts'
-import { IndexUnion } from '../../execute/scan/index-union.ts'
-import type { IndexAccess, TableAccess } from '../../execute/tables.ts'
-import type { Expr } from '../../query.ts'
-import type { TsQuery } from '../../types/string/tsquery.ts'
-import type { Value } from '../../types/type.ts'
-import { selectivity } from '../cost/estimate.ts'
-import { compile, typeOf } from '../expressions/compile.ts'
-import { exprText } from '../expressions/expr-text.ts'
-import { type Condition, type Rel, relsOf } from '../joins/rel.ts'
-import { type Path, rowCost, scanOptions } from './access-path.ts'
-import { implied, matchesKey } from './key-bounds.ts'
+} from './tokens.ts'
 import { trigramPath } from './trigram-path.ts'
 
 interface Search {
@@ -61,25 +62,15 @@ const searches: Readonly<Record<number, Search>> = {
   3637: { all: false, column: 1, text: true },
 }
 
-export function invertedPaths(
-  rel: Rel,
-  access: TableAccess,
-  conditions: readonly Condition[],
-  total: number,
-  rows: number,
-): Path[] {
+export function invertedPaths(index: IndexAccess, { rel, access, conditions, total, rows }: IndexRequest): Path[] {
   const out: Path[] = []
-  for (const index of access.inverted) {
-    if (index.info.build) continue
-    if (index.info.predicate !== undefined && !implied(rel, index.info.predicate, conditions)) continue
-    for (const c of conditions)
-      index.info.columns.forEach((key, column) => {
-        if (c.volatile || c.hasSublink) return
-        const make = hasTrigrams(key) ? trigramPath : searchPath
-        const path = make(rel, access, index, column, c, conditions, total, rows)
-        if (path !== undefined) out.push(path)
-      })
-  }
+  for (const c of conditions)
+    index.info.columns.forEach((key, column) => {
+      if (c.volatile || c.hasSublink) return
+      const make = hasTrigrams(key) ? trigramPath : searchPath
+      const path = make(rel, access, index, column, c, conditions, total, rows)
+      if (path !== undefined) out.push(path)
+    })
   return out
 }
 

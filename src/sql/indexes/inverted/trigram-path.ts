@@ -6,10 +6,8 @@
  */
 import { rowKey } from '../../bind/scope.ts'
 import type { Execution } from '../../execute/execution.ts'
-import { entryToken, mostTokens, trigramToken } from '../../execute/index/inverted.ts'
 import { IndexScan } from '../../execute/scan/index-scan.ts'
 import { IndexUnion } from '../../execute/scan/index-union.ts'
-import { SearchOrScan } from '../../execute/scan/search-or-scan.ts'
 import type { IndexAccess, TableAccess } from '../../execute/tables.ts'
 import {
   rarestOf,
@@ -19,14 +17,16 @@ import {
   wantedByRegexp,
   wantedBySimilar,
 } from '../../functions/extensions/trigram-patterns.ts'
+import { selectivity } from '../../plan/cost/estimate.ts'
+import { compile, constantValue } from '../../plan/expressions/compile.ts'
+import { exprText } from '../../plan/expressions/expr-text.ts'
+import { type Condition, type Rel, relsOf } from '../../plan/joins/rel.ts'
+import { type Path, rowCost, scanOptions, wholeScan } from '../../plan/paths/access-path.ts'
+import { matchesKey } from '../../plan/paths/key-bounds.ts'
 import type { TypeContext } from '../../types/type.ts'
-import { selectivity } from '../cost/estimate.ts'
-import { compile, constantValue } from '../expressions/compile.ts'
-import { exprText } from '../expressions/expr-text.ts'
-import { type Condition, type Rel, relsOf } from '../joins/rel.ts'
-import { type Path, rowCost, scanOptions, wholeScan } from './access-path.ts'
 import { tokenRange } from './inverted-path.ts'
-import { matchesKey } from './key-bounds.ts'
+import { SearchOrScan } from './search-or-scan.ts'
+import { entryToken, mostTokens, trigramToken } from './tokens.ts'
 
 interface Search {
   /** The argument that the column may be. */

@@ -13,12 +13,22 @@ import { END, ROW, type Step, WAIT, YIELD } from '../../../base/index.ts'
 import { ByteWriter } from '../../../encoding/index.ts'
 import type { EngineCursor } from '../../../storage/index.ts'
 import { keyText } from '../../../transaction/index.ts'
-import type { Eval, Execution, NodeDescription, Operator } from '../execution.ts'
-import { limitOf } from '../operators/basic.ts'
-import { windowRows } from '../prefetch.ts'
-import { type ScanOptions, TableScan } from '../scan/scan.ts'
-import { type IndexAccess, prefixSpan } from '../tables.ts'
-import { childrenMark, fullCell, type Metric, readVector, remoteness, rootCell, scaleOf, type Vector } from './cells.ts'
+import type { Eval, Execution, NodeDescription, Operator } from '../../execute/execution.ts'
+import { limitOf } from '../../execute/operators/basic.ts'
+import { windowRows } from '../../execute/prefetch.ts'
+import { type ScanOptions, TableScan } from '../../execute/scan/scan.ts'
+import { type IndexAccess, prefixSpan } from '../../execute/tables.ts'
+import {
+  childrenMark,
+  fullCell,
+  KnownCells,
+  type Metric,
+  readVector,
+  remoteness,
+  rootCell,
+  scaleOf,
+  type Vector,
+} from './cells.ts'
 
 export interface NeighbourScanOptions extends ScanOptions {
   readonly index: IndexAccess
@@ -35,7 +45,10 @@ export interface NeighbourScanOptions extends ScanOptions {
 }
 
 /** How many entries are seen, at least, for each of hnsw.ef_search and ivfflat.probes: as many with the usual settings. */
-const seenFor: Readonly<Record<string, number>> = { hnsw: 64, ivfflat: 2560 }
+const efforts: Readonly<Record<string, { setting: string; entries: number }>> = {
+  hnsw: { setting: 'hnsw.ef_search', entries: 64 },
+  ivfflat: { setting: 'ivfflat.probes', entries: 2560 },
+}
 /** Entries that are added, at most, before rows are tested again. */
 const mostEntries = 1 << 14
 /** Who wants more rows has them sorted, on disk if need be. */
@@ -129,8 +142,8 @@ export class NeighbourScan extends TableScan {
 
   /** Further cells are to be visited. */
   #more(x: Execution): void {
-    const { method } = this.options.index.info
-    const entries = x.session.searchEffort(method) * seenFor[method]
+    const effort = efforts[this.options.index.info.method]
+    const entries = x.session.numberSetting(effort.setting) * effort.entries
     this.#effort = Math.max(entries, Math.min(2 * this.#seen, this.#seen + mostEntries))
     this.#distances = []
     this.#cells = []
@@ -297,7 +310,7 @@ export class NeighbourScan extends TableScan {
   }
 
   #wear(x: Execution, { key }: OpenCell): void {
-    x.session.cells.wear(this.options.index.codec.storage, key)
+    x.session.service(KnownCells).wear(this.options.index.codec.storage, key)
   }
 
   close(x: Execution): void {

@@ -1,0 +1,33 @@
+/**
+ * The catalog's part of an index method: the indexes that it owns and the shape of their keys.
+ * methods/index-method.ts combines it with the planner's and DDL's parts.
+ */
+
+import type { IndexInfo } from './descriptors.ts'
+
+/** The fields that select a method. They are stored, so a method must own the same indexes in every later release. */
+export type IndexKind = Pick<IndexInfo, 'method' | 'columns' | 'exclusion'>
+
+export interface IndexTraits {
+  readonly name: string
+  /**
+   * Set if entries are the key columns in order, one entry per row. Only such indexes serve constraints and index-only
+   * scans, and the row writer maintains them itself.
+   */
+  readonly ordered?: true
+  /** The types of the leading key parts, where they are not those of the index's columns. */
+  readonly keyTypes?: readonly number[]
+  /** Only the default method leaves it out, and stores every index that no other method owns. */
+  owns?(index: IndexKind): boolean
+}
+
+/** The registered methods, as one layer sees them. When two methods own an index, the later one wins. */
+export class IndexMethods<Part extends IndexTraits> {
+  readonly all: Part[] = []
+
+  of(index: IndexKind): Part {
+    return this.all.findLast((method) => method.owns?.(index)) ?? this.all.find((method) => !method.owns)!
+  }
+}
+
+export const indexTraits = new IndexMethods<IndexTraits>()

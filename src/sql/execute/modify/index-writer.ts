@@ -1,0 +1,79 @@
+/** Maintenance of the indexes that are not ordered. row-writer.ts maintains the ordered ones, which enforce uniqueness. */
+
+import { ByteWriter } from '../../../encoding/index.ts'
+import { keyText } from '../../../transaction/index.ts'
+import { isDeleteOnly } from '../../catalog/descriptors.ts'
+import type { Value } from '../../types/type.ts'
+import type { Execution } from '../execution.ts'
+import { isDry } from '../speculation.ts'
+import type { CompiledIndex, RowWriter, Writing } from './row-writer.ts'
+
+export interface RowVersion {
+  readonly key: Uint8Array
+  readonly row: readonly Value[]
+}
+
+export interface IndexWriter {
+  readonly index: CompiledIndex
+  /** Reads what `insert` needs, because `insert` cannot wait. Defining it rules out the bulk append path. */
+  prepare?(x: Execution, table: RowWriter, row: readonly Value[]): Writing
+  insert(x: Execution, table: RowWriter, row: readonly Value[], key: Uint8Array): void
+  /** Also runs in dry runs, where it may read but must not write. `after.key` is `before.key` unless the key changed. */
+  update(x: Execution, table: RowWriter, before: RowVersion, after: RowVersion): Writing
+  delete(x: Execution, table: RowWriter, row: readonly Value[], key: Uint8Array): void
+}
+
+/** Returns the distinct terms that a non-NULL value of an index column is filed under. */
+export type Terms = (value: Value, column: number) => Iterable<Value>
+
+/**
+ * Maintains an index with one entry per term and row. A term has the first of the method's `keyTypes`.
+ *
+ *   storage id │ term │ row key suffix  →  row key suffix
+ */
+export class TermWriter implements IndexWriter {
+  readonly index: CompiledIndex
+  readonly #terms: Terms
+  readonly #key = new ByteWriter(64)
+
+  constructor(index: CompiledIndex, terms: Terms) {
+    this.index = index
+    this.#terms = terms
+  }
+
+  entries(x: Execution, table: RowWriter, row: readonly Value[], key: Uint8Array): Uint8Array[] {
+    const { access, exprs, predicate, needsRegisters } = this.index
+    if (needsRegisters) table.load(x, row)
+    if (predicate !== undefined && predicate(x, row) !== true) return []
+    const entries: Uint8Array[] = []
+    access.info.columns.forEach(({ column }, i) => {
+      const value = exprs[i] === undefined ? row[column - 1] : exprs[i](x, row)
+      if (value === null || value === undefined) return
+      for (const term of this.#terms(value, i)) {
+        access.codec.start(this.#key)
+        access.codec.write(0, term, this.#key)
+        this.#key.range(key, 4, key.length)
+        entries.push(this.#key.copy())
+      }
+    })
+    return entries
+  }
+
+  insert(x: Execution, table: RowWriter, row: readonly Value[], key: Uint8Array): void {
+    if (isDeleteOnly(this.index.access.info)) return
+    for (const entry of this.entries(x, table, row, key)) x.tx.put(entry, key, 4, key.length)
+  }
+
+  *update(x: Execution, table: RowWriter, before: RowVersion, { row, key }: RowVersion): Writing {
+    if (isDry(x)) return
+    const text = (entry: Uint8Array): string => keyText(entry, 0, entry.length)
+    const stale = new Map(this.entries(x, table, before.row, before.key).map((entry) => [text(entry), entry]))
+    for (const entry of this.entries(x, table, row, key))
+      if (!stale.delete(text(entry)) && !isDeleteOnly(this.index.access.info)) x.tx.put(entry, key, 4, key.length)
+    for (const entry of stale.values()) x.tx.delete(entry)
+  }
+
+  delete(x: Execution, table: RowWriter, row: readonly Value[], key: Uint8Array): void {
+    for (const entry of this.entries(x, table, row, key)) x.tx.delete(entry)
+  }
+}

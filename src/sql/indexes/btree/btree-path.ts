@@ -1,0 +1,183 @@
+/** Range scans of an ordered index or of the primary key. */
+
+import { conjuncts } from '../../bind/scope.ts'
+import type { Eval } from '../../execute/execution.ts'
+import { type IndexRange, IndexScan, nullKey } from '../../execute/scan/index-scan.ts'
+import type { IndexAccess, TableAccess } from '../../execute/tables.ts'
+import { batchFilter } from '../../plan/clauses/batch-plan.ts'
+import { remoteCost } from '../../plan/cluster-planning.ts'
+import { listLength, selectivity } from '../../plan/cost/estimate.ts'
+import { combinedSelectivity } from '../../plan/cost/multicolumn-estimate.ts'
+import { conjunctionText, exprText } from '../../plan/expressions/expr-text.ts'
+import type { IndexRequest } from '../../plan/index-planner.ts'
+import type { Condition, Rel } from '../../plan/joins/rel.ts'
+import {
+  isRepeated,
+  lookupCost,
+  type Order,
+  type Path,
+  rowCost,
+  scanOptions,
+  withReadsAbove,
+} from '../../plan/paths/access-path.ts'
+import {
+  atLeast,
+  atMost,
+  type Bound,
+  boundsOf,
+  boundText,
+  compileBound,
+  equal,
+  implied,
+  isNullTest,
+  type KeyColumn,
+  sortsAs,
+} from '../../plan/paths/key-bounds.ts'
+
+const fetchCost = 0.03
+
+/** What conditions say of an index: its first columns are equal to something, or NULL, and the next one is in a range. */
+interface Search {
+  readonly equals: (Bound | Condition)[]
+  lower?: Bound
+  upper?: Bound
+  notNull?: Condition
+}
+
+const isBound = (test: Bound | Condition): test is Bound => 'strategy' in test
+
+function searchOf(rel: Rel, index: IndexAccess, conditions: readonly Condition[]): Search {
+  const equals: Search['equals'] = []
+  for (const key of index.info.columns) {
+    const bounds = conditions.flatMap((c) => boundsOf(rel, c, key))
+    const fixed =
+      bounds.find((b) => b.strategy === equal && !b.list) ??
+      conditions.find((c) => isNullTest(rel, c, key, false)) ??
+      (equals.some((e) => isBound(e) && e.list) ? undefined : bounds.find((b) => b.strategy === equal))
+    if (fixed === undefined) {
+      bounds.sort((a, b) => selectivity(a.condition) - selectivity(b.condition))
+      const notNull = conditions.find((c) => isNullTest(rel, c, key, true))
+      return {
+        equals,
+        lower: bounds.find((b) => b.strategy > equal),
+        upper: bounds.find((b) => b.strategy < equal),
+        notNull,
+      }
+    }
+    equals.push(fixed)
+  }
+  return { equals }
+}
+
+function testsOf({ equals, lower, upper, notNull }: Search): (Bound | Condition)[] {
+  return [...equals, lower, upper, notNull].filter((test) => test !== undefined)
+}
+
+/** Returns a path if the conditions bound the index's first columns, or if it delivers the order. */
+export function btreePath(
+  index: IndexAccess,
+  { rel, access, conditions, total, rows, order }: IndexRequest,
+): Path | undefined {
+  const way = index === access.primary ? undefined : index
+  const { columns, predicate } = index.info
+  const search = searchOf(rel, index, conditions)
+  const { equals } = search
+  const list = equals.filter(isBound).find((b) => b.list)
+  const ordered = order && list === undefined ? directionFor(rel, access, index, equals.length, order) : undefined
+  const tests = testsOf(search)
+  if (tests.length === 0 && ordered === undefined && predicate === undefined) return undefined
+  const conditionOf = (test: Bound | Condition) => (isBound(test) ? test.condition : test)
+  const consumed = tests.filter((test) => !isBound(test) || test.exact).map(conditionOf)
+  const rest = conditions.filter((c) => !consumed.includes(c))
+  const unique = index.info.unique && equals.length === columns.length && equals.every(isBound)
+  const lookups = list === undefined ? 1 : listLength(list.condition.scope, list.value)
+  // A partial index has no other rows than those of its predicate.
+  const narrowing = conditions.filter((c) => conjuncts(predicate).some((p) => implied(rel, p, [c])))
+  const selected = unique
+    ? lookups
+    : Math.max(1, total * combinedSelectivity([...new Set([...tests.map(conditionOf), ...narrowing])]))
+  const { batchRows } = rel.scope.builder
+  const penalty = rel.scope.builder.penalty('indexscan')
+  const perRow = way === undefined ? rowCost * 1.2 : rowCost + fetchCost
+  const reads = {
+    rounds: way === undefined ? 1 : 2,
+    keys: (unique ? lookups : 0) + (way === undefined ? 0 : selected),
+    spans: unique ? 0 : lookups,
+    rows: unique ? 0 : selected,
+  }
+  return {
+    rows: Math.min(rows, selected),
+    cost:
+      penalty +
+      lookupCost * lookups +
+      selected * perRow * (1 + 0.25 * rest.length) +
+      remoteCost(rel.scope.builder, reads, isRepeated(rel, conditions)),
+    startup: penalty,
+    ordered: ordered !== undefined,
+    build: () =>
+      withReadsAbove(
+        rest,
+        (own) =>
+          new IndexScan({
+            ...scanOptions(rel, access, own),
+            index: way,
+            unique,
+            // A key range of the table itself brings rows in batches.
+            batch: way === undefined && !unique && selected >= batchRows ? batchFilter(rel, access, own) : undefined,
+            reverse: ordered === 'reverse',
+            range: makeRange(search),
+          }),
+      ),
+  }
+}
+
+function makeRange(search: Search): IndexRange {
+  const { equals, lower, upper, notNull } = search
+  const uses = new Set<number>()
+  const evalOf = (b: Bound): Eval => {
+    const compiled = compileBound(b)
+    for (const u of compiled.uses) uses.add(u)
+    return compiled.eval
+  }
+  const end = (b: Bound | undefined) =>
+    b && { value: evalOf(b), inclusive: b.strategy === atMost || b.strategy === atLeast }
+  const texts = new Set(
+    testsOf(search).map((test) => (isBound(test) ? boundText(test) : exprText(test.scope, test.expr))),
+  )
+  return {
+    equals: equals.map((test) => (isBound(test) ? evalOf(test) : () => nullKey)),
+    list: equals.findIndex((test) => isBound(test) && test.list),
+    lower: end(lower),
+    upper: end(upper),
+    notNull: notNull !== undefined,
+    text: texts.size === 0 ? undefined : conjunctionText([...texts]),
+    uses,
+  }
+}
+
+/** Which way to read the index for the order, when so many of its columns are fixed; undefined: neither gives it. */
+function directionFor(
+  rel: Rel,
+  { primary, descriptor }: TableAccess,
+  index: IndexAccess,
+  fixed: number,
+  { scope, keys }: Order,
+): 'forward' | 'reverse' | undefined {
+  // Entries that are equal stand in the order of their rows' keys.
+  const columns = [...index.info.columns, ...(primary === undefined || primary === index ? [] : primary.info.columns)]
+  let direction: 'forward' | 'reverse' | undefined
+  let at = fixed
+  for (const wanted of keys) {
+    const isWanted = (key: KeyColumn) => sortsAs(rel, scope, wanted.expr, key)
+    // A column that is fixed, or was sorted by, may stand anywhere in the order.
+    if (columns.slice(0, at).some(isWanted)) continue
+    const column = columns[at++]
+    if (column === undefined || !isWanted(column)) return undefined
+    const same = column.descending === wanted.descending
+    const hasNulls = !descriptor.columns[column.column - 1]?.notNull
+    if (hasNulls && same !== (column.nullsFirst === wanted.nullsFirst)) return undefined
+    if (direction === (same ? 'reverse' : 'forward')) return undefined
+    direction = same ? 'forward' : 'reverse'
+  }
+  return direction ?? 'forward'
+}

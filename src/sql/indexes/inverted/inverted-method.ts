@@ -1,0 +1,34 @@
+/** The inverted index method: GIN, and GiST over tsvector, hstore and trigrams. tokens.ts has the layout. */
+
+import { TermWriter } from '../../execute/modify/index-writer.ts'
+import type { IndexMethod } from '../../methods/index-method.ts'
+import { typeOf } from '../../plan/expressions/compile.ts'
+import { hstoreOid, textOid } from '../../types/oids.ts'
+import { invertedPaths } from './inverted-path.ts'
+import { entryTokens, isInvertedInGist, tokensOf } from './tokens.ts'
+
+export const invertedMethod: IndexMethod = {
+  name: 'inverted',
+  keyTypes: [textOid],
+  owns: ({ method, columns, exclusion }) =>
+    method === 'gin' || (method === 'gist' && exclusion === undefined && isInvertedInGist(columns[0])),
+  accessMethods: [
+    {
+      name: 'gin',
+      oid: 2742,
+      multicolumn: true,
+      hasDefaultClass: (type) =>
+        type.oid === hstoreOid || type.name === 'jsonb' || type.name === 'tsvector' || type.category === 'A',
+    },
+  ],
+  // PostgreSQL's GiST stores signatures of this length. Entries here are exact, so the option is only checked.
+  classParameters: (accessMethod) => (accessMethod === 'gist' ? { siglen: [1, 2024] } : undefined),
+  paths: invertedPaths,
+  writer(index, scope) {
+    const tokens = index.access.info.columns.map((column) => {
+      const type = typeOf(scope, column.type)
+      return tokensOf(type, column.opclass, type.element === 0 ? undefined : typeOf(scope, type.element))
+    })
+    return new TermWriter(index, (value, column) => entryTokens(tokens[column](value), column))
+  },
+}

@@ -1,4 +1,6 @@
 /** Finds the objects that a stored expression or query depends on. */
+
+import type { Modify, Query } from '../query.ts'
 import { firstExtensionOid } from '../types/oids.ts'
 import { forEachUngrouped } from './grouping.ts'
 
@@ -9,6 +11,25 @@ export interface Uses {
   readonly types: Set<number>
 }
 
+/** The fields that the walk reads, of whichever kind of node has them. */
+interface TreeNode {
+  readonly kind?: string
+  readonly vars?: unknown
+  readonly command?: string
+  readonly entries?: readonly TreeNode[]
+  readonly columns?: readonly number[]
+  readonly modify?: Modify
+  readonly text?: string
+  readonly up: number
+  readonly entry: number
+  readonly column: number
+  readonly relation: number
+  readonly sequence: number
+  readonly operator: number
+  readonly func: number
+  readonly type: number
+}
+
 /** What a stored expression or query mentions. `self` is the table whose columns bare column references mean. */
 export function usesOf(tree: unknown, self: number | undefined): Uses {
   const uses: Uses = { relations: new Map(), functions: new Set(), operators: new Set(), types: new Set() }
@@ -17,12 +38,13 @@ export function usesOf(tree: unknown, self: number | undefined): Uses {
     uses.relations.set(oid, columns.add(column))
   }
   /** @param levels the entries of the queries around, innermost first. */
-  const visit = (value: any, levels: readonly (readonly any[])[]): void => {
-    if (value === null || typeof value !== 'object') return
-    if (Array.isArray(value)) {
-      for (const v of value) visit(v, levels)
+  const visit = (node: unknown, levels: readonly (readonly TreeNode[])[]): void => {
+    if (node === null || typeof node !== 'object') return
+    if (Array.isArray(node)) {
+      for (const v of node) visit(v, levels)
       return
     }
+    const value = node as TreeNode
     // A join's entry lists all that could be named through it; what is, stands where it is read.
     if (value.kind === 'join' && value.vars !== undefined) return
     const inner = Array.isArray(value.entries) && value.command !== undefined ? [value.entries, ...levels] : levels
@@ -34,22 +56,24 @@ export function usesOf(tree: unknown, self: number | undefined): Uses {
     if (value.kind === 'relation' && typeof value.relation === 'number' && value.columns !== undefined)
       relation(value.relation, 0)
     for (const written of [value.modify, value.modify?.conflict, ...(value.modify?.merge ?? [])])
-      for (const c of written?.columns ?? []) relation(value.modify.relation, c)
+      for (const c of written?.columns ?? []) relation(value.modify!.relation, c)
     if (value.kind === 'nextval') relation(value.sequence, 0)
     if (value.kind === 'const' && value.type === 2205 && /^\d+$/.test(value.text ?? '')) relation(Number(value.text), 0)
     if (value.operator >= firstExtensionOid) uses.operators.add(value.operator)
     else if (value.func >= firstExtensionOid) uses.functions.add(value.func)
     if (value.type >= firstExtensionOid) uses.types.add(value.type)
-    for (const key of Object.keys(value)) visit(value[key], inner)
+    for (const part of Object.values(value)) visit(part, inner)
   }
   visit(tree, [])
   return uses
 }
 
 /** Tables whose primary keys a stored query relies on: it groups by them, and reads other columns. */
-export function groupedByKey(tree: any, found = new Set<number>()): Set<number> {
+export function groupedByKey(tree: unknown, found = new Set<number>()): Set<number> {
   if (tree === null || typeof tree !== 'object') return found
-  if (tree.groupBy?.length > 0) forEachUngrouped(tree, (v) => found.add(tree.entries[v.entry].relation))
+  const query = tree as Query
+  if (query.groupBy?.length)
+    forEachUngrouped(query, (v) => found.add((query.entries[v.entry] as { relation: number }).relation))
   for (const part of Object.values(tree)) groupedByKey(part, found)
   return found
 }

@@ -1,5 +1,6 @@
 /** Views, materialized views, CREATE TABLE AS and SELECT INTO. */
 
+import type { ExecuteStmt } from '@pgsql/types'
 import { DbError, END, ROW, type Step, YIELD } from '../../base/index.ts'
 import { commonCollation, typeCollation } from '../bind/collation.ts'
 import { type BindContext, ParameterTypes } from '../bind/context.ts'
@@ -73,7 +74,7 @@ function sent(node: Node, text: string, variables = none): Source {
 }
 
 /** The query that CREATE TABLE AS EXECUTE names. */
-function* prepared(session: DdlContext, execute: unknown): Generator<Step, Source, void> {
+function* prepared(session: DdlContext, execute: ExecuteStmt): Generator<Step, Source, void> {
   const { statement, values } = yield* executed(session, execute)
   const { node, text, parameterTypes } = statement
   if (node === undefined || !('SelectStmt' in node))

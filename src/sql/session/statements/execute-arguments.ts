@@ -1,5 +1,6 @@
 /** Evaluates standalone expressions, such as the arguments of EXECUTE. */
 
+import type { ExecuteStmt } from '@pgsql/types'
 import { DbError, type Step } from '../../../base/index.ts'
 import { coerce } from '../../bind/coerce.ts'
 import { ParameterTypes } from '../../bind/context.ts'
@@ -27,7 +28,7 @@ export function evaluate(session: DdlContext, expr: Expr): Generator<Step, Value
 /** The statement that EXECUTE names, and the values that it gives. */
 export function* executed(
   session: DdlContext,
-  node: any,
+  node: ExecuteStmt,
   values: Value[] = [],
 ): Generator<Step, { statement: PreparedStatement; values: Value[] }, void> {
   const statement = preparedNamed(session, node)
@@ -35,12 +36,12 @@ export function* executed(
   const scope = new QueryScope(context, undefined)
   scope.clause = 'execute'
   for (const [i, { oid }] of statement.parameterTypes.entries())
-    values.push(yield* evaluate(session, coerce(context, bindExpr(scope, node.params[i]), oid, -1, 'assignment')))
+    values.push(yield* evaluate(session, coerce(context, bindExpr(scope, node.params![i]), oid, -1, 'assignment')))
   return { statement, values }
 }
 
-export function preparedNamed(session: DdlContext, node: any): PreparedStatement {
-  const statement = session.statements.get(node.name) as PreparedStatement | undefined
+export function preparedNamed(session: DdlContext, node: ExecuteStmt): PreparedStatement {
+  const statement = session.statements.get(node.name!) as PreparedStatement | undefined
   if (statement === undefined)
     throw new DbError('invalid_sql_statement_name', `prepared statement "${node.name}" does not exist`)
   const params: Node[] = node.params ?? []

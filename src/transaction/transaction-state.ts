@@ -53,6 +53,7 @@ export abstract class TransactionState<Store extends TransactionStore = Transact
   #claiming: LatestScan | undefined
   #lastKey: Uint8Array | undefined
   #lastText = ''
+  #hadWritten = false
 
   constructor(store: Store, owner: LockOwner, id: number, isolation: Isolation, readOnly: boolean) {
     this.store = store
@@ -71,6 +72,10 @@ export abstract class TransactionState<Store extends TransactionStore = Transact
   /** Releases a lock that has just been removed from `rowLocks`. */
   protected abstract releaseRow(text: string, mode: number, last: boolean): void
   protected abstract releaseRows(): void
+
+  get hasWritten(): boolean {
+    return this.#hadWritten || !this.overlay.empty || this.lockCount > 0
+  }
 
   get committing(): boolean {
     return this.state === 'committing'
@@ -224,6 +229,7 @@ export abstract class TransactionState<Store extends TransactionStore = Transact
   }
 
   rollbackTo(savepoint: Savepoint): void {
+    this.#hadWritten = this.hasWritten
     this.#endClaim()
     this.overlay.rollback(savepoint.overlay)
     this.#unlockDownTo(savepoint.rowLocks)

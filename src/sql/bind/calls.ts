@@ -231,7 +231,7 @@ function elementsFit(context: BindContext, declared: readonly number[], actual: 
     const type = baseType(context, actual[i])
     if (t === oid.anyrangeOid) return type === range.oid
     if (t === oid.anymultirangeOid) return type === range.multirange
-    return t !== oid.anyelementOid || type === range.subtype.oid
+    return t !== oid.anyelementOid || type === range.subtype.oid || actual[i] === range.subtype.oid
   })
 }
 
@@ -252,7 +252,7 @@ function preferPlain<C extends { types: readonly number[]; expandVariadic?: bool
   return [...seen.values()]
 }
 
-/** func_select_candidate: the heuristics of 10.3 steps 4c to 4f. */
+/** The heuristics of the manual's section 10.3, steps 4c to 4f. */
 function narrow<C extends { types: readonly number[] }>(
   context: BindContext,
   candidates: C[],
@@ -434,9 +434,13 @@ export function settlePolymorphic(
     baseType(context, typeOf(context, array).element) !== baseType(context, element)
   )
     return undefined
-  const common = compatible.length > 0 ? commonType(context, compatible, undefined) : undefined
+  let common = compatible.length > 0 ? commonType(context, compatible, undefined) : undefined
   if (compatible.length > 0 && common === undefined) return undefined
-  if (compatibleRange !== undefined && compatibleRange.subtype.oid !== common) return undefined
+  if (compatibleRange !== undefined) {
+    // The subtype may be a domain.
+    if (baseType(context, compatibleRange.subtype.oid) !== baseType(context, common!)) return undefined
+    common = compatibleRange.subtype.oid
+  }
   const needsElement = declared.some(
     (t) => t === oid.anyelementOid || t === oid.anyarrayOid || t === oid.anynonarrayOid || t === oid.anyenumOid,
   )

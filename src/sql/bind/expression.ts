@@ -9,7 +9,7 @@ import { DbError } from '../../base/index.ts'
 import type { Expr, Query, RowCompare, SubLink } from '../query.ts'
 import { isTrueArray } from '../types/container/array.ts'
 import * as oid from '../types/oids.ts'
-import { operatorCall } from './calls.ts'
+import { chooseOperator, operatorCall, settlePolymorphic } from './calls.ts'
 import { baseType, coerce, coerceBoolean, commonType, tryCoerce, unify, untyped } from './coerce.ts'
 import { declaredCollation } from './collation.ts'
 import { bindColumnRef } from './column-ref.ts'
@@ -474,11 +474,10 @@ function bindBetween(scope: QueryScope, node: A_Expr, at: number): Expr {
 
 export function anyAll(scope: QueryScope, name: string[], left: Expr, right: Expr, any: boolean, at: number): Expr {
   const c = scope.context
-  let array = right
-  if (right.type === oid.unknownOid) {
-    const element = left.type === oid.unknownOid ? oid.textOid : baseType(c, left.type)
-    array = coerce(c, right, typeOf(c, element).array, -1, 'implicit', at)
-  }
+  const array =
+    right.type === oid.unknownOid
+      ? coerce(c, right, operandArrayType(scope, name, left, at), -1, 'implicit', at)
+      : right
   const element = typeOf(c, baseType(c, array.type)).element
   if (!isTrueArray(typeOf(c, baseType(c, array.type)))) {
     throw errorAt(c, at, new DbError('wrong_object_type', `op ANY/ALL (array) requires array on right side`))
@@ -498,6 +497,18 @@ export function anyAll(scope: QueryScope, name: string[], left: Expr, right: Exp
     right: converted,
     ...booleanType,
   }
+}
+
+/** The type of the untyped array in `left op ANY (…)`: an array of the operator's right operand. */
+function operandArrayType({ context: c }: QueryScope, name: string[], left: Expr, at: number): number {
+  const { row, args } = chooseOperator(c, name, left.type, oid.unknownOid, at)
+  const declared = settlePolymorphic(c, args, [left.type, oid.unknownOid], row.result)?.args[1] ?? args[1]
+  // Composite and reg* types share their operators, but only their own input functions read their literals.
+  const shared = (declared === oid.recordOid || declared === oid.oidOid) && args[0] === declared
+  const element = shared ? baseType(c, left.type) : declared
+  const { array } = typeOf(c, element)
+  if (array !== 0) return array
+  throw new DbError('undefined_object', `could not find array type for data type ${formatType(c, element, -1)}`)
 }
 
 function bindCase(scope: QueryScope, node: any): Expr {

@@ -7,7 +7,7 @@ import type { JoinExpr, Node, RangeFunction, RangeSubselect, RangeVar } from '@p
 import { DbError } from '../../base/index.ts'
 import { defaultCollation } from '../catalog/collations.ts'
 import type { RelationDescriptor } from '../catalog/descriptors.ts'
-import { findRelation } from '../catalog/names.ts'
+import { findRelation, refuseForeignTemporary } from '../catalog/names.ts'
 import { systemRelation } from '../catalog/system-schema.ts'
 import type { Entry, EntryColumn, Expr, FromFunction, FromNode, JoinKind } from '../query.ts'
 import * as oid from '../types/oids.ts'
@@ -125,6 +125,7 @@ function bindRangeVar(scope: QueryScope, node: RangeVar): Entry {
     if (transition !== undefined) return transitionEntry(scope, node, transition, names)
   }
   const relation = lookUpRelation(scope.context, node)
+  refuseForeignTemporary(scope.context.names, relation)
   if (relation.relkind === 'i' || relation.relkind === 'c') {
     throw errorAt(
       scope.context,

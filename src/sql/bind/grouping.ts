@@ -34,20 +34,22 @@ export function bindGroupBy(
   distinct: boolean,
 ): Grouping {
   const exprs: Expr[] = []
-  const places = new Map<string, number>()
+  const places = new Map<Target | string, number>()
   if (nodes === undefined || nodes.length === 0) return { exprs, sets: undefined }
   scope.clause = 'group by'
+  const hasSets = nodes.some((n) => 'GroupingSet' in n)
   const add = (node: any): number => {
     const expr = groupExpr(scope, node, targets)
     requireEquality(scope.context, expr.type)
-    const key = exprKey(expr)
+    // In grouping sets, two output columns are two keys even if their expressions are equal.
+    const target = hasSets ? targetOf(targets, expr) : undefined
+    const key = target ?? exprKey(expr)
     const same = places.get(key)
     if (same !== undefined) return same
     places.set(key, exprs.length)
-    exprs.push(expr)
+    exprs.push(target?.expr ?? expr)
     return exprs.length - 1
   }
-  const hasSets = nodes.some((n: any) => n.GroupingSet)
   let sets: number[][] = [[]]
   for (const node of nodes as any[]) {
     if (!hasSets) {
@@ -65,6 +67,11 @@ export function bindGroupBy(
     sets = [...new Map(sets.toReversed().map((set) => [keyOf(set), set])).values()].reverse()
   }
   return { exprs, sets: hasSets ? sets : undefined }
+}
+
+/** The output column that a grouping key names, else the first one with an equal expression. */
+function targetOf(targets: readonly Target[], key: Expr): Target | undefined {
+  return targets.find((t) => t.expr === key) ?? targets.find((t) => sameExpr(t.expr, key))
 }
 
 /** A plain item; (a, b) is both of its columns. */
@@ -123,13 +130,13 @@ function checkGroupable(expr: Expr): Expr {
   return repeated(expr)
 }
 
-/** Turns the arguments of GROUPING(…) into positions of the grouped expressions. */
-export function resolveGrouping(query: Query): Query {
+/** Turns the arguments of GROUPING(…) into positions of the grouped expressions, which `keys` lists as written. */
+export function resolveGrouping(query: Query, keys: readonly Expr[]): Query {
   const resolve = (e: Expr): Expr => {
     if (e.kind === 'grouping') {
       const groups = (e.groups as readonly (number | Expr)[]).map((g) => {
         if (typeof g === 'number') return g
-        const at = query.groupBy.findIndex((x) => sameExpr(x, g))
+        const at = keys.findIndex((x) => sameExpr(x, g))
         if (at < 0)
           throw new DbError(
             'grouping_error',
@@ -153,24 +160,27 @@ export function resolveGrouping(query: Query): Query {
 }
 
 /**
- * A constant that grouping sets have as a key is NULL where a set leaves it out, and the same constant elsewhere is not: the
- * key, and the target that it stands for, become an expression that only they are.
+ * A key is NULL in the grouping sets that omit it, and the planner finds its uses by expression equality. That is wrong for
+ * a constant, which keeps its value elsewhere in the query, and for a key that equals the key of an earlier output column.
+ * Each such key and its output column are wrapped in no-op casts until no other expression equals them.
  */
-export function separateConstantKeys(query: Query): Query {
+export function separateKeys(query: Query): Query {
   if (query.groupingSets === undefined) return query
   const separated = new Map<Expr, Expr>()
-  const groupBy = query.groupBy.map((key) => {
-    if (key.kind !== 'const' && key.kind !== 'param') return key
-    const own: Expr = { kind: 'relabel', type: key.type, typmod: key.typmod, arg: key, form: 'implicit' }
-    const target = query.targets.find((t) => t.expr === key) ?? query.targets.find((t) => sameExpr(t.expr, key))
-    if (target !== undefined) separated.set(target.expr, own)
-    return own
-  })
+  const keys = new Set(query.groupBy)
+  const repeats = new Map<string, number>()
+  for (const key of new Set([...query.targets.map((t) => t.expr).filter((e) => keys.has(e)), ...keys])) {
+    const casts = repeats.get(exprKey(key)) ?? (key.kind === 'const' || key.kind === 'param' ? 1 : 0)
+    repeats.set(exprKey(key), casts + 1)
+    let arg = key
+    for (let i = 0; i < casts; i++) arg = { kind: 'relabel', type: key.type, typmod: key.typmod, arg, form: 'implicit' }
+    if (casts > 0) separated.set(key, arg)
+  }
   if (separated.size === 0) return query
   const separate = (e: Expr): Expr => separated.get(e) ?? e
   return {
     ...query,
-    groupBy,
+    groupBy: query.groupBy.map(separate),
     targets: query.targets.map((t) => ({ ...t, expr: separate(t.expr) })),
     orderBy: query.orderBy.map((o) => ({ ...o, expr: separate(o.expr) })),
     distinct: query.distinct?.map(separate),

@@ -5,6 +5,7 @@
 import type { DeleteStmt, InferClause, InsertStmt, Node, OnConflictClause, SelectStmt, UpdateStmt } from '@pgsql/types'
 import { DbError } from '../../base/index.ts'
 import type { Column, RelationDescriptor, TypeDescriptor } from '../catalog/descriptors.ts'
+import { refuseForeignTemporary } from '../catalog/names.ts'
 import type { Conflict, Expr, FromNode, Modify, Query, Target } from '../query.ts'
 import * as oid from '../types/oids.ts'
 import { assignPart, completed, noDefault, partOf } from './assign-part.ts'
@@ -70,6 +71,7 @@ export function targetRelation(context: BindContext, node: any): RelationDescrip
       `relation "${node.relname}" cannot be the target of a modifying statement`,
     )
   const relation = lookUpRelation(context, node)
+  refuseForeignTemporary(context.names, relation)
   if (relation.oid < 16384) {
     throw errorAt(
       context,

@@ -170,6 +170,10 @@ class Row {
       typmod: column?.typmod ?? -1,
     }
     if (row === oldRow || number < 0) return there
+    if (column.generated !== undefined && !column.dropped) {
+      const computed = this.#replaced(column.generated, 0, (_, source) => this.#column(newRow, source))
+      return coerce(this.#context, computed, type, column.typmod, 'assignment')
+    }
     const assigned = modify.columns.indexOf(number)
     if (assigned >= 0) return targets[assigned].expr
     return command === 'update' ? there : this.#default(column)
@@ -177,7 +181,7 @@ class Row {
 
   #default(column: Column): Expr {
     const { type, typmod } = column
-    if (column.dropped || column.generated !== undefined) return { kind: 'const', text: undefined, type, typmod: -1 }
+    if (column.dropped) return { kind: 'const', text: undefined, type, typmod: -1 }
     return coerce(this.#context, defaultOf(this.#context, column), type, typmod, 'assignment')
   }
 

@@ -12,7 +12,7 @@ import { type BindContext, errorAt, placeOf, typeOf } from './context.ts'
 import { bounded, isBounded } from './effort.ts'
 import { bindExpr, bindOpenRow, locationOf, settleUnknown } from './expression.ts'
 import { bindFrom } from './from.ts'
-import { bindGroupBy, checkGrouping, resolveGrouping, separateConstantKeys } from './grouping.ts'
+import { bindGroupBy, checkGrouping, resolveGrouping, separateKeys } from './grouping.ts'
 import { QueryScope, raise, repeated, sameExpr, usesLevel } from './scope.ts'
 import { bindTargets, spread } from './target.ts'
 import { formatType } from './type-name.ts'
@@ -117,9 +117,9 @@ function bindPlainSelect(scope: QueryScope, stmt: SelectStmt, settle: boolean): 
   if (query.withTies && orderBy.length === 0)
     throw new DbError('syntax_error', 'WITH TIES cannot be specified without ORDER BY clause')
   checkLocking(query)
-  const resolved = resolveGrouping(query)
+  const resolved = resolveGrouping(separateKeys(query), query.groupBy)
   checkGrouping(c, scope, resolved)
-  return separateConstantKeys(resolved)
+  return resolved
 }
 
 function bindCondition(

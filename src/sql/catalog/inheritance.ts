@@ -10,6 +10,7 @@
  */
 import type { Catalog } from './catalog.ts'
 import type { Column, Constraint, IndexInfo, RelationDescriptor } from './descriptors.ts'
+import { isForeignTemporary, type NameScope } from './names.ts'
 import { leavesOf } from './partitions.ts'
 
 /** A table and those that inherit from it, each once: nearer ones first, then by their ids. */
@@ -20,10 +21,10 @@ export function withHeirs(catalog: Catalog, table: RelationDescriptor): Relation
   return out
 }
 
-/** The tables whose rows are read and changed by a table's name. */
-export function tablesNamed(catalog: Catalog, table: RelationDescriptor, only: boolean): RelationDescriptor[] {
-  if (table.partitioning !== undefined) return only ? [] : leavesOf(catalog, table)
-  return only ? [table] : withHeirs(catalog, table)
+/** The tables whose rows are read and changed by a table's name. Other sessions' temporary children are skipped. */
+export function tablesNamed(scope: NameScope, table: RelationDescriptor, only: boolean): RelationDescriptor[] {
+  if (table.partitioning !== undefined) return only ? [] : leavesOf(scope.catalog, table)
+  return only ? [table] : withHeirs(scope.catalog, table).filter((t) => t === table || !isForeignTemporary(scope, t))
 }
 
 /** Whether rows of a table are rows of the other, too, with less in them. */

@@ -30,13 +30,19 @@ export interface NameScope {
   readonly temporarySchema: number
 }
 
-/** Oids of the schemas searched, in order, with pg_catalog and the temporary schema where they belong. */
-export function effectivePath(scope: NameScope): number[] {
+/** Oids of the schemas that search_path names and the role may use, in order. */
+export function explicitPath(scope: NameScope): number[] {
   const out: number[] = []
   for (const name of scope.searchPath) {
     const schema = schemaNamed(scope, name === '$user' ? scope.rights.role.name : name)
     if (schema !== undefined && !out.includes(schema) && mayUse(scope, schema)) out.push(schema)
   }
+  return out
+}
+
+/** Oids of the schemas searched, in order, with pg_catalog and the temporary schema where they belong. */
+export function effectivePath(scope: NameScope): number[] {
+  const out = explicitPath(scope)
   if (!out.includes(pgCatalog)) out.unshift(pgCatalog)
   if (scope.temporarySchema !== 0 && !out.includes(scope.temporarySchema)) out.unshift(scope.temporarySchema)
   return out
@@ -113,6 +119,17 @@ function relationIn(scope: NameScope, schema: number, name: string): RelationDes
     if (found !== undefined) return found
   }
   return undefined
+}
+
+/** Whether the relation is a temporary one of another session. */
+export function isForeignTemporary({ temporarySchema }: NameScope, relation: RelationDescriptor): boolean {
+  return relation.persistence === 't' && relation.schema !== temporarySchema
+}
+
+/** Raises feature_not_supported for another session's temporary table. */
+export function refuseForeignTemporary(scope: NameScope, relation: RelationDescriptor, verb = 'access'): void {
+  if (relation.relkind === 'r' && isForeignTemporary(scope, relation))
+    throw new DbError('feature_not_supported', `cannot ${verb} temporary tables of other sessions`)
 }
 
 /** Whether an unqualified name finds this relation. */

@@ -604,11 +604,7 @@ export class Interpreter {
 
   *#return(s: Statement & { kind: 'return' }): Running {
     const f = this.#function
-    if (f === undefined) {
-      if (s.expr !== undefined)
-        throw new DbError('datatype_mismatch', 'RETURN cannot have a parameter in function returning void')
-      throw returned
-    }
+    if (f === undefined) throw returned
     if (s.next) {
       if (!f.returnsSet) throw new DbError('datatype_mismatch', 'cannot use RETURN NEXT in a non-SETOF function')
       this.rows.push(s.expr === undefined ? outputs(f, this.#frame) : yield* this.#value(s.expr, f.result))

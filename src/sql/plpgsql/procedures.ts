@@ -120,7 +120,7 @@ export class Procedures {
 
   /** DO. It may end the transaction when that is its own. */
   *block(source: string): Running {
-    const code = new Code(parseBlock(source))
+    const code = new Code(parseBlock(source, { kind: 'void', set: false }))
     const frame = new Frame(this.#session, code, ['found'], [boolOid], [false])
     const level = new Level(() => 'inline_code_block', !this.#alone)
     yield* this.#within(level, new Interpreter(this.#session, code, frame, 0, undefined, level).run())
@@ -393,7 +393,8 @@ export class Procedures {
     if (code === undefined) {
       const { catalog } = this.#session
       for (const [oid, kept] of codes) if (catalog.relation(kept.table) === undefined) codes.delete(oid)
-      code = new Code(parseBlock(f.body, f.prokind === 'p'))
+      // Earlier releases stored functions without checking their RETURN statements, and those must still run.
+      code = new Code(parseBlock(f.body, f.prokind === 'p' ? { kind: 'procedure', set: false } : undefined))
       codes.set(key, { code, table })
     }
     return code

@@ -12,7 +12,7 @@ import { endWait, type Isolation, LockOwner, type Transaction } from '../../tran
 import { type BindContext, ParameterTypes } from '../bind/context.ts'
 import type { Catalog, Change } from '../catalog/catalog.ts'
 import type { Deferrable, Descriptor, Kind, RelationDescriptor, RoleDescriptor } from '../catalog/descriptors.ts'
-import { effectivePath, type NameScope, schemaName, splitPath } from '../catalog/names.ts'
+import { explicitPath, type NameScope, schemaName, splitPath } from '../catalog/names.ts'
 import { Rights } from '../catalog/privileges.ts'
 import type { Eval, Execution } from '../execute/execution.ts'
 import type { Writing } from '../execute/modify/row-writer.ts'
@@ -221,12 +221,8 @@ export class Session implements SqlSession, ExecutionSession {
     return role
   }
   currentSchema(): string | undefined {
-    const path = effectivePath(this.names)
-    for (const name of this.names.searchPath) {
-      const schema = this.catalog.schemaNamed(name === '$user' ? this.currentUser : name)
-      if (schema !== undefined && path.includes(schema.oid)) return schemaName(this.names, schema.oid)
-    }
-    return undefined
+    const [first] = explicitPath(this.names)
+    return first === undefined ? undefined : schemaName(this.names, first)
   }
   /** @param fields `code` is the condition that clients know it by, where PostgreSQL gives it one. */
   notice(message: string, severity = 'NOTICE', fields?: ErrorFields & { readonly code?: ErrorCode }): void {

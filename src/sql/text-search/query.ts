@@ -115,7 +115,8 @@ export function plainQuery(configuration: number, text: string, kind: 'and' | 'p
 }
 
 const quotedText = /"([^"]*)(?:"|$)/y
-const alternative = /or(?![\p{L}\p{M}\p{N}_\-/])/iuy
+/** "or" is an operator only if a separator and more text follow it. */
+const alternative = /or(?=[^\p{L}\p{M}\p{N}_-]\s*\S)/iuy
 const plainWord = /[^\s"!|&()<:]+/y
 
 /** Words, "phrases", or, and a minus before what must not be there. Nothing that is typed is an error. */

@@ -15,8 +15,10 @@ import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import pg from 'pg'
+import { type SimCluster, simCluster } from '../../../src/testing/index.ts'
 import { startMember, startTestServer } from '../../clients/server.ts'
 import { Draw } from '../differential/random.ts'
+import { gateway } from '../gateway/placement.ts'
 
 const runs = 60
 
@@ -66,8 +68,8 @@ class Session {
   pid = 0
   running: Said | undefined
 
-  constructor(url: string, number: number) {
-    this.client = new pg.Client(url)
+  constructor(config: pg.ClientConfig, number: number) {
+    this.client = new pg.Client(config)
     this.number = number
   }
 
@@ -120,20 +122,30 @@ function written(lines: readonly string[]): Run {
   return { opening: 'begin', sessions: 3, steps }
 }
 
-/** One run: what was said, a line each. */
-async function play(url: string, run: Run): Promise<string> {
-  const watcher = new pg.Client(url)
+/** One run: what was said, a line each. A simulated cluster is entered through its gateway. */
+async function play(server: string | SimCluster, run: Run): Promise<string> {
+  const cluster = typeof server === 'string' ? undefined : server
+  const config: pg.ClientConfig =
+    typeof server === 'string'
+      ? { connectionString: server }
+      : { stream: () => server.socket(gateway), user: 'lattice', database: 'lattice' }
+  const watcher = new pg.Client(config)
   await watcher.connect()
   await watcher.query(schema)
-  const sessions = Array.from({ length: run.sessions }, (_, i) => new Session(url, i + 1))
+  const sessions = Array.from({ length: run.sessions }, (_, i) => new Session(config, i + 1))
   const all: Said[] = []
   const running = () => sessions.filter((session) => session.running !== undefined)
   /** Until every session is idle or waits for another one: who ends may be whom others wait for. */
   const settle = async () => {
     for (let before = 0; before !== running().length; ) {
       before = running().length
-      await look()
+      await (cluster === undefined ? look() : letTimePass(cluster))
     }
+  }
+  /** The locks are at other nodes. A statement that runs for a second of simulated time is waiting for one. */
+  const letTimePass = async (simulated: SimCluster) => {
+    for (let step = 0; step < 20 && running().length > 0; step++) await simulated.advance('50ms')
+    for (const session of running()) session.running!.waited = true
   }
   const look = async () => {
     for (const session of sessions) {
@@ -145,8 +157,8 @@ async function play(url: string, run: Run): Promise<string> {
       }
     }
   }
+  await Promise.all(sessions.map(({ client }) => client.connect()))
   for (const session of sessions) {
-    await session.client.connect()
     session.pid = (await session.client.query('select pg_backend_pid() as pid')).rows[0].pid
     await session.client.query(run.opening)
   }
@@ -192,7 +204,14 @@ if (process.env.UPDATE !== undefined) {
       parts.push(`${title}\n${await play(server.url, written(lines))}\n`)
     writeFileSync(fileOf('meetings'), parts.join('\n'))
   })
-} else
+} else {
+  test('meetings through a non-leaseholder of three simulated nodes', async (t) => {
+    await using cluster = await simCluster({ nodes: 3, seed: 1, callTimeout: '10m' })
+    // A new cluster grants no advisory lock in its first seconds.
+    await cluster.advance('3s')
+    for (const [title, ...lines] of partsOf('meetings'))
+      await t.test(title.slice(3), async () => assert.equal(await play(cluster, written(lines)), lines.join('\n')))
+  })
   for (const [where, start] of [
     ['a node of its own', () => startTestServer('interleaved')],
     ['the node of a cluster', startMember],
@@ -212,3 +231,4 @@ if (process.env.UPDATE !== undefined) {
       for (const [title, ...lines] of partsOf('meetings'))
         await t.test(title.slice(3), async () => assert.equal(await play(server.url, written(lines)), lines.join('\n')))
     })
+}

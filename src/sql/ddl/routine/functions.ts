@@ -13,7 +13,8 @@ import type { FunctionRow } from '../../functions/function.ts'
 import { functionsByName } from '../../functions/registry.ts'
 import { parse } from '../../parse/parser.ts'
 import { parseBlock } from '../../parse/plpgsql/parser.ts'
-import { recordOid, triggerOid } from '../../types/oids.ts'
+import type { RoutineResult } from '../../parse/plpgsql/returns.ts'
+import { eventTriggerOid, recordOid, triggerOid, voidOid } from '../../types/oids.ts'
 import { initialAcl } from '../access/grants.ts'
 import { requireOwner } from '../access/privileges.ts'
 import { type Command, type CommandTable, contextOf, type DdlContext, objectTitle } from '../context.ts'
@@ -111,12 +112,18 @@ function* create(session: DdlContext, node: any, text: string): Command {
   }
   const descriptor = withAttributes(session, plain, node.options)
   if (session.settings.on('check_function_bodies') && !node.sql_body) {
-    if (languageName === 'plpgsql') parseBlock(body, node.is_procedure === true)
+    if (languageName === 'plpgsql') parseBlock(body, declaredResult(descriptor))
     else parse(body)
   }
   const sqlBody = node.sql_body && bindBody(session, descriptor, node.sql_body, text)
   session.change('function', oid, { ...descriptor, sqlBody })
   return { tag }
+}
+
+function declaredResult({ args, prokind, result, returnsSet: set }: FunctionDescriptor): RoutineResult {
+  if (args.some(({ mode }) => mode === 'o' || mode === 'b' || mode === 't')) return { kind: 'outputs', set }
+  if (prokind === 'p') return { kind: 'procedure', set }
+  return { kind: result === voidOid || result === eventTriggerOid ? 'void' : 'value', set }
 }
 
 /** The function that a new one takes the place of. Raises duplicate_function, and where its callers would not fit the new one. */

@@ -5,6 +5,7 @@ import { accessExclusive } from '../../../transaction/index.ts'
 import { errorAt } from '../../bind/context.ts'
 import type { Column, RelationDescriptor, SchemaDescriptor } from '../../catalog/descriptors.ts'
 import { tablesNamed } from '../../catalog/inheritance.ts'
+import { refuseForeignTemporary } from '../../catalog/names.ts'
 import { leavesOf } from '../../catalog/partitions.ts'
 import { requireCapability } from '../../catalog/table-traits.ts'
 import { referencesToRows } from '../../execute/constraints/foreign-keys.ts'
@@ -218,6 +219,7 @@ function* truncate(session: DdlContext, node: any): Command {
   for (const n of node.relations as any[]) {
     const relation = yield* openRelation(session, n.RangeVar, accessExclusive, 'D')
     if (relation.relkind !== 'r') throw new DbError('wrong_object_type', `"${relation.name}" is not a table`)
+    refuseForeignTemporary(session.names, relation, 'truncate')
     if (!tableDefiners.of(relation).ignoresTruncate?.(relation)) requireCapability(relation, 'truncate', 'TRUNCATE')
     tables.push(relation)
   }
@@ -226,7 +228,7 @@ function* truncate(session: DdlContext, node: any): Command {
       throw new DbError('wrong_object_type', 'cannot truncate only a partitioned table', {
         hint: 'Do not specify the ONLY keyword, or use TRUNCATE ONLY on the partitions directly.',
       })
-    for (const leaf of tablesNamed(session.catalog, table, !node.relations[i].RangeVar.inh)) {
+    for (const leaf of tablesNamed(session.names, table, !node.relations[i].RangeVar.inh)) {
       if (tables.some((t) => t.oid === leaf.oid)) continue
       yield* lockRelation(session, leaf.oid)
       tables.push(leaf)

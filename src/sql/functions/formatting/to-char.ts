@@ -110,9 +110,30 @@ function calledYear(fields: Fields): number {
   return fields.year > 0 ? fields.year : 1 - fields.year
 }
 
-function isoYearOf(fields: Fields): number {
-  const year = isoWeek(dayNeeded(fields)).year
-  return year > 0 ? year : 1 - year
+/** The day number of a timestamp, or of an interval's fields read as a date. */
+function dayNumber(f: Fields): number {
+  return f.day ?? daysOf(f.year, f.month, f.monthDay)
+}
+
+function dayOfYear(f: Fields): number {
+  return f.day === undefined ? f.year * 360 + f.month * 30 + f.monthDay : f.day - daysOf(f.year, 1, 1) + 1
+}
+
+/** An interval's days can reach any year, but its ISO year stays within one of its own. */
+function isoYear(f: Fields): number {
+  return Math.max(f.year - 1, Math.min(f.year + 1, isoWeek(dayNumber(f)).year))
+}
+
+/** Days since the ISO year began. */
+function isoDays(f: Fields): number {
+  return dayNumber(f) - isoWeekStart(isoYear(f), 1)
+}
+
+/** The ISO year, cut to `digits` digits if those are fewer than four. A negative interval has a place for the sign. */
+function isoYearText(f: Fields, digits: number, node: PatternNode): string {
+  const year = calledYear({ ...f, year: isoYear(f) })
+  const width = node.fill || digits === 1 ? 0 : digits + (f.day === undefined && f.year < 0 ? 1 : 0)
+  return inWidth(digits < 4 ? year % 10 ** digits : year, width)
 }
 
 function timePattern(node: PatternNode, f: Fields): string | undefined {
@@ -184,13 +205,10 @@ function yearPattern(node: PatternNode, f: Fields): string | undefined {
     case 'Y':
       return String(calledYear(f) % 10)
     case 'IYYY':
-      return padded(isoYearOf(f), 4, node)
     case 'IYY':
-      return padded(isoYearOf(f) % 1000, 3, node)
     case 'IY':
-      return padded(isoYearOf(f) % 100, 2, node)
     case 'I':
-      return String(isoYearOf(f) % 10)
+      return isoYearText(f, node.pattern.length, node)
     case 'CC': {
       if (f.day === undefined) return padded(Math.trunc(f.year / 100), 2, node)
       const century = f.year > 0 ? Math.floor((f.year - 1) / 100) + 1 : Math.trunc(f.year / 100) - 1
@@ -222,15 +240,9 @@ function datePattern(node: PatternNode, f: Fields): string | undefined {
     case 'DY':
       return inCase(weekdayNames[weekday(dayNeeded(f))].slice(0, 3), node.letters)
     case 'DDD':
-      return padded(
-        f.day === undefined ? f.year * 360 + f.month * 30 + f.monthDay : f.day - daysOf(f.year, 1, 1) + 1,
-        3,
-        node,
-      )
-    case 'IDDD': {
-      const day = dayNeeded(f)
-      return padded(day - isoWeekStart(isoWeek(day).year, 1) + 1, 3, node)
-    }
+      return inWidth(dayOfYear(f), node.fill ? 0 : 3)
+    case 'IDDD':
+      return inWidth(isoDays(f) + 1, node.fill ? 0 : 3)
     case 'DD':
       return inWidth(f.monthDay, node.fill ? 0 : 2)
     case 'D':
@@ -240,26 +252,16 @@ function datePattern(node: PatternNode, f: Fields): string | undefined {
     case 'W':
       return String(Math.trunc((f.monthDay - 1) / 7) + 1)
     case 'WW':
-      return padded(Math.floor((dayNeeded(f) - daysOf(f.year, 1, 1)) / 7) + 1, 2, node)
+      return inWidth(Math.trunc((dayOfYear(f) - 1) / 7) + 1, node.fill ? 0 : 2)
     case 'IW':
-      return padded(isoWeek(dayNeeded(f)).week, 2, node)
+      return inWidth(Math.trunc(isoDays(f) / 7) + 1, node.fill ? 0 : 2)
     case 'Q':
-      return f.month === 0 ? '' : String(Math.floor((f.month - 1) / 3) + 1)
+      return f.month === 0 ? '' : String(Math.trunc((f.month - 1) / 3) + 1)
     case 'J':
-      return String(f.day === undefined ? julianOf(f) : f.day + julianEpoch)
+      return String(dayNumber(f) + julianEpoch)
     default:
       return undefined
   }
-}
-
-/** The Julian day that an interval's fields would be, were they a date; months need not be in range. */
-function julianOf(f: Fields): number {
-  const late = f.month > 2
-  const month = f.month + (late ? 1 : 13)
-  const year = f.year + (late ? 4800 : 4799)
-  const century = Math.trunc(year / 100)
-  const leaps = Math.trunc(year / 4) - century + Math.trunc(century / 4)
-  return year * 365 - 32167 + leaps + Math.trunc((7834 * month) / 256) + f.monthDay
 }
 
 const withoutOrdinal = new Set([

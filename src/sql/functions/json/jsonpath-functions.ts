@@ -65,20 +65,24 @@ function exists({ items, strict, silent }: Search): boolean | null {
   })
 }
 
-function match({ items, silent }: Search): boolean | null {
-  return quietly<boolean | null>(silent, null, () => {
-    const found = [...items]
-    if (found.length === 1) {
-      const [item] = found
-      if (typeof item === 'boolean') return item
-      if (item instanceof JsonNull) return null
-    }
-    throw pathError('singleton_sql_json_item_required', 'single boolean result is expected')
+/** All results. A suppressed error ends the search and keeps the results found before it. */
+function results({ items, silent }: Search): Item[] {
+  const found: Item[] = []
+  quietly(silent, undefined, () => {
+    for (const item of items) found.push(item)
   })
+  return found
 }
 
-function queryAll({ items, silent }: Search): Jsonb[] {
-  return quietly<Jsonb[]>(silent, [], () => [...items].map(asJsonb))
+function match(search: Search): boolean | null {
+  const found = results(search)
+  if (found.length === 1 && typeof found[0] === 'boolean') return found[0]
+  if (search.silent || (found.length === 1 && found[0] instanceof JsonNull)) return null
+  throw pathError('singleton_sql_json_item_required', 'single boolean result is expected')
+}
+
+function queryAll(search: Search): Jsonb[] {
+  return results(search).map(asJsonb)
 }
 
 export const jsonPathMakers: Record<string, FunctionMaker> = {

@@ -132,7 +132,8 @@ export class PathRun {
         yield this.#arithmetic(head.operator, head.left, head.right, current)
         return
       case 'sign':
-        for (const item of this.#opened(head.argument, current)) {
+        // An error in the operand precedes all results.
+        for (const item of [...this.#opened(head.argument, current)]) {
           if (!(item instanceof Numeric)) {
             throw pathError(
               'sql_json_number_not_found',

@@ -20,6 +20,7 @@ import {
   withoutComments,
 } from './clauses.ts'
 import { type BoundCursor, boundCursor, givenArguments, type Movement, movement, scrolling } from './cursor-clauses.ts'
+import { checkReturn, type RoutineResult } from './returns.ts'
 
 /** A loop's query: written, or the text that an expression gives. */
 export type Source =
@@ -172,10 +173,9 @@ export interface Routine extends Placed {
   readonly variablesFirst: boolean
 }
 
-/** @param isProcedure RETURN gives nothing */
-export function parseBlock(source: string, isProcedure = false): Routine {
-  const parser = new BlockParser(source, isProcedure)
-  return parser.whole()
+/** @param result if given, RETURN statements that do not fit it are errors */
+export function parseBlock(source: string, result?: RoutineResult): Routine {
+  return new BlockParser(source, result).whole()
 }
 
 /** What a routine may say of itself, and how. */
@@ -188,13 +188,13 @@ class BlockParser {
   readonly #text: string
   #at = 0
 
-  readonly #isProcedure: boolean
+  readonly #result: RoutineResult | undefined
   /** Variables of the blocks around, the innermost last. */
   #declared: readonly Variable[] = []
 
-  constructor(text: string, isProcedure: boolean) {
+  constructor(text: string, result: RoutineResult | undefined) {
     this.#text = withoutComments(text)
-    this.#isProcedure = isProcedure
+    this.#result = result
   }
 
   whole(): Routine {
@@ -468,12 +468,11 @@ class BlockParser {
   }
 
   #return(): Statement {
-    if (this.#take(/^query\b/i)) return { kind: 'rows', source: source(this.#toSemicolon()) }
-    const next = this.#take(/^next\b/i) !== undefined
-    const expr = this.#toSemicolon()
-    if (this.#isProcedure && !next && expr !== '')
-      throw new DbError('syntax_error', 'RETURN cannot have a parameter in a procedure')
-    return { kind: 'return', expr: expr === '' ? undefined : expr, next }
+    const form = this.#take(/^query\b/i) ? 'RETURN QUERY' : this.#take(/^next\b/i) ? 'RETURN NEXT' : 'RETURN'
+    const text = this.#toSemicolon()
+    if (this.#result !== undefined) checkReturn(this.#result, form, text !== '')
+    if (form === 'RETURN QUERY') return { kind: 'rows', source: source(text) }
+    return { kind: 'return', expr: text === '' ? undefined : text, next: form === 'RETURN NEXT' }
   }
 
   #raise(): Statement {

@@ -19,7 +19,7 @@ export function membersOf(scope: PlanScope, entry: number): readonly Member[] | 
   const { relation, only } = scope.entry(entry) as Entry & { kind: 'relation' }
   const table = catalog.relationOf(relation)
   if (table.partitioning === undefined && (only || table.heirs === undefined)) return undefined
-  return tablesNamed(catalog, table, only === true).map((t) => {
+  return tablesNamed(builder.context.names, table, only === true).map((t) => {
     const access = builder.tableAccess(t.oid)
     if (t.oid === relation || table.partitioning !== undefined) return { access, seen: access, numbers: undefined }
     const numbers = numbersAbove(table, t)

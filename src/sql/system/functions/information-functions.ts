@@ -4,7 +4,9 @@
  *
  * Not here: functions over the catalog's objects (catalog-functions.ts).
  */
+
 import { DbError } from '../../../base/index.ts'
+import type { Transaction } from '../../../transaction/index.ts'
 import { changesTo, takesValues } from '../../bind/view-target.ts'
 import type { RelationDescriptor } from '../../catalog/descriptors.ts'
 import { factsOf, factsWith } from '../../catalog/facts.ts'
@@ -273,12 +275,19 @@ function logPosition(s: Session): number {
   return s.clock.wallMicros()
 }
 
+/** Transactions that have asked for their id. One that writes or locks a row has an id without asking. */
+const identified = new WeakSet<Transaction>()
+
+function hasTransactionId({ tx, participants }: Session): boolean {
+  return tx !== undefined && (identified.has(tx) || tx.hasWritten || participants.some((p) => p.savepoint() !== 0))
+}
+
 function transactions(): void {
   sessionFunction('pg_current_xact_id', (s) => {
-    s.transaction()
+    identified.add(s.transaction())
     return transactionId(s)
   })
-  sessionFunction('pg_current_xact_id_if_assigned', (s) => (s.tx === undefined ? null : transactionId(s)))
+  sessionFunction('pg_current_xact_id_if_assigned', (s) => (hasTransactionId(s) ? transactionId(s) : null))
   sessionFunction('pg_current_snapshot', (s) => `${transactionId(s)}:${transactionId(s)}:`)
   for (const source of ['pg_current_wal_lsn', 'pg_current_wal_insert_lsn', 'pg_current_wal_flush_lsn'])
     sessionFunction(source, logPosition)

@@ -4,7 +4,7 @@
  */
 import { DbError, version } from '../../../base/index.ts'
 import { advisoryExclusive, advisoryShare } from '../../../transaction/index.ts'
-import { effectivePath, schemaName } from '../../catalog/names.ts'
+import { effectivePath, explicitPath, schemaName } from '../../catalog/names.ts'
 import { currentSetting } from '../../commands/set-commands.ts'
 import { addToTimestamptz } from '../../functions/datetime/datetime.ts'
 import { registerCode } from '../../functions/registry.ts'
@@ -46,13 +46,8 @@ function identity(): void {
   sessionFunction('session_user', (s) => s.sessionUser)
   sessionFunction('current_schema', (s) => s.currentSchema() ?? null)
   sessionFunction('current_schemas', (s, implicit: boolean) => {
-    const path = effectivePath(s.names)
-    const named = new Set(s.names.searchPath.map((n) => s.catalog.schemaNamed(n === '$user' ? s.currentUser : n)?.oid))
-    const explicit = s.names.searchPath.includes('pg_catalog')
-    return arrayOf(
-      19,
-      path.filter((o) => implicit || named.has(o) || (o === 11 && explicit)).map((o) => schemaName(s.names, o)),
-    )
+    const names = (implicit ? effectivePath : explicitPath)(s.names).map((oid) => schemaName(s.names, oid))
+    return arrayOf(19, names)
   })
   sessionFunction('pg_backend_pid', (s) => s.processId)
   sessionFunction('pgsql_version', () => `PostgreSQL 15.18 (LatticeDB ${version}) on Node.js, 64-bit`)

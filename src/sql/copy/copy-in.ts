@@ -9,6 +9,7 @@ import { lookUpRelation } from '../bind/from.ts'
 import { insertColumns } from '../bind/modify.ts'
 import type { Catalog } from '../catalog/catalog.ts'
 import type { Column, RelationDescriptor } from '../catalog/descriptors.ts'
+import { refuseForeignTemporary } from '../catalog/names.ts'
 import { leavesOf } from '../catalog/partitions.ts'
 import { isSecured } from '../catalog/privileges.ts'
 import { requireCapability } from '../catalog/table-traits.ts'
@@ -37,6 +38,7 @@ import { TextSlice, TextType } from '../types/string/text.ts'
 import type { Type, Value } from '../types/type.ts'
 import { BinaryReader } from './binary-reader.ts'
 import { type CopyOptions, CsvReader, maxRecordBytes, type RecordReader, recordTooLong, TextReader } from './format.ts'
+import { StrayLineEnd } from './line-ends.ts'
 
 /** Shorter records are read as soon as they are complete. */
 const longRecordBytes = 16 * 1024
@@ -104,6 +106,7 @@ export class CopyIn implements Portal {
     this.#last = last
     const context = contextOf(session)
     this.#relation = lookUpRelation(context, node.relation)
+    refuseForeignTemporary(context.names, this.#relation)
     if (this.#relation.relkind !== 'r')
       throw new DbError(
         'wrong_object_type',
@@ -387,21 +390,19 @@ export class CopyIn implements Portal {
     try {
       return this.#reader!.next()
     } catch (error) {
-      throw error instanceof DbError ? this.#locate(error, this.#record()) : error
+      throw error instanceof DbError ? this.#locate(error, error instanceof StrayLineEnd ? '' : this.#record()) : error
     }
   }
 
   #matchHeader(names: readonly (string | null)[]): void {
-    this.#columns.forEach((c, i) => {
-      if (names[i] !== c.name)
-        throw this.#locate(
-          new DbError(
-            'bad_copy_file_format',
-            `column name mismatch in header line field ${i + 1}: got "${names[i]}", expected "${c.name}"`,
-          ),
-          this.#record(),
-        )
-    })
+    const columns = this.#columns
+    const mismatch = (message: string) => this.#locate(new DbError('bad_copy_file_format', message), this.#record())
+    if (names.length !== columns.length)
+      throw mismatch(`wrong number of fields in header line: got ${names.length}, expected ${columns.length}`)
+    const i = columns.findIndex((c, at) => c.name !== names[at])
+    if (i < 0) return
+    const got = names[i] === null ? `null value ("${this.#options.null}")` : `"${names[i]}"`
+    throw mismatch(`column name mismatch in header line field ${i + 1}: got ${got}, expected "${columns[i].name}"`)
   }
 
   /** The values of a record whose cells stand in the input as they are; small integers need no string. */

@@ -6,6 +6,7 @@ import type { ByteWriter } from '../../encoding/index.ts'
 import { characterPosition } from '../parse/parser.ts'
 import { nulInText } from '../types/string/client-text.ts'
 import type { Type, TypeContext, Value } from '../types/type.ts'
+import { ByteFinder, carriageReturn, LineEnds, lineFeed, StrayLineEnd } from './line-ends.ts'
 
 export interface CopyOptions {
   readonly format: 'text' | 'csv' | 'binary'
@@ -262,12 +263,17 @@ export class TextReader implements RecordReader {
   #at = 0
   #ended = false
   #finished = false
-  /** The first backslash at or behind `#at`, as far as it is known. */
-  #backslash = -1
+  readonly #lineEnds = new LineEnds()
+  readonly #backslashes = new ByteFinder(92)
+  readonly #lineFeeds = new ByteFinder(lineFeed)
+  readonly #returns = new ByteFinder(carriageReturn)
+  /** Whether the first line has ended in LF or CRLF, the endings that `scan` reads. */
+  #scans = false
   /** Whether all that is there is ASCII. */
   #ascii = false
-  /** Where the last record began. */
+  /** The bounds of the last record, without its line ending. */
   #record = 0
+  #recordStop = 0
   line = 0
 
   constructor(options: CopyOptions) {
@@ -278,8 +284,10 @@ export class TextReader implements RecordReader {
     if (this.#finished) return
     this.#buffer = joined(this.#buffer, this.#at, bytes)
     this.#at = 0
-    this.#record = 0
-    this.#backslash = -1
+    this.#record = this.#recordStop = 0
+    this.#backslashes.reset()
+    this.#lineFeeds.reset()
+    this.#returns.reset()
     this.#ascii = isAscii(this.#buffer)
   }
   end(): void {
@@ -302,15 +310,11 @@ export class TextReader implements RecordReader {
    * for any other; then `next` reads it, or says that there is none.
    */
   scan(): boolean {
-    if (this.#finished) return false
+    if (this.#finished || !this.#scans) return false
     const b = this.#buffer
     const n = b.length
     const delimiter = this.#delimiter
     const { starts, ends } = this
-    if (this.#backslash < this.#at) {
-      const at = b.indexOf(92, this.#at)
-      this.#backslash = at < 0 ? Number.POSITIVE_INFINITY : at
-    }
     let count = 0
     let from = this.#at
     let bits = 0
@@ -331,9 +335,10 @@ export class TextReader implements RecordReader {
       ends[count++] = i
       from = i + 1
       if (c === delimiter) continue
-      if (bits > 127 || this.#backslash < i) return false
-      const last = count - 1
-      if (i > starts[last] && b[i - 1] === 13) ends[last] = i - 1
+      if (bits > 127 || this.#backslashes.next(b, this.#at) < i) return false
+      const stop = Math.min(i, this.#returns.next(b, this.#at))
+      if (stop < i - 1) return false
+      ends[count - 1] = this.#recordStop = stop
       this.cells = count
       this.#record = this.#at
       this.#at = i + 1
@@ -346,17 +351,22 @@ export class TextReader implements RecordReader {
   next(): (string | null)[] | undefined {
     if (this.#finished) return undefined
     const b = this.#buffer
-    let end = b.indexOf(10, this.#at)
-    // A backslash before a line end makes it data.
-    while (end > this.#at && oddBackslashes(b, this.#at, end)) end = b.indexOf(10, end + 1)
-    if (end < 0) {
-      if (!this.#ended || this.#at >= b.length) return undefined
-      end = b.length
-    }
     const start = this.#at
+    if (start >= b.length) return undefined
+    let stop = start - 1
+    // A backslash before a line end makes it data.
+    do stop = Math.min(this.#lineFeeds.next(b, stop + 1), this.#returns.next(b, stop + 1))
+    while (stop < b.length && oddBackslashes(b, start, stop))
+    const ending = stop < b.length ? this.#lineEnds.lengthAt(b, stop, this.#ended) : this.#ended ? 1 : 0
+    if (ending === 0) return undefined
+    if (ending < 0) {
+      this.line++
+      throw new StrayLineEnd(b[stop], false)
+    }
+    this.#scans = this.#lineEnds.first !== '\r'
     this.#record = start
-    this.#at = end + 1
-    const stop = end > start && b[end - 1] === 13 ? end - 1 : end
+    this.#recordStop = stop
+    this.#at = stop + ending
     if (stop - start === 2 && b[start] === 92 && b[start + 1] === 46) {
       this.#finished = true
       return undefined
@@ -366,11 +376,12 @@ export class TextReader implements RecordReader {
   }
 
   record(): string {
-    return recordText(this.#buffer, this.#record, this.#at)
+    return this.#buffer.toString('utf8', this.#record, this.#recordStop)
   }
 
   #cells(b: Buffer, start: number, stop: number): (string | null)[] {
-    const text = decode(b, start, stop)
+    // A backslash at the very end of the input escapes nothing.
+    const text = decode(b, start, oddBackslashes(b, start, stop) ? stop - 1 : stop)
     const { null: nullText } = this.#options
     if (!text.includes('\\')) {
       const cells: (string | null)[] = text.split(this.#options.delimiter, maxCells)
@@ -392,11 +403,6 @@ export class TextReader implements RecordReader {
     }
     return out
   }
-}
-
-/** @param next where the next record begins, behind the line end. */
-function recordText(b: Buffer, start: number, next: number): string {
-  return b.toString('utf8', start, next - 1).replace(/\r$/, '')
 }
 
 function oddBackslashes(b: Buffer, start: number, end: number): boolean {
@@ -456,12 +462,14 @@ export class CsvReader implements RecordReader {
   readonly #options: CopyOptions
   readonly #forceNotNull: readonly boolean[]
   readonly #forceNull: readonly boolean[]
+  readonly #lineEnds = new LineEnds()
   #buffer: Buffer = Buffer.alloc(0)
   #at = 0
   #ended = false
   #finished = false
-  /** Where the last record began. */
+  /** The bounds of the last record, without its line ending. */
   #record = 0
+  #recordStop = 0
   line = 0
 
   constructor(options: CopyOptions, names: readonly string[]) {
@@ -473,7 +481,7 @@ export class CsvReader implements RecordReader {
     if (this.#finished) return
     this.#buffer = joined(this.#buffer, this.#at, bytes)
     this.#at = 0
-    this.#record = 0
+    this.#record = this.#recordStop = 0
   }
   end(): void {
     this.#ended = true
@@ -484,24 +492,28 @@ export class CsvReader implements RecordReader {
   next(): (string | null)[] | undefined {
     if (this.#finished || this.#at >= this.#buffer.length) return undefined
     const b = this.#buffer
-    const end = this.#recordEnd(b)
-    if (end < 0) return undefined
     const start = this.#at
+    const stop = this.#recordEnd(b)
+    if (stop < 0) return undefined
+    const { first } = this.#lineEnds
+    const ending = stop < b.length ? this.#lineEnds.lengthAt(b, stop, this.#ended) : 1
+    if (ending === 0) return undefined
     this.#record = start
-    this.#at = end + 1
-    const stop = end > start && b[end - 1] === 13 ? end - 1 : end
-    if (stop - start === 2 && b[start] === 92 && b[start + 1] === 46) {
+    this.#recordStop = stop
+    this.#at = stop + Math.abs(ending)
+    if (ending > 0 && stop < b.length && stop - start === 2 && b[start] === 92 && b[start + 1] === 46) {
       this.#finished = true
       return undefined
     }
+    this.line++
     const text = decode(b, start, stop)
-    // PostgreSQL counts the lines within quotes once the first record has shown how lines end.
-    if (this.line++ > 0) for (let i = text.indexOf('\n'); i >= 0; i = text.indexOf('\n', i + 1)) this.line++
+    this.line += quotedLines(text, first)
+    if (ending < 0) throw new StrayLineEnd(b[stop], true)
     return this.#cells(text)
   }
 
   record(): string {
-    return recordText(this.#buffer, this.#record, this.#at)
+    return this.#buffer.toString('utf8', this.#record, this.#recordStop)
   }
 
   /** The line end that is not inside quotes, or the end of input. */
@@ -513,13 +525,13 @@ export class CsvReader implements RecordReader {
       const c = b[i]
       if (inside && c === escapeWith && escapeWith !== quote) i++
       else if (c === quote) inside = !inside
-      else if (c === 10 && !inside) return i
+      else if (c <= carriageReturn && !inside && (c === lineFeed || c === carriageReturn)) return i
     }
     if (!this.#ended) return -1
     if (inside) {
       this.#record = this.#at
-      this.#at = b.length + 1
-      this.line++
+      this.#at = this.#recordStop = b.length
+      this.line += 1 + quotedLines(this.record(), this.#lineEnds.first)
       throw new DbError('bad_copy_file_format', 'unterminated CSV quoted field')
     }
     return b.length
@@ -549,6 +561,14 @@ export class CsvReader implements RecordReader {
     }
     return out
   }
+}
+
+/** Counts the line breaks within a record as PostgreSQL does: its CRs, or its LFs once a line has ended in a bare LF. */
+function quotedLines(record: string, firstEnding: string): number {
+  const mark = firstEnding === '\n' ? '\n' : '\r'
+  let count = 0
+  for (let i = record.indexOf(mark); i >= 0; i = record.indexOf(mark, i + 1)) count++
+  return count
 }
 
 /** Works on bytes, as `unescaped` does. */

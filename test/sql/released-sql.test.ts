@@ -7,8 +7,12 @@ const db = await open(':memory:')
 after(() => db.close())
 
 test('a function that was stored with an unchecked RETURN still runs', async () => {
-  await db.query(`begin; set local check_function_bodies = off;
-    create function doubled(n int, out m int) language plpgsql as $$ begin m := 2 * n; return m; end $$; commit`)
+  await db.transaction(async (tx) => {
+    await tx.query('set local check_function_bodies = off')
+    await tx.query(
+      'create function doubled(n int, out m int) language plpgsql as $$ begin m := 2 * n; return m; end $$',
+    )
+  })
   assert.deepEqual((await db.query('select doubled(4)')).rows, [{ doubled: 8 }])
 })
 

@@ -8,9 +8,9 @@ import { DbError } from './error.ts'
 const most = 50_000_000
 
 export function tooMuchForOneCall(): DbError {
-  return new DbError('program_limit_exceeded', 'a function would take too long', {
-    detail: 'Nobody else is answered during one call.',
-    hint: 'Give it shorter values, or let the query compare their parts.',
+  return new DbError('program_limit_exceeded', 'function call exceeds the work limit', {
+    detail: 'Built-in functions block the event loop.',
+    hint: 'Use shorter arguments, or compare them in parts.',
   })
 }
 

@@ -298,7 +298,7 @@ export function asDbError(error: unknown): DbError {
   }
   if (error instanceof Error && /^(Invalid string length|Cannot create a string longer)/.test(error.message)) {
     return new DbError('program_limit_exceeded', 'requested length too large', {
-      hint: 'A text has at most 536,870,888 characters.',
+      hint: 'The maximum string length is 536,870,888 characters.',
       cause: error,
     })
   }

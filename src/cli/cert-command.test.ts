@@ -36,7 +36,7 @@ test('certificates of nodes are named by their ids', async () => {
     const shown = new X509Certificate(readFileSync(client)).raw
     assert.throws(() => readNodeCertificate(shown), {
       code: 'invalid_authorization_specification',
-      message: /for clients/,
+      message: /is a client certificate/,
     })
     assert.throws(() => readNodeCertificate(undefined), { code: 'invalid_authorization_specification' })
   } finally {

@@ -50,7 +50,7 @@ export class IdentifierAllocator {
   async ready(): Promise<void> {
     while (this.#available === 0) {
       if (this.#unused.size === 0 && this.#refilling === undefined) {
-        throw new DbError('program_limit_exceeded', 'the identifiers of this node are used up', {
+        throw new DbError('program_limit_exceeded', 'this node has run out of identifiers', {
           hint: 'Create the object through another node.',
         })
       }
@@ -74,7 +74,7 @@ export class IdentifierAllocator {
   async split(): Promise<IdentifierRange> {
     const range = this.#unused.split()
     if (range === undefined) {
-      throw new DbError('program_limit_exceeded', 'this node has no identifiers to give away', {
+      throw new DbError('program_limit_exceeded', 'this node has no identifiers to allocate', {
         hint: 'Join through another node.',
       })
     }

@@ -52,7 +52,7 @@ export class IdentityFile {
   /** Makes a new node's file; its first incarnation is 1. The directory must exist and be locked, and have no such file. */
   static async create(io: Io, directory: string, identity: Omit<NodeIdentity, 'incarnation'>): Promise<IdentityFile> {
     if ((await io.disk.list(directory)).includes(fileName)) {
-      throw new DbError('duplicate_object', `the directory ${directory} has the identity of a node already`)
+      throw new DbError('duplicate_object', `the directory ${directory} already has a node identity`)
     }
     const file = new IdentityFile(io, directory, { ...identity, incarnation: 1 })
     await file.#write(file.#identity)
@@ -105,7 +105,7 @@ export class IdentityFile {
       await file.truncate(0)
       await file.write(bytes, 0, bytes.length, 0)
       await file.sync().catch((error) => {
-        this.#io.fatal('the identity of the node could not be synced', error)
+        this.#io.fatal('could not fsync the node identity', error)
         throw error
       })
     } finally {
@@ -139,7 +139,7 @@ function checksumText(line: string): string {
 }
 
 function corrupted(path: string): DbError {
-  return new DbError('data_corrupted', `${path} does not hold a node's identity any more`, {
+  return new DbError('data_corrupted', `${path} does not contain a valid node identity`, {
     hint: 'Restore the directory from a backup, or remove the node from the cluster and join with an empty directory.',
   })
 }

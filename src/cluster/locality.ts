@@ -16,9 +16,9 @@ export function parseLocality(text: string): Locality {
     if (text.trim() === '') break
     const match = /^\s*([a-z_][a-z0-9_-]*)\s*=\s*([^\s=,][^=,]*?)\s*$/i.exec(part)
     if (match === null || Object.hasOwn(out, match[1])) {
-      const problem = match === null ? 'is no tier' : 'names a tier twice'
+      const problem = match === null ? 'contains an invalid tier' : 'repeats a tier'
       throw new DbError('invalid_parameter_value', `invalid locality "${text}": "${part.trim()}" ${problem}`, {
-        hint: 'Write the widest place first, for example region=eu,zone=a,host=h1.',
+        hint: 'List the tiers from widest to narrowest, for example region=eu,zone=a,host=h1.',
       })
     }
     out[match[1]] = match[2]

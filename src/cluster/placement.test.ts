@@ -84,7 +84,7 @@ test('a node that is needed is not let go', () => {
   const partition = { id: 1, replicas: [1, 2, 3], wanted: 3 }
   const problems = (nodes: PlacementNode[], p: PlacedPartition, leaving = 1) =>
     new Placement(nodes).decommissionProblems(leaving, [p])
-  assert.match(problems(three, partition)[0], /is to have 3 replicas, and no other node can take that of node 1/)
+  assert.match(problems(three, partition)[0], /needs 3 replicas, and no other node can take the replica on node 1/)
   assert.deepEqual(problems([...three, node(4)], partition), [])
   assert.deepEqual(problems([...three, node(4)], partition, 4), [])
   assert.match(

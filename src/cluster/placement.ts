@@ -178,7 +178,7 @@ export class Placement {
         problems.push(`partition ${id} has its only replica on node ${leaving}, and no other node can take it`)
       } else if (live.length < wanted && target === undefined) {
         problems.push(
-          `partition ${id} is to have ${wanted} replicas, and no other node can take that of node ${leaving}`,
+          `partition ${id} needs ${wanted} replicas, and no other node can take the replica on node ${leaving}`,
         )
       }
     }

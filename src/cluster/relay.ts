@@ -101,11 +101,7 @@ export class Relay implements Transport {
       try {
         const answer = await this.#direct.request(way, serviceRelay, request, timeoutMs)
         if (answer[0] === 0) return answer.subarray(1)
-        throw new RemoteFailure(
-          'connection_failure',
-          `node ${to} was not reached by way of node ${way}`,
-          answer[1] === 1,
-        )
+        throw new RemoteFailure('connection_failure', `could not reach node ${to} through node ${way}`, answer[1] === 1)
       } catch (error) {
         if (!isUnseen(error)) throw error
       }

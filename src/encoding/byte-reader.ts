@@ -77,7 +77,7 @@ export class ByteReader {
 
   #take(count: number): number {
     const { at } = this
-    if (at + count > this.bytes.length) throw new DbError('data_corrupted', 'a message ends too soon')
+    if (at + count > this.bytes.length) throw new DbError('data_corrupted', 'truncated message')
     this.at = at + count
     return at
   }

@@ -161,18 +161,18 @@ export class AdvisoryLocks {
     const owner = this.#owner(`${from}:${session}`)
     const waitsForIt = owner.waiting?.lock.key === key && owner.waiting.mode === mode
     // A session waits for one thing at a time: who asks for another has given the first up.
-    if (act === 'unlock' ? waitsForIt : act !== 'again' && !waitsForIt) endWait(owner, 'the wait was given up')
+    if (act === 'unlock' ? waitsForIt : act !== 'again' && !waitsForIt) endWait(owner, 'the lock wait was canceled')
     if (act === 'unlock') {
       advisory.release(owner, key, mode)
       return false
     }
     if (host.replicaFor(place)?.holdsLease(host.clock.last) !== true)
-      throw new DbError('object_not_in_prerequisite_state', 'this node does not lead the place of advisory locks')
+      throw new DbError('object_not_in_prerequisite_state', 'this node is not the advisory lock leader')
     this.#renewed.add(nameOf(lock))
     if (advisory.holds(owner, key, mode)) return true
     if (act === 'again') return advisory.tryAcquire(owner, key, mode)
     if (host.now() - this.#ledSince < graceMicros && this.#opened.membership.members.length > 1)
-      throw new DbError('object_not_in_prerequisite_state', 'sessions are taking their locks again')
+      throw new DbError('object_not_in_prerequisite_state', 'sessions are reacquiring their advisory locks')
     if (act === 'try') return advisory.tryAcquire(owner, key, mode)
     if (advisory.acquire(owner, key, mode)) return true
     // Requests that were repeated share it.
@@ -196,12 +196,12 @@ export class AdvisoryLocks {
     if (term === this.#term) return
     this.#term = term
     this.#ledSince = host.now()
-    for (const name of [...this.#owners.keys()]) this.#forget(name, 'the lead of advisory locks has moved')
+    for (const name of [...this.#owners.keys()]) this.#forget(name, 'the advisory lock leader has changed')
   }
 
   #forgetNode(node: number): void {
     for (const name of [...this.#owners.keys()])
-      if (name.startsWith(`${node}:`)) this.#forget(name, 'the session’s node is gone')
+      if (name.startsWith(`${node}:`)) this.#forget(name, 'the session’s node is down')
   }
 
   #forget(name: string, why: string): void {
@@ -221,7 +221,7 @@ export class AdvisoryLocks {
       this.#noteLead()
       Promise.all([this.#sweepOwners(), this.#takeAgain()]).then(
         () => this.#later(),
-        (error) => io.fatal('looking after advisory locks failed', error),
+        (error) => io.fatal('advisory lock maintenance failed', error),
       )
     })
   }

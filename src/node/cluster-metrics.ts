@@ -15,20 +15,20 @@ export function registerClusterMetrics(
     for (const replica of host.replicas.values()) if (holds(replica)) n++
     return n
   }
-  metrics.gauge('lattice_raft_replicas', 'Replicas of partitions on this node.', () => host.replicas.size)
+  metrics.gauge('lattice_raft_replicas', 'Partition replicas on this node.', () => host.replicas.size)
   metrics.gauge('lattice_raft_leaders', 'Partitions that this node leads.', () =>
     count((replica) => replica.raft.role === 'leader'),
   )
-  metrics.gauge('lattice_raft_leaderless', 'Replicas here that know of no leader.', () =>
+  metrics.gauge('lattice_raft_leaderless', 'Local replicas without a known leader.', () =>
     count((replica) => replica.raft.leader === 0),
   )
-  metrics.counter('lattice_raft_proposals_total', 'Entries proposed by leaders here.', () => host.proposals)
+  metrics.counter('lattice_raft_proposals_total', 'Raft entries proposed by this node.', () => host.proposals)
   metrics.counter(
     'lattice_leases_lost_total',
-    'Leases that this node lost other than by a transfer.',
+    'Leases lost by this node, excluding transfers.',
     () => store.leaseholder.leasesLost,
   )
-  metrics.gauge('lattice_partitions', 'Partitions that this node knows of.', () => host.router.routes.length)
+  metrics.gauge('lattice_partitions', 'Partitions known to this node.', () => host.router.routes.length)
   metrics.gauge(
     'lattice_partitions_under_replicated',
     'Partitions with fewer live replicas than configured.',
@@ -40,21 +40,21 @@ export function registerClusterMetrics(
     'Wall clock of this node minus the median of its peers.',
     () => host.clockGuard.offsetMicros / 1e6,
   )
-  metrics.gauges('lattice_members', 'Nodes of the cluster by state, as seen from here.', 'state', () => {
+  metrics.gauges('lattice_members', 'Cluster nodes by state, as seen by this node.', 'state', () => {
     const states = new Map<string, number>()
     for (const { state } of membership.members) states.set(state, (states.get(state) ?? 0) + 1)
     return states
   })
-  metrics.gauges('lattice_peer_round_trip_seconds', 'Predicted round trip to a node.', 'node', () =>
+  metrics.gauges('lattice_peer_round_trip_seconds', 'Estimated round-trip time to a node.', 'node', () =>
     membership.present.flatMap(({ nodeId }) => {
       const ms = nodeId === host.nodeId ? undefined : membership.roundTripMs(nodeId)
       return ms === undefined ? [] : [[String(nodeId), ms / 1000] as const]
     }),
   )
-  metrics.gauge('lattice_peer_connections', 'Connections with other nodes.', () => transport.stats().connections)
+  metrics.gauge('lattice_peer_connections', 'Open peer connections.', () => transport.stats().connections)
   metrics.counter(
     'lattice_peer_dropped_total',
-    'Messages dropped because their node was out of reach.',
+    'Messages dropped because the peer was unreachable.',
     () => transport.stats().dropped,
   )
   metrics.gauges('lattice_peer_refused', 'Connections refused at the peer port by reason.', 'reason', () =>

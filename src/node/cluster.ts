@@ -284,7 +284,7 @@ class Opening {
     const { host, port } = this.#options.advertise ?? peer
     const joining = { token, host, port, attributes, certificates, insecure, clusterVersions: this.#supported }
     const { clusterId, nodeId, range, members } = await joinCluster(io, seeds, joining)
-    if (range === undefined) throw new DbError('protocol_violation', 'the sponsor gave no identifiers')
+    if (range === undefined) throw new DbError('protocol_violation', 'the seed node allocated no identifiers')
     const file = await IdentityFile.create(io, directory, { clusterId, nodeId, token, ranges: [range] })
     io.log.info('joined-cluster', { cluster: clusterId, node: nodeId })
     return { file, known: members, fresh: true }
@@ -329,7 +329,7 @@ class Opening {
     const membership = Membership.start({ io, transport, self, known })
     membership.onExpelled((reason) =>
       io.fatal(
-        reason === 'left' ? 'this node was removed from the cluster' : 'another start of this node took its place',
+        reason === 'left' ? 'this node was removed from the cluster' : 'a newer incarnation of this node replaced it',
       ),
     )
     this.#opened.push(async () => membership.close())
@@ -407,7 +407,7 @@ class Opening {
     const nodeId = await this.#book(store, token, asked)
     if (certificateNode !== undefined && nodeId !== certificateNode) {
       throw new DbError('object_in_use', `node id ${certificateNode} belongs to another node`, {
-        hint: 'Make a certificate for another id, or without one.',
+        hint: 'Create a certificate with another node id, or with none.',
       })
     }
     const range = await this.#allocator.split()

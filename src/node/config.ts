@@ -33,7 +33,7 @@ const bytes = v.union(
       }),
     ),
   ],
-  (issue) => `not a size: ${issue.received}; write for example "64MiB"`,
+  (issue) => `invalid size ${issue.received}; expected a value such as "64MiB"`,
 )
 
 const filled = v.pipe(v.string(), v.minLength(1))
@@ -44,36 +44,41 @@ const isOrigin = (text: string): boolean =>
   text === '*' || (/^https?:\/\/[^/@?#*]+\/?$/.test(text) && URL.canParse(text))
 
 const schema = v.strictObject({
+  /** The data directory. One process holds it at a time. */
   data: filled,
+  /** Listen address for PostgreSQL clients. */
   pg: v.optional(v.string(), '127.0.0.1:7432'),
+  /** Listen address for HTTP. */
   http: v.optional(v.string(), '127.0.0.1:7480'),
-  /** A directory: PostgreSQL clients on this host find a Unix domain socket in it. */
+  /** Directory for the Unix domain socket `.s.PGSQL.PORT`, which only the node's user can use. */
   socket: v.optional(filled),
+  /** Lowest level logged: `debug`, `info`, `warn`, `error` or `silent`. */
   log: v.optional(v.picklist(['debug', 'info', 'warn', 'error', 'silent']), 'info'),
-  /** A file of SQL that is run before clients are served, as long as there are no tables. */
+  /** SQL file that runs at startup if there are no tables. In a cluster, only the founding node runs it. */
   init: v.optional(filled),
-  /** Waive TLS and passwords for peers that are not on this host. */
+  /** Allow connections from other hosts without TLS and passwords. */
   insecure: v.optional(v.boolean(), false),
-  /** Ask every client for a password, on this host too, and even with `insecure`. */
+  /** Require a password from every client, including local ones, even with `insecure`. */
   loopbackPasswords: v.optional(v.boolean(), false),
-  /** How long running statements may go on after SIGTERM. */
+  /** Seconds that running statements may continue after SIGTERM. */
   graceSeconds: v.optional(seconds(0, 3600), 10),
+  /** `certificate`, `key` and optionally `authority`, as PEM files: TLS for PostgreSQL clients. */
   tls: v.optional(v.strictObject({ certificate: v.string(), key: v.string(), authority: v.optional(v.string()) })),
-  /** Where other nodes reach this one. With it, or with `join`, the node belongs to a cluster. */
+  /** Listen address for other nodes, 127.0.0.1:7400 by default. This or `join` makes the node a cluster member. */
   peer: v.optional(v.string()),
-  /** Where they reach it, when that is not where it listens. */
+  /** The address that other nodes connect to, if it differs from `peer`, which may then be a wildcard. */
   advertise: v.optional(v.string()),
-  /** Members to join through, as a list or parted by commas. */
+  /** Seed nodes, as an array or a comma-separated string. */
   join: v.optional(v.union([v.string(), v.array(v.string())])),
-  /** Where the node is, the widest place first: "region=eu,zone=a,host=h1", or an object. */
+  /** Location tiers from widest to narrowest: "region=eu,zone=a,host=h1", or an object. */
   locality: v.optional(v.union([v.string(), v.record(v.string(), v.string())]), ''),
-  /** The node id to ask for when joining. */
+  /** The node id to request when joining. */
   nodeId: v.optional(whole(1, 0xffff_ffff)),
-  /** How many copies of everything the cluster keeps. */
+  /** Replication factor. An even number is rounded down. */
   replicas: v.optional(whole(1, 9), 3),
-  /** Partitions that grow above this are cut in two. */
+  /** Partitions split when they exceed this size. */
   splitBytes: v.optional(bytes, 64 * 1024 * 1024),
-  /** Who may use the event databases over HTTP; everybody when there are none. `printf %s TOKEN | sha256sum` hashes one. */
+  /** Bearer tokens for [HTTP access](http.md#access). `printf %s TOKEN | sha256sum` computes the hash. */
   tokens: v.optional(
     v.array(
       v.strictObject({
@@ -97,7 +102,9 @@ const schema = v.strictObject({
   syncPeers: v.optional(
     v.array(v.pipe(v.string(), v.check(isOrigin, 'must be like "https://hub.example:7480", or "*"'))),
   ),
+  /** `certificate`, `key` and `authority`, as PEM files: mutual TLS between nodes. */
   peerTls: v.optional(v.strictObject({ certificate: filled, key: filled, authority: filled })),
+  /** Client connections, message size and login time. */
   limits: v.optional(
     v.strictObject({
       connections: v.optional(whole(1, 100_000), 500),
@@ -106,6 +113,7 @@ const schema = v.strictObject({
     }),
     {},
   ),
+  /** `cache` is the size of the block cache. */
   memory: v.optional(v.strictObject({ cache: v.optional(bytes, 256 * 1024 * 1024) }), {}),
 })
 
@@ -127,7 +135,7 @@ export function checkConfig(input: unknown, source: string): NodeConfig {
     throw new DbError('config_file_error', `invalid configuration in ${source}`, {
       detail: checked.issues.map(describe).join('\n'),
       hint: checked.issues.some((issue) => v.getDotPath(issue) === 'data')
-        ? 'Say where the data is: --data DIR, or "data" in the configuration file.'
+        ? 'Set the data directory with --data DIR, or "data" in the configuration file.'
         : undefined,
     })
   }
@@ -152,7 +160,7 @@ export function checkConfig(input: unknown, source: string): NodeConfig {
 function describe(issue: v.BaseIssue<unknown>): string {
   const path = v.getDotPath(issue)
   if (path === null) return issue.message
-  if (issue.expected === 'never') return `${path}: there is no such setting`
+  if (issue.expected === 'never') return `${path}: unknown setting`
   return `${path}: ${issue.received === 'undefined' ? 'is missing' : issue.message}`
 }
 
@@ -161,7 +169,7 @@ function reachable(text: string, option: string): ListenAddress {
   const address = parseAddress(text, option)
   if (!['0.0.0.0', '::'].includes(address.host)) return address
   throw new DbError('invalid_parameter_value', `invalid address for ${option}: "${text}"`, {
-    hint: 'Name the address at which the other nodes reach this one, with --advertise if it listens elsewhere.',
+    hint: 'Give an address that other nodes can reach. Use --advertise if it differs from the listen address.',
   })
 }
 

@@ -185,7 +185,7 @@ export class Controller {
     this.changes
       .ask(leader, { kind: 'replicas', partition, add, remove })
       .catch((error) => {
-        if (!(error instanceof DbError)) io.fatal('changing replicas failed', error)
+        if (!(error instanceof DbError)) io.fatal('replica change failed', error)
         else io.log.info('replica-move-failed', { partition, error: error.message })
       })
       .finally(() => this.#moving.delete(partition))
@@ -195,7 +195,7 @@ export class Controller {
     for (const replica of this.#options.host.replicas.values()) {
       if (!replica.serving || replica.raft.configuration.learners.length === 0) continue
       this.changes.dropLearners(replica).catch((error) => {
-        if (!(error instanceof DbError)) this.#options.io.fatal('taking learners out failed', error)
+        if (!(error instanceof DbError)) this.#options.io.fatal('learner removal failed', error)
       })
     }
   }
@@ -220,7 +220,7 @@ export class Controller {
     this.changes.run({ kind: 'transfer', partition: id, to }).then(
       () => io.log.info('leadership-left-full-disk', { partition: id, to }),
       (error) => {
-        if (!(error instanceof DbError) && !io.dead) io.fatal('handing a leadership over failed', error)
+        if (!(error instanceof DbError) && !io.dead) io.fatal('leadership transfer failed', error)
       },
     )
   }
@@ -251,7 +251,7 @@ export class Controller {
         await this.changes.run({ kind: 'split', partition: id, key: Buffer.from(key).toString('base64') })
       })
       .catch((error) => {
-        if (!(error instanceof DbError) && !io.dead) io.fatal('cutting a partition failed', error)
+        if (!(error instanceof DbError) && !io.dead) io.fatal('partition split failed', error)
       })
       .finally(() => {
         this.#splitting = false

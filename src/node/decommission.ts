@@ -47,9 +47,9 @@ export class Decommissioning {
     if (member.state === 'left' || this.#underWay.has(node)) return
     const problems = new Placement(controller.nodes()).decommissionProblems(node, controller.partitions())
     if (problems.length > 0) {
-      throw new DbError('object_not_in_prerequisite_state', `node ${node} cannot be taken out of the cluster`, {
+      throw new DbError('object_not_in_prerequisite_state', `node ${node} cannot be decommissioned`, {
         detail: problems.join('\n'),
-        hint: 'Add another node first, on a host of its own.',
+        hint: 'Add another node on a separate host first.',
       })
     }
     if (node === host.nodeId) return await this.#passOn(node)
@@ -78,7 +78,7 @@ export class Decommissioning {
     const { membership, transport } = this.#opened
     const other = membership.members.find((m) => m.nodeId !== node && m.state === 'alive')
     if (other === undefined)
-      throw new DbError('object_not_in_prerequisite_state', 'the only node of a cluster cannot be taken out of it')
+      throw new DbError('object_not_in_prerequisite_state', 'the only node of a cluster cannot be decommissioned')
     await transport.request(other.nodeId, serviceDecommission, encode({ act: 'decommission', node }), requestMs)
   }
 
@@ -91,7 +91,7 @@ export class Decommissioning {
       // Started again meanwhile: whoever wants it to go asks again.
       if (membership.get(node)?.state === 'alive') {
         this.#underWay.delete(node)
-        io.log.warn('decommission-ended', { node, reason: 'the node was started again' })
+        io.log.warn('decommission-ended', { node, reason: 'the node was restarted' })
         return
       }
       const holds = (route: Route) => route.nodes.includes(node) || route.learners.includes(node)

@@ -154,7 +154,7 @@ export class NodeEventDatabases implements EventDatabases {
     const opened = await this.#find(name)
     await this.#setPeers(name, (peers) => {
       if (peers.some((p) => p.peer === peer)) return peers.filter((p) => p.peer !== peer)
-      throw new DbError('undefined_object', `"${name}" does not stay in touch with ${peer.slice(0, 200)}`)
+      throw new DbError('undefined_object', `"${name}" has no live sync with ${peer.slice(0, 200)}`)
     })
     await opened?.links.part(peer)
   }

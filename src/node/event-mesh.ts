@@ -176,7 +176,7 @@ export class EventMesh {
     work().catch((error) => {
       if (this.#stopped) return
       const { io } = this.#opened.store
-      if (!(error instanceof DbError)) return io.fatal('event databases could not be kept alike', error)
+      if (!(error instanceof DbError)) return io.fatal('could not replicate event databases', error)
       if (!quiet.has(error.code)) io.log.warn('events-not-synced', { error: error.message })
     })
   }

@@ -14,15 +14,15 @@ export function checkExposure(config: NodeConfig): void {
   if (config.insecure) return
   if (!isLoopback(config.pg.host) && config.tls === undefined) {
     throw new DbError('config_file_error', `refusing to listen on ${formatAddress(config.pg)} without TLS`, {
-      detail: 'An address other than loopback is reachable by others, who could read and change everything.',
-      hint: 'Give a certificate (lattice cert makes one) and set passwords, or say --insecure on a network that you trust.',
+      detail: 'Other hosts could reach this address and read or change all data.',
+      hint: 'Configure a certificate (see lattice cert) and passwords, or pass --insecure on a trusted network.',
     })
   }
   if (isHttpPublic(config) && (config.httpTls === undefined || config.tokens.length === 0)) {
     const missing = config.httpTls === undefined ? 'TLS' : 'tokens'
     throw new DbError('config_file_error', `refusing to listen on ${formatAddress(config.http)} without ${missing}`, {
       detail: 'Other hosts could read and change every event database.',
-      hint: 'Set "httpTls" and "tokens", listen on loopback behind a proxy, or say --insecure on a network that you trust.',
+      hint: 'Set "httpTls" and "tokens", listen on loopback behind a proxy, or pass --insecure on a trusted network.',
     })
   }
 }

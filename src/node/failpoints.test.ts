@@ -6,5 +6,5 @@ test('failpoints are read by name', () => {
   assert.equal(readFailpoints(undefined), undefined)
   assert.equal(readFailpoints(''), undefined)
   assert.deepEqual(readFailpoints('hold-flush'), { holdFlush: true })
-  assert.throws(() => readFailpoints('hold-flush,hold-flash'), /no failpoint "hold-flash"/)
+  assert.throws(() => readFailpoints('hold-flush,hold-flash'), /unknown failpoint "hold-flash"/)
 })

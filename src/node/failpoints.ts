@@ -19,7 +19,7 @@ export function readFailpoints(text: string | undefined): Failpoints | undefined
   if (asked.length === 0) return undefined
   for (const name of asked) {
     if (names.includes(name)) continue
-    throw new DbError('config_file_error', `there is no failpoint "${name}"`, {
+    throw new DbError('config_file_error', `unknown failpoint "${name}"`, {
       hint: `Failpoints: ${names.join(', ')}.`,
     })
   }

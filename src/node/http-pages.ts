@@ -1,9 +1,9 @@
 /**
  * What the node's HTTP port answers, but for the probes.
  *
- *   GET  /metrics        for Prometheus
- *   GET  /status         what `lattice status` shows, as JSON
- *   POST /decommission   {"node": 3}: takes a node out of the cluster; 202 when that has begun
+ *   GET  /metrics        Prometheus metrics
+ *   GET  /status         Node and cluster status, as JSON
+ *   POST /decommission   Decommissions the node in the body, {"node": 3}; 202 once it has started
  *
  *   /db, /db/…, /{name}/{view}, /openapi.json      event databases (wire/http)
  *
@@ -34,7 +34,7 @@ const noSchemas = {
 }
 
 function refuseSchema(): never {
-  throw new Error('a page with a JSON Schema needs the compilers of schemas')
+  throw new Error('a route with a JSON Schema requires the schema compilers')
 }
 
 /** Ready for requests, and listening nowhere. */
@@ -49,8 +49,8 @@ export async function openPages(pages: HttpPages, events: EventPort): Promise<Fa
   app.setNotFoundHandler(({ method, url }, reply) =>
     refuse(
       reply,
-      new DbError('undefined_object', `there is no ${method} ${url.slice(0, 200)}`, {
-        hint: 'GET /openapi.json describes what event databases offer; others are /healthz, /readyz, /metrics, /status.',
+      new DbError('undefined_object', `no route for ${method} ${url.slice(0, 200)}`, {
+        hint: 'GET /openapi.json describes the event API. Other routes are /healthz, /readyz, /metrics and /status.',
       }),
     ),
   )
@@ -68,7 +68,7 @@ export async function openPages(pages: HttpPages, events: EventPort): Promise<Fa
   app.removeContentTypeParser('text/plain')
   app.post('/decommission', needs('admin'), async (request, reply) => {
     const node = (request.body as { node?: unknown } | null | undefined)?.node
-    if (!Number.isSafeInteger(node)) return reply.code(400).send({ error: 'say which node: {"node": 3}' })
+    if (!Number.isSafeInteger(node)) return reply.code(400).send({ error: 'the body must name a node: {"node": 3}' })
     await pages.decommission(node as number)
     return reply.code(202).send({ node })
   })

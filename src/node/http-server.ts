@@ -1,8 +1,8 @@
 /**
  * The node's HTTP port.
  *
- *   GET  /healthz        200 while the process lives
- *   GET  /readyz         200 when clients are served, 503 while starting and stopping
+ *   GET  /healthz        200 while the process runs
+ *   GET  /readyz         200 when the node serves clients, otherwise 503 with the reason
  *
  *   all else ─► http-pages.ts, which is loaded for the first who asks
  *

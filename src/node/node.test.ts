@@ -192,8 +192,8 @@ test('configuration of a node of a cluster', async () => {
   })
   assert.throws(() => checkConfig({ date: 'd', limits: { messageBytes: '64 apples' } }, 'x'), {
     detail: `data: is missing
-limits.messageBytes: not a size: "64 apples"; write for example "64MiB"
-date: there is no such setting`,
+limits.messageBytes: invalid size "64 apples"; expected a value such as "64MiB"
+date: unknown setting`,
   })
   assert.equal(checkConfig({ data: 'd', memory: { cache: '1.5 GiB' } }, 'x').memory.cache, 1.5 * 2 ** 30)
   const path = join(root, 'member.json')
@@ -209,7 +209,7 @@ test('decommissioning is refused where there is no cluster, and to web forms', a
     fetch(`http://127.0.0.1:${node.httpPort}/decommission`, { method: 'POST', headers, body })
   const json = { 'content-type': 'application/json' }
   const refused = await post(json, '{"node":1}')
-  assert.match(((await refused.json()) as { error: string }).error, /belongs to no cluster/)
+  assert.match(((await refused.json()) as { error: string }).error, /is standalone/)
   assert.ok(refused.status >= 400)
   assert.equal((await post(json, '{"node":"1"}')).status, 400)
   assert.equal((await post({ 'content-type': 'text/plain' }, '{"node":1}')).status, 415)

@@ -149,7 +149,7 @@ class StartingNode {
 
   async #decommission(node: number): Promise<void> {
     if (this.#decommissioning === undefined)
-      throw new DbError('object_not_in_prerequisite_state', 'this node belongs to no cluster, or is starting')
+      throw new DbError('object_not_in_prerequisite_state', 'this node is standalone or still starting')
     await this.#decommissioning.start(node)
   }
 

@@ -46,7 +46,7 @@ export function searchSeeds(
   }
   const later = () => {
     timer = io.tasks.after(pauseMs / 2 + io.random.below(pauseMs), () => {
-      round().catch((error) => io.fatal('looking for the cluster failed', error))
+      round().catch((error) => io.fatal('cluster discovery failed', error))
     })
     pauseMs = Math.min(pauseMs * 2, longestPauseMs)
   }

@@ -46,7 +46,7 @@ export class NodeSqlCluster implements SqlCluster {
 
   newObjectId(): number {
     const id = this.#identifiers.next()
-    if (id === undefined) throw new DbError('program_limit_exceeded', 'no object identifiers are at hand; try again')
+    if (id === undefined) throw new DbError('program_limit_exceeded', 'no object identifiers are available; try again')
     return id
   }
 

@@ -133,7 +133,7 @@ async function refuseMember(io: Io, directory: string): Promise<void> {
   const { nodeId, clusterId } = identity
   throw new DbError(
     'object_not_in_prerequisite_state',
-    `the directory ${directory} is that of node ${nodeId} of cluster ${clusterId}`,
+    `the directory ${directory} belongs to node ${nodeId} of cluster ${clusterId}`,
     { hint: 'Run it with lattice start, and connect to it with a connection string.' },
   )
 }

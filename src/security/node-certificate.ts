@@ -24,11 +24,12 @@ export function nodeCertificateName(nodeId?: number): string {
 
 /** Raises invalid_authorization_specification unless this is a node's certificate. `der` absent: none was shown. */
 export function readNodeCertificate(der: Uint8Array | undefined): NodeCertificate {
-  if (der === undefined) throw refused('no certificate was shown')
+  if (der === undefined) throw refused('no certificate was presented')
   const certificate = new X509Certificate(der)
   const name: unknown = certificate.toLegacyObject().subject?.CN
   if (typeof name !== 'string') throw refused('the certificate has no single common name')
-  if (!(certificate.keyUsage ?? []).includes(serverAuth)) throw refused(`the certificate of "${name}" is for clients`)
+  if (!(certificate.keyUsage ?? []).includes(serverAuth))
+    throw refused(`the certificate of "${name}" is a client certificate`)
   const match = /^node(?:-([1-9][0-9]{0,9}))?$/.exec(name)
   if (match === null) throw refused(`the certificate is for "${name}"`)
   return { name, nodeId: match[1] === undefined ? undefined : Number(match[1]) }
@@ -43,6 +44,6 @@ export function checkNodeCertificate(certificate: NodeCertificate, nodeId: numbe
 
 function refused(why: string): DbError {
   return new DbError('invalid_authorization_specification', `not a node of this cluster: ${why}`, {
-    hint: 'Nodes show a certificate named "node" or "node-<id>" of the cluster\'s authority: lattice cert node makes one.',
+    hint: 'A node needs a certificate named "node" or "node-<id>", signed by the cluster CA. Create one with lattice cert node.',
   })
 }

@@ -97,7 +97,7 @@ export class Ballast {
       this.#timer = undefined
       if (this.#closed || this.#io.dead) return
       this.#looking = this.#look()
-        .catch((error) => this.#io.fatal('room on the disk could not be kept back', error))
+        .catch((error) => this.#io.fatal('could not reserve disk space', error))
         .finally(() => {
           this.#looking = undefined
         })
@@ -145,6 +145,6 @@ export class Ballast {
 /** What is refused on a full disk. */
 export function diskFull(): DbError {
   return new DbError('disk_full', 'no space is left on the disk', {
-    hint: 'Make room there, or drop or truncate tables: writes go on then by themselves. What was acknowledged is safe, reads go on.',
+    hint: 'Free disk space, or drop or truncate tables. Writes then resume automatically. Committed data is safe and reads still work.',
   })
 }

@@ -48,7 +48,7 @@ export class Retention {
 
 export function snapshotTooOld(at: Timestamp, collected: Timestamp): DbError {
   return new DbError('snapshot_too_old', 'snapshot too old', {
-    detail: `Versions before ${collected} may be gone; ${at} was asked for.`,
-    hint: 'Repeat the transaction.',
+    detail: `Versions before ${collected} may have been garbage-collected; the snapshot is at ${at}.`,
+    hint: 'Retry the transaction.',
   })
 }

@@ -138,7 +138,7 @@ test('a blackout of all nodes loses nothing that was acknowledged; one node alon
   await using cluster = await withAccounts({ nodes: 3, seed: 8, callTimeout: '5s' })
   for (const node of cluster.nodes) await cluster.crash(node)
   assert.deepEqual(cluster.alive, [])
-  await assert.rejects(cluster.restart(1), /seed 8: restart\(1\) had not ended in its time/)
+  await assert.rejects(cluster.restart(1), /seed 8: restart\(1\) timed out/)
   await Promise.all(cluster.nodes.map((node) => cluster.restart(node)))
   for (const node of cluster.nodes) assert.equal(await total(cluster, node), 1000)
 })
@@ -358,7 +358,7 @@ test('what waits for what never comes is rejected with the seed and what it is',
   await tx.sql`update accounts set balance = 1 where id = 1`
   await assert.rejects(
     cluster.connect(2).query('update accounts set balance = 2 where id = 1'),
-    /seed 31: "update accounts set balance = 2 where id = 1" on node 2 had not ended in its time/,
+    /seed 31: "update accounts set balance = 2 where id = 1" on node 2 timed out/,
   )
   await tx.rollback()
   const before = cluster.now
@@ -373,10 +373,10 @@ test('what waits for what never comes is rejected with the seed and what it is',
   const subscription = await cluster.connect(3).listen('silence')
   await assert.rejects(subscription[Symbol.asyncIterator]().next(), /seed 31: a message on "silence" on node 3/)
   const pending = subscription[Symbol.asyncIterator]().next()
-  const gone = assert.rejects(pending, /seed 31: the simulated cluster is gone/)
+  const gone = assert.rejects(pending, /seed 31: the simulated cluster is closed/)
   await cluster[Symbol.asyncDispose]()
   await gone
-  await assert.rejects(cluster.advance('1s'), /gone/)
+  await assert.rejects(cluster.advance('1s'), /is closed/)
 })
 
 test('an idle cluster rejects what waits for it', async () => {
@@ -385,7 +385,7 @@ test('an idle cluster rejects what waits for it', async () => {
   for (const node of cluster.nodes) cluster.pause(node)
   await assert.rejects(
     cluster.connect(1).query('select 1'),
-    /seed 32: "select 1" on node 1 waits, and nothing is left to happen/,
+    /seed 32: "select 1" on node 1 is blocked, and no events are pending/,
   )
   assert.ok(cluster.now - before < 30_000)
   cluster.heal()
@@ -448,5 +448,5 @@ test('a cluster need not have settled, and may have a single node or many replic
   assert.deepEqual(await five.replicasOf('accounts'), [1, 2, 3, 4, 5])
   await assert.rejects(simCluster({ nodes: 0 }), DbError)
   await assert.rejects(simCluster({ nodes: 1, localities: ['nonsense'] }), DbError)
-  assert.throws(() => five.advance('soon' as any), /is no duration/)
+  assert.throws(() => five.advance('soon' as any), /invalid duration/)
 })

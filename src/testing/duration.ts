@@ -15,8 +15,8 @@ export function microsOf(duration: Duration, allowNegative = false): number {
   const match = typeof duration === 'number' ? undefined : /^(-?\d+(?:\.\d+)?)(us|ms|s|m)$/.exec(duration)
   const value = typeof duration === 'number' ? duration * 1_000 : Number(match?.[1]) * micros[match?.[2] ?? '']
   if (!Number.isFinite(value) || (value < 0 && !allowNegative)) {
-    throw new DbError('invalid_parameter_value', `${JSON.stringify(duration)} is no duration`, {
-      hint: "Write '200ms', '3s', '2m', or a number of milliseconds.",
+    throw new DbError('invalid_parameter_value', `invalid duration ${JSON.stringify(duration)}`, {
+      hint: "Use '200ms', '3s', '2m', or a number of milliseconds.",
     })
   }
   return Math.round(value)

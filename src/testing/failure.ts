@@ -22,7 +22,7 @@ export function told(error: unknown, seed: string, context: unknown, log: readon
   const lines = `\n\nseed ${seed}, replay: ${replayCommand(seed, placeOf(context))}\n`
   addToMessage(failure, lines)
   const shown = log.filter((entry) => entry.level !== 'debug').slice(-shownEntries)
-  if (shown.length > 0) console.error(`seed ${seed}, the last of the log:\n${shown.map(formatEntry).join('\n')}`)
+  if (shown.length > 0) console.error(`seed ${seed}, end of the log:\n${shown.map(formatEntry).join('\n')}`)
   return failure
 }
 

@@ -26,7 +26,7 @@ export class NetworkFaults {
   partition(groups: readonly (readonly string[])[]): Fault {
     const all = groups.flat()
     if (groups.length < 2 || new Set(all).size !== all.length)
-      throw new DbError('invalid_parameter_value', 'a network is cut between two or more groups that share no node')
+      throw new DbError('invalid_parameter_value', 'a network partition needs two or more disjoint groups of nodes')
     const ends: (() => void)[] = []
     for (const one of groups)
       for (const other of groups)
@@ -46,7 +46,7 @@ export class NetworkFaults {
   /** The latest one counts. */
   delay(lowMicros: number, highMicros: number): Fault {
     if (highMicros < lowMicros)
-      throw new DbError('invalid_parameter_value', 'the shortest delay comes before the longest')
+      throw new DbError('invalid_parameter_value', 'the minimum delay must not exceed the maximum')
     this.#internet.delayMicros = [lowMicros, highMicros]
     const fault = this.#fault([
       () => {

@@ -107,7 +107,7 @@ export class Pump {
   }
 
   async #outside<T>(wait: Wait, timeoutMicros: number, body: () => Promise<T>): Promise<T> {
-    if (wait.over) throw new DbError('query_canceled', `nobody waits any more for ${wait.what}`)
+    if (wait.over) throw new DbError('query_canceled', `the wait for ${wait.what} was abandoned`)
     this.end(wait)
     try {
       return await body()
@@ -133,15 +133,15 @@ export class Pump {
 
   #late(wait: Wait): DbError {
     const at = formatMicros(this.#world.nowMicros)
-    return new DbError('query_canceled', `seed ${this.#world.seed}: ${wait.what} had not ended in its time, at ${at}`, {
-      hint: 'Simulated time went on and no answer came: no quorum is up and connected, or a lock is never released.',
+    return new DbError('query_canceled', `seed ${this.#world.seed}: ${wait.what} timed out at ${at}`, {
+      hint: 'No response arrived in simulated time: no quorum is reachable, or a lock is never released.',
     })
   }
 
   #idle(wait: Wait): DbError {
     return new DbError(
       'query_canceled',
-      `seed ${this.#world.seed}: ${wait.what} waits, and nothing is left to happen`,
+      `seed ${this.#world.seed}: ${wait.what} is blocked, and no events are pending`,
       {
         hint: 'The cluster is idle: are all nodes paused or down?',
       },

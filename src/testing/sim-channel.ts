@@ -98,7 +98,7 @@ export class SimChannel implements Channel {
 
   #lost(): DbError {
     return new DbError('connection_failure', `the session was lost: ${this.#life.over}`, {
-      hint: 'What it was doing may or may not have happened.',
+      hint: 'The outcome of its last statement is unknown.',
     })
   }
 

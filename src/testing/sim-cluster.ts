@@ -436,7 +436,7 @@ export class SimCluster implements AsyncDisposable {
     if (this.#disposed) return
     this.#disposed = true
     for (const stream of this.#streams) stream.destroy()
-    this.#pump.close(new DbError('connection_does_not_exist', `seed ${this.seed}: the simulated cluster is gone`))
+    this.#pump.close(new DbError('connection_does_not_exist', `seed ${this.seed}: the simulated cluster is closed`))
     for (const node of this.#nodes) if (node.up || node.starting) node.kill()
     if (this.#bug !== undefined) throw this.#bug
   }

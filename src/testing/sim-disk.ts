@@ -294,7 +294,7 @@ export class SimDiskPort implements Disk {
           else if (fault === 'misdirect') {
             misdirected?.()
             done(undefined)
-          } else fail(new DbError(fault, `could not ${kind} ${path}: a planted fault`))
+          } else fail(new DbError(fault, `could not ${kind} ${path}: injected fault`))
         } catch (error) {
           fail(error)
         }

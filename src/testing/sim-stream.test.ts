@@ -101,10 +101,7 @@ test('a driver whose answer never comes is told so with the seed', async () => {
   const other = nodePostgres(cluster, 1)
   other.on('error', () => {})
   await other.connect()
-  await assert.rejects(
-    other.query('select pg_advisory_lock(7)'),
-    /seed 5: the driver on node 1 had not ended in its time/,
-  )
+  await assert.rejects(other.query('select pg_advisory_lock(7)'), /seed 5: the driver on node 1 timed out/)
 })
 
 test('fake timers do not stop node-postgres', async () => {

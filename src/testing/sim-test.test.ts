@@ -68,7 +68,7 @@ test('a failed assertion keeps its class, message and diff and gains seed, comma
   assert.match(failure.message, /src\/testing\/sim-test\.test\.ts\n$/)
   assert.ok(failure.stack.includes(failure.message))
   assert.match(failure.stack, /at .*sim-test\.test\.ts/)
-  assert.match(log, /seed 2, the last of the log:\n[\s\S]* node 1 .*node-up/)
+  assert.match(log, /seed 2, end of the log:\n[\s\S]* node 1 .*node-up/)
 })
 
 test('whatever is thrown, errors of calls and plain values too, tells its seed', async (t) => {
@@ -103,7 +103,7 @@ test('a cluster that failed is gone, and so is one whose test ended', async (t) 
     {},
     sim(quick, async (cluster) => void (kept = cluster)),
   )
-  await assert.rejects(kept!.connect(1).query('select 1'), /the simulated cluster is gone|is down/)
+  await assert.rejects(kept!.connect(1).query('select 1'), /the simulated cluster is closed|is down/)
   assert.deepEqual(kept!.alive, [])
 })
 

@@ -49,8 +49,7 @@ async function runSeed(seed: number | string, options: SimOptions, body: SimBody
   if (options.checkTwin !== true || (await once(seed, options, body, context)) === hash) return
   const [one, two] = [await record(seed, options, body, context), await record(seed, options, body, context)]
   const at = one.findIndex((call, i) => call !== two[i])
-  const where =
-    at < 0 ? 'no longer when they are recorded' : `first in call ${at}: "${one[at]}" and then "${two[at] ?? 'the end'}"`
+  const where = at < 0 ? 'but not when traced' : `first in call ${at}: "${one[at]}" and then "${two[at] ?? 'the end'}"`
   throw told(new AssertionError(`two runs of seed ${seed} differ, ${where}`), String(seed), context, [])
 }
 

@@ -82,7 +82,7 @@ export class SimWorld {
       if (failed) throw failure
       if (settled) return result
       if (until()) return undefined
-      if (!this.step()) throw new AssertionError(`seed ${this.seed}: nothing is left to happen, but the run waits`)
+      if (!this.step()) throw new AssertionError(`seed ${this.seed}: the run is blocked, and no events are pending`)
     }
   }
 

@@ -193,7 +193,7 @@ export class LockTable {
         this.giveUp(owner)
         throw new DbError('deadlock_detected', 'deadlock detected', {
           detail: `Process ${owner.id} waits for ${this.#describe(key)}, held by a process that waits for it.`,
-          hint: 'Retry the transaction. Transactions that take their locks in one order do not deadlock.',
+          hint: 'Retry the transaction. Acquire locks in a consistent order to avoid deadlocks.',
         })
       }
       grant(polite)

@@ -82,7 +82,7 @@ test('a node leaves for good; another comes with an empty directory and a new id
   await client.query('insert into t select generate_series(1, 100)')
   const refused = await lattice('decommission', '3', '--http', http(cluster, 1))
   assert.equal(refused.status, 1)
-  assert.match(refused.out, /node 3 cannot be taken out of the cluster\npartition \d+ is to have 3 replicas/)
+  assert.match(refused.out, /node 3 cannot be decommissioned\npartition \d+ needs 3 replicas/)
   assert.match((await lattice('decommission', '9', '--http', http(cluster, 1))).out, /the cluster has no node 9/)
   await cluster.start(4, [2])
   const ended = cluster.node(3).ended
@@ -124,13 +124,13 @@ test('directories and nodes of others are refused', { timeout: 60_000 }, async (
     /its directory belongs to cluster [0-9a-f]{32}, this is/,
   )
   // A node of the cluster's directory, opened by itself.
-  await assert.rejects(open(theirs.dataOf(1)), /is that of node 1 of cluster/)
+  await assert.rejects(open(theirs.dataOf(1)), /belongs to node 1 of cluster/)
   // Another cluster's node where one of ours was.
   await ours.start(2, [1])
   await ours.node(2).end('SIGKILL')
   const stranger = await startNode(theirs.dataOf(1), { args: ['--peer', ours.peerAddress(2)] })
   await until('the stranger to refuse us', 15_000, async () => /"event":"peer-refused"/.test(stranger.log()))
-  assert.match(stranger.log(), /this node belongs to cluster [0-9a-f]{32}, you to/)
+  assert.match(stranger.log(), /the contacted node belongs to cluster [0-9a-f]{32}, the connecting node to/)
   const { members } = await statusOf(stranger)
   assert.deepEqual(
     members.map((m: any) => m.node),

@@ -40,7 +40,7 @@ test('a node with an older copy of its directory is refused by the others, who g
     },
     (error: Error) => error.message,
   )
-  assert.match(refused, /holds less than it had made durable/)
+  assert.match(refused, /has lost durable log entries/)
   assert.match(refused, /lattice decommission/)
   await more(100)
   await writers.stop()

@@ -379,7 +379,7 @@ test('what the web server refuses has the form of our errors; a body of the enco
   await fresh()
   const refused = await send('nonsense', 'x')
   assert.deepEqual([refused.status, refused.body.code], [415, 'unsupported_media_type'])
-  assert.match(refused.body.hint, /with a slash/)
+  assert.match(refused.body.hint, /have the form application/)
   const encoded = (encoding: string) =>
     ask(events, {
       method: 'POST',

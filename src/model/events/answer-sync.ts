@@ -42,7 +42,7 @@ export async function answerSync(store: SyncStore, request: Uint8Array): Promise
 
 async function answer(store: SyncStore, message: Message, evidence: { mark: Mark | undefined }): Promise<Message> {
   if (message.kind !== 'hello' && message.kind !== 'offer' && message.kind !== 'carry' && message.kind !== 'compare') {
-    throw malformed(`it is an answer (${message.kind}), not a request`)
+    throw malformed(`expected a request, got a response (${message.kind})`)
   }
   const known = store.peer(message.from.store)
   if (
@@ -51,7 +51,7 @@ async function answer(store: SyncStore, message: Message, evidence: { mark: Mark
     known.received.position > message.from.position
   ) {
     evidence.mark = known.received
-    throw restored('the store that asks', known.received.position, message.from.position)
+    throw restored('the requesting store', known.received.position, message.from.position)
   }
   await separate(store, message.from)
   if (message.kind === 'hello') return { kind: 'welcome', from: store.mark() }
@@ -144,7 +144,7 @@ function receivedOf(store: SyncStore, from: Mark): Mark | undefined {
 async function mustKnow(store: SyncStore, mark: Mark): Promise<void> {
   if (await store.knows(mark)) return
   const own = store.mark()
-  if (!sameBytes(mark.store, own.store)) throw malformed('it is meant for another store')
+  if (!sameBytes(mark.store, own.store)) throw malformed('the message is addressed to another store')
   if (sameLife(mark, own)) await store.renewIncarnation()
   throw restored('this store', mark.position, own.position)
 }
@@ -157,39 +157,34 @@ async function separate(store: SyncStore, from: Mark): Promise<void> {
   const own = store.mark()
   if (!sameLife(from, own)) return
   if (!sameMark(from, own)) return store.renewIncarnation()
-  throw new DbError('invalid_parameter_value', `the event store ${store.name} is asked to sync with itself`, {
-    detail: 'Both sides are one store, or copies of one of which neither has changed.',
+  throw new DbError('invalid_parameter_value', `event store ${store.name} cannot sync with itself`, {
+    detail: 'Both sides are the same store, or unmodified copies of it.',
     hint: 'Give the address of another store.',
   })
 }
 
 function checkOffer(from: Mark, offer: Offer): void {
   if (!sameLife(from, offer.upTo) || !sameLife(from, offer.after))
-    throw malformed('it offers events of another store than its own')
+    throw malformed('the offer names a store other than the sender')
   checkStretch(from, offer)
 }
 
 function checkClaim(from: Mark, claim: Stretch): void {
   if (!sameLife(from, claim.upTo) || !sameLife(from, claim.after))
-    throw malformed('it speaks for another store than its own')
+    throw malformed('the message names a store other than the sender')
   checkStretch(from, claim)
 }
 
 function checkStretch(from: Mark, { after, upTo }: Stretch): void {
   if (upTo.position > from.position) {
-    throw malformed(`it offers up to position ${upTo.position} and is itself at ${from.position}`)
+    throw malformed(`the offer ends at position ${upTo.position}, but the sender is at ${from.position}`)
   }
-  if (after.position > upTo.position)
-    throw malformed(`it offers what lies between ${after.position} and ${upTo.position}`)
+  if (after.position > upTo.position) throw malformed(`invalid offer range ${after.position} to ${upTo.position}`)
 }
 
 export function restored(who: string, was: number, is: number): DbError {
-  return new DbError(
-    'store_restored',
-    `${who} was at position ${was} before, and this is not part of its history now`,
-    {
-      detail: `It is at position ${is}: it was restored from a copy, or copied.`,
-      hint: 'It begins a new incarnation by itself when it syncs; readers of its changes begin again after 0.',
-    },
-  )
+  return new DbError('store_restored', `${who} was previously at position ${was}, which is no longer in its history`, {
+    detail: `It is now at position ${is}: it was copied or restored from a backup.`,
+    hint: 'It starts a new incarnation on its next sync. Change feed readers must restart from position 0.',
+  })
 }

@@ -87,7 +87,7 @@ export interface ConflictsPage {
 export const usualBatchEvents = 10_000
 
 export function tooManyEvents(count: number, most: number): DbError {
-  return new DbError('event_too_large', `${count} events are too many for one append: at most ${most}`, {
+  return new DbError('event_too_large', `too many events in one append: ${count}, maximum ${most}`, {
     hint: 'Append them in several calls.',
   })
 }

@@ -25,7 +25,10 @@ export function openIndexedDbMap(factory: IndexedFactory, name: string): Promise
     request.onerror = () => reject(failure('could not open', request.error))
     request.onblocked = () =>
       reject(
-        new DbError('object_in_use', `the store "${name}" is open in another tab with another version of the program`),
+        new DbError(
+          'object_in_use',
+          `the store "${name}" is open in another tab with a different version of the application`,
+        ),
       )
   })
 }
@@ -47,7 +50,7 @@ class IndexedDbMap implements OrderedMap {
     this.#database = database
     database.onversionchange = () =>
       this.#close('the store was opened by a newer version of the program in another tab')
-    database.onclose = () => this.#close('the browser took the storage of this page away')
+    database.onclose = () => this.#close("the browser revoked this page's storage")
   }
 
   #close(why: string): void {

@@ -178,7 +178,7 @@ export function readLife(bytes: Uint8Array): Life {
   const format = input.u8()
   if (format !== lifeFormat) {
     throw new DbError('incompatible_format', `the event store has format ${format}, not ${lifeFormat}`, {
-      hint: 'Use the version of the program that wrote it.',
+      hint: 'Use the release of LatticeDB that wrote it.',
     })
   }
   return {

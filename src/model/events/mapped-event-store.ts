@@ -168,13 +168,9 @@ class MappedEventStore implements SyncStore {
     this.#check()
     const { position } = this
     if (!Number.isSafeInteger(after) || after < 0 || after > position) {
-      throw new DbError(
-        'position_unknown',
-        `the store ${this.name} has no position ${after}: its newest is ${position}`,
-        {
-          hint: 'Positions belong to one store and one incarnation of it. Begin again after 0.',
-        },
-      )
+      throw new DbError('position_unknown', `store ${this.name} has no position ${after}: the latest is ${position}`, {
+        hint: 'Positions are specific to one incarnation of one store. Restart from position 0.',
+      })
     }
     checkLimit(limit)
     return this.#reader.changes(after, limit, position, this.limits.pageBytes)
@@ -274,7 +270,7 @@ class MappedEventStore implements SyncStore {
     if (expected !== undefined) checkExpected(records, expected)
     for (const record of records) {
       const { key, timestamp, value } = readRecord(record)
-      if (isRefused(record)) throw malformed('it brings a value that was refused')
+      if (isRefused(record)) throw malformed('the peer sent a rejected value')
       if (value.length > this.limits.eventBytes) throw this.#tooLarge(formatUlid(key), value.length)
       if (timestamp > refusedAbove) {
         skewed ??= { key, timestamp }
@@ -346,15 +342,15 @@ class MappedEventStore implements SyncStore {
       bytes += value.length
     }
     if (bytes <= batchBytes) return bytes
-    throw new DbError('event_too_large', `${bytes} bytes are too much for one append: at most ${batchBytes}`, {
+    throw new DbError('event_too_large', `append is too large: ${bytes} bytes, maximum ${batchBytes}`, {
       hint: 'Append the events in several calls.',
     })
   }
 
   #tooLarge(key: string | undefined, bytes: number): DbError {
     const which = key === undefined ? 'an event' : `the event ${key}`
-    return new DbError('event_too_large', `${which} has ${bytes} bytes: at most ${this.limits.eventBytes} are taken`, {
-      hint: 'Keep large things elsewhere and their address in the event, or raise the limit of all stores that sync.',
+    return new DbError('event_too_large', `${which} is too large: ${bytes} bytes, maximum ${this.limits.eventBytes}`, {
+      hint: 'Store large values elsewhere and reference them from the event, or raise the limit on every store that syncs.',
     })
   }
 }
@@ -370,19 +366,19 @@ function checkExpected(records: readonly Uint8Array[], expected: ReadonlyMap<str
     const fits = whole
       ? isRedaction(records[i]) || compareBytes(hashRecord(records[i]), hash) <= 0
       : expected.has(texts[i])
-    if (!fits) throw malformed('it brings another event than the one that was offered')
+    if (!fits) throw malformed('the peer sent a different event than it offered')
   }
 }
 
 function checkLimit(limit: number): void {
   if (Number.isSafeInteger(limit) && limit > 0) return
-  throw new DbError('invalid_parameter_value', `${limit} is no limit: a page has at least one event`)
+  throw new DbError('invalid_parameter_value', `invalid limit ${limit}: a page holds at least one event`)
 }
 
 function skew(key: string, aheadMicros: number): DbError {
   const hours = Math.round(aheadMicros / 3_600_000_000)
-  return new DbError('clock_skewed', `the event ${key} was stamped by a clock that is ${hours} hours ahead of ours`, {
-    detail: 'Events that are not so far ahead were kept; this one comes again with the next sync.',
-    hint: 'Set the clock of the machine that wrote it, or ours. The event is taken once its time is near.',
+  return new DbError('clock_skewed', `the timestamp of event ${key} is ${hours} hours ahead of the local clock`, {
+    detail: 'Events with earlier timestamps were stored. The next sync retries this one.',
+    hint: 'Correct the clock of the writer or of this machine. The event is accepted once the clock catches up.',
   })
 }

@@ -269,8 +269,8 @@ function behindConflict(after: string): Uint8Array {
   const parsed = parseUlid(key)
   if (hash === undefined) return othersOfKey(parsed).to
   if (/^[0-9a-f]{32}$/.test(hash)) return successor(otherKey(parsed, fromHex(hash)))
-  throw new DbError('event_key_malformed', `"${after.slice(0, 80)}" names no conflict`, {
-    hint: 'Continue after what the page before said, or after a key.',
+  throw new DbError('event_key_malformed', `invalid conflict cursor "${after.slice(0, 80)}"`, {
+    hint: 'Pass the cursor of the previous page, or an event key.',
   })
 }
 

@@ -274,13 +274,13 @@ export class StoreWriter {
       const earlier = inBatch.get(text)
       inBatch.set(text, event)
       if (earlier !== undefined && !sameEvent(earlier, event)) {
-        work.error ??= conflict(text, 'is twice among the events, with two values')
+        work.error ??= conflict(text, 'appears twice in the batch with different values')
       }
       const cell = group.cell(text)
       if (cell === undefined) continue
       const { record } = cell.standing
       if (isRedaction(record)) {
-        work.error ??= conflict(text, 'was erased, and stays so')
+        work.error ??= conflict(text, 'was erased and cannot be reused')
         continue
       }
       const out = new ByteOutput(recordOverhead + event.value.length + event.contentType.length)
@@ -288,7 +288,7 @@ export class StoreWriter {
       const refused = out.bytes
       if (sameValue(record, refused)) continue
       group.keepOther({ record: refused, hash: hashRecord(refused) })
-      work.error ??= conflict(text, 'has another value here')
+      work.error ??= conflict(text, 'already has a different value')
     }
     return work.error === undefined
   }
@@ -367,6 +367,6 @@ function sameEvent(a: NewEvent, b: NewEvent): boolean {
 
 function conflict(key: string, how: string): DbError {
   return new DbError('event_conflict', `the key ${key} ${how}`, {
-    hint: 'Events do not change. Append it under another key; the refused value is listed among the conflicts.',
+    hint: 'Events are immutable. Use another key. The rejected value is recorded as a conflict.',
   })
 }

@@ -149,10 +149,10 @@ class SyncSession {
       }
       const reached = this.#placed + this.#received
       idle = reached > last ? 0 : idle + 1
-      if (idle === beginnings) throw malformed('the other side does not get on')
+      if (idle === beginnings) throw malformed('the peer makes no progress')
       last = reached
       turn = await this.#offer(true)
-      if (turn.answer.compare) throw malformed('the other side changes the way of comparing')
+      if (turn.answer.compare) throw malformed('the peer changed the reconciliation method')
     }
   }
 
@@ -172,7 +172,7 @@ class SyncSession {
       const ranges = comparison.question()
       const message = { kind: 'compare', from: this.#store.mark(), to: this.#theirs!, ranges } as const
       const { answers } = await this.#ask(message, 'compared')
-      if (answers.length !== ranges.length) throw malformed('it has another number of answers than of questions')
+      if (answers.length !== ranges.length) throw malformed('the response count does not match the request count')
       const theirs: RangeId[] = []
       const ours: RangeId[] = []
       comparison.learn(ranges, answers, theirs, ours)
@@ -282,7 +282,7 @@ class SyncSession {
       if (theyAreNew && begun) throw restored('the other store', this.#received, answer.from.position)
       if (!theyAreNew && (answer.compare || fits(page, answer.yours))) return { page, answer }
     }
-    throw malformed('the other side forgets what it said')
+    throw malformed('the peer contradicts its earlier response')
   }
 
   async #heed(answer: AnswerMessage, page: Offer, yours: Mark | undefined): Promise<void> {
@@ -296,14 +296,15 @@ class SyncSession {
       sameLife(offer.after, answer.from) &&
       offer.after.position === received &&
       received <= offer.upTo.position
-    if (!sound) throw malformed('it speaks of positions that it does not have')
-    if (answer.wants.some((i) => i >= page.ids.length)) throw malformed('it wants what was not offered')
+    if (!sound) throw malformed('the peer refers to positions that it does not have')
+    if (answer.wants.some((i) => i >= page.ids.length))
+      throw malformed('the peer requested events that were not offered')
   }
 
   /** They were told of a place of ours. When it is not part of our history, we are a copy. */
   async #checkOurs(mark: Mark): Promise<void> {
     const own = this.#store.mark()
-    if (!sameBytes(mark.store, own.store)) throw malformed('it speaks of another store')
+    if (!sameBytes(mark.store, own.store)) throw malformed('the response names another store')
     if (await this.#store.knows(mark)) return
     if (sameLife(mark, own)) {
       await this.#store.renewIncarnation()
@@ -330,8 +331,8 @@ class SyncSession {
 
   async #ask<K extends Message['kind']>(message: Message, kind: K): Promise<Extract<Message, { kind: K }>> {
     if (this.#options.signal?.aborted) {
-      throw new DbError('query_canceled', 'the sync was ended; what has arrived is kept', {
-        hint: 'Sync again to go on.',
+      throw new DbError('query_canceled', 'the sync was aborted; received events are kept', {
+        hint: 'Sync again to resume.',
       })
     }
     const own = this.#store.mark()
@@ -347,7 +348,7 @@ class SyncSession {
       if (response.evidence !== undefined) await this.#checkOurs(response.evidence)
       throw response.error
     }
-    if (response.kind !== kind) throw malformed(`it answers ${message.kind} with ${response.kind}`)
+    if (response.kind !== kind) throw malformed(`unexpected response ${response.kind} to ${message.kind}`)
     // Who begins another life in the middle no longer has the places that this was about.
     if ('to' in message && !sameLife(message.to, response.from)) {
       throw restored('the other store', message.to.position, response.from.position)
@@ -397,14 +398,14 @@ function stretch(after: Mark | undefined, upTo: Mark | undefined): Stretch | und
 
 function checkReached(reached: Mark, from: Mark, offered: Stretch): void {
   if (sameLife(reached, from) && reached.position <= offered.upTo.position) return
-  throw malformed('it brings more than it offered')
+  throw malformed('the peer sent more events than it offered')
 }
 
 /** Keys must get on, or else the records of the first. */
 function checkBrings({ taken, behind }: CarriedMessage, wanted: number, before: Uint8Array | undefined): void {
   const further = behind !== undefined && (before === undefined || compareBytes(behind, before) > 0)
   const sound = taken > 0 ? taken + (behind === undefined ? 0 : 1) <= wanted : further
-  if (!sound) throw malformed('it brings nothing')
+  if (!sound) throw malformed('the peer sent no events')
 }
 
 /** Whether the page begins where they are: only then can it be said to complete what they have. */

@@ -117,7 +117,7 @@ async function compileJsonSchema(schema: JsonSchema): Promise<ValueCheck> {
 const maxProblems = 20
 
 export function violation(problems: readonly string[]): DbError {
-  return new DbError('event_schema_violation', 'the value is not what the schema asks for', {
+  return new DbError('event_schema_violation', 'the value does not match the schema', {
     detail: problems.slice(0, maxProblems).join('\n'),
   })
 }

@@ -108,7 +108,7 @@ export class TypedStore<Out = unknown, In = Out> {
   async append(given: In | readonly In[], { at, key }: AppendOptions = {}): Promise<string | string[]> {
     const values: readonly unknown[] = Array.isArray(given) ? given : [given]
     if (key !== undefined && values.length !== 1) {
-      throw new DbError('invalid_parameter_value', 'a key is for one value, not for several')
+      throw new DbError('invalid_parameter_value', 'a key can be given only for a single value')
     }
     const atMs = at === undefined ? undefined : millisOf(at)
     const checked = this.#check === undefined ? values : await Promise.all(values.map(this.#check))

@@ -65,7 +65,7 @@ export class Changes {
     }
     if (!replica.serving) throw notLeading(change.partition)
     if (this.#running.has(change.partition))
-      throw new DbError('object_in_use', `partition ${change.partition} is being changed already`)
+      throw new DbError('object_in_use', `a change to partition ${change.partition} is already in progress`)
     this.#running.add(change.partition)
     try {
       if (change.kind === 'replicas') await this.#changeReplicas(replica, change.add, change.remove)
@@ -95,7 +95,7 @@ export class Changes {
     if (remove === this.#host.nodeId) {
       const heir = raft.configuration.voters.find((r) => nodeOfReplica(r) !== remove)
       if (heir !== undefined) await this.#transfer(replica, nodeOfReplica(heir))
-      throw new DbError('object_in_use', 'the leader has handed over; ask the next one')
+      throw new DbError('object_in_use', 'leadership was transferred; retry at the new leader')
     }
     let fresh: number | undefined
     if (add !== undefined) {
@@ -146,7 +146,7 @@ export class Changes {
       configurationMs,
     )
     if (!done || raft.role !== 'leader')
-      throw new DbError('object_not_in_prerequisite_state', 'the replicas could not be changed in time')
+      throw new DbError('object_not_in_prerequisite_state', 'the replica change timed out')
   }
 
   /** The next leader is told of our locks, then leads. */
@@ -169,17 +169,17 @@ export class Changes {
   async #split(replica: PartitionReplica, key: Uint8Array): Promise<unknown> {
     const { partition } = replica
     if (!covers(partition, key) || Buffer.compare(partition.start, key) === 0)
-      throw new DbError('invalid_parameter_value', 'a partition is cut inside its span')
+      throw new DbError('invalid_parameter_value', 'the split key must lie inside the partition')
     replica.frozen = true
     const quiet = await this.#until(replica, () => this.#host.machine.quiescent(replica), quiescenceMs)
     if (!quiet || !replica.serving) {
       replica.frozen = false
-      throw new DbError('object_in_use', 'transactions are under way in the partition')
+      throw new DbError('object_in_use', 'the partition has transactions in flight')
     }
     return await new Promise((done, fail) => {
       const taken = this.#host.proposeSplit(replica, key, (outcome) => {
         if (outcome.kind === 'applied' && outcome.result !== undefined) done(outcome.result)
-        else fail(new DbError('object_not_in_prerequisite_state', 'the partition was not cut'))
+        else fail(new DbError('object_not_in_prerequisite_state', 'the partition was not split'))
       })
       if (!taken) fail(notLeading(partition.id))
     })

@@ -224,7 +224,7 @@ export class Host {
 
   /** Makes a replica beside everything else. */
   #make(work: Promise<void>): void {
-    const made = work.catch((error) => this.io.fatal('a replica could not be made', error))
+    const made = work.catch((error) => this.io.fatal('could not create a replica', error))
     this.#making.add(made)
     made.then(() => this.#making.delete(made))
   }
@@ -449,7 +449,7 @@ export class Host {
     // After the turn: the leader that was removed still tells the others that it is committed.
     this.io.tasks.after(heartbeatMs, () => {
       if (!this.#stopped && !this.io.dead)
-        this.removeReplica(replica).catch((error) => this.io.fatal('a replica could not be removed', error))
+        this.removeReplica(replica).catch((error) => this.io.fatal('could not remove a replica', error))
     })
   }
 
@@ -629,8 +629,8 @@ export class Host {
 
   #outdated(): void {
     this.io.fatal(
-      'the disk of this node holds less than it had made durable: was it restored from a backup? ' +
-        'Take the node out of the cluster (lattice decommission) and join with an empty directory',
+      'this node has lost durable log entries: was its disk restored from a backup? ' +
+        'Decommission the node (lattice decommission) and join with an empty directory',
     )
   }
 

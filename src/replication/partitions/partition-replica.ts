@@ -311,7 +311,7 @@ export class PartitionReplica {
     } catch (error) {
       if (!(error instanceof DbError) || error.code !== 'disk_full') throw error
       // Even what is held back for this is used up: Raft's own state cannot be kept any more.
-      this.#host.io.fatal('the commit log has no room left', error)
+      this.#host.io.fatal('the commit log is full', error)
       return
     }
     for (const message of ready.messages) this.#host.sendRaft(this, message)

@@ -197,7 +197,7 @@ export class SnapshotReceiver {
     const machineState = head.block().slice()
     if (index <= replica.applied) return
     if (host.overlaps(partition, replica)) {
-      throw new DbError('object_not_in_prerequisite_state', 'a replica here still covers part of the span')
+      throw new DbError('object_not_in_prerequisite_state', 'a local replica still overlaps the span')
     }
     const stream = host.newStream()
     const state: ReplicaState = {
@@ -219,7 +219,7 @@ export class SnapshotReceiver {
         const chunk = await transport.request(node, serviceSnapshot, next.copy(), requestMs)
         if (host.io.dead || replica.removed) return
         if (new DataView(chunk.buffer, chunk.byteOffset).getUint32(1) !== checksum(chunk.subarray(5)))
-          throw new DbError('data_corrupted', 'a piece of a snapshot does not match its checksum')
+          throw new DbError('data_corrupted', 'snapshot chunk checksum mismatch')
         readEntries(chunk, (key, timestamp, value) => writer.add(key, timestamp, value))
         if (writer.full) await writer.drain()
         if (chunk[0] === 1) break

@@ -15,7 +15,7 @@ export class ByteReader {
   }
 
   u8(): number {
-    if (this.#at >= this.#bytes.length) throw corrupted('it ends early')
+    if (this.#at >= this.#bytes.length) throw corrupted('truncated input')
     return this.#bytes[this.#at++]
   }
 
@@ -31,34 +31,34 @@ export class ByteReader {
       }
       scale *= 128
     }
-    throw corrupted('a number is too long')
+    throw corrupted('varint too long')
   }
 
   /** How many things follow, each of at least one byte. */
   count(): number {
     const n = this.varint()
-    if (n > this.#bytes.length - this.#at) throw corrupted('a count is too high')
+    if (n > this.#bytes.length - this.#at) throw corrupted('count out of range')
     return n
   }
 
   flag(): boolean {
     const byte = this.u8()
-    if (byte > 1) throw corrupted('a flag is neither 0 nor 1')
+    if (byte > 1) throw corrupted('invalid boolean')
     return byte === 1
   }
 
   /** A view, no copy. */
   bytes(length: number): Uint8Array {
-    if (length > this.#bytes.length - this.#at) throw corrupted('it ends early')
+    if (length > this.#bytes.length - this.#at) throw corrupted('truncated input')
     this.#at += length
     return this.#bytes.subarray(this.#at - length, this.#at)
   }
 
   end(): void {
-    if (this.#at !== this.#bytes.length) throw corrupted('bytes are left over')
+    if (this.#at !== this.#bytes.length) throw corrupted('trailing bytes')
   }
 }
 
 export function corrupted(why: string): DbError {
-  return new DbError('data_corrupted', `not a message or configuration of a replication group: ${why}`)
+  return new DbError('data_corrupted', `malformed Raft message or configuration: ${why}`)
 }

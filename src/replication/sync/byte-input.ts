@@ -33,7 +33,7 @@ export class ByteInput {
 
   safe(): number {
     const value = getSafe64(this.bytes, this.#take(8))
-    if (value > Number.MAX_SAFE_INTEGER) throw malformed('a number is too large')
+    if (value > Number.MAX_SAFE_INTEGER) throw malformed('number out of range')
     return value
   }
 
@@ -49,13 +49,13 @@ export class ByteInput {
       }
       scale *= 128
     }
-    throw malformed('a number is too large')
+    throw malformed('number out of range')
   }
 
   /** A number of things that take at least `least` bytes each: no more than can follow. */
   count(least: number): number {
     const count = this.varint()
-    if (count * least > this.left) throw malformed('more is announced than follows')
+    if (count * least > this.left) throw malformed('length exceeds the remaining bytes')
     return count
   }
 
@@ -75,18 +75,18 @@ export class ByteInput {
     try {
       return decoder.decode(block)
     } catch {
-      throw malformed('a text is no UTF-8')
+      throw malformed('invalid UTF-8')
     }
   }
 
   /** Nothing may follow. */
   end(): void {
-    if (this.left > 0) throw malformed(`${this.left} bytes follow its end`)
+    if (this.left > 0) throw malformed(`${this.left} trailing bytes`)
   }
 
   #take(count: number): number {
     const { at } = this
-    if (at + count > this.bytes.length) throw malformed('it ends too soon')
+    if (at + count > this.bytes.length) throw malformed('truncated input')
     this.at = at + count
     return at
   }
@@ -101,7 +101,7 @@ export function getSafe64(b: Uint8Array, at: number): number {
 }
 
 export function malformed(what: string): DbError {
-  return new DbError('protocol_violation', `a message of a sync cannot be read: ${what}`, {
-    hint: 'Both sides must run versions that understand each other, and nothing between them may change the bytes.',
+  return new DbError('protocol_violation', `malformed sync message: ${what}`, {
+    hint: 'Check that both sides run compatible releases and that no proxy alters the body.',
   })
 }

@@ -39,12 +39,12 @@ export function decodeCellRow(bytes: Uint8Array): CellRow {
   const found = input.u8()
   if (found !== format) {
     throw new DbError('incompatible_format', `the row has format ${found}, not ${format}`, {
-      hint: 'Use the version of the program that wrote it.',
+      hint: 'Use the release of LatticeDB that wrote it.',
     })
   }
   const at = readTime(input)
   const alive = input.u8()
-  if (alive > 1) throw new DbError('protocol_violation', `a row that lives ${alive}`, order)
+  if (alive > 1) throw new DbError('protocol_violation', `invalid row liveness ${alive}`, order)
   const life = { at, alive: alive === 1 }
   const cells = readMap(input, 10, () => readCell(input))
   input.end()
@@ -72,13 +72,13 @@ function readMap<V>(input: ByteInput, least: number, read: () => V): Map<string,
   for (let left = input.count(least); left > 0; left--) {
     const key = input.text()
     // Equal rows have equal bytes only when there is one way to write them.
-    if (last !== undefined && key <= last) throw new DbError('protocol_violation', 'a row is not in order', order)
+    if (last !== undefined && key <= last) throw new DbError('protocol_violation', 'malformed row', order)
     last = key
     out.set(key, read())
   }
   return out
 }
-const order = { hint: 'Nothing between the sender and here may change the bytes.' }
+const order = { hint: 'Check that no proxy alters the body.' }
 
 function writeCell(out: ByteOutput, cell: RowCell): void {
   switch (cell.kind) {
@@ -106,7 +106,7 @@ function readCell(input: ByteInput): RowCell {
     const epoch = readTime(input)
     return { kind: 'counter', epoch, counts: readMap(input, 3, () => readCount(input)) }
   }
-  if (tag !== setTag) throw new DbError('protocol_violation', `a cell of kind ${tag} is none`, order)
+  if (tag !== setTag) throw new DbError('protocol_violation', `unknown cell kind ${tag}`, order)
   const epoch = readTime(input)
   const elements = readMap(input, 2, () => readMap(input, 17, () => readPresence(input)))
   return { kind: 'set', epoch, elements }
@@ -136,7 +136,7 @@ function writeBig(out: ByteOutput, value: bigint): void {
 function readBig(input: ByteInput): bigint {
   const bytes = input.block()
   if (bytes.length > maxCountBytes || bytes[0] === 0) {
-    throw new DbError('protocol_violation', 'a counter is not written as counters are', order)
+    throw new DbError('protocol_violation', 'malformed counter', order)
   }
   let value = 0n
   for (const byte of bytes) value = (value << 8n) | BigInt(byte)

@@ -155,7 +155,7 @@ export function newestTimestamp({ life, cells }: CellRow): Timestamp {
 export function refuseSkewed(row: CellRow, nowMicros: Timestamp, maxSkewMicros: number): void {
   const ahead = newestTimestamp(row) - nowMicros
   if (ahead <= maxSkewMicros) return
-  throw new DbError('clock_skewed', `a row was written ${Math.ceil(ahead / 1e6)} s ahead of the clock here`, {
-    hint: 'Set the clocks right at both places; the row is taken when its time is no longer ahead.',
+  throw new DbError('clock_skewed', `a row's timestamp is ${Math.ceil(ahead / 1e6)} s ahead of the local clock`, {
+    hint: 'Correct the clocks on both sides. The row is accepted once the local clock catches up.',
   })
 }

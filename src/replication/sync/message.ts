@@ -207,17 +207,17 @@ export function encodeMessage(message: Message): Uint8Array {
 
 /** Records and ids are views of the bytes. Errors: protocol_violation, incompatible_format. */
 export function decodeMessage(bytes: Uint8Array): Message {
-  if (bytes.length > maxMessageBytes) throw malformed(`it has ${bytes.length} bytes, more than ${maxMessageBytes}`)
+  if (bytes.length > maxMessageBytes) throw malformed(`${bytes.length} bytes exceed the limit of ${maxMessageBytes}`)
   const end = bytes.length - 4
-  if (end < 2) throw malformed('it ends too soon')
+  if (end < 2) throw malformed('truncated input')
   const input = new ByteInput(bytes.subarray(0, end))
   const theirs = input.u8()
   if (theirs !== version) {
-    throw new DbError('incompatible_format', `the other side speaks version ${theirs} of the sync, not ${version}`, {
-      hint: 'Run versions of the program that understand each other on both sides.',
+    throw new DbError('incompatible_format', `the peer uses sync protocol version ${theirs}, not ${version}`, {
+      hint: 'Run compatible releases on both sides.',
     })
   }
-  if (getU32(bytes, end) !== checksum(bytes, end)) throw malformed('its checksum is another one')
+  if (getU32(bytes, end) !== checksum(bytes, end)) throw malformed('checksum mismatch')
   const kind = kinds[input.u8()]
   const message = readBody(input, kind)
   input.end()
@@ -261,7 +261,7 @@ function readBody(input: ByteInput, kind: (typeof kinds)[number] | undefined): M
     case 'refusal':
       return readRefusal(input)
     default:
-      throw malformed('its kind is unknown')
+      throw malformed('unknown message kind')
   }
 }
 
@@ -290,7 +290,7 @@ function writeHash(out: ByteOutput, hash: Uint8Array | undefined): void {
 
 function readHash(input: ByteInput): Uint8Array | undefined {
   const hash = input.block()
-  if (hash.length !== 0 && hash.length !== hashBytes) throw malformed('a hash has another length')
+  if (hash.length !== 0 && hash.length !== hashBytes) throw malformed('invalid hash length')
   return hash.length === 0 ? undefined : hash
 }
 
@@ -412,7 +412,7 @@ function readAnswers(input: ByteInput): RangeAnswer[] {
     const kind = input.u8()
     if (kind === 0) return { kind: 'same' }
     if (kind === 1) return { kind: 'ids', ids: readIds(input), to: readBound(input) }
-    if (kind !== 2) throw malformed('an answer about a range is of no known kind')
+    if (kind !== 2) throw malformed('unknown range response kind')
     return { kind: 'parts', parts: Array.from({ length: input.count(askedRangeLeast) }, () => readPart(input)) }
   })
 }

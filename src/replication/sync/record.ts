@@ -119,7 +119,7 @@ export function hashRecord(record: Uint8Array): Uint8Array {
 
 export function checkContentType(contentType: string): void {
   if (/^[\x20-\x7e]{1,255}$/.test(contentType) && contentType.length <= maxContentType) return
-  throw new DbError('invalid_parameter_value', `${JSON.stringify(contentType.slice(0, 80))} is no content type`, {
+  throw new DbError('invalid_parameter_value', `invalid content type ${JSON.stringify(contentType.slice(0, 80))}`, {
     hint: `Content types are printable ASCII, 1 to ${maxContentType} characters, such as application/json.`,
   })
 }

@@ -42,7 +42,8 @@ test('times up to 2^48 - 1 fit, others do not', () => {
     putUlidTime(bytes, 0, ms)
     assert.equal(ulidTimeMs(bytes), ms)
   }
-  for (const ms of [-1, maxUlidMs + 1, 0.5, Number.NaN]) assert.throws(() => putUlidTime(bytes, 0, ms), /no time/)
+  for (const ms of [-1, maxUlidMs + 1, 0.5, Number.NaN])
+    assert.throws(() => putUlidTime(bytes, 0, ms), /invalid event time/)
 })
 
 test('keys of now ascend whatever the clock does; keys of a past time are of that time', () => {

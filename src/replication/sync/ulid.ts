@@ -45,7 +45,7 @@ export function parseUlid(text: string, into = new Uint8Array(ulidBytes), at = 0
   for (let i = 0; i < ulidLength; i++) {
     const code = text.charCodeAt(i)
     const value = code < 128 ? values[code] : 255
-    if (value === 255) throw malformedKey(text, `${JSON.stringify(text[i])} is no digit of base32`)
+    if (value === 255) throw malformedKey(text, `${JSON.stringify(text[i])} is not a base32 digit`)
     if (i === 0) {
       if (value > 7) throw malformedKey(text, 'its time is above 2^48 - 1 milliseconds')
       bits = value
@@ -107,7 +107,7 @@ export function ulidTimeMs(bytes: Uint8Array, at = 0): number {
 /** Writes the time into the first six bytes. Errors: event_key_malformed when it is not in [0, 2^48). */
 export function putUlidTime(bytes: Uint8Array, at: number, ms: number): void {
   if (!Number.isSafeInteger(ms) || ms < 0 || ms > maxUlidMs) {
-    throw new DbError('event_key_malformed', `${ms} is no time that the key of an event can have`, {
+    throw new DbError('event_key_malformed', `invalid event time ${ms}`, {
       hint: 'Give whole milliseconds since 1970, from 0 to 281474976710655.',
     })
   }
@@ -122,7 +122,7 @@ export function putUlidTime(bytes: Uint8Array, at: number, ms: number): void {
 
 function malformedKey(text: string, why: string): DbError {
   const shown = JSON.stringify(text.length > 40 ? `${text.slice(0, 40)}…` : text)
-  return new DbError('event_key_malformed', `${shown} is no key of an event: ${why}`, {
-    hint: "Keys are ULIDs: 26 characters of Crockford's base32. Leave the key out to have one made.",
+  return new DbError('event_key_malformed', `invalid event key ${shown}: ${why}`, {
+    hint: "Keys are ULIDs: 26 characters of Crockford's base32. Omit the key to generate one.",
   })
 }

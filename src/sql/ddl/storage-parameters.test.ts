@@ -14,5 +14,5 @@ test('parameters are known where they belong, and ways to merge in local tables 
   assert.throws(() => checkParameters(['replicaton=local'], 'table'), { ...unknown, hint: /replication/ })
   assert.throws(() => checkParameters(['continuous=true'], 'table'), unknown)
   assert.throws(() => checkParameters(['fillfactor=70'], 'view'), unknown)
-  assert.throws(() => checkParameters(['merge.title=lww'], 'table'), { message: /is for tables WITH/ })
+  assert.throws(() => checkParameters(['merge.title=lww'], 'table'), { message: /requires WITH/ })
 })

@@ -103,9 +103,9 @@ export class TableChanges {
     if (ahead > maxSkewMicros)
       throw new DbError(
         'clock_skewed',
-        `the change was committed ${Math.ceil(ahead / 1e6)} s ahead of the clock here`,
+        `the change's timestamp is ${Math.ceil(ahead / 1e6)} s ahead of the local clock`,
         {
-          hint: 'It is applied when its time has come. Set the clocks right at both places.',
+          hint: 'Correct the clocks on both sides. The change is applied once the local clock catches up.',
         },
       )
     await new Promise<void>((resolve) => tasks.after(Math.ceil(ahead / 1000) + 1, resolve))

@@ -58,13 +58,16 @@ export function checkBridged(table: RelationDescriptor): void {
   if (!isBridged(table)) return
   const what = publishTarget(table) === undefined ? 'apply changes from' : 'publish its changes to'
   if (table.relkind !== 'r' || table.persistence === 't' || isLocal(table))
-    throw refused(`"${table.name}" cannot ${what} an event database`, 'Only tables of the cluster can.')
+    throw refused(`"${table.name}" cannot ${what} an event database`, 'Only permanent consensus tables can be bridged.')
   if (table.partitioning !== undefined)
-    throw refused(`"${table.name}" cannot ${what} an event database: it is partitioned`, 'Its partitions can.')
+    throw refused(
+      `"${table.name}" cannot ${what} an event database: it is partitioned`,
+      'Bridge its partitions instead.',
+    )
   if (primaryColumns(table) === undefined && pendingKey(table) === undefined)
     throw refused(
       `"${table.name}" cannot ${what} an event database: it has no primary key`,
-      'Add one: changes name their rows by it.',
+      'Add a primary key: changes identify rows by it.',
     )
 }
 
@@ -74,9 +77,9 @@ export function checkBridgedChange(before: RelationDescriptor, after: RelationDe
   if (pendingKey(before) !== undefined) return
   const sameKey = String(primaryColumns(before)) === String(primaryColumns(after))
   if (before.storage === after.storage && sameKey) return
-  const what = sameKey ? 'TRUNCATE, and ALTER TABLE that writes all rows anew, are' : 'changing the primary key is'
+  const what = sameKey ? 'TRUNCATE and table rewrites are' : 'changing the primary key is'
   throw refused(
-    `${what} not available for "${before.name}", whose changes are published or applied`,
+    `${what} not supported on bridged table "${before.name}"`,
     'DELETE the rows, or RESET ("publish.to", "apply.from") first.',
   )
 }

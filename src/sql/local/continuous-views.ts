@@ -52,7 +52,7 @@ export class ContinuousViews {
   /** The event database of a view that is there. Raises object_not_in_prerequisite_state for one that is not committed. */
   async open(database: number, relation: RelationDescriptor): Promise<OpenTable> {
     if (this.#database.catalog(database).relation(relation.oid) !== undefined) return this.#add(database, relation)
-    throw new DbError('object_not_in_prerequisite_state', `"${relation.name}" is being made by this transaction`, {
+    throw new DbError('object_not_in_prerequisite_state', `"${relation.name}" was created in this transaction`, {
       hint: 'Read it after the commit.',
     })
   }
@@ -73,7 +73,7 @@ export class ContinuousViews {
         const droppedHere = this.#database.catalog(database).relation(taken.version) !== undefined
         return droppedHere ? undefined : `${name}-${this.#database.newOid()}`
       }
-      throw new DbError('duplicate_object', `the event database of "${table.name}" has a view "${name}" already`, {
+      throw new DbError('duplicate_object', `the event database of "${table.name}" already has a view "${name}"`, {
         hint: 'Choose another name.',
       })
     })

@@ -24,7 +24,7 @@ function refused(what: string, hint: string): DbError {
  * the columns that were written. Raises feature_not_supported for what no store can see to by itself.
  */
 export function localElements(elements: readonly any[], temporary: boolean, key: string | undefined): any[] {
-  if (temporary) throw refused('a temporary table cannot be replicated', 'Leave TEMPORARY or the option out.')
+  if (temporary) throw refused('a temporary table cannot be replicated', 'Omit TEMPORARY or the replication option.')
   checkElements(elements)
   if (declaresKey(elements)) return [...elements]
   if (key === undefined) return [...elements, ...keyElements()]
@@ -49,8 +49,8 @@ function checkElements(elements: readonly any[]): any[] {
     const what = beyondOneStore[contype]
     if (what !== undefined) {
       throw refused(
-        `${what} cannot be kept in a table WITH (replication = local)`,
-        'Stores that have not met cannot see to it. Leave it out, or use replication = consensus.',
+        `${what} is not supported in a table WITH (replication = local)`,
+        'The constraint needs coordination between stores. Omit it, or use replication = consensus.',
       )
     }
   }
@@ -58,8 +58,8 @@ function checkElements(elements: readonly any[]): any[] {
     const name = column?.typeName?.names.at(-1).String.sval
     if (/^(small|big)?serial\d?$/.test(name ?? '')) {
       throw refused(
-        `column "${column.colname}" cannot count up in a table WITH (replication = local)`,
-        'Use a key made by ulid(), or gen_random_uuid().',
+        `column "${column.colname}" cannot be serial in a table WITH (replication = local)`,
+        'Generate keys with ulid() or gen_random_uuid().',
       )
     }
   }
@@ -82,7 +82,10 @@ function keyElements(): any[] {
 export function checkLocalTable(table: RelationDescriptor, types: TypeLookup): void {
   const primary = table.constraints.find((c) => c.type === 'p')!
   if (primary.columns.length !== 1)
-    throw refused('a local table has a key of one column', 'Make one text of the columns, or use a ulid() or a uuid.')
+    throw refused(
+      'a local table must have a single-column primary key',
+      'Concatenate the columns into one text key, or use a ULID or UUID.',
+    )
   const key = keyColumn(table)
   if (isMerging(table)) checkMerging(table, types)
   else if (key.type !== textOid || key.typmod !== -1) {
@@ -103,10 +106,10 @@ function checkMerging(table: RelationDescriptor, types: TypeLookup): void {
     // A dump keeps the options of dropped columns.
     if (column === undefined && pendingKey(table) !== undefined) continue
     if (column === undefined)
-      throw wrong(`"merge.${name}": there is no column "${name}"`, 'Name a column of the table.')
-    if (column === key) throw wrong(`"merge.${name}": the key does not change`, 'Leave the option out.')
+      throw wrong(`"merge.${name}": column "${name}" does not exist`, 'Name a column of the table.')
+    if (column === key) throw wrong(`"merge.${name}": the primary key is immutable`, 'Omit the option.')
     if (!mergeKinds.includes(kind))
-      throw wrong(`"merge.${name}" = '${kind}' is no way to merge`, `Ways are ${mergeKinds.join(', ')}.`)
+      throw wrong(`invalid merge strategy "merge.${name}" = '${kind}'`, `Valid strategies: ${mergeKinds.join(', ')}.`)
     const type = types.type(column.type)
     if (kind === 'counter' && !integers.includes(type.oid))
       throw wrong(
@@ -114,33 +117,36 @@ function checkMerging(table: RelationDescriptor, types: TypeLookup): void {
         'Counters are smallint, integer or bigint.',
       )
     if (kind === 'set' && type.category !== 'A')
-      throw wrong(`column "${name}" of type ${type.name} cannot be a set`, 'Sets are arrays.')
+      throw wrong(`column "${name}" of type ${type.name} cannot be a set`, 'A set column must be an array.')
   }
   const counted = table.columns.filter((c) => !c.dropped && c !== key && mergeKind(table, c) !== 'lww')
   for (const { name, type, columns } of table.constraints) {
     const column = type === 'c' ? counted.find((c) => columns.includes(c.number)) : undefined
     if (column === undefined) continue
     throw refused(
-      `CHECK "${name}" cannot be kept: "${column.name}" merges as a ${mergeKind(table, column)}`,
-      'What each store has checked may break it together. Check columns that merge as lww only.',
+      `CHECK "${name}" cannot be enforced: "${column.name}" merges as a ${mergeKind(table, column)}`,
+      'Values that pass in each store can violate it once merged. Check only lww columns.',
     )
   }
   const generated = table.columns.find((c) => !c.dropped && c.generated !== undefined)
   if (generated !== undefined)
-    throw refused(`column "${generated.name}" cannot be generated where rows merge`, 'Compute it in a view.')
+    throw refused(
+      `column "${generated.name}" cannot be generated in a table with merge options`,
+      'Compute it in a view.',
+    )
 }
 
 /** Raises feature_not_supported for statements that a local table cannot carry out. */
 export function checkLocalChange(table: RelationDescriptor, command: string, { conflict }: Modify): void {
   if (conflict?.action === 'update')
     throw refused(
-      `ON CONFLICT DO UPDATE is not available for the local table "${table.name}"`,
+      `ON CONFLICT DO UPDATE is not supported on local table "${table.name}"`,
       'Use ON CONFLICT DO NOTHING, then UPDATE.',
     )
   if (isMerging(table) || command === 'insert') return
   throw refused(
-    `rows of "${table.name}" cannot be ${command === 'delete' ? 'deleted' : 'updated'}: it only grows`,
-    `Give columns a way to merge at CREATE TABLE ("merge.COLUMN" = 'lww'), append another row, or erase the event over HTTP.`,
+    `rows of "${table.name}" cannot be ${command === 'delete' ? 'deleted' : 'updated'}: the table is grow-only`,
+    `Create the table with merge options ("merge.COLUMN" = 'lww'), append another row, or erase the event over HTTP.`,
   )
 }
 
@@ -164,7 +170,7 @@ export function checkLocalAlteration(table: RelationDescriptor, { subtype, def, 
     if (!constraints.some((c) => c.contype === 'CONSTR_CHECK' || c.contype === 'CONSTR_PRIMARY')) return
   }
   throw refused(
-    `this ALTER TABLE is not available for "${table.name}", which is replicated locally`,
-    'Columns can be added and dropped, and their defaults changed. Else make another table and INSERT … SELECT.',
+    `this form of ALTER TABLE is not supported on local table "${table.name}"`,
+    'You can add and drop columns and change defaults. Otherwise, create another table and use INSERT … SELECT.',
   )
 }

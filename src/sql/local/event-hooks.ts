@@ -18,8 +18,8 @@ import { settlePendingKey, suspendKey } from './restored-key.ts'
 export const eventHooks: TableHooks = {
   acceptsOption(name, options) {
     if (/^(merge|missing)\./.test(name))
-      throw new DbError('invalid_parameter_value', `"${name}" is for tables WITH (replication = local)`, {
-        hint: 'Other tables are the same everywhere: there is nothing to merge.',
+      throw new DbError('invalid_parameter_value', `option "${name}" requires WITH (replication = local)`, {
+        hint: 'Consensus tables have no concurrent versions to merge.',
       })
     if (name === 'primary_key') return options.some((option) => /^(publish\.to|apply\.from)=/.test(option))
     return name === 'publish.to' || name === 'apply.from'

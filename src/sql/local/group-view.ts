@@ -43,14 +43,14 @@ export function groupedTable(query: Query, catalog: Catalog): RelationDescriptor
   const table = entry?.kind === 'relation' ? catalog.relation(entry.relation) : undefined
   if (query.from.length !== 1 || query.setOperation !== undefined || table === undefined || !isLocalTable(table)) {
     throw refused(
-      'reads one table WITH (replication = local)',
-      'Leave WITH (continuous) out and REFRESH it, or group one table and join the view.',
+      'must read exactly one table WITH (replication = local)',
+      'Omit WITH (continuous) and use REFRESH, or aggregate one table and join the view.',
     )
   }
   if (isMerging(table))
     throw refused(
-      'reads a table that only grows',
-      `Rows of "${table.name}" change. Leave WITH (continuous) out and REFRESH it.`,
+      'must read a grow-only table',
+      `Rows of "${table.name}" can change. Omit WITH (continuous) and use REFRESH.`,
     )
   const plain =
     query.groupBy.length > 0 &&
@@ -65,7 +65,7 @@ export function groupedTable(query: Query, catalog: Catalog): RelationDescriptor
     query.marks.length === 0 &&
     !query.hasSrf
   if (!plain)
-    throw refused('is SELECT … FROM … WHERE … GROUP BY … and nothing else', 'Put the rest into a query over the view.')
+    throw refused('supports only SELECT … FROM … WHERE … GROUP BY …', 'Move the rest into a query over the view.')
   return table
 }
 
@@ -81,23 +81,23 @@ export function checkGroupQuery(scope: PlanScope): void {
     const { expr } = t
     if (expr.kind !== 'agg')
       throw refused(
-        `has columns that are grouped by, or one aggregate: "${t.name}" is neither`,
+        `supports only grouping columns and single aggregates: "${t.name}" is neither`,
         'Compute it over the view.',
       )
     const code =
       expr.distinct || expr.orderBy.length > 0 || expr.direct !== undefined ? undefined : planCall(scope, expr, []).code
     if (code?.partial === undefined)
       throw refused(
-        `cannot keep the aggregate of "${t.name}": it may depend on the order of rows`,
-        'Use count, sum, avg, min, max, bool_and or bool_or, of numeric or integers rather than of floats.',
+        `cannot maintain the aggregate of "${t.name}": it may depend on row order`,
+        'Use count, sum, avg, min, max, bool_and or bool_or, with numeric or integer types instead of floats.',
       )
     portable.push(...expr.args, ...(expr.filter === undefined ? [] : [expr.filter]))
   }
   const odd = portable.some((e) => !isPortable(scope, entry, e)) || query.groupBy.some((e) => !plainTypes.has(e.type))
   if (odd)
     throw refused(
-      'has simple expressions of its rows only: immutable functions, no parameters, no sub-queries',
-      'Put the rest into a query over the view.',
+      'supports only immutable expressions without parameters or subqueries',
+      'Move the rest into a query over the view.',
     )
 }
 

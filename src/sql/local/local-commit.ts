@@ -149,8 +149,8 @@ export class LocalCommit {
       const time = () => this.#tables.newTime(table, seen, cellToleranceMicros / 2)
       const delta = deltaOf(before, list, time)
       if (delta === 'taken') {
-        throw new DbError('unique_violation', `a row with the key (${row}) of "${table.name}" exists already`, {
-          hint: 'It has come since the statement looked. Try the transaction again.',
+        throw new DbError('unique_violation', `a row with key (${row}) already exists in "${table.name}"`, {
+          hint: 'It was inserted concurrently. Retry the transaction.',
         })
       }
       if (delta !== undefined) out.push([this.#tables.newKey(), JSON.stringify(rowEvent(row, delta))])
@@ -167,9 +167,9 @@ function checkSize(store: string, key: string, value: string): void {
   if (bytes <= maxEventBytes) return
   throw new DbError(
     'event_too_large',
-    `the row ${key} of "${store}" has ${bytes} bytes: at most ${maxEventBytes} are taken`,
+    `row ${key} of "${store}" is too large: ${bytes} bytes, maximum ${maxEventBytes}`,
     {
-      hint: 'Keep large values elsewhere, or in several rows.',
+      hint: 'Store large values elsewhere, or split them across rows.',
     },
   )
 }

@@ -25,23 +25,23 @@ const eventBacked = {
   hints: {
     exclusion: 'The constraint needs coordination between stores.',
     foreignKeys: 'The constraint needs coordination between stores.',
-    indexes: 'Make a continuous materialized view, or INSERT … SELECT into another table.',
-    inheritance: 'Its events are in an event database.',
+    indexes: 'Create a continuous materialized view, or INSERT … SELECT into another table.',
+    inheritance: 'Its rows are stored in an event database.',
     merge: 'Use INSERT … ON CONFLICT DO NOTHING, then UPDATE.',
-    partitioning: 'Its events are in one event database. Leave the option replication out.',
-    rewrite: 'Rows that hold it may still come from elsewhere.',
-    rowLocks: 'Its rows are not locked: changes merge.',
-    rowSecurity: 'Its events are read in other ways, too.',
-    rules: 'Its events come in other ways, too.',
+    partitioning: 'Its rows are stored in one event database. Omit the replication option.',
+    rewrite: 'Other stores may still send rows in the old form.',
+    rowLocks: 'Concurrent changes merge without row locks.',
+    rowSecurity: 'Sync and HTTP reads would bypass the policies.',
+    rules: 'Sync and HTTP writes would bypass the rules.',
     statistics: 'ANALYZE skips it.',
-    triggers: 'Follow its events instead.',
+    triggers: 'Subscribe to its events instead.',
     truncate: 'DELETE its rows, or erase its events over HTTP.',
   },
   paths: ({ rel, conditions, available }) => localPaths(rel, conditions, available),
   copying(_session, table): never {
     throw new DbError(
       'feature_not_supported',
-      `table "${table.name}" keeps its rows in an event database, which is not copied`,
+      `table "${table.name}" stores its rows in an event database, which cannot be copied`,
     )
   },
 } satisfies Partial<TableMethod>
@@ -113,7 +113,7 @@ const continuousMethod: TableMethod = {
   },
   refresh(session, view, skipData) {
     if (view.unpopulated && !skipData) saved(session, { ...view, unpopulated: false })
-    else session.notice(`"${view.name}" is kept up to date as events come: there is nothing to refresh`)
+    else session.notice(`"${view.name}" is a continuous view and needs no refresh`)
   },
 }
 

@@ -123,7 +123,7 @@ export class LocalRowWriter extends RowWriter {
   ): Generator<Step, void, void> {
     const text = decoder.decode(key)
     if (decoder.decode(this.keyOf(x, values)) !== text) {
-      throw new DbError('feature_not_supported', `the key of a row of "${this.#table}" cannot be changed`, {
+      throw new DbError('feature_not_supported', `the primary key of "${this.#table}" cannot be updated`, {
         hint: 'Delete the row and insert another one.',
       })
     }
@@ -255,7 +255,7 @@ export class LocalRowWriter extends RowWriter {
       'null_value_not_allowed',
       `NULL cannot be an element of "${column.name}", which merges as a set`,
       {
-        hint: 'Leave it out of the array.',
+        hint: 'Remove it from the array.',
       },
     )
   }

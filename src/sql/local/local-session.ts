@@ -40,8 +40,8 @@ export class LocalSession implements TransactionParticipant {
   checkReading(tx: Transaction, table: string): void {
     if (tx.isolation !== 'serializable') return
     throw new DbError('feature_not_supported', `a serializable transaction cannot read "${table}"`, {
-      detail: 'Its rows are replicated locally: nothing orders them against those of other tables.',
-      hint: 'Use REPEATABLE READ, or read it in a transaction of its own.',
+      detail: 'Local tables are not ordered with other transactions.',
+      hint: 'Use REPEATABLE READ, or read it in a separate transaction.',
     })
   }
 
@@ -109,6 +109,6 @@ export function requireLocal({ session }: Pick<Execution, 'session'>): LocalSess
   const local = findParticipant(session, LocalSession)
   if (local !== undefined) return local
   throw new DbError('feature_not_supported', 'tables WITH (replication = local) are not available here', {
-    hint: 'Open the database with its event databases: latticedb.open, or a node.',
+    hint: 'Open the database with latticedb.open, or run a node.',
   })
 }

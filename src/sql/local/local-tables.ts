@@ -113,8 +113,8 @@ export class LocalTables {
     this.#clock.observe(seen)
     const ahead = this.#clock.aheadMicros
     if (ahead > toleranceMicros) {
-      throw new DbError('clock_skewed', `the row was written ${Math.ceil(ahead / 1e6)} s ahead of the clock here`, {
-        hint: 'Set the clocks right at both places, or wait so long and try again.',
+      throw new DbError('clock_skewed', `the row's timestamp is ${Math.ceil(ahead / 1e6)} s ahead of the local clock`, {
+        hint: 'Correct the clocks on both sides, or retry once the local clock catches up.',
       })
     }
     const { store: id, incarnation } = store.store.identity

@@ -84,9 +84,9 @@ export class Outbox {
   /** Raises what keeps committed events from their stores: nothing may count on from what is there. */
   check(): void {
     if (this.#failure === undefined) return
-    throw new DbError('object_not_in_prerequisite_state', 'rows that were committed before could not be appended', {
+    throw new DbError('object_not_in_prerequisite_state', 'could not deliver committed rows from the outbox', {
       cause: this.#failure,
-      hint: 'Put right what the log says of "outbox-waits", and start the node again: they are not lost.',
+      hint: 'Fix the cause logged as "outbox-waits" and restart the node. No rows are lost.',
     })
   }
 

@@ -40,7 +40,7 @@ test('every match of alternatives in a long text', () => {
 })
 
 test('what no automaton does is stopped', () => {
-  const tooLong = { sqlstate: '54000', message: 'a function would take too long' }
+  const tooLong = { sqlstate: '54000', message: 'function call exceeds the work limit' }
   for (const pattern of ['(a+)+\\1b', '((a{1,200}){1,200}){1,200}b']) {
     assert.throws(() => compileRegexp(pattern, '').first(a), tooLong)
   }

@@ -32,7 +32,10 @@ export async function readEntries(
   let chunkEnd = 0
   for (let index = from; index <= to; index++) {
     if (index < state.first || index > state.last) {
-      throw new DbError('object_not_in_prerequisite_state', `entry ${index} of stream ${stream} left the log meanwhile`)
+      throw new DbError(
+        'object_not_in_prerequisite_state',
+        `entry ${index} of stream ${stream} was truncated during the read`,
+      )
     }
     const number = state.segmentOf(index)
     const offset = state.offsetOf(index)

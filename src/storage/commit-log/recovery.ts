@@ -81,17 +81,16 @@ export async function recoverLog(io: Io, directory: string): Promise<FoundLog> {
     }
     if (found.identity === undefined) found.identity = identity
     else if (Buffer.compare(found.identity, identity) !== 0) {
-      throw corruptLog(candidate.path, 24, 'a segment of another log')
+      throw corruptLog(candidate.path, 24, 'a segment belongs to another log')
     }
     const previous = found.segments.at(-1)
     if (previous !== undefined) {
-      if (found.unused.length > 0)
-        throw corruptLog(found.unused[0].path, 0, 'a segment before the newest is unreadable')
+      if (found.unused.length > 0) throw corruptLog(found.unused[0].path, 0, 'an older segment is unreadable')
       if (first.number !== found.lastGroup + 1) throw corruptLog(torn!.path, torn!.end, 'groups are missing')
       if (number !== previous.number + 1)
         throw corruptLog(candidate.path, 0, `segment ${previous.number + 1} is missing`)
     } else if (found.unused.length > 0) {
-      throw corruptLog(found.unused[0].path, 0, 'a segment before the newest is unreadable')
+      throw corruptLog(found.unused[0].path, 0, 'an older segment is unreadable')
     }
     const segment = readSegment(candidate, identity, first, found)
     torn = { path: segment.path, end: segment.end }
@@ -107,12 +106,12 @@ async function load(io: Io, directory: string, number: number): Promise<Candidat
   const bytes = Buffer.allocUnsafeSlow(size)
   const count = await file.read(bytes, 0, size, 0)
   await file.close()
-  if (count < size) throw corruptLog(path, count, 'the file ends early')
+  if (count < size) throw corruptLog(path, count, 'the file is truncated')
   const header = decodeSegmentHeader(bytes)
   if (header) checkVersion(formats.commitLog, header.version, `the commit log in ${directory}`)
   // A header lies within one sector: it is whole, or what was there before it. Before it were zeros or a former life.
   if (header === undefined && bytes.subarray(0, segmentHeaderBytes).some((byte) => byte !== 0)) {
-    throw corruptLog(path, 0, 'the segment header fails its checks')
+    throw corruptLog(path, 0, 'invalid segment header')
   }
   const identity = header?.number === number ? header.identity : undefined
   return { path, number, bytes, view: viewOf(bytes), identity }
@@ -151,7 +150,7 @@ function rejectLaterGroup(candidate: Candidate, from: number, identity: Uint8Arr
   for (let at = from + 16; at < bytes.length; at += 16) {
     const later = decodeGroup(bytes, view, at, number, identity)
     if (later === undefined) continue
-    throw corruptLog(path, from, `group ${later.number} at offset ${at} is sound, what precedes it is not`)
+    throw corruptLog(path, from, `valid group ${later.number} at offset ${at} follows damaged data`)
   }
 }
 
@@ -167,7 +166,7 @@ function readRecords(
   let at = groupAt + 32
   for (let left = group.records; left > 0; left--) {
     const length = at + 40 <= end ? view.getUint32(at + 4, true) : 0
-    if (length < 40 || at + length > end) throw corruptLog(path, at, 'a record reaches beyond its group')
+    if (length < 40 || at + length > end) throw corruptLog(path, at, 'a record extends beyond its group')
     const kind = view.getUint8(at + 8)
     const stream = view.getUint32(at + 12, true)
     let state = streams.get(stream)

@@ -54,20 +54,20 @@ export function encodeStored(raw: Uint8Array, codec: Codec): { codec: Codec; sto
  * uncompressed, which is 8-byte aligned when `at` is. Throws data_corrupted with the path and the offset in the file.
  */
 export function decodeSection(bytes: Uint8Array, at: number, path: string, file: number, offset: number): Uint8Array {
-  if (at + sectionHeader > bytes.length) throw tableCorrupted(path, offset, 'a section is cut off')
+  if (at + sectionHeader > bytes.length) throw tableCorrupted(path, offset, 'truncated section')
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength)
   const stored = view.getUint32(at + 8, true)
   const end = at + sectionHeader + stored
-  if (end > bytes.length) throw tableCorrupted(path, offset, 'a section is cut off')
+  if (end > bytes.length) throw tableCorrupted(path, offset, 'truncated section')
   if (view.getUint32(at, true) !== sectionChecksum(bytes, at, end, file, offset)) {
-    throw tableCorrupted(path, offset, 'a section fails its checksum')
+    throw tableCorrupted(path, offset, 'section checksum mismatch')
   }
   const body = bytes.subarray(at + sectionHeader, end)
   const raw = view.getUint32(at + 12, true)
   const codec = codecs[view.getUint8(at + 4)]
   if (codec === undefined) throw tableCorrupted(path, offset, `codec ${view.getUint8(at + 4)} is unknown`)
   const out = codec === 'none' ? body : decompress(body, codec)
-  if (out.length !== raw) throw tableCorrupted(path, offset, 'a section has not its size after decoding')
+  if (out.length !== raw) throw tableCorrupted(path, offset, 'decoded section has the wrong size')
   return out
 }
 

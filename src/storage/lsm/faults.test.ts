@@ -69,7 +69,7 @@ test('a failed sync of a table or of the manifest ends the node', async () => {
       },
       () => sim.io.dead,
     )
-    assert.match(sim.io.fatalReason!, /could not be synced/, which)
+    assert.match(sim.io.fatalReason!, /could not fsync/, which)
   }
 })
 

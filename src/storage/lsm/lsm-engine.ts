@@ -264,7 +264,7 @@ export class LsmEngine implements Engine {
       return undefined
     return new DbError('data_corrupted', `no more rows can be stored: ${this.#corruption.message}`, {
       detail: this.#corruption.detail,
-      hint: 'Restore the file, or drop or truncate the table that cannot be read. Reads of what is sound go on.',
+      hint: 'Restore the file, or drop or truncate the unreadable table. Undamaged data remains readable.',
     })
   }
 
@@ -470,8 +470,8 @@ export class LsmEngine implements Engine {
   /** The same for what is of no use without. */
   async #flushAll(): Promise<void> {
     if (await this.#flushWhatIs()) return
-    if (this.#closed) throw new DbError('admin_shutdown', 'the storage engine is being closed')
-    throw new DbError('io_error', 'memtables could not be flushed', { hint: 'The log of the node says why.' })
+    if (this.#closed) throw new DbError('admin_shutdown', 'the storage engine is closing')
+    throw new DbError('io_error', 'memtables could not be flushed', { hint: "See the node's log for the cause." })
   }
 
   async #flushOnce(): Promise<boolean> {

@@ -75,7 +75,7 @@ export class Manifest {
     try {
       await this.#file.sync()
     } catch (error) {
-      this.#io.fatal('the manifest could not be synced', error)
+      this.#io.fatal('could not fsync the manifest', error)
       throw error
     }
     this.#sequence++
@@ -134,8 +134,8 @@ export async function readManifest(
   }
   if (!names.some((name) => tableNumberOf(name) !== undefined)) return undefined
   // Taken for a new store, it would lose its tables as leftovers.
-  if (numbers.length === 0) throw corrupt(directory, 0, 'there are tables and no manifest')
-  throw corrupt(`${directory}/${manifestName(numbers.at(-1)!)}`, 0, 'no manifest has a sound first record')
+  if (numbers.length === 0) throw corrupt(directory, 0, 'SSTables exist without a manifest')
+  throw corrupt(`${directory}/${manifestName(numbers.at(-1)!)}`, 0, 'no manifest has a valid first record')
 }
 
 /** What a sequence of edits amounts to. */
@@ -157,7 +157,7 @@ export function foldEdits(path: string, edits: readonly Edit[]): ManifestState {
   let collected = 0
   for (const edit of edits) {
     for (const { level, meta } of edit.removed) {
-      if (!tables.delete(placeOf(level, meta))) throw corrupt(path, 0, `table ${meta.number} goes but never came`)
+      if (!tables.delete(placeOf(level, meta))) throw corrupt(path, 0, `an edit removes unknown SSTable ${meta.number}`)
     }
     for (const change of edit.added) tables.set(placeOf(change.level, change.meta), change)
     for (const [stream, index] of edit.positions) {
@@ -182,7 +182,7 @@ function decodeRecords(path: string, number: number, bytes: Buffer): Edit[] {
   }
   for (let later = at + 8; later + recordHeader <= bytes.length; later += 8) {
     if (recordAt(view, bytes, later, number, undefined) === 0) continue
-    throw corrupt(path, at, `the record at offset ${later} is sound, what precedes it is not`)
+    throw corrupt(path, at, `the valid record at offset ${later} follows damaged data`)
   }
   return edits
 }
@@ -234,7 +234,7 @@ function decodeEdit(bytes: Uint8Array, path: string, offset: number): Edit {
     let value = 0
     let scale = 1
     for (;;) {
-      if (at >= bytes.length) throw corrupt(path, offset, 'an edit is cut off')
+      if (at >= bytes.length) throw corrupt(path, offset, 'truncated edit')
       const byte = bytes[at++]
       value += (byte & 0x7f) * scale
       if (byte < 0x80) return value

@@ -142,7 +142,7 @@ export class TableFile {
     const length = offset[end - 1] + stored[end - 1] - from
     const bytes = room(length)
     const count = await this.#file.read(bytes, 0, length, from)
-    if (count < length) throw tableCorrupted(this.path, from + count, 'the file ends early')
+    if (count < length) throw tableCorrupted(this.path, from + count, 'the file is truncated')
     return bytes
   }
 
@@ -252,7 +252,7 @@ async function readParts(file: File, number: number, size: number): Promise<Tabl
   await file.read(footer, 0, footerBytes, at)
   const view = new DataView(footer.buffer)
   const sound = tableMagic.compare(footer, 0, 8) === 0 && view.getUint32(12, true) === crc32(footer.subarray(16))
-  if (!sound || getSafe(view, 16) !== number) throw tableCorrupted(path, at, 'the footer fails its checks')
+  if (!sound || getSafe(view, 16) !== number) throw tableCorrupted(path, at, 'invalid footer')
   checkVersion(formats.sstable, view.getUint32(8, true), `the table ${path}`)
   const filterAt = getSafe(view, 24)
   const indexAt = getSafe(view, 32)

@@ -92,7 +92,7 @@ export class TableSet {
       try {
         await file.sync()
       } catch (error) {
-        this.#io.fatal('a table could not be synced', error)
+        this.#io.fatal('could not fsync an SSTable', error)
         throw error
       }
     } catch (error) {

@@ -454,7 +454,7 @@ export class ClusterStore extends TransactionStore {
     this.#sweeping.add(what)
     work()
       .catch((error) => {
-        if (!(error instanceof DbError) && !this.io.dead) this.io.fatal('recovering a transaction failed', error)
+        if (!(error instanceof DbError) && !this.io.dead) this.io.fatal('transaction recovery failed', error)
       })
       .finally(() => this.#sweeping.delete(what))
   }

@@ -344,6 +344,6 @@ function staleReader(): DbError {
   return new DbError(
     'read_only_sql_transaction',
     'a transaction that has read with lattice.max_staleness cannot write or lock rows',
-    { hint: 'SET LOCAL lattice.max_staleness = 0 at the beginning of transactions that write.' },
+    { hint: 'Run SET LOCAL lattice.max_staleness = 0 at the start of transactions that write.' },
   )
 }

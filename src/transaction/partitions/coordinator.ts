@@ -218,7 +218,7 @@ function isUnknown(error: unknown): boolean {
 
 function notCommitted(): DbError {
   return new DbError('connection_failure', 'the transaction was not committed: a partition could not be reached', {
-    hint: 'Nothing of it has taken effect. Retry it.',
+    hint: 'The transaction had no effect. Retry it.',
   })
 }
 
@@ -232,6 +232,6 @@ async function allOf<T>(promises: readonly Promise<T>[]): Promise<T[]> {
 /** Nobody waits for it: what it leaves undone, recovery does. */
 function background(store: ClusterStore, work: Promise<unknown>): void {
   work.catch((error) => {
-    if (!(error instanceof DbError) && !store.io.dead) store.io.fatal('resolving a transaction failed', error)
+    if (!(error instanceof DbError) && !store.io.dead) store.io.fatal('transaction resolution failed', error)
   })
 }

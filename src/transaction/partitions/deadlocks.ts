@@ -53,7 +53,7 @@ export class DeadlockDetector {
       if (this.#stopped || io.dead) return
       this.#look().then(
         () => this.#later(),
-        (error) => io.fatal('looking for deadlocks failed', error),
+        (error) => io.fatal('deadlock detection failed', error),
       )
     })
   }
@@ -64,7 +64,7 @@ export class DeadlockDetector {
     for (const owner of this.#source.ownersOf(victim)) {
       owner.waiting?.abort(
         new DbError('deadlock_detected', 'deadlock detected', {
-          detail: 'Transactions at several nodes wait for each other.',
+          detail: 'Transactions on several nodes are waiting for each other.',
           hint: 'The transaction might succeed if retried.',
         }),
       )

@@ -116,7 +116,7 @@ export class LargeCommits {
       stampSet(new DataView(entry.buffer), entry.length - chunk.writes.length, timestamp)
       const applied = await this.#at.propose(replica, entry, chunk.transaction, timestamp, [])
       if (applied === 'stale') continue
-      if (applied === 0) throw aborted('it was given up before all of it had come')
+      if (applied === 0) throw aborted('recovery intervened before its write set was fully staged')
       return applied
     }
   }
@@ -133,7 +133,7 @@ export class LargeCommits {
     for (;;) {
       const timestamp = await this.#attempt(request, pointer, entry, () => true)
       if (timestamp === undefined) continue
-      if (timestamp === 0) throw aborted('it was given up while its outcome was unknown')
+      if (timestamp === 0) throw aborted('recovery intervened while its outcome was unknown')
       this.#at.locks.releaseAll(owner)
       return timestamp
     }
@@ -151,10 +151,10 @@ export class LargeCommits {
       return encodePrepare({ generation, transaction, gateway: request.owner.node, anchor, writes })
     }
     for (;;) {
-      if (turn.givenUp) throw aborted('it was given up before it was prepared')
+      if (turn.givenUp) throw aborted('recovery intervened before it was prepared')
       const timestamp = await this.#attempt(request, pointer, entry, (met) => mayWait(transaction, met))
       if (timestamp === undefined) continue
-      if (timestamp === 0) throw aborted('it was given up before it was prepared everywhere')
+      if (timestamp === 0) throw aborted('recovery intervened before all partitions had prepared it')
       return timestamp
     }
   }
@@ -173,7 +173,7 @@ export class LargeCommits {
     const known = state.outcome(transaction)
     if (known !== undefined) return known
     const chunked = state.chunks.get(transaction)
-    if (!chunked?.complete(count)) throw aborted('not all of it has come')
+    if (!chunked?.complete(count)) throw aborted('its staged write set is incomplete')
     this.#at.inside(replica, checks)
     if (engine.stalled) {
       await engine.unstalled()
@@ -208,7 +208,7 @@ export class LargeCommits {
   }
 
   async #wait(met: Blocking, waitsFor: (met: Blocking) => boolean): Promise<void> {
-    if (!waitsFor(met)) throw aborted('a row that it changes or relied on is being changed by another transaction')
+    if (!waitsFor(met)) throw aborted('a row that it writes or depends on is being changed by another transaction')
     await met.ready()
   }
 
@@ -265,14 +265,14 @@ export class LargeCommits {
       if (met !== undefined) return met
       while (engine.get(key, maxTimestamp, found) === WAIT) await found.ready()
       if (this.#at.keyChanged(key, found, at))
-        throw aborted('a row that it relied on was changed by another transaction')
+        throw aborted('a row that it depends on was changed by another transaction')
       if (i % sliceKeys === sliceKeys - 1) await io.tasks.yield()
     }
     for (const span of checks.spans) {
       const met = this.#at.blockingSpan(span, maxTimestamp, transaction)
       if (met !== undefined) return met
       if (span.at < engine.collectedBefore || (await this.#changed(span, found)))
-        throw aborted('what it read was changed by another transaction')
+        throw aborted('rows that it read were changed by another transaction')
     }
     for (const tail of checks.tails) {
       const met = await this.#validateTail(tail, transaction, chunked, replica)
@@ -328,7 +328,7 @@ export class LargeCommits {
       const text = keyText(keys[i], 0, keys[i].length)
       if (text < start || text >= end) continue
       while (engine.get(keys[i], maxTimestamp, found) === WAIT) await found.ready()
-      if (found.timestamp > tail.at) throw aborted('a row that it added was added by another transaction too')
+      if (found.timestamp > tail.at) throw aborted('another transaction inserted the same key')
       if (i % sliceKeys === sliceKeys - 1) await host.io.tasks.yield()
     }
     return undefined

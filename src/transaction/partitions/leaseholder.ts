@@ -77,7 +77,7 @@ import {
 } from './requests.ts'
 import { collect, intersect, rest, scanEdge } from './scan-part.ts'
 
-const superseded = new DbError('query_canceled', 'the transaction asks for another lock')
+const superseded = new DbError('query_canceled', 'the transaction requested another lock')
 
 export class Leaseholder implements MachineEvents {
   readonly host: Host
@@ -146,7 +146,7 @@ export class Leaseholder implements MachineEvents {
   #observe(at: Timestamp): void {
     if (!this.host.clockGuard.trusted) return
     if (at > Math.max(this.host.io.clock.wallMicros(), this.clock.last) + uncertaintyMicros + maxSkewMicros) {
-      throw new DbError('operator_intervention', 'a request is stamped too far ahead of this node’s clock', {
+      throw new DbError('operator_intervention', 'the request timestamp is too far ahead of this node’s clock', {
         hint: 'Check the clocks of the nodes (NTP).',
       })
     }
@@ -429,7 +429,7 @@ export class Leaseholder implements MachineEvents {
       stampWrite(payload, replica.partition.generation, timestamp)
       const applied = await this.propose(replica, payload, transaction, timestamp, keys)
       if (applied === 'stale') continue
-      if (applied === 0) throw aborted('it was given up while its outcome was unknown')
+      if (applied === 0) throw aborted('recovery intervened while its outcome was unknown')
       this.locks.releaseAll(owner)
       return timestamp
     }
@@ -482,7 +482,7 @@ export class Leaseholder implements MachineEvents {
     const { keys, first } = keysOf(writes, 0)
     for (;;) {
       // Prepared now it would stand in the way of its own next attempt, until somebody asks what became of it.
-      if (turn.givenUp) throw aborted('it was given up before it was prepared')
+      if (turn.givenUp) throw aborted('recovery intervened before it was prepared')
       const replica = this.#writable(first, keys)
       this.inside(replica, request.checks)
       if (this.engine.stalled) {
@@ -507,7 +507,7 @@ export class Leaseholder implements MachineEvents {
       })
       const applied = await this.propose(replica, entry, transaction, timestamp, keys)
       if (applied === 'stale') continue
-      if (applied === 0) throw aborted('it was given up before it was prepared everywhere')
+      if (applied === 0) throw aborted('recovery intervened before all partitions had prepared it')
       return timestamp
     }
   }
@@ -616,9 +616,9 @@ export class Leaseholder implements MachineEvents {
     if (!log.full && !replica.hasMajority) return
     if (!log.spent && !needsRoom(set)) return
     const full = replica.voterNodes().filter((node) => !liveness.hasRoom(node))
-    throw new DbError('disk_full', 'too few replicas have room on their disks to take writes', {
-      detail: `Full are the disks of nodes ${full.join(', ')}.`,
-      hint: 'Make room there, or drop or truncate tables: writes go on then by themselves. Reads go on.',
+    throw new DbError('disk_full', 'too few replicas have free disk space to accept writes', {
+      detail: `The disks of nodes ${full.join(', ')} are full.`,
+      hint: 'Free disk space, or drop or truncate tables. Writes then resume automatically. Reads still work.',
     })
   }
 
@@ -688,22 +688,22 @@ export class Leaseholder implements MachineEvents {
       const blocking = this.blocking(text, limit, transaction)
       if (blocking !== undefined) {
         if (wait || mayWait(transaction, blocking)) return blocking.ready()
-        throw aborted('a row that it relied on is being changed by another transaction')
+        throw aborted('a row that it depends on is being changed by another transaction')
       }
       if (this.engine.get(key, limit, this.#found) === WAIT) return this.#found.ready()
       if (optimistic ? this.#found.timestamp !== at : this.keyChanged(key, this.#found, at))
-        throw aborted('a row that it relied on was changed by another transaction')
+        throw aborted('a row that it depends on was changed by another transaction')
     }
     for (const span of checks.spans) {
       const blocking = this.blockingSpan(span, upTo, transaction)
       if (blocking !== undefined) {
         if (wait || mayWait(transaction, blocking)) return blocking.ready()
-        throw aborted('what it read is being changed by another transaction')
+        throw aborted('rows that it read are being changed by another transaction')
       }
       const step = this.engine.changed(span, span.at, upTo, this.#found)
       if (step === WAIT) return this.#found.ready()
       if (step === ROW || span.at < this.engine.collectedBefore)
-        throw aborted('what it read was changed by another transaction')
+        throw aborted('rows that it read were changed by another transaction')
     }
     for (const tail of checks.tails) {
       const pending = this.#checkTail(tail, own, upTo, transaction)
@@ -736,7 +736,7 @@ export class Leaseholder implements MachineEvents {
     for (const text of own) {
       if (text < start || text >= end) continue
       if (this.engine.get(textKey(text), upTo, this.#found) === WAIT) return this.#found.ready()
-      if (this.#found.timestamp > tail.at) throw aborted('a row that it added was added by another transaction too')
+      if (this.#found.timestamp > tail.at) throw aborted('another transaction inserted the same key')
     }
     return undefined
   }

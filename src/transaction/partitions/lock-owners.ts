@@ -74,7 +74,7 @@ export class LockOwners {
     if (mode === undefined) return false
     const id = held?.find(text) ?? -1
     const since = id < 0 ? undefined : held!.timestamp(id)
-    if (since === undefined) throw aborted('a lock that it had on a row was lost with the leader that kept it')
+    if (since === undefined) throw aborted('one of its row locks was lost in a leader change')
     return mode === forKeyShare && since <= at
   }
 
@@ -129,7 +129,7 @@ export class LockOwners {
   forgetNode(node: number): void {
     for (const [name, owner] of [...this.#owners]) {
       if (!name.startsWith(`${node}:`)) continue
-      endWait(owner, new DbError('connection_failure', 'the gateway of the transaction is gone'))
+      endWait(owner, new DbError('connection_failure', "the transaction's gateway is down"))
       this.releaseAll(owner)
       this.#owners.delete(name)
     }

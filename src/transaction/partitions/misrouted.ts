@@ -19,7 +19,7 @@ export class Regroup extends DbError {
   readonly route: Route
 
   constructor(route: Route) {
-    super('object_not_in_prerequisite_state', 'the keys of the request lie in several partitions')
+    super('object_not_in_prerequisite_state', 'the request spans several partitions')
     this.route = route
   }
 }
@@ -28,7 +28,7 @@ export class Regroup extends DbError {
 export class OutcomeUnknown extends DbError {
   constructor() {
     super('statement_completion_unknown', 'the outcome of the transaction is not known', {
-      hint: 'It may have committed: look before doing it again.',
+      hint: 'It may have committed. Check before retrying.',
     })
   }
 }
@@ -43,7 +43,7 @@ export function aborted(why: string): DbError {
     'serialization_failure',
     'could not serialize access due to read/write dependencies among transactions',
     {
-      detail: `The transaction was given up because ${why}.`,
+      detail: `The transaction was aborted because ${why}.`,
       hint: 'The transaction might succeed if retried.',
     },
   )

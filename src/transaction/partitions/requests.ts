@@ -211,6 +211,6 @@ const maxRowBytes = 32 * 1024 * 1024
 export function requireSize(bytes: number): void {
   if (bytes <= maxRowBytes) return
   throw new DbError('program_limit_exceeded', `row is too big: size ${bytes}, maximum size ${maxRowBytes}`, {
-    hint: 'In a cluster rows travel whole: divide large values over several rows.',
+    hint: 'A cluster replicates each row in one message. Split large values across rows.',
   })
 }

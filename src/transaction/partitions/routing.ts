@@ -212,14 +212,14 @@ export class Routing {
       if (io.dead || this.#waits.size === 0) return
       for (const { key, node, heard, leader, guessUntil, fail } of this.#waits) {
         if (heard && !this.#host.liveness.hears(node)) {
-          fail(new RemoteFailure('connection_failure', `node ${node} is heard no more`, true))
+          fail(new RemoteFailure('connection_failure', `node ${node} is unreachable`, true))
           continue
         }
         const now = this.leaderOf(key)
         // Asked though another was known to lead, it would have said at once that it does not.
         const guessed = now === leader && this.#host.now() < guessUntil
         if (now === 0 || now === node || guessed) continue
-        fail(new RemoteFailure('connection_failure', `node ${node} leads the partition no more`, true))
+        fail(new RemoteFailure('connection_failure', `node ${node} no longer leads the partition`, true))
       }
       this.#watch()
     })
@@ -319,7 +319,7 @@ export class Routing {
   async #answer(body: Uint8Array): Promise<Uint8Array> {
     const read = new ByteReader(body)
     const op = operations.get(read.u8())
-    if (op === undefined) throw new DbError('protocol_violation', 'an unknown request of a peer')
+    if (op === undefined) throw new DbError('protocol_violation', 'unknown peer request')
     const out = new ByteWriter(128)
     try {
       const answer = await op.run(this.#leaseholder, op.request.read(read))
@@ -350,8 +350,8 @@ export class Routing {
 }
 
 function unavailable(): DbError {
-  return new DbError('connection_failure', 'no replica that could answer was reached', {
-    detail: `For ${patienceMs / 1000} s no node held the lease of the partition, as far as this node can see.`,
-    hint: 'A majority of the partition’s replicas must be up and reachable from here; retry when they are.',
+  return new DbError('connection_failure', 'partition is unavailable: no leaseholder is reachable', {
+    detail: `This node found no leaseholder for ${patienceMs / 1000} s.`,
+    hint: 'Retry when a majority of the partition’s replicas is up and reachable.',
   })
 }

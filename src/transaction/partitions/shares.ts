@@ -104,7 +104,7 @@ function chunkBytesOf({ largeBytes }: ClusterStore): number {
 }
 
 function tooManyChunks(store: ClusterStore): DbError {
-  return new DbError('program_limit_exceeded', 'the transaction writes too much', {
+  return new DbError('program_limit_exceeded', "the transaction's write set is too large", {
     detail: `The limit is about ${Math.floor((maxChunks * chunkBytesOf(store)) / 1e9)} GB in one partition.`,
     hint: 'Split the work into smaller transactions.',
   })

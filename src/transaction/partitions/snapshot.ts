@@ -171,6 +171,6 @@ export class Snapshot {
 
   #fail(): never {
     if (this.#transaction.rerunnable) throw rerunStatement
-    throw conflict('a node with another clock may have changed rows that it read before it began')
+    throw conflict('rows that it read were changed within the clock uncertainty interval')
   }
 }

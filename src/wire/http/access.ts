@@ -23,7 +23,7 @@ export interface AccessToken {
 export function checkToken(tokens: readonly AccessToken[], token: string | undefined, ...anyOf: Scope[]): void {
   if (tokens.length === 0) return
   if (token === undefined) {
-    throw new DbError('invalid_authorization_specification', 'this needs a token', {
+    throw new DbError('invalid_authorization_specification', 'a bearer token is required', {
       hint: 'Send the header Authorization: Bearer TOKEN.',
     })
   }
@@ -32,7 +32,7 @@ export function checkToken(tokens: readonly AccessToken[], token: string | undef
   for (const one of tokens) {
     if (timingSafeEqual(Buffer.from(one.sha256, 'hex'), hash)) found = one
   }
-  if (found === undefined) throw new DbError('invalid_authorization_specification', 'the token is not known')
+  if (found === undefined) throw new DbError('invalid_authorization_specification', 'unknown token')
   if (found.scopes.some((scope) => anyOf.includes(scope))) return
   throw new DbError('insufficient_privilege', `the token "${found.name}" lacks the scope "${anyOf[0]}"`, {
     detail: `Its scopes are ${found.scopes.join(', ') || 'none'}.`,
@@ -51,7 +51,7 @@ export function isAllowedHost(names: readonly string[], header: string | undefin
 export function checkOrigin(origins: readonly string[], origin: string | undefined, host: string | undefined): void {
   if (origin === undefined || origins.includes('*') || origins.includes(origin)) return
   if (host !== undefined && URL.canParse(origin) && new URL(origin).host === host) return
-  throw new DbError('insufficient_privilege', `pages of ${origin.slice(0, 200)} may not do this`, {
+  throw new DbError('insufficient_privilege', `origin ${origin.slice(0, 200)} is not allowed`, {
     hint: 'List the origin in the configuration: "cors": ["https://app.example"].',
   })
 }

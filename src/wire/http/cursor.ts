@@ -22,16 +22,16 @@ export function readCursor(text: string, store: EventStore): number {
   const match = pattern.exec(text)
   const position = Number(match?.[3])
   if (match === null || !Number.isSafeInteger(position)) {
-    throw new DbError('invalid_parameter_value', `"${text.slice(0, 80)}" is no position`, {
-      hint: 'Give "next" or "cursor" of an earlier answer, or 0 to begin at the beginning.',
+    throw new DbError('invalid_parameter_value', `invalid position "${text.slice(0, 80)}"`, {
+      hint: 'Pass "next" or "cursor" from an earlier response, or 0 to start from the beginning.',
     })
   }
   const { identity } = store
   if (match[1] !== undefined && match[1] !== identity.store) {
-    throw unknownPosition('the position is one of another store', text)
+    throw unknownPosition('the position belongs to another store', text)
   }
   if (match[2] !== undefined && match[2] !== identity.incarnation) {
-    throw unknownPosition('the position is one of another incarnation of this store: it was restored since', text)
+    throw unknownPosition('the position belongs to an earlier incarnation of this store, which was restored', text)
   }
   if (position > store.position) throw unknownPosition(`this store is at position ${store.position}`, text)
   return position
@@ -39,7 +39,7 @@ export function readCursor(text: string, store: EventStore): number {
 
 function unknownPosition(message: string, text: string): DbError {
   return new DbError('position_unknown', message, {
-    detail: `The position asked for is ${text}.`,
-    hint: 'Read from lc=0 again; events that you have already come with the same keys.',
+    detail: `The requested position is ${text}.`,
+    hint: 'Restart from lc=0. Events that you already have keep their keys.',
   })
 }

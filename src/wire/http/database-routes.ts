@@ -44,7 +44,7 @@ export function databaseRoutes(app: FastifyInstance, port: EventPort): void {
       checkName(name)
       const settings = await readSettings(request.headers['content-type'], request.body as Readable, port.maxBodyBytes)
       const present = request.method === 'POST' && (await port.databases.open(name)) !== undefined
-      if (present) throw new DbError('duplicate_database', `there is an event database "${name}" already`)
+      if (present) throw new DbError('duplicate_database', `event database "${name}" already exists`)
       const isNew = await port.databases.create(name, settings)
       const body = databaseJson(await mustOpen(port.databases, name))
       return reply
@@ -66,10 +66,10 @@ async function readSettings(
   const settings = readJsonObject(contentType, bytes)
   const extra = Object.keys(settings).find((member) => member !== 'schema')
   if (extra !== undefined)
-    throw wrong(extra.slice(0, 80), 'is no setting of a database', 'Known is schema, a JSON Schema.')
+    throw wrong(extra.slice(0, 80), 'is not a database setting', 'The only setting is schema, a JSON Schema.')
   const { schema } = settings
   if (schema !== undefined && (typeof schema !== 'object' || schema === null || Array.isArray(schema))) {
-    throw wrong('schema', 'must be a JSON Schema, an object')
+    throw wrong('schema', 'must be a JSON Schema object')
   }
   return { schema: schema as object | undefined }
 }

@@ -108,7 +108,7 @@ function raw(value: Uint8Array, contentType: string, { check, values }: ParseOpt
     const json = parse(decode(value))
     values?.push(json)
   } else if (check !== undefined) {
-    throw new DbError('event_schema_violation', `this database has a schema and takes only JSON, not ${contentType}`)
+    throw new DbError('event_schema_violation', `this database has a schema and accepts only JSON, not ${contentType}`)
   }
   return { value, contentType }
 }
@@ -133,9 +133,9 @@ function fromEnvelope(given: unknown, text: string, options: ParseOptions): NewE
   const extra = typeof given === 'object' ? Object.keys(envelope).find((name) => !members.includes(name)) : undefined
   if (extra !== undefined) throw badEnvelope(`has an unknown member "${extra.slice(0, 80)}"`)
   if ((value === undefined) === (base64 === undefined)) throw badEnvelope('needs either "value" or "base64"')
-  if (key !== undefined && typeof key !== 'string') throw badEnvelope('has a key that is no string')
+  if (key !== undefined && typeof key !== 'string') throw badEnvelope('has a key that is not a string')
   if (contentType !== undefined && typeof contentType !== 'string')
-    throw badEnvelope('has a content type that is no string')
+    throw badEnvelope('has a content type that is not a string')
   const atMs = at === undefined ? undefined : readTime(at, 'at')
   if (base64 !== undefined) {
     if (typeof base64 !== 'string' || !/^[A-Za-z0-9+/]*={0,2}$/.test(base64)) throw badEnvelope('has no valid "base64"')
@@ -231,7 +231,7 @@ export function parse(text: string): unknown {
   try {
     return JSON.parse(text)
   } catch (error) {
-    throw new DbError('invalid_json_text', `this is not JSON: ${(error as Error).message}`, { cause: error })
+    throw new DbError('invalid_json_text', `invalid JSON: ${(error as Error).message}`, { cause: error })
   }
 }
 
@@ -245,23 +245,23 @@ export function decode(bytes: Uint8Array): string {
 
 function tooLarge(what: string, maxBytes: number): DbError {
   return new DbError('request_too_large', `${what} is longer than ${maxBytes} bytes`, {
-    hint: 'Send many events as a stream, one a line: application/x-ndjson.',
+    hint: 'Stream large batches as application/x-ndjson, one event per line.',
   })
 }
 
 export function unsupported(type: string): DbError {
   return new DbError(
     'unsupported_media_type',
-    type === '' ? 'the body has no content type' : `${type} is not taken here`,
+    type === '' ? 'the body has no content type' : `unsupported content type ${type}`,
     {
-      hint: 'Send application/json, application/x-ndjson, or bytes with the content type that they have.',
+      hint: 'Send application/json, application/x-ndjson, or raw bytes with their content type.',
     },
   )
 }
 
 function manyWithOne(): DbError {
-  return new DbError('invalid_parameter_value', 'key and at in the query are for one event, not for several', {
-    hint: `Send each with its own: content type ${envelopes}, {"key": …, "at": …, "value": …}.`,
+  return new DbError('invalid_parameter_value', 'the query parameters key and at apply only to a single event', {
+    hint: `To set them per event, use content type ${envelopes}: {"key": …, "at": …, "value": …}.`,
   })
 }
 

@@ -61,13 +61,13 @@ const pattern = /^[a-z][a-z0-9_-]{0,62}$/
 /** Raises invalid_name or reserved_name. */
 export function checkName(name: string, what: 'database' | 'view' = 'database'): void {
   if (!pattern.test(name)) {
-    throw new DbError('invalid_name', `"${name.slice(0, 80)}" cannot be the name of a ${what}`, {
+    throw new DbError('invalid_name', `invalid ${what} name "${name.slice(0, 80)}"`, {
       hint: 'Use a letter a-z, then at most 62 letters a-z, digits, hyphens or underscores.',
     })
   }
   if (what === 'database' && reserved.has(name)) {
     throw new DbError('reserved_name', `the name "${name}" is reserved`, {
-      detail: `Reserved are ${[...reserved].sort().join(', ')}.`,
+      detail: `Reserved names: ${[...reserved].sort().join(', ')}.`,
     })
   }
 }
@@ -76,7 +76,7 @@ export function checkName(name: string, what: 'database' | 'view' = 'database'):
 export async function mustOpen(databases: EventDatabases, name: string): Promise<EventDatabase> {
   const found = await databases.open(name)
   if (found !== undefined) return found
-  throw new DbError('invalid_catalog_name', `there is no event database "${name.slice(0, 80)}"`, {
-    hint: `PUT /db/${encodeURIComponent(name.slice(0, 80))} makes it, GET /db lists those that are there.`,
+  throw new DbError('invalid_catalog_name', `event database "${name.slice(0, 80)}" does not exist`, {
+    hint: `Create it with PUT /db/${encodeURIComponent(name.slice(0, 80))}. GET /db lists the databases.`,
   })
 }

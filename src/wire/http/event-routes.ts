@@ -59,7 +59,7 @@ export function eventRoutes(app: FastifyInstance, port: EventPort): void {
   app.get<{ Params: { name: string; key: string } }>('/db/:name/e/:key', async (request, reply) => {
     const { store } = await mustOpen(port.databases, request.params.name)
     const [event] = await store.get([request.params.key])
-    if (event === undefined) throw new DbError('no_data', 'there is no event with this key')
+    if (event === undefined) throw new DbError('no_data', 'no event has this key')
     if (event.redacted) return reply.code(410).send({ code: 'no_data', error: 'the value of this event was erased' })
     // The type is the sender's word: no page may be made of it here.
     reply.headers({ 'x-content-type-options': 'nosniff', 'content-security-policy': 'sandbox' })
@@ -171,8 +171,8 @@ function lines(events: readonly StoredEvent[]): string {
 export function offered(request: FastifyRequest, offers: readonly string[]): string {
   const type = negotiate(request.headers.accept, offers)
   if (type !== undefined) return type
-  throw new DbError('not_acceptable', `${request.headers.accept?.slice(0, 80)} is not to be had here`, {
-    hint: `There are ${offers.join(', ')}.`,
+  throw new DbError('not_acceptable', `cannot respond with ${request.headers.accept?.slice(0, 80)}`, {
+    hint: `Available types: ${offers.join(', ')}.`,
   })
 }
 

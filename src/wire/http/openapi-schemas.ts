@@ -19,14 +19,14 @@ const positions = { type: 'object', additionalProperties: integer, description: 
 
 const event = {
   key: ref('Key'),
-  at: { ...integer, description: 'When it happened, milliseconds since 1970.' },
-  position: { ...integer, description: "Where in this store's order of reception." },
+  at: { ...integer, description: 'Event time, in milliseconds since the Unix epoch.' },
+  position: { ...integer, description: "Position in this store's arrival order." },
   origin: { ...text, description: 'The store that received it first, and its incarnation.' },
-  sequence: { ...integer, description: "The origin's count of its own events." },
+  sequence: { ...integer, description: 'Sequence number at the origin.' },
   timestamp: { ...integer, description: 'Hybrid timestamp of the append, microseconds.' },
   contentType: text,
-  value: { description: 'JSON as it was appended; of text, a string.' },
-  base64: { ...text, description: 'The value, of every other type.' },
+  value: { description: 'The JSON value as appended, or a string for text.' },
+  base64: { ...text, description: 'The value, for other content types.' },
   redacted: { const: true, description: 'The value was erased.' },
 }
 
@@ -36,12 +36,12 @@ export const schemas = {
   Event: object(['key', 'at', 'position', 'origin', 'sequence', 'timestamp', 'contentType'], event),
   Page: object(['events', 'next', 'cursor'], {
     events: list(ref('Event')),
-    next: { ...integer, description: 'Continue with lc= this.' },
-    cursor: { ...ref('Cursor'), description: 'The same with its store, which another store refuses.' },
+    next: { ...integer, description: 'Pass as lc to continue.' },
+    cursor: { ...ref('Cursor'), description: 'The position qualified by its store. Other stores reject it.' },
   }),
   Bulk: object(['events'], {
     events: list({ oneOf: [ref('Event'), { type: 'null' }] }),
-    rest: { ...list(text), description: 'Keys for which there was no more room: ask for them next.' },
+    rest: { ...list(text), description: 'Keys that did not fit in this response. Request them next.' },
   }),
   Range: object(['events'], { events: list(ref('Event')), afterKey: ref('Key') }),
   Keys: object(['keys'], { keys: list(ref('Key')) }),
@@ -64,23 +64,23 @@ export const schemas = {
   }),
   Conflicts: object(['conflicts'], {
     conflicts: list(object(['key', 'kept', 'other'], { key: ref('Key'), kept: ref('Event'), other: ref('Event') })),
-    after: { ...text, description: 'There may be more: continue with after= this.' },
+    after: { ...text, description: 'Present if more may follow. Pass as after to continue.' },
   }),
   Peer: object(['peer'], {
     peer: { ...text, description: 'Address of a database: http://127.0.0.1:7480/db/orders.' },
-    token: { ...text, description: 'Bearer token that the other one asks for.' },
-    live: { type: 'boolean', description: 'Stay in touch, also after a restart.' },
+    token: { ...text, description: 'Bearer token for the peer.' },
+    live: { type: 'boolean', description: 'Keep a live sync, which survives restarts.' },
   }),
   Peers: object(['peers', 'links'], {
     peers: list(
       object(['store', 'incarnation', 'received', 'position', 'acknowledged', 'lag', 'metMs'], {
         store: text,
         incarnation: text,
-        received: { ...integer, description: 'All of theirs up to this position of theirs is here.' },
-        position: { ...integer, description: 'Their newest position that was heard of.' },
-        acknowledged: { ...integer, description: 'All of ours up to this position of ours is there.' },
+        received: { ...integer, description: "The peer's position up to which this store has every event." },
+        position: { ...integer, description: "The peer's latest known position." },
+        acknowledged: { ...integer, description: "This store's position up to which the peer has every event." },
         lag: object(['toReceive', 'toSend'], { toReceive: integer, toSend: integer }),
-        metMs: { ...integer, description: 'Milliseconds since 1970 of the last meeting.' },
+        metMs: { ...integer, description: 'Time of the last sync, in milliseconds since the Unix epoch.' },
       }),
     ),
     links: list(
@@ -100,7 +100,7 @@ export const schemas = {
     name: text,
     version: { type: 'integer', minimum: 1 },
     store: text,
-    key: { ...text, description: 'JSON pointer to what events are grouped by.' },
+    key: { ...text, description: 'JSON pointer to the grouping key.' },
     aggregates: {
       type: 'object',
       additionalProperties: {
@@ -130,7 +130,7 @@ export const schemas = {
   ViewValue: object(['value'], { key: text, value: {} }),
   ViewEntries: object(['entries'], {
     entries: list(object(['key', 'value'], { key: text, value: {} })),
-    behind: { ...text, description: 'Continue behind this key.' },
+    behind: { ...text, description: 'Continue after this key.' },
   }),
   ViewChanges: object(['changes', 'next', 'reset'], {
     changes: list(
@@ -145,7 +145,7 @@ export const schemas = {
       }),
     ),
     next: integer,
-    reset: { type: 'boolean', description: 'What was read before is void.' },
+    reset: { type: 'boolean', description: 'Discard previously read values.' },
   }),
   Error: object(['code', 'error'], {
     code: text,
@@ -155,6 +155,6 @@ export const schemas = {
     hint: text,
     where: text,
     retry: { type: 'boolean' },
-    appended: { ...integer, description: 'Events of a stream that were appended before it failed.' },
+    appended: { ...integer, description: 'Events of the stream that were appended before the failure.' },
   }),
 }

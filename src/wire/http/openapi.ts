@@ -24,77 +24,86 @@ const path = (name: string, description: string) => ({
 })
 
 const name = path('name', 'The database.')
-const unknown = { 404: error('There is no such database.') }
+const unknown = { 404: error('The database does not exist.') }
 const refused = {
-  401: error('A token is needed, or the one given is not known.'),
-  403: error('The token may not do this, or the page asking is of an origin that is not listed.'),
+  401: error('The token is missing or unknown.'),
+  403: error('The token lacks the scope, or the origin is not allowed.'),
 }
-const common = { ...refused, ...unknown, 400: error('A parameter is wrong.') }
-const limit = query('limit', 'At most so many; of events, no more than 4 MiB of values, or one.', {
-  type: 'integer',
-  minimum: 1,
-  maximum: 10_000,
-  default: 1_000,
-})
+const common = { ...refused, ...unknown, 400: error('Invalid parameter.') }
+const limit = query(
+  'limit',
+  'Maximum number of results. A page of events holds at most 4 MiB of values, or a single event.',
+  {
+    type: 'integer',
+    minimum: 1,
+    maximum: 10_000,
+    default: 1_000,
+  },
+)
 const millisOrText = { oneOf: [{ type: 'integer' }, { type: 'string', format: 'date-time' }] }
-const notModified = { 304: { description: 'The entity tag in If-None-Match is that of the answer.' } }
+const notModified = { 304: { description: 'Not modified: If-None-Match matches the entity tag.' } }
 
 const settings = { requestBody: { content: content(ref('Settings')) } }
 const made = {
-  201: answer('It was made.', ref('Database')),
-  409: error('It is there already.'),
-  413: error('The schema is too long.'),
-  415: error('The settings are no JSON.'),
+  201: answer('Created.', ref('Database')),
+  409: error('Already exists.'),
+  413: error('The schema is too large.'),
+  415: error('The settings are not JSON.'),
   ...refused,
-  400: error('The name or the schema is wrong, or the name is reserved.'),
+  400: error('The name or schema is invalid, or the name is reserved.'),
 }
 
 const appended = {
-  summary: 'Append events; answered once they are durable',
+  summary: 'Append events; responds once they are durable',
   parameters: [
     name,
-    query('key', 'ULID of the one event of the body.', ref('Key')),
-    query('at', 'When the one event of the body happened.', millisOrText),
+    query('key', 'ULID, if the body is a single event.', ref('Key')),
+    query('at', 'Event time, if the body is a single event.', millisOrText),
   ],
   requestBody: {
     required: true,
     content: {
-      [json]: { schema: { description: 'An array: one event each. Anything else: one event.' } },
-      [ndjson]: { schema: { type: 'string', description: 'One event a line, as long a stream as you like.' } },
+      [json]: { schema: { description: 'An array appends one event per element. Any other value is one event.' } },
+      [ndjson]: { schema: { type: 'string', description: 'One event per line, in a stream of any length.' } },
       [envelopes]: { schema: { oneOf: [ref('Envelope'), { type: 'array', items: ref('Envelope') }] } },
-      [envelopeLines]: { schema: { type: 'string', description: 'One envelope a line.' } },
-      '*/*': { schema: { type: 'string', format: 'binary', description: 'One event: the body as it is.' } },
+      [envelopeLines]: { schema: { type: 'string', description: 'One envelope per line.' } },
+      '*/*': { schema: { type: 'string', format: 'binary', description: 'The raw body is one event.' } },
     },
   },
   responses: {
     ...common,
-    201: answer('Their keys, in the order of the body.', ref('Keys')),
-    400: error('A key is malformed, or a value is no JSON or refused by the schema.'),
-    409: error('A key is there with another value. What was refused is among the conflicts.'),
-    413: error('An event or the body is too long.'),
-    415: error('The content type is missing or that of a form.'),
+    201: answer('The event keys, in body order.', ref('Keys')),
+    400: error('A key is malformed, or a value is not JSON or fails the schema.'),
+    409: error('A key already has a different value. The rejected value is recorded as a conflict.'),
+    413: error('An event or the body is too large.'),
+    415: error('The content type is missing or is a form type.'),
   },
 }
 
 const feed = {
-  summary: 'The changes feed; with keys, these; with from or to, by the time at which events happened',
+  summary: 'Read the change feed, events by key (keys), or an event-time range (from, to)',
   parameters: [
     name,
-    query('lc', 'Last change seen: "next" or "cursor" of an earlier answer.', { type: 'string', default: '0' }),
+    query('lc', 'Last change seen: "next" or "cursor" from an earlier response.', { type: 'string', default: '0' }),
     limit,
-    query('wait', 'Wait so many seconds for something new.', { type: 'integer', minimum: 0, maximum: 60 }),
+    query('wait', 'Seconds to wait for new data.', { type: 'integer', minimum: 0, maximum: 60 }),
+    query('keys', 'At most 1,000 comma-separated keys. Request those in the response\'s "rest" next.', {
+      type: 'string',
+    }),
+    query('from', 'Start time, inclusive.', millisOrText),
+    query('to', 'End time, exclusive.', millisOrText),
     query(
-      'keys',
-      'At most 1,000 keys, parted by commas. Those that "rest" of the answer names are to be asked for next.',
-      {
-        type: 'string',
-      },
+      'afterKey',
+      'Continue a range after this key. Take it from the response, or follow the "next" link.',
+      ref('Key'),
     ),
-    query('from', 'Not before this time.', millisOrText),
-    query('to', 'Before this time.', millisOrText),
-    query('afterKey', 'Continue a range after this key: that of the answer, or follow its link "next".', ref('Key')),
-    query('reverse', 'The newest first.', { enum: ['true', 'false'] }),
-    { name: 'last-event-id', in: 'header', description: 'Where a stream is resumed.', schema: { type: 'string' } },
+    query('reverse', 'Newest first.', { enum: ['true', 'false'] }),
+    {
+      name: 'last-event-id',
+      in: 'header',
+      description: 'The position at which a stream resumes.',
+      schema: { type: 'string' },
+    },
   ],
   responses: {
     ...common,
@@ -106,34 +115,35 @@ const feed = {
         ...content(
           {
             type: 'string',
-            description: 'One event a line. Of keys: ask for those behind that of the last line, until no line comes.',
+            description:
+              'One event per line. With keys, request those after the last line until the response is empty.',
           },
           ndjson,
         ),
-        ...content({ type: 'string', description: 'One event a message, its id a position.' }, eventStream),
+        ...content({ type: 'string', description: 'One event per message, with its position as the id.' }, eventStream),
       },
     },
-    406: error('None of the types asked for is to be had.'),
-    409: error('The position is one of another store or incarnation, or not reached yet.'),
+    406: error('None of the accepted types is available.'),
+    409: error('The position belongs to another store or incarnation, or has not been reached.'),
   },
 }
 
 const oneEvent = {
   get: {
-    summary: 'The value of one event, as it was appended',
+    summary: "Read one event's value, as appended",
     parameters: [name, path('key', 'ULID of the event.')],
     responses: {
       ...common,
       ...notModified,
       200: { description: 'The value, with its content type.', content: content({ format: 'binary' }, '*/*') },
-      404: error('There is no such database or event.'),
+      404: error('The database or event does not exist.'),
       410: error('The value was erased.'),
     },
   },
 }
 
 const erased = {
-  summary: 'Erase values, here and wherever the store syncs',
+  summary: 'Erase values; sync propagates the erasure',
   parameters: [
     name,
     { ...query('keys', 'At most 1,000 keys, separated by commas.', { type: 'string' }), required: true },
@@ -142,53 +152,55 @@ const erased = {
 }
 
 const view = path('view', 'The view.')
-const unknownView = { 404: error('There is no such database or view, or no event concerns the key.') }
+const unknownView = { 404: error('The database or view does not exist, or the key has no events.') }
 const seen = {
-  summary: 'What a view answers',
+  summary: 'Read a view',
   parameters: [
     name,
     view,
-    query('key', 'Of this key.', { type: 'string' }),
+    query('key', 'Read this key only.', { type: 'string' }),
     query('at', 'As of this event time, inclusive.', millisOrText),
     query('lc', 'As of this position.', { type: 'string' }),
-    query('from', 'Of all keys, from this one on.', { type: 'string' }),
-    query('behind', 'Of all keys, continue behind this one.', { type: 'string' }),
+    query('from', 'List entries starting at this key.', { type: 'string' }),
+    query('behind', 'List entries after this key.', { type: 'string' }),
     limit,
   ],
   responses: {
     ...common,
     ...notModified,
     ...unknownView,
-    200: answer('Of one state or key, its value; else the entries.', { anyOf: [ref('ViewValue'), ref('ViewEntries')] }),
-    409: error('The position is not one of this store, or the view stopped and has no answer.'),
+    200: answer('The value of an unkeyed view or of one key; otherwise the entries.', {
+      anyOf: [ref('ViewValue'), ref('ViewEntries')],
+    }),
+    409: error('The position is not in this store, or the view has failed.'),
     503: error('The view is being built.'),
   },
 }
 const ownView = {
   get: seen,
   put: {
-    summary: 'Add a view, or another version of it',
+    summary: 'Add a view or a new version of it',
     parameters: [name, view],
     requestBody: { required: true, content: content(ref('ViewDefinition')) },
     responses: {
       ...common,
-      200: answer('It was there.', ref('View')),
-      201: answer('It is being built.', ref('View')),
-      400: error('The definition is wrong.'),
-      409: error('The version is there with another definition.'),
-      413: error('The definition is too long.'),
-      415: error('The definition is no JSON.'),
+      200: answer('Already exists.', ref('View')),
+      201: answer('The build has started.', ref('View')),
+      400: error('The definition is invalid.'),
+      409: error('The version exists with a different definition.'),
+      413: error('The definition is too large.'),
+      415: error('The definition is not JSON.'),
     },
   },
   delete: {
-    summary: 'Forget a view',
+    summary: 'Delete a view',
     parameters: [name, view],
-    responses: { ...common, ...unknownView, 204: { description: 'Forgotten.' } },
+    responses: { ...common, ...unknownView, 204: { description: 'Deleted.' } },
   },
 }
 const viewChanges = {
   get: {
-    summary: 'Which answers of a view changed, and what they are now',
+    summary: "Read a view's changed keys and their current values",
     parameters: [name, view, query('after', 'Number of the last change seen.', { type: 'integer', minimum: 0 }), limit],
     responses: {
       ...common,
@@ -198,10 +210,13 @@ const viewChanges = {
         description: 'Changes.',
         content: {
           ...content(ref('ViewChanges')),
-          ...content({ type: 'string', description: 'One change a message, its id its number.' }, eventStream),
+          ...content(
+            { type: 'string', description: 'One change per message, with its number as the id.' },
+            eventStream,
+          ),
         },
       },
-      406: error('None of the types asked for is to be had.'),
+      406: error('None of the accepted types is available.'),
     },
   },
 }
@@ -209,34 +224,34 @@ const viewChanges = {
 const bytes = { type: 'string', format: 'binary' }
 const synced = {
   get: {
-    summary: 'The stores that this one has met; upgraded to a WebSocket, the sync protocol',
+    summary: 'List sync peers, or upgrade to a WebSocket for the sync protocol',
     parameters: [name],
-    responses: { ...common, ...notModified, 200: answer('How far each has what the other has.', ref('Peers')) },
+    responses: { ...common, ...notModified, 200: answer('Sync progress for each peer.', ref('Peers')) },
   },
   post: {
-    summary: 'Meet another store; or a message of the sync protocol',
+    summary: 'Sync with another store, or send a sync protocol message',
     parameters: [name],
     requestBody: { required: true, content: { ...content(ref('Peer')), ...content(bytes, syncMessage) } },
     responses: {
       ...common,
       200: {
-        description: 'What was exchanged; or the answer to the message.',
+        description: 'The sync summary, or the response message.',
         content: { ...content(ref('SyncReport')), ...content(bytes, syncMessage) },
       },
-      202: answer('It stays in touch with that store from now on.', ref('Peer')),
+      202: answer('Live sync has started.', ref('Peer')),
       409: error('One of the two stores was restored, or its clock is wrong.'),
-      413: error('The message is too long.'),
-      415: error('The body is neither JSON nor a message.'),
+      413: error('The message is too large.'),
+      415: error('The body is neither JSON nor a sync message.'),
       503: error('The other store could not be reached.'),
     },
   },
   delete: {
-    summary: 'Stay in touch with another store no longer',
-    parameters: [name, { ...query('peer', 'Its address.', { type: 'string' }), required: true }],
+    summary: 'Stop a live sync',
+    parameters: [name, { ...query('peer', 'The peer address.', { type: 'string' }), required: true }],
     responses: {
       ...common,
-      204: { description: 'What is on its way still comes.' },
-      404: error('There is no such database, or it was not in touch with that store.'),
+      204: { description: 'Stopped. Events in flight still arrive.' },
+      404: error('The database does not exist, or has no live sync with that store.'),
     },
   },
 }
@@ -246,7 +261,7 @@ export const openApi = {
   info: {
     title: 'LatticeDB event databases',
     version,
-    description: 'Stores of events that sync with any other, offline, with no loss.',
+    description: 'Offline-capable event stores that sync with each other without losing events.',
     license: { name: 'Apache-2.0', identifier: 'Apache-2.0' },
   },
   paths: {
@@ -255,36 +270,36 @@ export const openApi = {
     },
     '/db': {
       get: {
-        summary: 'The databases',
+        summary: 'List databases',
         responses: {
           ...refused,
           ...notModified,
-          200: answer('Their names.', ref('Databases')),
-          400: error('A parameter is wrong.'),
+          200: answer('The database names.', ref('Databases')),
+          400: error('Invalid parameter.'),
         },
       },
     },
     '/db/{name}': {
       get: {
-        summary: 'What a database is',
+        summary: 'Describe a database',
         parameters: [name],
-        responses: { ...common, ...notModified, 200: answer('It.', ref('Database')) },
+        responses: { ...common, ...notModified, 200: answer('The database.', ref('Database')) },
       },
       put: {
-        summary: 'Make a database, or change the settings of one that is there',
+        summary: 'Create a database or update its settings',
         parameters: [name],
         ...settings,
-        responses: { ...made, 200: answer('It was there.', ref('Database')) },
+        responses: { ...made, 200: answer('Already exists.', ref('Database')) },
       },
-      post: { summary: 'Make a database', parameters: [name], ...settings, responses: made },
+      post: { summary: 'Create a database', parameters: [name], ...settings, responses: made },
     },
     '/db/{name}/e': { get: feed, post: appended, delete: erased },
     '/db/{name}/e/{key}': oneEvent,
     '/db/{name}/v': {
       get: {
-        summary: 'The views of a database',
+        summary: "List a database's views",
         parameters: [name],
-        responses: { ...common, ...notModified, 200: answer('How they are.', ref('Views')) },
+        responses: { ...common, ...notModified, 200: answer('The status of each view.', ref('Views')) },
       },
     },
     '/db/{name}/v/{view}': ownView,
@@ -292,17 +307,17 @@ export const openApi = {
     '/db/{name}/v/{view}/changes': viewChanges,
     '/db/{name}/v/{view}/resume': {
       post: {
-        summary: 'Go on after the code of a view threw',
+        summary: 'Resume a view after its code threw an error',
         parameters: [name, view],
-        responses: { ...common, ...unknownView, 204: { description: 'It goes on.' } },
+        responses: { ...common, ...unknownView, 204: { description: 'Resumed.' } },
       },
     },
     '/db/{name}/sync': synced,
     '/db/{name}/conflicts': {
       get: {
-        summary: 'Keys that came with two values; a value that this store refused itself has the sequence 0',
-        parameters: [name, limit, query('after', 'Continue after this one, or after this key.', { type: 'string' })],
-        responses: { ...common, ...notModified, 200: answer('Both values of each.', ref('Conflicts')) },
+        summary: 'List keys with conflicting values; a value rejected by this store has sequence 0',
+        parameters: [name, limit, query('after', 'Continue after this conflict or key.', { type: 'string' })],
+        responses: { ...common, ...notModified, 200: answer('Both values of each conflict.', ref('Conflicts')) },
       },
     },
   },

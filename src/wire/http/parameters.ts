@@ -13,7 +13,7 @@ export type Query = Readonly<Record<string, string | readonly string[] | undefin
 export function onlyParameters(query: Query, ...known: readonly string[]): void {
   for (const name of Object.keys(query)) {
     if (known.includes(name)) continue
-    throw wrong(name, 'is not known here', `Known are ${known.join(', ') || 'none'}.`)
+    throw wrong(name, 'is not recognized', `Valid parameters: ${known.join(', ') || 'none'}.`)
   }
 }
 
@@ -36,7 +36,7 @@ export function list(query: Query, name: string, most: number): string[] | undef
   if (given === undefined) return undefined
   const values = given.split(',').filter((part) => part !== '')
   if (values.length > 0 && values.length <= most) return values
-  throw wrong(name, `must name 1 to ${most}, parted by commas, not ${values.length}`)
+  throw wrong(name, `must list 1 to ${most} comma-separated values, not ${values.length}`)
 }
 
 /** Milliseconds since the Unix epoch, as such or as ISO 8601 with an offset. */
@@ -59,7 +59,7 @@ export function readTime(given: unknown, name: string): number {
   throw wrong(
     name,
     `must be a time, not ${JSON.stringify(given)?.slice(0, 80)}`,
-    'Write milliseconds since 1970, or ISO 8601 with an offset: 2026-01-31T12:00:00Z.',
+    'Use milliseconds since the Unix epoch, or ISO 8601 with an offset: 2026-01-31T12:00:00Z.',
   )
 }
 

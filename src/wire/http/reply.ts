@@ -68,4 +68,4 @@ function sendWithStatus(reply: FastifyReply, status: number, message: string): F
 }
 
 const encodingsHint =
-  'A content type is like application/json, with a slash; content encodings are gzip, br, zstd and identity.'
+  'Content types have the form application/json. Supported encodings are gzip, br, zstd and identity.'

@@ -46,7 +46,7 @@ export function syncRoutes(app: FastifyInstance, port: EventPort): void {
     onlyParameters(request.query, 'peer')
     const { store } = await mustOpen(port.databases, request.params.name)
     const peer = text(request.query, 'peer')
-    if (peer === undefined) throw wrong('peer', 'must be the address to part from')
+    if (peer === undefined) throw wrong('peer', 'must be the address of the live sync to stop')
     await port.databases.part(store.name, peer)
     return reply.code(204).send()
   })
@@ -74,7 +74,7 @@ export function syncRoutes(app: FastifyInstance, port: EventPort): void {
 
 function readPeer({ peer, token, live = false, ...more }: Record<string, unknown>) {
   const extra = Object.keys(more)[0]
-  if (extra !== undefined) throw wrong(extra.slice(0, 80), 'is not known here', 'Known are peer, token and live.')
+  if (extra !== undefined) throw wrong(extra.slice(0, 80), 'is not recognized', 'Valid members: peer, token and live.')
   if (typeof peer !== 'string')
     throw wrong('peer', 'must be the address of a database: "http://127.0.0.1:7480/db/orders"')
   if (token !== undefined && typeof token !== 'string') throw wrong('token', 'must be a string')

@@ -53,7 +53,7 @@ export function viewRoutes(app: FastifyInstance, port: EventPort): void {
     const bytes = await readWhole(request.body as Readable | undefined, port.maxBodyBytes)
     const definition = readJsonObject(request.headers['content-type'], bytes)
     if (definition.name !== undefined && definition.name !== view)
-      throw wrong('name', `is not that of the path, "${view}"`)
+      throw wrong('name', `does not match "${view}" in the path`)
     const isNew = !views.list().some((v) => v.name === view)
     await views.add(viewFromDefinition({ ...definition, name: view }))
     viewChanged(view)
@@ -106,7 +106,7 @@ async function read({ store, views }: EventDatabase, request: FastifyRequest<Vie
     return answer(request, reply, json, JSON.stringify({ entries, behind }))
   }
   const value = asOf === undefined ? await views.get(params.view, key) : await views.asOf(params.view, asOf, key)
-  if (value === undefined && keyed) throw new DbError('no_data', 'no event concerns this key')
+  if (value === undefined && keyed) throw new DbError('no_data', 'this key has no events')
   return answer(request, reply, json, JSON.stringify({ key, value: value ?? null }))
 }
 

@@ -64,7 +64,7 @@ export async function accept(context: AcceptorContext, raw: Socket): Promise<voi
     checkPeerVersions(packet, context.introduction().versions)
     if (packet.kind === packetHello) welcome(context, opening, packet, version)
     else if (packet.kind === packetJoin) await sponsor(context, opening, packet, version)
-    else throw malformed('what it is for')
+    else throw malformed('unknown packet kind')
   } catch (error) {
     if (io.dead) return
     if (opening !== undefined && error instanceof Refusal) {
@@ -92,7 +92,7 @@ function welcome(context: AcceptorContext, opening: Opening, packet: Packet, ver
 
 function checkStranger(opening: Opening, hello: Hello, self: Introduction): void {
   if (hello.cluster !== self.cluster) {
-    const message = `this node belongs to cluster ${self.cluster}, you to ${hello.cluster}`
+    const message = `the contacted node belongs to cluster ${self.cluster}, the connecting node to ${hello.cluster}`
     throw new Refusal('cluster', 'invalid_authorization_specification', message)
   }
   if (opening.certificate === undefined) return
@@ -117,7 +117,7 @@ function checkIdentity(hello: Hello, self: Introduction, state: PeerState): void
   }
   const { peer } = connection
   if (peer.token !== hello.token) throw inUse(`another node, at ${peer.host}:${peer.port}`)
-  if (hello.incarnation < peer.incarnation) throw inUse(`a later start of it, at ${peer.host}:${peer.port}`)
+  if (hello.incarnation < peer.incarnation) throw inUse(`a newer incarnation at ${peer.host}:${peer.port}`)
   if (hello.incarnation > peer.incarnation) return
   if (hello.run !== peer.run) throw inUse(`another process with a copy of its directory, at ${peer.host}:${peer.port}`)
   // The peer has no use for the connection we know of, or it would not dial: unless both dialled at once.
@@ -126,13 +126,13 @@ function checkIdentity(hello: Hello, self: Introduction, state: PeerState): void
 }
 
 function duplicate(): Refusal {
-  return new Refusal('duplicate', 'object_in_use', 'both nodes dialled at once, the other connection is kept')
+  return new Refusal('duplicate', 'object_in_use', 'both nodes connected simultaneously; the other connection is kept')
 }
 
 async function sponsor(context: AcceptorContext, opening: Opening, packet: Packet, version: number): Promise<void> {
   const request = readJoinRequest(packet.body, opening.certificate)
   if (context.join === undefined) {
-    throw new Refusal('unavailable', 'cannot_connect_now', 'this node cannot take in others yet')
+    throw new Refusal('unavailable', 'cannot_connect_now', 'this node cannot accept joins yet')
   }
   let reply: object
   try {

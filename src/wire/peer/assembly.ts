@@ -43,5 +43,5 @@ export class Assembly {
 }
 
 function misfit(): DbError {
-  return new DbError('protocol_violation', 'a piece of a larger payload does not fit')
+  return new DbError('protocol_violation', 'invalid payload fragment')
 }

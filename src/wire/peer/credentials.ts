@@ -32,8 +32,8 @@ export function peerTls(certificates: PeerCertificates): PeerTls {
 /** Raises config_file_error for an address beyond this host without certificates, unless `insecure`. */
 export function checkPeerExposure(host: string, protectedByTls: boolean, insecure: boolean): void {
   if (protectedByTls || insecure || (host !== '' && isLoopback(host))) return
-  throw new DbError('config_file_error', `refusing to talk to other nodes on ${host} without TLS`, {
-    detail: 'An address other than loopback is reachable by others, who could read and change everything.',
-    hint: 'Give every node a certificate (lattice cert node makes one), or say --insecure on a network that you trust.',
+  throw new DbError('config_file_error', `refusing peer connections on ${host} without TLS`, {
+    detail: 'Other hosts could reach this address and read or change all data.',
+    hint: 'Give every node a certificate (see lattice cert node), or pass --insecure on a trusted network.',
   })
 }

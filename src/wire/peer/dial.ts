@@ -57,7 +57,7 @@ export async function exchange(
     const answer = await within(io, handshakeMs, opening.packet(), `the handshake with ${where}`)
     throwRefusal(answer)
     if (answer.highest < lowestProtocol || answer.highest > highestProtocol) {
-      throw new DbError('protocol_violation', `${where} chose version ${answer.highest} of the protocol between nodes`)
+      throw new DbError('protocol_violation', `${where} chose peer protocol version ${answer.highest}`)
     }
     return { opening, answer }
   } catch (error) {
@@ -76,7 +76,7 @@ export async function dial(
 ): Promise<{ opening: Opening; peer: Introduction }> {
   const { opening, answer } = await exchange(options, host, port, encodePacket(packetHello, hello))
   try {
-    if (answer.kind !== packetWelcome) throw new DbError('protocol_violation', 'the peer does not answer a hello')
+    if (answer.kind !== packetWelcome) throw new DbError('protocol_violation', 'unexpected response to hello')
     const peer = readIntroduction(answer.body)
     if (peer.cluster !== hello.cluster) {
       const message = `${host}:${port} belongs to cluster ${peer.cluster}, this node to ${hello.cluster}`

@@ -30,7 +30,7 @@ export function decodeFailure(bytes: Uint8Array): DbError {
   try {
     given = JSON.parse(Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength).toString('utf8'))
   } catch (cause) {
-    return new DbError('protocol_violation', 'a node answered with an error that cannot be read', { cause })
+    return new DbError('protocol_violation', 'a peer returned a malformed error', { cause })
   }
   const code = String(given?.code)
   const message = String(given?.message)

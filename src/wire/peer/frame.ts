@@ -153,7 +153,7 @@ export class PeerFrameReader {
   #deliver(bytes: Uint8Array, at: number, length: number): void {
     const end = at + length
     if (checksum(bytes.subarray(at + 8, end)) !== get32(bytes, at + 4)) {
-      throw new DbError('protocol_violation', 'a frame between nodes fails its checksum')
+      throw new DbError('protocol_violation', 'peer frame checksum mismatch')
     }
     const service = (bytes[at + 10] << 8) | bytes[at + 11]
     this.#sink.frame(
@@ -169,5 +169,5 @@ export class PeerFrameReader {
 function lengthAt(bytes: Uint8Array, at: number): number {
   const length = get32(bytes, at)
   if (length >= headerBytes && length <= maxFrameBytes) return length
-  throw new DbError('protocol_violation', `a frame between nodes cannot be ${length} bytes long`)
+  throw new DbError('protocol_violation', `invalid peer frame length ${length}`)
 }

@@ -109,7 +109,7 @@ export function agreeOnProtocol(packet: Packet): number {
   throw new Refusal(
     'protocol',
     'incompatible_format',
-    `this node speaks versions ${lowestProtocol} to ${highestProtocol} of the protocol between nodes, you ${packet.lowest} to ${packet.highest}`,
+    `the contacted node supports peer protocol versions ${lowestProtocol} to ${highestProtocol}, the connecting node ${packet.lowest} to ${packet.highest}`,
     undefined,
     upgradeHint,
   )
@@ -156,7 +156,7 @@ export function readIntroduction(body: Record<string, unknown>): Introduction {
     /^[0-9a-f]{16}$/.test(String(run)) &&
     typeof host === 'string' &&
     whole(port, 0, 65535)
-  if (!sound) throw malformed('who you are')
+  if (!sound) throw malformed('invalid node identity')
   return { cluster, node, token, incarnation, run, host, port } as Introduction
 }
 
@@ -167,7 +167,7 @@ export function readHello(body: Record<string, unknown>): Hello {
 }
 
 export function malformed(what: string): Refusal {
-  return new Refusal('malformed', 'protocol_violation', `the handshake does not say properly: ${what}`)
+  return new Refusal('malformed', 'protocol_violation', `malformed handshake: ${what}`)
 }
 
 function whole(value: unknown, low: number, high: number): boolean {
@@ -215,5 +215,5 @@ function objectOf(text: Buffer): Record<string, unknown> {
 }
 
 function garbage(): DbError {
-  return new DbError('protocol_violation', 'the other side does not speak the protocol between nodes')
+  return new DbError('protocol_violation', 'the remote end does not speak the peer protocol')
 }

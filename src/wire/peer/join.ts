@@ -63,7 +63,7 @@ export interface SeedAddress {
 export async function joinCluster(io: Io, seeds: readonly SeedAddress[], options: JoinOptions): Promise<JoinReply> {
   const timeoutMs = options.timeoutMs ?? 30_000
   const endMicros = io.clock.monotonicMicros() + timeoutMs * 1000
-  let last: unknown = new DbError('invalid_parameter_value', 'no node to join is given')
+  let last: unknown = new DbError('invalid_parameter_value', 'no join address was given')
   for (let pauseMs = 100; seeds.length > 0; pauseMs = Math.min(pauseMs * 2, 2000)) {
     for (const seed of seeds) {
       try {
@@ -93,7 +93,7 @@ export async function askSeed(io: Io, seed: SeedAddress, options: JoinOptions): 
   })
   const { opening, answer } = await exchange(context, seed.host, seed.port, packet)
   opening.socket.destroy()
-  if (answer.kind !== packetJoined) throw new DbError('protocol_violation', 'the node does not answer a join')
+  if (answer.kind !== packetJoined) throw new DbError('protocol_violation', 'unexpected response to join')
   return checkReply(answer.body as unknown as JoinReply)
 }
 
@@ -108,7 +108,7 @@ function checkReply(reply: JoinReply): JoinReply {
   const sound = /^[0-9a-f]{32}$/.test(clusterId) && Number.isSafeInteger(nodeId) && nodeId > 0 && Array.isArray(members)
   const ranged = range === undefined || (Number.isSafeInteger(range.first) && range.end > range.first)
   if (!sound || !ranged) {
-    throw new DbError('protocol_violation', 'the sponsor answered something that is no place in a cluster')
+    throw new DbError('protocol_violation', 'the seed node returned an invalid admission')
   }
   return reply
 }
@@ -117,7 +117,7 @@ function checkReply(reply: JoinReply): JoinReply {
 export function readJoinRequest(body: Record<string, unknown>, certificate: NodeCertificate | undefined): JoinRequest {
   const { token, host, port, attributes } = body
   const sound = /^[0-9a-f]{32}$/.test(String(token)) && typeof host === 'string' && Number.isInteger(port)
-  if (!sound || typeof attributes !== 'object' || attributes === null) throw malformed('who wants to join')
+  if (!sound || typeof attributes !== 'object' || attributes === null) throw malformed('invalid join request')
   return {
     token: token as string,
     host,

@@ -92,9 +92,15 @@ test('versions that do not meet, and handshakes that say nothing, are refused by
   }
   const later = await refusal(encodePacket(packetHello, { whatever: 1 }, 7, 9))
   assert.equal(later.reason, 'protocol')
-  assert.match(String(later.message), /this node speaks versions 2 to 2 of the protocol between nodes, you 7 to 9/)
+  assert.match(
+    String(later.message),
+    /the contacted node supports peer protocol versions 2 to 2, the connecting node 7 to 9/,
+  )
   assert.equal((await refusal(encodePacket(packetHello, { node: -1 }))).reason, 'malformed')
-  assert.match(String((await refusal(encodePacket(packetHello, {}, 1, 1))).message), /2 to 2 .* you 1 to 1/)
+  assert.match(
+    String((await refusal(encodePacket(packetHello, {}, 1, 1))).message),
+    /2 to 2, the connecting node 1 to 1/,
+  )
   const rpc = await refusal(encodePacket(packetHello, { versions: { transactionRpc: { oldest: 98, current: 99 } } }))
   assert.match(String(rpc.message), /transaction RPC versions \d+ to \d+, the connecting node 98 to 99/)
   assert.equal((await refusal(encodePacket(77, {}))).reason, 'malformed')

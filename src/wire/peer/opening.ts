@@ -38,7 +38,7 @@ export class Opening {
   /** Does the TLS handshake first, if there are certificates. Raises connection_failure, invalid_authorization_specification. */
   static async start(io: Io, raw: Socket, tls: PeerTls | undefined, role: 'client' | 'server'): Promise<Opening> {
     if (tls === undefined) return new Opening(raw, undefined)
-    if (io.network.secure === undefined) throw new DbError('feature_not_supported', 'TLS cannot be had on this network')
+    if (io.network.secure === undefined) throw new DbError('feature_not_supported', 'this network does not support TLS')
     const socket = await io.network.secure(raw, role === 'client' ? tls.client : tls.server)
     try {
       return new Opening(socket, readNodeCertificate(socket.peerCertificate))

@@ -82,7 +82,7 @@ export class PeerConnection implements FrameSink {
     if (this.#closed) return
     if (bytes.length <= maxPayloadBytes) this.outbox.answer(id, bytes)
     else {
-      const message = `an answer of ${bytes.length} bytes is longer than ${maxPayloadBytes}`
+      const message = `response of ${bytes.length} bytes exceeds the limit of ${maxPayloadBytes}`
       this.fail(id, new DbError('program_limit_exceeded', message))
     }
   }
@@ -98,7 +98,7 @@ export class PeerConnection implements FrameSink {
       this.#silent = 0
       return
     }
-    if (++this.#silent >= silentProbes) this.destroy(new DbError('connection_failure', 'the peer has gone silent'))
+    if (++this.#silent >= silentProbes) this.destroy(new DbError('connection_failure', 'the peer stopped responding'))
     else this.outbox.signal(kindPing)
   }
 
@@ -130,7 +130,7 @@ export class PeerConnection implements FrameSink {
 
   frame(kind: number, flags: number, service: number, id: number, payload: Uint8Array): void {
     if (flags !== 0) {
-      if (flags !== flagPiece) throw new DbError('protocol_violation', `unknown flags of a frame: ${flags}`)
+      if (flags !== flagPiece) throw new DbError('protocol_violation', `unknown frame flags: ${flags}`)
       const whole = this.#assembly.add(kind, id, payload)
       if (whole === undefined) return
       payload = whole
@@ -140,13 +140,13 @@ export class PeerConnection implements FrameSink {
     else if (kind === kindAnswer) this.#owner.answer(this, id, payload)
     else if (kind === kindFailure) this.#owner.failure(this, id, payload)
     else if (kind === kindPing) this.outbox.signal(kindPong)
-    else if (kind !== kindPong) throw new DbError('protocol_violation', `unknown kind of frame: ${kind}`)
+    else if (kind !== kindPong) throw new DbError('protocol_violation', `unknown frame kind: ${kind}`)
   }
 }
 
 /** What a handler raised, as the peer is told. */
 export function reported(error: unknown): DbError {
   if (error instanceof DbError) return error
-  const what = error instanceof AssertionError ? 'a broken invariant' : 'an internal error'
+  const what = error instanceof AssertionError ? 'an assertion failure' : 'an internal error'
   return new DbError('internal_error', `${what} on the other node: ${(error as Error)?.message ?? String(error)}`)
 }

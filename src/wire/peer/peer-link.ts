@@ -52,7 +52,7 @@ export class PeerLink {
   #retry: Timer | undefined
   #pauseMs = firstPauseMs
   #duplicates = 0
-  #failure = 'its address is not known'
+  #failure = 'its address is unknown'
   #waiting: Waiting[] = []
   #waitingBytes = 0
   /** The number of the last connection that was lost. */
@@ -102,8 +102,8 @@ export class PeerLink {
       if (body.length > maxPayloadBytes) {
         fail(new RemoteFailure('program_limit_exceeded', `a request of ${body.length} bytes is too long`, false))
       } else if (connection !== undefined ? connection.outbox.full : this.#waitingBytes > maxQueuedBytes) {
-        refuse('too much waits to be sent to it')
-      } else if (this.#pending.size >= maxPending) refuse('too many requests wait for it')
+        refuse('its send queue is full')
+      } else if (this.#pending.size >= maxPending) refuse('it has too many pending requests')
       else if (connection !== undefined) {
         const pending = this.#pending.add(timeoutMs, done, fail)
         connection.outbox.request(service, pending.id, body, pending)
@@ -171,7 +171,7 @@ export class PeerLink {
     this.#waitingBytes = 0
     this.#pending.failAll(
       `node ${this.node} cannot be reached: ${why}`,
-      `the connection to node ${this.node} was lost before it answered`,
+      `the connection to node ${this.node} was lost before it responded`,
     )
   }
 

@@ -268,7 +268,7 @@ export class PeerTransport implements Transport {
   #serve(connection: PeerConnection, service: number, id: number, body: Uint8Array): void {
     if (this.#closed || this.#io.dead) return
     try {
-      if (connection.outbox.full) throw new DbError('insufficient_resources', 'too many answers wait to be sent to you')
+      if (connection.outbox.full) throw new DbError('insufficient_resources', 'the response queue is full')
       const result = this.#service(service)(connection.peer.node, body)
       if (result instanceof Uint8Array) connection.answer(id, result)
       else {

@@ -114,6 +114,6 @@ export class PendingRequests {
       const message = `the request to node ${this.#peer} could not be sent within ${timeoutMs} ms`
       return new RemoteFailure('connection_failure', message, false)
     }
-    return new RemoteFailure('query_canceled', `node ${this.#peer} did not answer within ${timeoutMs} ms`, true)
+    return new RemoteFailure('query_canceled', `node ${this.#peer} did not respond within ${timeoutMs} ms`, true)
   }
 }

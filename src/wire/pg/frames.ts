@@ -110,7 +110,7 @@ export class FrameReader {
       this.oversized = new DbError(
         'program_limit_exceeded',
         `message of ${length} bytes exceeds the limit of ${this.limit} bytes`,
-        { hint: "Send less at once, or raise limits.messageBytes in the node's configuration." },
+        { hint: "Send smaller messages, or raise limits.messageBytes in the node's configuration." },
       )
       if (length >= implausibleBytes) throw this.oversized
     }

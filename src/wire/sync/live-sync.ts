@@ -136,7 +136,7 @@ class Meeting {
 
   /** Why it ended. */
   async run(): Promise<DbError> {
-    const stop = () => this.#end(new DbError('query_canceled', 'the sync was ended'))
+    const stop = () => this.#end(new DbError('query_canceled', 'the sync was aborted'))
     this.#signal.addEventListener('abort', stop)
     const unsubscribe = this.#store.subscribe(() => this.#mark())
     try {

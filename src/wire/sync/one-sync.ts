@@ -75,7 +75,7 @@ function refusal({ status, contentType, body }: WebAnswer, url: string): DbError
     const error = errorOf(new TextDecoder().decode(body))
     if (error !== undefined) return error
   }
-  return new DbError('connection_failure', `${url} answered with status ${status}`)
+  return new DbError('connection_failure', `${url} responded with status ${status}`)
 }
 
 /** The error that a port wrote as JSON; undefined when the text is something else. */

@@ -18,13 +18,9 @@ export function peerAddress(text: string): PeerAddress {
   const secure = url?.protocol === 'https:' || url?.protocol === 'wss:'
   const plain = url?.protocol === 'http:' || url?.protocol === 'ws:'
   if (url === undefined || !(secure || plain) || !/^\/.*db\/[^/]+$/.test(url.pathname)) {
-    throw new DbError(
-      'invalid_parameter_value',
-      `"${withoutCredentials(text).slice(0, 200)}" is no address of a store`,
-      {
-        hint: 'Give the address of a database: http://127.0.0.1:7480/db/orders.',
-      },
-    )
+    throw new DbError('invalid_parameter_value', `invalid store address "${withoutCredentials(text).slice(0, 200)}"`, {
+      hint: 'Give the address of a database: http://127.0.0.1:7480/db/orders.',
+    })
   }
   const rest = `//${url.host}${url.pathname}/sync`
   return { http: `http${secure ? 's' : ''}:${rest}`, webSocket: `ws${secure ? 's' : ''}:${rest}` }

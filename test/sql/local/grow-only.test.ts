@@ -229,7 +229,7 @@ test('what stores cannot see to is refused, and said what to do', async () => {
   }
   assert.equal(
     (await db.refusal('create table "Odd" (a int) with (replication = local)')).message,
-    '"Odd" cannot be the name of a database',
+    'invalid database name "Odd"',
   )
   assert.equal(
     (await db.refusal('create table metrics (a int) with (replication = local)')).message,

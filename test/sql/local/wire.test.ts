@@ -50,7 +50,7 @@ test('a node: PostgreSQL clients and HTTP see the same, also after a restart', a
     const notices: string[] = []
     client.on('notice', (n) => notices.push(n.message ?? ''))
     await client.query('refresh materialized view per_customer')
-    assert.match(notices[0], /kept up to date/)
+    assert.match(notices[0], /needs no refresh/)
   })
   await life(async (client, http) => {
     await client.query(`update todo set votes = votes + 1 where id = 'a'`)

@@ -49,11 +49,11 @@ const effective: Readonly<Record<string, string>> = {
   application_name: '',
   bytea_output: '',
   check_function_bodies: '',
-  client_encoding: 'UTF8 only; SQL_ASCII is taken, and the same',
+  client_encoding: 'UTF8 only; SQL_ASCII is an alias',
   DateStyle: '',
-  default_text_search_config: 'the configurations of PostgreSQL, but some languages',
-  default_transaction_deferrable: 'is shown; no transaction waits for a safe snapshot',
-  default_transaction_isolation: 'read uncommitted is read committed',
+  default_text_search_config: 'Some languages are not supported',
+  default_transaction_deferrable: 'No transaction waits for a safe snapshot',
+  default_transaction_isolation: '`read uncommitted` acts as `read committed`',
   default_transaction_read_only: '',
   escape_string_warning: '',
   extra_float_digits: '',
@@ -62,23 +62,23 @@ const effective: Readonly<Record<string, string>> = {
   IntervalStyle: '',
   lock_timeout: '',
   'pg_stat_statements.max': '',
-  'pg_stat_statements.track': 'top or none: statements within functions are not counted',
+  'pg_stat_statements.track': '`top` or `none`: statements inside functions are not tracked',
   'pg_stat_statements.track_utility': '',
   'pg_trgm.similarity_threshold': '',
   'pg_trgm.strict_word_similarity_threshold': '',
   'pg_trgm.word_similarity_threshold': '',
   search_path: '',
-  session_replication_role: 'replica: only triggers and rules that are enabled for it count; foreign keys hold',
-  standard_conforming_strings: 'off: strings may have escapes in what clients send, not within functions',
+  session_replication_role: '`replica` selects triggers and rules, but foreign keys are still enforced',
+  standard_conforming_strings: '`off` applies to client statements, not to function bodies',
   statement_timeout: '',
   TimeZone: '',
-  work_mem: 'what a sort or a hash table holds before it goes to disk',
-  ...Object.fromEntries(planWays.map((way) => [`enable_${way}`, 'a way that is off costs 1e10 more'])),
+  work_mem: 'Memory for a sort or hash table before it spills to disk',
+  ...Object.fromEntries(planWays.map((way) => [`enable_${way}`, '`off` adds 1e10 to the cost'])),
 }
 
 function effectiveSettings(): string {
   const rows = Object.entries(effective).map(([name, note]) => [code(name), code(settings.show(name)), note])
-  return table(['Setting', 'Default', 'Here'], rows)
+  return table(['Setting', 'Default', 'Notes'], rows)
 }
 
 /** Names of settings that are in the tables. */
@@ -111,7 +111,7 @@ function metrics(): string {
     kind === 'counter' ? 'counter' : 'gauge',
     help,
   ])
-  return table(['Metric', 'Kind', 'What'], rows)
+  return table(['Metric', 'Type', 'Description'], rows)
 }
 
 function liveRelations(): string {
@@ -131,7 +131,7 @@ function pages(): string {
     code(`${method} ${path}`),
     what,
   ])
-  return table(['Request', 'Answer'], rows)
+  return table(['Request', 'Response'], rows)
 }
 
 function eventRoutes(): string {
@@ -141,7 +141,7 @@ function eventRoutes(): string {
       summary,
     ]),
   )
-  return table(['Request', 'What'], rows)
+  return table(['Request', 'Description'], rows)
 }
 
 // ---- command line

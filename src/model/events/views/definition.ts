@@ -99,24 +99,24 @@ const members = ['name', 'version', 'store', 'key', 'aggregates']
 
 function validated(json: unknown): ViewDefinition {
   const wrong = (what: string, hint: string) =>
-    new DbError('invalid_parameter_value', `the definition of the view: ${what}`, { hint })
+    new DbError('invalid_parameter_value', `invalid view definition: ${what}`, { hint })
   const object = (value: unknown): value is Record<string, unknown> =>
     typeof value === 'object' && value !== null && !Array.isArray(value)
-  if (!object(json)) throw wrong('it is no JSON object', `Give an object with ${members.join(', ')}.`)
+  if (!object(json)) throw wrong('not a JSON object', `Give an object with ${members.join(', ')}.`)
   const unknown = Object.keys(json).find((name) => !members.includes(name))
-  if (unknown !== undefined) throw wrong(`unknown member "${unknown}"`, `Members are ${members.join(', ')}.`)
+  if (unknown !== undefined) throw wrong(`unknown member "${unknown}"`, `Valid members: ${members.join(', ')}.`)
   const { name, version, store, key, aggregates: specs } = json
-  if (typeof name !== 'string') throw wrong('"name" is no string', 'Name the view.')
-  if (typeof version !== 'number') throw wrong('"version" is no number', 'Begin with version 1.')
-  if (store !== undefined && typeof store !== 'string') throw wrong('"store" is no string', 'Name a store.')
+  if (typeof name !== 'string') throw wrong('"name" must be a string', 'Name the view.')
+  if (typeof version !== 'number') throw wrong('"version" must be a number', 'Start with version 1.')
+  if (store !== undefined && typeof store !== 'string') throw wrong('"store" must be a string', 'Name a store.')
   const pointing = (value: unknown, where: string) => {
     if (typeof value === 'string' && /^(\/([^~/]|~[01])*)*$/.test(value)) return
-    throw wrong(`${where} is no JSON pointer`, 'Pointers look like "/customer" or "/lines/0/price" (RFC 6901).')
+    throw wrong(`${where} must be a JSON pointer`, 'Pointers look like "/customer" or "/lines/0/price" (RFC 6901).')
   }
   if (key !== undefined) pointing(key, '"key"')
   if (!object(specs) || Object.keys(specs).length === 0) {
     throw wrong(
-      '"aggregates" is no object with members',
+      '"aggregates" must be a non-empty object',
       'For example { "orders": "count", "cents": { "sum": "/cents" } }.',
     )
   }
@@ -126,8 +126,8 @@ function validated(json: unknown): ViewDefinition {
     const kinds = object(spec) ? Object.entries(spec) : []
     if (kinds.length !== 1 || !Object.hasOwn(aggregates, kinds[0][0])) {
       throw wrong(
-        `aggregate "${as}" is not one`,
-        `It is "count", or an object with one of ${Object.keys(aggregates).join(', ')} and a JSON pointer.`,
+        `invalid aggregate "${as}"`,
+        `Use "count", or an object that maps one of ${Object.keys(aggregates).join(', ')} to a JSON pointer.`,
       )
     }
     pointing(kinds[0][1], `"${kinds[0][0]}" of aggregate "${as}"`)

@@ -86,9 +86,13 @@ export class RunningView {
     const known = await this.#shelf.note(name)
     const same = [known?.answering, known?.building].find((b) => b?.version === version)
     if (same && known?.definition !== undefined && JSON.stringify(known.definition) !== JSON.stringify(definition)) {
-      throw new DbError('duplicate_object', `view "${name}" has another definition in version ${version}`, {
-        hint: 'Raise the version: the view is made anew then.',
-      })
+      throw new DbError(
+        'duplicate_object',
+        `version ${version} of view "${name}" already exists with a different definition`,
+        {
+          hint: 'Increase the version to rebuild the view.',
+        },
+      )
     }
     this.#note = { name, answering: known?.answering, building: known?.building, definition }
     if (same !== undefined && (await this.#open(same))) {
@@ -340,8 +344,8 @@ export class RunningView {
     if (this.#failure !== undefined) {
       return new DbError(
         'object_not_in_prerequisite_state',
-        `view "${this.name}" stopped and has no answer: ${this.#failure.message}`,
-        { hint: 'Add it again with its code put right, then read.' },
+        `view "${this.name}" has failed: ${this.#failure.message}`,
+        { hint: "Fix the view's code and add it again." },
       )
     }
     return new DbError('cannot_connect_now', `view "${this.name}" is being built`, { hint: 'Try again in a moment.' })
@@ -351,7 +355,7 @@ export class RunningView {
   async current(): Promise<Builder> {
     if (!this.#ready && this.#note.answering !== undefined) {
       throw new DbError('cannot_connect_now', `version ${this.view.version} of view "${this.name}" is being built`, {
-        hint: 'The past can be asked for when it is done: try again in a moment.',
+        hint: 'Historical reads are available after the build. Try again in a moment.',
       })
     }
     const view = await this.settled()
@@ -377,10 +381,8 @@ export class RunningView {
     if ((key !== undefined) === this.view.keyed) return
     throw new DbError(
       'invalid_parameter_value',
-      this.view.keyed
-        ? `view "${this.name}" has a state a key, and no key was given`
-        : `view "${this.name}" has no keys`,
-      { hint: this.view.keyed ? 'Give a key, or read its entries.' : 'Leave the key out.' },
+      this.view.keyed ? `view "${this.name}" is keyed, but no key was given` : `view "${this.name}" is not keyed`,
+      { hint: this.view.keyed ? 'Give a key, or read its entries.' : 'Omit the key.' },
     )
   }
 
@@ -391,7 +393,7 @@ export class RunningView {
     } catch (error) {
       if (!(error instanceof ViewFailure)) throw error
       throw new DbError('raise_exception', `view "${this.name}" at event ${error.item.event.key}: ${error.message}`, {
-        hint: 'Put the code of the view right and add it again.',
+        hint: "Fix the view's code and add it again.",
         cause: error,
       })
     }

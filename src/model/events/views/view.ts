@@ -119,7 +119,10 @@ export function checked<S, A>(view: View<S, A>): View<S, A> {
   const wrong = (what: string, hint: string) =>
     new DbError('invalid_parameter_value', `view "${view.name}": ${what}`, { hint })
   if (typeof view.name !== 'string' || !/^[A-Za-z0-9_][A-Za-z0-9_.-]{0,127}$/.test(view.name))
-    throw wrong('not a name', 'Use 1 to 128 letters, digits, "_", "-" and ".", beginning with a letter, digit or "_".')
+    throw wrong(
+      'invalid name',
+      'Use 1 to 128 letters, digits, "_", "-" and ".", beginning with a letter, digit or "_".',
+    )
   if (!Number.isSafeInteger(view.version) || view.version < 1)
     throw wrong(`version ${view.version}`, 'Versions are integers from 1 upwards.')
   if (view.streams.length === 0 || view.streams.length > maxStreams)
@@ -127,14 +130,17 @@ export function checked<S, A>(view: View<S, A>): View<S, A> {
   try {
     jsonText(view.initial())
   } catch (error) {
-    throw wrong(`its initial state: ${(error as Error).message}`, 'States are JSON; so is the initial one.')
+    throw wrong(
+      `invalid initial state: ${(error as Error).message}`,
+      'Every state must be JSON, including the initial one.',
+    )
   }
   for (const stream of view.streams) {
     if (typeof stream.reduce !== 'function') throw wrong('no reducer', 'Give each stream a function `reduce`.')
     if ((stream.key !== undefined) !== view.keyed)
-      throw wrong('streams with and without a key', 'Give all streams of a join a function `key`, or none.')
+      throw wrong('mixes keyed and unkeyed streams', 'Give all streams of a join a function `key`, or none.')
     if (stream.retract !== undefined && !view.commutative)
-      throw wrong('`retract` in a view that is not commutative', 'Leave it out, or declare the view commutative.')
+      throw wrong('`retract` in a view that is not commutative', 'Omit it, or declare the view commutative.')
   }
   return view
 }

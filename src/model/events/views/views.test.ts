@@ -162,7 +162,7 @@ test('what a stopped view was made of is given up when it is erased, and made an
     if (keyed) assert.deepEqual(await views.get('picky', key), [1, 424_242, 3])
     await store.redact([keys[1]])
     await untilWithout(map, /424242/)
-    await assert.rejects(views.get('picky', key), /stopped and has no answer/)
+    await assert.rejects(views.get('picky', key), /has failed/)
     await views.add(picky(1_000_000))
     assert.deepEqual(await views.get('picky', key), keyed ? [1, 3, 5] : [1, 3, 600_000, 5])
     await views.close()
@@ -180,7 +180,7 @@ test('a version that answers while the next one is made, and a view without its 
   assert.deepEqual(await views.get('per-customer', 'ann'), { orders: 4, cents: [1, 424_242, 3, 77_777] })
   await store.redact([keys[1]])
   await untilWithout(map, /424242/)
-  await assert.rejects(views.get('per-customer', 'ann'), /stopped and has no answer/)
+  await assert.rejects(views.get('per-customer', 'ann'), /has failed/)
   await views.add({ ...perCustomer, version: 3 })
   assert.deepEqual(await views.get('per-customer', 'ann'), { orders: 3, cents: [1, 3, 77_777] })
   await views.close()
@@ -531,7 +531,7 @@ test('what cannot be is refused, with what to do', async () => {
       assert.match(e.message, says)
       return e.hint !== undefined
     })
-  bad(() => view()({ ...shape, name: 'a/b' }), /not a name/)
+  bad(() => view()({ ...shape, name: 'a/b' }), /invalid name/)
   bad(() => view()({ ...shape, version: 0 }), /version 0/)
   bad(() => view()({ ...shape, initial: Number.NaN }), /initial state: not JSON/)
   bad(() => view()({ ...shape, retract: (n: number) => n }), /retract/)
@@ -539,7 +539,7 @@ test('what cannot be is refused, with what to do', async () => {
   await assert.rejects(views.get('nothing'), (e: DbError) => e.code === 'undefined_object')
   await views.add(perCustomer)
   await assert.rejects(views.get('per-customer'), /no key was given/)
-  await assert.rejects(views.add(view()({ ...shape, store: 'elsewhere' })), /"elsewhere", which is not here/)
+  await assert.rejects(views.add(view()({ ...shape, store: 'elsewhere' })), /"elsewhere", which is not open/)
   await views.add(viewFromDefinition({ name: 'd', version: 1, aggregates: { n: 'count' } }))
   await assert.rejects(
     views.add(viewFromDefinition({ name: 'd', version: 1, aggregates: { m: 'count' } })),

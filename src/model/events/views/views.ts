@@ -253,7 +253,7 @@ class StoredViews implements Views {
       if (store === undefined) {
         throw new DbError(
           'object_not_in_prerequisite_state',
-          `view "${view.name}" reads ${stream.store === undefined ? 'a store without saying which' : `store "${stream.store}", which is not here`}`,
+          `view "${view.name}" reads ${stream.store === undefined ? 'an unnamed store' : `store "${stream.store}", which is not open`}`,
           { hint: `Stores here: ${stores.map((s) => s.name).join(', ')}.` },
         )
       }
@@ -274,7 +274,7 @@ class StoredViews implements Views {
   }
 
   #unknown(name: string): DbError {
-    return new DbError('undefined_object', `there is no view "${name}"`, {
+    return new DbError('undefined_object', `view "${name}" does not exist`, {
       hint: this.#views.size === 0 ? 'No view was added.' : `Views here: ${[...this.#views.keys()].join(', ')}.`,
     })
   }
@@ -343,7 +343,7 @@ class StoredViews implements Views {
   async #point(view: RunningView, { position, timeMs }: AsOf) {
     const builder = await view.current()
     if (timeMs !== undefined && !(timeMs >= 0 && timeMs < 2 ** 48)) {
-      throw new DbError('invalid_parameter_value', `${timeMs} is no time that an event can have`, {
+      throw new DbError('invalid_parameter_value', `invalid event time ${timeMs}`, {
         hint: 'Give milliseconds since 1970, from 0 to 281474976710655.',
       })
     }
@@ -359,9 +359,9 @@ class StoredViews implements Views {
       if (own !== undefined && (!Number.isSafeInteger(own) || own < 0 || own > builder.positions[i])) {
         throw new DbError(
           'position_unknown',
-          `position ${own} of store "${store.name}" is not there for view "${view.name}"`,
+          `view "${view.name}" has not reached position ${own} of store "${store.name}"`,
           {
-            hint: `Positions go from 0 to ${builder.positions[i]}.`,
+            hint: `Valid positions are 0 to ${builder.positions[i]}.`,
           },
         )
       }

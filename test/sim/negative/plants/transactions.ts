@@ -47,7 +47,7 @@ export const transactionPlants: readonly Plant[] = [
     edits: [
       {
         file: locks,
-        find: "if (since === undefined) throw aborted('a lock that it had on a row was lost with the leader that kept it')",
+        find: "if (since === undefined) throw aborted('one of its row locks was lost in a leader change')",
         replace: 'if (since === undefined) return mode === forKeyShare',
       },
     ],

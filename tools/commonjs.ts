@@ -2,7 +2,7 @@
  * The CommonJS half of the package, for test runners that load nothing else (jest as it comes): everything that the
  * client and the testing entry reach, module by module, in `cjs/` with the same paths.
  *
- *   src/a/b.ts ──▶ cjs/a/b.js, cjs/a/b.d.ts       data files are those of the ES modules; so are worker threads' modules
+ *   src/<name>.ts ──▶ cjs/<name>.js, cjs/<name>.d.ts       data files are those of the ES modules; so are worker threads' modules
  *
  * Dependencies that come as ES modules only are taken along in `cjs/vendor`.
  *

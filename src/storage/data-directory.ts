@@ -5,7 +5,7 @@
  *   DIR/VERSIONS  JSON: for each disk format of the registry, the newest version that the directory may contain
  *   DIR/BALLAST   space reserved for a full disk (ballast.ts)
  *   DIR/log/      commit log segments         (docs/formats/commit-log.md)
- *   DIR/store/    SSTables and the manifest   (docs/formats/table.md, manifest.md)
+ *   DIR/store/    SSTables and the manifest   (docs/formats/sstable.md, manifest.md)
  *
  * Versions are raised before anything else is written, so an older release never reads newer bytes.
  */

@@ -16,7 +16,7 @@
  * searches long enough can write events whose sums cancel out, and so hide these from a comparison by fingerprints. What
  * others wrote is out of their reach, and comparison by positions does not use sums.
  *
- * Not here: what is asked and answered (reconcile.ts).
+ * Not here: what is asked and answered (compare.ts).
  */
 import { getU32 } from './byte-input.ts'
 import { putU32 } from './byte-output.ts'

@@ -7,7 +7,7 @@
  *
  * What is declared of the table is of its partitions, too: columns, constraints, indexes, triggers of rows.
  *
- * Not here: where rows go (execute/modify/partition-router.ts), reading (plan/partition-paths.ts), DDL (ddl/table/partitions.ts).
+ * Not here: where rows go (execute/modify/partition-router.ts), reading (plan/paths/member-paths.ts), DDL (ddl/table/partitions.ts).
  */
 
 import type { Expr } from '../query.ts'

@@ -10,7 +10,7 @@ import type { RelationDescriptor } from './descriptors.ts'
 /** Makes the rows of a virtual relation for a session: arrays of values in column order. */
 export type RowSource = (session: SystemSession) => readonly (readonly Value[])[]
 
-/** What row sources may look at; the session layer extends it (system/session.ts narrows it). */
+/** What row sources may look at; the session layer extends it (execute/session.ts narrows it). */
 export interface SystemSession {
   /** Rows made for this catalog version, by relation oid; cleared when the catalog changes. */
   readonly cache: Map<number, readonly (readonly Value[])[]>

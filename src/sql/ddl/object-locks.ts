@@ -7,7 +7,7 @@
  *   used      objects that its descriptors name                             table locks by their ids, ACCESS SHARE
  *   dropped   objects that others may name                                  the same, ACCESS EXCLUSIVE
  *
- * Not here: keeping readers and writers of rows away, which each command does (context.ts); why (docs/decisions/ddl-claims.md).
+ * Not here: keeping readers and writers of rows away, which each command does (context.ts); why (docs/decisions/ddl-locking.md).
  */
 import { type Step, WAIT, YIELD } from '../../base/index.ts'
 import { accessExclusive, accessShare, keyText, textKey } from '../../transaction/index.ts'

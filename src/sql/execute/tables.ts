@@ -3,7 +3,7 @@
  *
  * Row keys are `storage id │ primary key columns`, or `storage id │ row id` for a table without a primary key. Index
  * keys are `storage id │ index columns │ row key's tail (unless unique and without nulls)`, their value is that tail.
- * docs/formats/keys.md has the picture.
+ * docs/formats/rows.md has the picture.
  */
 
 import { assert, DbError } from '../../base/index.ts'

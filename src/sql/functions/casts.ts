@@ -1,7 +1,7 @@
 /**
  * Casts between the number types, and length coercions written as functions (varchar(text, int, bool), …).
  *
- * Not here: casts through text (the type's parse and format), date and time (datetime-casts.ts), jsonb (jsonb.ts).
+ * Not here: casts through text (the type's parse and format), date and time (datetime/datetime.ts), jsonb (jsonb.ts).
  */
 import { DbError } from '../../base/index.ts'
 import { roundEven } from '../types/datetime/calendar.ts'

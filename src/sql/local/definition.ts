@@ -2,7 +2,7 @@
  * What a local table may be, and what may be done to it: only what stays true when stores that have not seen each other's
  * changes merge.
  *
- * Not here: continuous views (continuous-view.ts), CREATE TABLE itself (ddl/table/tables.ts).
+ * Not here: continuous views (continuous-views.ts), CREATE TABLE itself (ddl/table/tables.ts).
  */
 import { DbError } from '../../base/index.ts'
 import type { RelationDescriptor } from '../catalog/descriptors.ts'

@@ -1,7 +1,7 @@
 /**
  * boolean: true before nothing, after false.
  *
- * Not here: the operators (functions/boolean.ts).
+ * Not here: the operators (functions/comparisons.ts).
  */
 import type { ByteWriter } from '../../encoding/index.ts'
 import { BaseType, expectLength, invalidSyntax, type TypeFacts } from './base-type.ts'

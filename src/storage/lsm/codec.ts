@@ -1,5 +1,5 @@
 /**
- * Sections of a table file: checksummed, perhaps compressed. docs/formats/table.md has the layout.
+ * Sections of a table file: checksummed, perhaps compressed. docs/formats/sstable.md has the layout.
  *
  *   │ checksum │ codec │ stored bytes │ raw bytes │ stored … │        16 bytes of header
  *

@@ -1,7 +1,7 @@
 /**
  * Builds a table file in memory: versions come in order, bytes come out. Pure, so that it runs on a worker.
  *
- *   blocks … │ filter │ index │ properties │ footer            docs/formats/table.md
+ *   blocks … │ filter │ index │ properties │ footer            docs/formats/sstable.md
  *
  * Not here: writing the file, choosing what goes in.
  */

@@ -19,7 +19,7 @@ import { keyLengthMask, type Run } from './run.ts'
 import { footerBytes, tableMagic } from './table-builder.ts'
 import { tableName } from './table-meta.ts'
 
-/** Columns of a table's index; see docs/formats/table.md. */
+/** Columns of a table's index; see docs/formats/sstable.md. */
 export interface TableIndex {
   readonly count: number
   readonly bytes: Uint8Array

@@ -3,7 +3,7 @@
  *
  *   edit ─▶ open what is added ─▶ append to the manifest, sync ─▶ install the new version ─▶ old files go with their readers
  *
- * Not here: why tables change (flusher.ts, compactor.ts, lsm-engine.ts).
+ * Not here: why tables change (compactor.ts, lsm-engine.ts).
  */
 import type { Timestamp } from '../../base/index.ts'
 import type { Io } from '../../io/index.ts'

@@ -1,5 +1,5 @@
 /**
- * Large transactions travel in chunks. PROTOCOLS "Transactions": durable, invisible; one small entry at commit makes them
+ * Large transactions travel in chunks. See docs/protocols.md: durable, invisible; one small entry at commit makes them
  * visible.
  *
  *   chunk entry   u8 22 │ u32 generation │ i64 transaction │ u32 number │ u32 gateway │ block first │ block low │ block high │ write set

@@ -45,7 +45,7 @@ test('settings that are read somewhere are in a table', () => {
   const documented = documentedSettings()
   const sources = globSync('src/sql/**/*.ts', { cwd: root }).map((f) => readFileSync(join(root, f), 'utf8'))
   for (const source of sources) {
-    for (const [, name] of source.matchAll(/settings\.(?:get|on|number)\('([\w.]+)'/g))
+    for (const [, name] of source.matchAll(/settings\s*\.(?:get|on|number)\('([\w.]+)'/g))
       assert.ok(documented.has(name.toLowerCase()), name)
   }
   for (const name of documented) assert.ok(settingFacts.has(name), name)

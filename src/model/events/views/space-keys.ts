@@ -1,5 +1,5 @@
 /**
- * The keys of the ordered map in which views live (docs/formats/views.md).
+ * The keys of the ordered map in which views live (docs/formats/event-views.md).
  *
  *   00 name                                a view: which builds of it there are
  *   01                                     number of the next build

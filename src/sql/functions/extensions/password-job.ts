@@ -4,7 +4,7 @@
  *   $2a$10$ salt of 22 letters    bcrypt, of 2^10 rounds
  *   $1$ salt of up to 8 letters   MD5 a thousand times (Poul-Henning Kamp, 1994)
  *
- * It is made to take long, so a worker does it (session/crypt.ts).
+ * It is made to take long, so a worker does it (session/database/passwords.ts).
  */
 import { createHash } from 'node:crypto'
 import { createRequire } from 'node:module'

@@ -1,7 +1,7 @@
 /**
  * What the extension pgcrypto adds, by OpenSSL as in PostgreSQL: digests, keyed ones, random bytes, salts, AES.
  *
- * Not here: crypt(), which takes long (password-job.ts, session/crypt.ts); the PGP functions and the ciphers of former days.
+ * Not here: crypt(), which takes long (password-job.ts, session/database/passwords.ts); the PGP functions and the ciphers of former days.
  */
 import { createCipheriv, createDecipheriv, createHash, createHmac, type Hash, type Hmac } from 'node:crypto'
 import { DbError } from '../../../base/index.ts'

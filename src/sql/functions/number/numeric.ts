@@ -1,7 +1,7 @@
 /**
  * Functions and operators of numeric.
  *
- * Not here: the arithmetic itself (types/number/numeric.ts, types/number/numeric-math.ts), aggregates (aggregates-numeric.ts).
+ * Not here: the arithmetic itself (types/number/numeric.ts, types/number/numeric-math.ts), aggregates (aggregate/aggregates.ts).
  */
 import { DbError } from '../../../base/index.ts'
 import {

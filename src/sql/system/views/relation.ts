@@ -6,7 +6,7 @@
  * A column that a maker leaves out is NULL, or empty where PostgreSQL has it NOT NULL. A relation that nobody defines
  * is there and empty. Rows of `stable` relations are kept until the catalog changes, others are made for each scan.
  *
- * Not here: the rows (the other modules of this folder), look-up by name (../system-schema.ts).
+ * Not here: the rows (the other modules of this folder), look-up by name (catalog/system-schema.ts).
  */
 
 import type { Catalog } from '../../catalog/catalog.ts'

@@ -4,7 +4,7 @@
  *   text     (1,"a b",)          an empty place is NULL
  *   binary   number of columns │ (type oid, length or -1, value) …   32 bits each
  *
- * Not here: field selection and row comparison operators (the binder's and functions/record.ts).
+ * Not here: field selection and row comparison operators (the binder's and functions/comparisons.ts).
  */
 
 import { DbError } from '../../../base/index.ts'

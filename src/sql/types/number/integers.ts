@@ -2,7 +2,7 @@
  * int2, int4, int8, and the unsigned 32-bit oid, xid and cid. An int8 is a number while it is a safe integer, else a
  * bigint; relational operators compare the two exactly.
  *
- * Not here: arithmetic (functions/number/integer.ts), xid8 and pg_lsn (text-types.ts).
+ * Not here: arithmetic (functions/number/integer.ts), xid8 and pg_lsn (catalog-types.ts).
  */
 import { DbError } from '../../../base/index.ts'
 import type { ByteWriter } from '../../../encoding/index.ts'

@@ -2,7 +2,7 @@
  * bit(n) and bit varying(n): a string of 0 and 1.
  *
  * Binary: number of bits (32), then the bits, the last byte filled up with zeros.
- * Not here: operators (functions/bit.ts).
+ * Not here: operators (functions/string/bytea.ts).
  */
 import { DbError } from '../../../base/index.ts'
 import type { ByteWriter } from '../../../encoding/index.ts'

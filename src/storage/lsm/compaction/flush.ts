@@ -1,7 +1,7 @@
 /**
  * Turns a memtable into a table: a pure job for a worker, which reads the arena where it is.
  *
- * Not here: writing the file and the manifest (../flusher.ts).
+ * Not here: writing the file and the manifest (../lsm-engine.ts).
  */
 import type { Timestamp } from '../../../base/index.ts'
 import type { CpuJob, Pause } from '../../../io/index.ts'

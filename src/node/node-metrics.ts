@@ -15,7 +15,7 @@ export function registerNodeMetrics(metrics: Metrics, opened: OpenedStore, serve
     'Client connections accepted.',
     () => server.stats().connectionsAccepted,
   )
-  metrics.counter('lattice_statements_total', 'Statements begun.', () => server.stats().statements)
+  metrics.counter('lattice_statements_total', 'Statements started.', () => server.stats().statements)
   metrics.counter('lattice_commits_total', 'Transactions committed.', () => store.commits)
   metrics.counter('lattice_rollbacks_total', 'Transactions rolled back.', () => store.rollbacks)
   metrics.gauge('lattice_transactions_active', 'Open transactions.', () => store.active.size)
@@ -24,7 +24,7 @@ export function registerNodeMetrics(metrics: Metrics, opened: OpenedStore, serve
   metrics.counter('lattice_block_cache_hits_total', 'Block cache hits.', () => engine.stats().blockCacheHits)
   metrics.counter('lattice_block_cache_misses_total', 'Blocks read from disk.', () => engine.stats().blockCacheMisses)
   metrics.counter('lattice_flushes_total', 'Memtable flushes.', () => engine.stats().flushes)
-  metrics.counter('lattice_compactions_total', 'Compactions done.', () => engine.stats().compactions)
+  metrics.counter('lattice_compactions_total', 'Compactions completed.', () => engine.stats().compactions)
   metrics.counter('lattice_compacted_bytes_total', 'Bytes written by compactions.', () => engine.stats().bytesCompacted)
   metrics.counter(
     'lattice_write_stall_seconds_total',

@@ -169,7 +169,7 @@ interface Statements {
 
 function statements(session: Session, table: RelationDescriptor): Statements {
   const schema = session.catalog.schema(table.schema)
-  if (schema === undefined) throw new DbError('undefined_table', `"${table.name}" is gone`)
+  if (schema === undefined) throw new DbError('undefined_table', `table "${table.name}" no longer exists`)
   const name = `${quoteIdentifier(schema.name)}.${quoteIdentifier(table.name)}`
   const keys = primaryColumns(table)!
   const columns = table.columns.filter((c) => !c.dropped && c.generated === undefined)

@@ -181,7 +181,7 @@ export class Routing {
       }
       // A long wait at a live leaseholder is not time spent looking for one.
       if (this.#host.now() - began > patienceMs * 1000) deadline = this.#host.now() + patienceMs * 1000
-      if (this.#host.now() > deadline) throw unavailable()
+      if (this.#host.now() > deadline) throw unavailable(this.#host, key)
       // The first failure is mostly a stale route; afterwards an election is under way.
       if (turn > 0) await this.#pause()
     }
@@ -349,8 +349,19 @@ export class Routing {
   }
 }
 
-function unavailable(): DbError {
-  return new DbError('connection_failure', 'partition is unavailable: no leaseholder is reachable', {
+function describeOutage({ router, liveness }: Host, key: Uint8Array): string {
+  const route = router.find(key)
+  if (route === undefined) return 'partition is unavailable: its replicas are unknown'
+  const { partition, nodes } = route
+  const down = nodes.filter((node) => !liveness.hears(node))
+  const summary = `partition ${partition.id} is unavailable: ${nodes.length - down.length} of ${nodes.length} replicas reachable`
+  return down.length === 0
+    ? `${summary}, but none holds the lease`
+    : `${summary} (unreachable nodes: ${down.join(', ')})`
+}
+
+function unavailable(host: Host, key: Uint8Array): DbError {
+  return new DbError('connection_failure', describeOutage(host, key), {
     detail: `This node found no leaseholder for ${patienceMs / 1000} s.`,
     hint: 'Retry when a majority of the partition’s replicas is up and reachable.',
   })

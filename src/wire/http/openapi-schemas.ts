@@ -15,7 +15,7 @@ const object = (required: readonly string[], properties: Record<string, object>,
 })
 const list = (items: object) => ({ type: 'array', items })
 
-const positions = { type: 'object', additionalProperties: integer, description: 'By store.' }
+const positions = { type: 'object', additionalProperties: integer, description: 'Keyed by store.' }
 
 const event = {
   key: ref('Key'),

@@ -254,7 +254,7 @@ class StoredViews implements Views {
         throw new DbError(
           'object_not_in_prerequisite_state',
           `view "${view.name}" reads ${stream.store === undefined ? 'an unnamed store' : `store "${stream.store}", which is not open`}`,
-          { hint: `Stores here: ${stores.map((s) => s.name).join(', ')}.` },
+          { hint: `Available stores: ${stores.map((s) => s.name).join(', ')}.` },
         )
       }
       if (!out.includes(store)) out.push(store)
@@ -275,7 +275,7 @@ class StoredViews implements Views {
 
   #unknown(name: string): DbError {
     return new DbError('undefined_object', `view "${name}" does not exist`, {
-      hint: this.#views.size === 0 ? 'No view was added.' : `Views here: ${[...this.#views.keys()].join(', ')}.`,
+      hint: this.#views.size === 0 ? 'No view was added.' : `Available views: ${[...this.#views.keys()].join(', ')}.`,
     })
   }
 

@@ -37,7 +37,15 @@ import { bpcharOid, textOid, varcharOid } from '../types/oids.ts'
 import { TextSlice, TextType } from '../types/string/text.ts'
 import type { Type, Value } from '../types/type.ts'
 import { BinaryReader } from './binary-reader.ts'
-import { type CopyOptions, CsvReader, maxRecordBytes, type RecordReader, recordTooLong, TextReader } from './format.ts'
+import {
+  type CopyOptions,
+  CsvReader,
+  checkForcedColumns,
+  maxRecordBytes,
+  type RecordReader,
+  recordTooLong,
+  TextReader,
+} from './format.ts'
 import { StrayLineEnd } from './line-ends.ts'
 
 /** Shorter records are read as soon as they are complete. */
@@ -117,6 +125,11 @@ export class CopyIn implements Portal {
     this.#columns = columnsOf(session, this.#relation, node)
     this.#requireRight()
     // Before the client is asked for data.
+    checkForcedColumns(
+      options,
+      this.#columns.map((c) => c.name),
+      this.#relation,
+    )
     if (node.whereClause) bindCondition(context, this.#relation, node.whereClause, 'copy', 'WHERE')
     this.#openReader()
     session.requireWritable('COPY FROM', this.#relation)

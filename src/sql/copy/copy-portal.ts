@@ -11,7 +11,7 @@ import type { Node } from '../parse/parser.ts'
 import type { Session } from '../session/session.ts'
 import type { Portal, RowSink } from '../session-api.ts'
 import { CopyIn, columnsOf } from './copy-in.ts'
-import { binarySignature, type CopyOptions, copyOptions, RowWriterText } from './format.ts'
+import { binarySignature, type CopyOptions, checkForcedColumns, copyOptions, RowWriterText } from './format.ts'
 
 export function copyPortal(session: Session, node: any, text: string, last: boolean): Portal {
   session.requireLive()
@@ -53,6 +53,7 @@ class CopyOut implements Portal {
     this.#inner = session.statementCache.bind(statement, [], false)
     const fields = this.#inner.fields ?? []
     this.#names = fields.map((f) => f.name)
+    checkForcedColumns(options, this.#names, node.relation && lookUpRelation(contextOf(session), node.relation))
     this.#slots = fields.map((f) => f.slot)
     this.#writer = new RowWriterText(
       options,

@@ -3,6 +3,8 @@
 import { isAscii } from 'node:buffer'
 import { DbError } from '../../base/index.ts'
 import type { ByteWriter } from '../../encoding/index.ts'
+import type { RelationDescriptor } from '../catalog/descriptors.ts'
+import { liveColumn } from '../catalog/inheritance.ts'
 import { characterPosition } from '../parse/parser.ts'
 import { nulInText } from '../types/string/client-text.ts'
 import type { Type, TypeContext, Value } from '../types/type.ts'
@@ -76,6 +78,27 @@ export function copyOptions(nodes: readonly any[], direction: 'from' | 'to' = 'f
   }
   checkCharacters(options)
   return options
+}
+
+/** Raises an error if a FORCE option names a column that is not copied. The relation is undefined for a query. */
+export function checkForcedColumns(
+  { forceQuote, forceNotNull, forceNull }: CopyOptions,
+  copied: readonly string[],
+  relation: RelationDescriptor | undefined,
+): void {
+  const lists = {
+    FORCE_QUOTE: forceQuote === '*' ? [] : forceQuote,
+    FORCE_NOT_NULL: forceNotNull,
+    FORCE_NULL: forceNull,
+  }
+  for (const [option, names] of Object.entries(lists)) {
+    const name = names.find((candidate) => !copied.includes(candidate))
+    if (name === undefined) continue
+    if (relation !== undefined && liveColumn(relation, name) !== undefined)
+      throw new DbError('invalid_column_reference', `${option} column "${name}" not referenced by COPY`)
+    const owner = relation === undefined ? '' : ` of relation "${relation.name}"`
+    throw new DbError('undefined_column', `column "${name}"${owner} does not exist`)
+  }
 }
 
 function headerOf(arg: any): boolean | 'match' {

@@ -19,7 +19,9 @@ export interface Document {
   positions(word: WordNode): readonly number[] | undefined
 }
 
-const fits = (place: number, { weights }: WordNode) => weights === 0 || (weights & (1 << weightOf(place))) !== 0
+/** Whether an occurrence has one of the weight labels that the term asks for. */
+export const hasWeight = (place: number, { weights }: WordNode): boolean =>
+  weights === 0 || (weights & (1 << weightOf(place))) !== 0
 
 /** Calls `take` for each word of the vector that the query's word means, until it answers true. */
 export function someWord(vector: TsVector, word: WordNode, take: (index: number) => boolean): boolean {
@@ -42,7 +44,7 @@ class VectorDocument implements Document {
   has(word: WordNode): boolean {
     return someWord(this.#vector, word, (i) => {
       const places = this.#vector.places[i]
-      return word.weights === 0 || places === undefined || places.some((p) => fits(p, word))
+      return word.weights === 0 || places === undefined || places.some((p) => hasWeight(p, word))
     })
   }
 
@@ -50,7 +52,7 @@ class VectorDocument implements Document {
     const found: Places[] = []
     const unknown = someWord(this.#vector, word, (i) => {
       const places = this.#vector.places[i]
-      if (places !== undefined) found.push(word.weights === 0 ? places : places.filter((p) => fits(p, word)))
+      if (places !== undefined) found.push(word.weights === 0 ? places : places.filter((p) => hasWeight(p, word)))
       return places === undefined
     })
     if (unknown) return undefined

@@ -54,40 +54,41 @@ function wordsOf(
   return node ?? gap
 }
 
-interface Cleaned {
+/** A subquery without its stop words, and the positions that they took up on each side; with no word left, all `before`. */
+interface Padded {
+  readonly before: number
   readonly node: QueryNode | undefined
-  /** Positions that gaps at the left and right end take up. */
-  readonly left: number
-  readonly right: number
+  readonly after: number
 }
 
-/** Takes the gaps out. */
-function clean(node: OpenNode): Cleaned {
-  switch (node.kind) {
-    case 'word':
-      return { node, left: 0, right: 0 }
-    case 'gap':
-      return { node: undefined, left: 0, right: 0 }
-    case 'not': {
-      const arg = clean(node.arg)
-      return { ...arg, node: arg.node && { kind: 'not', arg: arg.node } }
-    }
+function padding(positions: number): Padded {
+  return { before: positions, node: undefined, after: 0 }
+}
+
+/** Padding between two words becomes distance. Padding at an end stays, for an enclosing phrase. */
+function followedBy(a: Padded, distance: number, b: Padded): Padded {
+  const between = a.after + distance + b.before
+  if (a.node === undefined) return { ...b, before: a.before + between }
+  if (b.node === undefined) return { ...a, after: between }
+  return { before: a.before, node: join('phrase', a.node, b.node, Math.min(maxDistance, between)), after: b.after }
+}
+
+/** The operands of AND and OR overlap. If both have words, their paddings could disagree, so the result has none. */
+function overlaid(a: Padded, kind: 'and' | 'or', b: Padded): Padded {
+  if (a.node === undefined) return b.node === undefined ? padding(Math.max(a.before, b.before)) : b
+  return b.node === undefined ? a : { before: 0, node: join(kind, a.node, b.node), after: 0 }
+}
+
+function withoutStopWords(node: OpenNode): Padded {
+  if (node.kind === 'gap') return padding(0)
+  if (node.kind === 'word') return { before: 0, node, after: 0 }
+  if (node.kind === 'not') {
+    const arg = withoutStopWords(node.arg)
+    return { ...arg, node: arg.node && { kind: 'not', arg: arg.node } }
   }
-  const left = clean(node.left)
-  const right = clean(node.right)
-  const phrase = node.kind === 'phrase'
-  const distance = phrase ? node.distance : 0
-  if (left.node === undefined && right.node === undefined) {
-    const width = phrase ? left.left + distance + right.left : Math.max(left.left, right.left)
-    return { node: undefined, left: width, right: width }
-  }
-  if (left.node === undefined)
-    return { node: right.node, left: phrase ? left.left + distance + right.left : 0, right: right.right }
-  if (right.node === undefined)
-    return { node: left.node, left: left.left, right: phrase ? left.right + distance + right.right : 0 }
-  if (!phrase) return { node: join(node.kind, left.node, right.node), left: 0, right: 0 }
-  const whole = Math.min(maxDistance, distance + left.right + right.left)
-  return { node: join('phrase', left.node, right.node, whole), left: left.left, right: right.right }
+  const left = withoutStopWords(node.left)
+  const right = withoutStopWords(node.right)
+  return node.kind === 'phrase' ? followedBy(left, node.distance, right) : overlaid(left, node.kind, right)
 }
 
 function finish(node: OpenNode | undefined, text: string, context: TypeContext): TsQuery {
@@ -95,7 +96,7 @@ function finish(node: OpenNode | undefined, text: string, context: TypeContext):
     noLexemes(text, context)
     return new TsQuery(undefined)
   }
-  const query = clean(node).node
+  const query = withoutStopWords(node).node
   if (query === undefined)
     context.notice?.("text-search query contains only stop words or doesn't contain lexemes, ignored")
   return new TsQuery(query)

@@ -1,230 +1,206 @@
 /**
- * How well a document answers a query: ts_rank by how often words stand in it and how near to each other, ts_rank_cd by how
- * densely its passages cover the query.
+ * Relevance ranking (PostgreSQL manual, 12.3.3). A rank is one of three scores, divided by the normalizers that the caller
+ * selects:
  *
- * The constants are PostgreSQL's, which computes partly in single precision; so does this, to answer with the same digits.
+ *   frequency       ts_rank: the mean over the terms of their occurrences' weights, the nth discounted by n²
+ *   proximity       ts_rank of a conjunction or phrase: a noisy OR over pairs of occurrences of different terms
+ *   cover density   ts_rank_cd: a sum over the minimal extents that satisfy the query, in which short extents count more
  *
- * Source: the PostgreSQL manual, 12.3.3; Clarke, Cormack and Tudhope, "Relevance Ranking for One to Three Term Queries".
+ * Cover density is from Clarke, Cormack and Tudhope, "Relevance Ranking for One to Three Term Queries" (1999).
+ * The manual gives no formulas. The constants and the single-precision rounding reproduce PostgreSQL's digits, which
+ * test/sql/scripts/ranking.sql checks.
  */
 import { DbError } from '../../base/index.ts'
 import type { SqlArray } from '../types/container/array.ts'
 import { compareText } from '../types/string/code-points.ts'
-import { nodesOf, type QueryNode, type TsQuery, type WordNode } from '../types/string/tsquery.ts'
+import type { QueryNode, TsQuery, WordNode } from '../types/string/tsquery.ts'
 import { maxPosition, type Places, positionOf, type TsVector, weightOf } from '../types/string/tsvector.ts'
-import { type Document, matchesNode, someWord } from './match.ts'
+import { HitIndex, termsOf } from './hits.ts'
+import { hasWeight, someWord } from './match.ts'
 
-const single = Math.fround
+const float4 = Math.fround
 
-/** Of D, C, B and A. */
+/** The weights of the labels D, C, B and A. */
 type Weights = readonly number[]
-const usual: Weights = [0.1, 0.2, 0.4, 1].map(single)
+const defaultWeights: Weights = [0.1, 0.2, 0.4, 1].map(float4)
 
+/** Validates a weights argument. A negative weight selects the default. */
 export function weightsOf(array: SqlArray | undefined): Weights {
-  if (array === undefined) return usual
+  if (array === undefined) return defaultWeights
   if (array.dimensions.length !== 1)
     throw new DbError('array_subscript_error', 'array of weight must be one-dimensional')
   if (array.items.length < 4) throw new DbError('array_subscript_error', 'array of weight is too short')
   if (array.items.includes(null)) throw new DbError('null_value_not_allowed', 'array of weight must not contain nulls')
-  return usual.map((own, i) => {
-    const given = array.items[i] as number
-    if (given > 1) throw new DbError('invalid_parameter_value', 'weight out of range')
-    return given >= 0 ? single(given) : own
+  const given = array.items.slice(0, 4) as number[]
+  if (given.some((weight) => weight > 1)) throw new DbError('invalid_parameter_value', 'weight out of range')
+  return given.map((weight, label) => (weight >= 0 ? float4(weight) : defaultWeights[label]))
+}
+
+/** Returns the indexes of the lexemes that a term matches; a prefix may match several. */
+function lexemesOf(vector: TsVector, term: WordNode): number[] {
+  const found: number[] = []
+  someWord(vector, term, (lexeme) => {
+    found.push(lexeme)
+    return false
   })
+  return found
 }
 
-/** Bits of the last argument: what the rank is divided by. */
-const byLogLength = 1
-const byLength = 2
-const byDistance = 4
-const byWords = 8
-const byLogWords = 16
-const byItself = 32
-
-function lengthOf({ places }: TsVector): number {
-  return places.reduce((sum, own) => sum + (own?.length ?? 1), 0)
+interface Scoring {
+  readonly vector: TsVector
+  /** The base of the logarithm of the document's length. */
+  readonly base: number
+  /** The harmonic mean of the distances between extents; 1 if there are none. */
+  readonly spacing: number
 }
 
-/** Each word of a query once, in order. */
-function wordsOf(root: QueryNode): WordNode[] {
-  const words = nodesOf(root).filter((n): n is WordNode => n.kind === 'word')
-  words.sort((a, b) => compareText(a.text, b.text))
-  return words.filter((w, i) => i === 0 || w.text !== words[i - 1].text)
+const lengthOf = ({ places }: TsVector): number => places.reduce((sum, list) => sum + (list?.length ?? 1), 0)
+
+/** The divisor that each bit of the normalization argument selects, lowest bit first. */
+const normalizers: readonly ((scoring: Scoring) => number)[] = [
+  ({ vector, base }) => Math.log(lengthOf(vector) + 1) / Math.log(base),
+  ({ vector }) => lengthOf(vector),
+  ({ spacing }) => spacing,
+  ({ vector }) => vector.words.length,
+  ({ vector }) => Math.log(vector.words.length + 1) / Math.LN2,
+]
+
+function normalized(score: number, bits: number, scoring: Scoring, round: (value: number) => number): number {
+  const divided = normalizers.reduce((s, divisor, bit) => (bits & (1 << bit) ? round(s / divisor(scoring)) : s), score)
+  // Bit 32 maps the rank into [0, 1).
+  return float4(bits & 32 ? divided / round(divided + 1) : divided)
 }
 
-/** Stands for the places of a word that has none. */
-const nowhere: Places = [maxPosition]
-const unplaced: Places = [0]
+/** The occurrences of one lexeme; undefined if it was stripped of its positions. */
+type Occurrences = Places | undefined
 
-function nearness(distance: number): number {
-  return distance > 100 ? 1e-30 : single(1 / (1.005 + 0.05 * Math.exp(single(distance) / 1.5 - 2)))
+/** The limit of Σ 1/n², to the digits that give PostgreSQL's results. */
+const discountSum = 1.64493406685
+
+/** The discounted weights of a lexeme's occurrences, in which the heaviest occurrence keeps its full weight. */
+function discountedWeight(weights: Weights, occurrences: Occurrences): number {
+  const full = occurrences?.map((place) => weights[weightOf(place)]) ?? [weights[0]]
+  const discounted = full.map((weight, i) => float4(weight / (i + 1) ** 2))
+  const heaviest = full.indexOf(Math.max(...full))
+  const total = discounted.reduce((sum, weight) => float4(sum + weight))
+  return float4(float4(total + full[heaviest]) - discounted[heaviest])
 }
 
-function rankTogether(weights: Weights, vector: TsVector, words: readonly WordNode[]): number {
-  const seen: (Places | undefined)[] = []
-  let rank = -1
-  words.forEach((word, n) => {
-    someWord(vector, word, (i) => {
-      const own = vector.places[i] ?? nowhere
-      seen[n] = own
-      for (let k = 0; k < n; k++) {
-        const other = seen[k]
-        if (other === undefined) continue
-        for (const a of own)
-          for (const b of other) {
-            let distance = Math.abs(positionOf(a) - positionOf(b))
-            if (distance === 0 && own !== nowhere && other !== nowhere) continue
-            if (distance === 0) distance = maxPosition + 1
-            const weight = single(
-              Math.sqrt(single(single(weights[weightOf(a)] * weights[weightOf(b)]) * single(nearness(distance)))),
-            )
-            rank = rank < 0 ? weight : single(1 - (1 - rank) * (1 - weight))
-          }
-      }
-      return false
-    })
-  })
-  return rank
+function frequency(weights: Weights, terms: readonly (readonly Occurrences[])[]): number {
+  const total = terms.flat().reduce((sum, lexeme) => float4(sum + discountedWeight(weights, lexeme) / discountSum), 0)
+  return float4(total / terms.length)
 }
 
-function rankApart(weights: Weights, vector: TsVector, words: readonly WordNode[]): number {
-  let rank = 0
-  for (const word of words) {
-    someWord(vector, word, (i) => {
-      const own = vector.places[i] ?? unplaced
-      let sum = 0
-      let best = -1
-      let bestAt = 0
-      own.forEach((place, at) => {
-        const weight = weights[weightOf(place)]
-        sum = single(sum + single(weight / ((at + 1) * (at + 1))))
-        if (weight > best) {
-          best = weight
-          bestAt = at
-        }
-      })
-      // The sum of 1/n² goes to π²/6.
-      rank = single(rank + single(single(best + sum) - single(best / ((bestAt + 1) * (bestAt + 1)))) / 1.64493406685)
-      return false
-    })
-  }
-  return words.length > 0 ? single(rank / words.length) : rank
+/** By distance: a logistic curve that falls from about 1. Beyond the table, occurrences are as good as unrelated. */
+const closeness = Float32Array.from({ length: 101 }, (_, gap) => 1 / (1.005 + 0.05 * Math.exp(gap / 1.5 - 2)))
+const unrelated = float4(1e-30)
+/** A stripped lexeme counts as one occurrence with label D at the last position. */
+const stripped: Places = [maxPosition]
+
+/** Adds the evidence of each pair of occurrences of two lexemes to a noisy OR, which is undefined while it is empty. */
+function withPairs(
+  score: number | undefined,
+  weights: Weights,
+  one: Occurrences,
+  other: Occurrences,
+): number | undefined {
+  let combined = score
+  for (const a of one ?? stripped)
+    for (const b of other ?? stripped) {
+      const gap = Math.abs(positionOf(a) - positionOf(b))
+      // Two terms that match the same word are no evidence of proximity.
+      if (gap === 0 && one !== undefined && other !== undefined) continue
+      const near = gap > 0 && gap < closeness.length ? closeness[gap] : unrelated
+      const evidence = float4(Math.sqrt(float4(float4(weights[weightOf(a)] * weights[weightOf(b)]) * near)))
+      combined = combined === undefined ? evidence : float4(1 - (1 - combined) * (1 - evidence))
+    }
+  return combined
 }
 
-export function rank(weights: Weights, vector: TsVector, { root }: TsQuery, method: number): number {
-  const count = vector.words.length
-  if (count === 0 || root === undefined) return 0
-  const words = wordsOf(root)
-  const together = (root.kind === 'and' || root.kind === 'phrase') && words.length > 1
-  let out = (together ? rankTogether : rankApart)(weights, vector, words)
-  if (out < 0) out = single(1e-20)
-  if (method & byLogLength) out = single(out / (Math.log(lengthOf(vector) + 1) / Math.log(2)))
-  if (method & byLength) out = single(out / lengthOf(vector))
-  if (method & byWords) out = single(out / count)
-  if (method & byLogWords) out = single(out / (Math.log(count + 1) / Math.log(2)))
-  if (method & byItself) out = single(out / single(out + 1))
-  return out
+/** Pairs each lexeme of a term with the last lexeme of every term before it. */
+function proximity(weights: Weights, terms: readonly (readonly Occurrences[])[]): number {
+  const present = terms.filter((lexemes) => lexemes.length > 0)
+  let score: number | undefined
+  for (let term = 1; term < present.length; term++)
+    for (const lexeme of present[term])
+      for (let earlier = 0; earlier < term; earlier++)
+        score = withPairs(score, weights, lexeme, present[earlier].at(-1))
+  return score ?? float4(1e-20)
 }
 
-/** One word of the document that the query names, at one place. */
-interface Spot {
+/** ts_rank. It ignores negation and the query's weight labels, and counts a repeated term once. */
+export function rank(weights: Weights, vector: TsVector, { root }: TsQuery, normalization: number): number {
+  if (root === undefined || vector.words.length === 0) return 0
+  const terms = [...Map.groupBy(termsOf(root), ({ text }) => text)]
+    .sort(([a], [b]) => compareText(a, b))
+    .map(([, [term]]) => lexemesOf(vector, term).map((lexeme) => vector.places[lexeme]))
+  const needsSeveral = terms.length > 1 && (root.kind === 'and' || root.kind === 'phrase')
+  const score = needsSeveral ? proximity(weights, terms) : frequency(weights, terms)
+  return normalized(score, normalization, { vector, base: 2, spacing: 1 }, float4)
+}
+
+/** A word of the document that at least one term matches. */
+interface Word {
   readonly position: number
-  readonly weight: number
-  readonly words: readonly WordNode[]
+  readonly label: number
 }
 
-function spotsOf(vector: TsVector, root: QueryNode): Spot[] {
-  const asked = nodesOf(root).filter((n): n is WordNode => n.kind === 'word')
-  const byWord = new Map<number, WordNode[]>()
-  for (const word of asked) {
-    someWord(vector, word, (i) => {
-      const known = byWord.get(i)
-      if (known === undefined) byWord.set(i, [word])
-      else known.push(word)
-      return false
-    })
-  }
-  const out: Spot[] = []
-  for (const [i, words] of byWord)
-    for (const place of vector.places[i] ?? []) {
-      const fitting = words.filter((w) => w.weights === 0 || (w.weights & (1 << weightOf(place))) !== 0)
-      if (fitting.length > 0) out.push({ position: positionOf(place), weight: weightOf(place), words: fitting })
-    }
-  return out.sort((a, b) => a.position - b.position || a.weight - b.weight)
+/** Returns the matching words in document order, and an index whose places count those words. */
+function matchingWords(vector: TsVector, root: QueryNode): { readonly words: Word[]; readonly index: HitIndex } {
+  // The key orders by position, then label, then lexeme.
+  const found: (Word & { readonly key: number; readonly term: WordNode })[] = []
+  for (const term of termsOf(root))
+    for (const lexeme of lexemesOf(vector, term))
+      for (const place of vector.places[lexeme] ?? []) {
+        const position = positionOf(place)
+        const label = weightOf(place)
+        if (hasWeight(place, term))
+          found.push({ term, position, label, key: (position * 4 + label) * vector.words.length + lexeme })
+      }
+  found.sort((a, b) => a.key - b.key)
+  const words: Word[] = []
+  const hits = found.map((hit, i) => {
+    if (hit.key !== found[i - 1]?.key) words.push(hit)
+    return { term: hit.term, position: hit.position, place: words.length - 1 }
+  })
+  return { words, index: new HitIndex(root, hits) }
 }
 
-/** A passage of the document: the spots that were added. */
-class Passage implements Document {
-  readonly #positions = new Map<WordNode, number[]>()
-
-  add({ words, position }: Spot, before: boolean): void {
-    for (const word of words) {
-      const known = this.#positions.get(word)
-      if (known === undefined) this.#positions.set(word, [position])
-      else if (before) known.unshift(position)
-      else known.push(position)
-    }
+/** The paper's covers: extents that satisfy the query and contain no shorter extent that does. They may overlap. */
+function coversOf(words: readonly Word[], index: HitIndex): (readonly Word[])[] {
+  const covers: (readonly Word[])[] = []
+  for (let start = 0, end = 0; end < words.length; end++) {
+    if (!index.satisfies(start, end)) continue
+    let first = end
+    while (!index.satisfies(first, end)) first--
+    covers.push(words.slice(first, end + 1))
+    // With negation, a cover that begins later may end earlier, so the end starts over too.
+    start = first + 1
+    end = first
   }
-
-  has(word: WordNode): boolean {
-    return this.#positions.has(word)
-  }
-
-  positions(word: WordNode): readonly number[] {
-    return this.#positions.get(word) ?? []
-  }
+  return covers
 }
 
-interface Cover {
-  readonly first: number
-  readonly last: number
+/** The harmonic mean of the cover's weights, divided by one more than the number of other words within it. */
+function density(weights: Weights, cover: readonly Word[]): number {
+  const meanWeight = cover.length / cover.reduce((sum, { label }) => sum + 1 / weights[label], 0)
+  const others = cover.at(-1)!.position - cover[0].position + 1 - cover.length
+  // Words may share a position. Half as many other words as steps between the hits are assumed then.
+  return meanWeight / (1 + (others >= 0 ? others : (cover.length - 1) >> 1))
 }
 
-/** The shortest passages that answer the query, each beginning after the one before it. */
-function* covers(spots: readonly Spot[], root: QueryNode): Iterable<Cover> {
-  for (let from = 0; from < spots.length; ) {
-    const ahead = new Passage()
-    let last = from
-    for (; last < spots.length; last++) {
-      ahead.add(spots[last], false)
-      if (matchesNode(root, ahead)) break
-    }
-    if (last === spots.length) return
-    const back = new Passage()
-    let first = last
-    for (; first > from; first--) {
-      back.add(spots[first], true)
-      if (matchesNode(root, back)) break
-    }
-    yield { first, last }
-    from = first + 1
-  }
+function spacingOf(covers: readonly (readonly Word[])[]): number {
+  const centres = covers.map((cover) => (cover[0].position + cover.at(-1)!.position) / 2)
+  const gaps = centres.slice(1).map((centre, i) => centre - centres[i])
+  const inverses = gaps.reduce((sum, gap) => (gap > 0 ? sum + 1 / gap : sum), 0)
+  return inverses > 0 ? covers.length / inverses : 1
 }
 
-export function coverRank(weights: Weights, vector: TsVector, { root }: TsQuery, method: number): number {
-  if (root === undefined) return 0
-  const spots = spotsOf(vector, root)
-  let out = 0
-  let distances = 0
-  let before = 0
-  let count = 0
-  for (const { first, last } of covers(spots, root)) {
-    let inverse = 0
-    for (let i = first; i <= last; i++) inverse += 1 / weights[spots[i].weight]
-    const from = spots[first].position
-    const to = spots[last].position
-    const noise = to - from - (last - first)
-    out += (last - first + 1) / inverse / (1 + (noise < 0 ? (last - first) >> 1 : noise))
-    const middle = (from + to) / 2
-    if (count > 0 && middle > before) distances += 1 / (middle - before)
-    before = middle
-    count++
-  }
-  const words = vector.words.length
-  if (method & byLogLength && words > 0) out /= Math.log(lengthOf(vector) + 1)
-  if (method & byLength && words > 0) out /= lengthOf(vector)
-  if (method & byDistance && count > 0 && distances > 0) out /= count / distances
-  if (method & byWords && words > 0) out /= words
-  if (method & byLogWords && words > 0) out /= Math.log(words + 1) / Math.log(2)
-  if (method & byItself) out /= out + 1
-  return single(out)
+/** ts_rank_cd. Stripped lexemes do not count. */
+export function coverRank(weights: Weights, vector: TsVector, { root }: TsQuery, normalization: number): number {
+  if (root === undefined || vector.words.length === 0) return 0
+  const { words, index } = matchingWords(vector, root)
+  const covers = coversOf(words, index)
+  const score = covers.reduce((sum, cover) => sum + density(weights, cover), 0)
+  return normalized(score, normalization, { vector, base: Math.E, spacing: spacingOf(covers) }, (exact) => exact)
 }

@@ -39,3 +39,7 @@ begin; set local search_path = absent, information_schema, public; select curren
 
 create temp table mine (); set search_path = pg_temp, public;
 select current_schema ~ '^pg_temp_', cardinality(current_schemas(false))
+
+select template, to_char(0, template), to_char(0.5, template), to_char(-12.5, template), to_char(1200.1, template)
+from unnest(array['FML9999', '9G999D99', 'FM9G999D90', 'FM9099.99', 'S9999.9', '9999.9S', '9999.9PR', 'FM9999.9PR', '9999PL',
+  'MI9999', '99V99', '"n: "9999th']) template

@@ -97,55 +97,42 @@ function similarity(a: Int32Array, b: Int32Array): number {
   return share(common, a.length, b.length)
 }
 
+/** For each trigram of a list, the index of its next occurrence, or the list's length. */
+function nextOccurrences(trigrams: readonly number[]): Int32Array {
+  const next = new Int32Array(trigrams.length)
+  const later = new Map<number, number>()
+  for (let i = trigrams.length - 1; i >= 0; i--) {
+    next[i] = later.get(trigrams[i]) ?? trigrams.length
+    later.set(trigrams[i], i)
+  }
+  return next
+}
+
 /**
- * The greatest similarity between the wanted trigrams and any extent of the text, or, when strict, any extent of whole words.
- * PostgreSQL moves the extent's end on and its start after it while that helps; so must we, to come to the same number.
+ * The greatest similarity between the wanted trigrams and an extent of the text; if strict, an extent of whole words.
+ * The search is greedy, which PostgreSQL's results require: no extent starts before the best one for the previous end.
  */
-function extentSimilarity(wanted: Int32Array, text: Placed, strict: boolean): number {
-  const { trigrams, begins, ends } = text
-  const found = new Set(wanted)
-  /** Where the extent has each trigram last. */
-  const last = new Map<number, number>()
-  let lower = strict ? 0 : -1
-  let different = 0
-  let common = 0
+function extentSimilarity(wanted: Int32Array, { trigrams, begins, ends }: Placed, strict: boolean): number {
+  const wantedSet = new Set(wanted)
+  const isWanted = trigrams.map((trigram) => wantedSet.has(trigram))
+  const next = nextOccurrences(trigrams)
   let greatest = 0
-  for (let upper = 0; upper < trigrams.length; upper++) {
-    const trigram = trigrams[upper]
-    const isFound = found.has(trigram)
-    if (lower >= 0 || isFound) {
-      if (!last.has(trigram)) {
-        different++
-        if (isFound) common++
+  let floor = 0
+  for (let end = 0; end < trigrams.length; end++) {
+    if (strict ? !ends.has(end) : !isWanted[end]) continue
+    let best = 0
+    // The extent grows to the left, and counts each trigram at its last occurrence. Ties go to the longer extent.
+    for (let start = end, lowest = floor, distinct = 0, common = 0; start >= lowest; start--) {
+      if (next[start] > end) {
+        distinct++
+        if (isWanted[start]) common++
       }
-      last.set(trigram, upper)
-    }
-    if (strict ? !ends.has(upper) : !isFound) continue
-    if (lower === -1) {
-      lower = upper
-      different = 1
-    }
-    let best = share(common, wanted.length, different)
-    const before = lower
-    let restCommon = common
-    let restDifferent = different
-    for (let start = before; start <= upper; start++) {
-      if (!strict || begins.has(start)) {
-        const now = share(restCommon, wanted.length, restDifferent)
-        if (now > best) {
-          best = now
-          different = restDifferent
-          common = restCommon
-          lower = start
-        }
-      }
-      if (last.get(trigrams[start]) !== start) continue
-      restDifferent--
-      if (found.has(trigrams[start])) restCommon--
+      const score = share(common, wanted.length, distinct)
+      if (score < best || (strict && !begins.has(start))) continue
+      best = score
+      floor = start
     }
     greatest = Math.max(greatest, best)
-    for (let start = before; start < lower; start++)
-      if (last.get(trigrams[start]) === start) last.delete(trigrams[start])
   }
   return greatest
 }

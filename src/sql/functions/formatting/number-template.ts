@@ -1,11 +1,16 @@
 /**
- * The templates of to_char and to_number for numbers: '999D99MI' cut into places, and what they say as a whole.
+ * Number templates of to_char and to_number, such as '999D99MI' (PostgreSQL manual, 9.8).
  *
- * Templates are remembered. Not here: writing (to-char-number.ts), reading (to-number.ts), dates (datetime-template.ts).
+ * A template is tokenized, checked against a table of patterns that exclude each other, and summarized by counting.
  */
 import { DbError, TextCache } from '../../../base/index.ts'
 
-export type Mark = '9' | '0' | '.' | ',' | 'L' | 'S' | 'MI' | 'PL' | 'SG' | 'TH' | 'th' | 'RN' | 'rn' | 'literal'
+const marks = ['9', '0', '.', ',', 'L', 'MI', 'PL', 'SG', 'TH', 'th', 'RN', 'rn', 'literal'] as const
+/** A pattern that takes up room in the text. */
+export type Mark = (typeof marks)[number]
+/** The other patterns modify the whole template. B, C and SP have no effect. */
+type Pattern = Mark | 'S' | 'PR' | 'FM' | 'V' | 'EEEE' | 'B' | 'C' | 'SP'
+
 export interface Place {
   readonly mark: Mark
   readonly text: string
@@ -13,167 +18,114 @@ export interface Place {
 
 export interface NumberTemplate {
   readonly places: readonly Place[]
-  /** Digits before and after the point. */
-  pre: number
-  post: number
-  /** Positions (from 0, over digits) of the first and last 0. */
-  zeroStart: number
-  zeroEnd: number
-  zero: boolean
-  decimal: boolean
-  fill: boolean
-  /** S before the number, after it, or absent. */
-  locked: '' | 'before' | 'after'
-  /** Digits written before the S. */
-  preAtSign: number
-  plus: boolean
-  minus: boolean
-  bracket: boolean
-  roman: boolean
-  multiply: boolean
-  shift: number
-  scientific: boolean
+  /** The number of digits before and after the point. Nines after V count as `shift` instead. */
+  readonly pre: number
+  readonly post: number
+  readonly shift: number
+  /** The index of the first digit that shows a leading zero, or Infinity. */
+  readonly zerosFrom: number
+  /** The number of digits up to and including the last 0. */
+  readonly zerosTo: number
+  /** The side of the number on which S puts the sign. */
+  readonly anchoredSign: 'before' | 'after' | undefined
+  /** Whether there is a point, FM, PL or SG, MI or SG, PR, RN, V, EEEE. */
+  readonly decimal: boolean
+  readonly fill: boolean
+  readonly plus: boolean
+  readonly minus: boolean
+  readonly bracket: boolean
+  readonly roman: boolean
+  readonly multiply: boolean
+  readonly scientific: boolean
 }
 
-const words = 'EEEE FM MI PL PR RN SG SP TH rn th eeee fm mi pl pr sg sp'.split(' ')
-
-function syntax(message: string): DbError {
-  return new DbError('syntax_error', message)
+interface Token {
+  readonly pattern: Pattern
+  readonly text: string
+  readonly quoted: boolean
 }
 
-function parseTemplate(text: string): NumberTemplate {
-  const places: Place[] = []
-  const t: NumberTemplate = {
-    places,
-    pre: 0,
-    post: 0,
-    zeroStart: 0,
-    zeroEnd: 0,
-    zero: false,
-    decimal: false,
-    fill: false,
-    locked: '',
-    preAtSign: 0,
-    plus: false,
-    minus: false,
-    bracket: false,
-    roman: false,
-    multiply: false,
-    shift: 0,
-    scientific: false,
-  }
-  let at = 0
-  while (at < text.length) {
-    if (text[at] === '"') {
-      at++
-      while (at < text.length && text[at] !== '"') {
-        if (text[at] === '\\' && at + 1 < text.length) at++
-        places.push({ mark: 'literal', text: text[at++] })
-      }
-      at++
-      continue
-    }
-    if (text[at] === '\\' && text[at + 1] === '"') at++
-    const word = words.find((candidate) => text.startsWith(candidate, at))
-    const token = word ?? String.fromCodePoint(text.codePointAt(at)!)
-    at += token.length
-    note(t, places, token)
-  }
-  return t
+/** Quoted text, a pattern in upper or lower case, or any other character. */
+const tokenSyntax =
+  /"((?:\\.|[^"])*)"?|(EEEE|FM|MI|PL|PR|RN|SG|SP|TH|eeee|fm|mi|pl|pr|rn|sg|sp|th|[90.,BCDGLSVbcdglsv])|\\(?=")(.)|(.)/gsu
+/** Patterns that do not stand for their upper case. The locale's point and separator are those of "C". */
+const spellings: Readonly<Record<string, Pattern>> = { D: '.', d: '.', G: ',', g: ',', th: 'th', rn: 'rn' }
+
+function tokenize(template: string): Token[] {
+  return [...template.matchAll(tokenSyntax)].flatMap(([text, quoted, pattern, quote]): Token[] => {
+    if (pattern !== undefined)
+      return [{ pattern: spellings[pattern] ?? (pattern.toUpperCase() as Pattern), text, quoted: false }]
+    const characters = quoted?.replaceAll(/\\(.)/gsu, '$1') ?? quote ?? text
+    return Array.from(characters, (character) => ({
+      pattern: 'literal',
+      text: character,
+      quoted: quoted !== undefined,
+    }))
+  })
 }
 
-/** A sign mark, which excludes the other ways to write signs. */
-function noteSign(t: NumberTemplate, places: Place[], token: string, lower: string): void {
-  if (lower === 's') {
-    if (t.locked !== '') throw syntax('cannot use "S" twice')
-    if (t.plus || t.minus || t.bracket) throw syntax('cannot use "S" and "PL"/"MI"/"SG"/"PR" together')
-    t.locked = t.decimal ? 'after' : 'before'
-    if (!t.decimal) t.preAtSign = t.pre
-  } else if (lower === 'pr') {
-    if (t.locked !== '' || t.plus || t.minus) throw syntax('cannot use "PR" and "S"/"PL"/"MI"/"SG" together')
-    t.bracket = true
-  } else {
-    if (t.locked !== '') throw syntax(`cannot use "S" and "${token.toUpperCase()}" together`)
-    t.minus ||= lower !== 'pl'
-    t.plus ||= lower !== 'mi'
-    places.push({ mark: lower.toUpperCase() as Mark, text: '' })
+/** A pattern, the patterns that must not precede it, and the error. */
+const exclusions: readonly (readonly [Pattern, readonly Pattern[], message: string, detail?: string])[] = [
+  ['9', ['PR'], '"9" must be ahead of "PR"'],
+  ['0', ['PR'], '"0" must be ahead of "PR"'],
+  ['.', ['.'], 'multiple decimal points'],
+  ['.', ['V'], 'cannot use "V" and decimal point together'],
+  ['V', ['.'], 'cannot use "V" and decimal point together'],
+  ['S', ['S'], 'cannot use "S" twice'],
+  ['S', ['PL', 'MI', 'SG', 'PR'], 'cannot use "S" and "PL"/"MI"/"SG"/"PR" together'],
+  ['PR', ['S', 'PL', 'MI', 'SG'], 'cannot use "PR" and "S"/"PL"/"MI"/"SG" together'],
+  ['MI', ['S'], 'cannot use "S" and "MI" together'],
+  ['PL', ['S'], 'cannot use "S" and "PL" together'],
+  ['SG', ['S'], 'cannot use "S" and "SG" together'],
+  ['EEEE', ['EEEE'], 'cannot use "EEEE" twice'],
+  [
+    'EEEE',
+    ['FM', 'S', 'PR', 'MI', 'PL', 'SG', 'RN', 'rn', 'V'],
+    '"EEEE" is incompatible with other formats',
+    '"EEEE" may only be used together with digit and decimal point patterns.',
+  ],
+]
+
+/** Raises syntax_error for the first token that an earlier one excludes. */
+function validate(tokens: readonly Token[]): void {
+  const earlier = new Set<Pattern>()
+  for (const { pattern, quoted } of tokens) {
+    if (earlier.has('EEEE') && pattern !== 'EEEE' && !quoted)
+      throw new DbError('syntax_error', '"EEEE" must be the last pattern used')
+    const broken = exclusions.find(([own, others]) => own === pattern && others.some((other) => earlier.has(other)))
+    if (broken !== undefined) throw new DbError('syntax_error', broken[2], { detail: broken[3] })
+    earlier.add(pattern)
   }
 }
 
-/** A digit's place, 9 or 0. */
-function noteDigit(t: NumberTemplate, places: Place[], digit: '9' | '0'): void {
-  if (t.bracket) throw syntax(`"${digit}" must be ahead of "PR"`)
-  if (digit === '0' && !t.zero && !t.decimal) {
-    t.zero = true
-    t.zeroStart = t.pre + 1
-  }
-  if (t.decimal) t.post++
-  else if (t.multiply && digit === '9') t.shift++
-  else t.pre++
-  if (digit === '0') t.zeroEnd = t.pre + t.post
-  places.push({ mark: digit, text: digit })
-}
-
-function noteScientific(t: NumberTemplate): void {
-  if (t.scientific) throw syntax('cannot use "EEEE" twice')
-  if (t.fill || t.locked !== '' || t.bracket || t.minus || t.plus || t.roman || t.multiply) {
-    throw new DbError('syntax_error', '"EEEE" is incompatible with other formats', {
-      detail: '"EEEE" may only be used together with digit and decimal point patterns.',
-    })
-  }
-  t.scientific = true
-}
-
-/** Takes one token of a template in. */
-function note(t: NumberTemplate, places: Place[], token: string): void {
-  const lower = token.toLowerCase()
-  if (t.scientific && lower !== 'eeee') throw syntax('"EEEE" must be the last pattern used')
-  switch (lower) {
-    case '9':
-    case '0':
-      return noteDigit(t, places, lower)
-    case '.':
-    case 'd':
-      if (t.decimal) throw syntax('multiple decimal points')
-      if (t.multiply) throw syntax('cannot use "V" and decimal point together')
-      t.decimal = true
-      places.push({ mark: '.', text: '.' })
-      return
-    case 's':
-    case 'mi':
-    case 'pl':
-    case 'sg':
-    case 'pr':
-      return noteSign(t, places, token, lower)
-    case 'eeee':
-      return noteScientific(t)
-    case 'fm':
-      t.fill = true
-      return
-    case 'v':
-      if (t.decimal) throw syntax('cannot use "V" and decimal point together')
-      t.multiply = true
-      return
-    case 'rn':
-      t.roman = true
-      places.push({ mark: token as Mark, text: '' })
-      return
-    case 'th':
-      places.push({ mark: token as Mark, text: '' })
-      return
-    case 'l':
-      places.push({ mark: 'L', text: '' })
-      return
-    case 'g':
-    case ',':
-      places.push({ mark: ',', text: ',' })
-      return
-    case 'b':
-    case 'c':
-    case 'sp':
-      return
-    default:
-      places.push({ mark: 'literal', text: token })
+function summarize(tokens: readonly Token[]): NumberTemplate {
+  const patterns = tokens.map(({ pattern }) => pattern)
+  const has = (...wanted: Pattern[]): boolean => wanted.some((pattern) => patterns.includes(pattern))
+  const indexOf = (pattern: Pattern): number => (has(pattern) ? patterns.indexOf(pattern) : patterns.length)
+  const [point, scale, sign, firstZero] = [indexOf('.'), indexOf('V'), indexOf('S'), indexOf('0')]
+  const digitsBefore = (end: number): number =>
+    patterns.filter((pattern, i) => i < end && (pattern === '0' || (pattern === '9' && i < scale))).length
+  const pre = digitsBefore(point)
+  const shift = patterns.slice(scale).filter((pattern) => pattern === '9').length
+  return {
+    places: tokens.flatMap(({ pattern, text }) => {
+      const mark = marks.find((candidate) => candidate === pattern)
+      return mark === undefined ? [] : [{ mark, text }]
+    }),
+    pre,
+    post: digitsBefore(patterns.length) - pre,
+    shift,
+    zerosFrom: firstZero < point ? digitsBefore(firstZero) : Number.POSITIVE_INFINITY,
+    zerosTo: digitsBefore(patterns.lastIndexOf('0') + 1),
+    anchoredSign: !has('S') ? undefined : digitsBefore(sign) < pre + shift ? 'before' : 'after',
+    decimal: has('.'),
+    fill: has('FM'),
+    plus: has('PL', 'SG'),
+    minus: has('MI', 'SG'),
+    bracket: has('PR'),
+    roman: has('RN', 'rn'),
+    multiply: has('V'),
+    scientific: has('EEEE'),
   }
 }
 
@@ -182,7 +134,9 @@ const cache = new TextCache<NumberTemplate>(256, 65_536)
 export function numberTemplate(text: string): NumberTemplate {
   let template = cache.get(text)
   if (template === undefined) {
-    template = parseTemplate(text)
+    const tokens = tokenize(text)
+    validate(tokens)
+    template = summarize(tokens)
     cache.set(text, template)
   }
   return template

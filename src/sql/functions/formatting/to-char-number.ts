@@ -31,165 +31,59 @@ import type { FunctionCode } from '../function.ts'
 import { ordinalSuffix } from './datetime-template.ts'
 import { type NumberTemplate, numberTemplate } from './number-template.ts'
 
-/** Writes digits into places. One instance a number. */
-class NumberWriter {
-  readonly #t: NumberTemplate
-  readonly #number: string
-  readonly #negative: boolean
-  readonly #blank: number
-  #count: number
-  #current = 0
-  #at = 0
-  #started = false
-  #signWritten: boolean
-  #locked: NumberTemplate['locked']
-  #bracket: boolean
-  /** Last digit that FM keeps, as an offset into the number; -1 without FM or point. */
-  #lastRelevant = -1
-  #out = ''
+/** The text before the first digit and after the last one, where MI and SG do not place the sign themselves. */
+function signAffixes(t: NumberTemplate, negative: boolean): readonly [prefix: string, suffix: string] {
+  const sign = negative ? '-' : '+'
+  if (t.anchoredSign !== undefined) return t.anchoredSign === 'before' ? [sign, ''] : ['', sign]
+  if (negative) return t.bracket ? [t.minus ? '' : '<', '>'] : [t.minus ? '' : '-', '']
+  if (t.bracket && (t.plus || t.minus)) return [t.minus ? '' : ' ', ' ']
+  const space = t.fill || t.minus ? '' : ' '
+  return [space, t.bracket ? space : '']
+}
 
-  constructor(t: NumberTemplate, number: string, negative: boolean, blank: number) {
-    this.#t = t
-    this.#number = number
-    this.#negative = negative
-    this.#blank = blank
-    this.#locked = t.locked
-    this.#bracket = t.bracket
-    if (t.plus || t.minus) {
-      this.#signWritten = !(t.plus && !t.minus)
-    } else {
-      if (!negative && t.fill) this.#bracket = false
-      this.#signWritten = !negative && t.fill && t.locked === ''
-      if (t.locked === 'before' && t.pre === t.preAtSign) this.#locked = 'after'
-    }
-    this.#count = t.post + t.pre - 1
-    if (t.fill && t.decimal) this.#lastRelevant = this.#relevant()
-    if (!this.#signWritten && blank === 0) this.#count++
-  }
+/** FM drops the zeros at the end of a fraction. Returns the length of the rest, which includes those that a 0 asks for. */
+function significantLength(t: NumberTemplate, number: string, indent: number): number {
+  if (!t.fill || !t.decimal || !number.includes('.')) return number.length
+  let length = number.length
+  while (number[length - 1] === '0') length--
+  return Math.min(number.length, Math.max(length, t.zerosTo - indent + 1))
+}
 
-  #relevant(): number {
-    const point = this.#number.indexOf('.')
-    if (point < 0) return -1
-    let last = this.#number.length - 1
-    while (last > point && this.#number[last] === '0') last--
-    if (this.#t.zeroEnd > this.#blank) {
-      const kept = Math.min(this.#number.length - 1, this.#t.zeroEnd - this.#blank)
-      if (last < kept) last = kept
-    }
-    return last
+/**
+ * Lays a number out in the template's columns, one for each digit and the point.
+ *
+ * @param number the digits and the point, without a sign
+ * @param indent the number of columns to its left
+ */
+function layOut(t: NumberTemplate, number: string, negative: boolean, indent: number): string {
+  const padding = t.fill ? '' : ' '
+  const length = significantLength(t, number, indent)
+  // A 9 shows no zero before the point, unless FM would leave nothing but the point.
+  const bareZero = number[0] === '0' && t.post > 0 && t.zerosFrom === Number.POSITIVE_INFINITY
+  const hidesZero = bareZero && number[length - 1] !== '.'
+  const firstColumn = Math.min(t.zerosFrom, hidesZero ? indent + 1 : indent)
+  const lastColumn = t.pre + t.post - (t.decimal ? 0 : 1) - (t.minus && indent === 0 ? 1 : 0)
+  const [prefix, suffix] = signAffixes(t, negative)
+  let out = ''
+  let column = 0
+  let afterDigit = false
+  for (const { mark, text } of t.places) {
+    if (mark === '9' || mark === '0' || mark === '.') {
+      const at = column - indent
+      const cell = column < firstColumn ? padding : at < 0 ? '0' : at < length || mark === '0' ? (number[at] ?? '') : ''
+      out += (column === firstColumn ? prefix : '') + cell + (column === lastColumn ? suffix : '')
+      afterDigit = column >= firstColumn && cell !== '' && cell !== '.' && !(bareZero && at === 0)
+      column++
+    } else if (mark === ',') out += afterDigit ? ',' : padding
+    else if (mark === 'L') out += ' '
+    else if (mark === 'MI') out += negative ? '-' : padding
+    else if (mark === 'PL') out += negative ? padding : '+'
+    else if (mark === 'SG') out += negative ? '-' : '+'
+    else if (mark === 'literal') out += text
+    else if ((mark === 'TH' || mark === 'th') && number[0] !== '#' && !negative && !t.decimal)
+      out += ordinalSuffix(number, mark)
   }
-
-  write(): string {
-    for (const { mark, text } of this.#t.places) {
-      switch (mark) {
-        case '9':
-        case '0':
-        case '.':
-          this.#place(mark)
-          break
-        case ',':
-          if (this.#started) this.#out += ','
-          else if (!this.#t.fill) this.#out += ' '
-          break
-        case 'L':
-          if (!this.#t.fill) this.#out += ' '
-          break
-        case 'MI':
-          if (this.#negative) this.#out += '-'
-          else if (!this.#t.fill) this.#out += ' '
-          break
-        case 'PL':
-          if (!this.#negative) this.#out += '+'
-          else if (!this.#t.fill) this.#out += ' '
-          break
-        case 'SG':
-          this.#out += this.#negative ? '-' : '+'
-          break
-        case 'TH':
-        case 'th':
-          if (this.#number[0] !== '#' && !this.#negative && !this.#t.decimal)
-            this.#out += ordinalSuffix(this.#number, mark)
-          break
-        case 'S':
-        case 'RN':
-        case 'rn':
-          break
-        default:
-          this.#out += text
-      }
-    }
-    return this.#out
-  }
-
-  /** A leading "0" of 0.x that a template without zeros does not show. */
-  #hiddenZero(): boolean {
-    return !this.#t.zero && this.#at === 0 && this.#number[0] === '0' && this.#t.post !== 0
-  }
-
-  #endsAtPoint(): boolean {
-    return this.#lastRelevant >= 0 && this.#number[this.#lastRelevant] === '.'
-  }
-
-  #sign(): void {
-    const t = this.#t
-    if (this.#signWritten) return
-    const reached = this.#current >= this.#blank || (t.zero && t.zeroStart - 1 === this.#current)
-    if (!reached || (this.#hiddenZero() && !this.#endsAtPoint())) return
-    if (this.#locked !== '') {
-      if (this.#locked !== 'before') return
-      this.#out += this.#negative ? '-' : '+'
-    } else if (this.#bracket) {
-      this.#out += this.#negative ? '<' : ' '
-    } else if (this.#negative) {
-      this.#out += '-'
-    } else if (!t.fill) {
-      this.#out += ' '
-    }
-    this.#signWritten = true
-  }
-
-  #place(mark: '9' | '0' | '.'): void {
-    const t = this.#t
-    this.#started = false
-    this.#sign()
-    const zeroStart = t.zeroStart - 1
-    if (this.#current < this.#blank && (!t.zero || zeroStart > this.#current)) {
-      if (!t.fill) this.#out += ' '
-    } else if (t.zero && this.#current < this.#blank) {
-      this.#out += '0'
-      this.#started = true
-    } else {
-      this.#digit(mark)
-      if (this.#at < this.#number.length) this.#at++
-    }
-    let end = this.#count + (this.#blank > 0 ? 1 : 0) + (t.decimal ? 1 : 0)
-    if (this.#lastRelevant >= 0 && this.#lastRelevant === this.#at) end = this.#current
-    if (this.#current + 1 === end) this.#trailingSign()
-    this.#current++
-  }
-
-  #trailingSign(): void {
-    if (this.#signWritten && this.#bracket) this.#out += this.#negative ? '>' : ' '
-    else if (this.#locked === 'after') this.#out += this.#negative ? '-' : '+'
-  }
-
-  #digit(mark: '9' | '0' | '.'): void {
-    const c = this.#number[this.#at]
-    if (c === '.') {
-      if (!this.#endsAtPoint() || this.#t.fill) this.#out += '.'
-      return
-    }
-    if (this.#lastRelevant >= 0 && this.#at > this.#lastRelevant && mark !== '0') return
-    if (this.#hiddenZero()) {
-      if (!this.#t.fill) this.#out += ' '
-      else if (this.#endsAtPoint()) this.#out += '0'
-      return
-    }
-    if (c !== undefined) {
-      this.#out += c
-      this.#started = true
-    }
-  }
+  return out
 }
 
 function toRoman(value: number): string {
@@ -281,7 +175,7 @@ function write(t: NumberTemplate, value: Numeric, minus = false): string {
   }
   const length = number.includes('.') ? number.indexOf('.') : number.length
   if (length > pre) number = '#'.repeat(pre) + (t.post > 0 || t.decimal ? `.${'#'.repeat(t.post)}` : '')
-  return new NumberWriter(counted, number, negative, Math.max(pre - length, 0)).write()
+  return layOut(counted, number, negative, Math.max(pre - length, 0))
 }
 
 /** The exact value of a double rounded to decimals, halves to even: what C's printf does. */

@@ -51,7 +51,7 @@ function readPlace(t: NumberTemplate, mark: Mark, text: string, from: number, ou
   if (out.sign !== '' || out.digits === '') return at
   if (!isDigit && !isPoint) out.sign = t.plus || t.minus ? signOf(character) : ''
   // S accepts a sign directly after any digit, wherever it stands in the template.
-  else if (t.locked !== '') out.sign = signOf(text[at])
+  else if (t.anchoredSign !== undefined) out.sign = signOf(text[at])
   return (isDigit || isPoint) && out.sign !== '' ? at + 1 : at
 }
 

@@ -2,7 +2,7 @@
  * Reads dates and times in all the ways PostgreSQL does: ISO 8601, run-together digits, month names, three orders of
  * day, month and year, Julian days, years with day numbers, special words, zones by name, abbreviation or offset.
  *
- * Two steps: `split` cuts the text into fields by their first character, `DateTimeReader` gives each field its meaning
+ * Two steps: `splitDateTime` tokenizes the text, `DateTimeReader` gives each field its meaning
  * from what is still missing. The rules of ambiguity are those of PostgreSQL's datetime.c (as facts).
  * Not here: which instant the fields mean (datetime-types.ts), intervals (interval-input.ts), to_date (functions).
  */
@@ -18,71 +18,53 @@ export interface InputField {
   readonly text: string
 }
 
-const space = /\s/
-/** These end before a digit, as in 1h30m, where other letters would begin a zone's name. */
-const unitLetters = /^[ymdhs]$/
 const digit = /[0-9]/
-const letter = /[A-Za-z\u0080-\uffff]/
 
-/** Cuts input into fields; undefined when some character fits nowhere. */
-export function splitDateTime(text: string): InputField[] | undefined {
+/** The lexical grammar. The first rule that matches applies; one without a kind is skipped. */
+const lexicon: readonly (readonly [RegExp, FieldKind | undefined])[] = [
+  [/\d+:[\d:.]*/y, 'time'],
+  [/\d+(?:-\d+-[\d-]*|\/\d+\/[\d/]*|\.\d+\.[\d.]*|[-/]\d+)/y, 'date'],
+  [/\d+\.\d+/y, 'number'],
+  [/\d+(?:-[a-z\d-]*|\/[a-z\d/]*|\.[a-z\d.]*)/y, 'date'],
+  [/\d+|\.\d*/y, 'number'],
+  [/\s+|[!-*,/:-@[-`{-~]/y, undefined],
+  [/[a-z\u0080-\uffff]+/y, 'string'],
+  [/[+-]\s*\d[\d:.-]*/y, 'zone'],
+  [/[+-]\s*(?=[a-z\u0080-\uffff])(?!\s)[a-z]*/y, 'special'],
+]
+
+/** The rest of a date or a zone name that begins with a word: jan-08-99, europe/rome, utc+3. */
+const wordTail = /[-/.+\d][a-z\d+\-/_.:]*/y
+/** Units end before a digit, as in 1h30m. */
+const unitLetters = /^[ymdhs]$/
+
+function matchAt(pattern: RegExp, text: string, at: number): string | undefined {
+  pattern.lastIndex = at
+  return pattern.exec(text)?.[0]
+}
+
+/** Returns the tail that belongs to a word, or ''. Keywords and units take none that begins with a digit or a plus. */
+function tailOf(head: string, text: string, at: number): string {
+  const tail = matchAt(wordTail, text, at) ?? ''
+  return /^[+\d]/.test(tail) && (isCoreWord(head) || unitLetters.test(head)) ? '' : tail
+}
+
+/** Splits input into fields. Returns undefined if a character fits no rule. */
+export function splitDateTime(input: string): InputField[] | undefined {
   const fields: InputField[] = []
-  const lower = text.toLowerCase()
-  let at = 0
-  const take = (pattern: RegExp): string => {
-    pattern.lastIndex = at
-    const found = pattern.exec(lower)?.[0] ?? ''
-    at += found.length
-    return found
-  }
-  while (at < lower.length) {
-    const c = lower[at]
-    if (space.test(c)) {
-      at++
-    } else if (digit.test(c)) {
-      const digits = take(/\d+/y)
-      const next = lower[at]
-      if (next === ':') {
-        fields.push({ kind: 'time', text: digits + take(/[\d:.]*/y) })
-      } else if (next === '-' || next === '/' || next === '.') {
-        const start = at
-        at++
-        if (at < lower.length && digit.test(lower[at])) {
-          take(/\d+/y)
-          const again = lower[at] === next
-          if (again) take(next === '.' ? /[\d.]*/y : next === '-' ? /[\d-]*/y : /[\d/]*/y)
-          fields.push({ kind: again || next !== '.' ? 'date' : 'number', text: digits + lower.slice(start, at) })
-        } else {
-          take(next === '.' ? /[a-z0-9.]*/y : next === '-' ? /[a-z0-9-]*/y : /[a-z0-9/]*/y)
-          fields.push({ kind: 'date', text: digits + lower.slice(start, at) })
-        }
-      } else {
-        fields.push({ kind: 'number', text: digits })
-      }
-    } else if (c === '.') {
-      fields.push({ kind: 'number', text: take(/\.\d*/y) })
-    } else if (letter.test(c)) {
-      const word = take(/[a-z\u0080-\uffff]+/y)
-      const next = lower[at]
-      const joined =
-        next === '-' ||
-        next === '/' ||
-        next === '.' ||
-        ((next === '+' || digit.test(next ?? '')) && !isCoreWord(word) && !unitLetters.test(word))
-      if (joined) fields.push({ kind: 'date', text: word + take(/[a-z0-9+\-/_.:]*/y) })
-      else fields.push({ kind: 'string', text: word })
-    } else if (c === '+' || c === '-') {
-      at++
-      take(/\s*/y)
-      const next = lower[at] ?? ''
-      if (digit.test(next)) fields.push({ kind: 'zone', text: c + take(/[\d:.-]*/y) })
-      else if (letter.test(next)) fields.push({ kind: 'special', text: c + take(/[a-z]+/y) })
-      else return undefined
-    } else if (/[!-/:-@[-`{-~]/.test(c)) {
-      at++
-    } else {
-      return undefined
+  const lower = input.toLowerCase()
+  scanning: for (let at = 0; at < lower.length; ) {
+    for (const [pattern, kind] of lexicon) {
+      const text = matchAt(pattern, lower, at)
+      if (text === undefined) continue
+      const tail = kind === 'string' ? tailOf(text, lower, at + text.length) : ''
+      at += text.length + tail.length
+      if (tail !== '') fields.push({ kind: 'date', text: text + tail })
+      else if (kind === 'zone' || kind === 'special') fields.push({ kind, text: text[0] + text.slice(1).trimStart() })
+      else if (kind !== undefined) fields.push({ kind, text })
+      continue scanning
     }
+    return undefined
   }
   return fields
 }

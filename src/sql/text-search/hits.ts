@@ -1,0 +1,65 @@
+/**
+ * The occurrences of a query's terms in a document, in document order. Ranking and headlines both ask whether a run of
+ * consecutive hits satisfies the query on its own.
+ */
+import { nodesOf, type QueryNode, type WordNode } from '../types/string/tsquery.ts'
+import { type Document, matchesNode } from './match.ts'
+
+export interface Hit {
+  readonly term: WordNode
+  readonly position: number
+  /** The hit's place in document order. Terms that match the same word may share a place. */
+  readonly place: number
+}
+
+export function termsOf(root: QueryNode | undefined): WordNode[] {
+  return nodesOf(root).filter((node): node is WordNode => node.kind === 'word')
+}
+
+/** Returns how many items of an ascending list are below `bound`. */
+export function countBelow(list: ArrayLike<number>, bound: number): number {
+  let low = 0
+  for (let high = list.length; low < high; ) {
+    const middle = (low + high) >> 1
+    if (list[middle] < bound) low = middle + 1
+    else high = middle
+  }
+  return low
+}
+
+/** A posting list per term, seen through a window of places. */
+export class HitIndex implements Document {
+  readonly #root: QueryNode
+  readonly #postings = new Map<WordNode, { readonly places: number[]; readonly positions: number[] }>()
+  #first = 0
+  #last = 0
+
+  /** @param hits ordered by place */
+  constructor(root: QueryNode, hits: readonly Hit[]) {
+    this.#root = root
+    for (const term of termsOf(root)) this.#postings.set(term, { places: [], positions: [] })
+    for (const { term, place, position } of hits) {
+      const list = this.#postings.get(term)!
+      list.places.push(place)
+      list.positions.push(position)
+    }
+  }
+
+  /** Whether the hits at places `first` to `last`, both included, satisfy the query. */
+  satisfies(first: number, last: number): boolean {
+    this.#first = first
+    this.#last = last
+    return matchesNode(this.#root, this)
+  }
+
+  has(term: WordNode): boolean {
+    const { places } = this.#postings.get(term)!
+    const at = countBelow(places, this.#first)
+    return at < places.length && places[at] <= this.#last
+  }
+
+  positions(term: WordNode): readonly number[] {
+    const { places, positions } = this.#postings.get(term)!
+    return positions.slice(countBelow(places, this.#first), countBelow(places, this.#last + 1))
+  }
+}

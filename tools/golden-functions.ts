@@ -12,10 +12,12 @@
 import { execFileSync } from 'node:child_process'
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { requirePostgres } from '../test/sql/oracle.ts'
 
 const directory = join(import.meta.dirname, '../src/sql/functions/golden')
 const [url, added, topic] = process.argv.slice(2)
 if (url === undefined) throw new Error('usage: golden-functions.ts <connection URL> [expressions.txt topic]')
+await requirePostgres(url)
 
 const evaluate = String.raw`set timezone = 'America/New_York';
 create type pg_temp.mood as enum ('sad', 'ok', 'happy');

@@ -13,6 +13,9 @@ import { join, resolve } from 'node:path'
 import { after, before, test } from 'node:test'
 import pg from 'pg'
 import { startTestServer, type TestServer } from '../clients/server.ts'
+import { isRecording } from './oracle.ts'
+
+const recording = await isRecording()
 
 const data = process.env.LATTICE_TEST_DATA ?? resolve(import.meta.dirname, '../../../shared/data')
 const expectedFile = join(import.meta.dirname, 'analytical.expected.json')
@@ -95,7 +98,7 @@ for (const database of ['northwind', 'chinook', 'sakila']) {
       for (const q of queries.filter((x) => x.database === database)) {
         await t.test(q.name, async () => {
           const answer = await ask(client, q.sql)
-          if (process.env.UPDATE !== undefined) expected[q.name] = answer
+          if (recording) expected[q.name] = answer
           else assert.deepEqual(answer, expected[q.name])
         })
       }
@@ -106,6 +109,5 @@ for (const database of ['northwind', 'chinook', 'sakila']) {
 }
 
 after(() => {
-  if (process.env.UPDATE !== undefined)
-    writeFileSync(expectedFile, `${JSON.stringify(expected, null, 1).replaceAll(/\n {4,}/g, ' ')}\n`)
+  if (recording) writeFileSync(expectedFile, `${JSON.stringify(expected, null, 1).replaceAll(/\n {4,}/g, ' ')}\n`)
 })

@@ -10,6 +10,9 @@ import { join } from 'node:path'
 import { after, before, test } from 'node:test'
 import pg from 'pg'
 import { startTestServer, type TestServer } from '../clients/server.ts'
+import { isRecording } from './oracle.ts'
+
+const recording = await isRecording()
 
 const schema = `
   create sequence people_seq;
@@ -75,12 +78,12 @@ test('SQLSTATEs and messages', async (t) => {
   for (const sql of statements) {
     await t.test(sql, async () => {
       const failure = await failureOf(sql)
-      if (process.env.UPDATE !== undefined) expected[sql] = failure
+      if (recording) expected[sql] = failure
       else assert.deepEqual(failure, expected[sql])
     })
   }
 })
 
 after(() => {
-  if (process.env.UPDATE !== undefined) writeFileSync(expectedFile, `${JSON.stringify(expected, null, 2)}\n`)
+  if (recording) writeFileSync(expectedFile, `${JSON.stringify(expected, null, 2)}\n`)
 })

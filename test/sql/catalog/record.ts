@@ -5,13 +5,13 @@
  */
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { requirePostgres } from '../oracle.ts'
 import { kept } from './compare.ts'
 import { definitionsOf } from './definitions.ts'
 import { runAll } from './run.ts'
 import { load } from './statements.ts'
 
-const url = process.env.PGURL
-if (url === undefined) throw new Error('PGURL must name a PostgreSQL 15 server')
+const url = await requirePostgres(process.env.PGURL)
 const here = import.meta.dirname
 const answers = await runAll(url, load(join(here, 'statements.json')))
 writeFileSync(join(here, 'expected.json'), `[\n${answers.map((a) => JSON.stringify(kept(a))).join(',\n')}\n]\n`)

@@ -19,6 +19,9 @@ import { type SimCluster, simCluster } from '../../../src/testing/index.ts'
 import { startMember, startTestServer } from '../../clients/server.ts'
 import { Draw } from '../differential/random.ts'
 import { gateway } from '../gateway/placement.ts'
+import { isRecording } from '../oracle.ts'
+
+const recording = await isRecording()
 
 const runs = 60
 
@@ -186,7 +189,7 @@ const partsOf = (name: string) =>
     .map((part) => part.trimEnd().split('\n'))
 const isolations = ['read committed', 'repeatable read']
 
-if (process.env.UPDATE !== undefined) {
+if (recording) {
   for (const isolation of isolations)
     test(`interleaved statements, ${isolation}: written anew`, async () => {
       const server = await startTestServer('interleaved')

@@ -13,12 +13,15 @@ import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { startTestServer } from '../../clients/server.ts'
+import { isRecording } from '../oracle.ts'
 import { answersTo, scripts } from './run-script.ts'
+
+const recording = await isRecording()
 
 async function check(name: string, url: string): Promise<void> {
   const answers = await answersTo(name, { connectionString: url })
   const file = join(import.meta.dirname, name.replace(/sql$/, 'out'))
-  if (process.env.UPDATE !== undefined) writeFileSync(file, `${answers.join('\n\n')}\n`)
+  if (recording) writeFileSync(file, `${answers.join('\n\n')}\n`)
   else assert.deepEqual(`${answers.join('\n\n')}\n`.split('\n'), readFileSync(file, 'utf8').split('\n'))
 }
 

@@ -1,12 +1,16 @@
 /** Whether two answers are the same: types, rows as a multiset (or in order), floats within rounding, SQLSTATEs. */
 import type { Answer } from './databases.ts'
-import { explained } from './explained.ts'
+import type { Exemptions } from './explained.ts'
 
 const floats = new Set([700, 701, 1021, 1022])
 
-/** PostgreSQL sends a column of unknown type as text; what differs in types is named. */
-export function difference(sql: string, ours: Answer, theirs: Answer): string | undefined {
-  if (explained(sql, ours, theirs)) return undefined
+/** Describes how the answers differ, unless an exemption excuses it. */
+export function difference(sql: string, ours: Answer, theirs: Answer, exemptions: Exemptions): string | undefined {
+  const why = mismatch(ours, theirs)
+  return why === undefined || exemptions.excuses(sql, ours, theirs) ? undefined : why
+}
+
+function mismatch(ours: Answer, theirs: Answer): string | undefined {
   if (ours.error !== undefined || theirs.error !== undefined) {
     if (ours.error?.code === theirs.error?.code) return undefined
     return `ours ${say(ours)}, PostgreSQL ${say(theirs)}`

@@ -5,6 +5,8 @@
  */
 import assert from 'node:assert/strict'
 import { after, before, test } from 'node:test'
+import type { Answer } from './databases.ts'
+import { Exemptions } from './explained.ts'
 import { Comparison, coverage } from './runner.ts'
 
 const seed = Number(process.env.SEED ?? 1)
@@ -30,3 +32,21 @@ for (const [kind, share] of Object.entries(shares)) {
     assert.equal(report.differences.length, 0, lines.slice(0, 5).join('\n'))
   })
 }
+
+test('no exemption exceeds its cap', (t) => {
+  const usage = comparison.exemptions()
+  for (const { text } of usage) t.diagnostic(text)
+  assert.deepEqual(
+    usage.filter(({ exceeded }) => exceeded),
+    [],
+  )
+})
+
+test('a bug that hides behind an exemption exceeds its cap', () => {
+  const exemptions = new Exemptions()
+  const failure = (code: string): Answer => ({ types: [], rows: [], error: { code, message: 'wrong' } })
+  for (let i = 0; i < 100; i++) assert.ok(exemptions.excuses(`select ${i}`, failure('22003'), failure('22012')))
+  const exceeded = exemptions.usage(2400).filter((use) => use.exceeded)
+  assert.equal(exceeded.length, 1)
+  assert.match(exceeded[0].text, /^100 excused, cap \d+: Both refuse/)
+})

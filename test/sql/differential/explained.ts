@@ -1,8 +1,13 @@
-/** Differences that are known and meant, each with its reason. */
+/** Known, intended differences. Each has a reason and a cap, so that a new bug cannot hide behind it in numbers. */
 import type { Answer } from './databases.ts'
+
+/** The size of the default run. A cap lies far enough above the counts of sampled seeds that no seed exceeds it by chance. */
+const capStatements = 2400
 
 interface Explanation {
   readonly reason: string
+  /** The most statements that it may excuse in a run of up to `capStatements`; longer runs scale it. */
+  readonly cap: number
   matches(sql: string, ours: Answer, theirs: Answer): boolean
 }
 
@@ -10,11 +15,13 @@ export const explanations: readonly Explanation[] = [
   {
     reason:
       'Both refuse the statement; which of several errors comes first depends on the order of evaluation, which SQL leaves open.',
+    cap: 12,
     matches: (_sql, ours, theirs) =>
       ours.error !== undefined && theirs.error !== undefined && isData(ours.error.code) && isData(theirs.error.code),
   },
   {
     reason: 'PostgreSQL 18 has infinite intervals; we are 15, where they are refused.',
+    cap: 30,
     matches: (_sql, ours) =>
       /cannot (subtract|add) infinite|cannot subtract infinite timestamps|interval out of range|invalid input syntax for type interval: "-?infinity"/.test(
         ours.error?.message ?? '',
@@ -22,11 +29,13 @@ export const explanations: readonly Explanation[] = [
   },
   {
     reason: 'date_trunc of an infinite timestamp looks at its unit since PostgreSQL 17 only.',
+    cap: 10,
     matches: (sql, _ours, theirs) =>
       sql.includes('date_trunc') && /^(unit|time zone) ".*" not recognized/.test(theirs.error?.message ?? ''),
   },
   {
     reason: 'Casts and functions that came after PostgreSQL 15.',
+    cap: 45,
     matches: (_sql, ours) =>
       /cannot cast type (bytea to (integer|smallint|bigint)|(integer|smallint|bigint) to bytea)|function (pg_catalog\.)?jsonb?_strip_nulls\(\w+, /.test(
         ours.error?.message ?? '',
@@ -35,6 +44,7 @@ export const explanations: readonly Explanation[] = [
   {
     reason:
       'PostgreSQL reads an untyped literal while it resolves the rest; we report first that no operator or function fits.',
+    cap: 60,
     matches: (_sql, ours, theirs) =>
       /^42(883|846|804|725)$/.test(ours.error?.code ?? '') &&
       /^22/.test(theirs.error?.code ?? '') &&
@@ -43,6 +53,7 @@ export const explanations: readonly Explanation[] = [
   {
     reason:
       'Which arguments are NULL decides, while PostgreSQL plans, what else is computed. Plans for one table are shared by statements with other literals: a NULL that comes of those is met when its row is computed.',
+    cap: 15,
     matches: (sql, ours, theirs) =>
       isData(ours.error?.code ?? '') &&
       (allNull(theirs) || (theirs.error === undefined && /\bcase\b/.test(sql))) &&
@@ -50,25 +61,30 @@ export const explanations: readonly Explanation[] = [
   },
   {
     reason: 'jsonb null becomes NULL in casts since PostgreSQL 18.',
+    cap: 8,
     matches: (_sql, ours) => ours.error?.message.startsWith('cannot cast jsonb null to type') === true,
   },
   {
     reason:
       'The number of digits of a numeric power differs in the last place where the result is near a power of ten.',
+    cap: 8,
     matches: (sql, ours, theirs) =>
       /\^|pow/.test(sql) && ours.error === undefined && theirs.error === undefined && sameNumbers(ours, theirs),
   },
   {
     reason: 'Basic regular expressions (flag b) are refused by name.',
+    cap: 8,
     matches: (_sql, ours) => ours.error?.message === 'basic regular expressions are not supported',
   },
   {
     reason: 'PostgreSQL takes more texts for POSIX time zones: fractions of a second, numbers followed by words.',
+    cap: 8,
     matches: (_sql, ours) => /^time zone ".*\d.*" not recognized/.test(ours.error?.message ?? ''),
   },
   {
     reason:
       'Which of several equal numerics of different scales, or equal intervals, stands for them all is left open (groups, set operations, min and max).',
+    cap: 10,
     matches: (sql, ours, theirs) =>
       /union|intersect|except|distinct|group by|min\(|max\(|using/.test(sql) &&
       ours.error === undefined &&
@@ -77,6 +93,7 @@ export const explanations: readonly Explanation[] = [
   },
   {
     reason: 'Text is written in UTF8 and LATIN1 only.',
+    cap: 8,
     matches: (_sql, ours) => /^conversion to encoding ".*" is not supported/.test(ours.error?.message ?? ''),
   },
 ]
@@ -113,15 +130,24 @@ function plain(a: Answer): string {
     .join()
 }
 
-export const counts = new Map<string, number>()
+/** Counts the statements that each explanation has excused. */
+export class Exemptions {
+  readonly #excused = new Map<Explanation, Set<string>>(explanations.map((e) => [e, new Set()]))
 
-export function explained(sql: string, ours: Answer, theirs: Answer): boolean {
-  if (JSON.stringify(ours) === JSON.stringify(theirs)) return false
-  for (const e of explanations) {
-    if (ours.error?.code === theirs.error?.code && ours.error !== undefined) return false
-    if (!e.matches(sql, ours, theirs)) continue
-    counts.set(e.reason, (counts.get(e.reason) ?? 0) + 1)
-    return true
+  /** Whether two different answers differ in a known way. A statement counts once, however often it is compared. */
+  excuses(sql: string, ours: Answer, theirs: Answer): boolean {
+    const explanation = explanations.find((e) => e.matches(sql, ours, theirs))
+    if (explanation !== undefined) this.#excused.get(explanation)!.add(sql)
+    return explanation !== undefined
   }
-  return false
+
+  /** Each explanation's count against its cap, for a run of so many statements. */
+  usage(statements: number): { readonly exceeded: boolean; readonly text: string }[] {
+    return Array.from(this.#excused, ([{ cap, reason }, excused]) => {
+      const allowed = Math.ceil(cap * Math.max(1, statements / capStatements))
+      const exceeded = excused.size > allowed
+      const examples = exceeded ? [...excused].slice(0, 3).map((sql) => `\n  ${sql}`) : []
+      return { exceeded, text: `${excused.size} excused, cap ${allowed}: ${reason}${examples.join('')}` }
+    })
+  }
 }

@@ -10,7 +10,7 @@
 import { writeSync } from 'node:fs'
 import { difference } from './compare.ts'
 import { type Answer, lattice, postgres, type Side } from './databases.ts'
-import { counts } from './explained.ts'
+import { Exemptions } from './explained.ts'
 import { Expressions, typeNames, type Vocabulary, vocabulary } from './expressions.ts'
 import { indexedQuery, indexedSetup } from './indexed.ts'
 import { Queries } from './queries.ts'
@@ -75,6 +75,8 @@ export class Comparison {
   readonly #others: readonly OtherWay[]
   #theirs: Awaited<ReturnType<typeof postgres>>
   readonly #words: Vocabulary
+  readonly #exemptions = new Exemptions()
+  #compared = 0
 
   constructor(
     ours: Side,
@@ -128,11 +130,12 @@ export class Comparison {
         }
       }
       ran++
+      this.#compared++
       if (a.error !== undefined && b.error !== undefined) failedOnBoth++
       if (o.only !== undefined) show(sql, a, b)
-      let why = difference(sql, a, b)
+      let why = difference(sql, a, b, this.#exemptions)
       for (let i = 0; i < otherwise.length && why === undefined; i++) {
-        const apart = difference(sql, otherwise[i], b)
+        const apart = difference(sql, otherwise[i], b, this.#exemptions)
         if (apart !== undefined) why = `${this.#others[i].name}: ${apart}`
       }
       if (why === undefined) continue
@@ -142,6 +145,11 @@ export class Comparison {
       if (differences.length >= (o.enough ?? 20)) break
     }
     return { ran, failedOnBoth, unanswered, differences, vocabulary: this.#words }
+  }
+
+  /** The use of each exemption in all runs so far. */
+  exemptions(): ReturnType<Exemptions['usage']> {
+    return this.#exemptions.usage(this.#compared)
   }
 
   async #reopen(seed: number): Promise<void> {
@@ -202,7 +210,11 @@ if (process.argv[1] === import.meta.filename) {
       `${kind}: ${report.ran} statements of seed ${seed}, ${report.failedOnBoth} refused by both, ${report.unanswered} unanswered by PGlite, ${report.differences.length} differences; ${coverage(report.vocabulary)}`,
     )
   }
-  for (const [reason, n] of counts) console.log(`${n} explained: ${reason}`)
+  for (const { exceeded, text } of comparison.exemptions()) {
+    console.log(text)
+    // The caps assume a mix of kinds. Expressions alone meet exemptions more often.
+    if (exceeded && option('--kind') === undefined) found++
+  }
   await comparison.close()
   process.exit(found === 0 ? 0 : 1)
 }

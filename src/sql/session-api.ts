@@ -49,7 +49,7 @@ export const mostUnread = 64 * 1024 * 1024
 /** Why the session of one who leaves more unread ends. */
 export function tooManyUnread(): DbError {
   return new DbError('program_limit_exceeded', 'terminating connection due to too many unread notifications', {
-    hint: 'Read them as they come, and listen outside of long transactions.',
+    hint: 'Read notifications promptly, and do not listen inside long transactions.',
   })
 }
 

@@ -65,7 +65,7 @@ async function failureOf(sql: string): Promise<Failure | null> {
       message,
       ...(detail && { detail }),
       // What storage parameters there are here is no matter of PostgreSQL's.
-      ...(hint && !hint.startsWith('Of LatticeDB') && { hint }),
+      ...(hint && !hint.startsWith('LatticeDB adds') && { hint }),
       ...(position && { position: Number(position) - prefix.length }),
     }
   } finally {

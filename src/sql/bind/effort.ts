@@ -37,6 +37,6 @@ export function spend(steps: number): void {
   left -= steps
   if (left < 0)
     throw new DbError('statement_too_complex', 'statement is too complex to be planned', {
-      hint: 'Compute what it mentions again and again once, in WITH … AS MATERIALIZED.',
+      hint: 'Move repeated subqueries and expressions into WITH … AS MATERIALIZED.',
     })
 }

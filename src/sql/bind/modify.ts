@@ -121,10 +121,7 @@ function openTarget(context: BindContext, view: RelationDescriptor, event: ViewE
     : obstacle(catalog, view, event)
   if (reason !== undefined) throw notUpdatable(view, event, reason)
   if (rules.length > 0)
-    throw new DbError(
-      'feature_not_supported',
-      `DO ALSO rules of view "${view.name}" need a DO INSTEAD rule beside them`,
-    )
+    throw new DbError('feature_not_supported', `DO ALSO rules of view "${view.name}" also need a DO INSTEAD rule`)
   const opened = openView(catalog, view, event)
   const ruled = opened.views.find((v) => rulesFor(context, v, event).length > 0)
   if (ruled === undefined) return opened

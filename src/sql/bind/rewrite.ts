@@ -262,7 +262,7 @@ class Row {
     const given = modify!.returning
     if (asked === undefined || given === undefined || !mayReturn) return undefined
     if (others(asked, this.#query.modify.target))
-      throw new DbError('feature_not_supported', 'RETURNING by way of a rule can read the changed relation only')
+      throw new DbError('feature_not_supported', 'RETURNING through a rule can read only the modified relation')
     let at = 0
     const columns = this.#relation.columns.map((c) => (c.dropped ? this.#default(c) : given[at++].expr))
     return substitute(asked, this.#query.modify.target, columns, this.#relation)

@@ -1,4 +1,5 @@
 /** COPY FROM: splits the client's stream into records and converts them to rows. */
+import type { CopyStmt } from '@pgsql/types'
 import { DbError, END, type Step, WAIT, YIELD } from '../../base/index.ts'
 import { ByteWriter } from '../../encoding/index.ts'
 import type { Timer } from '../../io/index.ts'
@@ -73,7 +74,7 @@ export class CopyIn implements Portal {
   readonly copy: Portal['copy']
   tag = ''
   readonly #session: Session
-  readonly #node: any
+  readonly #node: CopyStmt
   readonly #options: CopyOptions
   readonly #last: boolean
   #columns: readonly Column[]
@@ -107,13 +108,13 @@ export class CopyIn implements Portal {
   #queue: QueuedRow[] = []
   #queuedBytes = 0
 
-  constructor(session: Session, node: any, options: CopyOptions, last: boolean) {
+  constructor(session: Session, node: CopyStmt, options: CopyOptions, last: boolean) {
     this.#session = session
     this.#node = node
     this.#options = options
     this.#last = last
     const context = contextOf(session)
-    this.#relation = lookUpRelation(context, node.relation)
+    this.#relation = lookUpRelation(context, node.relation!)
     refuseForeignTemporary(context.names, this.#relation)
     if (this.#relation.relkind !== 'r')
       throw new DbError(
@@ -152,7 +153,7 @@ export class CopyIn implements Portal {
     let tables: RelationDescriptor[] = []
     for (let catalog: Catalog | undefined; catalog !== session.catalog; ) {
       catalog = session.catalog
-      this.#relation = lookUpRelation(contextOf(session), this.#node.relation)
+      this.#relation = lookUpRelation(contextOf(session), this.#node.relation!)
       tables = [this.#relation, ...leavesOf(catalog, this.#relation)]
       for (const { oid, constraints } of tables) {
         yield* lockTable(session, oid, rowExclusive)
@@ -655,7 +656,7 @@ function digits(bytes: Uint8Array, start: number, end: number): number {
   return n
 }
 
-export function columnsOf(session: Session, relation: RelationDescriptor, node: any): Column[] {
+export function columnsOf(session: Session, relation: RelationDescriptor, node: CopyStmt): Column[] {
   const columns = insertColumns(contextOf(session), relation, node.attlist)
   if (node.attlist === undefined) return columns.filter((c) => c.generated === undefined)
   const generated = columns.find((c) => c.generated !== undefined)

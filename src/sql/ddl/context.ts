@@ -28,7 +28,7 @@ export function contextOf(session: DdlContext, text = ''): BindContext {
 /** What a command has read of the catalog holds no more: `withClaims` runs it again. */
 export class Outdated extends DbError {
   constructor() {
-    super('serialization_failure', 'could not serialize access due to a concurrent change of a definition')
+    super('serialization_failure', 'could not serialize access due to a concurrent schema change')
   }
 }
 

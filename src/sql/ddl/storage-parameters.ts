@@ -60,8 +60,8 @@ const names: Record<Kind, ReadonlySet<string>> = {
   column: new Set(['n_distinct', 'n_distinct_inherited']),
 }
 const ours: Partial<Record<Kind, string>> = {
-  table: 'Of LatticeDB there are replication, "merge.COLUMN", "publish.to" and "apply.from".',
-  'materialized view': 'Of LatticeDB there is continuous.',
+  table: 'LatticeDB adds the parameters replication, "merge.COLUMN", "publish.to" and "apply.from".',
+  'materialized view': 'LatticeDB adds the parameter continuous.',
 }
 
 /** What stands behind the `=` of an option. */

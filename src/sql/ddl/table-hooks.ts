@@ -80,8 +80,8 @@ export function interceptAlter(session: DdlContext, table: RelationDescriptor, a
   if (hooksOf(table).some((hooks) => hooks.alter?.(session, table, action))) return true
   if (action.subtype === 'AT_AlterColumnType') requireCapability(table, 'rewrite', 'ALTER COLUMN … TYPE')
   if (changesMethod(table, action))
-    throw new DbError('feature_not_supported', `"${table.name}" keeps the way in which it is replicated`, {
-      hint: 'Make another table WITH (replication = …) and INSERT … SELECT.',
+    throw new DbError('feature_not_supported', `cannot change the replication mode of "${table.name}"`, {
+      hint: 'Create another table WITH (replication = …) and fill it with INSERT … SELECT.',
     })
   return false
 }
@@ -99,9 +99,13 @@ function changesMethod(table: RelationDescriptor, { subtype, def }: AlterTableCm
 export function requireRenamable(relation: RelationDescriptor): void {
   if (supports(relation, 'rename')) return
   const { description } = tableDefiners.of(relation)
-  throw new DbError('feature_not_supported', `"${relation.name}" ${description}: it and its columns keep their names`, {
-    hint: 'Make a view with the other names.',
-  })
+  throw new DbError(
+    'feature_not_supported',
+    `"${relation.name}" ${description}, so it and its columns cannot be renamed`,
+    {
+      hint: 'Create a view with the new names.',
+    },
+  )
 }
 
 /** Returns the value of pg_class.reloptions. */

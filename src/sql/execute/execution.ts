@@ -37,7 +37,7 @@ export class Account {
   grow(bytes: number): void {
     this.#memory += bytes
     if (this.#memory > this.session.statementMemory) {
-      throw new DbError('out_of_memory', 'the statement needs more memory than a statement may use', {
+      throw new DbError('out_of_memory', 'statement exceeds its memory limit', {
         detail: `Limit: ${this.session.statementMemory} bytes (lattice.statement_memory).`,
         hint: 'Add a condition or an index, or raise lattice.statement_memory.',
       })

@@ -56,7 +56,7 @@ export function atOneGo<T>(x: Execution, compute: (x: Execution) => T): T {
       'feature_not_supported',
       "a domain's function cannot wait for a lock, the disk or another node here",
       {
-        hint: 'Give the value as text, and cast it in the statement.',
+        hint: 'Pass the value as text, and cast it in the statement.',
       },
     )
   } finally {

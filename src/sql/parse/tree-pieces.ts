@@ -63,7 +63,7 @@ export function cutTree(tree: object, largest = largestTree): TreePieces {
 }
 
 export function tooManyTerms(cause?: unknown): DbError {
-  return new DbError('program_limit_exceeded', 'the statement has more terms than there is memory for', {
+  return new DbError('program_limit_exceeded', 'statement has too many terms to fit in memory', {
     hint: 'Load data with COPY, or send several statements.',
     cause,
   })

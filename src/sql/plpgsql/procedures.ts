@@ -404,7 +404,7 @@ export class Procedures {
   *#inside<T>(running: Running<T>): Running<T> {
     if (this.#depth >= maxDepth)
       throw new DbError('statement_too_complex', 'stack depth limit exceeded', {
-        hint: `Functions and triggers call each other at most ${maxDepth} levels deep.`,
+        hint: `Function and trigger calls nest at most ${maxDepth} levels deep.`,
       })
     const resume = this.#session.transaction().suspendStatement()
     this.#depth++

@@ -266,7 +266,7 @@ function isBuiltin(session: DdlContext, object: any, node: any): boolean {
   const name = nameParts(object.objname).at(-1)!
   const own = session.catalog.functionsNamed(name).length === 0 && functionsByName(name).length > 0
   if (!own && partNamed(session, object) === undefined) return false
-  refuseRevoke(node, 'functions of the system')
+  refuseRevoke(node, 'built-in functions')
   return true
 }
 
@@ -274,7 +274,7 @@ function isBuiltin(session: DdlContext, object: any, node: any): boolean {
 function refuseRevoke(node: any, what: string): void {
   const fromEverybody = (node.grantees as any[]).some((g) => g.RoleSpec.roletype === 'ROLESPEC_PUBLIC')
   if (!node.is_grant && fromEverybody)
-    throw new DbError('feature_not_supported', `rights on ${what} cannot be taken from PUBLIC`)
+    throw new DbError('feature_not_supported', `privileges on ${what} cannot be revoked from PUBLIC`)
 }
 
 // ---- what is granted on objects to come

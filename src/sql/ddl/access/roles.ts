@@ -213,7 +213,7 @@ function* alter(session: DdlContext, node: any): Command {
   const next = roleOptions(session, role, options)
   if (role.oid === superuser && !next.superuser)
     throw new DbError('feature_not_supported', `role "${role.name}" must stay a superuser`, {
-      detail: 'The database system does its own work as this role.',
+      detail: 'Background work runs as this role.',
     })
   session.change('role', role.oid, next)
   for (const m of members ?? []) {
@@ -266,7 +266,7 @@ function* grantRole(session: DdlContext, node: any): Command {
   for (const o of options)
     if (o.defname !== 'admin')
       throw new DbError('feature_not_supported', `GRANT … WITH ${o.defname.toUpperCase()} OPTION is not supported`, {
-        hint: 'Make the member a role with INHERIT or NOINHERIT.',
+        hint: 'Set INHERIT or NOINHERIT on the member role.',
       })
   for (const g of node.granted_roles as any[]) {
     const group = groupNamed(session, g.AccessPriv.priv_name)

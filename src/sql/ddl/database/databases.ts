@@ -88,7 +88,7 @@ function* create(session: DdlContext, node: any): Command {
     throw new DbError('duplicate_database', `database "${node.dbname}" already exists`)
   if (!/^(utf[-_]?8|unicode|6)$/i.test(options.get('encoding') ?? 'UTF8'))
     throw new DbError('feature_not_supported', `encoding "${options.get('encoding')}" is not supported for databases`, {
-      hint: 'Leave it out: texts are stored as UTF8.',
+      hint: 'Omit the option: text is stored as UTF8.',
     })
   const template = catalog.databaseNamed(options.get('template') ?? 'template1')
   if (template === undefined)

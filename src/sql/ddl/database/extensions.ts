@@ -26,7 +26,7 @@ function* create(session: DdlContext, node: any): Command {
   const extension = extensions.get(name)
   if (extension === undefined)
     throw new DbError('feature_not_supported', `extension "${name}" is not available`, {
-      hint: 'pg_available_extensions lists those that are. gen_random_uuid() needs none.',
+      hint: 'See pg_available_extensions. gen_random_uuid() needs no extension.',
     })
   const options = new Map(((node.options ?? []) as any[]).map((o) => [o.DefElem.defname, o.DefElem.arg?.String?.sval]))
   const { version } = extension

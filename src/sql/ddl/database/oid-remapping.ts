@@ -87,7 +87,7 @@ function tellOthers(
     if (!uses.relations.has(oid)) return value
     if (uses.types.has(table.rowType) || uses.types.has(array ?? 0))
       throw new DbError('feature_not_supported', `cannot reorder columns of table "${table.name}"`, {
-        detail: `${user} uses its rows as values.`,
+        detail: `${user} uses its row type.`,
         hint: 'Create the table with the columns in the order of the partitioned one, or attach it before.',
       })
     return withNumbers(value, { table: oid, columns, to }, own)

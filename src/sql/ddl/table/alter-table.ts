@@ -453,7 +453,7 @@ function* addColumn(
     } else if (!supports(table, 'rewrite'))
       throw new DbError(
         'feature_not_supported',
-        `column "${column.name}" of a table that ${tableDefiners.of(table).description} cannot begin with values that differ`,
+        `column "${column.name}" of a table that ${tableDefiners.of(table).description} cannot be added with a non-constant default`,
         { hint: 'Add it without a default, then ALTER COLUMN … SET DEFAULT.' },
       )
     else yield* recompute(session, table, next, column.number, value)

@@ -161,7 +161,7 @@ function columnsWritten(session: DdlContext, table: RelationDescriptor, elements
     const written: string | undefined = name ?? expr?.ColumnRef?.fields.at(-1).String?.sval
     if (written === undefined)
       throw new DbError('feature_not_supported', 'statistics of expressions are not supported', {
-        hint: 'Make a generated column of the expression.',
+        hint: 'Use a generated column for the expression.',
       })
     const column = table.columns.find((c) => !c.dropped && c.name === written)
     if (column === undefined) {

@@ -119,9 +119,13 @@ function* alterEnum(session: DdlContext, node: any): Command {
     order = next === undefined ? here + (node.newValIsAfter ? 1 : -1) : (here + next) / 2
     // Keys hold the numbers, so labels cannot be numbered anew as in PostgreSQL.
     if (order === here || order === next)
-      throw new DbError('program_limit_exceeded', `no room for another enum label beside "${node.newValNeighbor}"`, {
-        hint: 'Add it at another place, or make a new type.',
-      })
+      throw new DbError(
+        'program_limit_exceeded',
+        `no sort position is left for another enum label next to "${node.newValNeighbor}"`,
+        {
+          hint: 'Add it at another position, or create a new type.',
+        },
+      )
   }
   session.change('type', type.oid, {
     ...type,

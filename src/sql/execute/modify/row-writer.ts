@@ -326,7 +326,7 @@ export class RowWriter {
     requireRealRun(x)
     const looked = [this.options.access, index].some((one) => one !== undefined && x.tx.hasRead(one.descriptor.storage))
     if (looked && (yield* newest(x, key)) > x.tx.snapshot)
-      return serializationFailure('another transaction inserted a key that it had looked for')
+      return serializationFailure('another transaction inserted a key that it had read as absent')
     return this.duplicate(x, values, index, excluding)
   }
 

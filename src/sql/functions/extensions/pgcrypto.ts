@@ -45,7 +45,7 @@ function salt(algorithm: string, rounds: number, types: TypeContext): string {
     case 'des':
     case 'xdes':
       throw new DbError('feature_not_supported', `gen_salt: ${algorithm} is not supported`, {
-        hint: "It is broken within hours. Use gen_salt('bf', 10).",
+        hint: "This algorithm is insecure. Use gen_salt('bf', 10).",
       })
     default:
       throw new DbError('invalid_parameter_value', 'gen_salt: Unknown salt algorithm')

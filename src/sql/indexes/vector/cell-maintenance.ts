@@ -105,7 +105,7 @@ class CellUpkeep {
     tx.lockTable(String(table.oid), rowExclusive, false)
     session.relyOn(table.oid)
     if (!(yield* relay(session, x, lock(x, childrenKey(this.#cell), forUpdate, 'skip'))))
-      throw new DbError('lock_not_available', 'the cell is being tended')
+      throw new DbError('lock_not_available', 'the index cell is locked for maintenance')
     const hasChildren = yield* relay(session, x, this.#hasChildren(x))
     if (!hasChildren) putChildren(tx, grown)
     if (first && hasChildren && this.#thorough) this.#visitChildren(x, compiled)

@@ -425,7 +425,7 @@ function ctePaths(rel: Rel, entry: Entry & { kind: 'cte' }): Item['paths'] {
       filtered(rel, conditions, available, size.rows, Math.max(1000, size.rows) * rowCost, () => {
         const owner = rel.scope.outer(entry.up)
         const plan = owner.commonTables.find((c) => c.name === entry.name)
-        if (plan === undefined) throw new Error(`common table ${entry.name} is not planned`)
+        if (plan === undefined) throw new Error(`CTE ${entry.name} is not planned`)
         const source = rel.scope.source(rel.entry)
         const byColumn = source.kind === 'registers' ? source.byColumn : new Map<number, number>()
         return plan.scan(rel.scope, byColumn, entry.alias)

@@ -399,7 +399,7 @@ export class Database implements SqlDatabase {
       this.#reclaiming = undefined
       this.store.engine.discard(dead.map(storageSpan)).catch((error) => {
         if (error instanceof DbError && error.code === 'disk_full') this.reclaim(dead)
-        else if (!this.#closed) this.io.fatal('giving back the space of dropped tables failed', error)
+        else if (!this.#closed) this.io.fatal('could not reclaim the space of dropped tables', error)
       })
     })
   }
@@ -422,7 +422,7 @@ export class Database implements SqlDatabase {
     const role = any.roleNamed(options.user)
     if (role === undefined)
       throw new DbError('invalid_authorization_specification', `role "${options.user}" does not exist`, {
-        hint: 'Say which role to be, as in psql -U lattice; CREATE ROLE … LOGIN makes another one.',
+        hint: 'Name an existing role, as in psql -U lattice, or add one with CREATE ROLE … LOGIN.',
       })
     if (!role.login)
       throw new DbError('invalid_authorization_specification', `role "${options.user}" is not permitted to log in`)

@@ -101,7 +101,7 @@ function load(): void {
     'lattice.statement_memory',
     'integer',
     '1048576',
-    'Most memory one statement may hold.',
+    'Sets the maximum memory of one statement.',
     '1024',
     '2147483647',
     'kB',
@@ -110,7 +110,7 @@ function load(): void {
     'lattice.max_staleness',
     'integer',
     '0',
-    'How old what a statement reads may be, so that near replicas can answer; 0: linearizable.',
+    'Sets the staleness bound for follower reads. 0 makes reads linearizable.',
     '0',
     '30000',
     'ms',
@@ -119,17 +119,17 @@ function load(): void {
     'lattice.batch_rows',
     'integer',
     '20000',
-    'Tables of at least so many rows are read in batches.',
+    'Sets the minimum table size, in rows, for batch execution.',
     '0',
     '2147483647',
   )
-  own('hnsw.ef_search', 'integer', '40', 'How much searches by hnsw indexes look at.', '1', '1000')
-  own('ivfflat.probes', 'integer', '1', 'How much searches by ivfflat indexes look at.', '1', '32768')
+  own('hnsw.ef_search', 'integer', '40', 'Sets the search effort of hnsw indexes.', '1', '1000')
+  own('ivfflat.probes', 'integer', '1', 'Sets the search effort of ivfflat indexes.', '1', '32768')
   own(
     'lattice.plan_cache',
     'bool',
     'on',
-    'Whether plans are kept and shared between statements that differ in literals only.',
+    'Caches plans and shares them between statements that differ only in literals.',
   )
 }
 load()
@@ -438,7 +438,7 @@ function special(name: string, value: string, current: string): string {
       if (plain === 'UTF8' || plain === 'UNICODE') return 'UTF8'
       if (plain === 'SQLASCII') return 'SQL_ASCII'
       throw new DbError('invalid_parameter_value', `invalid value for parameter "client_encoding": "${value}"`, {
-        detail: 'The server speaks UTF8 only.',
+        detail: 'The server supports only UTF8.',
       })
     }
     case 'DateStyle':

@@ -27,7 +27,7 @@ export function boundStaleness(
   for (const { key, mode } of locks) {
     if (mode > accessShare) {
       throw new DbError('read_only_sql_transaction', 'cannot lock rows with lattice.max_staleness', {
-        detail: 'Locked rows are read as they are now, not as they were.',
+        detail: 'Row locks need the latest version of each row.',
         hint: 'SET LOCAL lattice.max_staleness = 0 first.',
       })
     }

@@ -11,7 +11,7 @@
  *
  * Not here: the stores (event-stores.ts).
  */
-import { existsSync, mkdirSync, rmSync } from 'node:fs'
+import { mkdirSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { type SyncStore, syncWith } from '../src/model/events/index.ts'
 import { ByteOutput, headKeyAt, recordHead, writeRecord } from '../src/replication/sync/index.ts'
@@ -202,11 +202,6 @@ async function differences(report: Report, count: number, differing: number): Pr
 }
 
 async function run(report: Report, options: Options): Promise<void> {
-  const missing = ['better-sqlite3', 'pouchdb'].filter((p) => !existsSync(join(import.meta.dirname, 'node_modules', p)))
-  if (missing.length > 0) {
-    report.skip('events', `${missing.join(' and ')} not installed: npm install --prefix bench`)
-    return
-  }
   rmSync(data, { recursive: true, force: true })
   mkdirSync(data, { recursive: true })
   const quick = options.has('quick')

@@ -9,7 +9,7 @@
  * Not here: the stores (storage-stores.ts).
  */
 import { spawnSync } from 'node:child_process'
-import { existsSync, mkdirSync, rmSync } from 'node:fs'
+import { mkdirSync, rmSync } from 'node:fs'
 import { availableParallelism } from 'node:os'
 import { join } from 'node:path'
 import { Options, Report } from './report.ts'
@@ -266,13 +266,6 @@ function median(rates: readonly number[]): number {
 
 /** Runs the benchmark in a process with the threads and the cores that the peers are measured with. */
 function restart(): number {
-  if (!existsSync(join(here, 'node_modules'))) {
-    const installed = spawnSync('npm', ['install', '--no-audit', '--no-fund', '--no-package-lock'], {
-      cwd: here,
-      stdio: ['ignore', 2, 2],
-    })
-    if (installed.status !== 0) return installed.status ?? 1
-  }
   const env = { ...process.env, UV_THREADPOOL_SIZE: '64' }
   const command = [process.execPath, ...process.execArgv, ...process.argv.slice(1)]
   const pin = process.platform === 'linux' && availableParallelism() > 2 ? ['taskset', '-c', '0,1'] : []

@@ -1,29 +1,31 @@
 /**
- * Runs groups of test files, two files at a time. What needs software that is not here is skipped by name. The whole
- * report is in .tmp/tests.log.
+ * Runs groups of test files, two at a time, and prints a line for each finished file. Tests that need absent software
+ * are skipped by name. The full report is in .tmp/tests.log.
  *
- *   node test/run.ts            what fits eight minutes on two cores
- *   node test/run.ts unit       the groups that are named
+ *   node test/run.ts            tidy, suites and unit
+ *   node test/run.ts unit       the named groups
  */
 import { createWriteStream, globSync, mkdirSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { run } from 'node:test'
-import { dot, spec } from 'node:test/reporters'
+import { spec } from 'node:test/reporters'
+import { progress } from './progress.ts'
 
 const root = resolve(import.meta.dirname, '..')
 
-/** In the order in which they start: long files first, so that no core is idle at the end. */
+/** In starting order: long files first, so that no core is idle at the end. */
 const groups: Record<string, readonly string[]> = {
   tidy: ['test/tidy/*.test.ts'],
   suites: ['test/{torture,sim,golden,conformance,sql,clients,bad-input,formats,events}/**/*.test.ts'],
-  unit: ['src/**/*.test.ts'],
+  unit: ['src/**/*.test.ts', 'test/*.test.ts'],
   cluster: ['test/cluster/*.test.ts'],
   pack: ['test/pack/pack.test.ts'],
+  runners: ['test/pack/runners.test.ts'],
 }
 
 function filesOf(group: string): string[] {
   const patterns = groups[group]
-  if (patterns === undefined) throw new Error(`no group '${group}': there are ${Object.keys(groups).join(', ')}`)
+  if (patterns === undefined) throw new Error(`unknown group '${group}': choose from ${Object.keys(groups).join(', ')}`)
   return patterns.flatMap((pattern) => {
     const files = globSync(pattern, { cwd: root, exclude: ['**/node_modules/**'] })
     if (files.length === 0) throw new Error(`no test matches ${pattern}`)
@@ -39,13 +41,11 @@ process.env.NODE_NO_WARNINGS = '1'
 // Most files load most of the sources: half a second less for each.
 process.env.NODE_COMPILE_CACHE = join(root, '.tmp', 'compile-cache')
 
-// What hangs fails by its name.
+// The timeout makes a hanging test fail by name.
 const events = run({ files, cwd: root, concurrency: 2, timeout: 300_000 })
-events.compose(dot).pipe(process.stdout)
+events.compose(progress(root, files)).pipe(process.stdout)
 events.compose(spec).pipe(createWriteStream(join(root, '.tmp', 'tests.log')))
 process.exitCode = 1
-events.on('test:summary', ({ file, success, counts: { tests, passed, skipped } }) => {
-  if (file !== undefined) return
-  if (success) process.exitCode = 0
-  process.once('exit', () => console.log(`${passed} passed, ${tests - passed - skipped} failed, ${skipped} skipped`))
+events.on('test:summary', ({ file, success }) => {
+  if (file === undefined && success) process.exitCode = 0
 })

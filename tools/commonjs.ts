@@ -1,15 +1,15 @@
 /**
  * The CommonJS half of the package, for test runners that load nothing else (jest as it comes): everything that the
- * client and the testing entry reach, module by module, in `cjs/` with the same paths.
+ * client, events and testing entries reach, module by module, in `cjs/` with the same paths.
  *
  *   src/<name>.ts ──▶ cjs/<name>.js, cjs/<name>.d.ts       data files are those of the ES modules; so are worker threads' modules
  *
- * Dependencies that come as ES modules only are taken along in `cjs/vendor`.
+ * Dependencies that come as ES modules only are vendored in `cjs/vendor`, with their licences.
  *
- * Not here: the ES modules (pack.ts).
+ * Not here: the ES modules (library.ts).
  */
-import { cpSync, existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
-import { dirname, join, relative } from 'node:path'
+import { cpSync, globSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { dirname, join, relative, sep } from 'node:path'
 import ts from 'typescript-6'
 
 interface Module {
@@ -18,7 +18,9 @@ interface Module {
   readonly name: string
 }
 
-/** What a dependency's import names stand for. */
+const vendoredPackages = ['temporal-polyfill', 'temporal-utils']
+
+/** Maps the import names of vendored packages to their modules. */
 function vendored(root: string): Map<string, Module> {
   const packages = join(root, 'node_modules')
   const utils = (name: string): Module => ({
@@ -39,12 +41,18 @@ function vendored(root: string): Map<string, Module> {
 /** Writes `out/cjs` for the entries, which are paths below `source`. Returns how many modules that took. */
 export function writeCommonJs(root: string, source: string, out: string, entries: readonly string[]): number {
   const vendor = vendored(root)
+  const declarations = globSync('**/*.d.ts', { cwd: out })
   const seen = new Map<string, Module>()
   const queue = entries.map((entry): Module => ({ file: join(source, entry), name: entry.replace(/\.ts$/, '.js') }))
   for (let module = queue.pop(); module !== undefined; module = queue.pop()) {
     if (seen.has(module.file)) continue
     seen.set(module.file, module)
     queue.push(...convert(module, out, vendor))
+  }
+  // Declarations also refer to modules that hold only types, which no `require` reaches.
+  for (const name of declarations) cpSync(join(out, name), join(out, 'cjs', name))
+  for (const name of vendoredPackages) {
+    cpSync(join(root, 'node_modules', name, 'LICENSE'), join(out, 'cjs/vendor', name, 'LICENSE'))
   }
   writeFileSync(join(out, 'cjs/package.json'), '{"type":"commonjs"}\n')
   return seen.size
@@ -71,13 +79,11 @@ function convert(module: Module, out: string, vendor: ReadonlyMap<string, Module
     return `require(${quote}${specifier(target, join(out, 'cjs', other.name))}${quote})`
   })
   writeFileSync(target, rewritten)
-  const types = join(out, module.name.replace(/\.js$/, '.d.ts'))
-  if (existsSync(types)) cpSync(types, target.replace(/\.js$/, '.d.ts'))
   return needed
 }
 
 function esModule(module: Module, out: string, target: string): string {
-  return `require('node:path').join(__dirname, ${JSON.stringify(relative(dirname(target), join(out, module.name)))})`
+  return `require('node:path').join(__dirname, ${JSON.stringify(specifier(target, join(out, module.name)))})`
 }
 
 function relativeModule(from: Module, name: string): Module | undefined {
@@ -89,6 +95,6 @@ function relativeModule(from: Module, name: string): Module | undefined {
 }
 
 function specifier(from: string, to: string): string {
-  const path = relative(dirname(from), to)
+  const path = relative(dirname(from), to).replaceAll(sep, '/')
   return path.startsWith('.') ? path : `./${path}`
 }

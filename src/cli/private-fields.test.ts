@@ -23,7 +23,7 @@ function made(...flags: string[]): string {
 }
 
 test('objects with many private fields stay quick with what the launcher tells V8', () => {
-  const [flag] = /--fast-properties-soft-limit=\d+/.exec(readFileSync('bin/lattice', 'utf8'))!
+  const [flag] = /--fast-properties-soft-limit=\d+/.exec(readFileSync('bin/node-flags', 'utf8'))!
   assert.equal(made(flag).includes('slow'), false)
   assert.equal(made().includes('slow'), true, 'V8 keeps them quick by itself now: the flag can go')
 })

@@ -1,4 +1,6 @@
 /** The package's entry: `import { open } from 'latticedb'`. */
+import '../io/node/node-version.ts'
+
 export * from './client.ts'
 export { parseConnectionString } from './connection-string.ts'
 export { open } from './open.ts'

@@ -7,6 +7,8 @@
  *
  * Not here: the database itself.
  */
+import '../io/node/node-version.ts'
+
 export { DbError } from '../base/index.ts'
 export type { Client, QueryResult, Transaction } from '../client/client.ts'
 export { type Corruption, NodeDisk } from './disk-faults.ts'

@@ -1,102 +1,204 @@
-/** The package as it is published, used as a stranger uses it: a program, its types, and the command line. */
+/** Both install routes as the README gives them, outside the checkout, on each supported major version of Node. */
 import assert from 'node:assert/strict'
-import { readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { once } from 'node:events'
+import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs'
+import { connect } from 'node:net'
+import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { after, before, test } from 'node:test'
+import { after, before, describe, test } from 'node:test'
 import { version } from '../../src/base/index.ts'
-import { type Installed, install, root } from './installed.ts'
+import { startDemo } from './demo.ts'
+import { freshClone, install, Project, pinned, root, runtime, tools } from './installed.ts'
+import * as programs from './programs.ts'
 
-let here: Installed
-let directory: string
-let installed: string
-const run = (command: string, ...args: string[]) => here.run(command, ...args)
+const scratch = mkdtempSync(join(tmpdir(), 'lattice-pack-'))
+const floor = runtime('node-22-floor')
+const old = runtime('node-20')
+const supported = [floor, runtime('node-24'), pinned]
+const readme = readFileSync(join(root, 'README.md'), 'utf8')
+const snippets = [...readme.matchAll(/^```(\w*)\n([\s\S]*?)^```/gm)].map(([, language, text]) => ({ language, text }))
+let clone: Project
+let fromGit: Project
+let fromTarball: Project
 
-before(() => {
-  here = install()
-  directory = here.directory
-  installed = here.package
-  writeFileSync(join(directory, 'package.json'), '{"type":"module"}')
+before(async () => {
+  clone = await freshClone(join(scratch, 'clone'))
+  const [git, tarball] = snippets[0].text.replaceAll('/path/to/latticedb', clone.directory).split('\n')
+  const withReact = (command: string) => command.replace('npm install', 'npm install react@19.3.1')
+  ;[fromGit, fromTarball] = await Promise.all([
+    install(join(scratch, 'git'), withReact(git)),
+    clone.run('npm pack', old.skip ? pinned : old).then(() => install(join(scratch, 'tarball'), withReact(tarball))),
+  ])
 })
-after(() => rmSync(directory, { recursive: true }))
+after(() => rmSync(scratch, { recursive: true }))
 
-test('there is no TypeScript in it but declarations, and no test', () => {
-  const files = readdirSync(installed, { recursive: true, encoding: 'utf8' }).filter(
-    (f) => !f.startsWith('node_modules'),
-  )
-  assert.deepEqual(
-    files.filter((f) => (/\.ts$/.test(f) && !/\.d\.ts$/.test(f)) || /\.(test|conformance|fixture|harness)\./.test(f)),
-    [],
-  )
-})
+function filesOf(project: Project): string[] {
+  const files = readdirSync(project.package, { recursive: true, encoding: 'utf8' })
+  return files.filter((file) => !file.startsWith('node_modules')).sort()
+}
 
-test('a program opens a database in memory and on disk', () => {
-  writeFileSync(
-    join(directory, 'program.js'),
-    `import { open } from 'latticedb'
-     for (const where of [':memory:', './data', './data']) {
-       const db = await open(where)
-       await db.query('create table if not exists visit (id int primary key)')
-       await db.sql\`insert into visit select count(*) + 1 from visit\`
-       console.log((await db.query('select count(*)::int as n from visit')).rows[0].n)
-       await db.close()
-     }`,
-  )
-  assert.equal(run(process.execPath, 'program.js'), '1\n1\n2\n')
-})
+/** An empty directory that resolves the project's packages. */
+const below = (project: Project) => new Project(mkdtempSync(join(project.directory, 'run-')))
 
-test('a CommonJS program has the client and the simulated cluster', () => {
-  writeFileSync(
-    join(directory, 'program.cjs'),
-    `const { open, DbError } = require('latticedb')
-     const { simCluster, DbError: same } = require('latticedb/testing')
-     ;(async () => {
-       const db = await open(':memory:')
-       const cluster = await simCluster({ nodes: 3 })
-       for (const client of [db, cluster.connect(2)])
-         console.log((await client.query('select 1 + 1 as n')).rows[0].n, DbError === same)
-       await cluster[Symbol.asyncDispose]()
-       await db.close()
-     })()`,
-  )
-  assert.equal(run(process.execPath, 'program.cjs'), '2 true\n2 true\n')
-})
+describe('the installed package', { concurrency: 2 }, () => {
+  test('both routes install the same files, without sources, tests or the pinned runtime', () => {
+    assert.deepEqual(filesOf(fromGit), filesOf(fromTarball))
+    const unwanted = /(?<!\.d)\.ts$|\.(test|conformance|fixture|harness)\.|golden/
+    assert.deepEqual(
+      filesOf(fromGit).filter((file) => unwanted.test(file)),
+      [],
+    )
+    for (const project of [fromGit, fromTarball]) {
+      const lock = readFileSync(join(project.directory, 'package-lock.json'), 'utf8')
+      assert.doesNotMatch(lock, /latticedb-runtime|node-linux|hasInstallScript/)
+    }
+    assert.equal(JSON.parse(readFileSync(join(fromGit.package, 'package.json'), 'utf8')).version, version)
+  })
 
-test('its declarations type a program', () => {
-  writeFileSync(
-    join(directory, 'typed.ts'),
-    `import { open } from 'latticedb'
-     const db = await open(':memory:')
-     const { rows } = await db.query<{ n: number }>('select 1 as n')
-     export const n: number = rows[0].n
-     // @ts-expect-error a column that is not there
-     export const m = rows[0].m
-     import { sim, simCluster } from 'latticedb/testing'
-     await using cluster = await simCluster({ nodes: 5, seed: 42 })
-     using cut = cluster.partition([1], [2, 3])
-     await cluster.advance('3s')
-     // @ts-expect-error no duration
-     await cluster.advance('soon')
-     export const body: () => Promise<void> = sim({ nodes: 3, seeds: 2 }, async (c) => c.heal())`,
-  )
-  const options = ['--noEmit', '--strict', '--module', 'nodenext', '--target', 'es2024', '--types', 'node']
-  run(join(root, 'node_modules/.bin/tsc'), ...options, '--typeRoots', join(root, 'node_modules/@types'), 'typed.ts')
-})
+  test('it has NOTICE and every licence that NOTICE names', () => {
+    const notice = readFileSync(join(fromTarball.package, 'NOTICE'), 'utf8')
+    const named = [...notice.matchAll(/Licence: (\S+)/g)].map(([, path]) => `lib/${path}`)
+    const shipped = filesOf(fromTarball).filter((file) => /licen[cs]e/i.test(file))
+    assert.deepEqual(shipped, ['LICENSE', ...named].sort())
+    for (const name of readdirSync(join(fromTarball.package, 'lib/cjs/vendor'))) {
+      assert.ok(named.includes(`lib/cjs/vendor/${name}/LICENSE`), name)
+    }
+    for (const credit of ['PostgreSQL', 'pgvector', 'Chinook', 'Clarke']) assert.ok(notice.includes(credit), credit)
+  })
 
-test('its command line says its version', () => {
-  assert.equal(run(join(installed, 'bin/lattice'), '--version').trim(), version)
-  assert.equal(JSON.parse(readFileSync(join(installed, 'package.json'), 'utf8')).version, version)
-})
+  test('npm pack leaves the checkout as it was, importing its own sources', async () => {
+    assert.equal(await clone.run('git status --porcelain'), '')
+    assert.equal(existsSync(join(clone.directory, 'lib')), false)
+    assert.match(await clone.run(`node -p "require.resolve('latticedb')"`), /src\/client\/index\.ts/)
+    assert.equal(await clone.run('bin/lattice --version', old), `${version}\n`)
+  })
 
-test('a program opens an event store', () => {
-  writeFileSync(
-    join(directory, 'events.js'),
-    `import { EventStore, view } from 'latticedb/events'
-     const total = view()({ name: 'total', version: 1, initial: 0, reduce: (sum, e) => sum + e.value })
-     for (let i = 0; i < 2; i++) {
-       await using store = await EventStore.open('numbers', { at: './events', schema: { type: 'integer' } })
-       await store.append([1, 2])
-       console.log(store.count, await (await store.view(total)).get())
-     }`,
-  )
-  assert.equal(run(process.execPath, 'events.js'), '2 3\n4 6\n')
+  test('the README runs in order, with only the ports changed', { skip: floor.skip }, async () => {
+    const here = below(fromGit)
+    const [, start, ...rest] = snippets
+    await using demo = await startDemo(here, start.text.trim(), floor)
+    const status = await (await fetch(`${/http:\/\/[\d.:]+/.exec(demo.greeting)![0]}/status`)).json()
+    const { members } = status as { members: { node: number; httpPort: number }[] }
+    const { httpPort } = members.find(({ node }) => node === 2)!
+    let printed = ''
+    for (const snippet of rest) {
+      // The checkout's own commands are what runs this test.
+      if (snippet.text.startsWith('npm ci')) continue
+      const text = snippet.text.replaceAll(':7433', `:${demo.ports[1]}`).replaceAll(':7481', `:${httpPort}`)
+      assert.doesNotMatch(text, /:74\d\d\b/, 'only node 2 is addressed')
+      here.write('snippet.mjs', text)
+      const sql = `npx lattice sql postgres://127.0.0.1:${demo.ports[1]} -f snippet.mjs`
+      const commands: Record<string, string> = { sh: `set -e\n${text}`, js: 'node snippet.mjs', sql }
+      const output = await here.run(commands[snippet.language], floor)
+      for (const [, promised] of text.matchAll(/^console\.log.* \/\/ (.*)$/gm)) assert.equal(output, `${promised}\n`)
+      printed += output
+    }
+    assert.match(printed, /AC\/DC[\s\S]*pass 1[\s\S]*UPDATE 1/)
+  })
+
+  for (const node of supported) {
+    test(`every entry point loads by import and require on ${node.name}`, { skip: node.skip }, async () => {
+      const here = below(node === floor ? fromTarball : fromGit)
+      here.write('program.mjs', programs.esm)
+      here.write('program.cjs', programs.commonJs)
+      assert.equal(await here.run('node program.mjs', node), programs.entriesOutput(1))
+      assert.equal(await here.run('node program.cjs', node), programs.entriesOutput(2))
+    })
+
+    test(`npx lattice demo serves the sample data on ${node.name}`, { skip: node.skip }, async () => {
+      const here = below(fromTarball)
+      await using demo = await startDemo(here, 'npx lattice demo', node)
+      const count = `npx lattice sql postgres://127.0.0.1:${demo.ports[2]} --format csv -c 'select count(*) from artist'`
+      assert.deepEqual(await here.attempt(count, node), { status: 0, stdout: 'count\n275\n', stderr: '' })
+    })
+  }
+
+  test('an old Node gets one sentence', { skip: old.skip }, async () => {
+    const sentence = 'LatticeDB needs Node 22.15 or later, but this is Node 20.20.2.\n'
+    assert.deepEqual(await fromGit.attempt('npx lattice demo', old), { status: 1, stdout: '', stderr: sentence })
+    for (const entry of ['latticedb', 'latticedb/events', 'latticedb/testing']) {
+      for (const load of [`import('${entry}')`, `(async () => require('${entry}'))()`]) {
+        assert.equal(await fromGit.run(`node -e "${load}.catch((e) => console.log(e.message))"`, old), sentence)
+      }
+    }
+  })
+
+  test('the launcher keeps its process id, and passes flags, signals and status', async () => {
+    const here = below(fromTarball)
+    const launcher = join(here.directory, '../node_modules/.bin/lattice')
+    await using demo = await startDemo(here, `${launcher} demo --nodes 1 --empty`, pinned)
+    assert.match(await here.run(`ps -ww -o args= -p ${demo.child.pid}`), /--max-semi-space-size=64 .*percentage=50 /)
+    demo.child.kill('SIGTERM')
+    assert.deepEqual(await demo.closed, [0, null])
+    assert.equal((await here.attempt(`${launcher} start --colour`)).status, 2)
+  })
+
+  test('without execve the launcher supervises a child, which never outlives it', async () => {
+    const here = below(fromTarball)
+    here.write('no-execve.cjs', 'process.execve = undefined')
+    const launcher = `node -r ./no-execve.cjs ${fromTarball.package}/bin/lattice.cjs`
+    assert.equal((await here.attempt(`${launcher} start --colour`)).status, 2)
+    for (const signal of ['SIGINT', 'SIGTERM', 'SIGKILL'] as const) {
+      await using demo = await startDemo(here, `${launcher} demo --nodes 1 --empty`, pinned)
+      demo.child.kill(signal)
+      assert.deepEqual(await demo.closed, signal === 'SIGKILL' ? [null, signal] : [0, null])
+    }
+  })
+
+  test('Node 22 issues certificates, retries live sync and survives reset upgrades', { skip: floor.skip }, async () => {
+    const here = below(fromTarball)
+    assert.match(await here.run('npx lattice cert authority && npx lattice cert node 1', floor), /node-1\.crt/)
+    here.write('sync.mjs', programs.refusedSync)
+    assert.equal(await here.run('node sync.mjs', floor), 'retried\n')
+    await using demo = await startDemo(here, 'npx lattice demo --nodes 1 --empty', floor)
+    const [origin, port] = /http:\/\/127\.0\.0\.1:(\d+)/.exec(demo.greeting)!
+    const upgrade = 'Connection: Upgrade\r\nUpgrade: websocket\r\nSec-WebSocket-Version: 13\r\n'
+    for (let i = 0; i < 20; i++) {
+      const socket = connect(Number(port), '127.0.0.1')
+      const key = `Sec-WebSocket-Key: ${Buffer.alloc(16, i).toString('base64')}`
+      const request = `GET /db/orders/sync HTTP/1.1\r\nHost: 127.0.0.1:${port}\r\n${upgrade}${key}\r\n\r\n`
+      socket.write(request, () => socket.resetAndDestroy())
+      await once(socket, 'close')
+    }
+    assert.equal((await fetch(`${origin}/db/orders`, { method: 'PUT' })).ok, true)
+  })
+
+  test('its declarations type ES modules, CommonJS and the examples of the client reference', async () => {
+    const here = below(fromGit)
+    here.write('typed.mts', programs.typed)
+    here.write('typed.cts', programs.typed)
+    const page = readFileSync(join(root, 'docs/reference/client.md'), 'utf8')
+    here.write('reference.mts', [...page.matchAll(/^```ts\n([\s\S]*?)^```/gm)].map(([, text]) => text).join('\n'))
+    const types = `--types node --typeRoots ${root}/node_modules/@types`
+    const tsc = `${root}/node_modules/.bin/tsc --noEmit --strict --target es2024 ${types}`
+    assert.equal(await here.run(`${tsc} --module nodenext typed.mts typed.cts reference.mts`), '')
+    assert.equal(await here.run(`${tsc} --module preserve typed.mts`), '')
+  })
+
+  test('esbuild and Vite bundle a server with the package external', async () => {
+    const here = below(fromTarball)
+    here.write('server.mjs', programs.esm)
+    here.write('vite.config.mjs', `export default { ssr: { external: ['latticedb'] } }`)
+    const flags = '--bundle --format=esm --platform=node --external:latticedb'
+    await here.run(`${tools}/.bin/esbuild server.mjs ${flags} --outfile=bundle.mjs`)
+    assert.equal(await here.run('node bundle.mjs'), programs.entriesOutput(1))
+    await here.run(`${tools}/.bin/vite build --ssr server.mjs`)
+    assert.equal(await here.run('node dist/server.*js'), programs.entriesOutput(2))
+  })
+
+  test('esbuild and Vite bundle event stores for browsers, without modules of Node', async () => {
+    const here = below(fromTarball)
+    here.write('page.mjs', programs.browser)
+    here.write('index.html', '<script type="module" src="./page.mjs"></script>')
+    here.write('vite.config.mjs', 'export default { build: { modulePreload: false } }')
+    await here.run(`${tools}/.bin/esbuild page.mjs --bundle --format=esm --outfile=bundle.mjs`)
+    const vite = await here.attempt(`${tools}/.bin/vite build`)
+    assert.equal(vite.status, 0, vite.stderr)
+    assert.doesNotMatch(vite.stdout + vite.stderr, /externalized/)
+    assert.match(readFileSync(join(here.directory, 'bundle.mjs'), 'utf8'), /indexedDB/)
+    here.write('package.json', '{"type":"module"}')
+    for (const bundle of ['bundle.mjs', 'dist/assets/index-*.js']) {
+      assert.equal(await here.run(`node ${bundle}`), '2 function\n')
+    }
+  })
 })

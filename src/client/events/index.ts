@@ -8,6 +8,7 @@
  *
  * Not here: what a store does (synced-store.ts), browsers (browser.ts).
  */
+import '../../io/node/node-version.ts'
 
 import { type NodeIo, nodeIo } from '../../io/node/index.ts'
 import { nodeWeb as web } from '../../io/node/node-web.ts'

@@ -1,0 +1,75 @@
+#!/usr/bin/env node
+/**
+ * The `lattice` command of the package. Plain CommonJS, so that an old Node gets as far as the version check.
+ *
+ * `start` and `demo` restart Node with the flags in ./node-flags, because V8 sizes its heap before any script runs:
+ *
+ *   --max-semi-space-size          short-lived objects of busy sessions outlive a smaller nursery
+ *   --expose-gc                    idle nodes release memory (src/cli/idle-collection.ts)
+ *   --fast-properties-soft-limit   see docs/decisions/private-fields.md
+ *
+ * The heap may take half of the memory, unless NODE_OPTIONS sets a limit: it holds large transactions.
+ */
+const { existsSync, readFileSync } = require('node:fs')
+const { tmpdir } = require('node:os')
+const { join } = require('node:path')
+const { pathToFileURL } = require('node:url')
+
+const args = process.argv.slice(2)
+const source = join(__dirname, '../src/cli/main.ts')
+const main = existsSync(source) ? source : join(__dirname, '../lib/cli/main.js')
+const modules = require('node:module')
+
+// Module hooks arrived in 22.15, and in 23.5 on the following release line.
+if (modules.registerHooks === undefined) {
+  const needed = process.versions.node.startsWith('23.') ? '23.5' : '22.15'
+  process.stderr.write(`LatticeDB needs Node ${needed} or later, but this is Node ${process.versions.node}.\n`)
+  process.exit(1)
+}
+
+if (!existsSync(main)) {
+  process.stderr.write('LatticeDB was installed without being built. Install it again, without --ignore-scripts.\n')
+  process.exit(1)
+}
+
+if (!process.env.NODE_COMPILE_CACHE) {
+  const user = process.getuid ? `-${process.getuid()}` : ''
+  process.env.NODE_COMPILE_CACHE = join(process.env.XDG_CACHE_HOME || tmpdir(), `lattice-compile-cache${user}`)
+}
+
+if (args[0] === 'start' || args[0] === 'demo') {
+  const command = [...serverFlags(), ...process.execArgv, main, ...args]
+  // execve keeps the process id. Windows lacks it, and it would close an IPC channel to the parent.
+  if (process.execve && process.platform !== 'win32' && !process.channel) {
+    process.execve(process.execPath, [process.execPath, ...command], process.env)
+  } else supervise(command)
+} else {
+  modules.enableCompileCache(process.env.NODE_COMPILE_CACHE)
+  import(pathToFileURL(main).href)
+}
+
+/** @returns {string[]} */
+function serverFlags() {
+  const flags = readFileSync(join(__dirname, 'node-flags'), 'utf8').trim().split(' ')
+  const heap = '--max-old-space-size-percentage'
+  const limited = [process.env.NODE_OPTIONS, ...process.execArgv].join(' ').includes('max-old-space')
+  return limited || !process.allowedNodeEnvironmentFlags.has(heap) ? flags : [...flags, `${heap}=50`]
+}
+
+/**
+ * Runs Node as a child and passes its exit status on. The child drains when its IPC channel closes, so it also stops
+ * when this process is killed.
+ *
+ * @param {string[]} command
+ */
+function supervise(command) {
+  const stdio = ['inherit', 'inherit', 'inherit', 'ipc']
+  const child = require('node:child_process').spawn(process.execPath, command, { stdio })
+  const drain = () => child.connected && child.disconnect()
+  process.on('SIGINT', drain).on('disconnect', drain)
+  process.on('SIGTERM', () => child.kill('SIGTERM'))
+  child.on('exit', (status, signal) => {
+    if (signal === null) process.exit(status)
+    process.removeAllListeners(signal).kill(process.pid, signal)
+  })
+}

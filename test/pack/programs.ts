@@ -1,0 +1,83 @@
+/** Users' programs that exercise the entry points. */
+
+const body = `
+  const db = await open('./store')
+  await db.query('create table if not exists visit (id int primary key)')
+  await db.sql\`insert into visit select count(*) + 1 from visit\`
+  await db.query('checkpoint')
+  const store = await EventStore.open('numbers', { at: './store', schema: { type: 'integer' } })
+  await store.append([1, 2])
+  const cluster = await simCluster({ nodes: 3 })
+  const text = "select (timestamp '2026-07-01 12:00' at time zone 'Europe/Berlin')::text as t"
+  const [{ t }] = (await cluster.connect(2).query(text)).rows
+  const [{ n }] = await db.sql\`select count(*) as n from visit\`
+  console.log(n, store.count, t, DbError === same, typeof hooks.useView)
+  await cluster[Symbol.asyncDispose]()
+  await store.close()
+  await db.close()`
+
+/** The output of either program on its `run`th run in a directory. */
+export const entriesOutput = (run: number): string => `${run} ${2 * run} 2026-07-01 10:00:00+00 true function\n`
+
+export const esm = `import { open, DbError } from 'latticedb'
+  import { EventStore } from 'latticedb/events'
+  import * as hooks from 'latticedb/events/react'
+  import { simCluster, DbError as same } from 'latticedb/testing'
+  ${body}`
+
+export const commonJs = `const { open, DbError } = require('latticedb')
+  const { EventStore } = require('latticedb/events')
+  const hooks = require('latticedb/events/react')
+  const { simCluster, DbError: same } = require('latticedb/testing')
+  ;(async () => { ${body} })()`
+
+/** Each expected error proves that the type beside it did not resolve to `any`. */
+export const typed = `import { open } from 'latticedb'
+  import { EventStore } from 'latticedb/events'
+  import { useView } from 'latticedb/events/react'
+  import { sim, simCluster } from 'latticedb/testing'
+  export async function main(): Promise<number> {
+    await using db = await open(':memory:')
+    const { rows } = await db.query<{ n: number }>('select 1 as n')
+    // @ts-expect-error no such column
+    rows[0].m
+    await using cluster = await simCluster({ nodes: 5, seed: 42 })
+    using cut = cluster.partition([1], [2, 3])
+    // @ts-expect-error not a duration
+    await cluster.advance('soon')
+    // @ts-expect-error no such method
+    cluster.connect(1).fly()
+    await using store = await EventStore.open('numbers')
+    // @ts-expect-error a number
+    store.count.length
+    // @ts-expect-error not a store
+    useView(1)
+    return rows[0].n
+  }
+  export const body: () => Promise<void> = sim({ nodes: 3, seeds: 2 }, async (c) => c.heal())`
+
+export const browser = `import { EventStore } from 'latticedb/events'
+  import { useView } from 'latticedb/events/react'
+  EventStore.open('numbers', { at: ':memory:', schema: { type: 'integer' } }).then(async (store) => {
+    await store.append([1, 2])
+    console.log(store.count, typeof useView)
+    await store.close()
+  })`
+
+/** Live sync with a port that first refuses connections, then resets them. Prints at the second reset. */
+export const refusedSync = `import { EventStore } from 'latticedb/events'
+  import { createServer } from 'node:net'
+  const server = createServer((socket) => {
+    socket.resetAndDestroy()
+    if (++resets === 2) {
+      console.log('retried')
+      process.exit(0)
+    }
+  })
+  let resets = 0
+  await new Promise((resolve) => server.listen(0, '127.0.0.1', resolve))
+  const { port } = server.address()
+  await new Promise((resolve) => server.close(resolve))
+  const store = await EventStore.open('numbers')
+  const onStatus = ({ state }) => state !== 'offline' || server.listening || server.listen(port, '127.0.0.1')
+  await store.sync('http://127.0.0.1:' + port + '/db/numbers', { live: true, onStatus })`

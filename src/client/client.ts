@@ -150,6 +150,10 @@ export interface Subscription extends AsyncIterable<Message>, AsyncDisposable {
   close(): Promise<void>
 }
 
+/**
+ * Sequential calls behave as on one connection: BEGIN, SET and temporary tables carry over. Concurrent calls run in
+ * parallel on pooled sessions with the same settings, unless a transaction block is open. See docs/reference/client.md.
+ */
 export interface Client extends Queryable, AsyncDisposable {
   /**
    * Runs the body in a transaction and commits. When it fails with serialization_failure or deadlock_detected, here or

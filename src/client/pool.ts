@@ -1,5 +1,6 @@
 /**
- * The sessions of a client: at most so many, handed out one user at a time, first come first served.
+ * A bounded pool of sessions, handed out first come, first served. An idle session is chosen in a fixed order, so that
+ * sequential callers get the same one.
  *
  * Not here: what is done on them.
  */
@@ -14,8 +15,10 @@ interface Waiter {
 export class Pool {
   readonly #connect: () => Promise<Channel>
   readonly #max: number
-  readonly #idle: Channel[] = []
+  readonly #idle = new Set<Channel>()
+  /** Oldest first. */
   readonly #all = new Set<Channel>()
+  #preferred: Channel | undefined
   readonly #waiting: Waiter[] = []
   #opening = 0
   #closed = false
@@ -28,12 +31,21 @@ export class Pool {
   /** A session for the caller alone, until `release`. */
   async acquire(): Promise<Channel> {
     if (this.#closed) throw closed()
-    for (let channel = this.#idle.pop(); channel !== undefined; channel = this.#idle.pop()) {
+    const preferred = this.#preferred
+    if (preferred?.broken === false && this.#idle.delete(preferred)) return preferred
+    for (const channel of this.#all) {
+      if (!this.#idle.delete(channel)) continue
       if (!channel.broken) return channel
       this.#all.delete(channel)
     }
     if (this.#all.size + this.#opening < this.#max) return this.#open()
     return new Promise((resolve, reject) => this.#waiting.push({ resolve, reject }))
+  }
+
+  /** Makes a session the first choice for as long as it lives, unless another one already is. */
+  prefer(channel: Channel): void {
+    const current = this.#preferred
+    if (current === undefined || current.broken || !this.#all.has(current)) this.#preferred = channel
   }
 
   async #open(): Promise<Channel> {
@@ -55,7 +67,7 @@ export class Pool {
     return channel
   }
 
-  /** Gives a session back. One that is lost, or that a transaction was left open on, goes. */
+  /** Gives a session back. One that is lost, or still in a transaction, is closed. */
   release(channel: Channel): void {
     if (channel.broken || channel.status !== 'I' || this.#closed) {
       this.#all.delete(channel)
@@ -64,7 +76,7 @@ export class Pool {
       return
     }
     const waiter = this.#waiting.shift()
-    if (waiter === undefined) this.#idle.push(channel)
+    if (waiter === undefined) this.#idle.add(channel)
     else waiter.resolve(channel)
   }
 
@@ -79,7 +91,8 @@ export class Pool {
     this.#closed = true
     for (const waiter of this.#waiting.splice(0)) waiter.reject(closed())
     const all = [...this.#all]
-    const idle = new Set(this.#idle.splice(0))
+    const idle = new Set(this.#idle)
+    this.#idle.clear()
     this.#all.clear()
     await Promise.all(
       all.map((channel) => {

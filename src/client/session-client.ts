@@ -1,7 +1,7 @@
 /**
  * The client over any supply of channels.
  *
- *   query, sql, script, cursor, bulkInsert    a channel of the pool for the call
+ *   query, sql, script, cursor, bulkInsert    a channel for the call, chosen by logical-session.ts
  *   begin, transaction                        a channel of the pool until the end
  *   listen                                    a channel of its own
  *
@@ -11,8 +11,9 @@ import { DbError } from '../base/index.ts'
 import type { Io } from '../io/index.ts'
 import type { Channel } from './channel.ts'
 import type { Client, RetryOptions, Subscription, Transaction, TransactionOptions } from './client.ts'
+import { LogicalSession } from './logical-session.ts'
 import { Pool } from './pool.ts'
-import { Statements } from './statements.ts'
+import { type Lease, Statements } from './statements.ts'
 import { ChannelSubscription } from './subscription.ts'
 import { beginStatement, ChannelTransaction } from './transaction.ts'
 
@@ -32,39 +33,55 @@ export interface SessionClientOptions {
 export class SessionClient extends Statements implements Client {
   readonly #options: SessionClientOptions
   readonly #pool: Pool
+  readonly #ownsPool: boolean
+  readonly #session: LogicalSession
   readonly #subscriptions = new Set<Subscription>()
   #closing: Promise<void> | undefined
 
-  constructor(options: SessionClientOptions) {
+  constructor(options: SessionClientOptions, sharedPool?: Pool) {
     super()
     this.#options = options
-    this.#pool = new Pool(options.connect, options.maxSessions)
+    this.#ownsPool = sharedPool === undefined
+    this.#pool = sharedPool ?? new Pool(options.connect, options.maxSessions)
+    this.#session = new LogicalSession(this.#pool)
   }
 
-  protected override lend(): Promise<Channel> {
-    return this.#pool.acquire()
+  /** A client on the same pool, with its own settings and transaction block. Closing it leaves the pool open. */
+  sibling(): SessionClient {
+    return new SessionClient(this.#options, this.#pool)
   }
 
-  protected override giveBack(channel: Channel): void {
-    this.#pool.release(channel)
+  protected override lend(text: string, values: readonly unknown[]): Promise<Lease> {
+    return this.#session.lend(text, values)
+  }
+
+  protected override lendAgain(channel: Channel): Promise<Lease> {
+    return this.#session.lendAgain(channel)
   }
 
   async begin(options: TransactionOptions = {}): Promise<Transaction> {
-    const channel = await this.#pool.acquire()
+    if (this.#session.inBlock && this.#options.maxSessions === 1) {
+      throw new DbError('active_sql_transaction', "the client's only session is inside a transaction block", {
+        hint: 'Run COMMIT or ROLLBACK first, or raise maxSessions.',
+      })
+    }
+    const channel = await this.#session.checkOut()
     try {
       await channel.query(beginStatement(options), [], false)
     } catch (error) {
       this.#pool.release(channel)
       throw error
     }
-    return new ChannelTransaction(channel, () => this.#pool.release(channel))
+    return new ChannelTransaction(channel, this.#session)
   }
 
   async transaction<T>(body: (tx: Transaction) => Promise<T>, options: RetryOptions = {}): Promise<T> {
     const retries = options.retries ?? defaultRetries
     for (let attempt = 0; ; attempt++) {
       if (options.signal?.aborted) {
-        throw new DbError('query_canceled', 'canceled between attempts', { cause: options.signal.reason })
+        throw new DbError('query_canceled', 'the transaction was canceled before its next attempt', {
+          cause: options.signal.reason,
+        })
       }
       const tx = await this.begin(options)
       try {
@@ -102,6 +119,7 @@ export class SessionClient extends Statements implements Client {
 
   async #close(): Promise<void> {
     await Promise.all([...this.#subscriptions].map((subscription) => subscription.close()))
+    if (!this.#ownsPool) return this.#session.dropBlock()
     await this.#pool.close()
     await this.#options.onClose()
   }

@@ -33,7 +33,8 @@ export async function withSignal<T>(
   body: () => Promise<T>,
 ): Promise<T> {
   if (signal === undefined) return body()
-  if (signal.aborted) throw new DbError('query_canceled', 'canceled before it began', { cause: signal.reason })
+  if (signal.aborted)
+    throw new DbError('query_canceled', 'the statement was canceled before it started', { cause: signal.reason })
   const abort = () => channel.cancel()
   signal.addEventListener('abort', abort, { once: true })
   try {
@@ -43,17 +44,29 @@ export async function withSignal<T>(
   }
 }
 
-export abstract class Statements implements Queryable {
-  /** A channel for one call, exclusively; `release` gives it back. */
-  protected abstract lend(): Promise<Channel>
-  protected abstract giveBack(channel: Channel): void
+/** Exclusive use of a channel, until `release` is called once. */
+export interface Lease {
+  readonly channel: Channel
+  release(): Promise<void> | void
+}
 
-  async #with<T>(signal: AbortSignal | undefined, body: (channel: Channel) => Promise<T>): Promise<T> {
-    const channel = await this.lend()
+export abstract class Statements implements Queryable {
+  /** A channel for one call, which will run this text. */
+  protected abstract lend(text: string, values: readonly unknown[]): Promise<Lease>
+  /** The channel of an open cursor, between batches. Throws when the cursor's transaction has ended. */
+  protected abstract lendAgain(channel: Channel): Promise<Lease>
+
+  async #with<T>(
+    text: string,
+    values: readonly unknown[],
+    signal: AbortSignal | undefined,
+    body: (channel: Channel) => Promise<T>,
+  ): Promise<T> {
+    const lease = await this.lend(text, values)
     try {
-      return await withSignal(channel, signal, () => body(channel))
+      return await withSignal(lease.channel, signal, () => body(lease.channel))
     } finally {
-      this.giveBack(channel)
+      await lease.release()
     }
   }
 
@@ -62,7 +75,7 @@ export abstract class Statements implements Queryable {
     values: readonly unknown[] = [],
     options: QueryOptions = {},
   ): Promise<QueryResult<Row>> {
-    return this.#with(options.signal, async (channel) =>
+    return this.#with(text, values, options.signal, async (channel) =>
       resultOf(await channel.query(text, values, options.arrays === true)),
     )
   }
@@ -74,7 +87,7 @@ export abstract class Statements implements Queryable {
   }
 
   async script(text: string): Promise<QueryResult<AnyRow>[]> {
-    return this.#with(undefined, async (channel) => (await channel.script(text)).map(resultOf))
+    return this.#with(text, [], undefined, async (channel) => (await channel.script(text)).map(resultOf))
   }
 
   async *cursor<Row = AnyRow>(
@@ -84,50 +97,42 @@ export abstract class Statements implements Queryable {
   ): AsyncIterableIterator<Row> {
     const batchRows = options.batchRows ?? defaultBatchRows
     const open = (channel: Channel) => channel.cursor(text, values, options.arrays === true)
-    for await (const rows of this.#batches(open, batchRows, options.signal)) yield* rows
+    for await (const rows of this.#batches(await this.lend(text, values), open, batchRows, options.signal)) yield* rows
   }
 
   async *copyOut(text: string): AsyncIterableIterator<Uint8Array> {
-    for await (const pieces of this.#batches((channel) => channel.copyOut(text), 0, undefined)) yield* pieces
+    const open = (channel: Channel) => channel.copyOut(text)
+    for await (const pieces of this.#batches(await this.lend(text, []), open, 0, undefined)) yield* pieces
   }
 
   async *#batches(
+    first: Lease,
     open: (channel: Channel) => Promise<ChannelCursor>,
     count: number,
     signal: AbortSignal | undefined,
   ): AsyncIterableIterator<any[]> {
-    const channel = await this.lend()
-    let held = true
+    const { channel } = first
+    let lease: Lease | undefined = first
     try {
       const cursor = await open(channel)
       try {
         for (;;) {
-          if (!held) await this.lend()
-          held = true
+          lease ??= await this.lendAgain(channel)
           const batch = await withSignal(channel, signal, () => cursor.next(count))
           if (batch.length === 0) return
           if (cursor.detached) {
-            held = false
-            this.giveBack(channel)
+            await lease.release()
+            lease = undefined
           }
           yield batch
         }
       } finally {
-        if (!held) held = await this.#regain()
-        if (held) await cursor.close()
+        // A transaction that has ended has closed its cursors.
+        lease ??= await this.lendAgain(channel).catch(() => undefined)
+        if (lease !== undefined) await cursor.close()
       }
     } finally {
-      if (held) this.giveBack(channel)
-    }
-  }
-
-  /** The channel again, to close a cursor on it; false when its transaction is over, and the cursor with it. */
-  async #regain(): Promise<boolean> {
-    try {
-      await this.lend()
-      return true
-    } catch {
-      return false
+      await lease?.release()
     }
   }
 
@@ -136,11 +141,11 @@ export abstract class Statements implements Queryable {
     rows: Iterable<BulkRow> | AsyncIterable<BulkRow>,
     options: BulkInsertOptions = {},
   ): Promise<number> {
-    return this.#with(options.signal, (channel) => copyRows(channel, namesOf(table), rows, options))
+    return this.#with('', [], options.signal, (channel) => copyRows(channel, namesOf(table), rows, options))
   }
 
   copyIn(text: string, source: Iterable<Uint8Array> | AsyncIterable<Uint8Array>): Promise<number> {
-    return this.#with(undefined, async (channel) => {
+    return this.#with(text, [], undefined, async (channel) => {
       const copy = await channel.copyIn(text)
       try {
         for await (const chunk of source) await copy.write(chunk)

@@ -6,7 +6,9 @@
 import { DbError } from '../base/index.ts'
 import type { Channel } from './channel.ts'
 import type { Transaction, TransactionOptions } from './client.ts'
-import { Statements } from './statements.ts'
+import type { LogicalSession } from './logical-session.ts'
+import { type Lease, Statements } from './statements.ts'
+import { Turns } from './turns.ts'
 
 /** The BEGIN that the options ask for. */
 export function beginStatement(options: TransactionOptions): string {
@@ -19,37 +21,34 @@ export function beginStatement(options: TransactionOptions): string {
 
 export class ChannelTransaction extends Statements implements Transaction {
   readonly #channel: Channel
-  /** Gives the channel back to its pool. */
-  readonly #release: () => void
-  /** Resolves when the call before is through. */
-  #turn: Promise<void> = Promise.resolve()
-  #endTurn: (() => void) | undefined
+  /** The session that the channel was checked out of. */
+  readonly #session: LogicalSession
+  readonly #turns = new Turns()
   #savepoints = 0
   #open = true
 
-  constructor(channel: Channel, release: () => void) {
+  constructor(channel: Channel, session: LogicalSession) {
     super()
     this.#channel = channel
-    this.#release = release
+    this.#session = session
   }
 
   get open(): boolean {
     return this.#open
   }
 
-  protected override async lend(): Promise<Channel> {
-    const before = this.#turn
-    let endTurn!: () => void
-    this.#turn = new Promise((resolve) => (endTurn = resolve))
-    await before
-    this.#endTurn = endTurn
-    if (this.#open) return this.#channel
-    endTurn()
-    throw new DbError('no_active_sql_transaction', 'the transaction is over')
+  protected override async lend(text: string, values: readonly unknown[]): Promise<Lease> {
+    await this.#turns.take()
+    if (!this.#open) {
+      this.#turns.pass()
+      throw new DbError('no_active_sql_transaction', 'the transaction has already ended')
+    }
+    this.#session.observe(this.#channel, text, values)
+    return { channel: this.#channel, release: () => this.#turns.pass() }
   }
 
-  protected override giveBack(): void {
-    this.#endTurn?.()
+  protected override lendAgain(): Promise<Lease> {
+    return this.lend('', [])
   }
 
   async commit(): Promise<void> {
@@ -67,13 +66,13 @@ export class ChannelTransaction extends Statements implements Transaction {
   }
 
   async #end(statement: string): Promise<string> {
-    const channel = await this.lend()
+    const { channel, release } = await this.lend(statement, [])
     this.#open = false
     try {
       return (await channel.query(statement, [], false)).tag
     } finally {
-      this.giveBack()
-      this.#release()
+      release()
+      await this.#session.checkIn(channel)
     }
   }
 

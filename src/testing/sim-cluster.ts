@@ -185,7 +185,7 @@ export class SimCluster implements AsyncDisposable {
       sessions = new SessionClient({ io: this.#clients, connect, maxSessions, onClose: async () => {} })
       this.#sessions.set(there, sessions)
     }
-    return new TrackedClient(sessions, this.#pump, `on node ${node}`)
+    return new TrackedClient(sessions.sibling(), this.#pump, `on node ${node}`)
   }
 
   /**

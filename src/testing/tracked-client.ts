@@ -162,7 +162,6 @@ class TrackedSubscription implements Subscription {
 
 /** The client handed to a test. Its sessions are the node's, shared with other clients of it: closing it only ends itself. */
 export class TrackedClient extends TrackedQueryable<Client> implements Client {
-  readonly #subscriptions = new Set<Subscription>()
   #closed = false
 
   protected override track<T>(text: string, body: (outside: Outside) => Promise<T>): Promise<T> {
@@ -186,7 +185,6 @@ export class TrackedClient extends TrackedQueryable<Client> implements Client {
   listen(channel: string): Promise<Subscription> {
     return this.track('listen', async () => {
       const subscription = await this.inner.listen(channel)
-      this.#subscriptions.add(subscription)
       return new TrackedSubscription(subscription, this.pump, `on ${JSON.stringify(channel)} ${this.where}`)
     })
   }
@@ -194,7 +192,7 @@ export class TrackedClient extends TrackedQueryable<Client> implements Client {
   async close(): Promise<void> {
     if (this.#closed) return
     this.#closed = true
-    await this.pump.track(`close ${this.where}`, () => Promise.all([...this.#subscriptions].map((s) => s.close())))
+    await this.pump.track(`close ${this.where}`, () => this.inner.close())
   }
 
   [Symbol.asyncDispose](): Promise<void> {

@@ -1,0 +1,42 @@
+/**
+ * Recognizes, from its text, SQL that concerns session state. A remote client has no parser, so these are patterns.
+ * They only guide routing: whether a transaction block is open is always taken from the session's status.
+ */
+const blank = String.raw`(?:\s|--[^\r\n]*[\r\n]|/\*(?:[^*]|\*(?!/))*\*/)*`
+const only = (statement: string) => new RegExp(`^${blank}(?:${statement})\\b[^;]*;?\\s*$`, 'i')
+const anywhere = (statement: string, call: string) => new RegExp(`(?:^|;)${blank}(?:${statement})\\b|${call}`, 'i')
+
+const begin = String.raw`begin|start\s+transaction`
+const rollback = String.raw`(?:rollback|abort)(?!\s+(?:work\s+|transaction\s+)?to\b)`
+
+/** A single statement that later calls must wait for, because it decides where or how they run. It never blocks. */
+export const ordersLaterCalls = only(`${begin}|set|reset|discard`)
+
+/** A single statement by which the caller gives up the current transaction. */
+export const abandonsBlock = only(`${begin}|${rollback}`)
+
+export const resetsSettings = only('reset|discard')
+
+/** Contains a statement that ends a transaction block. */
+export const endsBlock = new RegExp(`(?:^|;)${blank}(?:commit|end|${rollback})\\b`, 'i')
+
+/** May change a setting beyond the current transaction. */
+export const changesSettings = anywhere(
+  String.raw`set(?!\s+(?:local|transaction|constraints)\b)|reset|discard`,
+  String.raw`\bset_config\s*\((?![^()]*,\s*true\s*\))`,
+)
+
+/** May create something that exists in one session only: a temporary table, prepared statement, cursor or lock. */
+export const createsSessionObject = anywhere(
+  String.raw`create\s+(?:\w+\s+){0,2}temp(?:orary)?|prepare|declare`,
+  String.raw`\bpg_(?:try_)?advisory_lock`,
+)
+
+/** Custom settings (`app.tenant`) that a statement may name. pg_settings does not list them. */
+export function customSettingNames(text: string, values: readonly unknown[]): string[] {
+  const inText = [...text.matchAll(/(?:\bset\s+(?:session\s+)?|set_config\s*\(\s*')([\w."$]+)/gi)]
+  const names = [...inText.map(([, name]) => name.replaceAll('"', '')), ...values]
+  return names
+    .filter((name): name is string => typeof name === 'string' && /^[a-z_][\w$]*(\.[\w$]+)+$/i.test(name))
+    .map((name) => name.toLowerCase())
+}

@@ -6,7 +6,8 @@
  * Not here: which level uses which codec (engine options).
  */
 import { createRequire } from 'node:module'
-import { crc32, constants as zlib, zstdCompressSync, zstdDecompressSync } from 'node:zlib'
+// A named import of zstd would fail on an old Node before the version check can run.
+import zlib, { crc32 } from 'node:zlib'
 import type * as Lz4 from 'lz4-napi'
 import { DbError } from '../../base/index.ts'
 import { putSafe } from '../../encoding/index.ts'
@@ -44,7 +45,7 @@ export function encodeStored(raw: Uint8Array, codec: Codec): { codec: Codec; sto
   const stored =
     codec === 'lz4'
       ? lz4Codec().compressSync(buffer)
-      : zstdCompressSync(buffer, { params: { [zlib.ZSTD_c_compressionLevel]: 1 } })
+      : zlib.zstdCompressSync(buffer, { params: { [zlib.constants.ZSTD_c_compressionLevel]: 1 } })
   // What saves less than an eighth is not worth decoding on every read.
   return stored.length > raw.length - raw.length / 8 ? { codec: 'none', stored: raw } : { codec, stored }
 }
@@ -72,7 +73,7 @@ export function decodeSection(bytes: Uint8Array, at: number, path: string, file:
 }
 
 function decompress(body: Uint8Array, codec: Codec): Uint8Array {
-  const out = codec === 'lz4' ? lz4Codec().uncompressSync(body) : zstdDecompressSync(body)
+  const out = codec === 'lz4' ? lz4Codec().uncompressSync(body) : zlib.zstdDecompressSync(body)
   // Blocks are read through typed arrays: eight-byte alignment is owed to them.
   return out.byteOffset % 8 === 0 ? out : Uint8Array.from(out)
 }

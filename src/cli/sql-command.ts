@@ -62,13 +62,12 @@ export async function runSql(
   }
 }
 
-/** Asks for the password once, when there is somebody to ask. */
+/** At a terminal, prompts once for a password that neither the URL nor PGPASSWORD gives correctly. */
 function connector(url: string, interactive: boolean): (database?: string) => Promise<RawSession> {
-  let password: string | undefined = process.env.PGPASSWORD
+  let password: string | undefined
   return async (database) => {
-    const target = database === undefined ? url : withDatabase(url, database)
     try {
-      return await RawSession.open(target, password)
+      return await RawSession.open(url, password, database)
     } catch (error) {
       const asked = error instanceof DbError && error.code === 'invalid_password'
       if (!asked || !interactive || password !== undefined) throw error
@@ -76,14 +75,9 @@ function connector(url: string, interactive: boolean): (database?: string) => Pr
       const answer = await prompts.password({ message: `Password for user ${parseConnectionString(url).user}` })
       if (typeof answer !== 'string') throw error
       password = answer
-      return RawSession.open(target, password)
+      return RawSession.open(url, password, database)
     }
   }
-}
-
-function withDatabase(url: string, database: string): string {
-  const [, base, search = ''] = /^(\w+:\/\/[^/?]*)(?:\/[^?]*)?(\?.*)?$/.exec(url)!
-  return `${base}/${encodeURIComponent(database)}${search}`
 }
 
 function greet(runner: Runner, screen: Screen): void {

@@ -42,7 +42,7 @@ export async function copyRows(
   const send = async () => {
     // A cancel that comes while rows are being made finds no statement at work.
     if (options.signal?.aborted)
-      throw new DbError('query_canceled', 'canceled between rows', { cause: options.signal.reason })
+      throw new DbError('query_canceled', 'the bulk insert was canceled', { cause: options.signal.reason })
     bytes += out.length
     await copy.write(out.copy())
     out.reset()
@@ -65,7 +65,7 @@ export async function copyRows(
 
 function columnsOf(row: BulkRow): readonly string[] {
   if (!Array.isArray(row)) return Object.keys(row)
-  throw new DbError('invalid_parameter_value', 'rows that are arrays need the option "columns"')
+  throw new DbError('invalid_parameter_value', 'rows given as arrays need the "columns" option')
 }
 
 function writeLine(out: ByteWriter, row: BulkRow, columns: readonly string[], types: readonly number[]): void {

@@ -168,7 +168,7 @@ export class EmbeddedChannel implements Channel {
    * when the session can repeat it.
    */
   async #guarded<T>(body: () => Promise<T>, single = false): Promise<T> {
-    if (this.broken) throw new DbError('connection_does_not_exist', 'the session is over')
+    if (this.broken) throw new DbError('connection_does_not_exist', 'the session is closed')
     const repeats = single && this.status === 'I'
     for (let waits = false; ; ) {
       try {
@@ -336,7 +336,7 @@ export class EmbeddedChannel implements Channel {
     portal.close()
     throw new DbError(
       'wrong_object_type',
-      `the statement is no COPY ${direction === 'in' ? 'FROM STDIN' : 'TO STDOUT'}`,
+      `the statement is not COPY ${direction === 'in' ? 'FROM STDIN' : 'TO STDOUT'}`,
     )
   }
 
@@ -423,7 +423,7 @@ export class EmbeddedChannel implements Channel {
   async close(): Promise<void> {
     if (this.broken) return
     this.broken = true
-    this.#reason = new DbError('connection_does_not_exist', 'the session is over')
+    this.#reason = new DbError('connection_does_not_exist', 'the session is closed')
     await this.#end()
   }
 

@@ -30,11 +30,16 @@ export class RawSession {
     this.#stop = stop
   }
 
-  /** Connects to a connection string. Raises connection_failure, invalid_password, … */
-  static async open(target: string, password?: string): Promise<RawSession> {
+  /** Connects. `password` and `database` override the string's. Throws connection_failure, invalid_password, … */
+  static async open(target: string, password?: string, database?: string): Promise<RawSession> {
     const parsed = parseConnectionString(target)
     const parameters = new Map([['application_name', 'lattice sql'], ...parsed.parameters])
-    const address = { ...parsed, parameters, password: password ?? parsed.password }
+    const address = {
+      ...parsed,
+      parameters,
+      password: password ?? parsed.password,
+      database: database ?? parsed.database,
+    }
     const io = nodeIo({ log: silent })
     try {
       const channel = await RemoteChannel.connect(io, address)

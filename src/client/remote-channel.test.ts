@@ -152,3 +152,52 @@ test('a script that asks for COPY data is refused without a Sync, whose answer w
   await script
   assert.ok(String(sent).endsWith('STDIN\0'))
 })
+
+test('sslmode=require verifies the certificate when a root certificate is given', async () => {
+  const at = (file: string) =>
+    `postgres://ada:s3cret@127.0.0.1:${secure.port}/d?sslmode=require&sslrootcert=${join(directory, file)}`
+  assert.equal(await one(at('ca.crt')), 1)
+  await assert.rejects(one(at('other.crt')), { code: 'connection_failure', message: /TLS/ })
+})
+
+test('channel_binding=require needs TLS and SCRAM', async () => {
+  const at = (server: PgServer, query: string) => `postgres://ada:s3cret@127.0.0.1:${server.port}/d?${query}`
+  const unbound = { code: 'invalid_authorization_specification', message: /channel binding is required/ }
+  assert.equal(await one(at(secure, 'channel_binding=require')), 1)
+  assert.equal(await one(at(secure, 'channel_binding=disable&sslmode=require')), 1)
+  await assert.rejects(one(at(secure, 'channel_binding=require&sslmode=disable')), unbound)
+  await assert.rejects(one(at(plain, 'channel_binding=require')), unbound)
+})
+
+test('sslmode=allow connects without TLS, and with it after a rejection', async () => {
+  assert.equal(await one(`postgres://u@127.0.0.1:${plain.port}/d?sslmode=allow&connect_timeout=0`), 1)
+  assert.equal(await one(`postgres://ada:s3cret@127.0.0.1:${secure.port}/d?sslmode=allow&channel_binding=require`), 1)
+})
+
+for (const [stage, reply, sslMode] of [
+  ['the TLS request', '', 'require'],
+  ['the TLS handshake', 'S', 'require'],
+  ['authentication', '', 'disable'],
+]) {
+  test(`connect_timeout covers ${stage}, and closes the socket`, async (t) => {
+    const server = createServer().listen(0, '127.0.0.1')
+    t.after(() => server.close())
+    await once(server, 'listening')
+    let expire = () => {}
+    t.mock.method(io.tasks, 'after', (_: number, callback: () => void) => {
+      expire = callback
+      return { cancel() {} }
+    })
+    const url = `postgres://127.0.0.1:${(server.address() as AddressInfo).port}?sslmode=${sslMode}`
+    const connecting = RemoteChannel.connect(io, parseConnectionString(url))
+    const [socket] = (await once(server, 'connection')) as [Socket]
+    await once(socket, 'data')
+    if (reply !== '') {
+      socket.write(reply)
+      await once(socket, 'data')
+    }
+    expire()
+    await assert.rejects(connecting, { code: 'connection_failure', message: /timeout while connecting/ })
+    await once(socket, 'close')
+  })
+}

@@ -11,12 +11,13 @@
  */
 import { DbError, TextCache } from '../base/index.ts'
 import { ByteWriter } from '../encoding/index.ts'
-import type { Io, Socket } from '../io/index.ts'
+import type { Io, Socket, Timer } from '../io/index.ts'
 import * as wire from '../wire/index.ts'
 import { type Channel, type ChannelCopyIn, type ChannelCursor, isStale, type StatementResult } from './channel.ts'
 import type { FieldInfo, Message } from './client.ts'
-import type { RemoteAddress } from './connection-string.ts'
+import type { Host, RemoteAddress } from './connection-string.ts'
 import { Exchange } from './exchange.ts'
+import { connectToAny } from './host-selection.ts'
 import { Authenticator, openSocket, startupMessage } from './remote-socket.ts'
 import type { RowManner } from './rows.ts'
 import { formatValue } from './values.ts'
@@ -39,7 +40,7 @@ interface PreparedStatement {
 export class RemoteChannel implements Channel {
   readonly #io: Io
   readonly #address: RemoteAddress
-  readonly #place: { host: string; port: number }
+  readonly #place: Host
   readonly #frames = new wire.FrameReader()
   readonly #body = new wire.BodyReader()
   readonly #out = new ByteWriter(4096)
@@ -65,7 +66,7 @@ export class RemoteChannel implements Channel {
   /** What the server reports of its settings. */
   readonly settings = new Map<string, string>()
 
-  private constructor(io: Io, address: RemoteAddress, place: { host: string; port: number }) {
+  private constructor(io: Io, address: RemoteAddress, place: Host) {
     this.#io = io
     this.#address = address
     this.#place = place
@@ -73,50 +74,50 @@ export class RemoteChannel implements Channel {
     this.#frames.limit = messageBytes
   }
 
-  /** Connects to the first host that answers. Raises connection_failure and what the server says. */
-  static async connect(io: Io, address: RemoteAddress): Promise<RemoteChannel> {
-    let failure: unknown
-    for (const place of address.hosts) {
-      const channel = new RemoteChannel(io, address, place)
+  /** Connects to the first suitable host. Throws connection_failure, or the server's error. */
+  static connect(io: Io, address: RemoteAddress): Promise<RemoteChannel> {
+    return connectToAny(address, io.random, async (attempt, place) => {
+      const channel = new RemoteChannel(io, attempt, place)
       try {
-        await channel.#open()
+        await channel.#withinTimeout((signal) => channel.#open(signal))
         return channel
       } catch (error) {
-        failure = error
         channel.#closing = true
         channel.#socket?.destroy()
-        // Only a host that is not there, or is not ready, is passed over.
-        if (!(error instanceof DbError) || !error.retryable) throw error
+        throw error
       }
-    }
-    throw failure
+    })
   }
 
-  async #open(): Promise<void> {
-    const { host, port } = this.#place
-    const exchange = new Exchange('objects')
-    this.#exchange = exchange
-    const timer = this.#io.tasks.after(this.#address.connectTimeoutMs, () => {
-      this.#lose(new DbError('connection_failure', `timeout while connecting to ${host}:${port}`))
-      this.#socket?.destroy()
+  /** Aborts the signal when connect_timeout expires. */
+  async #withinTimeout(body: (signal: AbortSignal) => Promise<void>): Promise<void> {
+    const { connectTimeoutMs } = this.#address
+    const expiry = new AbortController()
+    let timer: Timer | undefined
+    const expired = new Promise<never>((_, reject) => {
+      if (connectTimeoutMs === 0) return
+      timer = this.#io.tasks.after(connectTimeoutMs, () => {
+        const message = `timeout while connecting to ${this.#place.host}:${this.#place.port}`
+        reject(new DbError('connection_failure', message, { hint: 'Check the address, or raise connect_timeout.' }))
+        expiry.abort()
+      })
     })
     try {
-      const opened = await openSocket(this.#io, this.#address, host, port)
-      if (this.broken) {
-        opened.socket.destroy()
-        await exchange.next()
-      }
-      this.#socket = opened.socket
-      this.#authenticator = new Authenticator(this.#io, this.#address, opened.binding)
-      opened.socket.onClose((error) => this.#lose(error))
-      opened.socket.onDrain(() => this.#drain())
-      opened.socket.onData((chunk) => this.#receive(chunk))
-      startupMessage(this.#out, this.#address)
-      this.#flush()
-      await exchange.toEnd()
+      await Promise.race([body(expiry.signal), expired])
     } finally {
-      timer.cancel()
+      timer?.cancel()
     }
+  }
+
+  async #open(signal: AbortSignal): Promise<void> {
+    const { socket, binding } = await openSocket(this.#io, this.#address, this.#place, signal)
+    this.#socket = socket
+    this.#authenticator = new Authenticator(this.#io, this.#address, binding)
+    socket.onClose((error) => this.#lose(error))
+    socket.onDrain(() => this.#drain())
+    socket.onData((chunk) => this.#receive(chunk))
+    startupMessage(this.#out, this.#address)
+    await this.#begin().toEnd()
   }
 
   #receive(chunk: Uint8Array): void {
@@ -140,6 +141,8 @@ export class RemoteChannel implements Channel {
         return
       case backend.readyForQuery:
         this.status = String.fromCharCode(body.u8()) as 'I' | 'T' | 'E'
+        this.#authenticator?.finish()
+        this.#authenticator = undefined
         this.#exchange = undefined
         exchange?.mark('ready')
         return
@@ -236,7 +239,7 @@ export class RemoteChannel implements Channel {
   #begin(manner: RowManner = 'objects'): Exchange {
     if (this.broken) {
       this.#out.reset()
-      throw new DbError('connection_failure', 'the connection to the server is lost')
+      throw new DbError('connection_failure', 'the connection to the server was lost')
     }
     const exchange = new Exchange(manner)
     this.#exchange = exchange
@@ -394,7 +397,7 @@ export class RemoteChannel implements Channel {
     if (mark !== 'ready') await exchange.toEnd()
     throw new DbError(
       'wrong_object_type',
-      `the statement is no COPY ${direction === 'copyIn' ? 'FROM STDIN' : 'TO STDOUT'}`,
+      `the statement is not COPY ${direction === 'copyIn' ? 'FROM STDIN' : 'TO STDOUT'}`,
     )
   }
 
@@ -458,9 +461,11 @@ export class RemoteChannel implements Channel {
     const out = new ByteWriter(64)
     wire.writeCancelRequest(out, this.#processId, this.#secretKey)
     try {
-      const { socket } = await openSocket(this.#io, this.#address, this.#place.host, this.#place.port)
-      socket.write(out.copy())
-      socket.end()
+      await this.#withinTimeout(async (signal) => {
+        const { socket } = await openSocket(this.#io, this.#address, this.#place, signal)
+        socket.write(out.copy())
+        socket.end()
+      })
     } catch {
       // A server that is gone runs nothing either; the statement's own connection says so.
     }

@@ -20,7 +20,7 @@ import {
   writeStartup,
   writeTlsRequest,
 } from '../wire/index.ts'
-import type { RemoteAddress } from './connection-string.ts'
+import type { Host, RemoteAddress } from './connection-string.ts'
 
 export interface Opened {
   readonly socket: Socket
@@ -28,31 +28,43 @@ export interface Opened {
   readonly binding: Uint8Array | undefined
 }
 
-/** Connects, without saying who we are yet. Raises connection_failure. */
-export async function openSocket(io: Io, address: RemoteAddress, host: string, port: number): Promise<Opened> {
+/** Connects and sets TLS up. `signal` destroys the socket. Throws connection_failure. */
+export async function openSocket(io: Io, address: RemoteAddress, place: Host, signal: AbortSignal): Promise<Opened> {
+  const { host, port } = place
   const local = host.startsWith('/')
-  const socket = await io.network.connect(local ? socketPath(host, port) : host, port)
-  const { sslMode } = address
-  // On this host there is nobody to listen in.
-  if (local || sslMode === 'disable' || (sslMode === 'prefer' && isLoopback(host)))
+  const { sslMode, keepAliveMs } = address
+  const socket = await io.network.connect(local ? socketPath(host, port) : host, port, { keepAliveMs, signal })
+  // Loopback traffic cannot be overheard, so 'prefer' spares it the handshake.
+  const skipsTls = isLoopback(host) && address.channelBinding !== 'require'
+  if (local || sslMode === 'disable' || sslMode === 'allow' || (sslMode === 'prefer' && skipsTls))
     return { socket, binding: undefined }
-  const answer = await askForTls(socket)
-  if (answer !== 'S') {
-    if (sslMode === 'prefer') return { socket, binding: undefined }
+  try {
+    const response = await askForTls(socket)
+    if (response === 'S') return await startTls(io, address, host, socket)
+    if (response === 'N' && sslMode === 'prefer') return { socket, binding: undefined }
+    throw new DbError('connection_failure', `the server at ${host}:${port} does not support TLS`, {
+      hint: 'Check the port, configure TLS on the server, or use sslmode=disable.',
+    })
+  } catch (error) {
     socket.destroy()
-    throw new DbError('connection_failure', `the server at ${host}:${port} does not support TLS`)
+    throw error
   }
+}
+
+async function startTls(io: Io, address: RemoteAddress, host: string, socket: Socket): Promise<Opened> {
   if (io.network.secure === undefined) throw new DbError('feature_not_supported', 'TLS is not available here')
+  const { sslMode, authorityFile } = address
   const secure: SecureSocket = await io.network.secure(socket, {
     role: 'client',
     serverName: host,
-    verify: sslMode === 'verify-ca' || sslMode === 'verify-full',
+    // As in libpq, 'require' with a root certificate means 'verify-ca'.
+    verify: sslMode.startsWith('verify-') || (sslMode === 'require' && authorityFile !== undefined),
     verifyName: sslMode === 'verify-full',
-    authority: await pem(io, address.authorityFile),
+    authority: await pem(io, authorityFile),
     certificate: await pem(io, address.certificateFile),
     key: await pem(io, address.keyFile),
   })
-  const certificate = secure.peerCertificate
+  const certificate = address.channelBinding === 'disable' ? undefined : secure.peerCertificate
   return { socket: secure, binding: certificate && serverEndPoint(certificate) }
 }
 
@@ -85,7 +97,9 @@ export function startupMessage(out: ByteWriter, address: RemoteAddress): void {
 export class Authenticator {
   readonly #address: RemoteAddress
   readonly #scram: ScramClient
-  done = false
+  /** The channel-bound mechanism was chosen, and the server has proved that it knows the password. */
+  #bound = false
+  #verified = false
 
   constructor(io: Io, address: RemoteAddress, binding: Uint8Array | undefined) {
     this.#address = address
@@ -97,13 +111,15 @@ export class Authenticator {
     const kind = body.i32()
     switch (kind) {
       case authentication.ok:
-        this.done = true
         return
       case authentication.sasl: {
         this.#password()
         const offered: string[] = []
         while (body.left > 1) offered.push(body.cstring())
-        writeSasl(out, this.#scram.choose(offered), this.#scram.first())
+        const mechanism = this.#scram.choose(offered)
+        this.#bound = mechanism.endsWith('-PLUS')
+        this.#requireBinding(this.#bound)
+        writeSasl(out, mechanism, this.#scram.first())
         return
       }
       case authentication.saslContinue:
@@ -111,6 +127,7 @@ export class Authenticator {
         return
       case authentication.saslFinal:
         this.#scram.verify(rest(body))
+        this.#verified = true
         return
       case authentication.md5: {
         const salt = Buffer.from(body.buffer.subarray(body.at, body.end))
@@ -122,16 +139,32 @@ export class Authenticator {
         this.#answer(out, this.#password())
         return
       default:
-        throw new DbError('feature_not_supported', `the server asks for authentication method ${kind}`)
+        throw new DbError('feature_not_supported', `the server's authentication method (${kind}) is not supported`)
     }
+  }
+
+  /** Call when the server is ready for the first statement. */
+  finish(): void {
+    this.#requireBinding(this.#bound && this.#verified)
+  }
+
+  #requireBinding(bound: boolean): void {
+    if (bound || this.#address.channelBinding !== 'require') return
+    const message = 'channel binding is required, but the server does not authenticate with it'
+    throw new DbError('invalid_authorization_specification', message, {
+      hint: 'Channel binding needs TLS and a SCRAM password. Otherwise use channel_binding=prefer.',
+    })
   }
 
   #password(): string {
     if (this.#address.password !== undefined) return this.#address.password
-    throw new DbError('invalid_password', `the server asks for the password of user "${this.#address.user}"`)
+    throw new DbError('invalid_password', `the server asks for the password of user "${this.#address.user}"`, {
+      hint: 'Give it in the connection string or in PGPASSWORD.',
+    })
   }
 
   #answer(out: ByteWriter, password: string): void {
+    this.#requireBinding(false)
     out.u8(frontend.password)
     const bytes = Buffer.from(password)
     out.u32(bytes.length + 5)

@@ -47,7 +47,9 @@ export class ChannelSubscription implements Subscription {
     this.#waiting = undefined
     if (waiting !== undefined) waiting.resolve({ done: false, value: message })
     else if (this.#messages.push(message) > keptMessages) {
-      this.#fail(new DbError('program_limit_exceeded', `more than ${keptMessages} messages wait to be read`))
+      this.#fail(
+        new DbError('program_limit_exceeded', `the subscription has more than ${keptMessages} unread notifications`),
+      )
       void this.#channel.close()
     }
   }

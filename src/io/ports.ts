@@ -104,12 +104,19 @@ export interface Network {
    */
   listen(host: string, port: number, accept: (socket: Socket) => void): Promise<Listener>
   /** The host as for `listen`. */
-  connect(host: string, port: number): Promise<Socket>
+  connect(host: string, port: number, options?: ConnectOptions): Promise<Socket>
   /**
    * TLS over an open socket whose handlers are given up: use the returned one. Raises connection_failure when the
    * handshake fails. Absent where TLS cannot be had (simulation). `begun`: what the peer has already sent of it.
    */
   secure?(socket: Socket, options: TlsServerOptions | TlsClientOptions, begun?: Uint8Array): Promise<SecureSocket>
+}
+
+export interface ConnectOptions {
+  /** Enables TCP keepalive probes after this much idle time; 0 is the system's default. */
+  readonly keepAliveMs?: number
+  /** Destroys the socket, while it connects or later. */
+  readonly signal?: AbortSignal
 }
 
 /** Certificates and keys are PEM texts. */

@@ -6,7 +6,15 @@
 import { createServer, Socket as NetSocket, connect as netConnect } from 'node:net'
 import { basename, dirname } from 'node:path'
 import { assert, DbError } from '../../base/index.ts'
-import type { Listener, Network, SecureSocket, Socket, TlsClientOptions, TlsServerOptions } from '../ports.ts'
+import type {
+  ConnectOptions,
+  Listener,
+  Network,
+  SecureSocket,
+  Socket,
+  TlsClientOptions,
+  TlsServerOptions,
+} from '../ports.ts'
 import { systemError } from './system-error.ts'
 import { listenAtName } from './unix-socket.ts'
 
@@ -34,10 +42,12 @@ export class NodeNetwork implements Network {
     })
   }
 
-  connect(host: string, port: number): Promise<Socket> {
+  connect(host: string, port: number, options: ConnectOptions = {}): Promise<Socket> {
     return new Promise((done, fail) => {
       const local = host.startsWith('/')
-      const socket = netConnect(local ? { path: host } : { host, port, noDelay: true })
+      const { signal, keepAliveMs: idleMs } = options
+      const probes = { keepAlive: idleMs !== undefined, keepAliveInitialDelay: idleMs }
+      const socket = netConnect(local ? { path: host, signal } : { host, port, signal, noDelay: true, ...probes })
       const where = local ? host : `${host}:${port}`
       const failed = (error: Error) => fail(systemError(error, `connect to ${where}`, 'connection_failure'))
       socket.once('error', failed)

@@ -30,14 +30,17 @@ function nameOf(kind: 'authority' | 'node' | 'client', name: string | undefined,
   const number = id ?? (kind === 'node' && name !== undefined && /^\d+$/.test(name) ? Number(name) : undefined)
   if (number === undefined && name !== undefined) return name
   if (kind === 'client' || (number === undefined && name === undefined)) {
-    throw new DbError('invalid_parameter_value', `a ${kind} needs a name`)
+    throw new DbError('invalid_parameter_value', `a ${kind} certificate needs a name`)
   }
   const expected = nodeCertificateName(number)
   if (!Number.isInteger(number) || number! < 1 || number! > 0xffff_ffff) {
-    throw new DbError('invalid_parameter_value', 'the id of a node is a whole number from 1')
+    throw new DbError('invalid_parameter_value', 'a node id must be a positive integer')
   }
   if (name !== undefined && name !== expected && name !== String(number)) {
-    throw new DbError('invalid_parameter_value', `node ${number} is called "${expected}", not "${name}"`)
+    throw new DbError(
+      'invalid_parameter_value',
+      `the certificate of node ${number} must be named "${expected}", not "${name}"`,
+    )
   }
   return expected
 }
@@ -54,12 +57,12 @@ export async function runCert(
   process.umask(0o077)
   await io.disk.makeDirectory(options.dir)
   if (!Number.isInteger(options.days) || options.days < 1) {
-    throw new DbError('invalid_parameter_value', '--days must be a whole number above 0')
+    throw new DbError('invalid_parameter_value', '--days must be a positive integer')
   }
   const save = async (base: string, { certificate, key }: Credentials) => {
     const paths = [join(options.dir, `${base}.crt`), join(options.dir, `${base}.key`)]
     const taken = (await io.disk.list(options.dir)).find((file) => file === `${base}.crt` || file === `${base}.key`)
-    if (taken !== undefined) throw new DbError('duplicate_object', `${join(options.dir, taken)} is there already`)
+    if (taken !== undefined) throw new DbError('duplicate_object', `${join(options.dir, taken)} already exists`)
     await writeText(io, paths[1], key, true)
     await writeText(io, paths[0], certificate, true)
     await io.disk.syncDirectory(options.dir)

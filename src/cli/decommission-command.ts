@@ -12,7 +12,7 @@ const pollMs = 250
 /** Raises what the node asked refuses with; connection_failure when it goes away meanwhile. */
 export async function runDecommission(node: number, http: string, write: (text: string) => void): Promise<void> {
   if (!Number.isSafeInteger(node) || node < 1)
-    throw new DbError('invalid_parameter_value', 'the id of a node is a whole number from 1')
+    throw new DbError('invalid_parameter_value', 'a node id must be a positive integer')
   const address = parseHttpAddress(http)
   const io = nodeIo({ logLevel: 'silent' })
   await askJson(address, '/decommission', { node })
@@ -22,7 +22,7 @@ export async function runDecommission(node: number, http: string, write: (text: 
     const member = members.find((m: { node: number }) => m.node === node)
     if (member === undefined || member.state === 'left') break
     if (member.state === 'alive')
-      throw new DbError('object_not_in_prerequisite_state', `node ${node} was started again meanwhile`)
+      throw new DbError('object_not_in_prerequisite_state', `node ${node} was restarted during decommissioning`)
     const now = `node ${node} has ${member.replicas} replicas left\n`
     if (now !== told) write(now)
     told = now

@@ -97,7 +97,7 @@ export class DemoCluster {
   /** Starts a node's process; it is not ready yet. */
   launch(number: number): void {
     const node = this.node(number)
-    if (node.state !== 'stopped') throw new DbError('object_in_use', `node ${number} is ${node.state} already`)
+    if (node.state !== 'stopped') throw new DbError('object_in_use', `node ${number} is already ${node.state}`)
     const members = this.nodes.filter((other) => other !== node).map(({ peer }) => formatAddress(peer))
     // A new cluster begins with node 1; the others join it.
     const joins = number > 1 || isMember(node) ? ['--join', members.join(',')] : []

@@ -39,10 +39,10 @@ const mostNodes = 9
 export async function runDemo(options: DemoOptions): Promise<void> {
   const { nodes, data } = options
   if (!Number.isInteger(nodes) || nodes < 1 || nodes > mostNodes)
-    throw new DbError('invalid_parameter_value', `--nodes must be a whole number from 1 to ${mostNodes}`)
+    throw new DbError('invalid_parameter_value', `--nodes must be an integer from 1 to ${mostNodes}`)
   if (nodes === 1 && existsSync(join(data, 'node-1'))) {
-    throw new DbError('object_not_in_prerequisite_state', `${data} holds a demo of several nodes`, {
-      hint: 'Leave --nodes out, or name another directory with --data.',
+    throw new DbError('object_not_in_prerequisite_state', `${data} holds a multi-node demo`, {
+      hint: 'Omit --nodes, or choose another directory with --data.',
     })
   }
   const io = nodeIo({ logLevel: 'warn' })
@@ -113,10 +113,10 @@ async function raise(cluster: DemoCluster, withSample: boolean): Promise<void> {
   }
   steps.add([
     {
-      title: isNew ? 'Starting the others' : `Starting ${nodes.length} nodes`,
+      title: isNew ? 'Starting the other nodes' : `Starting ${nodes.length} nodes`,
       task: (_, task) => task.newListr(start(isNew ? all.slice(1) : all), { concurrent: true }),
     },
-    { title: 'Copying everything to as many nodes as it is to be on', task: () => cluster.replicated() },
+    { title: 'Replicating partitions', task: () => cluster.replicated() },
   ])
   await steps.run()
 }
@@ -126,10 +126,10 @@ function isInteractive(shell: boolean): boolean {
 }
 
 function greeting(cluster: DemoCluster, data: string): string {
-  const [{ pg, http }] = cluster.nodes
+  const [{ http }, { pg }] = cluster.nodes
   return [
     `LatticeDB serves PostgreSQL clients at ${cluster.url}`,
-    `Each node serves all of it: psql -h ${pg.host} -p ${pg.port} -U lattice lattice`,
+    `Any node serves all data: psql -h ${pg.host} -p ${pg.port} -U lattice lattice`,
     `Health, metrics and status of node 1: http://${formatAddress(http)}/readyz, /metrics, /status. Data: ${data}`,
     `Try: \\demo kill 1, then select name, title from artist join album using (artist_id) limit 5;`,
     '',

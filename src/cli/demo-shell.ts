@@ -13,13 +13,13 @@ import { describeMembers, describePartitions } from './status-command.ts'
 export function demoCommand(cluster: DemoCluster, write: (text: string) => void): ExtraCommand {
   return {
     argument: 'status | kill N | start N | pause N | resume N',
-    says: 'play with the nodes of the demo',
+    says: 'inspect, kill, start, pause or resume demo nodes',
     async run(argument) {
       const [act = 'status', which] = argument.split(/\s+/).filter((word) => word !== '')
       if (act === 'status') return await showStatus(cluster, write)
       const number = Number(which)
       if (!['kill', 'start', 'pause', 'resume'].includes(act) || !Number.isInteger(number)) {
-        throw new DbError('syntax_error', 'say \\demo status, or kill, start, pause, resume and the number of a node')
+        throw new DbError('syntax_error', 'usage: \\demo status | kill N | start N | pause N | resume N')
       }
       if (act === 'kill') await cluster.kill(number)
       else if (act === 'pause') cluster.pause(number)
@@ -42,8 +42,8 @@ async function showStatus(cluster: DemoCluster, write: (text: string) => void): 
     if (state !== 'running') continue
     try {
       const status = await askJson(http, '/status')
-      write(`\nAs node ${number} sees it:\n`)
-      if (status.reason !== undefined) write(`It does not serve: ${status.reason}.\n`)
+      write(`\nCluster status from node ${number}:\n`)
+      if (status.reason !== undefined) write(`Not ready: ${status.reason}.\n`)
       if (status.members !== undefined)
         write(`${describeMembers(status.members)}\n${describePartitions(status.partitions)}`)
       return

@@ -27,11 +27,11 @@ export function askJson(address: HttpAddress, path: string, body?: object): Prom
   return new Promise((resolve, reject) => {
     const fail = (cause: unknown) =>
       reject(
-        new DbError('connection_failure', `no node answers at ${scheme}://${formatAddress(address)}`, {
+        new DbError('connection_failure', `could not connect to a node at ${scheme}://${formatAddress(address)}`, {
           cause,
           detail: address.secure ? (cause as Error).message : undefined,
           hint: address.secure
-            ? 'To trust a private authority, set NODE_EXTRA_CA_CERTS to its certificate file.'
+            ? 'To trust a private CA, set NODE_EXTRA_CA_CERTS to its certificate file.'
             : 'Start one with: lattice start --data DIR',
         }),
       )

@@ -5,9 +5,10 @@
  */
 import { fileURLToPath } from 'node:url'
 import { DbError } from '../base/index.ts'
-import { type Io, readText } from '../io/index.ts'
+import type { Io } from '../io/index.ts'
 import type { OpenedDatabase } from '../node/index.ts'
 import { formatError } from './shell/error-text.ts'
+import { readScript } from './shell/script-text.ts'
 
 export const sampleFile = fileURLToPath(new URL('./data/chinook.sql', import.meta.url))
 
@@ -20,7 +21,8 @@ export function initialization(io: Io, file: string | undefined): (opened: Opene
     if (file === undefined) return
     const { EmbeddedChannel } = await import('../client/embedded-channel.ts')
     const began = io.clock.monotonicMicros()
-    const script = await readText(io, file)
+    let script = ''
+    for await (const lines of readScript(file)) script += lines
     const channel = new EmbeddedChannel(io, database, 'lattice', 'lattice', 'init')
     try {
       if ((await channel.query(tables, [], false)).rows.length > 0) return
@@ -28,7 +30,7 @@ export function initialization(io: Io, file: string | undefined): (opened: Opene
     } catch (error) {
       if (!(error instanceof DbError)) throw error
       const detail = formatError(error, script).trimEnd()
-      throw new DbError('config_file_error', `${file} cannot be run`, { detail, cause: error })
+      throw new DbError('config_file_error', `the initialization script ${file} failed`, { detail, cause: error })
     } finally {
       await channel.close()
     }

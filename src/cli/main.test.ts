@@ -82,7 +82,7 @@ test('sql: standard input, files, COPY data, meta commands', async () => {
   assert.equal(missing.status, 1)
   assert.match(missing.error, /nowhere\.sql/)
   assert.match((await lattice(['sql', url, '-c', '\\conninfo'])).out, /database "shop" as user "ada" \(server 15\.0\)/)
-  assert.match((await lattice(['sql', url, '-c', '\\nonsense'])).error, /there is no command/)
+  assert.match((await lattice(['sql', url, '-c', '\\nonsense'])).error, /invalid command/)
 })
 
 test('sql: nobody there, no such database', async () => {
@@ -121,7 +121,7 @@ test('storage of what is no data directory', async () => {
 test('status without a node', async () => {
   const { status, error } = await lattice(['status', '--http', '127.0.0.1:1'])
   assert.equal(status, 1)
-  assert.match(error, /no node answers at http:\/\/127\.0\.0\.1:1/)
+  assert.match(error, /could not connect to a node at http:\/\/127\.0\.0\.1:1/)
 })
 
 test('cert makes an authority and certificates that nobody else can read', async () => {
@@ -133,7 +133,7 @@ test('cert makes an authority and certificates that nobody else can read', async
   assert.equal(statSync(join(directory, 'certs/n1.key')).mode & 0o077, 0)
   const again = await lattice(['cert', 'authority'])
   assert.equal(again.status, 1)
-  assert.match(again.error, /is there already/)
+  assert.match(again.error, /already exists/)
   assert.equal((await lattice(['cert', 'node'])).status, 2)
   assert.equal((await lattice(['cert', 'node', '--id', '3'])).out, 'certs/node-3.crt\ncerts/node-3.key\n')
 })

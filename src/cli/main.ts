@@ -9,7 +9,7 @@ import { version } from '../base/index.ts'
 import { explain } from './terminal.ts'
 
 const program = new Command('lattice')
-  .description('LatticeDB: a distributed database that speaks PostgreSQL')
+  .description('LatticeDB: a distributed, PostgreSQL-compatible database')
   .version(version)
   .exitOverride()
   .showHelpAfterError()
@@ -17,23 +17,23 @@ const program = new Command('lattice')
 program
   .command('start')
   .description('run a node in the foreground')
-  .option('--data <directory>', 'where the data is')
-  .option('--pg <host:port>', 'listen for PostgreSQL clients (default 127.0.0.1:7432)')
-  .option('--socket <directory>', 'listen for PostgreSQL clients on a Unix domain socket in it too')
-  .option('--http <host:port>', 'listen for HTTP: health, metrics, status (default 127.0.0.1:7480)')
-  .option('--config <file>', 'settings in JSON; flags overrule them')
-  .option('--init <file>', 'SQL to run before clients are served, as long as there are no tables')
-  .option('--peer <host:port>', 'where the other nodes reach this one: makes it a node of a cluster')
-  .option('--advertise <host:port>', 'where they do, when it listens elsewhere (containers, proxies)')
-  .option('--join <host:port,...>', 'members of the cluster to join through')
-  .option('--locality <tiers>', 'where the node is, the widest first: region=eu,zone=a,host=h1')
-  .option('--node-id <number>', 'the node id to ask for when joining', Number)
-  .option('--replicas <number>', 'copies of everything that the cluster keeps (default 3)', Number)
-  .option('--peer-cert <file>', 'certificate for connections between nodes')
-  .option('--peer-key <file>', 'its key')
-  .option('--peer-ca <file>', "the cluster's authority")
-  .option('--insecure', 'allow other hosts to connect without TLS and password')
-  .addOption(new Option('--log <level>', 'least level logged').choices(['debug', 'info', 'warn', 'error', 'silent']))
+  .option('--data <directory>', 'data directory')
+  .option('--pg <host:port>', 'PostgreSQL listen address (default 127.0.0.1:7432)')
+  .option('--socket <directory>', 'directory for an additional Unix domain socket')
+  .option('--http <host:port>', 'HTTP listen address (default 127.0.0.1:7480)')
+  .option('--config <file>', 'JSON configuration file; flags override it')
+  .option('--init <file>', 'SQL script to run at startup if the database has no tables')
+  .option('--peer <host:port>', 'listen address for other nodes; enables cluster mode')
+  .option('--advertise <host:port>', 'address that other nodes connect to, if it differs from --peer')
+  .option('--join <host:port,...>', 'peer addresses of existing cluster members')
+  .option('--locality <tiers>', 'failure domains, widest first: region=eu,zone=a,host=h1')
+  .option('--node-id <number>', 'node id to request when joining', Number)
+  .option('--replicas <number>', 'replication factor (default 3)', Number)
+  .option('--peer-cert <file>', 'TLS certificate for connections between nodes')
+  .option('--peer-key <file>', 'private key of --peer-cert')
+  .option('--peer-ca <file>', 'CA certificate of the cluster')
+  .option('--insecure', 'accept remote connections without TLS or passwords')
+  .addOption(new Option('--log <level>', 'minimum log level').choices(['debug', 'info', 'warn', 'error', 'silent']))
   .action(async (options) => {
     const { runStart } = await import('./start-command.ts')
     await runStart(options)
@@ -41,18 +41,14 @@ program
 
 program
   .command('demo')
-  .description('run a cluster on this host with sample data, and a shell')
-  .option('--nodes <number>', 'how many nodes; 1 is a node of its own', Number, 3)
-  .option('--data <directory>', 'where the data is', '.lattice/demo')
-  .option(
-    '--pg <host:port>',
-    'where node 1 listens for PostgreSQL clients, the others on the next ports',
-    '127.0.0.1:7432',
-  )
-  .option('--http <host:port>', 'the same for HTTP', '127.0.0.1:7480')
-  .option('--peer <host:port>', 'the same for other nodes', '127.0.0.1:7400')
-  .option('--empty', 'without the sample data')
-  .option('--no-shell', 'without a shell, also at a terminal')
+  .description('run a local cluster with sample data and an SQL shell')
+  .option('--nodes <number>', 'number of nodes; 1 runs a standalone node', Number, 3)
+  .option('--data <directory>', 'data directory', '.lattice/demo')
+  .option('--pg <host:port>', 'PostgreSQL address of node 1; other nodes use the following ports', '127.0.0.1:7432')
+  .option('--http <host:port>', 'HTTP address of node 1', '127.0.0.1:7480')
+  .option('--peer <host:port>', 'peer address of node 1', '127.0.0.1:7400')
+  .option('--empty', 'do not load the sample data')
+  .option('--no-shell', 'do not open the SQL shell')
   .action(async (options) => {
     const { runDemo } = await import('./demo-command.ts')
     await runDemo(options)
@@ -60,18 +56,14 @@ program
 
 program
   .command('sql')
-  .description('run SQL: a shell, or statements from -c, a file or standard input')
-  .argument('[url]', 'postgres://user@host:port/database', 'postgres://lattice@127.0.0.1:7432/lattice')
-  .option('-c, --command <sql>', 'run this and exit; may be repeated', (text: string, all: string[] = []) => [
-    ...all,
-    text,
-  ])
-  .option('-f, --file <path>', 'run a file and exit')
-  .addOption(
-    new Option('--format <name>', 'how results are shown').choices(['table', 'expanded', 'auto', 'csv', 'json']),
-  )
-  .option('-q, --quiet', 'show no command tags')
-  .option('--continue', 'go on after an error')
+  .description('open an SQL shell, or run SQL from -c, a file or standard input')
+  .argument('[url]', 'connection string', 'postgres://lattice@127.0.0.1:7432/lattice')
+  .option('-c, --command <sql>', 'run SQL and exit; repeatable', (text: string, all: string[] = []) => [...all, text])
+  .option('-f, --file <path>', 'run a script or plain pg_dump file and exit')
+  .option('--encoding <name>', 'encoding of scripts, such as windows-1252 (default utf-8)')
+  .addOption(new Option('--format <name>', 'output format').choices(['table', 'expanded', 'auto', 'csv', 'json']))
+  .option('-q, --quiet', 'do not print command tags')
+  .option('--continue', 'continue after an error')
   .action(async (url, options) => {
     const { runSql } = await import('./sql-command.ts')
     process.exitCode = await runSql(url, options)
@@ -79,9 +71,9 @@ program
 
 program
   .command('status')
-  .description('ask a node how it does')
-  .option('--http <host:port>', 'the HTTP port of the node', '127.0.0.1:7480')
-  .option('--json', 'as JSON')
+  .description('show node and cluster status')
+  .option('--http <host:port>', 'HTTP address of the node', '127.0.0.1:7480')
+  .option('--json', 'print JSON')
   .action(async (options) => {
     const { runStatus } = await import('./status-command.ts')
     process.exitCode = await runStatus(options.http, options.json === true, (text) => void process.stdout.write(text))
@@ -89,9 +81,9 @@ program
 
 program
   .command('decommission')
-  .description('take a node out of the cluster for good')
-  .argument('<node>', 'its id', Number)
-  .option('--http <host:port>', 'the HTTP port of any node', '127.0.0.1:7480')
+  .description('move all replicas off a node and remove it from the cluster')
+  .argument('<node>', 'node id', Number)
+  .option('--http <host:port>', 'HTTP address of any node', '127.0.0.1:7480')
   .action(async (node, options) => {
     const { runDecommission } = await import('./decommission-command.ts')
     await runDecommission(node, options.http, (text) => void process.stdout.write(text))
@@ -99,9 +91,9 @@ program
 
 program
   .command('storage')
-  .description('look at a data directory and verify every checksum')
-  .requiredOption('--data <directory>', 'where the data is')
-  .option('--json', 'as JSON')
+  .description('inspect the data directory of a stopped node and verify its checksums')
+  .requiredOption('--data <directory>', 'data directory')
+  .option('--json', 'print JSON')
   .action(async (options) => {
     const { runStorage } = await import('./storage-command.ts')
     const write = (text: string) => void process.stdout.write(text)
@@ -110,20 +102,21 @@ program
 
 program
   .command('cert')
-  .description('make certificates')
+  .description('create a CA, node or client certificate')
   .argument('<kind>', 'authority, node or client')
-  .argument('[name]', 'of the node, or the user name of the client')
-  .option('--dir <directory>', 'where the files go', 'certs')
-  .option('--days <number>', 'how long they are valid', Number, 365)
-  .option('--id <number>', 'of the node', Number)
-  .option('--host <name>', 'a name or address of the node; may be repeated', (text: string, all: string[] = []) => [
+  .argument('[name]', 'node name, or user name of the client')
+  .option('--dir <directory>', 'directory of the CA and the new files', 'certs')
+  .option('--days <number>', 'validity in days', Number, 365)
+  .option('--id <number>', 'node id', Number)
+  .option('--host <name>', 'host name or IP address of the node; repeatable', (text: string, all: string[] = []) => [
     ...all,
     text,
   ])
   .action(async (kind, name, options, command) => {
-    if (!['authority', 'node', 'client'].includes(kind)) command.error(`error: no such kind of certificate: ${kind}`)
+    if (!['authority', 'node', 'client'].includes(kind))
+      command.error(`error: unknown certificate kind '${kind}': use authority, node or client`)
     if (name === undefined && options.id === undefined && kind !== 'authority') {
-      command.error(`error: a ${kind} needs a name`)
+      command.error(`error: a ${kind} certificate needs a name`)
     }
     const { runCert } = await import('./cert-command.ts')
     for (const path of await runCert(kind, name, options)) process.stdout.write(`${path}\n`)

@@ -5,11 +5,11 @@
  */
 import { DbError } from '../base/index.ts'
 import { parseConnectionString, RawSession } from '../client/index.ts'
-import { readText } from '../io/index.ts'
 import { nodeIo } from '../io/node/index.ts'
 import { historyFile } from './history-file.ts'
 import { Input } from './shell/input.ts'
 import { type ExtraCommand, Runner, type Screen } from './shell/runner.ts'
+import { decodeScript, readScript } from './shell/script-text.ts'
 import { runShell } from './shell/shell.ts'
 import type { TableFormat } from './shell/table.ts'
 import { processScreen } from './terminal.ts'
@@ -19,6 +19,7 @@ export const defaultUrl = 'postgres://lattice@127.0.0.1:7432/lattice'
 export interface SqlOptions {
   readonly command?: readonly string[]
   readonly file?: string
+  readonly encoding?: string
   readonly format?: TableFormat
   readonly quiet?: boolean
   readonly continue?: boolean
@@ -37,7 +38,8 @@ export async function runSql(
     screen,
     clock: io.clock,
     connect: connector(url, interactive),
-    readFile: (path) => readText(io, path),
+    encoding: options.encoding,
+    copyInput: options.command === undefined ? undefined : Input.from(standardInput(options)),
     format: options.format ?? (interactive ? 'auto' : 'table'),
     timing: false,
     quiet: options.quiet === true,
@@ -51,7 +53,7 @@ export async function runSql(
       return 0
     }
     let good = true
-    for (const input of await inputs(options, (path) => readText(io, path))) {
+    for (const input of inputs(options)) {
       if (!good && options.continue !== true) break
       good = (await runner.runAll(input, options.continue !== true)) && good
     }
@@ -85,14 +87,13 @@ function greet(runner: Runner, screen: Screen): void {
   screen.write(`LatticeDB shell, server ${version}. \\? for help, \\q to quit.\n`)
 }
 
-async function inputs(options: SqlOptions, read: (path: string) => Promise<string>): Promise<Input[]> {
-  if (options.command !== undefined) return options.command.map((text) => Input.of(text))
-  if (options.file !== undefined) return [Input.of(await read(options.file))]
-  const chunks = process.stdin.setEncoding('utf8')[Symbol.asyncIterator]()
-  return [
-    new Input(async () => {
-      const { done, value } = await chunks.next()
-      return done ? undefined : (value as unknown as string)
-    }),
-  ]
+function inputs(options: SqlOptions): Input[] {
+  const { command, file = '-', encoding } = options
+  if (command !== undefined) return command.map((text) => Input.of(text))
+  return [Input.from(file === '-' ? standardInput(options) : readScript(file, encoding))]
+}
+
+/** Leaves standard input alone until the first read. */
+async function* standardInput({ encoding }: SqlOptions): AsyncIterableIterator<string> {
+  yield* decodeScript(process.stdin, 'standard input', encoding)
 }

@@ -45,7 +45,7 @@ function describe(status: Record<string, any>): string {
       'memory',
       `${formatBytes(engine.memtableBytes)} in memtables, ${formatBytes(engine.blockCacheBytes)} cached`,
     ])
-    lines.push(['tables', `${tables} with ${formatBytes(bytes)} on ${engine.levels.length} levels`])
+    lines.push(['SSTables', `${tables} with ${formatBytes(bytes)} on ${engine.levels.length} levels`])
   }
   if (log) lines.push(['log', `${log.segments} segments, ${formatBytes(log.bytes)}, ${log.groups} groups`])
   const own = lines.map(([name, text]) => `${name.padEnd(14)}${text}\n`).join('')
@@ -54,7 +54,7 @@ function describe(status: Record<string, any>): string {
 
 export function describeMembers(members: readonly Record<string, any>[]): string {
   return table(
-    ['node', 'state', 'locality', 'peers at', 'PostgreSQL at', 'round trip ms', 'replicas', 'leads'],
+    ['node', 'state', 'locality', 'peer address', 'PostgreSQL address', 'round trip ms', 'replicas', 'leaders'],
     [numberType, textType, textType, textType, textType, numberType, numberType, numberType],
     members.map((m) => [
       m.node,

@@ -38,7 +38,7 @@ function notData(directory: string, cause: unknown): unknown {
   return new DbError('undefined_file', `${directory} is not a data directory`, {
     cause,
     detail: 'It has no FORMAT file.',
-    hint: 'Give the directory that `lattice start --data` was given; of a demo, .lattice/demo/node-1 and so on.',
+    hint: 'Use the --data directory of `lattice start`. For a demo, use .lattice/demo/node-N.',
   })
 }
 
@@ -80,13 +80,13 @@ function describe(report: StorageReport): string {
   const { problems } = report
   const bytes = report.tables.reduce((sum, table) => sum + table.bytes, 0)
   const head =
-    `${report.directory}: format ${report.formatVersion}, ${report.tables.length} tables with ${formatBytes(bytes)}, ` +
+    `${report.directory}: format ${report.formatVersion}, ${report.tables.length} SSTables with ${formatBytes(bytes)}, ` +
     `${report.segments.length} log segments\n\n`
   const streams: Column<StorageReport['streams'][number]>[] = [
     ['stream', number, (row) => row.stream],
     ['first', number, (row) => row.firstIndex],
     ['last', number, (row) => row.lastIndex],
-    ['in tables to', number, (row) => row.flushed],
+    ['flushed to', number, (row) => row.flushed],
     ['term', number, (row) => row.term],
     ['commit', number, (row) => row.commit],
   ]
@@ -99,12 +99,12 @@ function describe(report: StorageReport): string {
   ]
   const levels: Column<StorageReport['levels'][number]>[] = [
     ['level', number, (row) => row.level],
-    ['tables', number, (row) => row.tables],
+    ['SSTables', number, (row) => row.tables],
     ['size', number, (row) => formatBytes(row.bytes)],
     ['entries', number, (row) => row.entries],
   ]
   const tables: Column<TableReport>[] = [
-    ['table', text, (row) => row.path.slice(row.path.lastIndexOf('/') + 1)],
+    ['SSTable', text, (row) => row.path.slice(row.path.lastIndexOf('/') + 1)],
     ['level', number, (row) => row.level],
     ['size', number, (row) => formatBytes(row.bytes)],
     ['entries', number, (row) => row.entries],
@@ -117,7 +117,7 @@ function describe(report: StorageReport): string {
   ]
   const verdict =
     problems.length === 0
-      ? `Every checksum holds (${formatBytes(report.bytesVerified)} read).\n`
+      ? `All checksums are valid (${formatBytes(report.bytesVerified)} read).\n`
       : problems
           .map(({ message, detail }) => `DAMAGED: ${message}${detail === undefined ? '' : `\n  ${detail}`}\n`)
           .join('')
@@ -126,7 +126,7 @@ function describe(report: StorageReport): string {
     section('Log streams', report.streams, streams) +
     section('Log segments', report.segments, segments) +
     section('Levels', report.levels, levels) +
-    section('Tables', report.tables, tables) +
+    section('SSTables', report.tables, tables) +
     verdict
   )
 }

@@ -99,7 +99,7 @@ test('storage tells a sound directory from a damaged one', async () => {
   assert.equal(await node.ended, 0)
   const sound = await run('checked')
   assert.equal(sound.status, 0, sound.out)
-  assert.match(sound.out, /Every checksum holds/)
+  assert.match(sound.out, /All checksums are valid/)
   const log = join(directory, 'checked', 'log')
   const segment = join(log, readdirSync(log).filter((name) => name.endsWith('.log'))[0])
   const bytes = readFileSync(segment)

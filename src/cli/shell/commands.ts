@@ -7,16 +7,17 @@ import { DbError } from '../../base/index.ts'
 import { describeRelations, listingQuery } from './catalog-commands.ts'
 import { Input } from './input.ts'
 import type { ExtraCommand, Runner } from './runner.ts'
+import { readScript } from './script-text.ts'
 import type { Piece } from './splitter.ts'
 import type { TableFormat } from './table.ts'
 
 /** Name, what follows it, what it does. */
 const help: readonly (readonly [name: string, argument: string, says: string])[] = [
-  ['\\?', '', 'this help'],
+  ['\\?', '', 'show this help'],
   ['\\q', '', 'quit'],
-  ['\\g', '', 'run the statement in front of it'],
-  ['\\gx', '', 'the same, expanded'],
-  ['\\r', '', 'forget what is typed'],
+  ['\\g', '', 'run the current statement'],
+  ['\\gx', '', 'run it with expanded output'],
+  ['\\r', '', 'clear the current statement'],
   ['\\d', '[PATTERN]', 'describe relations, or list them'],
   ['\\dt', '[PATTERN]', 'list tables'],
   ['\\di', '[PATTERN]', 'list indexes'],
@@ -26,14 +27,17 @@ const help: readonly (readonly [name: string, argument: string, says: string])[]
   ['\\dT', '', 'list types'],
   ['\\du', '', 'list roles'],
   ['\\l', '', 'list databases'],
-  ['\\c', '[DATABASE]', 'connect to another database, or again'],
-  ['\\conninfo', '', 'where the shell is connected'],
+  ['\\c', '[DATABASE]', 'connect to another database, or reconnect'],
+  ['\\conninfo', '', 'show the current connection'],
   ['\\x', '[on|off|auto]', 'expanded output'],
-  ['\\format', '[table|expanded|auto|csv|json]', 'how results are shown'],
-  ['\\timing', '[on|off]', 'show how long statements take'],
-  ['\\verbose', '[on|off]', 'show more of errors'],
+  ['\\format', '[table|expanded|auto|csv|json]', 'set the output format'],
+  ['\\timing', '[on|off]', 'show execution times'],
+  ['\\verbose', '[on|off]', 'show SQLSTATE and object names in errors'],
   ['\\i', 'FILE', 'run a file'],
-  ['\\echo', 'TEXT', 'print a text'],
+  ['\\echo', 'TEXT', 'print text'],
+  ['\\encoding', '', 'show the client encoding'],
+  ['\\restrict', 'KEY', 'disable backslash commands, as in a dump'],
+  ['\\unrestrict', 'KEY', 'enable them again'],
 ]
 
 export const commandNames: readonly string[] = help.map(([name]) => name)
@@ -47,7 +51,20 @@ export async function runCommand(runner: Runner, piece: Piece & { kind: 'command
   const argument = rest.join(' ')
   const { options } = runner
   const { screen } = options
+  if (runner.restrictionKey !== undefined && name !== '\\unrestrict') {
+    throw new DbError('insufficient_privilege', `${name} is not allowed between \\restrict and \\unrestrict`)
+  }
   switch (name) {
+    case '\\restrict':
+      if (argument === '') throw new DbError('invalid_parameter_value', '\\restrict needs a key')
+      runner.restrictionKey = argument
+      return true
+    case '\\unrestrict':
+      if (argument !== runner.restrictionKey) {
+        throw new DbError('invalid_parameter_value', '\\unrestrict needs the key of the preceding \\restrict')
+      }
+      runner.restrictionKey = undefined
+      return true
     case '\\g':
     case '\\gx':
       if (piece.before !== '') await runner.statement(piece.before, input, name === '\\gx' ? 'expanded' : undefined)
@@ -81,8 +98,16 @@ export async function runCommand(runner: Runner, piece: Piece & { kind: 'command
       return true
     case '\\c':
     case '\\connect':
-      await runner.reconnect(argument.replace(/"/g, '') || runner.session.database)
+      await runner.reconnect(databaseOf(argument) || runner.session.database)
       screen.write(`You are now connected to database "${runner.session.database}" as user "${runner.session.user}".\n`)
+      return true
+    case '\\encoding':
+      if (argument === '') screen.write('UTF8\n')
+      else if (!/^(utf-?8|sql_ascii)$/i.test(argument)) {
+        throw new DbError('feature_not_supported', 'the client encoding is always UTF8', {
+          hint: 'Name the encoding of a file with --encoding.',
+        })
+      }
       return true
     case '\\conninfo':
       screen.write(connection(runner))
@@ -96,6 +121,12 @@ export async function runCommand(runner: Runner, piece: Piece & { kind: 'command
       return true
     }
   }
+}
+
+/** pg_dump --create writes an unusual name as: -reuse-previous=on "dbname='name'" */
+function databaseOf(argument: string): string {
+  const quoted = /^-reuse-previous=on "dbname='(.*)'"$/.exec(argument)
+  return quoted === null ? argument.replaceAll('"', '') : quoted[1].replaceAll('""', '"').replace(/\\(.)/g, '$1')
 }
 
 function connection({ session }: Runner): string {
@@ -114,20 +145,22 @@ function expanded(argument: string, now: TableFormat): TableFormat {
 
 function format(argument: string): TableFormat {
   if (formats.includes(argument)) return argument as TableFormat
-  throw new DbError('invalid_parameter_value', `no such format: "${argument}"`, {
-    hint: `There are ${formats.join(', ')}.`,
+  throw new DbError('invalid_parameter_value', `unknown format: "${argument}"`, {
+    hint: `Use one of ${formats.join(', ')}.`,
   })
 }
 
 async function runFile(runner: Runner, path: string): Promise<boolean> {
-  if (path === '') throw new DbError('invalid_parameter_value', '\\i needs the name of a file')
-  if (fileDepth >= deepestFile) throw new DbError('statement_too_complex', 'files include each other too deeply')
-  const text = await runner.options.readFile(path.replace(/^'(.*)'$/, '$1'))
+  if (path === '') throw new DbError('invalid_parameter_value', '\\i needs a file name')
+  if (fileDepth >= deepestFile)
+    throw new DbError('statement_too_complex', `\\i is nested more than ${deepestFile} levels deep`)
+  const script = readScript(path.replace(/^'(.*)'$/, '$1'), runner.options.encoding)
   fileDepth++
   try {
-    return await runner.runAll(Input.of(text), true)
+    return await runner.runAll(Input.from(script), true)
   } finally {
     fileDepth--
+    await script.return?.()
   }
 }
 
@@ -138,7 +171,7 @@ async function lookUp(runner: Runner, command: string, argument: string): Promis
     return true
   }
   const query = listingQuery(name, argument)
-  if (query === undefined) throw new DbError('syntax_error', `there is no command ${command}; \\? lists them`)
+  if (query === undefined) throw new DbError('syntax_error', `invalid command ${command}; \\? lists the commands`)
   for (const result of await runner.session.script(query)) runner.show(result)
   return true
 }
@@ -148,5 +181,5 @@ function helpText(extra: ReadonlyMap<string, ExtraCommand> = new Map()): string 
   const left = all.map(([name, argument]) => (argument === '' ? name : `${name} ${argument}`))
   const width = Math.max(...left.map((text) => text.length))
   const lines = all.map(([, , says], i) => `  ${left[i].padEnd(width)}  ${says}`)
-  return lines.join('\n') + '\n\nA statement ends with a semicolon and may take any number of lines.\n'
+  return lines.join('\n') + '\n\nA statement ends with a semicolon and may span several lines.\n'
 }

@@ -45,9 +45,10 @@ export function formatError(error: DbError, statement: string, severity = 'ERROR
 function pointAt(statement: string, position: number): string[] {
   const before = Array.from(statement)
     .slice(0, position - 1)
-    .join('') // prettier-ignore
+    .join('')
+    .replace(/\r\n?/g, '\n')
   const lineNumber = before.split('\n').length
-  const line = statement.split('\n')[lineNumber - 1]
+  const line = statement.split(/\r\n?|\n/)[lineNumber - 1]
   if (line === undefined) return []
   let column = before.slice(before.lastIndexOf('\n') + 1)
   let shown = line

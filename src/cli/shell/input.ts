@@ -10,9 +10,12 @@ export class Input {
   /** More text, whole lines preferred; undefined at the end. */
   readonly #more: (standing: Standing) => Promise<string | undefined>
   #over = false
+  /** A person types it. */
+  readonly interactive: boolean
 
-  constructor(more: (standing: Standing) => Promise<string | undefined>) {
+  constructor(more: (standing: Standing) => Promise<string | undefined>, interactive = false) {
     this.#more = more
+    this.interactive = interactive
   }
 
   /** Input that is all there. */
@@ -25,6 +28,11 @@ export class Input {
     })
   }
 
+  /** Input that arrives in chunks of whole lines. */
+  static from(chunks: AsyncIterator<string>): Input {
+    return new Input(async () => (await chunks.next()).value)
+  }
+
   /** The next statement or command; undefined at the end. */
   async piece(): Promise<Piece | undefined> {
     for (;;) {
@@ -34,12 +42,15 @@ export class Input {
     }
   }
 
-  /** The next line as it stands; undefined at the end. */
-  async line(): Promise<string | undefined> {
+  /** The next raw line with its ending; undefined at the end. A bare CR ends a line only with `returnEnds`. */
+  async line(returnEnds: boolean): Promise<string | undefined> {
     for (;;) {
-      const line = this.#splitter.takeLine()
+      const line = this.#splitter.takeLine(returnEnds)
       if (line !== undefined) return line
-      if (!(await this.#read('='))) return undefined
+      if (await this.#read('=')) continue
+      const last = this.pending
+      this.reset()
+      return last === '' ? undefined : last
     }
   }
 

@@ -9,7 +9,7 @@ import type { Clock } from '../../io/index.ts'
 import { runCommand } from './commands.ts'
 import { formatError } from './error-text.ts'
 import type { Input } from './input.ts'
-import type { Piece } from './splitter.ts'
+import { keywordsOf, type Piece } from './splitter.ts'
 import { formatTable, type TableFormat, type TableStyle } from './table.ts'
 
 export interface Screen {
@@ -33,7 +33,10 @@ export interface ShellOptions {
   readonly clock: Clock
   /** Opens a session, to the database named or the first one again. */
   readonly connect: (database?: string) => Promise<RawSession>
-  readonly readFile: (path: string) => Promise<string>
+  /** Of files that do not declare theirs. Default UTF-8. */
+  readonly encoding?: string
+  /** The data of a COPY FROM STDIN that ends its input, as one given with -c does. */
+  readonly copyInput?: Input
   /** By name, with the backslash. */
   readonly commands?: ReadonlyMap<string, ExtraCommand>
   format: TableFormat
@@ -44,7 +47,6 @@ export interface ShellOptions {
   verbose: boolean
 }
 
-/** COPY … FROM STDIN or TO STDOUT, outside of quotes well enough for what people write. */
 const copyPattern = /^\s*copy\b[\s\S]*\b(from\s+stdin|to\s+stdout)\b/i
 /** Statements after which names may be others. */
 const changesNames = /^\s*(create|drop|alter|set\s+search_path|reset|rollback|\\i)/i
@@ -55,6 +57,8 @@ export class Runner {
   /** Called after statements that change names. */
   onNamesChanged: () => void = () => {}
   quit = false
+  /** Set by \restrict, with which pg_dump disables backslash commands inside a dump. */
+  restrictionKey: string | undefined
 
   private constructor(options: ShellOptions, session: RawSession) {
     this.options = options
@@ -120,20 +124,36 @@ export class Runner {
   async #recover(): Promise<void> {
     if (!this.session.broken || this.session.status !== 'I') return
     await this.reconnect(this.session.database)
-    this.options.screen.writeError('The connection was lost meanwhile; connected again.\n')
+    this.options.screen.writeError('The connection was lost. Reconnected.\n')
   }
 
   async statement(text: string, input: Input, format?: TableFormat): Promise<void> {
     const { clock, screen } = this.options
     const began = clock.monotonicMicros()
-    const copy = copyPattern.exec(text)
+    const copy = /copy/i.test(text) ? copyPattern.exec(keywordsOf(text)) : null
     if (copy === null) for (const result of await this.session.script(text)) this.show(result, format)
-    else if (/^from/i.test(copy[1])) this.#tag(await this.session.copyIn(text, copyData(input)))
+    else if (/^from/i.test(copy[1])) await this.#copyIn(text, input)
     else for await (const bytes of this.session.copyOut(text)) screen.write(Buffer.from(bytes).toString())
     if (this.options.timing) {
       screen.write(`Time: ${((clock.monotonicMicros() - began) / 1000).toFixed(3)} ms\n`)
     }
     if (changesNames.test(text)) this.onNamesChanged()
+  }
+
+  async #copyIn(text: string, input: Input): Promise<void> {
+    const ownLine = await input.line(true)
+    const source = ownLine === undefined ? (this.options.copyInput ?? input) : input
+    // The statement's own line shows the file's line endings. Among LF endings, a CR in CSV may be part of a value.
+    const keepsReturns = /\bcsv\b/i.test(text) && !/\r/.test(ownLine ?? '')
+    const data = copyData(source, ownLine?.endsWith('\r') === true, keepsReturns)
+    try {
+      // Without `return`, so that a failed COPY leaves the generator open.
+      this.#tag(await this.session.copyIn(text, { [Symbol.asyncIterator]: () => ({ next: () => data.next() }) }))
+    } catch (error) {
+      // In a script, the remaining rows must not run as SQL.
+      if (!input.interactive) for await (const _ of data);
+      throw error
+    }
   }
 
   show(result: RawResult, format?: TableFormat): void {
@@ -160,7 +180,7 @@ export class Runner {
     }
     screen.writeError(formatError(error, statement, this.session.broken ? 'FATAL' : 'ERROR', verbose))
     if (!this.session.broken) return
-    screen.writeError('The connection is lost. Connecting again … ')
+    screen.writeError('The connection was lost. Reconnecting … ')
     try {
       await this.reconnect(this.session.database)
       screen.writeError('done.\n')
@@ -175,12 +195,13 @@ function machineReadable(format: TableFormat): boolean {
 }
 
 /** The lines up to "\.", as COPY's data. */
-async function* copyData(input: Input): AsyncIterableIterator<Uint8Array> {
+async function* copyData(input: Input, returnEnds: boolean, keepsReturns: boolean): AsyncIterableIterator<Uint8Array> {
   let piece = ''
-  // What is left of the statement's own line.
-  await input.line()
-  for (let line = await input.line(); line !== undefined && line !== '\\.'; line = await input.line()) {
-    piece += line + '\n'
+  for (;;) {
+    const line = await input.line(returnEnds)
+    const content = line?.replace(/\r?\n$|\r$/, '')
+    if (content === undefined || content === '\\.') break
+    piece += keepsReturns ? line : `${content}\n`
     if (piece.length < 32 * 1024) continue
     yield Buffer.from(piece)
     piece = ''

@@ -1,5 +1,8 @@
 /** The shell at a terminal made of streams: prompts, several lines, completion, cancel, history. */
 import assert from 'node:assert/strict'
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
 import { PassThrough } from 'node:stream'
 import { after, before, test } from 'node:test'
 import { RawSession } from '../../client/index.ts'
@@ -53,7 +56,7 @@ class FakeTerminal {
   }
 }
 
-test('a session at the terminal', async () => {
+test('a session at the terminal', async (t) => {
   const terminal = new FakeTerminal()
   const saved: string[][] = []
   const runner = await Runner.start({
@@ -65,7 +68,6 @@ test('a session at the terminal', async () => {
     },
     clock: io.clock,
     connect: (name) => RawSession.open(`postgres://ada@127.0.0.1:${server.port}/${name ?? 'shop'}`),
-    readFile: async () => "select 'from a file' as f;",
     format: 'auto',
     timing: false,
     quiet: false,
@@ -92,7 +94,10 @@ test('a session at the terminal', async () => {
   await terminal.type('\\con', '\\con')
   await terminal.type('\t', 'ninfo')
   assert.match(await terminal.type('\n', 'shop=> '), /database "shop" as user "ada"/)
-  assert.match(await terminal.type('\\i any.sql\n', 'shop=> '), /from a file/)
+  const directory = mkdtempSync(join(tmpdir(), 'lattice-shell-'))
+  t.after(() => rmSync(directory, { recursive: true }))
+  writeFileSync(join(directory, 'any.sql'), "select 'from a file' as f;")
+  assert.match(await terminal.type(`\\i ${directory}/any.sql\n`, 'shop=> '), /from a file/)
   await terminal.type('listen news;\n', 'shop=> ')
   assert.match(await terminal.type('notify news hello;\n', 'shop=> '), /Notification on "news" with payload "hello"/)
   await terminal.type('select (1,\n', 'shop(> ')

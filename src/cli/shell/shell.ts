@@ -51,7 +51,7 @@ class Shell {
     this.#runner = runner
     this.#completer = new Completer(() => runner.session, [...commandNames, ...(runner.options.commands?.keys() ?? [])])
     runner.onNamesChanged = () => this.#completer.forget()
-    this.#input = new Input((standing) => this.#read(standing))
+    this.#input = new Input((standing) => this.#read(standing), true)
     this.#lines = createInterface({
       ...terminal,
       terminal: true,

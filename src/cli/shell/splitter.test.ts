@@ -77,9 +77,9 @@ test('raw lines after a statement', () => {
   splitter.feed("copy t from stdin;\n1\tit's\n\\.\nselect 1;")
   assert.deepEqual(splitter.take(), { kind: 'statement', text: 'copy t from stdin' })
   assert.deepEqual(
-    [1, 2, 3].map(() => splitter.takeLine()),
-    ['', "1\tit's", '\\.'],
+    [1, 2, 3].map(() => splitter.takeLine(false)),
+    ['\n', "1\tit's\n", '\\.\n'],
   ) // prettier-ignore
   assert.deepEqual(splitter.take(), { kind: 'statement', text: 'select 1' })
-  assert.equal(splitter.takeLine(), undefined)
+  assert.equal(splitter.takeLine(false), undefined)
 })

@@ -20,6 +20,10 @@ export type Standing = '=' | '-' | "'" | '"' | '$' | '*' | '('
 
 type Mode = 'plain' | 'string' | 'escape-string' | 'identifier' | 'dollar' | 'comment'
 
+const lineEnding = /[\r\n]/g
+/** Strings, quoted identifiers and comments, whose words are not keywords. */
+const opaque = /'[^']*'|"[^"]*"|(\$\w*\$)[\s\S]*?\1|--[^\r\n]*|\/\*[\s\S]*?\*\//g
+
 export class StatementSplitter {
   /** Scanned parts of the piece under way; what is not scanned yet follows in the buffer, from `#at` on. */
   #scanned: string[] = []
@@ -72,12 +76,18 @@ export class StatementSplitter {
     this.#mode = 'plain'
   }
 
-  /** A raw line without its end, for data that follows a COPY; undefined when there is no whole line. */
-  takeLine(): string | undefined {
-    const end = this.#buffer.indexOf('\n', this.#at)
+  /** A raw line with its ending, for data that follows a COPY; undefined when there is no whole line. */
+  takeLine(returnEnds: boolean): string | undefined {
+    const end = returnEnds ? this.#lineEnd() : this.#buffer.indexOf('\n', this.#at)
     if (end < 0) return undefined
-    const line = this.#cut(end, end + 1)
-    return line.endsWith('\r') ? line.slice(0, -1) : line
+    const next = end + (this.#buffer.startsWith('\r\n', end) ? 2 : 1)
+    return this.#cut(next, next)
+  }
+
+  /** The position of the next CR or LF, or -1. */
+  #lineEnd(): number {
+    lineEnding.lastIndex = this.#at
+    return lineEnding.exec(this.#buffer)?.index ?? -1
   }
 
   /** The rest as a last statement, though no semicolon ends it. */
@@ -152,7 +162,7 @@ export class StatementSplitter {
   }
 
   #semicolon(): Piece | undefined {
-    if (this.#parens > 0) {
+    if (this.#parens > 0 || isInRoutineBody(this.#scanned.join('') + this.#buffer.slice(0, this.#at))) {
       this.#at++
       return undefined
     }
@@ -163,16 +173,17 @@ export class StatementSplitter {
   }
 
   #command(): Piece | undefined {
-    const end = this.#buffer.indexOf('\n', this.#at)
+    const end = this.#lineEnd()
     const stop = end < 0 ? this.#buffer.length : end
+    const next = stop + (this.#buffer.startsWith('\r\n', stop) ? 2 : 1)
     const text = this.#buffer.slice(this.#at, stop).trim()
-    const before = this.#cut(this.#at, Math.min(this.#buffer.length, stop + 1)).trim()
+    const before = this.#cut(this.#at, next).trim()
     return { kind: 'command', text, before: hasContent(before) ? before : '' }
   }
 
   /** The comment stays in the statement, its end is looked for in whatever comes. */
   #lineComment(): undefined {
-    const end = this.#buffer.indexOf('\n', this.#at)
+    const end = this.#lineEnd()
     if (end >= 0) this.#at = end
   }
 
@@ -233,6 +244,19 @@ export class StatementSplitter {
 
 /** Whether there is anything but blanks and comments. */
 function hasContent(text: string): boolean {
-  const bare = text.replace(/--[^\n]*/g, '').replace(/\/\*[\s\S]*?\*\//g, '')
+  const bare = text.replace(/--[^\r\n]*/g, '').replace(/\/\*[\s\S]*?\*\//g, '')
   return bare.trim() !== ''
+}
+
+/** A statement without its comments and quoted text, for recognizing its kind. */
+export function keywordsOf(statement: string): string {
+  return statement.replace(opaque, ' ')
+}
+
+/** Whether the text ends inside BEGIN ATOMIC … END, where a semicolon does not end the statement. */
+function isInRoutineBody(text: string): boolean {
+  if (!/atomic/i.test(text)) return false
+  const keywords = keywordsOf(text)
+  const opened = /^\s*create\s+(or\s+replace\s+)?(function|procedure)\b[\s\S]*\bbegin\s+atomic\b/i.test(keywords)
+  return opened && !/(;|\batomic)\s*end\s*$/i.test(keywords)
 }

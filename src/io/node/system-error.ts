@@ -27,8 +27,8 @@ const codes: Record<string, ErrorCode> = {
 }
 
 const hints: Partial<Record<ErrorCode, string>> = {
-  disk_full: 'Make room on the disk; what was acknowledged is safe.',
-  insufficient_privilege: 'The user that runs the process lacks the right: give it, or choose another place.',
+  disk_full: 'Free disk space. Acknowledged writes are safe.',
+  insufficient_privilege: 'Grant the permission to the user that runs the process, or choose another path.',
 }
 
 export function systemError(cause: unknown, doing: string, otherwise: ErrorCode = 'io_error'): DbError {

@@ -57,6 +57,8 @@ async function runOne(io: NodeIo, { data, pg, http, empty, shell }: DemoOptions)
   let node!: RunningNode
   const task = async () => void (node = await startNode(config, { io, prepare }))
   await new Listr([{ title: 'Starting a node', task }]).run()
+  // Before the greeting, which tells a script that it may send signals.
+  const stopped = isInteractive(shell) ? undefined : stopSignal()
   const url = `postgres://lattice@127.0.0.1:${node.pgPort}/lattice`
   const { write } = processScreen()
   write(
@@ -67,8 +69,7 @@ async function runOne(io: NodeIo, { data, pg, http, empty, shell }: DemoOptions)
       '',
     ].join('\n'),
   )
-  if (isInteractive(shell)) await runSql(url, {})
-  else await stopSignal()
+  await (stopped ?? runSql(url, {}))
   await node.stop()
 }
 

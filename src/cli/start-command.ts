@@ -65,6 +65,8 @@ export function stopSignal(): Promise<void> {
     process.once('SIGTERM', stop)
     process.once('SIGINT', stop)
     process.once('disconnect', stop)
+    // The parent may have gone while this process was loading.
+    if (process.connected === false) stop()
     process.channel?.unref()
   })
 }

@@ -4,6 +4,10 @@
  *   npm run sim:negative                     all; ends with 1 when one is not found within its budget
  *   npm run sim:negative -- stale-lease …    some
  *   npm run sim:negative -- --list
+ *   npm run sim:negative -- --rotation 20260101 --seconds 150     a share that moves on with each rotation number
+ *
+ * After `--seconds`, no further plant is started. Those already started still run to their verdict, so a slower machine
+ * checks fewer plants and reaches the same verdicts.
  *
  * A bug counts as found by a seed when a checker that guards what it breaks says so, and the same seed without the bug
  * shows nothing at all. A seed that fails without a bug is a bug of its own: it is printed, and the run ends with 1.
@@ -14,13 +18,16 @@
  * Not here: the bugs (plants/).
  */
 import { availableParallelism } from 'node:os'
+import { parseArgs } from 'node:util'
 import { describe } from '../history.ts'
 import { guarded, type Plant } from './plant.ts'
 import { plants } from './plants/index.ts'
 import { Subject } from './subject.ts'
 
-/** Seconds of CPU. */
-const defaultBudget = 120
+/** Seconds of CPU. The slowest plant must fit on a machine several times slower than a developer's. */
+const defaultBudget = 480
+/** Consecutive rotations begin this many plants apart. */
+const stride = 7
 
 interface Verdict {
   readonly found: boolean
@@ -31,14 +38,28 @@ interface Verdict {
   readonly unsound: readonly string[]
 }
 
-const words = process.argv.slice(2)
-const unknown = words.filter((word) => word !== '--list' && !plants.some(({ name }) => name === word))
+const { values: options, positionals: names } = parseArgs({
+  allowPositionals: true,
+  options: { list: { type: 'boolean' }, rotation: { type: 'string' }, seconds: { type: 'string' } },
+})
+const unknown = names.filter((word) => !plants.some(({ name }) => name === word))
 if (unknown.length > 0) throw new Error(`there is no plant ${unknown.join(', ')}`)
-if (words.includes('--list')) for (const { name, breaks } of plants) console.log(`${name}: ${breaks}`)
-else process.exitCode = await runAll(words.length === 0 ? plants : plants.filter(({ name }) => words.includes(name)))
+if (options.list) for (const { name, breaks } of plants) console.log(`${name}: ${breaks}`)
+else {
+  const named = names.length === 0 ? plants : plants.filter(({ name }) => names.includes(name))
+  const first = (wholeNumber('rotation', 0) * stride) % named.length
+  process.exitCode = await runAll([...named.slice(first), ...named.slice(0, first)], wholeNumber('seconds', Infinity))
+}
 
-async function runAll(wanted: readonly Plant[]): Promise<number> {
+function wholeNumber(option: 'rotation' | 'seconds', fallback: number): number {
+  const text = options[option]
+  if (text !== undefined && !/^[1-9]\d*$/.test(text)) throw new Error(`--${option} takes a positive whole number`)
+  return text === undefined ? fallback : Number(text)
+}
+
+async function runAll(wanted: readonly Plant[], limitSeconds: number): Promise<number> {
   const started = process.hrtime.bigint()
+  const elapsed = (): number => Number(process.hrtime.bigint() - started) / 1e9
   const left = [...wanted]
   const missed: string[] = []
   const unsound: string[] = []
@@ -46,7 +67,8 @@ async function runAll(wanted: readonly Plant[]): Promise<number> {
   let cpu = 0
   const work = async () => {
     const sound = new Subject('')
-    for (let next = left.shift(); next !== undefined; next = left.shift()) {
+    while (left.length > 0 && elapsed() < limitSeconds) {
+      const next = left.shift()!
       const verdict = await hunt(next, sound)
       const [sick, well] = verdict.seconds
       const times = `${sick.toFixed(1)} s, ${well.toFixed(1)} s without it`
@@ -59,9 +81,9 @@ async function runAll(wanted: readonly Plant[]): Promise<number> {
     sound.end()
   }
   await Promise.all(Array.from({ length: availableParallelism() }, work))
-  const seconds = Number(process.hrtime.bigint() - started) / 1e9
-  const figures = `${seconds.toFixed(0)} s, ${cpu.toFixed(0)} s of CPU`
-  console.log(`\n${wanted.length - missed.length} of ${wanted.length} planted bugs found in ${figures}`)
+  const figures = `${elapsed().toFixed(0)} s, ${cpu.toFixed(0)} s of CPU`
+  console.log(`\n${done - missed.length} of ${done} planted bugs found in ${figures}`)
+  if (left.length > 0) console.log(`${left.length} are left to other rotations`)
   if (missed.length > 0) console.log(`not found: ${missed.join(', ')}`)
   if (unsound.length > 0) console.log(`${unsound.length} runs without a bug failed`)
   return missed.length + unsound.length > 0 ? 1 : 0

@@ -35,7 +35,7 @@ export interface Plant {
   readonly guards: RegExp
   /** Simulated seconds of a seed. Default 30. */
   readonly seconds?: number
-  /** Seconds of CPU after which it counts as not found. Default 120. */
+  /** Seconds of CPU after which it counts as not found. Default 480. */
   readonly budget?: number
 }
 

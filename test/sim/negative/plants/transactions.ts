@@ -38,8 +38,8 @@ export const transactionPlants: readonly Plant[] = [
     name: 'optimistic-reads-unchecked',
     breaks: 'an optimistic write commits although its replica lagged',
     edits: [{ file: leaseholder, find: 'optimistic ? this.#found.timestamp !== at', replace: 'optimistic ? false' }],
-    wishes: { ...spread, faults: ['split', 'slow'], workloads: ['renames'] },
-    guards: /^(skipped-row|lost-write|duplicate-key)/,
+    wishes: { ...spread, faults: ['split', 'slow'], workloads: ['registers'] },
+    guards: /^not-linearizable/,
   },
   {
     name: 'lost-locks-count',

@@ -2,7 +2,8 @@
  * Reads intervals: "1 year 2 mons -3 days 04:05:06", "1-2 3 4:05:06" (SQL standard), "P1Y2M3DT4H5M6S" (ISO 8601), units
  * with fractions, "ago". A modifier (INTERVAL '1' DAY) says what a bare number counts and which fields are kept.
  *
- * Fields are read from the last to the first, since a unit follows its number. Rules: PostgreSQL's datetime.c (as facts).
+ * The text becomes a list of terms, each a quantity with a unit or a clock time, and the terms are summed by a table of
+ * unit sizes. Source: the PostgreSQL manual, 8.5.4, and recorded results.
  * Not here: dates and times (datetime-input.ts).
  */
 
@@ -53,7 +54,6 @@ export function intervalUnit(word: string): IntervalUnit | undefined {
 
 /** Bits of the fields in a modifier, as PostgreSQL numbers them. */
 export const fieldBits = { month: 1 << 1, year: 1 << 2, day: 1 << 3, hour: 1 << 10, minute: 1 << 11, second: 1 << 12 }
-const fullRange = 0x7fff
 
 /** The unit of a last number without one. */
 function defaultUnit(range: number): IntervalUnit {
@@ -66,165 +66,150 @@ function defaultUnit(range: number): IntervalUnit {
   return 'second'
 }
 
-/** Seconds with a fraction, and clock times, speak for all of these. */
-const secondUnits = ['second', 'millisecond', 'microsecond']
+/** Each unit as a multiple of one of an interval's three fields. "quarter" is a unit of extract, but not of input. */
+const sizes: Partial<Record<IntervalUnit, readonly [field: 'months' | 'days' | 'micros', size: number]>> = {
+  microsecond: ['micros', 1],
+  millisecond: ['micros', 1e3],
+  second: ['micros', 1e6],
+  minute: ['micros', 60e6],
+  hour: ['micros', 3600e6],
+  day: ['days', 1],
+  week: ['days', 7],
+  month: ['months', 1],
+  year: ['months', 12],
+  decade: ['months', 120],
+  century: ['months', 1200],
+  millennium: ['months', 12_000],
+}
 
-class IntervalReader {
+function int32(value: number): number {
+  return (value | 0) === value ? value : refuse('interval')
+}
+
+class IntervalSum {
   months = 0
   days = 0
   micros: Micros = 0
-  #seen = new Set<string>()
-  #unit: IntervalUnit | undefined
-  #pendingUnit = false
-  /** "ago" was the field behind: a number before it needs a unit of its own. */
-  #afterAgo = false
-  readonly #range: number
-  /** A leading minus without other signs makes every field negative, in the SQL standard's style. */
-  #negative = false
 
-  constructor(range: number) {
-    this.#range = range
-  }
-
-  read(fields: readonly InputField[], sqlStandard: boolean): Interval {
-    let ago = false
-    this.#negative =
-      sqlStandard && fields[0].text[0] === '-' && !fields.slice(1).some((field) => /^[+-]/.test(field.text))
-    for (let i = fields.length - 1; i >= 0; i--) {
-      const { kind, text } = fields[i]
-      if (kind === 'time') this.#time(text, this.#negative ? -1 : 1)
-      else if (kind === 'zone' && text.includes(':')) this.#time(text.slice(1), text[0] === '-' ? -1 : 1)
-      else if (kind === 'zone' || kind === 'number' || kind === 'date') this.#number(text)
-      else if (text === 'ago') {
-        ago = true
-        this.#afterAgo = true
-      } else this.#word(text)
-    }
-    if (this.#seen.size === 0 || this.#pendingUnit) refuse('format')
-    const sign = ago ? -1 : 1
-    return intervalOf(sign * this.months, sign * this.days, ago ? scaled(this.micros, -1) : this.micros)
-  }
-
-  #mark(name: string): void {
-    if (this.#seen.has(name)) refuse('format')
-    this.#seen.add(name)
-  }
-
-  #time(text: string, sign: number): void {
-    const { hour, minute, micros, short } = readTime(text)
-    for (const name of ['hour', 'minute', ...secondUnits]) this.#mark(name)
-    let total: Micros = hour * 3600e6 + minute * 60e6 + micros
-    if (short && this.#range === (fieldBits.minute | fieldBits.second)) total = hour * 60e6 + minute * 1e6
-    else if (!Number.isSafeInteger(total) && Number.isSafeInteger(hour))
-      total = BigInt(hour) * 3_600_000_000n + BigInt(minute * 60e6 + micros)
-    if (typeof total === 'bigint' ? total >= 2n ** 63n : !Number.isSafeInteger(total)) refuse('field')
-    // A clock time replaces what fractions of days after it had added.
-    this.micros = typeof total === 'bigint' ? BigInt(sign) * total : sign * total + 0
-    this.#unit = 'day'
-    this.#pendingUnit = false
-    this.#afterAgo = false
-  }
-
-  #word(text: string): void {
-    if (this.#pendingUnit) refuse('format')
-    if (text === 'at' || text === 'on') return
-    const unit = intervalUnit(text)
-    if (unit === undefined) refuse('format')
-    this.#afterAgo = false
-    this.#unit = unit
-    this.#pendingUnit = true
-  }
-
-  #number(text: string): void {
-    const match = /^([+-]?)(\d*)(?:-(\d+)|(\.\d*))?$/.exec(text)
-    if (match === null || (this.#afterAgo && match[3] === undefined)) return refuse('format')
-    const negative = match[1] === '-' || this.#negative
-    if (match[2].length > 18) refuse('interval')
-    const whole = negative ? 0 - Number(match[2]) : Number(match[2])
-    let unit = this.#unit ?? defaultUnit(this.#range)
-    this.#pendingUnit = false
-    if (match[3] !== undefined) {
-      const rest = Number(match[3])
-      if (rest >= 12) refuse('field')
-      unit = 'month'
-      this.#add(unit, whole * 12 + (negative ? -rest : rest), 0)
-      this.#unit = unit
+  /** A fraction spills into the next smaller field, at 30 days to the month. Fractions of years round to months. */
+  add(unit: IntervalUnit, whole: number, fraction: number): void {
+    const [field, size] = sizes[unit] ?? refuse('format')
+    if (field === 'micros') {
+      this.#addMicros(whole, size)
+      this.#addMicros(roundEven(fraction * size), 1)
       return
     }
-    const fraction = match[4] === undefined || match[4] === '.' ? 0 : Number(`0${match[4]}`)
-    this.#add(unit, whole, negative ? -fraction : fraction)
-    // "1 2:03:04" and "1 4" read from the right: before hours stand days.
-    this.#unit = unit === 'hour' ? 'day' : unit
-  }
-
-  /** Adds `whole + fraction` of a unit; fractions of months go to days (30), of days to microseconds. */
-  #add(unit: IntervalUnit, whole: number, fraction: number): void {
-    if (unit === 'second' && fraction !== 0) for (const name of secondUnits) this.#mark(name)
-    else this.#mark(unit)
-    this.apply(unit, whole, fraction)
-  }
-
-  apply(unit: IntervalUnit, whole: number, fraction: number): void {
-    switch (unit) {
-      case 'microsecond':
-        return this.#addMicros(whole + roundEven(fraction))
-      case 'millisecond':
-        this.#addMicros(whole, 1000)
-        return this.#addMicros(roundEven(fraction * 1000))
-      case 'second':
-        return this.#addTime(whole, fraction, 1e6)
-      case 'minute':
-        return this.#addTime(whole, fraction, 60e6)
-      case 'hour':
-        return this.#addTime(whole, fraction, 3600e6)
-      case 'day':
-        this.#addDays(whole)
-        return this.#addTime(0, fraction, 86400e6)
-      case 'week':
-        this.#addDays(whole * 7)
-        return this.#addDayFraction(fraction * 7)
-      case 'month':
-        this.#addMonths(whole)
-        return this.#addDayFraction(fraction * 30)
-      case 'quarter':
-        return refuse('format')
-      default: {
-        const years = unit === 'year' ? 1 : unit === 'decade' ? 10 : unit === 'century' ? 100 : 1000
-        this.#addMonths(whole * years * 12)
-        this.#addMonths(roundEven(fraction * years * 12))
-      }
+    this[field] = int32(this[field] + whole * size)
+    if (field === 'months' && size > 1) {
+      this.months = int32(this.months + roundEven(fraction * (size / 12) * 12))
+      return
     }
+    const days = fraction * (field === 'months' ? 30 : size)
+    this.days = int32(this.days + Math.trunc(days))
+    this.#addMicros(roundEven((days - Math.trunc(days)) * 86_400e6), 1)
   }
 
-  #addTime(whole: number, fraction: number, unitMicros: number): void {
-    this.#addMicros(whole, unitMicros)
-    this.#addMicros(roundEven(fraction * unitMicros))
-  }
-
-  #addMicros(count: number, unitMicros = 1): void {
-    const amount = count * unitMicros
+  #addMicros(count: number, size: number): void {
+    const amount = count * size
     if (Math.abs(amount) >= 2 ** 63) refuse('interval')
-    const exact = Number.isSafeInteger(amount) ? amount : canonicalMicros(BigInt(count) * BigInt(unitMicros))
+    const exact = Number.isSafeInteger(amount) ? amount : canonicalMicros(BigInt(count) * BigInt(size))
     const sum = addMicros(this.micros, exact)
     if (typeof sum === 'bigint' && BigInt.asIntN(64, sum) !== sum) refuse('interval')
     this.micros = sum
   }
+}
 
-  #addDays(amount: number): void {
-    this.days += amount
-    if ((this.days | 0) !== this.days) refuse('interval')
-  }
+/** A number or a clock time, with the words between it and the next one. */
+interface Term {
+  readonly text: string
+  readonly isClock: boolean
+  readonly words: string[]
+}
 
-  #addDayFraction(days: number): void {
-    const whole = Math.trunc(days)
-    this.#addDays(whole)
-    this.#addTime(0, days - whole, 86400e6)
-  }
+/** The first term has no text. It holds the words before the first number. */
+function termsOf(fields: readonly InputField[]): Term[] {
+  const terms: Term[] = [{ text: '', isClock: false, words: [] }]
+  for (const { kind, text } of fields)
+    if (kind === 'string' || kind === 'special') terms.at(-1)!.words.push(text)
+    else terms.push({ text, isClock: text.includes(':') && kind !== 'date', words: [] })
+  return terms
+}
 
-  #addMonths(amount: number): void {
-    this.months += amount
-    if ((this.months | 0) !== this.months) refuse('interval')
+const isFiller = (word: string): boolean => word === 'ago' || word === 'at' || word === 'on'
+
+/** Returns the unit that a term's words name, if any. It must come first, except after a clock time or "1-2", which ignore it. */
+function writtenUnit({ text, words, isClock }: Term): IntervalUnit | undefined {
+  const at = words.findLastIndex((word) => !isFiller(word))
+  if (at < 0) return undefined
+  const ignoresUnit = isClock || /.-\d/.test(text)
+  if (words.slice(0, at).some((word) => !ignoresUnit || word !== 'ago')) refuse('format')
+  return intervalUnit(words[at]) ?? refuse('format')
+}
+
+function clockMicros(text: string, range: number): Micros {
+  const { hour, minute, micros, short } = readTime(text)
+  const minutesFirst = short && range === (fieldBits.minute | fieldBits.second)
+  const total = minutesFirst ? hour * 60e6 + minute * 1e6 : hour * 3600e6 + minute * 60e6 + micros
+  if (Number.isSafeInteger(total)) return total
+  if (minutesFirst || !Number.isSafeInteger(hour)) refuse('field')
+  const exact = BigInt(hour) * 3_600_000_000n + BigInt(minute * 60e6 + micros)
+  return exact < 2n ** 63n ? exact : refuse('field')
+}
+
+interface Quantity {
+  readonly unit: IntervalUnit
+  readonly whole: number
+  readonly fraction: number
+}
+
+/** Reads a number, or years and months as "1-2". */
+function quantityOf(term: Term, implied: IntervalUnit, allNegative: boolean): Quantity {
+  const unit = writtenUnit(term)
+  const [, minus, digits, months, decimals = ''] =
+    /^(?:(-)|\+)?(\d*)(?:-(\d+)|\.(\d*))?$/.exec(term.text) ?? refuse('format')
+  if (unit === undefined && months === undefined && term.words.includes('ago')) refuse('format')
+  if (digits.length > 18) refuse('interval')
+  const signed = (size: number): number => (minus !== undefined || allNegative ? 0 - size : size)
+  if (months === undefined)
+    return { unit: unit ?? implied, whole: signed(Number(digits)), fraction: signed(Number(`0.${decimals}`)) }
+  if (Number(months) >= 12) refuse('field')
+  return { unit: 'month', whole: signed(Number(digits) * 12 + Number(months)), fraction: 0 }
+}
+
+/** No unit may appear twice. Seconds with a fraction, and clock times, stand for several. */
+const secondUnits: readonly IntervalUnit[] = ['second', 'millisecond', 'microsecond']
+const clockUnits: readonly IntervalUnit[] = ['hour', 'minute', ...secondUnits]
+
+/** Sums the terms from the last to the first, because a number without a unit takes it from the term after it. */
+function sumOf(fields: readonly InputField[], range: number, sqlStandard: boolean): Interval {
+  const [opening, ...terms] = termsOf(fields)
+  // In the SQL standard's style, a leading minus applies to every term unless another has a sign.
+  const allNegative = sqlStandard && fields.every(({ text }, i) => (i === 0 ? text[0] === '-' : !/^[+-]/.test(text)))
+  const sum = new IntervalSum()
+  const used = new Set<IntervalUnit>()
+  const use = (units: readonly IntervalUnit[]): void => {
+    if (units.some((unit) => used.has(unit))) refuse('format')
+    for (const unit of units) used.add(unit)
   }
+  let implied = defaultUnit(range)
+  for (const term of terms.toReversed()) {
+    if (term.isClock) {
+      writtenUnit(term)
+      const micros = clockMicros(term.text.replace(/^[+-]/, ''), range)
+      use(clockUnits)
+      // As in PostgreSQL, this discards the fractions of days in later terms.
+      sum.micros = allNegative || term.text[0] === '-' ? scaled(micros, -1) : micros
+      implied = 'day'
+    } else {
+      const { unit, whole, fraction } = quantityOf(term, implied, allNegative)
+      use(unit === 'second' && fraction !== 0 ? secondUnits : [unit])
+      sum.add(unit, whole, fraction)
+      implied = unit === 'hour' ? 'day' : unit
+    }
+  }
+  if (terms.length === 0 || !opening.words.every(isFiller)) refuse('format')
+  const sign = fields.some(({ text }) => text === 'ago') ? -1 : 1
+  return intervalOf(sign * sum.months, sign * sum.days, sign < 0 ? scaled(sum.micros, -1) : sum.micros)
 }
 
 function scaled(micros: Micros, factor: number): Micros {
@@ -242,17 +227,17 @@ const isoBasic = /^P(\d{4})(\d\d)(\d\d)(?:T(\d\d)(\d\d)(\d\d))?$/
 /** P1Y2M3DT4H5M6S and the alternative forms; undefined when it is in none of them. */
 function readIso(text: string): Interval | undefined {
   if (text.length < 2 || text[0] !== 'P') return undefined
-  const reader = new IntervalReader(fullRange)
+  const sum = new IntervalSum()
   const alternative = isoBasic.exec(text) ?? isoAlternative.exec(text)
   if (alternative !== null) {
     const [, year, month, day, hour, minute, second] = alternative.map((part) => Number(part ?? 0))
-    reader.apply('year', year, 0)
-    reader.apply('month', month, 0)
-    reader.apply('day', day, 0)
-    reader.apply('hour', hour, 0)
-    reader.apply('minute', minute, 0)
-    reader.apply('second', Math.trunc(second), second - Math.trunc(second))
-    return intervalOf(reader.months, reader.days, reader.micros)
+    sum.add('year', year, 0)
+    sum.add('month', month, 0)
+    sum.add('day', day, 0)
+    sum.add('hour', hour, 0)
+    sum.add('minute', minute, 0)
+    sum.add('second', Math.trunc(second), second - Math.trunc(second))
+    return intervalOf(sum.months, sum.days, sum.micros)
   }
   let inTime = false
   let at = 1
@@ -270,10 +255,10 @@ function readIso(text: string): Interval | undefined {
     if (unit === undefined) return undefined
     const sign = match[1] === '-' ? -1 : 1
     const fraction = match[3] === undefined || match[3] === '.' ? 0 : Number(`0${match[3]}`)
-    reader.apply(unit, sign * Number(match[2]), sign * fraction)
+    sum.add(unit, sign * Number(match[2]), sign * fraction)
     at = part.lastIndex
   }
-  return intervalOf(reader.months, reader.days, reader.micros)
+  return intervalOf(sum.months, sum.days, sum.micros)
 }
 
 /** `range` is the modifier's field bits (0x7fff: all). */
@@ -283,6 +268,6 @@ export function parseInterval(text: string, range: number, context: TypeContext)
     const iso = /^\s*P/.test(text) ? readIso(text.trim()) : undefined
     if (iso !== undefined) return iso
     if (fields === undefined || fields.length === 0) return refuse('format')
-    return new IntervalReader(range).read(fields, context.intervalStyle === 'sql_standard')
+    return sumOf(fields, range, context.intervalStyle === 'sql_standard')
   })
 }

@@ -202,7 +202,7 @@ export const transactionPlants: readonly Plant[] = [
         replace: 'if (outcome <= Number.MAX_SAFE_INTEGER) return',
       },
     ],
-    // Batches share no keys: no client is stuck behind what is left, and the run comes to its audit.
+    // Later inserts wait for an unresolved prepare, so the run usually gets stuck before the audit finds it.
     wishes: {
       nodes: 3,
       faults: ['split', 'storm'],
@@ -212,7 +212,7 @@ export const transactionPlants: readonly Plant[] = [
       bulkBytes: 10,
       delayMicros: [1_000, 20_000],
     },
-    guards: /^leftover/,
+    guards: /^(leftover|stuck)/,
   },
   {
     name: 'locks-of-the-gone',

@@ -44,3 +44,23 @@ test('the command that replays a seed draws what the seed has drawn', () => {
     assert.deepEqual(draw(new SimRandom(String(seed)), wishes), draw(new SimRandom(String(seed)), {}))
   }
 })
+
+test('a storm of restarts does not push the hybrid clock ever further ahead', async () => {
+  const { violations } = await runSeed({
+    seed: '17',
+    seconds: 30,
+    hasty: true,
+    leastCommitted: 0,
+    leastFaults: 0,
+    wishes: {
+      nodes: 3,
+      faults: ['split', 'storm'],
+      workloads: ['large'],
+      clients: 3,
+      pauseMs: 300,
+      bulkBytes: 10,
+      delayMicros: [1_000, 20_000],
+    },
+  })
+  assert.deepEqual(violations, [])
+})

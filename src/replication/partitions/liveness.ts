@@ -206,7 +206,7 @@ export class NodeLiveness {
   get #restartCeiling(): Timestamp {
     // No vote is cast before the clock is trusted, and a ceiling computed earlier would be too low.
     if (!this.#guard.trusted) return this.#firstCeiling ?? 0
-    this.#firstCeiling ??= this.#clock.next() + ceilingMicros + maxSkewMicros
+    this.#firstCeiling ??= this.#clock.next() + this.#room() + maxSkewMicros
     return this.#firstCeiling
   }
   #firstCeiling: Timestamp | undefined

@@ -2,9 +2,15 @@
  * Recognizes, from its text, SQL that concerns session state. A remote client has no parser, so these are patterns.
  * They only guide routing: whether a transaction block is open is always taken from the session's status.
  */
-const blank = String.raw`(?:\s|--[^\r\n]*[\r\n]|/\*(?:[^*]|\*(?!/))*\*/)*`
-const only = (statement: string) => new RegExp(`^${blank}(?:${statement})\\b[^;]*;?\\s*$`, 'i')
-const anywhere = (statement: string, call: string) => new RegExp(`(?:^|;)${blank}(?:${statement})\\b|${call}`, 'i')
+
+/** White space and comments of up to `length` characters. */
+const blank = (length: number) =>
+  String.raw`\s*(?:(?:--[^\r\n]{0,${length}}[\r\n]|/\*(?:[^*]|\*(?!/)){0,${length}}\*/)\s*)*`
+const first = `^${blank(100_000)}`
+/** A semicolon may be inside a literal, such as ';--' in CSS. A short bound keeps the search linear. */
+const start = `(?:${first}|;${blank(500)})`
+const only = (statement: string) => new RegExp(`${first}(?:${statement})\\b[^;]*(?:;\\s*)?$`, 'i')
+const anywhere = (statement: string, call: string) => new RegExp(`${start}(?:${statement})\\b|${call}`, 'i')
 
 const begin = String.raw`begin|start\s+transaction`
 const rollback = String.raw`(?:rollback|abort)(?!\s+(?:work\s+|transaction\s+)?to\b)`
@@ -18,7 +24,7 @@ export const abandonsBlock = only(`${begin}|${rollback}`)
 export const resetsSettings = only('reset|discard')
 
 /** Contains a statement that ends a transaction block. */
-export const endsBlock = new RegExp(`(?:^|;)${blank}(?:commit|end|${rollback})\\b`, 'i')
+export const endsBlock = new RegExp(`${start}(?:commit|end|${rollback})\\b`, 'i')
 
 /** May change a setting beyond the current transaction. */
 export const changesSettings = anywhere(

@@ -45,7 +45,8 @@ export function formatOffset(seconds: number): string {
   const hours = (size / 3600) | 0
   const minutes = ((size / 60) | 0) % 60
   const rest = size % 60
-  let text = (seconds < 0 ? '-' : '+') + twoDigits[hours]
+  // POSIX zones allow offsets of up to 167 hours.
+  let text = (seconds < 0 ? '-' : '+') + (hours < 100 ? twoDigits[hours] : String(hours))
   if (minutes !== 0 || rest !== 0) text += `:${twoDigits[minutes]}`
   if (rest !== 0) text += `:${twoDigits[rest]}`
   return text
@@ -138,7 +139,7 @@ export function writeTimestamp(value: Micros, zone: Zone | undefined, out: ByteW
     out.reserve(36)
     const b = out.buffer
     let end = writeDay(b, out.length, day)
-    if (end >= 0 && offset % 60 === 0) {
+    if (end >= 0 && offset % 60 === 0 && Math.abs(offset) < 100 * 3600) {
       b[end++] = 0x20
       end = writeClock(b, end, local - day * dayMicros)
       if (zone !== undefined) end = writeOffset(b, end, offset)
@@ -149,7 +150,7 @@ export function writeTimestamp(value: Micros, zone: Zone | undefined, out: ByteW
   out.utf8(zone === undefined ? formatTimestamp(value) : formatTimestampTz(value, zone))
 }
 
-/** +hh[:mm]; whole minutes only. */
+/** +hh[:mm]; whole minutes and fewer than 100 hours only. */
 function writeOffset(b: Uint8Array, at: number, seconds: number): number {
   const minutes = Math.abs(seconds) / 60
   const hours = (minutes / 60) | 0

@@ -3,7 +3,7 @@
  *
  * Binary forms are PostgreSQL's: date 4 bytes of days, times and timestamps 8 bytes of microseconds, timetz adds 4 bytes
  * of seconds west of UTC, interval is microseconds (8), days (4), months (4); infinity is the end of the integer range.
- * Not here: the words of input (datetime-input.ts), arithmetic (functions/date*.ts).
+ * Not here: the notations of input (datetime-notations.ts), arithmetic (functions/date*.ts).
  */
 import { DbError } from '../../../base/index.ts'
 import type { ByteWriter } from '../../../encoding/index.ts'
@@ -25,7 +25,8 @@ import {
   timeOf,
   timestampRange,
 } from './calendar.ts'
-import { DateTimeReader, reading, refuse } from './datetime-input.ts'
+import { reading, refuse } from './datetime-input.ts'
+import { type ParsedDateTime, parseDateTime } from './datetime-notations.ts'
 import { formatOffset, formatTime, localTime, writeTime } from './datetime-output.ts'
 import { compareIntervals, Interval, intervalSpan } from './interval.ts'
 import { fieldBits, parseInterval } from './interval-input.ts'
@@ -49,9 +50,14 @@ export function roundMicros(value: Micros, precision: number): Micros {
 }
 
 /** Seconds east of UTC for a local time, by what the text said or the session's zone. */
-function offsetFor(reader: DateTimeReader, local: Micros, context: TypeContext): number {
-  if (reader.offset !== undefined) return reader.offset
-  return (reader.zone ?? zoneOf(context.timeZone)).offsetOfLocal(unixSecondsOf(local))
+function offsetFor(parsed: ParsedDateTime, local: Micros, context: TypeContext): number {
+  if (typeof parsed.zone === 'number') return parsed.zone
+  return (parsed.zone ?? zoneOf(context.timeZone)).offsetOfLocal(unixSecondsOf(local))
+}
+
+/** Whether a time lacks the date that its zone needs to determine an offset. */
+function needsDate({ zone, day }: ParsedDateTime): boolean {
+  return typeof zone === 'object' && !zone.isFixed && day === undefined
 }
 
 /** Today's day number and time in the session's zone, at the start of the transaction. */
@@ -62,18 +68,18 @@ function localNow(context: TypeContext): { day: number; time: number } {
 }
 
 /** The local day and time that a text means, special words resolved; time of day may be 24:00. */
-function resolveLocal(reader: DateTimeReader, context: TypeContext): { day: number; time: number } {
-  switch (reader.special) {
+function resolveLocal(parsed: ParsedDateTime, context: TypeContext): { day: number; time: number } {
+  switch (parsed.special) {
     case undefined:
-      return { day: daysOf(reader.year, reader.month, reader.day), time: reader.time }
+      return { day: parsed.day!, time: parsed.time }
     case 'now':
       return localNow(context)
     case 'today':
-      return { day: localNow(context).day, time: reader.time }
+      return { day: localNow(context).day, time: parsed.time }
     case 'tomorrow':
-      return { day: localNow(context).day + 1, time: reader.time }
+      return { day: localNow(context).day + 1, time: parsed.time }
     case 'yesterday':
-      return { day: localNow(context).day - 1, time: reader.time }
+      return { day: localNow(context).day - 1, time: parsed.time }
     case 'epoch':
       return { day: -10957, time: 0 }
     default:
@@ -90,10 +96,10 @@ export class DateType extends BaseType {
     const quick = quickDate(text)
     if (!Number.isNaN(quick)) return quick
     return reading(text, 'date', () => {
-      const reader = new DateTimeReader(context.dateOrder).read(text)
-      if (reader.special === 'infinity') return Number.POSITIVE_INFINITY
-      if (reader.special === '-infinity') return Number.NEGATIVE_INFINITY
-      const { day } = resolveLocal(reader, context)
+      const parsed = parseDateTime(text, context.dateOrder)
+      if (parsed.special === 'infinity') return Number.POSITIVE_INFINITY
+      if (parsed.special === '-infinity') return Number.NEGATIVE_INFINITY
+      const { day } = resolveLocal(parsed, context)
       if (!isDate(day)) throw new DbError('datetime_field_overflow', `date out of range: "${text}"`)
       return day
     })
@@ -194,16 +200,16 @@ export class TimestampType extends BaseType {
     }
     const title = this.#zoned ? 'timestamp with time zone' : 'timestamp'
     const value = reading(text, title, (): Micros => {
-      const reader = new DateTimeReader(context.dateOrder).read(text)
-      if (reader.special === 'infinity') return Number.POSITIVE_INFINITY
-      if (reader.special === '-infinity') return Number.NEGATIVE_INFINITY
-      if (reader.special === 'now' && this.#zoned) return nowOf(context)
-      const { day, time } = resolveLocal(reader, context)
+      const parsed = parseDateTime(text, context.dateOrder)
+      if (parsed.special === 'infinity') return Number.POSITIVE_INFINITY
+      if (parsed.special === '-infinity') return Number.NEGATIVE_INFINITY
+      if (parsed.special === 'now' && this.#zoned) return nowOf(context)
+      const { day, time } = resolveLocal(parsed, context)
       if (!isDate(day)) refuse('field')
       const local = microsOf(day, time)
       if (!this.#zoned) return local
-      if (reader.special === 'epoch') return local
-      return addMicros(local, -offsetFor(reader, local, context) * 1e6)
+      if (parsed.special === 'epoch') return local
+      return addMicros(local, -offsetFor(parsed, local, context) * 1e6)
     })
     if (!isInfinite(value) && !isTimestamp(value)) {
       throw new DbError('datetime_field_overflow', `timestamp out of range: "${text}"`)
@@ -269,12 +275,12 @@ export class TimeType extends BaseType {
 
   parse(text: string, typmod: number, context: TypeContext): number {
     const value = reading(text, 'time', () => {
-      const reader = new DateTimeReader(context.dateOrder).read(text, true)
-      if (reader.special === undefined || reader.special === 'allballs') {
-        if (reader.zone?.isFixed === false && !reader.hasDate) refuse('format')
-        return reader.time
+      const parsed = parseDateTime(text, context.dateOrder, true)
+      if (parsed.special === undefined || parsed.special === 'allballs') {
+        if (needsDate(parsed)) refuse('format')
+        return parsed.time
       }
-      return reader.special === 'now' ? localNow(context).time : refuse('format')
+      return parsed.special === 'now' ? localNow(context).time : refuse('format')
     })
     return typmod < 0 ? value : (roundMicros(value, typmod) as number)
   }
@@ -333,15 +339,15 @@ export class TimeTzType extends BaseType {
 
   parse(text: string, typmod: number, context: TypeContext): TimeTz {
     const value = reading(text, 'time with time zone', () => {
-      const reader = new DateTimeReader(context.dateOrder).read(text, true)
-      if (reader.special === 'now') {
+      const parsed = parseDateTime(text, context.dateOrder, true)
+      if (parsed.special === 'now') {
         const { offset } = localTime(nowOf(context), zoneOf(context.timeZone))
         return new TimeTz(localNow(context).time, 0 - offset)
       }
-      if (reader.special !== undefined && reader.special !== 'allballs') refuse('format')
-      if (reader.zone?.isFixed === false && !reader.hasDate) refuse('format')
-      const day = reader.hasDate ? daysOf(reader.year, reader.month, reader.day) : localNow(context).day
-      return new TimeTz(reader.time, 0 - offsetFor(reader, microsOf(day, reader.time), context))
+      if (parsed.special !== undefined && parsed.special !== 'allballs') refuse('format')
+      if (needsDate(parsed)) refuse('format')
+      const day = parsed.day ?? localNow(context).day
+      return new TimeTz(parsed.time, 0 - offsetFor(parsed, microsOf(day, parsed.time), context))
     })
     return this.coerce(value, typmod)
   }

@@ -1,19 +1,13 @@
 /**
  * Reads the fields of a date and time out of a text by a template; what they add up to is to-timestamp.ts's business.
  *
- * Blanks around a field are skipped; a separator in the template takes at most one in the text (exactly itself after
- * FX). Numbers take as many digits as the pattern has, or all there are when no digit follows in the template.
- * Not here: templates (datetime-template.ts).
+ * Numbers take as many digits as the pattern has, or all there are when no digit follows in the template.
+ * Not here: templates (datetime-template.ts), the text between fields (template-gaps.ts).
  */
 import { DbError } from '../../../base/index.ts'
 import { monthNames, weekdayNames, zoneAbbreviation } from '../../types/datetime/abbreviations.ts'
-import {
-  type DatePattern,
-  type LiteralNode,
-  type PatternNode,
-  romanMonths,
-  type TemplateNode,
-} from './datetime-template.ts'
+import { type DatePattern, type PatternNode, romanMonths, type TemplateNode } from './datetime-template.ts'
+import { leadingBlanks, matchGap, segmentsOf } from './template-gaps.ts'
 
 export function invalidFormat(message: string, detail?: string, hint?: string): DbError {
   return new DbError('invalid_datetime_format', message, { detail, hint })
@@ -82,8 +76,8 @@ export class TemplateReader {
   readonly #text: string
   readonly #nodes: readonly TemplateNode[]
   #at = 0
-  #skipped = 0
-  #fixed = false
+  /** Whether the gap before the current field ended in a minus that the template has no literal for. */
+  #spareMinus = false
   readonly fields = new Map<FieldName, number>()
   readonly seen = new Set<DatePattern>()
   yearDigits = 4
@@ -101,12 +95,20 @@ export class TemplateReader {
   }
 
   read(): this {
-    for (let i = 0; i < this.#nodes.length; i++) {
-      const node = this.#nodes[i]
-      if (this.#at >= this.#text.length) break
-      if (node.kind === 'pattern' ? node.pattern !== 'FX' : i === 0) this.#blanks()
-      if (node.kind === 'literal') this.#literal(node)
-      else this.#pattern(node, i)
+    let exact = false
+    for (const { gap, pattern, index } of segmentsOf(this.#nodes)) {
+      const matched = exact || index === 0 ? [] : matchGap(gap, this.rest)
+      this.#at += (exact ? gap.map((literal) => literal.text) : matched).join('').length
+      if (pattern === undefined || this.rest === '') break
+      if (pattern.pattern === 'FX') {
+        exact = true
+        continue
+      }
+      const padding = exact ? '' : leadingBlanks(this.rest)
+      this.#at += padding.length
+      this.#spareMinus = padding === '' && matched.length > gap.length && matched.at(-1) === '-'
+      this.#field(pattern, index)
+      if (pattern.ordinal !== '') this.#at += 2
     }
     return this
   }
@@ -114,42 +116,6 @@ export class TemplateReader {
   /** Whether text is left that no pattern read. */
   get rest(): string {
     return this.#text.slice(this.#at)
-  }
-
-  #literal(node: LiteralNode): void {
-    if (this.#at >= this.#text.length) return
-    const separator = !node.quoted && isSeparator(node.text)
-    if (this.#fixed) {
-      this.#at += node.text.length
-    } else if (separator) {
-      this.#skipped--
-      if (isSeparator(this.#text[this.#at])) {
-        this.#at++
-        this.#skipped++
-      }
-    } else {
-      // A quoted or plain character takes one of the text, unless blanks skipped before made up for it.
-      if (this.#skipped > 0) this.#skipped--
-      else this.#at += String.fromCodePoint(this.#text.codePointAt(this.#at)!).length
-    }
-  }
-
-  #pattern(node: PatternNode, index: number): void {
-    if (node.pattern === 'FX') {
-      this.#fixed = true
-      return
-    }
-    this.#field(node, index)
-    if (node.ordinal !== '') this.#at += 2
-    this.#skipped = 0
-    this.#blanks()
-  }
-
-  #blanks(): void {
-    while (!this.#fixed && /\s/.test(this.#text[this.#at] ?? '')) {
-      this.#at++
-      this.#skipped++
-    }
   }
 
   #field(node: PatternNode, index: number): void {
@@ -382,16 +348,11 @@ export class TemplateReader {
     if (c === '+' || c === '-' || c === ' ') {
       this.zoneSign = c === '-' ? -1 : 1
       this.#at++
-    } else if (this.#skipped > 0 && this.#text[this.#at - 1] === '-') {
-      // The text has more separators than the template: the last one was the sign.
+    } else if (this.#spareMinus) {
       this.zoneSign = -1
     }
     this.#set('zoneHour', this.#number(node, index), node)
   }
-}
-
-function isSeparator(c: string): boolean {
-  return c < '\u0080' && /[^A-Za-z0-9]/.test(c)
 }
 
 /** Two and three digits mean a year near 2020. */

@@ -11,68 +11,84 @@ import { builtinType } from '../../types/registry.ts'
 import type { FunctionCode } from '../function.ts'
 import { type Mark, type NumberTemplate, numberTemplate } from './number-template.ts'
 
-/** The digits and the sign that a template picks out of a text. */
+/** The number that a template picks out of a text. */
 interface Reading {
-  digits: string
-  /** How many of the digits follow the point; -1 before it. */
-  decimals: number
-  sign: '' | '+' | '-'
+  whole: string
+  /** The digits after the point. Undefined until the point is read. */
+  fraction: string | undefined
+  sign: string
 }
 
-/** What each mark other than a digit or the point consumes. Marks skip padding, but no part of a number. */
-const consumed: Partial<Record<Mark, RegExp>> = {
-  ',': /,?/y,
-  L: /[^\d.,+-]?/uy,
-  TH: /[^\d.,+-]{0,2}/uy,
-  th: /[^\d.,+-]{0,2}/uy,
-  MI: /[^\d.,+]?/uy,
-  PL: /[^\d.,-]?/uy,
-  SG: /[^\d.,]?/uy,
-  literal: /.?/suy,
+/** One way to spell the input for a mark. The groups `sign` and `figure` (a digit or the point) join the number. */
+interface Spelling {
+  readonly pattern: RegExp
+  readonly when?: (t: NumberTemplate, number: Reading, figure: string) => boolean
 }
 
-function signOf(character: string | undefined): Reading['sign'] {
-  return character === '+' || character === '-' ? character : ''
+const hasDigits = (n: Reading): boolean => n.whole !== '' || Boolean(n.fraction)
+const isBlank = (n: Reading): boolean => n.sign === '' && !hasDigits(n)
+
+/** Whether the template has a position left for a character. Other characters are skipped. */
+function fits(t: NumberTemplate, { fraction }: Reading, figure: string): boolean {
+  return figure === '.' ? t.decimal && fraction === undefined : /\d/.test(figure) && fraction?.length !== t.post
 }
 
-/** A digit or point mark consumes one character of any kind, with a space and a sign before it, or a sign after it. */
-function readPlace(t: NumberTemplate, mark: Mark, text: string, from: number, out: Reading): number {
-  let at = text[from] === ' ' ? from + 1 : from
-  if (out.sign === '' && out.digits === '' && mark !== '.') {
-    out.sign = t.bracket && text[at] === '<' ? '-' : signOf(text[at])
-    if (out.sign !== '') at++
-  }
-  const character = text[at++] ?? ''
-  const isDigit = character >= '0' && character <= '9'
-  if (isDigit && out.decimals === t.post) return at
-  const isPoint = character === '.' && t.decimal && out.decimals < 0
-  if (isDigit) out.digits += character
-  if (isPoint || (isDigit && out.decimals >= 0)) out.decimals++
-  if (out.sign !== '' || out.digits === '') return at
-  if (!isDigit && !isPoint) out.sign = t.plus || t.minus ? signOf(character) : ''
-  // S accepts a sign directly after any digit, wherever it stands in the template.
-  else if (t.anchoredSign !== undefined) out.sign = signOf(text[at])
-  return (isDigit || isPoint) && out.sign !== '' ? at + 1 : at
+const pointSpellings: readonly Spelling[] = [
+  // "5-" with S, wherever the S stands in the template.
+  {
+    pattern: / ?(?<figure>[\d.])(?<sign>[+-])/y,
+    when: (t, n, figure) =>
+      t.anchoredSign !== undefined && n.sign === '' && fits(t, n, figure) && (figure !== '.' || hasDigits(n)),
+  },
+  // The sign of MI, PL or SG, when the number is shorter than the template.
+  { pattern: / ?(?<sign>[+-])/y, when: (t, n) => (t.plus || t.minus) && n.sign === '' && hasDigits(n) },
+  { pattern: / ?(?<figure>.?)/sy },
+]
+
+const digitSpellings: readonly Spelling[] = [
+  // "-5", and "<5" with PR.
+  { pattern: / ?(?<sign>[+-])(?<figure>.?)/sy, when: (_, n) => isBlank(n) },
+  { pattern: / ?(?<sign><)(?<figure>.?)/sy, when: (t, n) => t.bracket && isBlank(n) },
+  ...pointSpellings,
+]
+
+const ordinalSpellings: readonly Spelling[] = [{ pattern: /[^\d.,+-]{0,2}/uy, when: (t) => !t.decimal }]
+
+/** The spellings of each mark, in order of preference. Marks that are not listed are read as digits. */
+const spellings: Partial<Record<Mark, readonly Spelling[]>> = {
+  '.': pointSpellings,
+  ',': [{ pattern: /,/y, when: (t) => !t.fill }],
+  L: [{ pattern: /[^\d.,+-]/uy }],
+  TH: ordinalSpellings,
+  th: ordinalSpellings,
+  MI: [{ pattern: /(?<sign>-)|[^\d.,+]/uy }],
+  PL: [{ pattern: /(?<sign>\+)|[^\d.,-]/uy }],
+  SG: [{ pattern: /(?<sign>[+-])|[^\d.,]/uy }],
+  literal: [{ pattern: /./suy }],
+}
+
+function append(number: Reading, figure: string): void {
+  if (figure === '.') number.fraction = ''
+  else if (number.fraction === undefined) number.whole += figure
+  else number.fraction += figure
 }
 
 function read(t: NumberTemplate, text: string): Reading {
-  const out: Reading = { digits: '', decimals: -1, sign: '' }
+  const number: Reading = { whole: '', fraction: undefined, sign: '' }
   let at = 0
   for (const { mark } of t.places) {
-    if (at >= text.length) break
-    const pattern = consumed[mark]
-    if (pattern === undefined) {
-      at = readPlace(t, mark, text, at, out)
-      continue
+    for (const { pattern, when } of spellings[mark] ?? digitSpellings) {
+      pattern.lastIndex = at
+      const match = pattern.exec(text)
+      const { sign, figure = '' } = match?.groups ?? {}
+      if (match === null || when?.(t, number, figure) === false) continue
+      if (sign !== undefined) number.sign = sign === '+' ? '+' : '-'
+      if (fits(t, number, figure)) append(number, figure)
+      at += match[0].length
+      break
     }
-    if (mark === ',' && t.fill) continue
-    if ((mark === 'TH' || mark === 'th') && t.decimal) continue
-    pattern.lastIndex = at
-    const [taken] = pattern.exec(text)!
-    if (mark !== 'literal') out.sign = signOf(taken) || out.sign
-    at += taken.length
   }
-  return out
+  return number
 }
 
 function toNumber(text: string, template: string): Numeric | null {
@@ -80,10 +96,11 @@ function toNumber(text: string, template: string): Numeric | null {
   const t = numberTemplate(template)
   if (t.roman) throw new DbError('feature_not_supported', '"RN" not supported for input')
   if (t.scientific) throw new DbError('feature_not_supported', '"EEEE" not supported for input')
-  const { digits, decimals, sign } = read(t, text)
+  const { whole, fraction = '', sign } = read(t, text)
+  const digits = whole + fraction
   if (digits === '')
     throw new DbError('invalid_text_representation', `invalid input syntax for type numeric: "${sign || ' '}"`)
-  const scale = Math.max(decimals, 0)
+  const scale = fraction.length
   const magnitude = numericOf(parseNumeric(digits)!.coefficient, scale)
   // Raises for more digits before the point than the template has.
   builtinType(numericOid).coerce(magnitude, (((t.pre + t.shift + scale) << 16) | scale) + 4, false)

@@ -143,7 +143,8 @@ function common(
   total: number,
 ): JointStatistics['common'] {
   const n = all.rows.length
-  // What a sample shows so seldom says little of the table (get_mincount_for_mcv_list in PostgreSQL's mcv.c).
+  // Keeps a value if its sample count has a relative standard error of at most 20% (hypergeometric; 0.04 = 0.2²).
+  // PostgreSQL uses the same threshold.
   const least = total === n ? 0 : (n * (total - n)) / (total - n + 0.04 * n * (total - 1))
   const alone = single.map(sizes)
   const first = new Int32Array(all.count).fill(-1)

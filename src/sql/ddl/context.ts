@@ -152,7 +152,7 @@ export function requireFree(session: DdlContext, schema: number, name: string): 
   }
 }
 
-/** table_columns_label in 63 bytes: the longer of the first two gives way (makeObjectName in PostgreSQL's indexcmds.c). */
+/** Returns table_columns_label in 63 bytes. As in PostgreSQL's generated names, the longer of the first two is shortened. */
 export function objectName([first, ...others]: readonly string[], label: string): string {
   let [a, b] = [first, others.join('_')]
   const name = () => [a, ...(b === '' ? [] : [b]), label].join('_')

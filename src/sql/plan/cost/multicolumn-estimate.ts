@@ -6,7 +6,8 @@
  *   dependencies      city = … AND zip = …: who knows the zip knows the city, so that its condition keeps all rows
  *   different values  GROUP BY city, zip has as many groups as there are pairs
  *
- * The rules are those of PostgreSQL's extended_stats.c, mcv.c and dependencies.c.
+ * The formulas and their precedence are PostgreSQL's, so that row estimates agree: common values apply first, then
+ * dependencies, the widest and strongest first.
  *
  * Not here: single conditions and columns (estimate.ts).
  */

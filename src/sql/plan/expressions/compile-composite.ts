@@ -235,7 +235,7 @@ function setElement(element: number, v: SqlArray | null, at: readonly Value[], v
 
 /**
  * An array with a slice replaced by the first elements of another; one of a single dimension grows to hold it. Bounds that
- * are left out are the array's (array_set_slice in PostgreSQL's arrayfuncs.c).
+ * are left out are the array's (PostgreSQL manual, Modifying Arrays).
  */
 function setSlice(
   element: number,

@@ -8,7 +8,8 @@
  *             artanh(1/49), artanh(1/161)
  *   exp x     x = k·ln 10 + r; Taylor series of r/2^8, squared eight times
  *
- * Source of the scale rules: PostgreSQL's numeric.c (as facts). Not here: the four operations (numeric.ts).
+ * The scales are checked against PostgreSQL's results (functions/golden/numeric.json).
+ * Not here: the four operations (numeric.ts).
  */
 import { DbError } from '../../../base/index.ts'
 import {
@@ -42,6 +43,8 @@ import {
 
 const leastDigits = 16
 const mostDecimals = 1000
+/** Extra digits of intermediate logarithms, so that their error does not reach the result. */
+const guardDigits = 20
 const log10e = Math.LOG10E
 
 function clampScale(scale: number): number {
@@ -163,24 +166,32 @@ export function exponential(a: Numeric): Numeric {
   return exponentialAt(a, clampScale(Math.max(leastDigits - weight, a.scale)))
 }
 
-const ninetieths = new Numeric(9, 1)
-const elevenTenths = new Numeric(11, 1)
+const tenth = new Numeric(1, 1)
 
-/** About the decimal weight of ln a. */
-function lnWeight(a: Numeric): number {
-  if (signOf(a) <= 0) return 0
-  if (compareNumeric(a, ninetieths) >= 0 && compareNumeric(a, elevenTenths) <= 0) {
-    const x = subtract(a, numericOne)
-    if (x.coefficient === 0) return 0
-    const { weight, first } = leadingGroup(x)
-    return weight * 4 + Math.trunc(Math.log10(Math.abs(first)))
-  }
-  const { weight } = leadingGroup(a)
+/** log10 |a| as a double, also for values beyond the range of doubles. */
+function log10Of(a: Numeric): number {
   const digits = digitsOf(a)
-  const groupDigits = digits.length - a.scale - weight * 4
-  const lead = digits.slice(0, groupDigits + 4).padEnd(groupDigits + 4, '0')
-  const ln = Math.log(Number(lead)) + (weight - 1) * 4 * Math.LN10
-  return Math.trunc(Math.log10(Math.abs(ln)))
+  return Math.log10(Number(digits.slice(0, 17))) + Math.max(digits.length - 17, 0) - a.scale
+}
+
+/**
+ * The decimal exponent of ln a that determines the result scale of ln and log. Within 0.1 of 1 it is the exponent of
+ * a - 1. Elsewhere only the two leading groups of four digits affect the scale that PostgreSQL prints.
+ */
+function lnWeight(a: Numeric): number {
+  const distance = subtract(a, numericOne)
+  if (distance.coefficient === 0) return 0
+  if (compareNumeric(signOf(distance) < 0 ? negate(distance) : distance, tenth) <= 0) {
+    return digitsOf(distance).length - distance.scale - 1
+  }
+  const leading = truncate(a, Math.min(a.scale, 4 - 4 * leadingGroup(a).weight))
+  return Math.trunc(Math.log10(Math.abs(log10Of(leading) * Math.LN10)))
+}
+
+/** ln a to at least `significant` significant digits. */
+function lnSignificant(a: Numeric, significant: number): Numeric {
+  const scale = significant + Math.max(1 - lnWeight(a), 0)
+  return numericOf(lnFixed(a, scale), scale)
 }
 
 function checkLogarithm(a: Numeric): void {
@@ -205,14 +216,12 @@ export function logarithm(base: Numeric, a: Numeric): Numeric {
   checkLogarithm(a)
   if (!isFiniteNumeric(base)) return isFiniteNumeric(a) ? numericZero : numericNaN
   if (!isFiniteNumeric(a)) return numericInfinity
-  const baseWeight = lnWeight(base)
-  const weight = lnWeight(a)
-  const scale = clampScale(Math.max(leastDigits - (weight - baseWeight), base.scale, a.scale))
-  const baseScale = Math.max(scale + weight - 2 * baseWeight + 8, 0)
-  const ownScale = Math.max(scale - baseWeight + 8, 0)
-  const lnBase = numericOf(lnFixed(base, baseScale), baseScale)
-  if (lnBase.coefficient === 0) throw divisionByZero()
-  return divideAt(numericOf(lnFixed(a, ownScale), ownScale), lnBase, scale)
+  const weight = lnWeight(a) - lnWeight(base)
+  const scale = clampScale(Math.max(leastDigits - weight, base.scale, a.scale))
+  const significant = Math.max(scale + weight, 0) + guardDigits
+  const divisor = lnSignificant(base, significant)
+  if (divisor.coefficient === 0) throw divisionByZero()
+  return divideAt(lnSignificant(a, significant), divisor, scale)
 }
 
 function isIntegral(a: Numeric): boolean {
@@ -242,8 +251,8 @@ export function power(base: Numeric, exponent: Numeric): Numeric {
 function powerReal(base: Numeric, exponent: Numeric): Numeric {
   const magnitude = signOf(base) < 0 ? negate(base) : base
   const odd = signOf(base) < 0 && big(truncate(exponent, 0)) % 2n !== 0n
-  const weightOfLn = lnWeight(magnitude)
-  const rough = Math.max(8 - weightOfLn, 0)
+  // The result scale comes from a logarithm of about 8 digits. The rounding shows when the result is a power of ten.
+  const rough = Math.max(8 - lnWeight(magnitude), 0)
   const estimate = toFloat(multiply(numericOf(lnFixed(magnitude, rough), rough), exponent))
   if (Math.abs(estimate) > 6020) {
     if (estimate > 0) throw numericOverflow()
@@ -251,9 +260,8 @@ function powerReal(base: Numeric, exponent: Numeric): Numeric {
   }
   const weight = Math.trunc(estimate * log10e)
   const scale = clampScale(Math.max(leastDigits - weight, base.scale, exponent.scale))
-  const work = Math.max(Math.max(scale + weight, 0) - weightOfLn + 8, 0)
-  const product = round(multiply(numericOf(lnFixed(magnitude, work), work), exponent), work)
-  const result = exponentialAt(product, scale)
+  const ln = lnSignificant(magnitude, Math.max(scale + weight, 0) + guardDigits)
+  const result = exponentialAt(raw(ln, exponent), scale)
   return odd ? negate(result) : result
 }
 
@@ -263,8 +271,7 @@ function powerInteger(base: Numeric, n: number, scale: number): Numeric {
   if (n === 2) return round(multiply(base, base), scale)
   if (base.coefficient === 0) return new Numeric(0, scale)
   if (n === -1) return divideAt(numericOne, base, scale)
-  const digits = digitsOf(base)
-  const weight = n * (Math.log10(Number(digits.slice(0, 17))) + Math.max(digits.length - 17, 0) - base.scale)
+  const weight = n * log10Of(base)
   if (weight > 3 * 32767 * 4) throw numericOverflow()
   if (weight + 1 < -scale || weight + 1 < -mostDecimals) return new Numeric(0, scale)
   return powerBySquaring(base, n, scale, Math.max(1 + scale + Math.trunc(weight), 1))

@@ -5,7 +5,7 @@
  *
  * The coefficient is a number while it is a safe integer and a bigint beyond (canonical, so small arithmetic never
  * touches bigints); NaN and ±Infinity are a coefficient that is no integer, with scale 0. Result scales of the operations
- * are PostgreSQL's (its src/backend/utils/adt/numeric.c is the reference for the rules, the arithmetic here is our own).
+ * match the number of decimals that PostgreSQL prints (functions/golden/numeric.json).
  *
  * Not here: roots, logarithms and powers (numeric-math.ts), the SQL type (numeric-type.ts).
  */

@@ -1,7 +1,7 @@
 /** The bookkeeping that both kinds of transaction share: the write buffer, held locks, savepoints and hooks. */
 import { DbError, END, maxTimestamp, ROW, type Step, type Timestamp, WAIT } from '../base/index.ts'
 import type { EngineCursor, Found, Span } from '../storage/index.ts'
-import { growInts, type IntColumn } from './buffer/columns.ts'
+import { growInts, noInts } from './buffer/columns.ts'
 import { compareRanges } from './buffer/key-table.ts'
 import { keyText } from './buffer/key-text.ts'
 import { LockSet } from './buffer/lock-set.ts'
@@ -44,7 +44,7 @@ export abstract class TransactionState<Store extends TransactionStore = Transact
   /** The highest statement number so far. */
   protected statements = 0
   /** Ids in `rowLocks`, in the order of acquisition. */
-  #lockOrder: IntColumn = []
+  #lockOrder = noInts
   readonly #tableLocks: string[] = []
   readonly #tableModes: number[] = []
   readonly #onCommit: (() => void)[] = []

@@ -1,23 +1,45 @@
 /**
- * Growable arrays of numbers. A small one is a plain array, which is cheap to create. A large one is a typed array,
- * which lies outside the JavaScript heap. Callers fill them without gaps.
+ * Growable arrays of numbers, outside the JavaScript heap. They are typed arrays at every size, because a store that also
+ * sees plain arrays is many times slower. Small ones are carved from a shared buffer, which is cheaper than allocating.
  */
-export type IntColumn = number[] | Int32Array
-export type FloatColumn = number[] | Float64Array
+export const noInts = new Int32Array(0)
+export const noFloats = new Float64Array(0)
 
-const maxPlainLength = 8192
+const maxSharedBytes = 1024
+const sharedBytes = 32 * 1024
+let shared = new ArrayBuffer(sharedBytes)
+let sharedAt = 0
 
-/** Returns the column, or a larger copy, with space for `length` numbers. */
-export function growInts(column: IntColumn, length: number): IntColumn {
-  if (length <= maxPlainLength || length <= column.length) return column
-  const grown = new Int32Array(2 * length)
-  grown.set(column)
+/** Large arrays grow slowly: V8 counts their unused space against its memory limit, and collects more often. */
+function capacityFor(length: number): number {
+  return length < 1 << 20 ? 2 * Math.max(12, length) : length + (length >> 2)
+}
+
+/** Returns the offset of unused, zeroed bytes in `shared`. */
+function carve(bytes: number): number {
+  if (sharedAt + bytes > sharedBytes) {
+    shared = new ArrayBuffer(sharedBytes)
+    sharedAt = 0
+  }
+  sharedAt += bytes
+  return sharedAt - bytes
+}
+
+/** Returns the column, or a larger copy, with space for `length` numbers. New places are 0. */
+export function growInts(column: Int32Array<ArrayBuffer>, length: number): Int32Array<ArrayBuffer> {
+  if (length <= column.length) return column
+  const capacity = capacityFor(length)
+  const offset = 4 * capacity <= maxSharedBytes ? carve(4 * capacity) : -1
+  const grown = offset < 0 ? new Int32Array(capacity) : new Int32Array(shared, offset, capacity)
+  if (column.length > 0) grown.set(column)
   return grown
 }
 
-export function growFloats(column: FloatColumn, length: number): FloatColumn {
-  if (length <= maxPlainLength || length <= column.length) return column
-  const grown = new Float64Array(2 * length)
-  grown.set(column)
+export function growFloats(column: Float64Array<ArrayBuffer>, length: number): Float64Array<ArrayBuffer> {
+  if (length <= column.length) return column
+  const capacity = capacityFor(length)
+  const offset = 8 * capacity <= maxSharedBytes ? carve(8 * capacity) : -1
+  const grown = offset < 0 ? new Float64Array(capacity) : new Float64Array(shared, offset, capacity)
+  if (column.length > 0) grown.set(column)
   return grown
 }

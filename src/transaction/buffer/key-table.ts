@@ -8,7 +8,7 @@
  */
 import { DbError } from '../../base/index.ts'
 import { copyBytes } from '../../encoding/index.ts'
-import { growInts, type IntColumn } from './columns.ts'
+import { growInts, noInts } from './columns.ts'
 
 /** Up to this many unordered keys are searched one by one. */
 const maxUnindexed = 16
@@ -28,7 +28,7 @@ export class KeyTable {
   ascending = 0
   /** All keys, end to end. Replaced when it grows. */
   bytes: Uint8Array = new Uint8Array(64)
-  #offsets: IntColumn = [0]
+  #offsets = noInts
   #shards: Shard[] | undefined
 
   start(id: number): number {
@@ -61,10 +61,10 @@ export class KeyTable {
     const ascends = this.ascending === id && (id === 0 || this.compare(id - 1, key, start, end) < 0)
     const known = ascends ? -1 : this.find(key, start, end)
     if (known >= 0) return known
+    this.#offsets = growInts(this.#offsets, id + 2)
     const at = this.#offsets[id]
     if (at + end - start > this.bytes.length) this.#growBytes(at + end - start)
     copyBytes(key, start, end, this.bytes, at)
-    this.#offsets = growInts(this.#offsets, id + 2)
     this.#offsets[++this.size] = at + end - start
     if (ascends) this.ascending++
     else if (id - this.ascending === maxUnindexed) this.#reindex(1)

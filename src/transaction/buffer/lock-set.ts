@@ -6,7 +6,7 @@
  */
 import type { Timestamp } from '../../base/index.ts'
 import { copyOf } from '../../encoding/index.ts'
-import { type FloatColumn, growFloats, growInts, type IntColumn } from './columns.ts'
+import { growFloats, growInts, noFloats, noInts } from './columns.ts'
 import { KeyTable } from './key-table.ts'
 import { borrowKey, keyText, textKey } from './key-text.ts'
 import { storageId } from './overlay.ts'
@@ -20,8 +20,8 @@ export class LockSet {
   #ids: Map<string, number> | undefined
   readonly #texts: string[] = []
   #overflow: KeyTable | undefined
-  #modes: IntColumn = []
-  #timestamps: FloatColumn = []
+  #modes = noInts
+  #timestamps = noFloats
 
   get large(): boolean {
     return this.#overflow !== undefined

@@ -15,7 +15,7 @@
 import { DbError } from '../../base/index.ts'
 import { copyBytes, type WriteSetBuilder } from '../../encoding/index.ts'
 import { maxKeyBytes, type Slab, type Span } from '../../storage/index.ts'
-import { growInts, type IntColumn } from './columns.ts'
+import { growInts, noInts } from './columns.ts'
 import { KeyTable } from './key-table.ts'
 import { fullRun, type KeyWalk, SortedKeys } from './sorted-keys.ts'
 import { SpillFile, type SpillSpace, slabOf } from './spill-file.ts'
@@ -62,7 +62,7 @@ class StorageWrites {
   readonly place: number
   readonly keys = new KeyTable()
   /** By key id; -1 once all versions of the key are rolled back. */
-  newest: IntColumn = []
+  newest = noInts
   versions = 0
   #order: SortedKeys | undefined
 
@@ -86,7 +86,7 @@ export class Overlay {
   readonly #policy: SpillPolicy
   #storages = noStorages
   readonly #places: StorageWrites[] = []
-  #records: IntColumn = []
+  #records = noInts
   /** The next version, which is also its offset in `#records`. */
   #next = 0
   #discarded = 0

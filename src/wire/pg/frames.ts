@@ -38,10 +38,13 @@ export class FrameReader {
   #needed = 0
   /** Bytes of an oversized message that are still to be discarded. */
   #discarding = 0
+  /** Chunks that arrived before `#input` was read. Joining them would copy a backlog again for each chunk. */
+  readonly #queued: Buffer[] = []
+  #queuedBytes = 0
 
   /** The type of the following message, or 0 if it has not arrived. */
   get nextType(): number {
-    return this.#at < this.#input.length ? this.#input[this.#at] : 0
+    return this.#at < this.#input.length ? this.#input[this.#at] : (this.#queued[0]?.[0] ?? 0)
   }
 
   /** From now on messages start with a type byte. */
@@ -52,18 +55,34 @@ export class FrameReader {
   /** Gives the next chunk of the stream. */
   feed(chunk: Uint8Array): void {
     const bytes = Buffer.isBuffer(chunk) ? chunk : Buffer.from(chunk.buffer, chunk.byteOffset, chunk.length)
-    if (this.#at < this.#input.length) this.#input = Buffer.concat([this.#input.subarray(this.#at), bytes])
-    else this.#input = bytes
+    if (this.#at < this.#input.length || this.#queued.length > 0) {
+      this.#queued.push(bytes)
+      this.#queuedBytes += bytes.length
+      return
+    }
+    this.#input = bytes
     this.#at = 0
   }
 
   /** Bytes that were fed and not yet read as messages. */
   get unread(): number {
-    return this.#input.length - this.#at + this.#filled
+    return this.#input.length - this.#at + this.#filled + this.#queuedBytes
   }
 
   /** Moves to the next whole message; false when more input is needed. Raises protocol_violation for a bad length. */
   next(): boolean {
+    while (!this.#nextInInput()) {
+      const chunk = this.#queued.shift()
+      if (chunk === undefined) return false
+      this.#queuedBytes -= chunk.length
+      this.#input = chunk
+      this.#at = 0
+    }
+    return true
+  }
+
+  /** When it returns false, `#input` has been consumed. */
+  #nextInInput(): boolean {
     if (this.#discarding > 0) return this.#discard()
     this.oversized = undefined
     if (this.#filled > 0) return this.#gather()

@@ -103,6 +103,7 @@ const own: Readonly<Record<string, readonly string[]>> = {
     '15001\tulid\t11\t12\t1\t0\t0\t-\tf\tf\tt\tt\tf\tv\ts\t0\t0\t25\t\t\\N\t\\N\t\\N\t\\N\tulid',
     '15002\trow_ctid\t11\t12\t1\t0\t0\t-\tf\tf\tt\tt\tf\ti\ts\t1\t0\t27\t17\t\\N\t\\N\t\\N\t\\N\trow_ctid',
     '15003\tlattice_cancel_job\t11\t12\t1\t0\t0\t-\tf\tf\tf\tt\tf\tv\tu\t1\t0\t16\t20\t\\N\t\\N\t\\N\t\\N\tlattice_cancel_job',
+    '15005\ttoken\t11\t12\t1\t0\t2276\t-\tf\tf\tf\tt\tf\ti\ts\t1\t0\t20\t2276\t2276\tv\t\\N\t\\N\tlattice_token',
   ],
   pg_class: ['15004\tlattice_jobs\t11\t0\t0\tf\tv\t13\tn'],
   pg_attribute: [

@@ -63,6 +63,12 @@ export const formats = {
   serviceRpc: { title: 'service RPC', current: 1, oldest: 1, media: ['peer'] },
   scanProgram: { title: 'scan program', current: 2, oldest: 1, media: ['peer'] },
 
+  /** Keys, tokens and records of quorum tables, token rings, and their outbox entries. */
+  quorumRecord: { title: 'quorum record', current: 1, oldest: 1, media: ['disk', 'peer'] },
+  /** Range states, local indexes and hints. */
+  quorumState: { title: 'quorum replica state', current: 1, oldest: 1, media: ['disk'] },
+  quorumRpc: { title: 'quorum RPC', current: 1, oldest: 1, media: ['peer'] },
+
   eventStore: { title: 'event store', current: 3, oldest: 3, media: ['disk', 'browser'] },
   /** The log stream and key prefix of embedded event stores; node/event-migration.ts migrates version 1. */
   eventPlacement: { title: 'event store placement', current: 2, oldest: 1, media: ['disk'] },
@@ -100,7 +106,7 @@ export function checkVersion({ title, current, oldest }: Format, found: number, 
 
 /** The first four bytes of a key. Each id has one owner and is never reused. */
 export const storageIds = {
-  /** Node-local data, by the fifth byte: 0 replica records, 1 transaction state (replicated), 2 event databases. */
+  /** Divided by the fifth byte: see `nodeLocalSpaces`. */
   internal: 0,
   catalog: 1,
   sequences: 2,
@@ -109,9 +115,14 @@ export const storageIds = {
   bridges: 5,
   outbox: 6,
   jobs: 7,
+  rings: 8,
+  quorumOutbox: 9,
   /** Tables and indexes have ids from here on. */
   firstUser: 16_384,
 } as const
+
+/** The fifth byte of a key under storage id 0. Only transaction state is replicated by Raft. */
+export const nodeLocalSpaces = { replicas: 0, transactions: 1, events: 2, quorum: 3 } as const
 
 /** Streams of the commit log. Each has one writer and is never reused. */
 export const logStreams = {
@@ -120,6 +131,7 @@ export const logStreams = {
   events: 2,
   /** The parts of a standalone node's large commits. */
   commitParts: 3,
+  quorum: 4,
   /** Partition replicas have streams from here on. */
   firstReplica: 16,
 } as const

@@ -27,7 +27,7 @@ async function openEmbedded(directory: string, options: OpenOptions): Promise<Cl
   const { acquireDirectory } = await import('./shared-directory.ts')
   const shared = await acquireDirectory(directory, 'sql')
   const { io } = shared
-  const database = await openStandaloneSql(shared).catch(async (error: unknown) => {
+  const { database, close } = await openStandaloneSql(shared).catch(async (error: unknown) => {
     await shared.release()
     throw error
   })
@@ -36,7 +36,7 @@ async function openEmbedded(directory: string, options: OpenOptions): Promise<Cl
     new EmbeddedChannel(io, database, user, options.database ?? 'lattice', options.applicationName ?? '')
   const maxSessions = options.maxSessions ?? defaultSessions
   const onClose = async () => {
-    await database.close()
+    await close()
     await shared.release()
   }
   return new SessionClient({ io, connect, maxSessions, onClose })

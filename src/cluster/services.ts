@@ -18,3 +18,5 @@ export const serviceWaits = 10
 export const serviceEvents = 11
 /** Requests to a third node that the asker cannot reach. */
 export const serviceRelay = 12
+/** Reads, writes and repair of quorum tables. */
+export const serviceQuorum = 13

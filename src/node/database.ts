@@ -8,31 +8,41 @@ import type { Io } from '../io/index.ts'
 import { openDatabase as openSql, type SqlDatabase } from '../sql/index.ts'
 import { type ClusterOptions, type OpenedCluster, openCluster } from './cluster.ts'
 import type { NodeEventDatabases } from './event-databases.ts'
+import { type OpenedQuorum, openQuorum, type QuorumConfig } from './quorum.ts'
 import { NodeSqlCluster } from './sql-cluster.ts'
 import { type EventOptions, NodeSqlEvents } from './sql-events.ts'
 import { type OpenedStore, openStore, type StoreOptions } from './store.ts'
 
+interface QuorumOptions {
+  readonly quorum?: QuorumConfig
+}
+
 export interface OpenedDatabase {
   readonly database: SqlDatabase
   readonly opened: OpenedStore
+  readonly quorum: OpenedQuorum
   /** Opened when first asked for: most programs that open a directory have no events. */
   events(): Promise<NodeEventDatabases>
   close(): Promise<void>
 }
 
 /** Raises what `openStore` raises. */
-export async function openDatabase(options: StoreOptions & EventOptions): Promise<OpenedDatabase> {
+export async function openDatabase(options: StoreOptions & EventOptions & QuorumOptions): Promise<OpenedDatabase> {
   const opened = await openStore(options)
   try {
     const { io, directory } = options
     const events = new NodeSqlEvents(io, opened, options)
-    const database = await openStandaloneSql({ io, directory, opened, events })
+    const {
+      database,
+      quorum,
+      close: closeSql,
+    } = await openStandaloneSql({ io, directory, opened, events, quorum: options.quorum })
     const close = async () => {
-      await database.close()
+      await closeSql()
       await events.close()
       await opened.close()
     }
-    return { database, opened, events: () => events.databases(), close }
+    return { database, opened, quorum, events: () => events.databases(), close }
   } catch (error) {
     await opened.close()
     throw error
@@ -40,12 +50,18 @@ export async function openDatabase(options: StoreOptions & EventOptions): Promis
 }
 
 /** Starts SQL over a store and event databases that the caller closes afterwards. */
-export function openStandaloneSql(
-  options: StoreOptions & { readonly opened: OpenedStore; readonly events: NodeSqlEvents },
-): ReturnType<typeof openSql> {
+export async function openStandaloneSql(
+  options: StoreOptions & QuorumOptions & { readonly opened: OpenedStore; readonly events: NodeSqlEvents },
+): Promise<Pick<OpenedDatabase, 'database' | 'quorum' | 'close'>> {
   const { io, directory, opened, events } = options
   const temporaryDirectory = directory === undefined ? undefined : `${directory}/temporary`
-  return openSql({ io, store: opened.store, temporaryDirectory, events })
+  const quorum = await openQuorum(io, opened, options.quorum)
+  const database = await openSql({ io, store: opened.store, temporaryDirectory, events, quorum })
+  const close = async () => {
+    await database.close()
+    await quorum.close()
+  }
+  return { database, quorum, close }
 }
 
 const pauseMs = 200
@@ -68,24 +84,28 @@ export interface OpenedClusterDatabase extends OpenedDatabase {
 }
 
 /** The same on a node of a cluster. Raises what `openCluster` raises. */
-export async function openClusterDatabase(options: ClusterOptions & EventOptions): Promise<OpenedClusterDatabase> {
+export async function openClusterDatabase(
+  options: ClusterOptions & EventOptions & QuorumOptions,
+): Promise<OpenedClusterDatabase> {
   const opened = await openCluster(options)
   try {
     const { io, directory } = options
     const cluster = new NodeSqlCluster(opened)
     const temporaryDirectory = `${directory}/temporary`
     const events = new NodeSqlEvents(io, opened, options, opened)
+    const quorum = await openQuorum(io, opened, options.quorum, opened)
     const database = await openWhenReachable(io, () =>
-      openSql({ io, store: opened.store, temporaryDirectory, cluster, events }),
+      openSql({ io, store: opened.store, temporaryDirectory, cluster, events, quorum }),
     )
     opened.started()
     const close = async () => {
       await database.close()
+      await quorum.close()
       cluster.stop()
       await events.close()
       await opened.close()
     }
-    return { database, opened, events: () => events.databases(), close }
+    return { database, opened, quorum, events: () => events.databases(), close }
   } catch (error) {
     await opened.close()
     throw error

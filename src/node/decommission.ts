@@ -12,8 +12,10 @@
 import { DbError } from '../base/index.ts'
 import { isPresent, Placement, serviceDecommission } from '../cluster/index.ts'
 import type { Route } from '../replication/index.ts'
+import type { QuorumNode } from '../replication/quorum/index.ts'
 import type { OpenedCluster } from './cluster.ts'
 import { leavingKey } from './controller.ts'
+import type { OpenedClusterDatabase } from './database.ts'
 import { drain } from './drain.ts'
 
 const requestMs = 10_000
@@ -23,11 +25,13 @@ type Request = { readonly act: 'drain' } | { readonly act: 'decommission'; reado
 
 export class Decommissioning {
   readonly #opened: OpenedCluster
+  readonly #quorum: QuorumNode
   readonly #underWay = new Set<number>()
   #stopped = false
 
-  constructor(opened: OpenedCluster) {
+  constructor({ opened, quorum }: OpenedClusterDatabase) {
     this.#opened = opened
+    this.#quorum = quorum.node
     opened.transport.onRequest(serviceDecommission, async (_from, body) => {
       const request = JSON.parse(Buffer.from(body).toString()) as Request
       if (request.act === 'drain') await drain(opened)
@@ -95,7 +99,8 @@ export class Decommissioning {
         return
       }
       const holds = (route: Route) => route.nodes.includes(node) || route.learners.includes(node)
-      if (host.router.routes.some(holds)) return this.#watch(node)
+      if (host.router.routes.some(holds) || this.#quorum.rings.some((ring) => ring.node(node) !== undefined))
+        return this.#watch(node)
       this.#underWay.delete(node)
       membership.remove(node)
       io.log.info('decommissioned', { node })

@@ -8,7 +8,7 @@
  * Not here: routes (wire/http), where spaces are kept (the caller's `openMap`).
  */
 
-import { DbError, logStreams } from '../base/index.ts'
+import { DbError, logStreams, nodeLocalSpaces } from '../base/index.ts'
 import type { Io, Timer } from '../io/index.ts'
 import { EngineMaps } from '../model/events/engine-map.ts'
 import { memoryMap, type OrderedMap, openEventStore, type SyncReport, type SyncStore } from '../model/events/index.ts'
@@ -208,7 +208,7 @@ async function withSchema(
 }
 
 /** Among the machinery's keys that are the node's own (replication/partitions/descriptor.ts). */
-const prefix = Uint8Array.of(0, 0, 0, 0, 2)
+const prefix = Uint8Array.of(0, 0, 0, 0, nodeLocalSpaces.events)
 
 export function openNodeMaps(io: Io, log: CommitLog, engine: Engine): Promise<EngineMaps> {
   return EngineMaps.open({ log, engine, stream: logStreams.events, prefix, tasks: io.tasks })

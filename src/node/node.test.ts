@@ -12,6 +12,7 @@ import { FakeDatabase } from '../wire/pg/fake-database.fixture.ts'
 import { checkConfig, readConfigFile } from './config.ts'
 import type { OpenedDatabase } from './database.ts'
 import { startNode } from './node.ts'
+import { openQuorum } from './quorum.ts'
 import { NodeSqlEvents } from './sql-events.ts'
 import { openStore, type StoreOptions } from './store.ts'
 
@@ -35,11 +36,13 @@ const database = new FakeDatabase()
 async function open(options: StoreOptions): Promise<OpenedDatabase> {
   const opened = await openStore(options)
   const events = new NodeSqlEvents(options.io, opened)
+  const quorum = await openQuorum(options.io, opened)
   const close = async () => {
+    await quorum.close()
     await events.close()
     await opened.close()
   }
-  return { database, opened, events: () => events.databases(), close }
+  return { database, opened, quorum, events: () => events.databases(), close }
 }
 
 let directories = 0

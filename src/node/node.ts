@@ -122,7 +122,7 @@ class StartingNode {
     if (open === undefined && (await isMember(io, this.#config))) {
       const ports = { pg: this.#pg!.port, http: this.#http!.port }
       this.#member = await openClusterDatabase({ ...(await clusterOptions(io, this.#config, ports)), syncPeers })
-      this.#decommissioning = new Decommissioning(this.#member.opened)
+      this.#decommissioning = new Decommissioning(this.#member)
       return this.#member
     }
     return (open ?? openDatabase)({ io, directory: data, cacheBytes: memory.cache, failpoints, syncPeers })

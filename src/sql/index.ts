@@ -1,6 +1,7 @@
 export type { SqlCluster } from './cluster-port.ts'
 export type { LocalStore, SqlEvents } from './local-port.ts'
 export { openDatabase } from './open-database.ts'
+export type { SqlQuorum } from './quorum-port.ts'
 export { type DatabaseOptions, firstUnusedOid } from './session/database/database.ts'
 export * from './session-api.ts'
 export type { Type, TypeContext, Value } from './types/type.ts'

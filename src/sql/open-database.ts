@@ -14,6 +14,7 @@ import { indexMethodServices, registerIndexMethod } from './methods/index-method
 import { registerTableMethod, tableMethodServices } from './methods/table-method.ts'
 import { loadParser } from './parse/parser.ts'
 import { Procedures } from './plpgsql/procedures.ts'
+import { registerQuorumTables } from './quorum/quorum-method.ts'
 import { Database, type DatabaseOptions } from './session/database/database.ts'
 import { clearTemporaryFiles } from './session/database/spill-files.ts'
 import type { SqlDatabase } from './session-api.ts'
@@ -51,5 +52,6 @@ export async function openDatabase(options: DatabaseOptions): Promise<SqlDatabas
 export function registerBuiltinMethods(): void {
   for (const method of [btreeMethod, invertedMethod, vectorMethod]) registerIndexMethod(method)
   registerTableMethod(consensusMethod)
+  registerQuorumTables()
   registerLocalTables()
 }

@@ -75,7 +75,7 @@ export class TableMethods<Part extends TableTraits> {
       'feature_not_supported',
       `replication mode "${replicationOf(relation)}" is not available on this node`,
       {
-        hint: 'Omit the option, or use replication = consensus or replication = local.',
+        hint: 'Omit the option, or use replication = consensus, local or quorum.',
       },
     )
   }

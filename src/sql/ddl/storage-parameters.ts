@@ -60,7 +60,8 @@ const names: Record<Kind, ReadonlySet<string>> = {
   column: new Set(['n_distinct', 'n_distinct_inherited']),
 }
 const ours: Partial<Record<Kind, string>> = {
-  table: 'LatticeDB adds the parameters replication, "merge.COLUMN", "publish.to" and "apply.from".',
+  table:
+    'LatticeDB adds the parameters replication, "merge.COLUMN", "publish.to" and "apply.from", and for quorum tables replicas, partition_key, clustering_order and ttl.',
   'materialized view': 'LatticeDB adds the parameter continuous.',
 }
 

@@ -2,7 +2,7 @@
 import type { AlterTableCmd } from '@pgsql/types'
 import { DbError } from '../../base/index.ts'
 import type { Catalog } from '../catalog/catalog.ts'
-import type { RelationDescriptor } from '../catalog/descriptors.ts'
+import type { IndexInfo, RelationDescriptor } from '../catalog/descriptors.ts'
 import { requireCapability, supports, type TableKind, TableMethods, type TableTraits } from '../catalog/table-traits.ts'
 import type { Writing } from '../execute/modify/row-writer.ts'
 import type { DdlContext } from '../session/contexts.ts'
@@ -35,6 +35,8 @@ export interface TableDraft {
 export interface TableDefiner extends TableTraits, TableHooks {
   /** Validates CREATE TABLE, and may add elements and options. */
   draft?(session: DdlContext, draft: TableDraft): TableDraft
+  /** Validates CREATE INDEX. */
+  checkIndex?(table: RelationDescriptor, index: IndexInfo): void
   /** Completes a new descriptor before it is first saved. */
   define?(session: DdlContext, table: RelationDescriptor): Writing<RelationDescriptor>
   /** Returns true to accept TRUNCATE without the capability. The method keeps its rows. */

@@ -19,7 +19,8 @@ import { forUpdate, type Transaction } from '../../transaction/index.ts'
 import type { Catalog } from '../catalog/catalog.ts'
 import type { RelationDescriptor } from '../catalog/descriptors.ts'
 import { optionOf } from '../catalog/table-traits.ts'
-import { isLocal, pendingKey, storeName } from './local-table.ts'
+import { pendingKey } from '../ddl/table/pending-key.ts'
+import { isLocal, storeName } from './local-table.ts'
 
 export const bridgeStorage = storageIds.bridges
 

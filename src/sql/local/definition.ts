@@ -6,11 +6,12 @@
  */
 import { DbError } from '../../base/index.ts'
 import type { RelationDescriptor } from '../catalog/descriptors.ts'
+import { declaresKey, keyConstraint, pendingKey } from '../ddl/table/pending-key.ts'
 import { parse } from '../parse/parser.ts'
-import type { Modify } from '../query.ts'
+import type { Query } from '../query.ts'
 import { int2Oid, int4Oid, int8Oid, textOid } from '../types/oids.ts'
 import type { TypeLookup } from '../types/type.ts'
-import { isLocalTable, isMerging, keyColumn, mergeKind, pendingKey } from './local-table.ts'
+import { isLocalTable, isMerging, keyColumn, mergeKind } from './local-table.ts'
 
 const mergeKinds = ['lww', 'counter', 'set']
 const integers = [int2Oid, int4Oid, int8Oid]
@@ -28,11 +29,7 @@ export function localElements(elements: readonly any[], temporary: boolean, key:
   checkElements(elements)
   if (declaresKey(elements)) return [...elements]
   if (key === undefined) return [...elements, ...keyElements()]
-  return [...elements, { Constraint: { contype: 'CONSTR_PRIMARY', keys: [{ String: { sval: key } }] } }]
-}
-
-export function declaresKey(elements: readonly unknown[]): boolean {
-  return constraintsOf(elements).some((c) => c.contype === 'CONSTR_PRIMARY')
+  return [...elements, keyConstraint([key])]
 }
 
 function constraintsOf(elements: readonly any[]): any[] {
@@ -137,8 +134,8 @@ function checkMerging(table: RelationDescriptor, types: TypeLookup): void {
 }
 
 /** Raises feature_not_supported for statements that a local table cannot carry out. */
-export function checkLocalChange(table: RelationDescriptor, command: string, { conflict }: Modify): void {
-  if (conflict?.action === 'update')
+export function checkLocalChange(table: RelationDescriptor, { command, modify }: Query): void {
+  if (modify!.conflict?.action === 'update')
     throw refused(
       `ON CONFLICT DO UPDATE is not supported on local table "${table.name}"`,
       'Use ON CONFLICT DO NOTHING, then UPDATE.',

@@ -4,23 +4,26 @@ import { DbError, type Step } from '../../base/index.ts'
 import type { RelationDescriptor } from '../catalog/descriptors.ts'
 import { requireCapability } from '../catalog/table-traits.ts'
 import { saved } from '../ddl/table/constraints.ts'
+import { declaresKey, pendingKey, withoutPendingKey } from '../ddl/table/pending-key.ts'
 import type { TableHooks } from '../ddl/table-hooks.ts'
 import { awaited } from '../execute/awaited.ts'
 import type { DdlContext } from '../session/contexts.ts'
 import { applySource, checkBridged, checkBridgedChange, isBridged, makeOrigin, publishTarget } from './bridge.ts'
-import { declaresKey } from './definition.ts'
 import { claimEventDatabase, eventDatabasesOf, recordEventOwners, transferEventDatabase } from './event-owners.ts'
 import { requireLocal } from './local-session.ts'
-import { pendingKey } from './local-table.ts'
-import { dumpedOptions, withoutPendingKey } from './pending-key.ts'
+import { dumpedOptions } from './pending-key.ts'
 import { settlePendingKey, suspendKey } from './restored-key.ts'
 
 export const eventHooks: TableHooks = {
   acceptsOption(name, options) {
     if (/^(merge|missing)\./.test(name))
-      throw new DbError('invalid_parameter_value', `option "${name}" requires WITH (replication = local)`, {
-        hint: 'Consensus tables have no concurrent versions to merge.',
-      })
+      throw new DbError(
+        'invalid_parameter_value',
+        `option "${name}" requires WITH (replication = local)${name.startsWith('merge') ? ' or quorum' : ''}`,
+        {
+          hint: 'Consensus tables have no concurrent versions to merge.',
+        },
+      )
     if (name === 'primary_key') return options.some((option) => /^(publish\.to|apply\.from)=/.test(option))
     return name === 'publish.to' || name === 'apply.from'
   },

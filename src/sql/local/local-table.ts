@@ -14,11 +14,6 @@ import { optionOf, type TableKind } from '../catalog/table-traits.ts'
 
 export type MergeKind = 'lww' | 'counter' | 'set'
 
-/** Returns the key columns of a table that is being restored, separated by commas; see pending-key.ts. */
-export function pendingKey(table: Pick<RelationDescriptor, 'options'>): string | undefined {
-  return optionOf(table, 'primary_key')
-}
-
 export function isLocalTable(relation: RelationDescriptor | undefined): boolean {
   return relation?.relkind === 'r' && relation.options !== undefined && optionOf(relation, 'replication') === 'local'
 }

@@ -1,15 +1,11 @@
-/**
- * Restoring local and bridged tables. They need a primary key from the start, but pg_dump adds keys after the rows. So
- * pg_class shows the key as the option `primary_key`, which pg_dump copies into CREATE TABLE.
- *
- * The catalog stores the option only while the key is pending: from that CREATE TABLE until ALTER TABLE … ADD PRIMARY KEY.
- */
+/** The options with which a dump restores local and bridged tables. ddl/table/pending-key.ts explains `primary_key`. */
 import { DbError } from '../../base/index.ts'
 import type { RelationDescriptor } from '../catalog/descriptors.ts'
 import { optionOf } from '../catalog/table-traits.ts'
+import { keyNames, withKeyOption } from '../ddl/table/pending-key.ts'
 import { plainContext, type TypeContext } from '../types/type.ts'
-import { isBridged, primaryColumns } from './bridge.ts'
-import { isLocalTable, pendingKey } from './local-table.ts'
+import { isBridged } from './bridge.ts'
+import { isLocalTable } from './local-table.ts'
 
 /** Returns the value of pg_class.reloptions. */
 export function dumpedOptions(table: RelationDescriptor): readonly string[] | undefined {
@@ -35,16 +31,7 @@ export function withMissingValues(table: RelationDescriptor, context: TypeContex
   return { ...table, columns, options }
 }
 
-function keyNames(table: RelationDescriptor): string {
-  return (primaryColumns(table) ?? []).map((number) => table.columns[number - 1].name).join()
-}
-
 /** Returns the table itself unless it is local or bridged. */
 export function withPendingKey(table: RelationDescriptor): RelationDescriptor {
-  if (!(isLocalTable(table) || isBridged(table)) || pendingKey(table) !== undefined) return table
-  return { ...table, options: [...table.options!, `primary_key=${keyNames(table)}`] }
-}
-
-export function withoutPendingKey(table: RelationDescriptor): RelationDescriptor {
-  return { ...table, options: table.options?.filter((option) => !option.startsWith('primary_key=')) }
+  return isLocalTable(table) || isBridged(table) ? withKeyOption(table) : table
 }

@@ -5,7 +5,7 @@ import type { RelationDescriptor } from '../catalog/descriptors.ts'
 import { requireCapability, TableMethods, type TableTraits } from '../catalog/table-traits.ts'
 import type { RowWriter, WriterOptions } from '../execute/modify/row-writer.ts'
 import type { ExecutionSession } from '../execute/session.ts'
-import type { Modify, Query } from '../query.ts'
+import type { Query } from '../query.ts'
 import type { NearestFirst } from './index-planner.ts'
 import type { Condition, Rel } from './joins/rel.ts'
 import type { Order, Path } from './paths/access-path.ts'
@@ -31,15 +31,16 @@ export interface TablePlanner extends TableTraits {
   estimateRows(context: EstimateContext, table: RelationDescriptor): number | undefined
   paths(request: ScanRequest): Path[]
   /** Rejects writes that the capabilities allow but this table does not. */
-  checkModify?(table: RelationDescriptor, command: string, modify: Modify): void
+  checkModify?(table: RelationDescriptor, query: Query): void
   writer(options: WriterOptions, catalog: Catalog): RowWriter
 }
 
 export const tablePlanners = new TableMethods<TablePlanner>()
 
 /** Throws feature_not_supported unless the table's method supports the statement. */
-export function requireModifiable(table: RelationDescriptor, command: Query['command'], modify: Modify): void {
-  tablePlanners.of(table).checkModify?.(table, command, modify)
+export function requireModifiable(table: RelationDescriptor, query: Query): void {
+  const { command, modify } = query
+  tablePlanners.of(table).checkModify?.(table, query)
   if (command !== 'select') requireCapability(table, command, command.toUpperCase())
-  if (modify.conflict?.action === 'update') requireCapability(table, 'upsert', 'ON CONFLICT DO UPDATE')
+  if (modify!.conflict?.action === 'update') requireCapability(table, 'upsert', 'ON CONFLICT DO UPDATE')
 }

@@ -172,7 +172,7 @@ export class SimNodes {
     store.largeBytes = this.options.largeBytes ?? store.largeBytes
     if (this.options.largeBytes !== undefined) store.spillBytes = 4 * store.largeBytes
     node.id = opened.opened.host.nodeId
-    node.decommissioning = new Decommissioning(opened.opened)
+    node.decommissioning = new Decommissioning(opened)
     const connect = async () => new EmbeddedChannel(io, opened.database, 'lattice', 'lattice', '')
     node.client = new SessionClient({ io, connect, maxSessions: 64, onClose: async () => {} })
   }

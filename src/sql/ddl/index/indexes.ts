@@ -46,6 +46,7 @@ import { checkParameters, optionsOf } from '../storage-parameters.ts'
 import { stripped } from '../table/columns.ts'
 import { saved } from '../table/constraints.ts'
 import { alignParts, requireKeyColumns } from '../table/partitions.ts'
+import { tableDefiners } from '../table-hooks.ts'
 import { accessMethod, indexDefiners } from './index-definer.ts'
 import { EntryBytes, IndexEntries } from './index-entries.ts'
 
@@ -557,6 +558,7 @@ export function* defineIndex(
       )
     if (info.unique) requireKeyColumns(table, info, 'UNIQUE')
   }
+  tableDefiners.of(table).checkIndex?.(table, info)
   return { table, name, info, options }
 }
 

@@ -372,7 +372,7 @@ export class Update extends Write<ChangeOptions> {
     }
     yield* writer.completing(x, values)
     if (policies !== undefined) yield* this.checkPolicies(x, values, policies)
-    yield* writer.update(x, key, before, values)
+    yield* writer.update(x, key, before, values, columns)
     this.checkForeignKeys(x, before, values)
     if (keeper !== undefined) yield* keeper.keep(x, 'update', before, values)
     if (triggers !== undefined) yield* triggers.after(x, 'update', before, values, columns)

@@ -401,7 +401,14 @@ export class RowWriter {
     if (entry.alone !== undefined) checkLater(x, this, index, entry.alone, values)
   }
 
-  *update(x: Execution, oldKey: Uint8Array, oldValues: readonly Value[], values: readonly Value[]): Writing {
+  /** @param _assigned the columns of an UPDATE's SET, for table methods that write cells */
+  *update(
+    x: Execution,
+    oldKey: Uint8Array,
+    oldValues: readonly Value[],
+    values: readonly Value[],
+    _assigned?: readonly number[],
+  ): Writing {
     const { access, indexes } = this.options
     if (this.#suspending.length > 0) for (const row of [oldValues, values]) yield* this.#indexing(x, row)
     const keyChanged = access.keyColumns.some(

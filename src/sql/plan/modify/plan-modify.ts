@@ -41,7 +41,7 @@ export function planModify(scope: PlanScope): Planned {
   const relation = scope.builder.context.names.catalog.relationOf(modify.relation)
   if (relation.relkind === 'v') return planInsteadOf(scope, modify, relation)
   const access = scope.builder.tableAccess(modify.relation)
-  requireModifiable(access.descriptor, scope.query.command, modify)
+  requireModifiable(access.descriptor, scope.query)
   if (modify.merge !== undefined) return planMerge(scope, modify, access)
   return scope.query.command === 'insert' ? planInsert(scope, modify, access) : planChange(scope, modify, access)
 }

@@ -23,6 +23,7 @@ import type { SqlCluster } from '../../cluster-port.ts'
 import { Sequences, sequenceKey, sequenceStorage } from '../../execute/sequences.ts'
 import { storageSpan } from '../../execute/tables.ts'
 import type { SqlEvents } from '../../local-port.ts'
+import type { SqlQuorum } from '../../quorum-port.ts'
 import type { ConnectOptions, SqlDatabase, SqlSession } from '../../session-api.ts'
 import { timestamptzOid } from '../../types/oids.ts'
 import { builtinType } from '../../types/registry.ts'
@@ -50,6 +51,8 @@ export interface DatabaseOptions {
   readonly cluster?: SqlCluster
   /** Where tables WITH (replication = local) are; undefined: there are none. */
   readonly events?: SqlEvents
+  /** The replica and coordinators of quorum tables. */
+  readonly quorum?: SqlQuorum
 }
 
 /** Object ids of users' objects start here, as in PostgreSQL. */

@@ -4,6 +4,7 @@
  */
 import { DbError, type Step } from '../../../base/index.ts'
 import { abandoned, rerunStatement } from '../../../transaction/index.ts'
+import { supports } from '../../catalog/table-traits.ts'
 import type { Plan } from '../../plan/plan.ts'
 import type { Session } from '../session.ts'
 
@@ -19,6 +20,8 @@ export function runsOptimistically(session: Session, plan: Plan, alone: boolean)
   if (!tx.batch?.remote || !alone || plan.query.modify === undefined || session.block === 'explicit') return false
   if (tx.statement !== 1 || !tx.overlay.empty || tx.isolation !== 'read committed' || session.temporarySchema !== 0)
     return false
+  // Other table methods write through a participant, which always needs the normal run.
+  if (!supports(session.catalog.relation(plan.query.modify.relation), 'rowLocks')) return false
   const backoff = backoffs.get(plan)
   return plan.estimatedRows <= maxRows && (backoff === undefined || backoff.left-- <= 0)
 }

@@ -7,6 +7,7 @@
  * Not here: what settings do (session.ts reads them).
  */
 import { DbError } from '../../../base/index.ts'
+import { consistencyLevels } from '../../../replication/quorum/consistency.ts'
 import { type PlanSettings, planWays } from '../../bind/context.ts'
 import pgSettings from '../../catalog/data/pg_settings.json' with { type: 'json' }
 import { configurationNames } from '../../text-search/dictionaries.ts'
@@ -123,6 +124,8 @@ function load(): void {
     '0',
     '2147483647',
   )
+  own('lattice.consistency', 'enum', 'quorum', 'Sets how many replicas of a quorum table must respond.')
+  restrict('lattice.consistency', [...consistencyLevels])
   own('hnsw.ef_search', 'integer', '40', 'Sets the search effort of hnsw indexes.', '1', '1000')
   own('ivfflat.probes', 'integer', '1', 'Sets the search effort of ivfflat indexes.', '1', '32768')
   own(

@@ -1,0 +1,62 @@
+/** Opens a node's quorum replica and connects it to the transactional store and the cluster. */
+import type { Io } from '../io/index.ts'
+import { firstRing, Loop, QuorumNode, type QuorumSettings, type Ring } from '../replication/quorum/index.ts'
+import type { SqlQuorum } from '../sql/index.ts'
+import { outboxHorizon, QuorumOutbox, updateRing } from '../transaction/index.ts'
+import type { OpenedCluster } from './cluster.ts'
+import { RingController } from './ring-controller.ts'
+import type { OpenedStore } from './store.ts'
+
+export interface QuorumConfig extends QuorumSettings {
+  /** This node's share of the ring, relative to the others. Default 1. */
+  readonly capacity?: number
+}
+
+export interface OpenedQuorum extends SqlQuorum {
+  close(): Promise<void>
+}
+
+/** A standalone node becomes node 1 if it is converted to a cluster, and keeps its ranges. */
+const standaloneId = 1
+
+export async function openQuorum(
+  io: Io,
+  opened: OpenedStore,
+  config: QuorumConfig = {},
+  cluster?: OpenedCluster,
+): Promise<OpenedQuorum> {
+  const { store, engine, log } = opened
+  const network = cluster && {
+    transport: cluster.transport,
+    isUp: (id: number) => cluster.host.liveness.hears(id),
+    roundTripMs: (id: number) => cluster.membership.roundTripMs(id),
+  }
+  const self = cluster?.host.nodeId ?? standaloneId
+  const node = await QuorumNode.open({ ...config, io, self, engine, log, network, horizon: () => outboxHorizon(store) })
+  const controller = cluster && new RingController(cluster, node, config.capacity)
+  const loadRing = async (replicas: number): Promise<Ring> => {
+    if (node.replica.ring(replicas) === undefined) {
+      const nodes = controller?.ringNodes([]) ?? [{ id: standaloneId, weight: 1, locality: {} }]
+      await node.replica.adopt(
+        await updateRing(store, replicas, (stored) => (stored ? undefined : firstRing(replicas, nodes))),
+      )
+    }
+    return node.replica.ring(replicas)!
+  }
+  const outbox = new QuorumOutbox(store, node, loadRing)
+  const leads = (): boolean => controller?.leads ?? true
+  const loops = [
+    new Loop(io, 1_000, async () => void (leads() && (await controller?.run()))),
+    new Loop(io, 5_000, async () => void (leads() && (await outbox.recover()))),
+  ]
+  node.onActive = () => {
+    for (const loop of loops) loop.wake()
+  }
+  const close = async (): Promise<void> => {
+    const stopped = loops.map((loop) => loop.stop())
+    await node.close()
+    // In a cluster these may be waiting for a majority, and end with the transport.
+    if (cluster === undefined) await Promise.all(stopped)
+  }
+  return { node, outbox, loadRing, close }
+}

@@ -1,0 +1,220 @@
+/**
+ * Coordinates reads: merges the records of as many replicas as the level needs, and repairs those that were stale before
+ * it returns, so that a later quorum read cannot see an older value.
+ */
+import type { NodeId } from '../../cluster/index.ts'
+import type { ByteReader, ByteWriter } from '../../encoding/index.ts'
+import { compareKeys } from '../../storage/index.ts'
+import { type Consistency, firstUnmet, type Requirement, requirementsOf, unmetLevel } from './consistency.ts'
+import { gather, nearestQuorum, withRetries } from './gather.ts'
+import { type Entry, indexSpace, keyAfter, lastRangeOf, rangeOf, replicasOf, spaceOf } from './keys.ts'
+import { operations, readBlocks, readEntries, writeBlocks, writeEntries } from './messages.ts'
+import { mergeEncoded, noBytes, sameBytes } from './record.ts'
+import type { Placement, Ring } from './ring.ts'
+import type { CoordinatorContext } from './write-coordinator.ts'
+
+export interface PageRequest {
+  /** Rows of one table, or entries of one index. */
+  readonly start: Uint8Array
+  readonly end: Uint8Array
+  /** The record of the partition in which the page begins. */
+  readonly partition: Uint8Array | undefined
+  readonly reverse: boolean
+  readonly limit: number
+}
+
+export interface Page {
+  /** Reconciled records in scan order, tombstones included. */
+  readonly entries: readonly Entry[]
+  /** The reconciled record of the request's `partition`. */
+  readonly partition: Uint8Array
+  /** The rest of the span; undefined at its end. */
+  readonly rest: Pick<PageRequest, 'start' | 'end'> | undefined
+}
+
+interface ReplicaPage {
+  readonly complete: boolean
+  readonly partition: Uint8Array
+  readonly entries: readonly Entry[]
+  /** The next entry to merge. */
+  at: number
+}
+
+export class ReadCoordinator {
+  readonly #context: CoordinatorContext
+
+  constructor(context: CoordinatorContext) {
+    this.#context = context
+  }
+
+  /** Returns the requirements of a request, and the replicas that it would ask first. The ring must be loaded. */
+  plan(
+    ring: Ring,
+    placements: Iterable<Placement>,
+    level: Consistency,
+  ): { requirements: Requirement[]; nodes: NodeId[] } {
+    const { peers } = this.#context
+    const requirements = requirementsOf(ring, placements, level, peers.self)
+    return { requirements, nodes: nearestQuorum(peers, requirements) }
+  }
+
+  /** Returns the records of a prefix of the keys: all of them unless they are large. Throws connection_failure. */
+  get(keys: readonly Uint8Array[], level: Consistency): Promise<Uint8Array[]> {
+    const { io, replica } = this.#context
+    return withRetries(io, level, 'read', async () => {
+      const ring = replica.ring(replicasOf(keys[0]))!
+      const placements = new Set(keys.map((key) => ring.of(rangeOf(key))))
+      const responses = await this.#ask(
+        ring,
+        placements,
+        level,
+        operations.get,
+        (out) => writeBlocks(out, keys),
+        readBlocks,
+      )
+      const lists = [...responses.values()]
+      if (lists.length === 1) return lists[0]
+      const repairs = new Repairs(ring, [...responses.keys()])
+      const count = Math.min(...lists.map((records) => records.length))
+      const merged = keys.slice(0, count).map((key, i) =>
+        repairs.reconcile(
+          key,
+          lists.map((records) => records[i]),
+        ),
+      )
+      if (repairs.stale.size > 0) await this.#repair(ring, repairs)
+      return merged
+    })
+  }
+
+  /** Throws connection_failure. */
+  scan(request: PageRequest, level: Consistency): Promise<Page> {
+    const { io, replica } = this.#context
+    const { start, end, partition, reverse, limit } = request
+    const isIndex = spaceOf(start) === indexSpace
+    const body = (out: ByteWriter): void => {
+      for (const key of [start, end, partition ?? noBytes]) out.block(key)
+      out.u8(reverse ? 1 : 0)
+      out.varint(limit)
+    }
+    const decode = (read: ByteReader): ReplicaPage => ({
+      complete: read.u8() === 1,
+      partition: read.block(),
+      entries: readEntries(read),
+      at: 0,
+    })
+    return withRetries(io, level, 'read', async () => {
+      const ring = replica.ring(replicasOf(start))!
+      const placements = isIndex ? ring.placements : ring.between(rangeOf(start), lastRangeOf(request))
+      const responses = await this.#ask(ring, placements, level, operations.scan, body, decode)
+      const repairs = new Repairs(ring, [...responses.keys()])
+      const page = mergePages(
+        request,
+        [...responses.values()],
+        isIndex ? anyRecord : (key, records) => repairs.reconcile(key, records),
+      )
+      if (repairs.stale.size > 0) await this.#repair(ring, repairs)
+      return page
+    })
+  }
+
+  #ask<T>(
+    ring: Ring,
+    placements: Iterable<Placement>,
+    level: Consistency,
+    operation: number,
+    body: (out: ByteWriter) => void,
+    decode: (read: ByteReader) => T,
+  ): Promise<Map<NodeId, T>> {
+    const { peers, stats } = this.#context
+    const { requirements, nodes } = this.plan(ring, placements, level)
+    const unmet = firstUnmet(requirements, (node) => nodes.includes(node))
+    if (unmet !== undefined) {
+      stats.unavailable++
+      throw unmetLevel(level, unmet, (node) => peers.isUp(node), 'read')
+    }
+    stats.reads++
+    const request = peers.encode(operation, ring, body)
+    return gather(this.#context, requirements, nodes, (node) => peers.send(node, ring, request).then(decode))
+  }
+
+  #repair(ring: Ring, { stale }: Repairs): Promise<unknown> {
+    const { peers, stats } = this.#context
+    const nodes = [...stale.keys()]
+    return gather(this.#context, [{ nodes, needed: nodes.length }], nodes, (node) => {
+      const entries = stale.get(node)!
+      stats.readRepairs += entries.length
+      return peers.send(
+        node,
+        ring,
+        peers.encode(operations.repair, ring, (out) => writeEntries(out, entries)),
+      )
+    })
+  }
+}
+
+/** Collects, for each responding node, the records that it lacks. */
+class Repairs {
+  readonly stale = new Map<NodeId, Entry[]>()
+  readonly #ring: Ring
+  readonly #nodes: readonly NodeId[]
+
+  constructor(ring: Ring, nodes: readonly NodeId[]) {
+    this.#ring = ring
+    this.#nodes = nodes
+  }
+
+  /** @param records one per node */
+  reconcile(key: Uint8Array, records: readonly Uint8Array[]): Uint8Array {
+    let merged = records[0]
+    for (let i = 1; i < records.length; i++) merged = mergeEncoded(merged, records[i])
+    for (let i = 0; i < records.length; i++) {
+      const node = this.#nodes[i]
+      if (records[i] === merged || sameBytes(records[i], merged) || !this.#ring.of(rangeOf(key)).nodes.includes(node))
+        continue
+      const entries = this.stale.get(node) ?? []
+      entries.push({ key, record: merged })
+      this.stale.set(node, entries)
+    }
+    return merged
+  }
+}
+
+type Reconcile = (key: Uint8Array, records: readonly Uint8Array[]) => Uint8Array
+
+const anyRecord: Reconcile = (_key, records) => records.find(({ length }) => length > 0) ?? noBytes
+
+/** Merges up to the last key that every replica has covered; beyond it, one of them may have more. */
+function mergePages(request: PageRequest, pages: readonly ReplicaPage[], reconcile: Reconcile): Page {
+  const sign = request.reverse ? -1 : 1
+  const partition =
+    request.partition === undefined
+      ? noBytes
+      : reconcile(
+          request.partition,
+          pages.map((page) => page.partition),
+        )
+  const entries: Entry[] = []
+  const records = pages.map(() => noBytes as Uint8Array)
+  while (pages.every((page) => page.complete || page.at < page.entries.length)) {
+    let key: Uint8Array | undefined
+    for (const page of pages) {
+      const next = page.entries[page.at]?.key
+      if (next !== undefined && (key === undefined || sign * compareKeys(next, key) < 0)) key = next
+    }
+    if (key === undefined) return { entries, partition, rest: undefined }
+    for (let i = 0; i < pages.length; i++) {
+      const entry = pages[i].entries[pages[i].at]
+      const matches = entry !== undefined && (entry.key === key || sameBytes(entry.key, key))
+      records[i] = matches ? entry.record : noBytes
+      if (matches) pages[i].at++
+    }
+    entries.push({ key, record: reconcile(key, records) })
+  }
+  const last = entries[entries.length - 1].key
+  return {
+    entries,
+    partition,
+    rest: request.reverse ? { start: request.start, end: last } : { start: keyAfter(last), end: request.end },
+  }
+}

@@ -1,0 +1,105 @@
+/** Keeps a node's quorum replica in line with the catalog: rings, secondary indexes, and the space of dropped tables. */
+import { type IndexDefinition, Loop } from '../../replication/quorum/index.ts'
+import type { Catalog, Change } from '../catalog/catalog.ts'
+import type { RelationDescriptor } from '../catalog/descriptors.ts'
+import type { SqlQuorum } from '../quorum-port.ts'
+import type { Database } from '../session/database/database.ts'
+import type { DatabaseService } from '../session/modules.ts'
+import type { Session } from '../session/session.ts'
+import { plainContext, type TypeContext } from '../types/type.ts'
+import { QuorumSession } from './quorum-session.ts'
+import { isQuorumTable, replicasOfTable } from './quorum-table.ts'
+import { keyCodec } from './row-codec.ts'
+
+/** Rows may reach a node before their table's descriptor does, so a table must be unknown for this long to count as dropped. */
+const droppedAfterMicros = 15_000_000
+
+export class QuorumService implements DatabaseService {
+  readonly quorum: SqlQuorum
+  readonly #database: Database
+  readonly #loop: Loop
+  #tables: readonly RelationDescriptor[] = []
+  /** Since when a current catalog has not named a stored table, by storage id. */
+  readonly #unnamedSince = new Map<number, number>()
+
+  constructor(database: Database, quorum: SqlQuorum) {
+    this.quorum = quorum
+    this.#database = database
+    this.#loop = new Loop(database.io, 5_000, () => this.#maintain())
+  }
+
+  start(): void {
+    this.#refresh()
+  }
+
+  participant(session: Session): QuorumSession {
+    return new QuorumSession(this.quorum, session)
+  }
+
+  catalogChanged(before: Catalog, database: number, changes: readonly Change[]): void {
+    const isQuorum = (catalog: Catalog, oid: number): boolean =>
+      isQuorumTable(catalog.relation(catalog.relation(oid)?.index?.table ?? oid))
+    if (
+      changes.some(
+        ({ kind, oid }) =>
+          kind === 'relation' && (isQuorum(before, oid) || isQuorum(this.#database.catalog(database), oid)),
+      )
+    )
+      this.#refresh()
+  }
+
+  async stop(): Promise<void> {
+    const stopped = this.#loop.stop()
+    // In a cluster it may be waiting for a majority, and ends with the transport.
+    if (this.#database.cluster === undefined) await stopped
+  }
+
+  #refresh(): void {
+    const tables: RelationDescriptor[] = []
+    const indexes: IndexDefinition[] = []
+    for (const { oid } of this.#database.databases()) {
+      const catalog = this.#database.catalog(oid)
+      for (const table of catalog.relations()) {
+        if (!isQuorumTable(table)) continue
+        tables.push(table)
+        for (const index of table.indexes.map((id) => catalog.relation(id)))
+          if (index !== undefined && !index.index!.primary) indexes.push(this.#define(table, index))
+      }
+    }
+    this.#tables = tables
+    this.quorum.node.defineIndexes(indexes)
+    if (tables.length + this.quorum.node.replica.keyspaces.size > 0) this.#loop.wake()
+  }
+
+  #define(table: RelationDescriptor, index: RelationDescriptor): IndexDefinition {
+    const { number, type: oid, missing: text } = table.columns[index.index!.columns[0].column - 1]
+    const type = this.#database.type(oid)
+    const codec = keyCodec([type])
+    const types = { type: (id: number) => this.#database.type(id) }
+    const missing = text === undefined ? null : type.parse(text, -1, plainContext({ types } as TypeContext))
+    return {
+      id: index.storage,
+      replicas: replicasOfTable(table),
+      table: table.storage,
+      column: number,
+      writeKey: (cell, out) =>
+        void codec.write(0, cell === undefined ? missing : cell && type.decode(cell, 0, cell.length), out),
+    }
+  }
+
+  async #maintain(): Promise<void> {
+    const { sync, io } = this.#database
+    const { replica } = this.quorum.node
+    for (const replicas of new Set(this.#tables.map(replicasOfTable))) await this.quorum.loadRing(replicas)
+    if (sync?.isCurrent() === false) return
+    const named = new Set(this.#tables.map(({ storage }) => storage))
+    const now = io.clock.monotonicMicros()
+    for (const table of [...replica.tables.values()]) {
+      const since = this.#unnamedSince.get(table.id) ?? now
+      this.#unnamedSince.delete(table.id)
+      if (named.has(table.id)) continue
+      if (now - since < droppedAfterMicros) this.#unnamedSince.set(table.id, since)
+      else await replica.drop(table)
+    }
+  }
+}

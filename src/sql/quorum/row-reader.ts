@@ -1,0 +1,179 @@
+/**
+ * Reads a statement's rows, a page at a time: reconciled across replicas, with the transaction's own writes applied, and
+ * without the deleted and expired ones. Filters, LIMIT and aggregates come after that.
+ */
+import {
+  type Consistency,
+  decodeRecord,
+  type Entry,
+  failedWith,
+  indexedRowKey,
+  isCovered,
+  isPartitionKey,
+  keyName,
+  noBytes,
+  noParts,
+  type Part,
+  partitionKeyOf,
+  type RowRecord,
+  rowSpace,
+  sameBytes,
+  shardPart,
+  tableSpan,
+} from '../../replication/quorum/index.ts'
+import { compareKeys } from '../../storage/index.ts'
+import type { QuorumSession } from './quorum-session.ts'
+import type { QuorumTable } from './quorum-table.ts'
+
+export interface Row {
+  readonly key: Uint8Array
+  readonly record: RowRecord
+}
+
+export interface RowSpan {
+  readonly start: Uint8Array
+  readonly end: Uint8Array
+  /** The key of the partition's record, if the span lies within one partition. */
+  readonly partition?: Uint8Array
+}
+
+/** `last` spares the scan a wait for the end. */
+export type Pages = AsyncGenerator<{ readonly rows: Row[]; readonly last: boolean }, undefined, void>
+
+const maxPageRows = 2048
+const keysPerRequest = 512
+
+export class RowReader {
+  /** Counts the deleted and expired rows that were read. */
+  tombstones = 0
+  readonly #session: QuorumSession
+  readonly #table: QuorumTable
+  readonly #level: Consistency
+  readonly #statement: number
+  readonly #nowMicros: number
+  /** The range tombstones of the last partition record. */
+  #ranges: readonly Part[] = noParts
+
+  constructor(session: QuorumSession, table: QuorumTable, statement: number, nowMicros: number) {
+    this.#session = session
+    this.#table = table
+    this.#level = session.level
+    this.#statement = statement
+    this.#nowMicros = nowMicros
+  }
+
+  /** Reads rows by key, in the given order. */
+  async *byKeys(keys: readonly Uint8Array[], final = true): Pages {
+    const { quorum } = this.#session
+    if (quorum.node.replica.ring(this.#table.replicas) === undefined) await quorum.loadRing(this.#table.replicas)
+    for (let at = 0; at < keys.length; ) {
+      const wanted: Uint8Array[] = []
+      let last: Uint8Array = noBytes
+      for (const key of keys.length === 1 ? keys : keys.slice(at, at + keysPerRequest)) {
+        const partition = partitionKeyOf(key)
+        if (partition !== undefined && !sameBytes(partition, last)) wanted.push((last = partition))
+        wanted.push(key)
+      }
+      const records = await quorum.node.reads.get(wanted, this.#level)
+      const rows: Row[] = []
+      for (let i = 0; i < records.length; i++) {
+        this.#take(wanted[i], records[i], rows)
+        if (!isPartitionKey(wanted[i])) at++
+      }
+      yield { rows, last: final && at === keys.length }
+    }
+  }
+
+  /** Reads the spans in the given order. `wanted` is the number of rows that the statement may stop after. */
+  async *bySpans(spans: readonly RowSpan[], reverse: boolean, wanted: number): Pages {
+    const { quorum, writes } = this.#session
+    await quorum.loadRing(this.#table.replicas)
+    let limit = Math.min(maxPageRows, wanted)
+    for (const span of spans) {
+      const own = writes.keysIn(span, this.#statement)
+      if (reverse) own.reverse()
+      let { partition } = span
+      for (let rest: RowSpan | undefined = span; rest !== undefined; limit = Math.min(maxPageRows, 4 * limit)) {
+        const page = await quorum.node.reads.scan(
+          { start: rest.start, end: rest.end, partition, reverse, limit },
+          this.#level,
+        )
+        const rows: Row[] = []
+        if (partition !== undefined) this.#take(partition, page.partition, rows)
+        for (const { key, record } of withOwnKeys(page.entries, own, reverse, page.rest === undefined))
+          this.#take(key, record, rows)
+        rest = page.rest
+        // The next page may come from other replicas, whose purging is at another stage.
+        if (rest !== undefined) partition = partitionKeyOf(page.entries[page.entries.length - 1].key)
+        yield { rows, last: rest === undefined && span === spans[spans.length - 1] }
+      }
+    }
+  }
+
+  /** Reads the candidates in spans of an index. While a replica is still building the index, it reads the whole table. */
+  async *byIndex(spans: readonly RowSpan[], wanted: number): Pages {
+    const { quorum, writes } = this.#session
+    const { replicas, descriptor } = this.#table
+    const table = tableSpan(rowSpace, replicas, descriptor.storage)
+    const seen = new Set<string>()
+    const isNew = (key: Uint8Array): boolean => seen.size < seen.add(keyName(key)).size
+    await quorum.loadRing(replicas)
+    let limit = Math.min(maxPageRows, wanted)
+    try {
+      for (const span of spans) {
+        for (let rest: RowSpan | undefined = span; rest !== undefined; limit = Math.min(maxPageRows, 4 * limit)) {
+          const page = await quorum.node.reads.scan(
+            { ...rest, partition: undefined, reverse: false, limit },
+            this.#level,
+          )
+          yield* this.byKeys(page.entries.map((entry) => indexedRowKey(entry, descriptor.storage)).filter(isNew), false)
+          rest = page.rest
+        }
+      }
+    } catch (error) {
+      if (!failedWith(error, 'object_not_in_prerequisite_state')) throw error
+      for await (const { rows, last } of this.bySpans([table], false, wanted))
+        yield { rows: rows.filter(({ key }) => !seen.has(keyName(key))), last }
+      return
+    }
+    yield* this.byKeys(writes.keysIn(table, this.#statement).filter((key) => !isPartitionKey(key) && isNew(key)))
+  }
+
+  #take(key: Uint8Array, bytes: Uint8Array, rows: Row[]): void {
+    const session = this.#session
+    const stored = decodeRecord(bytes)
+    if (stored.timestamp > session.seen) session.seen = stored.timestamp
+    for (const { timestamp, kind } of stored.parts) {
+      if (timestamp > session.seen) session.seen = timestamp
+      if (kind === shardPart && (session.oldestShard === 0 || timestamp < session.oldestShard))
+        session.oldestShard = timestamp
+    }
+    const record = session.writes.overlay(key, stored, this.#statement)
+    if (isPartitionKey(key)) {
+      this.#ranges = record.parts
+      return
+    }
+    const expired = record.expires > 0 && record.expires <= this.#nowMicros
+    if (record.cells === undefined || expired || isCovered(this.#ranges, key, record)) {
+      if (bytes.length > 0) this.tombstones++
+      return
+    }
+    if (record.timestamp > session.newestBase) session.newestBase = record.timestamp
+    rows.push({ key, record })
+  }
+}
+
+/** Merges into a page the keys that only the transaction has, and removes those up to the page's end from `own`. */
+function withOwnKeys(
+  entries: readonly Entry[],
+  own: Uint8Array[],
+  reverse: boolean,
+  isLast: boolean,
+): readonly Entry[] {
+  if (own.length === 0) return entries
+  const order = (a: Uint8Array, b: Uint8Array): number => (reverse ? compareKeys(b, a) : compareKeys(a, b))
+  const beyond = isLast ? -1 : own.findIndex((key) => order(key, entries[entries.length - 1].key) > 0)
+  const added = own.splice(0, beyond < 0 ? own.length : beyond).map((key) => ({ key, record: noBytes }))
+  const merged = [...entries, ...added].sort((a, b) => order(a.key, b.key))
+  return merged.filter(({ key }, i) => i === 0 || !sameBytes(key, merged[i - 1].key))
+}

@@ -1,0 +1,20 @@
+/** The `ttl` option of quorum tables. */
+import type { RelationDescriptor } from '../catalog/descriptors.ts'
+import { optionOf } from '../catalog/table-traits.ts'
+import { intervalOid } from '../types/oids.ts'
+import { builtinType } from '../types/registry.ts'
+import { plainContext, type TypeContext } from '../types/type.ts'
+import { invalidOption } from './quorum-table.ts'
+
+const dayMicros = 86_400_000_000
+const maxDays = 36_500
+
+/** Returns the lifetime of new rows, or 0 if they do not expire. A month counts as 30 days. */
+export function ttlMicros(table: RelationDescriptor, context: TypeContext): number {
+  const text = optionOf(table, 'ttl')
+  if (text === undefined) return 0
+  const { months, days, micros } = builtinType(intervalOid).parse(text, -1, plainContext(context))
+  const total = (30 * months + days) * dayMicros + Number(micros)
+  if (total > 0 && total <= maxDays * dayMicros) return total
+  throw invalidOption(`ttl "${text}" is out of range`, 'Use a positive interval of at most 100 years.')
+}

@@ -1,0 +1,122 @@
+/**
+ * The transactional outbox for quorum writes of a transaction that also writes elsewhere. The entries commit with the
+ * transaction. Their timestamps follow from the commit timestamp, so any node can deliver them any number of times.
+ *
+ *   storage id 9 │ i64 transaction │ u32 ordinal of the first mutation  →  u8 level │ i64 seen │ (block key │ block draft)*
+ */
+import { DbError, storageIds, type Timestamp } from '../../base/index.ts'
+import { ByteReader, ByteWriter } from '../../encoding/index.ts'
+import {
+  type Consistency,
+  consistencyLevels,
+  decodeRecord,
+  encodeEntries,
+  encodeRecord,
+  failedWith,
+  inBatches,
+  type Mutation,
+  mutationBytes,
+  type QuorumNode,
+  readEntries,
+  replicasOf,
+  sealLagMicros,
+} from '../../replication/quorum/index.ts'
+import type { TransactionStore } from '../store.ts'
+import { storageEnd, type Transaction } from '../transaction.ts'
+
+export interface OutboxEntry {
+  readonly key: Uint8Array
+  readonly value: Uint8Array
+}
+
+/** Consecutive mutations of a transaction that have one consistency level. */
+export interface MutationRun {
+  readonly level: Consistency
+  readonly mutations: readonly Mutation[]
+}
+
+const span = { start: storageEnd(storageIds.quorumOutbox - 1), end: storageEnd(storageIds.quorumOutbox) }
+/** An entry this old has been left behind by its gateway. */
+const abandonedMicros = 5_000_000
+
+/** Adds the mutations to the transaction. Their timestamps will be above `seen`. */
+export function putOutbox(tx: Transaction, runs: readonly MutationRun[], seen: Timestamp): OutboxEntry[] {
+  const entries: OutboxEntry[] = []
+  let ordinal = 0
+  for (const { level, mutations } of runs) {
+    for (const batch of inBatches(mutations, mutationBytes)) {
+      const [key, value] = [new ByteWriter(16), new ByteWriter()]
+      key.u32(storageIds.quorumOutbox)
+      key.i64(tx.id)
+      key.u32(ordinal)
+      value.u8(consistencyLevels.indexOf(level))
+      value.i64(seen)
+      value.raw(encodeEntries(batch.map((mutation) => ({ key: mutation.key, record: encodeRecord(mutation.draft) }))))
+      entries.push({ key: key.copy(), value: value.take() })
+      ordinal += batch.length
+    }
+  }
+  for (const { key, value } of entries) tx.put(key, value)
+  return entries
+}
+
+/** Returns the time up to which replicas may be sealed: no undelivered entry, present or future, is that old. */
+export async function outboxHorizon(store: TransactionStore): Promise<Timestamp | undefined> {
+  let oldest = store.io.clock.wallMicros() - sealLagMicros
+  try {
+    await store.scan(span, (_key, _value, committed) => {
+      oldest = Math.min(oldest, committed - 1)
+    })
+  } catch (error) {
+    if (error instanceof DbError) return undefined
+    throw error
+  }
+  return oldest > 0 ? oldest : undefined
+}
+
+export class QuorumOutbox {
+  readonly #store: TransactionStore
+  readonly #node: QuorumNode
+  readonly #loadRing: (replicas: number) => Promise<unknown>
+
+  constructor(store: TransactionStore, node: QuorumNode, loadRing: (replicas: number) => Promise<unknown>) {
+    this.#store = store
+    this.#node = node
+    this.#loadRing = loadRing
+  }
+
+  /** Writes an entry's mutations at their level and deletes it. Returns the last timestamp. After an error it stays. */
+  async deliver({ key, value }: OutboxEntry, committed: Timestamp): Promise<Timestamp> {
+    const [name, read] = [new ByteReader(key, 4), new ByteReader(value)]
+    const [writer, ordinal, level, seen] = [name.i64(), name.u32(), consistencyLevels[read.u8()], read.i64()]
+    const mutations = readEntries(read).map((entry) => ({ key: entry.key, draft: decodeRecord(entry.record) }))
+    const timestamp = Math.max(committed, seen + 1) + ordinal
+    for (const replicas of new Set(mutations.map((mutation) => replicasOf(mutation.key))))
+      await this.#loadRing(replicas)
+    try {
+      await this.#node.writes.writeAt(mutations, level, { timestamp, writer })
+    } catch (error) {
+      // Only a commit that took longer than the seal's lag gets here. Late is better than lost.
+      if (!failedWith(error, 'snapshot_too_old')) throw error
+      await this.#node.writes.write(mutations, level, timestamp)
+    }
+    const set = this.#store.builder()
+    set.delete(key)
+    this.#store.commitIfRoom(set, 0, () => {})
+    return timestamp + mutations.length
+  }
+
+  /** Delivers the entries whose gateway has failed to. */
+  async recover(): Promise<void> {
+    const abandoned: [OutboxEntry, Timestamp][] = []
+    const before = this.#store.io.clock.wallMicros() - abandonedMicros
+    await this.#store.scan(span, (key, value, committed) => {
+      if (committed < before && abandoned.length < 256) abandoned.push([{ key, value }, committed])
+    })
+    for (const [entry, committed] of abandoned) {
+      await this.deliver(entry, committed).catch((error) => {
+        if (!(error instanceof DbError)) throw error
+      })
+    }
+  }
+}

@@ -28,6 +28,7 @@ import { HttpServer } from './http-server.ts'
 import { clusterOptions, isMember } from './membership-mode.ts'
 import { PrometheusMetrics } from './metrics.ts'
 import { registerNodeMetrics } from './node-metrics.ts'
+import { registerQuorumMetrics } from './quorum-metrics.ts'
 import type { EventOptions } from './sql-events.ts'
 import type { StoreOptions } from './store.ts'
 
@@ -102,6 +103,7 @@ class StartingNode {
     opened.database.maxConnections = config.limits.connections
     this.#events = await opened.events()
     registerNodeMetrics(metrics, opened.opened, this.#pg)
+    registerQuorumMetrics(metrics, opened.quorum.node)
     if (this.#member !== undefined) registerClusterMetrics(metrics, this.#member.opened)
     await this.#options.prepare?.(opened)
     this.#pg.serve(opened.database)

@@ -12,6 +12,7 @@ import { bindQueryNode, isQuery } from '../session/statements/statements.ts'
 import type { Field } from '../session-api.ts'
 import { jsonOid } from '../types/oids.ts'
 import { builtinType } from '../types/registry.ts'
+import { consistencyLines, consistencyOf } from './explain-consistency.ts'
 import { instrument } from './instrument.ts'
 import { PlanReport, type ReportOptions } from './plan-report.ts'
 
@@ -22,10 +23,21 @@ interface Options extends ReportOptions {
   timing: boolean
   summary: boolean
   settings: boolean
+  consistency: boolean
   format: 'text' | 'json'
 }
 
-const switches = ['analyze', 'verbose', 'costs', 'timing', 'summary', 'settings', 'buffers', 'wal'] as const
+const switches = [
+  'analyze',
+  'verbose',
+  'costs',
+  'timing',
+  'summary',
+  'settings',
+  'consistency',
+  'buffers',
+  'wal',
+] as const
 
 /** There are no pages and no shared buffers: BUFFERS and WAL have nothing to add. */
 function optionsOf(node: any): Options {
@@ -60,6 +72,7 @@ function optionsOf(node: any): Options {
     timing: given.get('timing') ?? analyze,
     summary: given.get('summary') ?? analyze,
     settings: given.get('settings') ?? false,
+    consistency: given.get('consistency') ?? false,
     format,
   }
 }
@@ -110,16 +123,18 @@ export function* explainCommand(session: Session, node: any, text: string): Comm
   const done = session.clock.monotonicMicros()
   const report = new PlanReport(plan.operator, plan.builder, measured, options)
   const settings = options.settings ? planSettings(session) : []
+  const consistency = options.consistency ? consistencyOf(session, plan) : []
   const times: [string, number][] = []
   if (options.summary) times.push(['Planning Time', (planned - started) / 1000])
   if (options.summary && options.analyze) times.push(['Execution Time', (done - planned) / 1000])
   if (options.format === 'json') {
     const all: Record<string, unknown> = { Plan: report.json(), ...remote }
     if (options.settings) all.Settings = Object.fromEntries(settings)
+    if (options.consistency) all.Consistency = consistency
     for (const [label, time] of times) all[label] = Number(time.toFixed(3))
     return { tag: 'EXPLAIN', rows: [[JSON.stringify([all], undefined, 2)]] }
   }
-  const lines = report.text()
+  const lines = [...report.text(), ...consistencyLines(consistency)]
   if (settings.length > 0) lines.push(`Settings: ${settings.map(([name, value]) => `${name} = '${value}'`).join(', ')}`)
   for (const [label, count] of Object.entries(remote)) lines.push(`${label}: ${count}`)
   for (const [label, time] of times) lines.push(`${label}: ${time.toFixed(3)} ms`)

@@ -4,6 +4,7 @@ import { replicationOf, tableCapabilities } from '../catalog/table-traits.ts'
 import { RowWriter } from '../execute/modify/row-writer.ts'
 import type { TableMethod } from '../methods/table-method.ts'
 import { relationPaths } from '../plan/paths/access-path.ts'
+import { consensusReport } from './consensus-report.ts'
 
 export const consensusMethod: TableMethod = {
   name: 'consensus',
@@ -13,5 +14,6 @@ export const consensusMethod: TableMethod = {
   estimateRows: (context, table) => context.storedRows(table),
   paths: ({ rel, table, conditions, available, order, nearest }) =>
     relationPaths(rel, conditions, available, rel.scope.builder.tableAccess(table.oid), order, nearest),
+  consistency: consensusReport,
   writer: (options) => new RowWriter(options),
 }

@@ -24,3 +24,13 @@ export function* awaited<T>(x: Pick<Execution, 'blocker'>, promise: Promise<T>):
   if ('error' in done) throw done.error
   return done.value
 }
+
+/** Suspends the statement until the promise settles. The caller is evaluated again, and then gets the result. */
+export function suspendFor<T>(x: Execution, site: object, start: () => Promise<T>): T {
+  const waiting: Writing<T> = x.shared.get(site) ?? awaited(x, start())
+  x.shared.delete(site)
+  const step = waiting.next()
+  if (step.done) return step.value
+  x.shared.set(site, waiting)
+  return x.suspend(WAIT)
+}

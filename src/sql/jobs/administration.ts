@@ -1,29 +1,17 @@
 /** The `lattice_jobs` view and `lattice_cancel_job()`. */
-import { DbError, WAIT } from '../../base/index.ts'
+import { DbError } from '../../base/index.ts'
 import type { JobRecord } from '../../jobs/index.ts'
-import { awaited } from '../execute/awaited.ts'
+import { suspendFor } from '../execute/awaited.ts'
 import type { Session } from '../session/session.ts'
 import { sessionFunction } from '../system/functions/session-functions.ts'
 import { type Cells, define } from '../system/views/relation.ts'
-import type { Steps } from './job-session.ts'
 
 const microsTo2000 = 946_684_800_000_000
 const readAllStats = 3375
 
-/** Suspends the statement until the promise settles. The caller is evaluated again, and then gets the result. */
-function suspendFor<T>(session: Session, site: object, start: () => Promise<T>): T {
-  const x = session.running!
-  const waiting: Steps<T> = x.shared.get(site) ?? awaited(x, start())
-  x.shared.delete(site)
-  const step = waiting.next()
-  if (step.done) return step.value
-  x.shared.set(site, waiting)
-  return x.suspend(WAIT)
-}
-
 function listJobs(session: Session): Cells[] {
   const { rights, catalog, database } = session
-  return suspendFor(session, listJobs, () => database.jobs.list())
+  return suspendFor(session.running!, listJobs, () => database.jobs.list())
     .filter(({ owner }) => rights.owns(owner) || rights.roles.has(readAllStats))
     .map((job) => ({
       id: job.id,
@@ -51,7 +39,7 @@ function cancelJob(session: Session, id: number | bigint): boolean {
         hint: "Use a superuser or a member of the job's owner.",
       })
   }
-  return suspendFor(session, cancelJob, () => database.jobs.cancel(Number(id), authorize))
+  return suspendFor(session.running!, cancelJob, () => database.jobs.cancel(Number(id), authorize))
 }
 
 let registered = false

@@ -1,6 +1,7 @@
 /** The table methods of local tables and of the continuous views over them. Both keep their rows in event databases. */
 
 import { DbError } from '../../base/index.ts'
+import { ClusterStore } from '../../transaction/index.ts'
 import { replicationOf } from '../catalog/table-traits.ts'
 import { saved } from '../ddl/table/constraints.ts'
 import { pendingKey } from '../ddl/table/pending-key.ts'
@@ -39,6 +40,17 @@ const eventBacked = {
     truncate: 'DELETE its rows, or erase its events over HTTP.',
   },
   paths: ({ rel, conditions, available }) => localPaths(rel, conditions, available),
+  consistency: ({ database }, _table, use) => ({
+    level: 'eventual',
+    replicas: 1 + (database.store instanceof ClusterStore ? database.store.host.peers().length : 0),
+    asked: 1,
+    needed: 1,
+    latencyMs: 0,
+    anomalies:
+      use === 'read'
+        ? ['stale read']
+        : ['concurrent writes merge', "write lost with this node's disk until it has synced"],
+  }),
   copying(_session, table): never {
     throw new DbError(
       'feature_not_supported',

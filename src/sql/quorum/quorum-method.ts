@@ -2,8 +2,10 @@
 import { replicationOf } from '../catalog/table-traits.ts'
 import { findParticipant } from '../execute/participant.ts'
 import { registerTableMethod, type TableMethod } from '../methods/table-method.ts'
+import { registerAdministration } from './administration.ts'
 import { quorumDefinition } from './definition.ts'
 import { quorumPaths } from './quorum-paths.ts'
+import { quorumReport } from './quorum-report.ts'
 import { QuorumService } from './quorum-service.ts'
 import { QuorumSession } from './quorum-session.ts'
 import { replicasOfTable } from './quorum-table.ts'
@@ -28,6 +30,7 @@ const quorumMethod: TableMethod = {
     return Math.max(minEstimate, (replica?.tables.get(table.storage)?.rows ?? 0) * Math.max(1, nodes / replicas))
   },
   paths: quorumPaths,
+  consistency: quorumReport,
   checkModify: checkQuorumModify,
   writer: (options) => new QuorumWriter(options),
 }
@@ -36,4 +39,5 @@ const quorumMethod: TableMethod = {
 export function registerQuorumTables(): void {
   registerTableMethod(quorumMethod)
   registerTokenFunction()
+  registerAdministration()
 }

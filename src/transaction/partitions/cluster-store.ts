@@ -61,6 +61,7 @@ export class ClusterStore extends TransactionStore {
   readonly routing: Routing
   readonly nodeId: number
   readonly newTransactionId: () => number
+  readonly roundTripMs: ClusterStoreOptions['roundTripMs']
   /** The ids of the commit attempts that this node is coordinating. */
   readonly coordinating = new Set<number>()
   /** Told before table locks go that their gateway has not released: its DDL may have been committed unheard of. */
@@ -80,6 +81,7 @@ export class ClusterStore extends TransactionStore {
     this.machine = options.machine
     this.nodeId = options.host.nodeId
     this.newTransactionId = options.newTransactionId
+    this.roundTripMs = options.roundTripMs
     this.#isGone = options.isGone
     this.#snapshots = options.snapshots
     this.leaseholder = new Leaseholder(options.host, options.machine, this.rows, options.roundTripMs)

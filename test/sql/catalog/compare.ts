@@ -29,9 +29,9 @@ function cell(value: string | null): string {
 }
 
 export function normalRows(answer: Answer): string[] {
-  // Listings of pg_catalog include LatticeDB's own view.
+  // Listings of pg_catalog include LatticeDB's own views.
   return (answer.rows ?? [])
-    .filter((row) => !row.includes('lattice_jobs'))
+    .filter((row) => !row.some((value) => /^lattice_(jobs|ring|hints|repairs|tombstones)$/.test(String(value))))
     .map((row) => row.map(cell).join(' │ '))
     .sort()
 }

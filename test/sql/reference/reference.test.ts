@@ -53,7 +53,9 @@ test('settings that are read somewhere are in a table', () => {
 
 test('metrics that a node exposes, and commands, are in a table', () => {
   const monitoring = text('monitoring.md')
-  const source = ['node-metrics', 'cluster-metrics'].map((f) => readFileSync(join(root, `src/node/${f}.ts`), 'utf8'))
+  const source = ['node-metrics', 'cluster-metrics', 'quorum-metrics'].map((f) =>
+    readFileSync(join(root, `src/node/${f}.ts`), 'utf8'),
+  )
   const names = source.join('\n').match(/'lattice_\w+'/g)!
   assert.ok(names.length > 25)
   for (const name of names) assert.ok(monitoring.includes(name.slice(1, -1)), name)

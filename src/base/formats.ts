@@ -38,6 +38,8 @@ export const formats = {
   rows: { title: 'row', current: 1, oldest: 1, media: ['disk', 'peer'] },
   /** Descriptors as JSON, including the bound queries and statistics in them. */
   catalog: { title: 'catalog', current: 2, oldest: 1, media: ['disk', 'peer'] },
+  /** The CATALOG file of a cluster node. Its descriptors have the catalog format. */
+  catalogCopy: { title: 'catalog copy', current: 1, oldest: 1, media: ['disk'] },
   partitionLog: { title: 'partition log entry', current: 1, oldest: 1, media: ['disk', 'peer'] },
   /** Replica records, prepares, commit records and chunks under storage id 0. */
   partitionState: { title: 'partition state', current: 1, oldest: 1, media: ['disk', 'peer'] },

@@ -66,7 +66,7 @@ export async function openStandaloneSql(
 
 const pauseMs = 200
 
-/** SQL needs the catalog: a node that starts before a majority of the others waits for them. */
+/** SQL needs the catalog: a node that has no copy of it waits for a majority. */
 async function openWhenReachable<T>(io: Io, open: () => Promise<T>): Promise<T> {
   for (;;) {
     try {
@@ -95,7 +95,7 @@ export async function openClusterDatabase(
     const events = new NodeSqlEvents(io, opened, options, opened)
     const quorum = await openQuorum(io, opened, options.quorum, opened)
     const database = await openWhenReachable(io, () =>
-      openSql({ io, store: opened.store, temporaryDirectory, cluster, events, quorum }),
+      openSql({ io, store: opened.store, directory, temporaryDirectory, cluster, events, quorum }),
     )
     opened.started()
     const close = async () => {

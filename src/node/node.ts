@@ -37,7 +37,7 @@ export interface NodeOptions {
   readonly failpoints?: Failpoints
   /** How the database is opened; tests put their own below the doors. */
   readonly open?: (options: StoreOptions & EventOptions) => Promise<OpenedDatabase>
-  /** What is to be done with the database before clients are served. */
+  /** What is to be done with the database before clients are served. Skipped on a start without a majority. */
   readonly prepare?: (opened: OpenedDatabase) => Promise<void>
 }
 
@@ -105,7 +105,7 @@ class StartingNode {
     registerNodeMetrics(metrics, opened.opened, this.#pg)
     registerQuorumMetrics(metrics, opened.quorum.node)
     if (this.#member !== undefined) registerClusterMetrics(metrics, this.#member.opened)
-    await this.#options.prepare?.(opened)
+    if (!opened.database.startedFromCopy) await this.#options.prepare?.(opened)
     this.#pg.serve(opened.database)
     this.#unready = undefined
     const millis = Math.round((io.clock.monotonicMicros() - this.#startedMicros) / 1000)

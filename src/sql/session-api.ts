@@ -17,6 +17,8 @@ export const shortText = 10_000
 
 /** The SQL side of a node: what a connection is opened on. */
 export interface SqlDatabase {
+  /** Whether the node found no majority at start, and used its copy of the catalog. */
+  readonly startedFromCopy?: boolean
   /** Limit on client sessions, shown as max_connections. */
   maxConnections: number
   /** Raises invalid_catalog_name, invalid_authorization_specification, too_many_connections. */

@@ -267,8 +267,9 @@ export class SimCluster implements AsyncDisposable {
   }
 
   /**
-   * Starts a node again on its disk, after stopping it if it is up. Resolves when it serves, which takes a majority: to
-   * start several after a blackout, `await Promise.all(cluster.nodes.map((n) => cluster.restart(n)))`. Raises what it
+   * Starts a node again on its disk, after stopping it if it is up. Resolves when it serves, which takes a majority
+   * unless there are quorum tables. To start several after a blackout,
+   * `await Promise.all(cluster.nodes.map((n) => cluster.restart(n)))`. Raises what it
    * cannot start for: data_corrupted, io_error, …
    */
   restart(node: number): Promise<void> {

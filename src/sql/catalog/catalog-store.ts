@@ -53,14 +53,20 @@ export function readAll(
   return store.scan({ start: start.copy(), end: end.copy() }, visit)
 }
 
+/** An object and the commit that last changed it. */
+export interface CatalogEntry {
+  readonly change: StoredChange
+  readonly timestamp: Timestamp
+}
+
 export interface CatalogVersions {
   readonly at: Timestamp
-  readonly entries: readonly { readonly change: StoredChange; readonly timestamp: Timestamp }[]
+  readonly entries: readonly CatalogEntry[]
 }
 
 /** Every stored object with the commit that wrote it. */
 export async function readCatalogVersions(store: TransactionStore): Promise<CatalogVersions> {
-  const entries: { change: StoredChange; timestamp: Timestamp }[] = []
+  const entries: CatalogEntry[] = []
   const at = await readAll(store, catalogStorage, (key, value, timestamp) => {
     const view = new DataView(key.buffer, key.byteOffset, key.length)
     const kind = kinds[key[8]]
@@ -70,8 +76,4 @@ export async function readCatalogVersions(store: TransactionStore): Promise<Cata
     entries.push({ change, timestamp })
   })
   return { at, entries }
-}
-
-export async function readCatalog(store: TransactionStore): Promise<StoredChange[]> {
-  return (await readCatalogVersions(store)).entries.map((e) => e.change)
 }

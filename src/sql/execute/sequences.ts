@@ -57,6 +57,8 @@ export class Sequences {
   load(storage: number, text: string): void {
     const [value, called] = text.split(' ')
     this.#stored.set(storage, { value: BigInt(value), called: called === 't' })
+    // A state without a reservation was derived from an earlier entry, or from none.
+    if (this.#states.get(storage)?.info === undefined) this.#states.delete(storage)
   }
 
   next(x: Execution, sequence: number): number | bigint {

@@ -32,6 +32,10 @@ export class QuorumService implements DatabaseService {
     this.#refresh()
   }
 
+  startFromCopy(): void {
+    this.#refresh()
+  }
+
   participant(session: Session): QuorumSession {
     return new QuorumSession(this.quorum, session)
   }

@@ -121,7 +121,7 @@ test('an idle session has nothing of what it ran last, and is seen to be idle', 
 test('what nodes of a cluster remember of dropped objects goes when the catalog is read again', async () => {
   const cluster = { onBroadcast: () => {}, broadcast: async () => {} }
   const sync = new CatalogSync(database, cluster as unknown as SqlCluster)
-  await sync.load()
+  await sync.refresh()
   const { size } = sync.versions
   const session = connect()
   await session.script('create table d (id serial); create role r; create type e as enum ()')

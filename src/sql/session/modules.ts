@@ -17,6 +17,8 @@ import type { Session } from './session.ts'
 export interface DatabaseService {
   /** Runs once the catalog is loaded. */
   start?(): void
+  /** Runs when the node starts from its copy of the catalog. `start` follows once a majority is reachable. */
+  startFromCopy?(): void
   participant?(session: Session): TransactionParticipant
   catalogChanged?(before: Catalog, database: number, changes: readonly Change[]): void
   storageDropped?(storage: number): void

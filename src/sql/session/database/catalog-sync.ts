@@ -14,7 +14,14 @@ import { DbError, type Timestamp } from '../../../base/index.ts'
 import { ByteWriter } from '../../../encoding/index.ts'
 import type { ClusterStore } from '../../../transaction/index.ts'
 import type { Change } from '../../catalog/catalog.ts'
-import { catalogStorage, isShared, readCatalogVersions, type StoredChange } from '../../catalog/catalog-store.ts'
+import {
+  type CatalogEntry,
+  type CatalogVersions,
+  catalogStorage,
+  isShared,
+  readCatalogVersions,
+  type StoredChange,
+} from '../../catalog/catalog-store.ts'
 import type { RelationDescriptor } from '../../catalog/descriptors.ts'
 import type { SqlCluster } from '../../cluster-port.ts'
 import type { Database } from './database.ts'
@@ -52,6 +59,8 @@ export class CatalogSync {
   #refreshing: Promise<void> | undefined
   /** Until the catalogs are built there is nothing to lay changes over, and no lease. */
   #loaded = false
+  /** After a start from the local copy: the start-up steps that must succeed before the first lease. */
+  #catchUp: (() => Promise<void>) | undefined
   #timer: { cancel(): void } | undefined
   #stopped = false
 
@@ -61,8 +70,9 @@ export class CatalogSync {
     cluster.onBroadcast(topic, (message: Message) => this.#receive(message))
   }
 
-  /** The catalogs are built. */
-  start(): void {
+  /** The catalogs are built. Each renewal attempts `catchUp` first, until it has succeeded. */
+  start(catchUp?: () => Promise<void>): void {
+    this.#catchUp = catchUp
     const store = this.#database.store as ClusterStore
     store.onAbandoned = () => {
       this.#doubts++
@@ -96,6 +106,10 @@ export class CatalogSync {
   }
 
   async #renew(): Promise<void> {
+    if (this.#catchUp !== undefined) {
+      await this.#catchUp()
+      this.#catchUp = undefined
+    }
     const doubts = this.#doubts
     // In this order: DDL that the look comes too early for learns of the lease.
     const until = await this.#cluster.lease()
@@ -112,12 +126,15 @@ export class CatalogSync {
     this.#timer?.cancel()
   }
 
-  /** Reads what is stored and lays over what differs; the first time, everything. */
-  async load(): Promise<StoredChange[]> {
-    const read = await readCatalogVersions(this.#database.store)
+  /** Records the versions from which the catalogs are built. */
+  load(read: CatalogVersions): void {
     this.#readAt = read.at
     for (const { change, timestamp } of read.entries) this.#note(change.database, change, timestamp)
-    return read.entries.map((e) => e.change)
+  }
+
+  /** The objects that are known to exist. */
+  entries(): CatalogEntry[] {
+    return [...this.versions.values()].flatMap(({ at, change }) => (change.descriptor ? { change, timestamp: at } : []))
   }
 
   /** Lays what a transaction has committed over the catalog, here first and then at the others. */

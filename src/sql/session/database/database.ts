@@ -8,11 +8,13 @@ import { JobRunner } from '../../../jobs/index.ts'
 import { type ClusterStore, LockOwner, type TransactionStore } from '../../../transaction/index.ts'
 import { Catalog, type Change } from '../../catalog/catalog.ts'
 import {
+  type CatalogEntry,
+  type CatalogVersions,
   descriptorKey,
   encodeDescriptor,
   isShared,
   readAll,
-  readCatalog,
+  readCatalogVersions,
   type StoredChange,
 } from '../../catalog/catalog-store.ts'
 import type { DatabaseDescriptor, Descriptor, RoleDescriptor, SchemaDescriptor } from '../../catalog/descriptors.ts'
@@ -36,17 +38,21 @@ import { terminated } from '../signals.ts'
 import { ParseQueue } from '../statements/parse-queue.ts'
 import { StatementStatistics } from '../statements/statement-statistics.ts'
 import type { Message } from '../transaction/notifications.ts'
+import { CatalogCopy } from './catalog-copy.ts'
 import { CatalogSync } from './catalog-sync.ts'
 import { deadStorages } from './dead-storages.ts'
 import { PasswordQueue } from './passwords.ts'
 import { RemotePrograms } from './remote-programs.ts'
 import { DiskSpill } from './spill-files.ts'
+import { within } from './within.ts'
 
 export interface DatabaseOptions {
   readonly io: Io
   readonly store: TransactionStore
   /** Where statements put what their memory cannot hold; undefined: nowhere. */
   readonly temporaryDirectory?: string
+  /** Where a cluster node keeps its copy of the catalog. */
+  readonly directory?: string
   /** The cluster that the node belongs to; undefined: it is alone. */
   readonly cluster?: SqlCluster
   /** Where tables WITH (replication = local) are; undefined: there are none. */
@@ -61,6 +67,8 @@ const firstOid = 16384
 const oidStep = 200
 /** How long dropped storages wait for others to be given back with. */
 const reclaimMs = 5_000
+/** How long a starting node waits for the catalog before it uses its copy. */
+const catalogWaitMs = 3_000
 /** Notifications of other nodes' sessions. */
 export const notifyTopic = 'notify'
 /** Asks who is connected to a database. */
@@ -112,6 +120,8 @@ export class Database implements SqlDatabase {
   readonly listeners = new Map<string, Set<Session>>()
   readonly startedMicros: number
   readonly statistics: StatementStatistics
+  startedFromCopy = false
+  readonly #copy: CatalogCopy | undefined
   readonly #catalogs = new Map<number, Catalog>()
   /** By database; see `UsersRequest`. Monotonic microseconds. */
   readonly #closedUntil = new Map<number, number>()
@@ -134,6 +144,8 @@ export class Database implements SqlDatabase {
     if (this.sync !== undefined) {
       const { sync } = this
       const programs = new RemotePrograms(this)
+      if (options.directory !== undefined)
+        this.#copy = new CatalogCopy(this.io, options.directory, () => sync.entries())
       this.fenceOf = (table) => sync.fenceOf(table)
       ;(this.store as ClusterStore).leaseholder.compileProgram = (bytes) => programs.compile(bytes)
     }
@@ -151,24 +163,68 @@ export class Database implements SqlDatabase {
     this.statistics = new StatementStatistics(this.startedMicros)
   }
 
+  /** Loads the catalog and starts background work. Throws a retryable error if that takes a majority and there is none. */
   async load(): Promise<void> {
-    await readAll(this.store, sequenceStorage, (key, value) => {
-      const storage = new DataView(key.buffer, key.byteOffset).getUint32(4)
-      const text = Buffer.from(value).toString()
-      if (storage !== oidCounter) this.sequences.load(storage, text)
-    })
+    const copied = await this.#copy?.read()
+    const reading = this.#readStored()
+    const read = copied === undefined ? await reading : await within(this.io, catalogWaitMs, reading)
+    if (read === undefined) return this.#startFromCopy(copied!)
     if (this.cluster === undefined) this.#oidLimit = this.#nextOid = await firstUnusedOid(this.store)
-    let stored: readonly StoredChange[] = []
-    while (stored.length === 0) {
-      stored = this.sync === undefined ? await readCatalog(this.store) : await this.sync.load()
-      if (stored.length === 0) await this.#bootstrap()
-    }
+    const stored = read.entries.map(({ change }) => change)
+    this.sync?.load(read)
     this.#build(stored)
     await this.#reclaimMissed(stored, this.sync?.readAt ?? this.store.visible)
     await this.#dropLeftovers(stored)
     this.sync?.start()
+    this.#startBackground(stored)
+  }
+
+  async #readStored(): Promise<CatalogVersions> {
+    await this.#loadSequences()
+    for (;;) {
+      const read = await readCatalogVersions(this.store)
+      if (read.entries.length > 0) return read
+      await this.#bootstrap()
+    }
+  }
+
+  async #loadSequences(): Promise<void> {
+    await readAll(this.store, sequenceStorage, (key, value) => {
+      const storage = new DataView(key.buffer, key.byteOffset).getUint32(4)
+      if (storage !== oidCounter) this.sequences.load(storage, Buffer.from(value).toString())
+    })
+  }
+
+  #startBackground(stored: readonly StoredChange[]): void {
+    this.#copy?.changed(stored)
     this.jobs.start()
     for (const service of this.services) service.start?.()
+  }
+
+  /** Serves quorum tables without a lease. The copy counts as read at no timestamp, so nothing is reclaimed by it. */
+  #startFromCopy(entries: readonly CatalogEntry[]): void {
+    this.io.log.warn('started-from-catalog-copy', { hint: 'Only quorum tables are served until a majority returns.' })
+    this.startedFromCopy = true
+    this.sync!.load({ at: 0, entries })
+    this.#build(entries.map(({ change }) => change))
+    for (const service of this.services) service.startFromCopy?.()
+    this.sync!.start(() => this.#catchUp())
+  }
+
+  /** Runs the steps that `#startFromCopy` skipped. There is no lease yet, so no live session has a temporary schema. */
+  async #catchUp(): Promise<void> {
+    const sync = this.sync!
+    await this.#loadSequences()
+    await sync.refresh()
+    if (this.#closed) return
+    const stored = sync.entries().map(({ change }) => change)
+    await this.#reclaimMissed(stored, sync.readAt)
+    const dropping = this.#dropLeftovers(stored).then(() => true)
+    if (!(await within(this.io, catalogWaitMs, dropping)))
+      throw new DbError('connection_failure', 'could not drop the temporary tables of ended sessions')
+    if (this.#closed) return
+    this.#startBackground(stored)
+    this.io.log.info('catalog-caught-up', {})
   }
 
   #build(stored: readonly StoredChange[]): void {
@@ -327,6 +383,7 @@ export class Database implements SqlDatabase {
 
   /** Lays committed changes over the current snapshots. */
   install(database: number, changes: readonly Change[]): void {
+    this.#copy?.changed(changes)
     const shared = changes.filter((c) => isShared(c.kind))
     const own = changes.filter((c) => !isShared(c.kind))
     if (shared.length > 0) {
@@ -414,6 +471,7 @@ export class Database implements SqlDatabase {
     for (const service of this.services) await service.stop?.()
     await jobsClosed
     this.sync?.stop()
+    await this.#copy?.close()
     this.#reclaiming?.cancel()
     for (const service of this.services) await service.close?.()
   }

@@ -1,0 +1,136 @@
+/**
+ * A cluster node's durable copy of the catalog, from which it starts when the catalog has no majority. The copy exists only
+ * while quorum tables do. It is written in the background, so it may lag: it never justifies a lease.
+ *
+ * docs/formats/catalog.md describes the file.
+ */
+import { crc32 } from 'node:zlib'
+import { DbError } from '../../../base/index.ts'
+import { type Io, readText, type Timer } from '../../../io/index.ts'
+import type { Change } from '../../catalog/catalog.ts'
+import type { CatalogEntry } from '../../catalog/catalog-store.ts'
+import { replicationOf } from '../../catalog/table-traits.ts'
+
+const fileName = 'CATALOG'
+/** Changes within this time share one write. */
+const delayMs = 20
+/** After a write the next one waits for this multiple of its duration, up to `retryMs`. */
+const restFactor = 10
+const retryMs = 5_000
+/** The event loop runs between chunks of this many characters. */
+const chunkLength = 256 * 1024
+
+export class CatalogCopy {
+  readonly #io: Io
+  readonly #directory: string
+  readonly #path: string
+  readonly #entries: () => readonly CatalogEntry[]
+  /** Whether the file exists or is about to. */
+  #wanted = false
+  #dirty = false
+  #restMs = delayMs
+  #timer: Timer | undefined
+  #saving: Promise<void> | undefined
+  #closed = false
+
+  constructor(io: Io, directory: string, entries: () => readonly CatalogEntry[]) {
+    this.#io = io
+    this.#directory = directory
+    this.#path = `${directory}/${fileName}`
+    this.#entries = entries
+  }
+
+  /** Returns undefined if there is no copy, or if it is damaged. */
+  async read(): Promise<CatalogEntry[] | undefined> {
+    this.#wanted = (await this.#io.disk.list(this.#directory)).includes(fileName)
+    if (!this.#wanted) return undefined
+    const text = await readText(this.#io, this.#path)
+    const body = text.slice(0, text.lastIndexOf('\n') + 1)
+    if (body !== '' && text.slice(body.length) === String(crc32(body)))
+      return body.split('\n').flatMap((line) => (line === '' ? [] : [JSON.parse(line) as CatalogEntry]))
+    this.#io.log.warn('catalog-copy-damaged', { path: this.#path, hint: 'The node needs a majority to start.' })
+    return undefined
+  }
+
+  /** Schedules a write if the changes call for one. */
+  changed(changes: readonly Change[]): void {
+    if (!changes.some(this.#wanted ? isCopied : isQuorumTable)) return
+    this.#wanted = this.#dirty = true
+    this.#schedule()
+  }
+
+  /** Writes pending changes. */
+  async close(): Promise<void> {
+    this.#closed = true
+    this.#timer?.cancel()
+    await this.#saving
+    if (this.#dirty && !this.#io.dead) await this.#save()
+  }
+
+  #schedule(): void {
+    if (!this.#dirty || this.#timer !== undefined || this.#closed || this.#io.dead) return
+    this.#timer = this.#io.tasks.after(this.#restMs, () => {
+      this.#saving = this.#save().then(() => {
+        this.#timer = undefined
+        this.#schedule()
+      })
+    })
+  }
+
+  async #save(): Promise<void> {
+    const { clock, disk, log } = this.#io
+    const began = clock.monotonicMicros()
+    const entries = this.#entries().filter(({ change }) => isCopied(change))
+    this.#dirty = false
+    try {
+      if (entries.some(({ change }) => isQuorumTable(change))) await this.#replace(entries)
+      else {
+        if ((await disk.list(this.#directory)).includes(fileName)) await disk.remove(this.#path)
+        this.#wanted = this.#dirty
+      }
+      await disk.syncDirectory(this.#directory)
+      this.#restMs = Math.min(retryMs, Math.max(delayMs, (restFactor * (clock.monotonicMicros() - began)) / 1000))
+    } catch (error) {
+      if (!(error instanceof DbError)) throw error
+      log.warn('catalog-copy-not-written', { path: this.#path, reason: error.message })
+      this.#dirty = true
+      this.#restMs = retryMs
+    }
+  }
+
+  async #replace(entries: readonly CatalogEntry[]): Promise<void> {
+    const { disk } = this.#io
+    const file = await disk.open(`${this.#path}.new`, { create: true })
+    let position = 0
+    let checksum = 0
+    const append = async (text: string): Promise<void> => {
+      const bytes = Buffer.from(text)
+      await file.write(bytes, 0, bytes.length, position)
+      position += bytes.length
+      checksum = crc32(bytes, checksum)
+    }
+    try {
+      await file.truncate(0)
+      for (let next = 0; next < entries.length; ) {
+        let chunk = ''
+        while (next < entries.length && chunk.length < chunkLength) chunk += `${JSON.stringify(entries[next++])}\n`
+        await append(chunk)
+      }
+      await append(String(checksum))
+      await file.sync()
+    } finally {
+      await file.close()
+    }
+    await disk.syncDirectory(this.#directory)
+    await disk.rename(`${this.#path}.new`, this.#path)
+  }
+}
+
+/** Statistics are large, change often and affect only the choice of plans. */
+function isCopied({ kind }: Change): boolean {
+  return kind !== 'statistics'
+}
+
+function isQuorumTable({ descriptor }: Change): boolean {
+  return descriptor?.kind === 'relation' && replicationOf(descriptor) === 'quorum'
+}

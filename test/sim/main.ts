@@ -4,6 +4,7 @@
  *   npm run sim -- --seeds 300 [--from 1] [--workload bank,lists] [--faults crash,cut] [--seconds 30] [--jobs 2]
  *   npm run sim -- --seed 7 [--verbose]                    replays one seed, with what its nodes said
  *   npm run sim -- --workload events --seeds 1000          event stores, which are no cluster: events/main.ts
+ *   npm run sim -- --workload quorum --seeds 500           quorum tables: quorum/run.ts
  *
  * One in twenty seeds runs twice and must give the same trace. Ends with 1 when any seed has a violation, or committed too
  * little or suffered too little to prove anything.
@@ -15,6 +16,7 @@ import { availableParallelism } from 'node:os'
 import { join } from 'node:path'
 import { simulateEvents } from './events/main.ts'
 import { describe } from './history.ts'
+import { runQuorumSeed } from './quorum/run.ts'
 import { parseOptions, replayCommand, type SuiteOptions } from './swarm/options.ts'
 import { runSeed } from './swarm/run.ts'
 import type { SeedOrder, SeedReport } from './swarm/seed-process.ts'
@@ -39,9 +41,9 @@ function leastOf(seconds: number): { leastCommitted: number; leastFaults: number
   return { leastCommitted: leastCommitted * share, leastFaults: Math.floor(leastFaults * share) }
 }
 
-async function replay(seed: string, { seconds, wishes, verbose }: SuiteOptions): Promise<number> {
+async function replay(seed: string, { seconds, wishes, verbose, quorum }: SuiteOptions): Promise<number> {
   const started = process.hrtime.bigint()
-  const result = await runSeed({ seed, seconds, wishes, ...leastOf(seconds) })
+  const result = await (quorum ? runQuorumSeed : runSeed)({ seed, seconds, wishes, ...leastOf(seconds) })
   const realMs = Number(process.hrtime.bigint() - started) / 1e6
   if (verbose) console.log(result.events.join('\n'))
   console.log(`seed ${seed}: ${result.summary}`)
@@ -54,9 +56,9 @@ async function replay(seed: string, { seconds, wishes, verbose }: SuiteOptions):
 
 async function runMany(suite: SuiteOptions): Promise<number> {
   const orders = Array.from({ length: suite.seeds }, (_, i): SeedOrder => {
-    const { seconds, wishes } = suite
+    const { seconds, wishes, quorum } = suite
     const twice = (suite.from + i) % twinEvery === 0
-    return { seed: String(suite.from + i), seconds, wishes, twice, ...leastOf(seconds) }
+    return { seed: String(suite.from + i), seconds, wishes, quorum, twice, ...leastOf(seconds) }
   })
   const started = process.hrtime.bigint()
   const failed: SeedReport[] = []

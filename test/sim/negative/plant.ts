@@ -13,6 +13,7 @@ import { registerHooks } from 'node:module'
 import { resolve } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import type { Violation } from '../history.ts'
+import type { Plan } from '../quorum/plan.ts'
 import type { Wishes } from '../swarm/draw.ts'
 
 export interface Edit {
@@ -29,6 +30,8 @@ export interface Plant {
   readonly edits: readonly Edit[]
   /** What brings it out in a good share of seeds: any change to the code gives each seed another run. */
   readonly wishes: Wishes
+  /** Runs the quorum table simulation with these choices instead of the swarm. */
+  readonly quorum?: Partial<Plan>
   /** Plays a golden script of src/replication/raft instead of the seeds: what random runs do not come upon. */
   readonly script?: string
   /** What those say who guard what it breaks: it is found when this matches `kind: message` of a violation. */

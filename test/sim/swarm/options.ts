@@ -15,6 +15,8 @@ export interface SuiteOptions {
   readonly jobs: number | undefined
   readonly wishes: Wishes
   readonly verbose: boolean
+  /** Runs the quorum table simulation instead of the swarm. */
+  readonly quorum?: boolean
 }
 
 /** Raises on words that it does not know. */
@@ -41,7 +43,11 @@ export function parseOptions(args: readonly string[]): SuiteOptions {
     return words as T[] | undefined
   }
   const isolations = ['read committed', 'repeatable read', 'serializable'] as const
+  const quorum = values.workload === 'quorum'
+  if (quorum && (values.faults ?? values.isolation ?? values.nodes) !== undefined)
+    throw new Error('the quorum workload takes no --faults, --isolation or --nodes')
   return {
+    quorum,
     seeds: Number(values.seeds),
     from: Number(values.from),
     seed: values.seed,
@@ -49,7 +55,7 @@ export function parseOptions(args: readonly string[]): SuiteOptions {
     jobs: values.jobs === undefined ? undefined : Number(values.jobs),
     verbose: values.verbose,
     wishes: {
-      workloads: known<WorkloadName>(values.workload, workloadNames, 'workload'),
+      workloads: quorum ? undefined : known<WorkloadName>(values.workload, workloadNames, 'workload'),
       faults: known<FaultName>(values.faults, faultNames, 'fault'),
       isolation: known<Shape['isolation']>(values.isolation, isolations, 'isolation')?.[0],
       nodes: values.nodes === undefined ? undefined : Number(values.nodes),
@@ -58,8 +64,12 @@ export function parseOptions(args: readonly string[]): SuiteOptions {
 }
 
 /** What replays a seed under the same options. */
-export function replayCommand(seed: string, { seconds, wishes }: Pick<SuiteOptions, 'seconds' | 'wishes'>): string {
+export function replayCommand(
+  seed: string,
+  { seconds, wishes, quorum }: Pick<SuiteOptions, 'seconds' | 'wishes' | 'quorum'>,
+): string {
   const words = ['npm run sim --', `--seed ${seed}`]
+  if (quorum) words.push('--workload quorum')
   if (seconds !== 30) words.push(`--seconds ${seconds}`)
   if (wishes.workloads !== undefined) words.push(`--workload ${wishes.workloads.join(',')}`)
   if (wishes.faults !== undefined) words.push(`--faults ${wishes.faults.join(',')}`)

@@ -7,6 +7,7 @@
  * Not here: which seeds (main.ts).
  */
 import type { Violation } from '../history.ts'
+import { runQuorumSeed } from '../quorum/run.ts'
 import type { Wishes } from './draw.ts'
 import { runSeed } from './run.ts'
 
@@ -14,6 +15,7 @@ export interface SeedOrder {
   readonly seed: string
   readonly seconds: number
   readonly wishes: Wishes
+  readonly quorum?: boolean
   /** Runs it again: the trace must be the same. */
   readonly twice: boolean
   readonly leastCommitted: number
@@ -34,11 +36,12 @@ export interface SeedReport {
 
 async function carryOut(order: SeedOrder): Promise<SeedReport> {
   const started = process.hrtime.bigint()
-  const { seed, summary, violations, committed, faults, simulatedMs, hash } = await runSeed(order)
+  const run = order.quorum ? runQuorumSeed : runSeed
+  const { seed, summary, violations, committed, faults, simulatedMs, hash } = await run(order)
   const all = [...violations]
   let simulated = simulatedMs
   if (order.twice) {
-    const again = await runSeed(order)
+    const again = await run(order)
     simulated += again.simulatedMs
     if (again.hash !== hash)
       all.push({ kind: 'not-repeatable', message: `one run has trace ${hash}, the next ${again.hash}`, operations: [] })

@@ -4,6 +4,7 @@
 import type { Plant } from '../plant.ts'
 import { leasePlants } from './leases.ts'
 import { partitionPlants } from './partitions.ts'
+import { quorumPlants } from './quorum.ts'
 import { raftPlants } from './raft.ts'
 import { sqlPlants } from './sql.ts'
 import { storagePlants } from './storage.ts'
@@ -16,4 +17,5 @@ export const plants: readonly Plant[] = [
   ...transactionPlants,
   ...partitionPlants,
   ...sqlPlants,
+  ...quorumPlants,
 ]

@@ -45,6 +45,10 @@ export interface BatchedAccess {
   wantRead(key: Uint8Array): boolean
   /** Records the first `limit` entries of a span for `cursor`. Returns false if they need no request. */
   wantScan(span: Span, reverse: boolean, limit: number): boolean
+  /** Records a read from outside the transaction's store. It resolves to the number of bytes read. */
+  wantFetch(fetch: () => Promise<number>): void
+  /** Counts such a read that was made without `flush`. */
+  countRequest(): void
   /** Requests the recorded items: ROW or WAIT. In a dry run it throws `deferred` and leaves them to the outer batch. */
   flush(): Step
 

@@ -66,11 +66,9 @@ export class Lookahead extends Operator {
   }
 
   open(x: Execution): void {
-    const { kind, single } = this.#options
+    const { kind } = this.#options
     this.#clear()
-    this.#prefetcher = x.tx.batch?.remote
-      ? new Prefetcher({ locking: kind !== 'read', single, dryRun: (y, item) => this.#dryRun(y, item) })
-      : undefined
+    this.#prefetcher = x.tx.batch?.remote ? this.#newPrefetcher() : undefined
     // The first row of a statement that is run again keeps its values.
     if (kind === 'write') this.#draws[0] = x.draws
     this.#windows = 0
@@ -80,9 +78,17 @@ export class Lookahead extends Operator {
   }
 
   next(x: Execution): Step {
+    const { work, kind } = this.#options
+    // Even the leader of all partitions makes requests when it reads a leaderless table.
+    if (
+      this.#prefetcher === undefined &&
+      kind === 'read' &&
+      x.tx.batch?.traffic.requests &&
+      x.tx.batch.mode === 'normal'
+    )
+      this.#prefetcher = this.#newPrefetcher()
     const prefetcher = this.#prefetcher
     if (prefetcher === undefined) return this.#input.next(x)
-    const { work, kind } = this.#options
     if (this.#at === this.#rows.length) {
       // The input goes on from the registers that it left.
       this.#load(x, this.#at - 1)
@@ -105,6 +111,11 @@ export class Lookahead extends Operator {
   close(x: Execution): void {
     this.#clear()
     this.#input.close(x)
+  }
+
+  #newPrefetcher(): Prefetcher {
+    const { kind, single } = this.#options
+    return new Prefetcher({ locking: kind !== 'read', single, dryRun: (y, item) => this.#dryRun(y, item) })
   }
 
   #fill(x: Execution): Step {

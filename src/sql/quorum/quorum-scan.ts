@@ -4,12 +4,13 @@ import { deletion, rangeDeletion } from '../../replication/quorum/index.ts'
 import { rowKey } from '../bind/scope.ts'
 import { type Eval, type Execution, type NodeDescription, Operator } from '../execute/execution.ts'
 import { relationOf } from '../execute/scan/scan.ts'
-import { requireRealRun } from '../execute/speculation.ts'
+import { isDry, requireRealRun } from '../execute/speculation.ts'
 import type { IndexAccess } from '../execute/tables.ts'
 import { indexSpans, type KeySearch, partitionSpans, rowKeys, tokenSpans } from './key-search.ts'
+import { PrefetchedLookups } from './prefetched-lookups.ts'
 import { quorumSession } from './quorum-session.ts'
 import { keyCodec, maxKeyBytes, type RowCodec } from './row-codec.ts'
-import { type Pages, type Row, RowReader } from './row-reader.ts'
+import { type Pages, type Row, RowReader, type RowSpan } from './row-reader.ts'
 
 export type ScanKind = 'key' | 'partition' | 'token' | 'index'
 
@@ -118,8 +119,15 @@ export class QuorumScan extends Operator {
       if (this.#reader !== undefined) this.#warn(x, this.#reader)
       if (this.#ended) return END
       if (this.#pages !== undefined && x.spent) return YIELD
+      const pages = this.#pages ?? this.#start(x)
+      if (Array.isArray(pages)) {
+        this.#rows = pages
+        this.#ended = true
+        return pages.length > 0 ? ROW : END
+      }
       requireRealRun(x)
-      const pages = (this.#pages ??= this.#start(x))
+      x.tx.batch?.countRequest()
+      this.#pages = pages
       this.#pending = pages.next().then(
         (page) => {
           if (this.#pages !== pages) return
@@ -138,8 +146,8 @@ export class QuorumScan extends Operator {
     return WAIT
   }
 
-  /** Evaluating the bounds may suspend, and then this runs again. */
-  #start(x: Execution): Pages {
+  /** Returns the rows themselves if they were prefetched. Evaluating the bounds may suspend, and then this runs again. */
+  #start(x: Execution): Pages | Row[] {
     const { kind, codec, index, search, reverse, deletes } = this.options
     const { storage } = codec.table.descriptor
     const session = quorumSession(x.session)
@@ -147,11 +155,12 @@ export class QuorumScan extends Operator {
     const wanted = Math.max(16, this.rowGoal)
     this.#reader = reader
     session.tablesRead.add(storage)
+    if (deletes || kind === 'token' || kind === 'index') requireRealRun(x)
     if (deletes) session.rangeDelete = { statement: x.tx.statement, table: storage }
     if (kind === 'key') {
       const keys = rowKeys(x, codec, search).filter(({ length }) => length <= maxKeyBytes)
       if (deletes) for (const key of keys) session.add(x, deletion(key))
-      return reader.byKeys(keys)
+      return this.#prefetched(x, reader, keys) ?? reader.byKeys(keys)
     }
     if (kind === 'index') {
       const values = keyCodec([index!.codec.columns[0].type])
@@ -162,7 +171,13 @@ export class QuorumScan extends Operator {
         ? tokenSpans(x, codec, search)
         : partitionSpans(x, codec, search).filter(({ partition }) => partition!.length <= maxKeyBytes)
     if (deletes) for (const { partition, start, end } of spans) session.add(x, rangeDeletion(partition!, start, end))
-    return reader.bySpans(spans, reverse, wanted)
+    return this.#prefetched(x, reader, spans) ?? reader.bySpans(spans, reverse, wanted)
+  }
+
+  #prefetched(x: Execution, reader: RowReader, lookups: readonly (Uint8Array | RowSpan)[]): Row[] | undefined {
+    if (x.tx.batch === undefined || (!isDry(x) && x.tx.batch.traffic.requests === 0)) return undefined
+    if (isDry(x) && !x.shared.has(this)) x.shared.set(this, new PrefetchedLookups(reader, this.options.reverse))
+    return (x.shared.get(this) as PrefetchedLookups | undefined)?.rows(x.tx.batch, lookups)
   }
 
   #warn(x: Execution, { tombstones }: RowReader): void {

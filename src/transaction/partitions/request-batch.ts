@@ -41,6 +41,7 @@ class Wanted {
   readonly locks = new Map<string, WantedLock>()
   readonly reads = new Map<string, WantedKey>()
   readonly scans = new Map<string, WantedPage>()
+  readonly fetches = new Set<() => Promise<number>>()
 }
 
 export class RequestBatch implements BatchedAccess {
@@ -83,6 +84,15 @@ export class RequestBatch implements BatchedAccess {
     const { scans } = (this.#wanted ??= new Wanted())
     if (scans.size < maxItems) scans.set(name, { ...item, name, cache })
     return true
+  }
+
+  wantFetch(fetch: () => Promise<number>): void {
+    this.#wanted ??= new Wanted()
+    this.#wanted.fetches.add(fetch)
+  }
+
+  countRequest(): void {
+    this.traffic.requests++
   }
 
   wantLock(key: Uint8Array, text: string, mode: number): WantedLock {
@@ -130,6 +140,7 @@ export class RequestBatch implements BatchedAccess {
   async #send(): Promise<void> {
     const { current: snapshot, store } = this.#transaction
     const groups = this.#group(this.#wanted!, snapshot.stale)
+    const { fetches } = this.#wanted!
     const maxBytes = Math.ceil(fetchBytes / groups.length)
     this.#wanted = undefined
     this.mispredicted = false
@@ -139,6 +150,11 @@ export class RequestBatch implements BatchedAccess {
       snapshot.chooseHere()
     }
     await Promise.all(groups.map((group) => this.#ask(group, snapshot, maxBytes)))
+    for (const fetch of fetches) {
+      const bytes = await fetch()
+      this.traffic.requests++
+      this.traffic.bytes += bytes
+    }
   }
 
   #group({ locks, reads, scans }: Wanted, byPartition: boolean): Group[] {

@@ -1,0 +1,91 @@
+/**
+ * Batches the lookups that a join or a correlated subquery makes into a quorum table (execute/prefetch.ts). Dry runs
+ * record their keys and partitions, one fetch reads them together, and the real runs find the rows here.
+ */
+import { keyName } from '../../replication/quorum/index.ts'
+import { type BatchedAccess, deferred } from '../../transaction/index.ts'
+import type { Row, RowReader, RowSpan } from './row-reader.ts'
+
+const maxBytes = 8 * 1024 * 1024
+const rowOverhead = 128
+/** A partition with more rows is read by its real run. */
+const partitionRows = 64
+const parallelPartitions = 64
+
+/** Belongs to one scan in one execution. */
+export class PrefetchedLookups {
+  readonly #reader: RowReader
+  readonly #reverse: boolean
+  /** Null marks a lookup whose result was too large to keep. */
+  readonly #found = new Map<string, readonly Row[] | null>()
+  readonly #keys = new Map<string, Uint8Array>()
+  readonly #spans = new Map<string, RowSpan>()
+  #bytes = 0
+
+  constructor(reader: RowReader, reverse: boolean) {
+    this.#reader = reader
+    this.#reverse = reverse
+  }
+
+  /** Returns undefined unless all rows were prefetched. In a dry run, it records what is missing and throws `deferred`. */
+  rows(batch: BatchedAccess, lookups: readonly (Uint8Array | RowSpan)[]): Row[] | undefined {
+    const rows: Row[] = []
+    let missing = false
+    for (const lookup of lookups) {
+      const isKey = lookup instanceof Uint8Array
+      const name = isKey ? keyName(lookup) : `${lookup.start.length} ${keyName(lookup.start)}${keyName(lookup.end)}`
+      const found = this.#found.get(name)
+      if (found === null || (found === undefined && batch.mode !== 'dry')) return undefined
+      if (found !== undefined) rows.push(...found)
+      else if (isKey) this.#keys.set(name, lookup)
+      else this.#spans.set(name, lookup)
+      missing ||= found === undefined
+    }
+    if (!missing) return rows
+    batch.wantFetch(this.#fetch)
+    throw deferred
+  }
+
+  readonly #fetch = async (): Promise<number> => {
+    const [keys, spans] = [new Map(this.#keys), [...this.#spans]]
+    this.#keys.clear()
+    this.#spans.clear()
+    if (this.#bytes > maxBytes / 2) {
+      this.#found.clear()
+      this.#bytes = 0
+    }
+    const before = this.#bytes
+    await this.#fetchKeys(keys)
+    while (spans.length > 0)
+      await Promise.all(spans.splice(0, parallelPartitions).map(([name, span]) => this.#fetchSpan(name, span)))
+    return this.#bytes - before
+  }
+
+  async #fetchKeys(keys: Map<string, Uint8Array>): Promise<void> {
+    let complete = true
+    for await (const { rows } of this.#reader.byKeys([...keys.values()])) {
+      for (const row of rows) {
+        keys.delete(keyName(row.key))
+        this.#keep(keyName(row.key), [row])
+      }
+      complete = this.#bytes <= maxBytes
+      if (!complete) break
+    }
+    for (const name of keys.keys()) this.#keep(name, complete ? [] : null)
+  }
+
+  async #fetchSpan(name: string, span: RowSpan): Promise<void> {
+    if (this.#bytes > maxBytes) return this.#keep(name, null)
+    const { value: page } = await this.#reader.bySpans([span], this.#reverse, partitionRows).next()
+    this.#keep(name, page?.last ? page.rows : null)
+  }
+
+  #keep(name: string, rows: readonly Row[] | null): void {
+    this.#found.set(name, rows)
+    this.#bytes += name.length + rowOverhead
+    for (const { key, record } of rows ?? []) {
+      this.#bytes += key.length + record.cells!.length + rowOverhead
+      for (const { value } of record.parts) this.#bytes += value.length
+    }
+  }
+}

@@ -93,7 +93,7 @@ describe('the installed package', { concurrency: 2 }, () => {
       for (const [, promised] of text.matchAll(/^console\.log.* \/\/ (.*)$/gm)) assert.equal(output, `${promised}\n`)
       printed += output
     }
-    assert.match(printed, /AC\/DC[\s\S]*pass 1[\s\S]*UPDATE 1/)
+    assert.match(printed, /AC\/DC[\s\S]*pass 1[\s\S]*Responses Needed: 1[\s\S]*UPDATE 1/)
   })
 
   for (const node of supported) {

@@ -73,3 +73,10 @@ create table loose (n int) with (replication = local); insert into loose values 
 create table loose (n int not null) with (replication = local);
 create table shop.account (bank int, id int, cents int, primary key (bank, id)) with ("publish.to" = 'changes', "apply.from" = 'changes');
 insert into shop.account values (1, 1, 5);
+
+create table shop.hits (site text, day int, at int, n bigint, note text default 'none' check (note <> ''), old int,
+  constraint hits_key primary key (site, day, at))
+  with (replication = quorum, replicas = 2, partition_key = 'site, day', clustering_order = 'at desc', "merge.n" = 'counter', ttl = '1 year');
+create index on shop.hits (note); alter table shop.hits drop old, add extra int default 4;
+insert into shop.hits values ('a', 1, 1, 5), ('a', 1, 2, 0), ('b', 1, 1, 0);
+update shop.hits set n = n + 1; delete from shop.hits where site = 'b';

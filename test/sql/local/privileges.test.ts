@@ -32,6 +32,7 @@ const tables = {
   child: 'create table child (primary key (key)) inherits (plain)',
   pay: local('pay'),
   merging: `create table merging ${columns} with (replication = local, "merge.n" = counter)`,
+  leaderless: `create table leaderless ${columns} with (replication = quorum)`,
   bridged: `create table bridged ${columns} with ("publish.to" = outgoing, "apply.from" = incoming)`,
   viewed: 'create view viewed as table pay',
   stored: 'create materialized view stored as table pay',

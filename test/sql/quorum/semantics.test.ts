@@ -1,22 +1,13 @@
 /** SQL on quorum tables, standalone and through one of five simulated nodes that is not a replica of every row. */
 import assert from 'node:assert/strict'
+import { text as readAll } from 'node:stream/consumers'
 import { test } from 'node:test'
-import { open } from '../../../src/client/index.ts'
+import { type Client, open } from '../../../src/client/index.ts'
 import { simCluster } from '../../../src/testing/index.ts'
-
-type Client = Pick<Awaited<ReturnType<typeof open>>, 'query'>
+import { rowsOf } from './rows.ts'
 
 function scenario(name: string, body: (rows: (text: string) => Promise<string[]>, db: Client) => Promise<void>) {
-  const run = (db: Client) =>
-    body(
-      async (text) =>
-        (await db.query(text)).rows.map((row) =>
-          Object.values(row as object)
-            .map(String)
-            .join(' '),
-        ),
-      db,
-    )
+  const run = (db: Client) => body(rowsOf(db), db)
   test(`${name}: standalone`, async () => {
     await using db = await open(':memory:')
     await run(db)
@@ -214,4 +205,26 @@ scenario('bad options and oversized cells are errors, and write nothing', async 
   })
   await assert.rejects(rows(`insert into t values (repeat('x', 5000), '')`), { sqlstate: '54000' })
   assert.deepEqual(await rows('select * from t'), [])
+})
+
+scenario('COPY replaces rows, and a bad line writes nothing', async (rows, db) => {
+  await rows('create table t (id int primary key, v text) with (replication = quorum)')
+  const copy = (csv: string) => db.copyIn('copy t from stdin (format csv)', [Buffer.from(csv)])
+  assert.equal(await copy('1,a\n2,b\n1,c\n'), 3)
+  await assert.rejects(copy('3,d\nx,e\n'), { sqlstate: '22P02' })
+  const lines = await readAll(db.copyOut('copy t to stdout'))
+  assert.deepEqual(lines.trim().split('\n').sort(), ['1\tc', '2\tb'])
+})
+
+test('a large INSERT sends its rows as it goes, unless it is in a transaction block', async () => {
+  await using db = await open(':memory:')
+  const rows = rowsOf(db)
+  const failing = `insert into t select n, repeat('x', 500000 + 0 / (80 - n)) from generate_series(1, 80) n`
+  await rows('create table t (id int primary key, v text) with (replication = quorum)')
+  await rows('begin')
+  await assert.rejects(rows(failing), { sqlstate: '22012' })
+  await rows('rollback')
+  assert.deepEqual(await rows('select count(*) from t'), ['0'])
+  await assert.rejects(rows(failing), { sqlstate: '22012' })
+  assert.deepEqual(await rows('select count(*) between 60 and 70 from t'), ['true'])
 })

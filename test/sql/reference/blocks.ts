@@ -38,7 +38,8 @@ function ownSettings(): string {
   const rows = [...settingFacts.values()]
     .filter((f) => f.category === ours)
     .map((f) => {
-      const range = f.type === 'bool' ? 'on, off' : `${f.min} to ${f.max}${f.unit === null ? '' : ` ${f.unit}`}`
+      const listed = f.type === 'bool' ? ['on', 'off'] : f.values
+      const range = listed?.join(', ') ?? `${f.min} to ${f.max}${f.unit === null ? '' : ` ${f.unit}`}`
       return [code(f.name), code(settings.show(f.name)), range, f.description]
     })
   return table(['Setting', 'Default', 'Values', 'Meaning'], rows)

@@ -1,0 +1,110 @@
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { SimRandom } from '../../testing/index.ts'
+import {
+  cellPart,
+  counterBytes,
+  counterValue,
+  decodeRecord,
+  encodeRecord,
+  mergeEncoded,
+  newestAt,
+  newestOf,
+  noBytes,
+  noRecord,
+  type RowRecord,
+  shardPart,
+} from './record.ts'
+import { aboveFloor, purge } from './tombstones.ts'
+
+const seed = process.env.RECORD_SEED ?? '1'
+const value = (n: number) => Uint8Array.of(1, n)
+const shard = (timestamp: number, writer: number, version: number, total: number): RowRecord => ({
+  ...noRecord,
+  parts: [
+    {
+      kind: shardPart,
+      column: 3,
+      timestamp,
+      writer,
+      until: timestamp + 2,
+      version,
+      value: counterBytes(BigInt(total)),
+    },
+  ],
+})
+
+/** Returns writes with distinct stamps, many of which share a timestamp. */
+function randomWrites(random: SimRandom): Uint8Array[] {
+  return Array.from({ length: 1 + random.below(8) }, (_, writer) => {
+    const timestamp = 1 + random.below(5)
+    const cell = { kind: cellPart, column: random.below(2), timestamp, writer, until: timestamp, version: 0 }
+    return random.pick<RowRecord[]>([
+      [{ ...noRecord, timestamp, writer, cells: value(writer), expires: random.pick([0, 9]) }],
+      [{ ...noRecord, timestamp, writer }],
+      [{ ...noRecord, parts: [{ ...cell, value: value(writer) }] }],
+      [shard(timestamp, writer, 1, 1), shard(timestamp, writer, 2, 5)],
+    ])
+  })
+    .flat()
+    .map(encodeRecord)
+}
+
+/** Merges the writes, some of them twice, in a random order and grouping. */
+function mergeRandomly(random: SimRandom, writes: Uint8Array[], merge: typeof mergeEncoded): Uint8Array {
+  const rest = [...writes, ...writes.filter(() => random.chance(0.3))]
+  const take = () => rest.splice(random.below(rest.length), 1)[0]
+  while (rest.length > 1) rest.push(merge(take(), take()))
+  return rest[0]
+}
+
+function checkConvergence(merge: typeof mergeEncoded): void {
+  const random = new SimRandom(seed)
+  for (let round = 0; round < 3000; round++) {
+    const writes = randomWrites(random)
+    const merged = mergeRandomly(random, writes, merge)
+    assert.deepEqual(merged, mergeRandomly(random, writes, merge))
+    const view = new DataView(merged.buffer, merged.byteOffset)
+    assert.equal(newestAt(merged, view, 0, merged.length), newestOf(decodeRecord(merged)))
+  }
+}
+
+test(`records merge to the same bytes in any order (RECORD_SEED=${seed})`, () => checkConvergence(mergeEncoded))
+
+test('a planted merge that ignores the writer is noticed', () => {
+  const timestampOf = (bytes: Uint8Array) => decodeRecord(bytes).timestamp
+  const planted: typeof mergeEncoded = (a, b) =>
+    timestampOf(a) > 0 && timestampOf(a) === timestampOf(b) ? a : mergeEncoded(a, b)
+  assert.throws(() => checkConvergence(planted), assert.AssertionError)
+})
+
+test('an update does not revive a deleted row, and the floor rejects writes older than a purged tombstone', () => {
+  const inserted = { ...noRecord, timestamp: 1, writer: 1, cells: value(1) }
+  const cell = { kind: cellPart, column: 1, timestamp: 3, writer: 1, until: 3, version: 0, value: value(2) }
+  const writes = [inserted, { ...noRecord, timestamp: 2, writer: 1 }, { ...noRecord, parts: [cell] }]
+  const merged = decodeRecord(writes.map(encodeRecord).reduce(mergeEncoded))
+  assert.equal(merged.cells, undefined)
+  assert.deepEqual(encodeRecord(purge(merged, 1, false)), encodeRecord(merged))
+  assert.deepEqual(encodeRecord(purge(merged, 3, false)), noBytes)
+  assert.deepEqual(encodeRecord(aboveFloor(inserted, 3)), noBytes)
+})
+
+test('replicas that have folded different shards of a counter merge to the exact total', () => {
+  const writes = [
+    { ...noRecord, timestamp: 1, cells: noBytes },
+    shard(2, 1, 1, 5),
+    shard(3, 2, 1, 7),
+    shard(9, 1, 1, 11),
+  ]
+  const whole = decodeRecord(writes.map(encodeRecord).reduce(mergeEncoded))
+  const stages = [0, 4, 5, 11].map((floor) => encodeRecord(purge(whole, floor, false)))
+  for (const a of stages) {
+    for (const b of stages) {
+      const { parts } = decodeRecord(mergeEncoded(a, b))
+      assert.equal(
+        parts.reduce((sum, part) => sum + counterValue(part), 0n),
+        23n,
+      )
+    }
+  }
+})

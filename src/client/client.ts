@@ -43,7 +43,16 @@ export interface QueryResult<Row> {
 
 export type AnyRow = Record<string, any>
 
+/** How many replicas of a quorum table must respond. */
+export type Consistency = 'one' | 'two' | 'quorum' | 'local_quorum' | 'all'
+
 export interface QueryOptions {
+  /**
+   * The level for quorum tables in this call. Default: the transaction's, or `lattice.consistency`.
+   *
+   *   await db.query('select * from readings where sensor = $1', [7], { consistency: 'one' })
+   */
+  readonly consistency?: Consistency
   /** Rows as arrays in the order of `fields` instead of objects. */
   readonly arrays?: boolean
   /** Cancels the statement: it fails with query_canceled. */
@@ -62,6 +71,8 @@ export interface Progress {
 }
 
 export interface BulkInsertOptions {
+  /** The level for a quorum table. */
+  readonly consistency?: Consistency
   /** Columns to fill. Default: the keys of the first row. */
   readonly columns?: readonly string[]
   /** Called about every 64 KiB, and once at the end. */
@@ -119,6 +130,8 @@ export interface TransactionOptions {
   readonly readOnly?: boolean
   /** For serializable read-only transactions: wait for a snapshot that needs no checks. */
   readonly deferrable?: boolean
+  /** The level for quorum tables in this transaction. Default: `lattice.consistency`. */
+  readonly consistency?: Consistency
 }
 
 export interface RetryOptions extends TransactionOptions {

@@ -7,6 +7,7 @@
  */
 import { DbError } from '../base/index.ts'
 import type { Channel } from './channel.ts'
+import { forgetConsistency, useConsistency } from './consistency.ts'
 import type { Pool } from './pool.ts'
 import { SessionSettings } from './session-settings.ts'
 import { abandonsBlock, createsSessionObject, endsBlock, ordersLaterCalls, resetsSettings } from './statement-traits.ts'
@@ -88,6 +89,7 @@ export class LogicalSession {
   async checkOut(text = ''): Promise<Channel> {
     const channel = await this.#pool.acquire()
     if (this.#settings.areAppliedTo(channel)) return channel
+    forgetConsistency(channel)
     try {
       await this.#settings.applyTo(channel)
     } catch (error) {
@@ -108,9 +110,15 @@ export class LogicalSession {
   /** Never throws: the caller's statement has already taken effect. A failed capture is retried after the next call. */
   async checkIn(channel: Channel): Promise<void> {
     if (this.#settings.needsCapture(channel) && channel.status === 'I' && !channel.broken) {
-      await this.#settings.capture(channel).catch(() => {})
+      await this.#capture(channel).catch(() => {})
     }
     this.#pool.release(channel)
+  }
+
+  /** One call's consistency level must not be adopted as a setting. */
+  async #capture(channel: Channel): Promise<void> {
+    await useConsistency(channel, '', undefined)
+    await this.#settings.capture(channel)
   }
 
   /** Rolls the open block back, if there is one, by closing its session. */

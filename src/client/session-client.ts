@@ -11,6 +11,7 @@ import { DbError } from '../base/index.ts'
 import type { Io } from '../io/index.ts'
 import type { Channel } from './channel.ts'
 import type { Client, RetryOptions, Subscription, Transaction, TransactionOptions } from './client.ts'
+import { checkConsistency, setLocal, useConsistency } from './consistency.ts'
 import { LogicalSession } from './logical-session.ts'
 import { Pool } from './pool.ts'
 import { type Lease, Statements } from './statements.ts'
@@ -60,6 +61,8 @@ export class SessionClient extends Statements implements Client {
   }
 
   async begin(options: TransactionOptions = {}): Promise<Transaction> {
+    const { consistency } = options
+    checkConsistency(consistency)
     if (this.#session.inBlock && this.#options.maxSessions === 1) {
       throw new DbError('active_sql_transaction', "the client's only session is inside a transaction block", {
         hint: 'Run COMMIT or ROLLBACK first, or raise maxSessions.',
@@ -67,7 +70,10 @@ export class SessionClient extends Statements implements Client {
     }
     const channel = await this.#session.checkOut()
     try {
-      await channel.query(beginStatement(options), [], false)
+      const begin = beginStatement(options)
+      await useConsistency(channel, begin, undefined)
+      if (consistency === undefined) await channel.query(begin, [], false)
+      else await channel.script(`${begin}; ${setLocal(consistency)}`)
     } catch (error) {
       this.#pool.release(channel)
       throw error

@@ -20,6 +20,11 @@ const readBack = `select name, pg_catalog.current_setting(name, true) from (
   select name from pg_catalog.pg_settings where source = 'session' and name not like 'transaction%'
   union select pg_catalog.unnest($1::pg_catalog.text[])) as changed`
 
+/** The value that a client has set on a session, if any. */
+export function appliedSetting(channel: Channel, name: string): string | undefined {
+  return applied.get(channel)?.get(name)
+}
+
 export class SessionSettings {
   #values = defaults
   /** Sessions whose settings may have changed, with the custom names to read back. */

@@ -21,6 +21,12 @@ export const ordersLaterCalls = only(`${begin}|set|reset|discard`)
 /** A single statement by which the caller gives up the current transaction. */
 export const abandonsBlock = only(`${begin}|${rollback}`)
 
+/** A single statement that undoes the latest settings of a transaction block. */
+export const rollsBack = only('rollback|abort')
+
+/** A single statement that controls the transaction or the settings, and uses no table. */
+export const controlsSession = only(`${begin}|commit|end|rollback|abort|savepoint|release|set|reset|discard`)
+
 export const resetsSettings = only('reset|discard')
 
 /** Contains a statement that ends a transaction block. */

@@ -16,6 +16,7 @@ import type {
   QueryOptions,
   QueryResult,
 } from './client.ts'
+import { checkConsistency, useConsistency } from './consistency.ts'
 import { commandOf, rowCountOf } from './rows.ts'
 import { renderTemplate } from './sql-template.ts'
 
@@ -59,11 +60,14 @@ export abstract class Statements implements Queryable {
   async #with<T>(
     text: string,
     values: readonly unknown[],
-    signal: AbortSignal | undefined,
+    { signal, consistency }: QueryOptions,
     body: (channel: Channel) => Promise<T>,
   ): Promise<T> {
+    checkConsistency(consistency)
     const lease = await this.lend(text, values)
     try {
+      const changing = useConsistency(lease.channel, text, consistency)
+      if (changing !== undefined) await changing
       return await withSignal(lease.channel, signal, () => body(lease.channel))
     } finally {
       await lease.release()
@@ -75,7 +79,7 @@ export abstract class Statements implements Queryable {
     values: readonly unknown[] = [],
     options: QueryOptions = {},
   ): Promise<QueryResult<Row>> {
-    return this.#with(text, values, options.signal, async (channel) =>
+    return this.#with(text, values, options, async (channel) =>
       resultOf(await channel.query(text, values, options.arrays === true)),
     )
   }
@@ -87,7 +91,7 @@ export abstract class Statements implements Queryable {
   }
 
   async script(text: string): Promise<QueryResult<AnyRow>[]> {
-    return this.#with(text, [], undefined, async (channel) => (await channel.script(text)).map(resultOf))
+    return this.#with(text, [], {}, async (channel) => (await channel.script(text)).map(resultOf))
   }
 
   async *cursor<Row = AnyRow>(
@@ -95,29 +99,32 @@ export abstract class Statements implements Queryable {
     values: readonly unknown[] = [],
     options: CursorOptions = {},
   ): AsyncIterableIterator<Row> {
+    checkConsistency(options.consistency)
     const batchRows = options.batchRows ?? defaultBatchRows
     const open = (channel: Channel) => channel.cursor(text, values, options.arrays === true)
-    for await (const rows of this.#batches(await this.lend(text, values), open, batchRows, options.signal)) yield* rows
+    for await (const rows of this.#batches(await this.lend(text, values), open, batchRows, options)) yield* rows
   }
 
   async *copyOut(text: string): AsyncIterableIterator<Uint8Array> {
     const open = (channel: Channel) => channel.copyOut(text)
-    for await (const pieces of this.#batches(await this.lend(text, []), open, 0, undefined)) yield* pieces
+    for await (const pieces of this.#batches(await this.lend(text, []), open, 0, {})) yield* pieces
   }
 
   async *#batches(
     first: Lease,
     open: (channel: Channel) => Promise<ChannelCursor>,
     count: number,
-    signal: AbortSignal | undefined,
+    { signal, consistency }: QueryOptions,
   ): AsyncIterableIterator<any[]> {
     const { channel } = first
     let lease: Lease | undefined = first
     try {
+      await useConsistency(channel, '', consistency)
       const cursor = await open(channel)
       try {
         for (;;) {
           lease ??= await this.lendAgain(channel)
+          await useConsistency(channel, '', consistency)
           const batch = await withSignal(channel, signal, () => cursor.next(count))
           if (batch.length === 0) return
           if (cursor.detached) {
@@ -141,11 +148,11 @@ export abstract class Statements implements Queryable {
     rows: Iterable<BulkRow> | AsyncIterable<BulkRow>,
     options: BulkInsertOptions = {},
   ): Promise<number> {
-    return this.#with('', [], options.signal, (channel) => copyRows(channel, namesOf(table), rows, options))
+    return this.#with('', [], options, (channel) => copyRows(channel, namesOf(table), rows, options))
   }
 
   copyIn(text: string, source: Iterable<Uint8Array> | AsyncIterable<Uint8Array>): Promise<number> {
-    return this.#with(text, [], undefined, async (channel) => {
+    return this.#with(text, [], {}, async (channel) => {
       const copy = await channel.copyIn(text)
       try {
         for await (const chunk of source) await copy.write(chunk)

@@ -6,6 +6,7 @@
 import { DbError } from '../base/index.ts'
 import type { Channel } from './channel.ts'
 import type { Transaction, TransactionOptions } from './client.ts'
+import { useConsistency } from './consistency.ts'
 import type { LogicalSession } from './logical-session.ts'
 import { type Lease, Statements } from './statements.ts'
 import { Turns } from './turns.ts'
@@ -69,6 +70,7 @@ export class ChannelTransaction extends Statements implements Transaction {
     const { channel, release } = await this.lend(statement, [])
     this.#open = false
     try {
+      await useConsistency(channel, statement, undefined)
       return (await channel.query(statement, [], false)).tag
     } finally {
       release()

@@ -29,6 +29,7 @@ program
   .option('--locality <tiers>', 'failure domains, widest first: region=eu,zone=a,host=h1')
   .option('--node-id <number>', 'node id to request when joining', Number)
   .option('--replicas <number>', 'replication factor (default 3)', Number)
+  .option('--capacity <number>', 'relative share of quorum tables (default 1)', Number)
   .option('--peer-cert <file>', 'TLS certificate for connections between nodes')
   .option('--peer-key <file>', 'private key of --peer-cert')
   .option('--peer-ca <file>', 'CA certificate of the cluster')

@@ -26,6 +26,7 @@ export interface StartOptions {
   readonly locality?: string
   readonly nodeId?: number
   readonly replicas?: number
+  readonly capacity?: number
   readonly peerCert?: string
   readonly peerKey?: string
   readonly peerCa?: string

@@ -78,6 +78,12 @@ const schema = v.strictObject({
   replicas: v.optional(whole(1, 9), 3),
   /** Partitions split when they exceed this size. */
   splitBytes: v.optional(bytes, 64 * 1024 * 1024),
+  /** This node's share of the rows of quorum tables, relative to the other nodes: 0.01 to 1000. */
+  capacity: v.optional(v.pipe(v.number(), v.minValue(0.01), v.maxValue(1000)), 1),
+  /** Size of the hint store of quorum tables. When it is full, anti-entropy delivers further missed writes. */
+  hintBytes: v.optional(bytes, 256 * 1024 * 1024),
+  /** Limit on the streaming and anti-entropy traffic of quorum tables that this node initiates. */
+  streamBytesPerSecond: v.optional(v.pipe(bytes, v.minValue(1)), 64 * 1024 * 1024),
   /** Bearer tokens for [HTTP access](http.md#access). `printf %s TOKEN | sha256sum` computes the hash. */
   tokens: v.optional(
     v.array(

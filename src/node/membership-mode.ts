@@ -13,6 +13,7 @@ import type { PeerCertificates } from '../wire/index.ts'
 import type { ListenAddress } from './address.ts'
 import type { ClusterOptions } from './cluster.ts'
 import type { NodeConfig } from './config.ts'
+import type { QuorumConfig } from './quorum.ts'
 
 const defaultPeer: ListenAddress = { host: '127.0.0.1', port: 7400 }
 
@@ -26,8 +27,9 @@ export async function clusterOptions(
   io: Io,
   config: NodeConfig,
   ports: { readonly pg: number; readonly http: number },
-): Promise<ClusterOptions> {
+): Promise<ClusterOptions & { readonly quorum: QuorumConfig }> {
   const { data, peer, advertise, join, locality, nodeId, pg, memory, insecure, replicas, splitBytes } = config
+  const { capacity, hintBytes, streamBytesPerSecond } = config
   return {
     io,
     directory: data,
@@ -43,6 +45,7 @@ export async function clusterOptions(
     insecure,
     replicas,
     splitBytes,
+    quorum: { capacity, hintBytes, streamBytesPerSecond },
   }
 }
 

@@ -47,6 +47,12 @@ export interface SimClusterOptions {
   readonly splitBytes?: number
   /** Where each node is: 'region=eu,zone=a' or an object, the widest place first. Default: all alike. */
   readonly localities?: readonly (Locality | string)[]
+  /** Each node's relative share of quorum tables, including nodes that are added later. Default 1. */
+  readonly capacities?: readonly number[]
+  /** The size of each node's hint store. Default 256 MiB. */
+  readonly hintBytes?: number
+  /** The limit on each node's streaming and anti-entropy traffic. Default 64 MiB. */
+  readonly streamBytesPerSecond?: number
   /** Whether to wait until every partition has its replicas before the test begins. Default true. */
   readonly settle?: boolean
   /** Simulated time that a call may take before it is rejected. Default '60s'. */
@@ -110,6 +116,10 @@ export class SimCluster implements AsyncDisposable {
     const { nodes = 3, seed = process.env.LATTICE_SEED ?? 1, callTimeout } = options
     if (!Number.isInteger(nodes) || nodes < 1 || nodes > maxNodes)
       throw new DbError('invalid_parameter_value', `a simulated cluster has 1 to ${maxNodes} nodes, not ${nodes}`)
+    const { capacities = [], hintBytes = 1, streamBytesPerSecond = 1 } = options
+    for (const [name, values] of Object.entries({ capacities, hintBytes, streamBytesPerSecond }))
+      if (![values].flat().every((value) => Number.isFinite(value) && value > 0))
+        throw new DbError('invalid_parameter_value', `${name} must be positive, not ${values}`)
     this.#options = options
     this.#world = new SimWorld(seed)
     options.onWorld?.(this.#world)
@@ -446,11 +456,13 @@ export class SimCluster implements AsyncDisposable {
 
   #make(locality: Locality | string | undefined): SimNode {
     const number = this.#nodes.length + 1
+    const { capacities, hintBytes, streamBytesPerSecond } = this.#options
     const node = new SimNode(this.#world, {
       number,
       locality: typeof locality === 'string' ? parseLocality(locality) : (locality ?? {}),
       replicas: this.#options.replicas ?? 3,
       splitBytes: this.#options.splitBytes,
+      quorum: { capacity: capacities?.[number - 1], hintBytes, streamBytesPerSecond },
       seeds: () => (this.#founder === 0 ? [] : this.#nodes.filter((n) => n.up).map((n) => n.host)),
       log: (level, event, fields) => this.#note(number, level, event, fields),
     })

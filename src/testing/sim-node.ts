@@ -10,6 +10,7 @@ import { EmbeddedChannel } from '../client/embedded-channel.ts'
 import type { Locality } from '../cluster/index.ts'
 import { type OpenedClusterDatabase, openClusterDatabase } from '../node/database.ts'
 import { drain } from '../node/drain.ts'
+import type { QuorumConfig } from '../node/quorum.ts'
 import { PgServer } from '../wire/index.ts'
 import { type Life, SimChannel } from './sim-channel.ts'
 import type { SimDisk } from './sim-disk.ts'
@@ -30,6 +31,7 @@ export interface SimNodeOptions {
   readonly locality: Locality
   readonly replicas: number
   readonly splitBytes: number | undefined
+  readonly quorum: QuorumConfig
   /** Hosts of other nodes to join through; asked for at each start. */
   readonly seeds: () => readonly string[]
   readonly log: (level: LogLevel, event: string, fields: Record<string, unknown>) => void
@@ -156,6 +158,7 @@ export class SimNode {
       insecure: true,
       replicas,
       splitBytes,
+      quorum: this.#options.quorum,
     })
     const { database } = opened
     this.#server = await PgServer.start({ io, database, host: this.host, port: pgPort, insecure: true })

@@ -20,12 +20,15 @@ const readiness = (node: number): Promise<Response> => fetch(`http://127.0.0.1:$
 test('a survivor restarts without a majority, serves a role with a password, and converges', {
   timeout: 120_000,
 }, async () => {
-  await cluster.form(3)
+  await cluster.form(3, (node) => ({ args: ['--capacity', String(node)] }))
   {
     await using admin = await open(cluster.node(1).url)
     await admin.script(`create role app login password 'secret'; create table c (id int);
       create table q (id int primary key) with (replication = quorum); grant all on q, c to app`)
     await admin.script(`set lattice.consistency = 'all'; insert into q values (1)`)
+    const capacities = async () =>
+      (await admin.sql`select capacity from lattice_ring order by node`).map((r) => r.capacity)
+    await until('the capacities', 10_000, async () => String(await capacities()) === '1,2,3')
   }
   await until('the catalog copy', 10_000, async () => existsSync(join(cluster.dataOf(3), 'CATALOG')))
   for (const node of [1, 2, 3]) await cluster.node(node).end('SIGKILL')

@@ -39,7 +39,7 @@ function ownSettings(): string {
     .filter((f) => f.category === ours)
     .map((f) => {
       const listed = f.type === 'bool' ? ['on', 'off'] : f.values
-      const range = listed?.join(', ') ?? `${f.min} to ${f.max}${f.unit === null ? '' : ` ${f.unit}`}`
+      const range = listed?.join(', ') || `${f.min} to ${f.max}${f.unit === null ? '' : ` ${f.unit}`}`
       return [code(f.name), code(settings.show(f.name)), range, f.description]
     })
   return table(['Setting', 'Default', 'Values', 'Meaning'], rows)

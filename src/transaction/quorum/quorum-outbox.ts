@@ -22,7 +22,7 @@ import {
   sealLagMicros,
 } from '../../replication/quorum/index.ts'
 import type { TransactionStore } from '../store.ts'
-import { storageEnd, type Transaction } from '../transaction.ts'
+import { storageEnd, successor, type Transaction } from '../transaction.ts'
 
 export interface OutboxEntry {
   readonly key: Uint8Array
@@ -96,14 +96,24 @@ export class QuorumOutbox {
     try {
       await this.#node.writes.writeAt(mutations, level, { timestamp, writer })
     } catch (error) {
-      // Only a commit that took longer than the seal's lag gets here. Late is better than lost.
       if (!failedWith(error, 'snapshot_too_old')) throw error
+      // The seal passes an entry once another node has delivered and deleted it. New timestamps would apply it twice.
+      if (!(await this.#isPending(key))) return timestamp + mutations.length
+      // Only a commit that took longer than the seal's lag gets here. Late is better than lost.
       await this.#node.writes.write(mutations, level, timestamp)
     }
     const set = this.#store.builder()
     set.delete(key)
     this.#store.commitIfRoom(set, 0, () => {})
     return timestamp + mutations.length
+  }
+
+  async #isPending(key: Uint8Array): Promise<boolean> {
+    let found = false
+    await this.#store.scan({ start: key, end: successor(key) }, () => {
+      found = true
+    })
+    return found
   }
 
   /** Delivers the entries whose gateway has failed to. */

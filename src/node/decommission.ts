@@ -17,6 +17,7 @@ import type { OpenedCluster } from './cluster.ts'
 import { leavingKey } from './controller.ts'
 import type { OpenedClusterDatabase } from './database.ts'
 import { drain } from './drain.ts'
+import { lostKey } from './ring-controller.ts'
 
 const requestMs = 10_000
 const pollMs = 250
@@ -48,7 +49,8 @@ export class Decommissioning {
     const { membership, controller, host, transport } = this.#opened
     const member = membership.get(node)
     if (member === undefined) throw new DbError('undefined_object', `the cluster has no node ${node}`)
-    if (member.state === 'left' || this.#underWay.has(node)) return
+    if (member.state === 'left') return
+    if (this.#underWay.has(node) && isPresent(member)) return
     const problems = new Placement(controller.nodes()).decommissionProblems(node, controller.partitions())
     if (problems.length > 0) {
       throw new DbError('object_not_in_prerequisite_state', `node ${node} cannot be decommissioned`, {
@@ -61,7 +63,8 @@ export class Decommissioning {
     if (isPresent(member)) {
       await transport.request(node, serviceDecommission, encode({ act: 'drain' }), requestMs)
       await this.#heardOf(node)
-    }
+    } else membership.publish(lostKey(node), member.incarnation)
+    if (this.#underWay.has(node)) return
     this.#underWay.add(node)
     this.#watch(node)
   }

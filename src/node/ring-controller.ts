@@ -20,6 +20,11 @@ import { updateRing } from '../transaction/index.ts'
 import type { OpenedCluster } from './cluster.ts'
 import { leavingKey } from './controller.ts'
 
+/** The gossip key that says that a node, in the incarnation that is its value, was decommissioned while dead. */
+export function lostKey(node: NodeId): string {
+  return `lost ${node}`
+}
+
 export class RingController {
   readonly #cluster: OpenedCluster
   readonly #node: QuorumNode
@@ -45,6 +50,9 @@ export class RingController {
     const { membership, host } = this.#cluster
     const isLeaving = (member: Member): boolean =>
       member.state === 'left' || membership.info(leavingKey(member.nodeId)) === member.incarnation
+    // A node that was live when asked to leave may only be cut off, with the only copy of a write.
+    const isLost = (member: Member): boolean =>
+      member.state === 'left' || (!isPresent(member) && membership.info(lostKey(member.nodeId)) === member.incarnation)
     const nodes = new Map(current.map((node) => [node.id, node]))
     for (const member of membership.members) {
       const { nodeId: id, state } = member
@@ -53,7 +61,7 @@ export class RingController {
       if (known === undefined && !joins) continue
       const locality = { ...member.locality, host: member.locality.host ?? member.host }
       if (known !== undefined && isLeaving(member))
-        nodes.set(id, { id, weight: 0, locality, lost: isPresent(member) ? undefined : true })
+        nodes.set(id, { id, weight: 0, locality, lost: isLost(member) || undefined })
       else if (state === 'alive' || known === undefined)
         nodes.set(id, { id, weight: Number(membership.info(`capacity ${id}`) ?? (known?.weight || 1)), locality })
     }

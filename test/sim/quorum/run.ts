@@ -8,7 +8,7 @@
 import { SimRandom } from '../../../src/testing/sim-random.ts'
 import type { Violation } from '../history.ts'
 import type { RunResult } from '../swarm/run.ts'
-import { SimNodes } from '../swarm/sim-nodes.ts'
+import { type SimNode, SimNodes } from '../swarm/sim-nodes.ts'
 import { Checker, violation } from './checkers.ts'
 import { unconverged } from './convergence.ts'
 import { Nemesis } from './nemesis.ts'
@@ -130,12 +130,21 @@ class Run {
       return victim
     })
     for (let i = 0; i < 20; i++) {
+      if (i === 10 && random.chance(0.5) && !(await this.#restart(random.pick(nodes.alive())))) break
       const { status, text } = await workload.quorumStep({ node: random.pick(nodes.alive()), level: 'one', random })
       if (status !== 'ok') this.#report('unavailable', `"${text}" failed at level one: ${workload.lastError}`)
       await nodes.sleep(200)
     }
     await this.#nemesis.loseHints()
     await Promise.all(victims.map((victim) => nodes.restart(victim)))
+  }
+
+  /** A survivor must serve again after a restart, even without a Raft majority. */
+  async #restart(node: SimNode): Promise<boolean> {
+    this.#nodes.crash(node, true)
+    await this.#nodes.restart(node)
+    if (node.client === undefined) this.#report('unavailable', `node ${node.id} did not restart with two nodes down`)
+    return node.client !== undefined
   }
 
   async #finalReads(): Promise<void> {

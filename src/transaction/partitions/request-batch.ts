@@ -150,8 +150,8 @@ export class RequestBatch implements BatchedAccess {
       snapshot.chooseHere()
     }
     await Promise.all(groups.map((group) => this.#ask(group, snapshot, maxBytes)))
-    for (const fetch of fetches) {
-      const bytes = await fetch()
+    for (const read of fetches) {
+      const bytes = await read()
       this.traffic.requests++
       this.traffic.bytes += bytes
     }

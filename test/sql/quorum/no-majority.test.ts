@@ -73,7 +73,8 @@ async function servesAtOnce(cluster: SimCluster, node: number): Promise<void> {
   await app.end()
   assert.deepEqual(await column(db, `select count(*) from q where now() - at < '1 s' and at > '2020-01-01'`), [7])
   assert.ok(cluster.now - began < 500, `took ${cluster.now - began} ms`)
-  // The privilege may have been granted since, so the error is not 42501.
+  await cluster.advance('5s')
+  // Without a lease, the privilege may have been granted since, so the error is not 42501.
   const guest = await connect('guest')
   await assert.rejects(guest.query('select from q'), { code: '08006' })
   await guest.end()
@@ -93,14 +94,15 @@ async function converges(cluster: SimCluster): Promise<void> {
   assert.deepEqual(await column(cluster.connect(1), 'select count(*) from c'), [cluster.nodes.length + 1])
 }
 
-test('a running node serves quorum tables at once when its majority is gone', async () => {
-  await using cluster = await prepared(3)
-  await cluster.crash(1)
-  await cluster.crash(3)
-  await cluster.advance('5s')
-  await servesAtOnce(cluster, 2)
-  await converges(cluster)
-})
+for (const elapsed of ['0s', '5s'] as const)
+  test(`a running node serves quorum tables at once, ${elapsed} after its majority went`, async () => {
+    await using cluster = await prepared(3)
+    await cluster.crash(1)
+    await cluster.crash(3)
+    await cluster.advance(elapsed)
+    await servesAtOnce(cluster, 2)
+    await converges(cluster)
+  })
 
 for (const holdsCatalog of [true, false])
   test(`a node ${holdsCatalog ? 'with' : 'without'} a catalog replica restarts alone, serves and catches up`, async () => {
@@ -116,6 +118,15 @@ for (const holdsCatalog of [true, false])
     await converges(cluster)
     assert.ok(logged(cluster, 'catalog-caught-up').includes(node))
   })
+
+test('a node that reaches a majority does not use its copy', async () => {
+  await using cluster = await prepared(5)
+  for (const node of cluster.nodes) {
+    await cluster.restart(node)
+    await cluster.advance('3s')
+  }
+  assert.deepEqual(logged(cluster, 'started-from-catalog-copy'), [])
+})
 
 test('the skipped start-up steps run when a majority returns', async () => {
   await using cluster = await prepared(3)

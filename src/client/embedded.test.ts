@@ -65,3 +65,16 @@ test('a script is there whole or not at all, whenever its session is closed', as
     assert.deepEqual(rows, [{ sum: 0, count: 2 }])
   }
 })
+
+test('a directory can change its compaction strategy, and other targets reject one', async () => {
+  const path = join(directory, 'strategies')
+  const compaction = 'size-tiered'
+  {
+    await using db = await open(path, { compaction })
+    await db.script('create table t as select 1 as a; checkpoint')
+  }
+  await assert.rejects(open(path, { compaction: 'tiered' as never }), { code: 'invalid_parameter_value' })
+  await assert.rejects(open(':memory:', { compaction }), { code: 'invalid_parameter_value' })
+  await using db = await open(path, { compaction: 'leveled' })
+  assert.deepEqual((await db.query('select a from t')).rows, [{ a: 1 }])
+})

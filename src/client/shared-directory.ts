@@ -4,6 +4,7 @@ import { DbError } from '../base/index.ts'
 import { type NodeIo, nodeIo } from '../io/node/index.ts'
 import { NodeSqlEvents } from '../node/sql-events.ts'
 import { type OpenedStore, openStore } from '../node/store.ts'
+import { type CompactionStrategy, compactionStrategies } from '../storage/index.ts'
 
 interface Resources {
   readonly io: NodeIo
@@ -20,6 +21,7 @@ export interface DirectoryReference extends Resources {
 
 interface Entry {
   readonly resources: Promise<Resources>
+  readonly compaction: CompactionStrategy
   readonly users: Record<'sql' | 'events', number>
   closing?: Promise<void>
 }
@@ -27,16 +29,32 @@ interface Entry {
 const entries = new Map<string | symbol, Entry>()
 
 /** `:memory:` is never shared. Throws the errors of `openStore`, and lock_file_exists for a second SQL client. */
-export async function acquireDirectory(path: string, user: 'sql' | 'events'): Promise<DirectoryReference> {
+export async function acquireDirectory(
+  path: string,
+  user: 'sql' | 'events',
+  compaction?: CompactionStrategy,
+): Promise<DirectoryReference> {
+  if (compaction !== undefined && !compactionStrategies.includes(compaction))
+    throw new DbError('invalid_parameter_value', `unknown compaction strategy "${compaction}"`, {
+      hint: `Use ${compactionStrategies.join(' or ')}.`,
+    })
   const directory = path === ':memory:' ? undefined : resolve(path)
   const key = directory ?? Symbol()
   while (entries.get(key)?.closing !== undefined) await Promise.allSettled([entries.get(key)?.closing])
-  const entry = entries.get(key) ?? { resources: openResources(directory), users: { sql: 0, events: 0 } }
+  const entry = entries.get(key) ?? {
+    resources: openResources(directory, compaction),
+    compaction: compaction ?? 'leveled',
+    users: { sql: 0, events: 0 },
+  }
   entries.set(key, entry)
   const { users } = entry
   if (user === 'sql' && users.sql > 0)
     throw new DbError('lock_file_exists', `the directory ${path} is in use by another client of this process`, {
       hint: 'Share the client that open() returned, or close it first.',
+    })
+  if (compaction !== undefined && compaction !== entry.compaction)
+    throw new DbError('object_in_use', `the directory ${path} is already open with ${entry.compaction} compaction`, {
+      hint: 'Call open() before EventStore.open().',
     })
   users[user]++
   const resources = await entry.resources.catch((error: unknown) => {
@@ -52,10 +70,10 @@ export async function acquireDirectory(path: string, user: 'sql' | 'events'): Pr
   return { ...resources, release }
 }
 
-async function openResources(directory: string | undefined): Promise<Resources> {
+async function openResources(directory: string | undefined, compaction?: CompactionStrategy): Promise<Resources> {
   const io = nodeIo({ logLevel: 'warn' })
   try {
-    const opened = await openStore({ io, directory })
+    const opened = await openStore({ io, directory, compaction })
     return { io, directory, opened, events: new NodeSqlEvents(io, opened) }
   } catch (error) {
     await io.stop()

@@ -33,7 +33,7 @@ import {
 import { ByteWriter } from '../encoding/index.ts'
 import { type Io, readText, writeText } from '../io/index.ts'
 import { ClockGuard, decodeRoute, encodeRoute, firstKey, Host } from '../replication/index.ts'
-import { type CommitLog, type Engine, openCommitLog, openEngine } from '../storage/index.ts'
+import { type CommitLog, type CompactionStrategy, type Engine, openCommitLog, openEngine } from '../storage/index.ts'
 import { ClusterStore, LockOwner, TransactionMachine } from '../transaction/index.ts'
 import {
   type JoinOptions,
@@ -77,6 +77,7 @@ export interface ClusterOptions {
   readonly pg: { readonly host: string; readonly port: number }
   readonly httpPort: number
   readonly cacheBytes?: number
+  readonly compaction?: CompactionStrategy
   /** Of a commit log segment. Default 16 MiB. */
   readonly segmentBytes?: number
   /** Of all segments, before what idle partitions pin is copied forward. Default 512 MiB. */
@@ -147,7 +148,8 @@ class Opening {
     await this.#checkClusterVersion()
     const log = await openCommitLog({ io, directory, segmentBytes, budgetBytes: logBudgetBytes })
     this.#opened.push(() => log.close())
-    const engine = await openEngine({ io, directory, cacheBytes, memtableBytes, ballast: log.ballast })
+    const { compaction } = this.#options
+    const engine = await openEngine({ io, directory, cacheBytes, compaction, memtableBytes, ballast: log.ballast })
     this.#opened.push(() => engine.close())
     const { file, known, fresh } = await this.#identify(log, engine)
     releaseStandaloneLog(log)

@@ -15,6 +15,7 @@ import * as v from 'valibot'
 import { DbError } from '../base/index.ts'
 import { formatLocality, type Locality, parseLocality } from '../cluster/index.ts'
 import { type Io, readText } from '../io/index.ts'
+import { compactionStrategies } from '../storage/index.ts'
 import { type ListenAddress, parseAddress } from './address.ts'
 
 const units: Record<string, number> = { b: 1, kib: 1024, mib: 1024 ** 2, gib: 1024 ** 3, kb: 1000, mb: 1e6, gb: 1e9 }
@@ -76,6 +77,8 @@ const schema = v.strictObject({
   nodeId: v.optional(whole(1, 0xffff_ffff)),
   /** Replication factor. An even number is rounded down. */
   replicas: v.optional(whole(1, 9), 3),
+  /** The compaction strategy: `leveled` or `size-tiered`. */
+  compaction: v.optional(v.picklist(compactionStrategies), 'leveled'),
   /** Partitions split when they exceed this size. */
   splitBytes: v.optional(bytes, 64 * 1024 * 1024),
   /** This node's share of the rows of quorum tables, relative to the other nodes: 0.01 to 1000. */

@@ -10,7 +10,14 @@ import { DbError, logStreams } from '../base/index.ts'
 import { readIdentity } from '../cluster/index.ts'
 import type { Io } from '../io/index.ts'
 import { SoloReplica } from '../replication/index.ts'
-import { type CommitLog, type Engine, MemoryEngine, openCommitLog, openEngine } from '../storage/index.ts'
+import {
+  type CommitLog,
+  type CompactionStrategy,
+  type Engine,
+  MemoryEngine,
+  openCommitLog,
+  openEngine,
+} from '../storage/index.ts'
 import { TransactionStore } from '../transaction/index.ts'
 import type { Failpoints } from './failpoints.ts'
 import { findLegacySpaces, isLegacyEventWrite } from './legacy-events.ts'
@@ -29,6 +36,7 @@ export interface StoreOptions {
   /** undefined: in memory only. */
   readonly directory: string | undefined
   readonly cacheBytes?: number
+  readonly compaction?: CompactionStrategy
   readonly segmentBytes?: number
   readonly failpoints?: Failpoints
 }
@@ -65,7 +73,7 @@ async function openVolatile(io: Io): Promise<OpenedStore> {
 }
 
 async function openDurable(
-  { io, cacheBytes, segmentBytes, failpoints }: StoreOptions,
+  { io, cacheBytes, compaction, segmentBytes, failpoints }: StoreOptions,
   directory: string,
 ): Promise<OpenedStore> {
   const holdFlush = failpoints?.holdFlush === true
@@ -76,7 +84,7 @@ async function openDurable(
     await refuseMember(io, directory)
     const log = await openCommitLog({ io, directory, segmentBytes })
     opened.push(() => log.close())
-    const engine = await openEngine({ io, directory, cacheBytes, holdFlush, ballast: log.ballast })
+    const engine = await openEngine({ io, directory, cacheBytes, compaction, holdFlush, ballast: log.ballast })
     opened.push(() => engine.close())
     const { store, replica } = await recoverStandalone(io, log, engine)
     opened.push(() => replica.close())

@@ -4,14 +4,15 @@
  * What it read may change under it (excise, ingest): before the edit it looks whether its inputs are still there and
  * nothing has come into its output range, and throws its work away otherwise.
  *
- * Not here: the choice (compaction/pick.ts), the merge (compaction/merge.ts).
+ * Not here: the choice (compaction/strategy.ts), the merge (compaction/merge.ts).
  */
-import { assert, type Timestamp } from '../../base/index.ts'
+import type { Timestamp } from '../../base/index.ts'
 import type { Io } from '../../io/index.ts'
 import { Arenas } from './arenas.ts'
 import { mergeTables, type Piece } from './compaction/merge.ts'
-import { overlapping, type Pick, type PickRules, pickCompaction } from './compaction/pick.ts'
+import { type LevelInput, type Levels, overlapping, type Pick, type PickRules } from './compaction/pick.ts'
 import { cutSlices, readPiece, type Slice } from './compaction/slice.ts'
+import { type Picker, pickers } from './compaction/strategy.ts'
 import type { LevelTable } from './level-table.ts'
 import { codecOf, type LsmSettings } from './lsm-options.ts'
 import type { TableChange } from './manifest.ts'
@@ -26,17 +27,22 @@ export class Compactor {
   readonly #io: Io
   readonly #set: TableSet
   readonly #settings: LsmSettings
+  readonly #picker: Picker
   readonly #collected: () => Timestamp
   readonly rooms: Arenas
   /** Asked between slices. */
   stopped: () => boolean = () => false
+  /** Called when level 0 was compacted in the middle of a longer compaction. */
+  drained: () => void = () => {}
   compactions = 0
+  /** Bytes of the SSTables written. */
   bytesCompacted = 0
 
   constructor(io: Io, set: TableSet, settings: LsmSettings, collected: () => Timestamp) {
     this.#io = io
     this.#set = set
     this.#settings = settings
+    this.#picker = pickers[settings.compaction]
     this.#collected = collected
     // The blocks at the ends of a slice are in it as a whole.
     this.rooms = new Arenas(io.tasks, 2 * settings.tableBytes, 2)
@@ -46,10 +52,18 @@ export class Compactor {
   async once(byHand: boolean): Promise<boolean> {
     const { rules } = this.#settings
     const applied: PickRules = byHand ? { ...rules, ...everything } : rules
-    const { version } = this.#set
-    const metas = version.levels.map((tables) => tables.map(({ meta }) => meta))
-    const pick = pickCompaction(metas, this.#collected(), applied)
+    const pick = this.#picker.next(this.#levels(), this.#collected(), applied)
     if (pick === undefined) return false
+    await this.#run(pick)
+    return !this.stopped()
+  }
+
+  #levels(): Levels {
+    return this.#set.version.levels.map((tables) => tables.map(({ meta }) => meta))
+  }
+
+  async #run(pick: Pick): Promise<void> {
+    const { version } = this.#set
     version.retain()
     try {
       if (pick.move) await this.#move(pick)
@@ -58,33 +72,45 @@ export class Compactor {
       version.release()
     }
     this.compactions++
-    return !this.stopped()
+  }
+
+  /** Runs between the slices of a long merge, so that writes need not stall until it ends. Returns the bytes written. */
+  async #drainLevel0(running: Pick): Promise<number> {
+    const { drainLevel0 } = this.#picker
+    if (drainLevel0 === undefined || running.level < 2) return 0
+    if (2 * this.#set.version.levels[0].length < this.#settings.stallTables) return 0
+    const before = this.bytesCompacted
+    await this.#run(drainLevel0(this.#levels().slice(0, running.level)))
+    this.drained()
+    return this.bytesCompacted - before
   }
 
   async #move(pick: Pick): Promise<void> {
-    const removed = pick.upper.map((meta) => ({ level: pick.level, meta }))
-    const added = pick.upper.map((meta) => ({ level: pick.outputLevel, meta }))
+    const removed = changesOf(inputsOf(pick))
+    const added = removed.map(({ meta }) => ({ level: pick.outputLevel, meta }))
     await this.#set.edit((version) => (inputsAreThere(version, pick) ? { removed, added } : {}))
   }
 
   async #rewrite(pick: Pick, version: Version): Promise<void> {
-    const upper = tablesOf(version, pick.level, pick.upper)
-    const lower = pick.lower.length > 0 ? tablesOf(version, pick.outputLevel, pick.lower) : []
+    const inputs = inputsOf(pick)
     // Level 0 overlaps within itself: each of its tables is a source. A deeper level's tables follow each other.
-    const sources = pick.level === 0 ? upper.map((table) => [table]) : [upper]
-    if (lower.length > 0) sources.push(lower)
+    const sources = inputs.flatMap((input) => {
+      const tables = tablesOf(version, input)
+      return input.level === 0 ? tables.map((table) => [table]) : [tables]
+    })
     const written: TableMeta[] = []
     let done = false
+    // Draining level 0 gets about half of the work at most, so that the merge ends under any load.
+    let credit = 0
     try {
-      for (const slice of cutSlices([...upper, ...lower], this.#settings.tableBytes)) {
+      for (const slice of cutSlices(sources.flat(), this.#settings.tableBytes)) {
+        if (credit >= 0) credit -= await this.#drainLevel0(pick)
         if (this.stopped()) return
         const meta = await this.#mergeSlice(sources, slice, pick.outputLevel, version)
         if (meta !== undefined) written.push(meta)
+        credit += this.#settings.tableBytes
       }
-      const removed: TableChange[] = [
-        ...pick.upper.map((meta) => ({ level: pick.level, meta })),
-        ...pick.lower.map((meta) => ({ level: pick.outputLevel, meta })),
-      ]
+      const removed = changesOf(inputs)
       const added = written.map((meta) => ({ level: pick.outputLevel, meta }))
       await this.#set.edit((current) => {
         if (!inputsAreThere(current, pick)) return {}
@@ -128,10 +154,9 @@ export class Compactor {
     for (const tables of sources) {
       const pieces: Piece[] = []
       for (const table of tables) {
+        if (!table.overlaps(slice)) continue
         const piece = await readPiece(table, slice, place)
-        if (piece === undefined) continue
-        pieces.push(piece)
-        this.bytesCompacted += piece.bytes.length
+        if (piece !== undefined) pieces.push(piece)
       }
       if (pieces.length > 0) input.push(pieces)
     }
@@ -152,6 +177,7 @@ export class Compactor {
     )
     if (image === undefined) return undefined
     await this.#set.write(file, image.bytes)
+    this.bytesCompacted += image.bytes.length
     return metaOf(file, file, image.bytes.length, image.properties)
   }
 }
@@ -175,22 +201,29 @@ function isBottom(version: Version, level: number, slice: Slice): boolean {
   return true
 }
 
-function tablesOf(version: Version, level: number, metas: readonly TableMeta[]): LevelTable[] {
-  return metas.map((meta) => {
-    const table = version.levels[level].find((candidate) => candidate.meta === meta)
-    assert(table !== undefined, 'a pick names tables of its version')
-    return table
-  })
+/** Newest first. */
+function inputsOf({ level, outputLevel, upper, middle = [], lower }: Pick): LevelInput[] {
+  return [{ level, tables: upper }, ...middle, { level: outputLevel, tables: lower }]
+}
+
+function changesOf(inputs: readonly LevelInput[]): TableChange[] {
+  return inputs.flatMap(({ level, tables }) => tables.map((meta) => ({ level, meta })))
+}
+
+/** The tables of an input that a version has, in the order of their level. */
+function tablesOf(version: Version, { level, tables }: LevelInput): LevelTable[] {
+  const wanted = new Set(tables)
+  return version.levels[level].filter(({ meta }) => wanted.has(meta))
 }
 
 /** Whether nothing has happened to the inputs since they were picked, and nothing has come between them. */
 function inputsAreThere(version: Version, pick: Pick): boolean {
-  const upper = version.levels[pick.level]
-  if (!pick.upper.every((meta) => upper.some((table) => table.meta === meta))) return false
+  const inputs = inputsOf(pick)
+  if (!inputs.every((input) => tablesOf(version, input).length === input.tables.length)) return false
   if (pick.level === pick.outputLevel) return true
   const there = overlapping(
     version.levels[pick.outputLevel].map(({ meta }) => meta),
-    pick.upper,
+    inputs.flatMap(({ tables }) => tables),
   )
-  return there.length === pick.lower.length && there.every((meta) => pick.lower.includes(meta))
+  return there.length === pick.lower.length
 }

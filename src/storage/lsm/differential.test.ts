@@ -14,6 +14,7 @@ import { buildTables, bytes, changed, get, scan, span, versions, write } from '.
 import type { EngineCursor, Span } from '../engine.ts'
 import { MemoryEngine } from '../memory.ts'
 import { buildVersions } from '../streams.conformance.ts'
+import type { CompactionStrategy } from './compaction/strategy.ts'
 import { type LsmEngine, openEngine } from './lsm-engine.ts'
 
 const keyOf = (n: number): string => (n % 7 === 0 ? `k${n}` : n % 5 === 0 ? `k${n}${'-'.repeat(n % 30)}` : `key/${n}`)
@@ -130,7 +131,12 @@ function disjoint(pairs: readonly [string, string][]): Span[] {
   return out
 }
 
-export async function play(seed: number, operations: Operation[]): Promise<void> {
+/** Each start of the engine takes the next of `strategies`. */
+export async function play(
+  seed: number,
+  operations: Operation[],
+  strategies: readonly CompactionStrategy[] = ['leveled'],
+): Promise<void> {
   const sim = simIo(seed)
   await sim.run(async () => {
     const options = {
@@ -143,7 +149,9 @@ export async function play(seed: number, operations: Operation[]): Promise<void>
       level0Tables: 3,
       codecs: ['none', 'lz4', 'zstd'] as const,
     }
-    let lsm: LsmEngine = await openEngine(options)
+    let starts = 0
+    const start = () => openEngine({ ...options, compaction: strategies[starts++ % strategies.length] })
+    let lsm: LsmEngine = await start()
     const model = new MemoryEngine()
     let now = 10
     let index = 0
@@ -168,7 +176,7 @@ export async function play(seed: number, operations: Operation[]): Promise<void>
         await lsm.flush()
         for (const cursor of cursors.splice(0)) cursor.ours.close()
         await lsm.close()
-        lsm = await openEngine(options)
+        lsm = await start()
         assert.equal(lsm.applied(1), index)
       } else if (o.op === 'excise') {
         for (const cursor of cursors.splice(0)) cursor.ours.close()
@@ -251,8 +259,26 @@ export async function play(seed: number, operations: Operation[]): Promise<void>
 
 test('random operations have the same answers on the LSM engine and on the model', async () => {
   const runs = Number(process.env.STORAGE_RUNS ?? 150)
-  await fc.assert(fc.asyncProperty(fc.nat(), fc.array(operation, { minLength: 5, maxLength: 60, size: 'max' }), play), {
-    numRuns: runs,
+  await fc.assert(
+    fc.asyncProperty(fc.nat(), fc.array(operation, { minLength: 5, maxLength: 60, size: 'max' }), (seed, operations) =>
+      play(seed, operations),
+    ),
+    {
+      numRuns: runs,
+      seed: Number(process.env.STORAGE_SEED ?? 42),
+    },
+  )
+})
+
+test('size-tiered compaction matches the model, also when restarts switch the strategy', async () => {
+  const strategies = fc.constantFrom<CompactionStrategy[]>(
+    ['size-tiered'],
+    ['size-tiered', 'leveled'],
+    ['leveled', 'size-tiered'],
+  )
+  const operations = fc.array(operation, { minLength: 20, maxLength: 120, size: 'max' })
+  await fc.assert(fc.asyncProperty(fc.nat(), operations, strategies, play), {
+    numRuns: Number(process.env.STORAGE_RUNS ?? 40),
     seed: Number(process.env.STORAGE_SEED ?? 42),
   })
 })

@@ -5,6 +5,7 @@ import { after } from 'node:test'
 import { nodeIo } from '../../io/node/index.ts'
 import { engineConformance } from '../engine.conformance.ts'
 import { streamsConformance } from '../streams.conformance.ts'
+import type { CompactionStrategy } from './compaction/strategy.ts'
 import { openEngine } from './lsm-engine.ts'
 
 const home = mkdtempSync(join(tmpdir(), 'lattice-lsm-'))
@@ -16,9 +17,10 @@ after(async () => {
 
 let count = 0
 const open = () => openEngine({ io, directory: join(home, String(++count)), memtableBytes: 1 << 20 })
-const openSmall = () =>
+const openSmall = (compaction: CompactionStrategy = 'leveled') =>
   openEngine({
     io,
+    compaction,
     directory: join(home, String(++count)),
     memtableBytes: 1 << 16,
     tableBytes: 8 << 10,
@@ -28,5 +30,7 @@ const openSmall = () =>
   })
 engineConformance('LSM engine', open)
 engineConformance('LSM engine of small parts', openSmall)
+engineConformance('size-tiered LSM engine', () => openSmall('size-tiered'))
+streamsConformance('size-tiered LSM engine', () => openSmall('size-tiered'))
 streamsConformance('LSM engine', open)
 streamsConformance('LSM engine of small parts', openSmall)

@@ -126,6 +126,7 @@ export class LsmEngine implements Engine {
       (error) => this.#backgroundFailed('compaction', error),
     )
     this.#compactor.stopped = () => this.#compacting.stopped || io.dead
+    this.#compactor.drained = () => this.#relieve()
     this.#compacting.kick()
   }
 
@@ -344,6 +345,11 @@ export class LsmEngine implements Engine {
     this.#byHand = true
     this.#compacting.kick()
     await this.#compacting.idle()
+  }
+
+  /** Resolves when no compaction is due. Unlike `compact`, it starts none early. */
+  compactionsDone(): Promise<void> {
+    return this.#compacting.idle()
   }
 
   estimate(span: Span): { bytes: number; entries: number } {

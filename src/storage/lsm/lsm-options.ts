@@ -7,6 +7,7 @@ import type { Io } from '../../io/index.ts'
 import type { Ballast } from '../ballast.ts'
 import type { Codec } from './codec.ts'
 import type { PickRules } from './compaction/pick.ts'
+import type { CompactionStrategy } from './compaction/strategy.ts'
 
 export interface LsmOptions {
   readonly io: Io
@@ -22,9 +23,11 @@ export interface LsmOptions {
   readonly blockBytes?: number
   /** Codec per level, the last one for all below. Default: LZ4 to level 5, zstd. */
   readonly codecs?: readonly Codec[]
+  /** Default 'leveled'. */
+  readonly compaction?: CompactionStrategy
   /** Tables of level 0 that start a compaction. Default 4. */
   readonly level0Tables?: number
-  /** Limit of level 1, ten times more for each level below. Default 64 MiB. */
+  /** Leveled compaction's limit of level 1, ten times more for each level below. Default 64 MiB. */
   readonly baseBytes?: number
   /** Memtables waiting to be flushed at which writes should wait. Default 3. */
   readonly stallMemtables?: number
@@ -42,6 +45,7 @@ export interface LsmSettings {
   readonly tableBytes: number
   readonly blockBytes: number
   readonly codecs: readonly Codec[]
+  readonly compaction: CompactionStrategy
   readonly rules: PickRules
   readonly stallMemtables: number
   readonly stallTables: number
@@ -56,6 +60,7 @@ export function settingsOf(options: LsmOptions): LsmSettings {
     tableBytes: options.tableBytes ?? 8 << 20,
     blockBytes: options.blockBytes ?? 16 << 10,
     codecs: options.codecs ?? ['lz4', 'lz4', 'lz4', 'lz4', 'lz4', 'lz4', 'zstd'],
+    compaction: options.compaction ?? 'leveled',
     rules: { level0Tables: options.level0Tables ?? 4, baseBytes: options.baseBytes ?? 64 << 20, garbageShare: 0.25 },
     stallMemtables: options.stallMemtables ?? 3,
     stallTables: options.stallTables ?? 20,

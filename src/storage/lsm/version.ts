@@ -3,7 +3,7 @@
  * edit, and a cursor keeps the one it began with, and so its files, alive.
  *
  *   level 0     tables of flushes, newest first, ranges may overlap
- *   level 1 …   tables in key order, ranges disjoint, each level about ten times the one above
+ *   level 1 …   tables in key order, ranges disjoint, older than the level above: one sorted run each
  *
  * Not here: how versions follow each other (manifest.ts, table-set.ts).
  */

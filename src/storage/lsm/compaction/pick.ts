@@ -1,5 +1,5 @@
 /**
- * Chooses what to compact next. A pure function of the levels' tables, so that a golden script can show its choices.
+ * Leveled compaction: chooses what to compact next. A pure function of the levels' tables, so a test can list its choices.
  *
  *   level 0     tables of flushes: from `level0Tables` of them on they are merged into level 1
  *   level n     above baseBytes × 10^(n−1): one table, and what it overlaps in level n + 1
@@ -25,13 +25,20 @@ export interface Pick {
   readonly outputLevel: number
   /** Tables of `level`, as the level orders them. */
   readonly upper: readonly TableMeta[]
+  /** Further inputs from the levels between `level` and `outputLevel`, newest first. */
+  readonly middle?: readonly LevelInput[]
   /** Tables of `outputLevel` that overlap them; none when a level is rewritten in place. */
   readonly lower: readonly TableMeta[]
-  /** The upper tables change level as they are. */
+  /** The upper and middle tables change level as they are. */
   readonly move: boolean
 }
 
-type Levels = readonly (readonly TableMeta[])[]
+export interface LevelInput {
+  readonly level: number
+  readonly tables: readonly TableMeta[]
+}
+
+export type Levels = readonly (readonly TableMeta[])[]
 
 /** Bytes that a level may have before it is compacted into the next. */
 export function levelLimit(level: number, rules: PickRules): number {
@@ -90,8 +97,7 @@ function pickLevel(levels: Levels, level: number, collected: Timestamp): Pick {
 function pickGarbage(levels: Levels, collected: Timestamp, rules: PickRules): Pick | undefined {
   for (let level = 0; level < levels.length; level++) {
     for (const table of levels[level]) {
-      if (table.collectable > collected) continue
-      if (table.superseded + table.deletions < rules.garbageShare * table.entries) continue
+      if (!hasGarbage(table, collected, rules)) continue
       if (level === 0) return pickLevel0(levels, collected)
       const beneath = levels.slice(level + 1).some((below) => overlapping(below, [table]).length > 0)
       if (!beneath) return { level, outputLevel: level, upper: [table], lower: [], move: false }
@@ -105,6 +111,11 @@ function pickGarbage(levels: Levels, collected: Timestamp, rules: PickRules): Pi
     }
   }
   return undefined
+}
+
+/** Whether enough of a table can be collected to justify a rewrite. */
+export function hasGarbage(table: TableMeta, collected: Timestamp, rules: PickRules): boolean {
+  return table.collectable <= collected && table.superseded + table.deletions >= rules.garbageShare * table.entries
 }
 
 /** The tables of a sorted level that overlap the range of some others. */

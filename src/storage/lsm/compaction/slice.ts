@@ -19,14 +19,23 @@ export interface Slice {
   readonly end: Uint8Array
 }
 
+const manyTables = 64
+
 export function cutSlices(tables: readonly LevelTable[], targetBytes: number): Slice[] {
   const blocks: { key: Uint8Array; bytes: number }[] = []
+  // A merge of whole sorted runs sorts groups of blocks: sorting every block would hold the event loop for too long.
+  const groupBytes = tables.length > manyTables ? targetBytes / 16 : 0
   for (const { meta, file } of tables) {
     const { index } = file
+    let group: (typeof blocks)[number] | undefined
     for (let block = 0; block < index.count; block++) {
       const key = index.bytes.subarray(index.keyStart[block], index.keyStart[block + 1])
       if (compareKeys(key, meta.end) >= 0) break
-      blocks.push({ key: compareKeys(key, meta.start) < 0 ? meta.start : key, bytes: index.stored[block] })
+      if (group === undefined || group.bytes >= groupBytes) {
+        group = { key: compareKeys(key, meta.start) < 0 ? meta.start : key, bytes: 0 }
+        blocks.push(group)
+      }
+      group.bytes += index.stored[block]
     }
   }
   blocks.sort((a, b) => compareKeys(a.key, b.key))

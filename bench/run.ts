@@ -12,6 +12,7 @@ import { ensureInstalled } from '../tools/side-packages.ts'
 const peers: Record<string, readonly string[]> = {
   cluster: ['@grpc/grpc-js'],
   events: ['better-sqlite3', 'pouchdb'],
+  quorum: ['cassandra-driver'],
   storage: ['@nxtedition/rocksdb', 'classic-level', 'lmdb'],
 }
 

@@ -39,8 +39,8 @@ export interface TableDefiner extends TableTraits, TableHooks {
   checkIndex?(table: RelationDescriptor, index: IndexInfo): void
   /** Completes a new descriptor before it is first saved. */
   define?(session: DdlContext, table: RelationDescriptor): Writing<RelationDescriptor>
-  /** Returns true to accept TRUNCATE without the capability. The method keeps its rows. */
-  ignoresTruncate?(table: RelationDescriptor): boolean
+  /** Validates TRUNCATE. Returns true to accept it without the capability; the method then keeps its rows. */
+  truncating?(session: DdlContext, table: RelationDescriptor): boolean
   /** Replaces REFRESH for a materialized view that the method maintains. CREATE does not fill such a view. */
   refresh?(session: DdlContext, view: RelationDescriptor, skipData: boolean): void
 }

@@ -96,7 +96,7 @@ const localMethod: TableMethod = {
     return settlePendingKey(session, table, action)
   },
   // A parallel pg_restore truncates each table that it has just created. The events stay.
-  ignoresTruncate: (table) => pendingKey(table) !== undefined,
+  truncating: (_session, table) => pendingKey(table) !== undefined,
   dropping(session, table) {
     session.notice(`the events of "${table.name}" stay in the event database "${storeName(session.catalog, table)}"`)
   },

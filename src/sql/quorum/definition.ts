@@ -59,6 +59,17 @@ export const quorumDefinition = {
     checkAlteration(table, action)
     return false
   },
+  /** A node that missed the TRUNCATE would go on acknowledging writes to the discarded rows. */
+  truncating(session, table) {
+    const { peers, replica } = quorumSession(session).quorum.node
+    const down = replica.ring(replicasOfTable(table))?.state.nodes.filter(({ id, lost }) => !lost && !peers.isUp(id))
+    if (!down?.length) return false
+    throw new DbError(
+      'connection_failure',
+      `TRUNCATE of quorum table "${table.name}" needs all nodes (down: ${down.map(({ id }) => id).join(', ')})`,
+      { detail: 'Nothing was deleted.', hint: 'Use DELETE, or retry when the nodes are back or decommissioned.' },
+    )
+  },
   *optionsSet(session, table) {
     ttlMicros(table, session.types)
   },

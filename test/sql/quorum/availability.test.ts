@@ -61,6 +61,20 @@ test('a write that times out may have happened, and then reaches all replicas', 
   assert.deepEqual(await on(3, 'all')('select v from t where id = 1'), ['new'])
 })
 
+test('TRUNCATE needs every node, so it does not discard the later writes of one that is cut off', async () => {
+  await using run = await started()
+  const { cluster, on, until } = run
+  cluster.partition([1, 2], [3])
+  await cluster.advance('10s')
+  await assert.rejects(on(1)('truncate t'), { sqlstate: '08006', message: /down: 3/ })
+  await on(1)('delete from t')
+  await on(3, 'one')(`insert into t values (1, 'later')`)
+  cluster.heal()
+  await until(1, 'table t', '1 later')
+  await on(1)('truncate t')
+  assert.deepEqual(await on(3, 'all')('table t'), [])
+})
+
 test('a read does not wait for a replica that has just stalled', async () => {
   await using run = await started()
   const { cluster, on } = run

@@ -220,7 +220,7 @@ function* truncate(session: DdlContext, node: any): Command {
     const relation = yield* openRelation(session, n.RangeVar, accessExclusive, 'D')
     if (relation.relkind !== 'r') throw new DbError('wrong_object_type', `"${relation.name}" is not a table`)
     refuseForeignTemporary(session.names, relation, 'truncate')
-    if (!tableDefiners.of(relation).ignoresTruncate?.(relation)) requireCapability(relation, 'truncate', 'TRUNCATE')
+    if (!tableDefiners.of(relation).truncating?.(session, relation)) requireCapability(relation, 'truncate', 'TRUNCATE')
     tables.push(relation)
   }
   for (const [i, table] of [...tables].entries()) {

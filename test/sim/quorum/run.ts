@@ -22,6 +22,8 @@ export interface QuorumRunOptions {
   readonly plan?: Partial<Plan>
 }
 
+/** Small segments rotate during a run, and the space reserved for them is cheap to simulate. */
+const segmentBytes = 128 * 1024
 const clients = 4
 const meanPauseMs = 250
 const convergenceSeconds = 90
@@ -47,7 +49,7 @@ class Run {
     this.#options = options
     const plan = (this.#plan = drawPlan(new SimRandom(`quorum ${options.seed}`), options.plan))
     const { delayMicros, memtableBytes } = plan
-    this.#nodes = new SimNodes(options.seed, { count: plan.nodes, delayMicros, memtableBytes })
+    this.#nodes = new SimNodes(options.seed, { count: plan.nodes, delayMicros, memtableBytes, segmentBytes })
     this.#random = this.#nodes.world.random.fork('quorum')
     this.#workload = new Workload(this.#nodes, plan)
     this.#nemesis = new Nemesis(this.#nodes, plan, this.#workload.history, this.#random.fork('nemesis'))

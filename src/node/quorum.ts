@@ -29,6 +29,7 @@ export async function openQuorum(
   const network = cluster && {
     transport: cluster.transport,
     isUp: (id: number) => cluster.host.liveness.hears(id),
+    isClockVerified: () => cluster.host.clockGuard.trusted,
     roundTripMs: (id: number) => cluster.membership.roundTripMs(id),
   }
   const self = cluster?.host.nodeId ?? standaloneId

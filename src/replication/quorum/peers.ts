@@ -13,6 +13,8 @@ export interface QuorumNetwork {
   /** Returns whether the node has responded recently. */
   isUp(node: NodeId): boolean
   roundTripMs(node: NodeId): number | undefined
+  /** Returns whether this node's wall clock agrees with those of the others. */
+  isClockVerified(): boolean
 }
 
 export const requestTimeoutMs = 2_000

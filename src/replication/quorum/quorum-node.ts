@@ -69,7 +69,7 @@ export class QuorumNode {
     const { io, network } = options
     this.#options = options
     this.replica = replica
-    this.clock = new CellClock(io.clock)
+    this.clock = new CellClock(io.clock, () => network?.isClockVerified() ?? false)
     const service = new ReplicaService(replica, this.clock, {
       streamedEpoch: (replicas) => {
         const ring = replica.ring(replicas)!

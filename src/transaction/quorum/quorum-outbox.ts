@@ -71,6 +71,8 @@ export async function outboxHorizon(store: TransactionStore): Promise<Timestamp 
     if (error instanceof DbError) return undefined
     throw error
   }
+  // The scan waits while this node's clock is wrong, so the first reading may be far ahead. A seal is never lowered.
+  oldest = Math.min(oldest, store.io.clock.wallMicros() - sealLagMicros)
   return oldest > 0 ? oldest : undefined
 }
 

@@ -60,3 +60,34 @@ test('decommissioning it again while it is dead gives its rows up', () =>
     const finish = await interruptDecommission(nodes)
     assert.ok((await finish()) < 100)
   }))
+
+const hourMicros = 3_600_000_000
+
+test('a clock that is ahead while a repair round starts does not seal the future', () =>
+  scenario(3, async (nodes) => {
+    const [{ io, opened }, { client }] = nodes.nodes
+    await client!.query("create table t (id int primary key) with (replication = 'quorum')")
+    await client!.query('insert into t values (1)')
+    assert.ok(await nodes.until(() => opened!.quorum.node.stats.repairRounds > 0, 20_000))
+    await nodes.sleep(4_800)
+    io.clock.wallOffsetMicros = hourMicros
+    await nodes.sleep(2_500)
+    io.clock.wallOffsetMicros = 0
+    await nodes.sleep(8_000)
+    await client!.query('insert into t values (2)')
+  }))
+
+test("once a node's clock is corrected, its writes no longer override later ones", () =>
+  scenario(3, async (nodes) => {
+    const [{ client }, wrong] = nodes.nodes
+    await client!.query("create table t (id int primary key, v text) with (replication = 'quorum')")
+    await wrong.client!.query("insert into t values (1, 'before')")
+    wrong.io.clock.wallOffsetMicros = hourMicros
+    wrong.opened!.quorum.node.clock.next()
+    wrong.io.clock.wallOffsetMicros = 0
+    await nodes.sleep(2_000)
+    await wrong.client!.query("insert into t values (2, 'earlier')")
+    await nodes.sleep(1_000)
+    await client!.query("insert into t values (2, 'later')")
+    assert.deepEqual((await client!.query('select v from t where id = 2')).rows, [{ v: 'later' }])
+  }))

@@ -168,7 +168,7 @@ export class PartitionReplica {
   #measureLease(): void {
     const { liveness, nodeId } = this.#host
     const acknowledged = new Set<number>([this.id])
-    for (const p of this.raft.progress()) if (p.recentlyActive) acknowledged.add(p.replica)
+    for (const p of this.raft.progress()) if (p.countsForLease) acknowledged.add(p.replica)
     const { voters, outgoing } = this.raft.configuration
     let until = Number.POSITIVE_INFINITY
     let ceiling = Number.POSITIVE_INFINITY

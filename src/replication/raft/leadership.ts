@@ -232,9 +232,13 @@ export class Leadership {
     return quorum.agrees(s.configuration, (id) => {
       if (id === s.id) return true
       const pr = this.progress.get(id)
-      if (pr === undefined || pr.ackedRound < pr.promiseRound || pr.match < this.termStart) return false
-      return s.liveness.supportedBy(id)
+      return pr !== undefined && this.countsForLease(pr) && s.liveness.supportedBy(id)
     })
+  }
+
+  /** Returns whether a follower has acknowledged this term's log since its node's current promise began. */
+  countsForLease(pr: Progress): boolean {
+    return pr.ackedRound >= pr.promiseRound && pr.match >= this.termStart
   }
 
   restarted(replica: number): void {

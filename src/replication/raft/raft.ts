@@ -53,6 +53,7 @@ export interface ProgressView {
   readonly inflightBytes: number
   readonly learner: boolean
   readonly recentlyActive: boolean
+  readonly countsForLease: boolean
 }
 
 export class Raft {
@@ -312,7 +313,8 @@ export class Raft {
     for (const pr of this.#lead?.progress.values() ?? []) {
       if (pr.leaving) continue
       const { replica, match, next, state, inflightBytes, learner, recentlyActive } = pr
-      out.push({ replica, match, next, state, inflightBytes, learner, recentlyActive })
+      const countsForLease = this.#lead!.countsForLease(pr)
+      out.push({ replica, match, next, state, inflightBytes, learner, recentlyActive, countsForLease })
     }
     return out
   }

@@ -62,6 +62,10 @@ export class QuorumNode {
   /** Set when a ring changes: maintenance then starts over. */
   #interrupted = false
   #nextRepairMicros = 0
+  /** An idle node rests only as long as the last round took. */
+  #nextIdleRepairMicros = 0
+  /** The count of reads and row changes at the last tick. */
+  #activity = 0
   #throttledUntil = 0
   #live = ''
 
@@ -159,10 +163,14 @@ export class QuorumNode {
     // A node that returns does not wait for the end of a long rest.
     if (live !== this.#live) this.#nextRepairMicros = Math.min(this.#nextRepairMicros, began + minRepairRestMicros)
     this.#live = live
-    if (began < this.#nextRepairMicros) return
+    const activity = replica.changes + this.stats.reads
+    const isIdle = activity === this.#activity
+    this.#activity = activity
+    if (began < (isIdle ? Math.min(this.#nextRepairMicros, this.#nextIdleRepairMicros) : this.#nextRepairMicros)) return
     for (const ring of this.rings) await this.#antiEntropy.run(ring)
     for (const table of [...replica.tables.values()]) await purgeTable(replica, table, this.#pause)
     const now = clock.monotonicMicros()
+    this.#nextIdleRepairMicros = now + Math.max(minRepairRestMicros, now - began)
     this.#nextRepairMicros =
       now + Math.min(maxRepairRestMicros, Math.max(minRepairRestMicros, restFactor * (now - began)))
   }

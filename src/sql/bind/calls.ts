@@ -144,11 +144,19 @@ export function chooseFunction(
     }
   }
   if (!called && meansCast(context, parts, candidates, types)) return undefined
-  const chosen = choose(context, candidates, types)
+  const preferred = candidates.filter(({ row }) => !isLateBuiltin(row))
+  const chosen =
+    choose(context, preferred, types) ??
+    (preferred.length < candidates.length ? choose(context, candidates, types) : undefined)
   if (chosen === 'ambiguous' || (chosen !== undefined && candidates.some((c) => isAsGood(context, c, chosen))))
     throw notUnique(signature(context, parts, types))
   if (chosen === undefined) return undefined
   return settle(context, chosen, types)
+}
+
+/** LatticeDB's functions after the first release yield to users' functions of the same name, whose calls must keep working. */
+export function isLateBuiltin({ oid: id, source }: FunctionRow): boolean {
+  return id < oid.firstExtensionOid && source.startsWith('lattice_')
 }
 
 export function notUnique(call: string): DbError {

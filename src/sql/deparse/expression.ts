@@ -8,7 +8,7 @@
  * Not here: whole queries (query.ts), DDL (definitions.ts), when parentheses can go (parentheses.ts).
  */
 
-import { functionRow } from '../bind/calls.ts'
+import { functionRow, isLateBuiltin } from '../bind/calls.ts'
 import type { BindContext } from '../bind/context.ts'
 import { rowCtid } from '../bind/scope.ts'
 import { formatType, quoteIdentifier } from '../bind/type-name.ts'
@@ -299,6 +299,7 @@ export function functionName(d: { readonly context: Pick<BindContext, 'names' | 
   const { names } = d.context
   const schema = schemaOfFunction(names.catalog, func)
   const name = quoteIdentifier(row.name)
+  if (isLateBuiltin(row) && names.catalog.functionsNamed(row.name).length > 0) return `pg_catalog.${name}`
   if (schema === pgCatalog || (schema !== names.temporarySchema && effectivePath(names).includes(schema))) return name
   return `${quoteIdentifier(schemaName(names, schema))}.${name}`
 }

@@ -228,3 +228,13 @@ test('a large INSERT sends its rows as it goes, unless it is in a transaction bl
   await assert.rejects(rows(failing), { sqlstate: '22012' })
   assert.deepEqual(await rows('select count(*) between 60 and 70 from t'), ['true'])
 })
+
+test("a user's function named token keeps its calls", async () => {
+  await using db = await open(':memory:')
+  const rows = rowsOf(db)
+  const [builtIn] = await rows('select token(1)')
+  await rows('create view ring as select token(1)')
+  await rows(`create function token(bigint) returns text return 'mine'`)
+  assert.deepEqual(await rows(`select token(1) a, token('1') b, pg_catalog.token(1) c`), [`mine mine ${builtIn}`])
+  assert.match(String(await rows(`select pg_get_viewdef('ring')`)), /pg_catalog\.token/)
+})

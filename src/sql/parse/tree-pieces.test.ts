@@ -71,5 +71,5 @@ test('errors come through with code, position and hint', () => {
 
 test('a tree that would take too much memory is refused', () => {
   const tree = { statements: parse(texts['rows of values']) }
-  assert.throws(() => cutTree(tree, 100_000), { code: 'program_limit_exceeded', message: /more terms/ })
+  assert.throws(() => cutTree(tree, 100_000), { code: 'program_limit_exceeded', message: /too many terms/ })
 })

@@ -96,7 +96,7 @@ test('a text that outgrows the memory to parse it is refused, and the next is pa
   const client = await connect()
   const rows = (count: number) => `select count(*)::int as n from (values ${'(1),'.repeat(count)}(1)) v`
   // Its tree is larger than the grammar's memory: that worker ends.
-  await assert.rejects(client.query(rows(4_000_000)), { code: 'program_limit_exceeded', message: /more terms/ })
+  await assert.rejects(client.query(rows(4_000_000)), { code: 'program_limit_exceeded', message: /too many terms/ })
   assert.deepEqual((await client.query(rows(20_000))).rows, [{ n: 20_001 }])
   // Texts that statements make are parsed where they run.
   await assert.rejects(client.query(`do $$ begin execute '${'x'.repeat(10)}' || repeat(' ', 2000000); end $$`), {

@@ -13,11 +13,15 @@ import { progress } from './progress.ts'
 
 const root = resolve(import.meta.dirname, '..')
 
+/** Files that would take `npm test` close to ten minutes. CI runs them as a group of their own. */
+const slow = ['test/torture/storage.test.ts', 'test/sql/scripts/gateway.test.ts']
+
 /** In starting order: long files first, so that no core is idle at the end. */
 const groups: Record<string, readonly string[]> = {
   tidy: ['test/tidy/*.test.ts'],
   suites: ['test/{torture,sim,golden,conformance,sql,clients,bad-input,formats,events}/**/*.test.ts'],
   unit: ['src/**/*.test.ts', 'test/*.test.ts'],
+  slow,
   cluster: ['test/cluster/*.test.ts'],
   pack: ['test/pack/pack.test.ts'],
   runners: ['test/pack/runners.test.ts'],
@@ -29,7 +33,7 @@ function filesOf(group: string): string[] {
   return patterns.flatMap((pattern) => {
     const files = globSync(pattern, { cwd: root, exclude: ['**/node_modules/**'] })
     if (files.length === 0) throw new Error(`no test matches ${pattern}`)
-    return files.sort()
+    return files.filter((file) => group === 'slow' || !slow.includes(file)).sort()
   })
 }
 

@@ -18,6 +18,8 @@ export interface OpenedQuorum extends SqlQuorum {
 
 /** A standalone node becomes node 1 if it is converted to a cluster, and keeps its ranges. */
 const standaloneId = 1
+/** Longer than a lease, so that a short stall of either node delays requests instead of failing them. */
+const downAfterMicros = 2_000_000
 
 export async function openQuorum(
   io: Io,
@@ -28,7 +30,7 @@ export async function openQuorum(
   const { store, engine, log } = opened
   const network = cluster && {
     transport: cluster.transport,
-    isUp: (id: number) => cluster.host.liveness.hears(id),
+    isUp: (id: number) => cluster.host.liveness.hears(id, downAfterMicros),
     isClockVerified: () => cluster.host.clockGuard.trusted,
     roundTripMs: (id: number) => cluster.membership.roundTripMs(id),
   }

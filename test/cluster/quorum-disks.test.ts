@@ -10,7 +10,7 @@ import { promisify } from 'node:util'
 import { EventStore } from '../../src/client/events/index.ts'
 import { open } from '../../src/client/index.ts'
 import { rowsOf } from '../sql/quorum/rows.ts'
-import { startNode } from './node-process.ts'
+import { startNode, statusOf } from './node-process.ts'
 import { ProcessCluster, until } from './process-cluster.ts'
 
 const directory = mkdtempSync(join(tmpdir(), 'lattice-quorum-disks-'))
@@ -20,6 +20,13 @@ after(() => cluster.close())
 async function on(node: number, text: string, level = 'quorum'): Promise<string> {
   await using db = await open(`${cluster.node(node).url}?lattice.consistency=${level}`)
   return String(await rowsOf(db)(text))
+}
+
+/** Retries while a busy machine makes nodes look down. */
+async function countAtAll(node: number): Promise<string> {
+  let count = ''
+  await until('all replicas', 30_000, async () => (count = await on(node, 'select count(*) from q', 'all')) !== '')
+  return count
 }
 
 const holds = (node: number, expected: string): Promise<void> =>
@@ -47,7 +54,7 @@ test('rows survive a crash, a program that uses only events, and the conversion 
 
   await cluster.form(3)
   await holds(3, '1000 0')
-  assert.equal(await on(2, 'select count(*) from q', 'all'), '1000')
+  assert.equal(await countAtAll(2), '1000')
 })
 
 test('a restored disk is refused, and its replacement does not bring back purged rows', {
@@ -69,8 +76,12 @@ test('a restored disk is refused, and its replacement does not bring back purged
   assert.match(refusal, /has lost durable log entries/)
 
   await cluster.start(4, [1])
+  await until('node 3 to count as dead', 60_000, async () => {
+    const { members } = await statusOf(cluster.node(1))
+    return members.some(({ node, state }: { node: number; state: string }) => node === 3 && state === 'dead')
+  })
   const launcher = resolve(import.meta.dirname, '../../bin/lattice')
   await promisify(execFile)(launcher, ['decommission', '3', '--http', `127.0.0.1:${cluster.node(1).httpPort}`])
   await holds(4, '10 0')
-  assert.equal(await on(4, 'select count(*) from q', 'all'), '10')
+  assert.equal(await countAtAll(4), '10')
 })

@@ -164,8 +164,8 @@ export class NodeLiveness {
   }
 
   /** Whether the node has answered us lately. */
-  hears(node: number): boolean {
-    return node === this.#self || this.#now() - (this.#heard.get(node) ?? Number.NEGATIVE_INFINITY) <= leaseMicros
+  hears(node: number, withinMicros = leaseMicros): boolean {
+    return node === this.#self || this.#now() - (this.#heard.get(node) ?? Number.NEGATIVE_INFINITY) <= withinMicros
   }
 
   /** Whether the node's disk has room, as far as it has said. */

@@ -61,6 +61,16 @@ test('a write that times out may have happened, and then reaches all replicas', 
   assert.deepEqual(await on(3, 'all')('select v from t where id = 1'), ['new'])
 })
 
+test('a stall of a second delays a request and does not fail it', async () => {
+  await using run = await started()
+  const { cluster, on } = run
+  cluster.pause(3)
+  await cluster.advance('900ms')
+  const resuming = cluster.advance('100ms').then(() => cluster.resume(3))
+  await Promise.all([on(1, 'all')(`insert into t values (1, 'new')`), resuming])
+  assert.deepEqual(await on(3, 'one')('select v from t where id = 1'), ['new'])
+})
+
 test('TRUNCATE needs every node, so it does not discard the later writes of one that is cut off', async () => {
   await using run = await started()
   const { cluster, on, until } = run

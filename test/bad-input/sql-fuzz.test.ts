@@ -282,12 +282,14 @@ function count(outcome: string): void {
 /** Runs a script as the wire does. Answers what is no proper error. */
 async function run(io: ReturnType<typeof nodeIo>, session: SqlSession, text: string): Promise<unknown> {
   let wrong: unknown
+  const deadline = performance.now() + patience
   try {
     const script = session.script(text)
     for (let portal = script.next(); portal !== undefined; portal = script.next()) {
       void portal.fields
       if (portal.copy?.direction === 'in') throw new DbError('query_canceled', 'no data')
       for (let step = portal.run(sink, 0); step !== END; step = portal.run(sink, 0)) {
+        assert.ok(performance.now() < deadline, 'the statement has outlived its time limit')
         if (step === WAIT) await portal.ready()
         else await io.tasks.yield()
       }
@@ -347,6 +349,8 @@ test(`mutated statements have proper errors (SEED=${seed} STATEMENTS=${statement
     if (wrong !== undefined)
       found.push(`${(wrong as Error).stack?.split('\n').slice(0, 4).join('\n')}\n  in: ${text.slice(0, 2000)}`)
     if (took > patience) found.push(`${took.toFixed()} ms\n  in: ${text.slice(0, 2000)}`)
+    // The corpus has pg_dump's statements, which remove the time limit.
+    if (/statement_timeout/i.test(text)) await run(io, session, 'set statement_timeout = 300')
     if (session.status !== 'I' && i % 7 === 0) await run(io, session, 'rollback')
   }
   if (process.env.SHOW !== undefined) console.log([...outcomes].sort((a, b) => b[1] - a[1]).slice(0, 25))

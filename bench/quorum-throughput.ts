@@ -155,7 +155,7 @@ export async function benchThroughput(directory: string, options: Options, repor
   const settings: Settings = {
     clients: options.number('clients', 64),
     seconds: options.number('seconds', 8),
-    warmup: options.number('warmup', 24),
+    warmup: options.number('warmup', 140),
     keys: options.number('keys', 10_000),
   }
   const heap = options.text('heap') ?? '2g'

@@ -2,7 +2,7 @@
  * `npm run bench:quorum`: quorum tables on three nodes. All nodes and clients share this machine.
  *
  *   node bench/run.ts quorum [--only throughput|repair] [--json]
- *     throughput beside Cassandra   [--clients 64] [--seconds 8] [--warmup 24] [--keys 10000] [--heap 2g]
+ *     throughput beside Cassandra   [--clients 64] [--seconds 8] [--warmup 140] [--keys 10000] [--heap 2g]
  *     repair after lost hints       [--rows 1000000] [--changes 200000]
  */
 import { mkdtempSync, rmSync } from 'node:fs'

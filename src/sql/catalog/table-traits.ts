@@ -48,6 +48,8 @@ export interface TableTraits {
   /** Completes "a table that …" in error messages. */
   readonly description: string
   readonly capabilities: ReadonlySet<TableCapability>
+  /** Its tables are served after a restart without a majority, so each node keeps a copy of the catalog. */
+  readonly needsCatalogCopy?: boolean
   /** Error hints for missing capabilities. */
   readonly hints?: Readonly<Partial<Record<TableCapability, string>>>
   owns(relation: TableKind): boolean

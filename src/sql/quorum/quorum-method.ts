@@ -21,6 +21,7 @@ const quorumMethod: TableMethod = {
   name: 'quorum',
   description: 'is replicated by quorum',
   capabilities: new Set(['insert', 'update', 'delete', 'truncate', 'indexes', 'primaryKey', 'alter', 'offline']),
+  needsCatalogCopy: true,
   owns: (relation) => replicationOf(relation) === 'quorum',
   service: (database, { quorum }) => quorum && new QuorumService(database, quorum),
   estimateRows(context, table) {

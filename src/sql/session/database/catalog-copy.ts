@@ -1,6 +1,6 @@
 /**
  * A cluster node's durable copy of the catalog, from which it starts when the catalog has no majority. The copy exists only
- * while quorum tables do. It is written in the background, so it may lag: it never justifies a lease.
+ * while a table needs it. It is written in the background, so it may lag: it never justifies a lease.
  *
  * docs/formats/catalog.md describes the file.
  */
@@ -9,7 +9,7 @@ import { DbError } from '../../../base/index.ts'
 import { type Io, readText, type Timer } from '../../../io/index.ts'
 import type { Change } from '../../catalog/catalog.ts'
 import type { CatalogEntry } from '../../catalog/catalog-store.ts'
-import { replicationOf } from '../../catalog/table-traits.ts'
+import { tableTraits } from '../../catalog/table-traits.ts'
 
 const fileName = 'CATALOG'
 /** Changes within this time share one write. */
@@ -54,7 +54,7 @@ export class CatalogCopy {
 
   /** Schedules a write if the changes call for one. */
   changed(changes: readonly Change[]): void {
-    if (!changes.some(this.#wanted ? isCopied : isQuorumTable)) return
+    if (!changes.some(this.#wanted ? isCopied : needsCopy)) return
     this.#wanted = this.#dirty = true
     this.#schedule()
   }
@@ -83,7 +83,7 @@ export class CatalogCopy {
     const entries = this.#entries().filter(({ change }) => isCopied(change))
     this.#dirty = false
     try {
-      if (entries.some(({ change }) => isQuorumTable(change))) await this.#replace(entries)
+      if (entries.some(({ change }) => needsCopy(change))) await this.#replace(entries)
       else {
         if ((await disk.list(this.#directory)).includes(fileName)) await disk.remove(this.#path)
         this.#wanted = this.#dirty
@@ -131,6 +131,6 @@ function isCopied({ kind }: Change): boolean {
   return kind !== 'statistics'
 }
 
-function isQuorumTable({ descriptor }: Change): boolean {
-  return descriptor?.kind === 'relation' && replicationOf(descriptor) === 'quorum'
+function needsCopy({ descriptor }: Change): boolean {
+  return descriptor?.kind === 'relation' && tableTraits.of(descriptor).needsCatalogCopy === true
 }

@@ -41,7 +41,7 @@ export const tableCapabilities = [
 export type TableCapability = (typeof tableCapabilities)[number]
 
 /** The fields that select a method. CREATE knows them before it has a descriptor. */
-export type TableKind = Pick<RelationDescriptor, 'relkind' | 'options'>
+export type TableKind = Pick<RelationDescriptor, 'relkind' | 'options' | 'partitionOf'>
 
 export interface TableTraits {
   readonly name: string

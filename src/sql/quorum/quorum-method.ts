@@ -1,5 +1,4 @@
 /** The table method of quorum tables: leaderless replication with a consistency level per request. */
-import { replicationOf } from '../catalog/table-traits.ts'
 import { findParticipant } from '../execute/participant.ts'
 import { registerTableMethod, type TableMethod } from '../methods/table-method.ts'
 import { registerAdministration } from './administration.ts'
@@ -8,7 +7,7 @@ import { quorumPaths } from './quorum-paths.ts'
 import { quorumReport } from './quorum-report.ts'
 import { QuorumService } from './quorum-service.ts'
 import { QuorumSession } from './quorum-session.ts'
-import { replicasOfTable } from './quorum-table.ts'
+import { hasQuorumMode, replicasOfTable } from './quorum-table.ts'
 import { QuorumWriter } from './quorum-writer.ts'
 import { checkQuorumModify } from './statement-rules.ts'
 import { registerTokenFunction } from './token-function.ts'
@@ -22,7 +21,7 @@ const quorumMethod: TableMethod = {
   description: 'is replicated by quorum',
   capabilities: new Set(['insert', 'update', 'delete', 'truncate', 'indexes', 'primaryKey', 'alter', 'offline']),
   needsCatalogCopy: true,
-  owns: (relation) => replicationOf(relation) === 'quorum',
+  owns: hasQuorumMode,
   service: (database, { quorum }) => quorum && new QuorumService(database, quorum),
   estimateRows(context, table) {
     const replica = findParticipant(context, QuorumSession)?.quorum.node.replica

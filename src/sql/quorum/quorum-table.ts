@@ -17,8 +17,13 @@ export interface QuorumTable {
   readonly counters: ReadonlySet<number>
 }
 
+/** Release 0.0.1 accepted the option on a partition and ignored it, so such a partition holds consensus rows. */
+export function hasQuorumMode(relation: TableKind): boolean {
+  return replicationOf(relation) === 'quorum' && relation.partitionOf === undefined
+}
+
 export function isQuorumTable(relation: TableKind | undefined): boolean {
-  return relation?.relkind === 'r' && replicationOf(relation) === 'quorum'
+  return relation?.relkind === 'r' && hasQuorumMode(relation)
 }
 
 export function invalidOption(message: string, hint: string): DbError {

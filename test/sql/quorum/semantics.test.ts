@@ -3,6 +3,7 @@ import assert from 'node:assert/strict'
 import { text as readAll } from 'node:stream/consumers'
 import { test } from 'node:test'
 import { type Client, open } from '../../../src/client/index.ts'
+import { tableTraits } from '../../../src/sql/catalog/table-traits.ts'
 import { simCluster } from '../../../src/testing/index.ts'
 import { rowsOf } from './rows.ts'
 
@@ -237,4 +238,20 @@ test("a user's function named token keeps its calls", async () => {
   await rows(`create function token(bigint) returns text return 'mine'`)
   assert.deepEqual(await rows(`select token(1) a, token('1') b, pg_catalog.token(1) c`), [`mine mine ${builtIn}`])
   assert.match(String(await rows(`select pg_get_viewdef('ring')`)), /pg_catalog\.token/)
+})
+
+test('a partition that names the quorum mode, as release 0.0.1 allowed, keeps its consensus rows', async (t) => {
+  await using db = await open(':memory:')
+  const rows = rowsOf(db)
+  const create = 'create table c partition of p default with (replication = quorum)'
+  await rows('create table p (id int primary key) partition by list (id)')
+  await assert.rejects(rows(create), { sqlstate: '0A000' })
+  const { capabilities } = tableTraits.of({ relkind: 'r', options: ['replication=quorum'] })
+  const unchecked = t.mock.method(capabilities, 'has', () => true)
+  await rows(create)
+  unchecked.mock.restore()
+  await rows('insert into p values (1)')
+  assert.doesNotMatch(String(await rows('explain table c')), /Quorum/)
+  await rows('alter table p detach partition c')
+  assert.deepEqual(await rows('table c'), ['1'])
 })

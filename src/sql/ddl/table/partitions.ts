@@ -19,7 +19,7 @@ import { formatType } from '../../bind/type-name.ts'
 import type { Column, Constraint, IndexInfo, Partitioning, RelationDescriptor } from '../../catalog/descriptors.ts'
 import { inheritableCheck, renumbered } from '../../catalog/inheritance.ts'
 import { ancestorsOf, leavesOf, withParts } from '../../catalog/partitions.ts'
-import { requireCapability } from '../../catalog/table-traits.ts'
+import { requireCapability, tableTraits } from '../../catalog/table-traits.ts'
 import { referencesTo } from '../../execute/constraints/foreign-keys.ts'
 import { Execution } from '../../execute/execution.ts'
 import { PartitionRouter, partitionTest, readByKey, requireHash } from '../../execute/modify/partition-router.ts'
@@ -355,7 +355,7 @@ export function* detachPartition(session: DdlContext, parent: RelationDescriptor
     session.change('relation', oid, { ...index, index: { ...index.index!, partOf: undefined } })
   }
   const constraints = part.constraints.map((c) => ({ ...c, partOf: undefined }))
-  saved(session, { ...part, partitionOf: undefined, constraints })
+  saved(session, { ...part, partitionOf: undefined, options: detachedOptions(part), constraints })
   renewBounds(session, part.oid)
 }
 
@@ -543,4 +543,11 @@ export function partCommand(before: RelationDescriptor, part: RelationDescriptor
     }
   }
   return undefined
+}
+
+/** A partition of release 0.0.1 may name a replication mode that it does not have. Detaching must not activate it. */
+function detachedOptions(part: RelationDescriptor): readonly string[] | undefined {
+  if (tableTraits.of(part) === tableTraits.of({ ...part, partitionOf: undefined })) return part.options
+  const options = part.options!.filter((option) => !option.startsWith('replication='))
+  return options.length > 0 ? options : undefined
 }

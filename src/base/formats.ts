@@ -119,6 +119,8 @@ export const storageIds = {
   jobs: 7,
   rings: 8,
   quorumOutbox: 9,
+  /** Row versions, the outbox, the log and the positions of stream tables. */
+  streams: 10,
   /** Tables and indexes have ids from here on. */
   firstUser: 16_384,
 } as const

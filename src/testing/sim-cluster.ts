@@ -57,6 +57,12 @@ export interface SimClusterOptions {
   readonly settle?: boolean
   /** Simulated time that a call may take before it is rejected. Default '60s'. */
   readonly callTimeout?: Duration
+  /**
+   * Starts an independent cluster in another one's world, with its clock, seed and call timeout.
+   *
+   *   await using shop = await simCluster({ nodes: 1, beside: office })
+   */
+  readonly beside?: SimCluster
   /** @internal Sees the world before anything happens in it. */
   readonly onWorld?: (world: SimWorld) => void
 }
@@ -105,6 +111,9 @@ export class SimCluster implements AsyncDisposable {
   readonly #log: SimLogEntry[] = []
   readonly #streams = new Set<SimStream>()
   readonly #sessions = new Map<SimNode, SessionClient>()
+  /** All clusters of the world, in starting order. */
+  readonly #neighbours: SimCluster[]
+  readonly #hostPrefix: string
   #bug: unknown
   #founder = 0
   #disposed = false
@@ -113,7 +122,7 @@ export class SimCluster implements AsyncDisposable {
 
   /** @internal Use `simCluster`. */
   constructor(options: SimClusterOptions) {
-    const { nodes = 3, seed = process.env.LATTICE_SEED ?? 1, callTimeout } = options
+    const { nodes = 3, seed = process.env.LATTICE_SEED ?? 1, callTimeout, beside } = options
     if (!Number.isInteger(nodes) || nodes < 1 || nodes > maxNodes)
       throw new DbError('invalid_parameter_value', `a simulated cluster has 1 to ${maxNodes} nodes, not ${nodes}`)
     const { capacities = [], hintBytes = 1, streamBytesPerSecond = 1 } = options
@@ -121,15 +130,19 @@ export class SimCluster implements AsyncDisposable {
       if (![values].flat().every((value) => Number.isFinite(value) && value > 0))
         throw new DbError('invalid_parameter_value', `${name} must be positive, not ${values}`)
     this.#options = options
-    this.#world = new SimWorld(seed)
+    this.#neighbours = beside ? beside.#neighbours : []
+    this.#neighbours.push(this)
+    this.#hostPrefix = beside ? `cluster${this.#neighbours.length}-` : ''
+    this.#world = beside ? beside.#world : new SimWorld(seed)
     options.onWorld?.(this.#world)
-    this.#pump = new Pump(this.#world, callTimeout === undefined ? defaultCallMicros : microsOf(callTimeout))
+    const callMicros = callTimeout === undefined ? defaultCallMicros : microsOf(callTimeout)
+    this.#pump = beside ? beside.#pump : new Pump(this.#world, callMicros)
     this.#pump.onBug = (error) => {
-      this.#bug ??= error
+      for (const cluster of this.#neighbours) cluster.#bug ??= error
     }
     this.#network = new NetworkFaults(this.#world.internet)
-    this.#clients = this.#world.node(this.#world.disk('clients'), 'clients')
-    this.random = this.#world.random.fork('test')
+    this.#clients = this.#world.node(this.#world.disk(`${this.#hostPrefix}clients`), `${this.#hostPrefix}clients`)
+    this.random = this.#world.random.fork(`${this.#hostPrefix}test`)
     for (let n = 1; n <= nodes; n++) this.#make(options.localities?.[n - 1])
   }
 
@@ -447,7 +460,8 @@ export class SimCluster implements AsyncDisposable {
     if (this.#disposed) return
     this.#disposed = true
     for (const stream of this.#streams) stream.destroy()
-    this.#pump.close(new DbError('connection_does_not_exist', `seed ${this.seed}: the simulated cluster is closed`))
+    if (this.#neighbours.every((cluster) => cluster.#disposed))
+      this.#pump.close(new DbError('connection_does_not_exist', `seed ${this.seed}: the simulated cluster is closed`))
     for (const node of this.#nodes) if (node.up || node.starting) node.kill()
     if (this.#bug !== undefined) throw this.#bug
   }
@@ -459,6 +473,7 @@ export class SimCluster implements AsyncDisposable {
     const { capacities, hintBytes, streamBytesPerSecond } = this.#options
     const node = new SimNode(this.#world, {
       number,
+      hostPrefix: this.#hostPrefix,
       locality: typeof locality === 'string' ? parseLocality(locality) : (locality ?? {}),
       replicas: this.#options.replicas ?? 3,
       splitBytes: this.#options.splitBytes,

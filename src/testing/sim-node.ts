@@ -28,6 +28,8 @@ export const sizes = { cacheBytes: 4 << 20, segmentBytes: 1 << 20, memtableBytes
 
 export interface SimNodeOptions {
   readonly number: number
+  /** Distinguishes the hosts of clusters that share a world. */
+  readonly hostPrefix: string
   readonly locality: Locality
   readonly replicas: number
   readonly splitBytes: number | undefined
@@ -83,7 +85,7 @@ export class SimNode {
     this.#world = world
     this.#options = options
     this.number = options.number
-    this.host = `node${options.number}`
+    this.host = `${options.hostPrefix}node${options.number}`
     this.disk = world.disk(this.host)
   }
 

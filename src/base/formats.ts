@@ -45,6 +45,8 @@ export const formats = {
   partitionState: { title: 'partition state', current: 1, oldest: 1, media: ['disk', 'peer'] },
   /** Job records, with the payloads and checkpoints of all job kinds. */
   job: { title: 'job record', current: 1, oldest: 1, media: ['disk', 'peer'] },
+  protection: { title: 'protected timestamp', current: 1, oldest: 1, media: ['disk', 'peer'] },
+  replicationSlot: { title: 'replication slot', current: 1, oldest: 1, media: ['disk', 'peer'] },
   /** Outbox entries and bridge state. Version 1 kept the outbox under the cluster's storage id. */
   outbox: { title: 'outbox', current: 2, oldest: 1, media: ['disk', 'peer'] },
 
@@ -61,6 +63,8 @@ export const formats = {
   raft: { title: 'Raft message', current: 1, oldest: 1, media: ['peer'] },
   snapshot: { title: 'Raft snapshot', current: 1, oldest: 1, media: ['peer'] },
   transactionRpc: { title: 'transaction RPC', current: 2, oldest: 2, media: ['peer'] },
+  /** Change feed requests. They share the transaction service, and an earlier release rejects them. */
+  feedRpc: { title: 'change feed RPC', current: 1, oldest: 1, media: ['peer'] },
   /** Requests to all other services in cluster/services.ts. */
   serviceRpc: { title: 'service RPC', current: 1, oldest: 1, media: ['peer'] },
   scanProgram: { title: 'scan program', current: 2, oldest: 1, media: ['peer'] },
@@ -121,6 +125,9 @@ export const storageIds = {
   quorumOutbox: 9,
   /** Row versions, the outbox, the log and the positions of stream tables. */
   streams: 10,
+  /** Protected timestamps of the change feed. */
+  feed: 11,
+  replicationSlots: 12,
   /** Tables and indexes have ids from here on. */
   firstUser: 16_384,
 } as const

@@ -1,7 +1,9 @@
 /** Durable job records: one JSON value per job in the replicated keyspace (docs/formats/jobs.md). */
-import { type DbError, ROW, type Step, storageIds, WAIT } from '../base/index.ts'
+import { type DbError, storageIds } from '../base/index.ts'
 import { ByteWriter } from '../encoding/index.ts'
-import { forUpdate, LockOwner, storageEnd, type Transaction, type TransactionStore } from '../transaction/index.ts'
+import { readForUpdate, storageEnd, type Transaction, type TransactionStore, transact } from '../transaction/index.ts'
+
+export { transact }
 
 export interface JobSpec {
   /** An object id. */
@@ -59,26 +61,6 @@ export async function readRecords(store: TransactionStore, id?: number): Promise
   return records
 }
 
-async function settle(tx: Transaction, call: () => Step): Promise<Step> {
-  for (;;) {
-    const step = call()
-    if (step !== WAIT) return step
-    await tx.blocker!.ready()
-  }
-}
-
-export async function transact<T>(store: TransactionStore, work: (tx: Transaction) => T | Promise<T>): Promise<T> {
-  const tx = store.begin(new LockOwner(0), 'read committed')
-  try {
-    tx.startStatement()
-    const result = await work(tx)
-    await settle(tx, () => tx.commit())
-    return result
-  } finally {
-    if (!tx.ended) tx.rollback()
-  }
-}
-
 export type RecordChange = (record: JobRecord) => Partial<JobRecord> | undefined
 
 /** Changes a record atomically. Returns undefined if it is missing or `change` declines. */
@@ -89,9 +71,9 @@ export function updateRecord(
 ): Promise<JobRecord | undefined> {
   const key = jobKey(id)
   return transact(store, async (tx) => {
-    await settle(tx, () => tx.lockRow(key, forUpdate))
-    if ((await settle(tx, () => tx.getLatest(key))) !== ROW) return undefined
-    const before = decode(tx.found.slab.bytes.subarray(tx.found.valueStart, tx.found.valueEnd))
+    const stored = await readForUpdate(tx, key)
+    if (stored === undefined) return undefined
+    const before = decode(stored)
     const changed = change(before)
     const after = changed && { ...before, ...changed }
     if (after !== undefined) putRecord(tx, after)

@@ -105,8 +105,9 @@ export interface Engine {
    * moment of the call, whatever is written later. `batch.timestamps` has each version's; valueStart is -1 for a
    * deletion. Superseded versions below `collectedBefore` may be absent. What an unfinished `beginApply` has done is in
    * it: whoever takes the picture over applies that entry again.
+   * @param after a hint: the engine may omit versions at or below it
    */
-  versions(span: Span): EngineCursor
+  versions(span: Span, after?: Timestamp): EngineCursor
   /**
    * Whether some version in (after, upTo] lies in the span: ROW yes, END no, WAIT (then await `found.ready()`).
    * With ROW, `found.timestamp` is such a version's.

@@ -194,6 +194,11 @@ export class SimCluster implements AsyncDisposable {
     return this.#world
   }
 
+  /** @internal The SQL layer and the store of a running node. */
+  opened(node: number): SimNode['opened'] {
+    return this.#node(node).opened
+  }
+
   // ---- clients
 
   /**

@@ -58,6 +58,11 @@ export class StandaloneTransaction extends TransactionState implements Transacti
     this.snapshot = this.store.visible
   }
 
+  readAt(timestamp: Timestamp): void {
+    this.store.requireReadable(timestamp, this.store.visible)
+    this.snapshot = timestamp
+  }
+
   // A standalone node has no nearer replica and no peers to tell, and its table locks exclude all DDL.
   boundStaleness(): void {}
   onPublish(): void {}

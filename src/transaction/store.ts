@@ -11,14 +11,18 @@ import { assert, DbError, HybridClock, type Timestamp } from '../base/index.ts'
 import { stampSet, WriteSetBuilder, WriteSetReader, writeSetHeader } from '../encoding/index.ts'
 import type { Io } from '../io/index.ts'
 import type { Parts, Replica, StateMachine } from '../replication/index.ts'
-import { diskFull, type Engine, type Span, visitAll } from '../storage/index.ts'
+import { diskFull, type Engine, type Span, snapshotTooOld, visitAll } from '../storage/index.ts'
 import { ActiveTransactions } from './active.ts'
 import type { SpillSpace } from './buffer/spill-file.ts'
+import type { FeedSource } from './feed/feed-source.ts'
+import { NodeHistory } from './feed/node-history.ts'
 import { needsRoom } from './full-disk.ts'
 import type { LockOwner } from './lock-table.ts'
 import { advisoryConflicts, LockTable, rowConflicts, tableConflicts } from './lock-table.ts'
 import { applyInSlices } from './sliced-apply.ts'
+import { standaloneSource } from './standalone-feed-source.ts'
 import { StandaloneTransaction } from './standalone-transaction.ts'
+import { StoreFeed } from './store-feed.ts'
 import type { Isolation, Transaction } from './transaction.ts'
 import type { TransactionState } from './transaction-state.ts'
 
@@ -32,6 +36,7 @@ export class TransactionStore implements StateMachine {
   readonly io: Io
   readonly engine: Engine
   readonly clock: HybridClock
+  readonly history: NodeHistory
   readonly rows = new LockTable(rowConflicts, () => 'a row')
   readonly tables = new LockTable(tableConflicts, (key) => `relation ${key}`)
   readonly advisory = new LockTable(advisoryConflicts, (key) => `advisory lock [${key}]`)
@@ -52,14 +57,29 @@ export class TransactionStore implements StateMachine {
   commits = 0
   rollbacks = 0
   #replica: Replica | undefined
+  #feed: StoreFeed | undefined
   #nextTransactionId: number
   readonly #builders: WriteSetBuilder[] = []
 
-  constructor(io: Io, engine: Engine, clock = new HybridClock(() => io.clock.wallMicros())) {
+  constructor(io: Io, engine: Engine, clock = new HybridClock(() => io.clock.wallMicros()), history?: NodeHistory) {
+    this.history = history ?? new NodeHistory(io, engine, () => this.visible)
     this.io = io
     this.engine = engine
     this.clock = clock
     this.#nextTransactionId = io.clock.wallMicros()
+  }
+
+  get feed(): StoreFeed {
+    return (this.#feed ??= new StoreFeed(this, this.feedSource()))
+  }
+
+  protected feedSource(): FeedSource {
+    return standaloneSource(this)
+  }
+
+  /** The wall clock that retention is measured on. */
+  wallMicros(): number {
+    return this.io.clock.wallMicros()
   }
 
   /** Wires the replica in once it has replayed the log into this store. */
@@ -70,7 +90,9 @@ export class TransactionStore implements StateMachine {
 
   apply(payload: Uint8Array, stream: number, index: number): void {
     this.engine.apply(payload, stream, index)
-    this.#show(new WriteSetReader(payload).timestamp)
+    const { timestamp } = new WriteSetReader(payload)
+    this.history.recent.record(payload, timestamp)
+    this.#show(timestamp)
   }
 
   #show(timestamp: Timestamp): void {
@@ -86,7 +108,8 @@ export class TransactionStore implements StateMachine {
 
   async applyParts(parts: Parts, payload: Uint8Array, stream: number, index: number): Promise<boolean> {
     const { timestamp } = new WriteSetReader(payload)
-    const target = { engine: this.engine, io: this.io, stream, index, timestamp, cancelled: () => this.io.dead }
+    const { engine, io, history } = this
+    const target = { engine, io, recent: history.recent, stream, index, timestamp, cancelled: () => io.dead }
     if (!(await applyInSlices(target, parts))) return false
     this.#show(timestamp)
     return true
@@ -96,6 +119,29 @@ export class TransactionStore implements StateMachine {
     const transaction = new StandaloneTransaction(this, owner, this.#nextTransactionId++, isolation, readOnly)
     this.active.add(transaction)
     return transaction
+  }
+
+  /**
+   * Begins a read-only transaction at a past timestamp, with its first statement started. Throws snapshot_too_old, as do
+   * its reads. Protect the timestamp (`feed.protect`) to read tables that may be dropped or truncated meanwhile.
+   */
+  beginAt(owner: LockOwner, timestamp: Timestamp): Transaction {
+    const transaction = this.begin(owner, 'repeatable read', true)
+    try {
+      transaction.readAt(timestamp)
+    } catch (error) {
+      transaction.rollback()
+      throw error
+    }
+    transaction.startStatement()
+    return transaction
+  }
+
+  /** Throws unless the timestamp lies between the GC threshold and `newest`. */
+  requireReadable(timestamp: Timestamp, newest: Timestamp): void {
+    const { collectedBefore } = this.engine
+    if (timestamp < Math.max(1, collectedBefore)) throw snapshotTooOld(timestamp, collectedBefore)
+    if (timestamp > newest) throw new DbError('invalid_parameter_value', `timestamp ${timestamp} is in the future`)
   }
 
   /** Visits the newest committed version of every key of a span, in order. */
@@ -184,11 +230,16 @@ export class TransactionStore implements StateMachine {
     return [...this.active].filter((transaction) => transaction.committing)
   }
 
-  /** Moves the collection threshold: behind every snapshot in use and the retention window. */
-  collect(): void {
-    let oldest = Math.min(this.visible, this.io.clock.wallMicros() - this.retentionMs * 1000)
+  /** The oldest snapshot of this node's transactions, or Infinity. */
+  oldestSnapshot(): Timestamp {
+    let oldest = Number.POSITIVE_INFINITY
     for (const { oldestSnapshot } of this.active) if (oldestSnapshot > 0) oldest = Math.min(oldest, oldestSnapshot)
-    if (oldest > this.engine.collectedBefore) this.engine.collectBefore(oldest)
+    return oldest
+  }
+
+  /** Advances the GC threshold, which stays below the retention window, snapshots in use and protected timestamps. */
+  collect(): void {
+    void this.feed.collectBefore(Math.min(this.visible, this.wallMicros() - this.retentionMs * 1000))
     this.#replica?.reclaim()
   }
 }

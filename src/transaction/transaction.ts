@@ -68,6 +68,11 @@ export interface Transaction {
   /** Under READ COMMITTED, gives the current statement a new snapshot. */
   refreshSnapshot(): void
   /**
+   * Gives a REPEATABLE READ transaction that has not read yet the snapshot at a past timestamp. Throws snapshot_too_old, or
+   * invalid_parameter_value for a future timestamp.
+   */
+  readAt(timestamp: Timestamp): void
+  /**
    * Lets a read-only statement use a past snapshot, not below `floor`, that nearby replicas of the spans can serve and that
    * includes all commits acknowledged by the wall time `sinceMicros`. The transaction cannot write afterwards.
    * No effect once it has written or has a snapshot, or on a standalone node.

@@ -225,22 +225,21 @@ export class LsmEngine implements Engine {
     return new MergeCursor(version, memtables, sources, own, reverse, start, end)
   }
 
-  versions(span: Span): EngineCursor {
+  versions(span: Span, after: Timestamp = -1): EngineCursor {
     const end = span.end && boundView(span.end)
     const own = { start: Uint8Array.from(span.start), end: end?.bytes }
     const { version } = this.#set
     const feeds: Feed[] = []
     const memtables: Memtable[] = []
     for (const memtable of this.#memtables) {
-      if (memtable.entries === 0) continue
+      if (memtable.entries === 0 || memtable.newest <= after) continue
       memtable.retain()
       memtables.push(memtable)
       feeds.push(new MemtableFeed(memtable, memtable.used))
     }
-    for (const table of version.levels[0]) if (table.overlaps(own)) feeds.push(new TableFeed([table], end))
-    for (let level = 1; level < version.levels.length; level++) {
-      if (version.levels[level].length > 0) feeds.push(new TableFeed(version.levels[level], end))
-    }
+    const [level0, ...sorted] = version.levels.map((tables) => tables.filter(({ meta }) => meta.newest > after))
+    for (const table of level0) if (table.overlaps(own)) feeds.push(new TableFeed([table], end))
+    for (const tables of sorted) if (tables.length > 0) feeds.push(new TableFeed(tables, end))
     version.retain()
     return new VersionCursor(version, memtables, feeds, own)
   }

@@ -1,9 +1,16 @@
 /**
  * The change feed: the committed changes of key spans in timestamp order, with resolved timestamps. Any node serves it,
  * across splits and failovers. Change data capture, stream tables and backups read it.
+ *
+ * It carries every write to the replicated keyspace: rows, index entries, schema fences, the catalog, sequence
+ * reservations and job records. It omits storage id 0, which holds replica records, transaction state, event stores and
+ * quorum tables. DROP and TRUNCATE appear only as catalog changes: their rows are discarded without deletions.
  */
 import type { Timestamp } from '../../base/index.ts'
 import type { Span } from '../../storage/index.ts'
+
+/** Every key that the feed can carry. */
+export const replicatedSpan: Span = { start: Uint8Array.of(0, 0, 0, 1), end: undefined }
 
 export interface KeyChange {
   /** The commit timestamp. All changes of a transaction share it, and in a cluster unrelated transactions may too. */
@@ -36,8 +43,9 @@ export interface FeedOptions {
 export interface FeedSubscription {
   /**
    * Returns the next changes, each exactly once, as soon as there are any. Returns an empty batch after `waitMs` without
-   * changes; with 0, its resolved timestamp covers every commit that was acknowledged before the call.
-   * One call at a time. Memory is bounded at any lag.
+   * changes; with 0, an empty batch's resolved timestamp covers every commit to the spans that was acknowledged before
+   * the call, and every earlier result of `now`. An idle standalone node's resolved timestamp stays at its last commit.
+   * One call at a time. Memory is bounded at any lag. A subscription that is being read holds back garbage collection.
    * Throws snapshot_too_old if the history was garbage-collected. After any error, subscribe again.
    */
   next(waitMs: number): Promise<FeedBatch>

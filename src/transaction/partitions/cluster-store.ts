@@ -14,9 +14,11 @@ import type { Io } from '../../io/index.ts'
 import type { Host, Route } from '../../replication/index.ts'
 import { type Engine, type Span, visitAll } from '../../storage/index.ts'
 import type { Traffic } from '../batched-access.ts'
+import type { FeedSource } from '../feed/feed-source.ts'
 import { endWait, LockOwner } from '../lock-table.ts'
 import { TransactionStore } from '../store.ts'
 import type { Isolation } from '../transaction.ts'
+import { ClusterFeedSource } from './cluster-feed-source.ts'
 import { ClusterTransaction } from './cluster-transaction.ts'
 import { finish } from './coordinator.ts'
 import { DeadlockDetector, type WaitSource } from './deadlocks.ts'
@@ -76,7 +78,7 @@ export class ClusterStore extends TransactionStore {
   #stopped = false
 
   constructor(options: ClusterStoreOptions) {
-    super(options.io, options.engine, options.host.clock)
+    super(options.io, options.engine, options.host.clock, options.machine.history)
     this.host = options.host
     this.machine = options.machine
     this.nodeId = options.host.nodeId
@@ -117,6 +119,14 @@ export class ClusterStore extends TransactionStore {
     const transaction = new ClusterTransaction(this, owner, this.newTransactionId(), isolation, readOnly)
     this.active.add(transaction)
     return transaction
+  }
+
+  protected override feedSource(): FeedSource {
+    return new ClusterFeedSource(this)
+  }
+
+  override wallMicros(): number {
+    return this.host.clockGuard.wallMicros()
   }
 
   /** Whether one node leads all partitions, as far as is known. */
@@ -480,13 +490,12 @@ export class ClusterStore extends TransactionStore {
 
   /** Behind the retention window and behind every snapshot in use, those that other nodes have told of too. */
   override collect(): void {
-    const now = this.host.clockGuard.wallMicros()
-    let own = Number.POSITIVE_INFINITY
-    for (const { oldestSnapshot } of this.active) if (oldestSnapshot > 0) own = Math.min(own, oldestSnapshot)
+    const now = this.wallMicros()
+    const own = Math.min(this.oldestSnapshot(), this.feed.oldestPosition())
     // Long before it would be collected.
     const told = now - own > (this.retentionMs * 1000) / 4 ? own : undefined
     const oldest = Math.min(now - this.retentionMs * 1000, own, this.#snapshots(told))
-    if (oldest > this.engine.collectedBefore) this.engine.collectBefore(oldest)
+    void this.feed.collectBefore(oldest)
     this.host.reclaim()
   }
 }

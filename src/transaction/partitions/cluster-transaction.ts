@@ -3,7 +3,7 @@
  *
  * Not here: snapshot reads (snapshot.ts), row locks (gateway-locks.ts), the commit protocol (coordinator.ts).
  */
-import { assert, DbError, END, ROW, type Step, type Timestamp, WAIT } from '../../base/index.ts'
+import { assert, DbError, END, maxSkewMicros, ROW, type Step, type Timestamp, WAIT } from '../../base/index.ts'
 import type { EngineCursor, Span } from '../../storage/index.ts'
 import { abandoned } from '../batched-access.ts'
 import { keyText } from '../buffer/key-text.ts'
@@ -97,6 +97,14 @@ export class ClusterTransaction extends TransactionState<ClusterStore> implement
     this.pending.byName.clear()
     this.batch.clear()
     this.#locks?.releaseSpare()
+  }
+
+  readAt(timestamp: Timestamp): void {
+    const { store } = this
+    store.requireReadable(timestamp, Math.max(store.clock.last, store.wallMicros() + maxSkewMicros))
+    this.current = new Snapshot(this)
+    this.current.choose(timestamp, store.nodeId)
+    this.current.uncertainTo = timestamp
   }
 
   boundStaleness(sinceMicros: number, floor: Timestamp, spans: readonly Span[]): void {

@@ -32,6 +32,7 @@ import {
   type Parts,
 } from '../../replication/index.ts'
 import { type Engine, visitAll } from '../../storage/index.ts'
+import { NodeHistory } from '../feed/node-history.ts'
 import { applyInSlices } from '../sliced-apply.ts'
 import { Chunked, chunkHeader, chunkKey, decodePointer, isPointer, kindChunk, readChunk } from './chunks.ts'
 import {
@@ -73,6 +74,7 @@ export interface MachineEvents {
 
 export class TransactionMachine implements PartitionMachine {
   readonly prepared = new PreparedKeys()
+  readonly history: NodeHistory
   readonly #engine: Engine
   readonly #clock: HybridClock
   readonly #io: Io
@@ -85,6 +87,7 @@ export class TransactionMachine implements PartitionMachine {
     this.#engine = engine
     this.#clock = clock
     this.#io = io
+    this.history = new NodeHistory(io, engine, () => clock.last)
   }
 
   #now(): number {
@@ -103,6 +106,8 @@ export class TransactionMachine implements PartitionMachine {
   }
 
   async opened(replica: PartitionReplica): Promise<void> {
+    // A snapshot's versions bypass `apply`.
+    this.history.recent.missed(this.#clock.last)
     const before = this.#states.get(replica)
     const state = new PartitionState()
     if (before !== undefined) {
@@ -334,7 +339,7 @@ export class TransactionMachine implements PartitionMachine {
     const io = this.#io
     const cancelled = (): boolean => io.dead || replica.removed
     return applyInSlices(
-      { engine: this.#engine, io, stream: replica.stream, index, timestamp, cancelled },
+      { engine: this.#engine, io, recent: this.history.recent, stream: replica.stream, index, timestamp, cancelled },
       sets,
       ends.finish(0),
     )
@@ -350,6 +355,7 @@ export class TransactionMachine implements PartitionMachine {
     if (isPointer(set, 0)) return this.#applyPointer(replica, state, transaction, index)
     this.#engine.apply(set, replica.stream, index)
     const timestamp = setTimestamp(set)
+    this.history.recent.record(set, timestamp)
     this.#clock.observe(timestamp)
     if (transaction !== 0) state.note(transaction, timestamp, index)
     return timestamp
@@ -455,6 +461,7 @@ export class TransactionMachine implements PartitionMachine {
     const at = timestamp > 0 ? timestamp : prepared.timestamp
     const bytes = timestamp > 0 ? withRows(prepared.writes, ends, at) : ends.finish(at)
     this.#engine.apply(bytes, replica.stream, index)
+    if (timestamp > 0) this.history.recent.record(bytes, timestamp)
     this.#clock.observe(at)
     state.note(transaction, timestamp, index)
     this.#drop(state, prepared)
@@ -544,12 +551,17 @@ export class TransactionMachine implements PartitionMachine {
   }
 
   exportState(replica: PartitionReplica): Uint8Array {
-    return this.state(replica).exportRecent()
+    const out = new ByteWriter()
+    out.raw(this.state(replica).exportRecent())
+    out.i64(this.#engine.collectedBefore)
+    return out.copy()
   }
 
   importState(replica: PartitionReplica, bytes: Uint8Array): void {
     const state = this.#states.get(replica) ?? new PartitionState()
-    state.importRecent(bytes)
+    const rest = state.importRecent(bytes)
+    // The snapshot lacks the versions that its sender has collected. An earlier release does not send its threshold.
+    if (!rest.done) this.#engine.collectBefore(rest.i64())
     this.#states.set(replica, state)
   }
 

@@ -114,7 +114,8 @@ export class PartitionState {
     return out.copy()
   }
 
-  importRecent(bytes: Uint8Array): void {
+  /** Returns a reader of the bytes after the outcomes. */
+  importRecent(bytes: Uint8Array): ByteReader {
     this.#recent.clear()
     const read = new ByteReader(bytes)
     for (let n = read.u32(); n > 0; n--) {
@@ -122,6 +123,7 @@ export class PartitionState {
       const timestamp = read.i64()
       this.#recent.set(transaction, { timestamp, index: read.i64() })
     }
+    return read
   }
 
   /** What another partition's state knows of outcomes, as if the entry `index` of ours had said so. */

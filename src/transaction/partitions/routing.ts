@@ -33,6 +33,7 @@ import {
   span,
   validateRequest,
 } from './codec.ts'
+import { feedRequest, feedResponse, serveClock, serveHistory, serveWatch } from './feed-service.ts'
 import type { Leaseholder } from './leaseholder.ts'
 import { Misrouted, OutcomeUnknown, Regroup } from './misrouted.ts'
 import type { ReleaseRequest } from './requests.ts'
@@ -100,6 +101,10 @@ export const nearBatchOperation = operation(12, batchRequest, batchAnswer, (at, 
 export const chunkOperation = operation(14, chunkRequest, number, (at, r) => at.large.chunk(r))
 export const grantOperation = operation(16, number, nothing, (at, node) => at.catalogLeases.grant(node))
 export const leaseLeftOperation = operation(17, number, number, (at, node) => at.catalogLeases.leftMs(node))
+export const feedClockOperation = operation(18, feedRequest, feedResponse, serveClock)
+export const historyOperation = operation(19, feedRequest, feedResponse, serveHistory)
+export const watchOperation = operation(20, feedRequest, nothing, serveWatch)
+export const holdOperation = operation(21, number, nothing, (at, timestamp) => at.machine.history.hold(timestamp))
 const releaseOperation = operation(11, releaseRequest, nothing, (at, r) => at.locks.release(r))
 
 const operations = new Map<number, Operation<any, any>>(
@@ -120,6 +125,10 @@ const operations = new Map<number, Operation<any, any>>(
     chunkOperation,
     grantOperation,
     leaseLeftOperation,
+    feedClockOperation,
+    historyOperation,
+    watchOperation,
+    holdOperation,
   ].map((o) => [o.code, o as Operation<any, any>]),
 )
 

@@ -32,6 +32,8 @@ export interface Plant {
   readonly wishes: Wishes
   /** Runs the quorum table simulation with these choices instead of the swarm. */
   readonly quorum?: Partial<Plan>
+  /** Runs the change feed simulation instead of the swarm. */
+  readonly feed?: boolean
   /** Plays a golden script of src/replication/raft instead of the seeds: what random runs do not come upon. */
   readonly script?: string
   /** What those say who guard what it breaks: it is found when this matches `kind: message` of a violation. */

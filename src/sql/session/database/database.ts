@@ -129,7 +129,8 @@ export class Database implements SqlDatabase {
   #oidLimit = firstOid
   #nextProcess: number
   maxConnections: number = defaultMaxConnections
-  readonly #dead: number[] = []
+  /** Dropped storages that are still to be reclaimed, each with a timestamp at or above its drop. */
+  readonly #dead = new Map<number, Timestamp>()
   #closed = false
   #reclaiming: { cancel(): void } | undefined
 
@@ -450,17 +451,36 @@ export class Database implements SqlDatabase {
     this.sequences.drop(storages)
     for (const storage of storages) {
       for (const service of this.services) service.storageDropped?.(storage)
-      this.#dead.push(storage)
+      this.#dead.set(storage, this.store.clock.last)
     }
-    if (this.#reclaiming !== undefined || this.#dead.length === 0 || this.#closed) return
+    if (this.#reclaiming !== undefined || this.#dead.size === 0 || this.#closed) return
     this.#reclaiming = this.io.tasks.after(reclaimMs, () => {
-      const dead = this.#dead.splice(0)
-      // These may wait for the room that the next ones make.
-      this.#reclaiming = undefined
-      this.store.engine.discard(dead.map(storageSpan)).catch((error) => {
-        if (error instanceof DbError && error.code === 'disk_full') this.reclaim(dead)
-        else if (!this.#closed) this.io.fatal('could not reclaim the space of dropped tables', error)
+      this.#discardDead().catch((error) => {
+        if (!this.#closed && !this.io.dead) this.io.fatal('could not reclaim the space of dropped tables', error)
       })
+    })
+  }
+
+  /** Discards the dropped storages whose history the change feed does not need, and tries the others again later. */
+  async #discardDead(): Promise<void> {
+    const { engine, feed, history } = this.store
+    const candidates = [...this.#dead]
+    const needed = await feed.oldestNeeded().catch((error: unknown) => {
+      if (error instanceof DbError) return 0
+      throw error
+    })
+    if (this.#closed || this.io.dead) return
+    const dead = candidates.filter(([, at]) => at <= needed)
+    for (const [storage] of dead) this.#dead.delete(storage)
+    // This discard may wait for the space that the next one frees.
+    this.#reclaiming = undefined
+    this.reclaim([])
+    if (dead.length === 0) return
+    const spans = dead.map(([storage, at]) => ({ ...storageSpan(storage), at }))
+    history.noteDiscarded(spans)
+    await engine.discard(spans).catch((error: unknown) => {
+      if (!(error instanceof DbError) || error.code !== 'disk_full') throw error
+      this.reclaim(dead.map(([storage]) => storage))
     })
   }
 

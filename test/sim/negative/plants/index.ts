@@ -2,6 +2,7 @@
  * All planted bugs.
  */
 import type { Plant } from '../plant.ts'
+import { feedPlants } from './feed.ts'
 import { leasePlants } from './leases.ts'
 import { partitionPlants } from './partitions.ts'
 import { quorumPlants } from './quorum.ts'
@@ -18,4 +19,5 @@ export const plants: readonly Plant[] = [
   ...partitionPlants,
   ...sqlPlants,
   ...quorumPlants,
+  ...feedPlants,
 ]

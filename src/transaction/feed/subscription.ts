@@ -1,0 +1,163 @@
+/**
+ * A subscription to the change feed. It advances in rounds: choose a timestamp, read all history up to it, sort that by
+ * timestamp, and hand it out. Between rounds it long-polls the nodes that serve its spans.
+ */
+import { assert, DbError, type Timestamp } from '../../base/index.ts'
+import type { Io } from '../../io/index.ts'
+import { compareKeys, type Span } from '../../storage/index.ts'
+import { keyText } from '../buffer/key-text.ts'
+import type { SpillSpace } from '../buffer/spill-file.ts'
+import { type FeedBatch, type FeedOptions, type FeedSubscription, replicatedSpan } from './change-feed.ts'
+import { ChangeSorter } from './change-sorter.ts'
+import type { FeedSource } from './feed-source.ts'
+import type { SpanUpTo } from './recent-writes.ts'
+
+const batchBytes = 1024 * 1024
+/** The pause after repeated wake-ups without a change, as during a lease move or a large commit. */
+const backoffMs = 5
+
+export interface SubscriptionHost {
+  readonly store: { readonly io: Io; readonly spill: SpillSpace | undefined }
+  readonly source: FeedSource
+  /** Above this size a round's changes are sorted in a temporary file. */
+  readonly sortBytes: number
+  readonly subscriptions: Set<Subscription>
+}
+
+export class Subscription implements FeedSubscription {
+  /** All history up to this timestamp has been read. */
+  position: Timestamp
+  /** When the last call of `next` ended, on the monotonic clock; Infinity during a call. */
+  activeMicros: number
+  readonly #host: SubscriptionHost
+  readonly #spans: readonly Span[]
+  readonly #previous: boolean
+  /** The watches in flight, by their first key. One that outlasts a round is reused. */
+  readonly #watches = new Set<string>()
+  #sorter: ChangeSorter | undefined
+  #wake: (() => void) | undefined
+  #reject: ((error: DbError) => void) | undefined
+  #closed = false
+
+  constructor(host: SubscriptionHost, { spans, after, previous = false }: FeedOptions) {
+    const first = replicatedSpan.start
+    this.#host = host
+    this.#spans = spans
+      .map(({ start, end }) => ({ start: compareKeys(start, first) < 0 ? first : start, end }))
+      .filter(({ start, end }) => end === undefined || compareKeys(start, end) < 0)
+    this.#previous = previous
+    this.position = after
+    this.activeMicros = this.#now()
+    host.subscriptions.add(this)
+  }
+
+  next(waitMs: number): Promise<FeedBatch> {
+    if (this.#closed) return Promise.reject(closed())
+    assert(this.#reject === undefined, 'one call of next at a time')
+    this.activeMicros = Number.POSITIVE_INFINITY
+    const { promise, resolve, reject } = Promise.withResolvers<FeedBatch>()
+    this.#reject = reject
+    this.#next(waitMs).then(
+      (batch) => {
+        this.#reject = undefined
+        this.activeMicros = this.#now()
+        if (this.#closed) this.#dropSorter()
+        resolve(batch)
+      },
+      (error: unknown) => {
+        this.#reject = undefined
+        this.close()
+        reject(error)
+      },
+    )
+    return promise
+  }
+
+  close(): void {
+    this.#closed = true
+    this.#host.subscriptions.delete(this)
+    this.#wake?.()
+    // A call in progress still uses the sorter, and drops it when it ends.
+    if (this.#reject === undefined) this.#dropSorter()
+    else this.#reject(closed())
+  }
+
+  #now(): number {
+    return this.#host.store.io.clock.monotonicMicros()
+  }
+
+  #dropSorter(): void {
+    this.#sorter?.close()
+    this.#sorter = undefined
+  }
+
+  async #next(waitMs: number): Promise<FeedBatch> {
+    const deadline = this.#now() + waitMs * 1000
+    if (this.#sorter !== undefined) await this.#host.store.io.tasks.yield()
+    for (let quickRounds = 0; this.#sorter?.head === undefined; ) {
+      const began = this.#now()
+      if (quickRounds > 1) await this.#sleep(backoffMs)
+      if (waitMs > 0) await this.#watch((deadline - began) / 1000)
+      quickRounds = this.#now() - began < 10 * backoffMs * 1000 ? quickRounds + 1 : 0
+      await this.#readRound()
+      if (this.#now() >= deadline) break
+    }
+    const sorter = this.#sorter!
+    const changes = await sorter.take(batchBytes)
+    if (sorter.head !== undefined) return { changes, resolved: sorter.head.timestamp - 1 }
+    this.#dropSorter()
+    return { changes, resolved: this.position }
+  }
+
+  #watch(waitMs: number): Promise<void> {
+    const { source } = this.#host
+    for (const spans of this.#spans.length === 0 ? [] : source.group(this.#spans)) {
+      const name = keyText(spans[0].start, 0, spans[0].start.length)
+      if (this.#watches.has(name)) continue
+      this.#watches.add(name)
+      // The round that follows a failed watch reports the error.
+      const ended = (): void => {
+        this.#watches.delete(name)
+        this.#wake?.()
+      }
+      source.watch(spans, this.position).then(ended, ended)
+    }
+    return this.#sleep(waitMs)
+  }
+
+  /** Ends early when a watch does. */
+  #sleep(ms: number): Promise<void> {
+    return new Promise((resolve) => {
+      const wake = (): void => {
+        timer.cancel()
+        this.#wake = undefined
+        resolve()
+      }
+      const timer = this.#host.store.io.tasks.after(this.#closed ? 0 : Math.min(Math.max(0, ms), 60_000), wake)
+      this.#wake = wake
+    })
+  }
+
+  async #readRound(): Promise<void> {
+    const { store, source, sortBytes } = this.#host
+    const sorter = (this.#sorter = new ChangeSorter(store.spill, sortBytes))
+    const after = this.position
+    if (this.#closed) throw closed()
+    const at = await source.latest(this.#spans)
+    if (at <= after) return
+    let spans: readonly SpanUpTo[] = this.#spans.map((span) => ({ ...span, at }))
+    while (spans.length > 0) {
+      if (this.#closed) throw closed()
+      const page = await source.read({ spans, after, previous: this.#previous })
+      await sorter.add(page.changes)
+      spans = page.rest
+      if (spans.length > 0) await store.io.tasks.yield()
+    }
+    await sorter.finish()
+    this.position = at
+  }
+}
+
+function closed(): DbError {
+  return new DbError('query_canceled', 'the change feed subscription is closed')
+}

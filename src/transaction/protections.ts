@@ -1,0 +1,53 @@
+/** Protected timestamps: durable, named holds on MVCC garbage collection (docs/formats/change-feed.md). */
+import { storageIds, type Timestamp } from '../base/index.ts'
+import { ByteReader, ByteWriter } from '../encoding/index.ts'
+import type { TransactionStore } from './store.ts'
+import { readForUpdate, transact } from './transact.ts'
+import { storageEnd } from './transaction.ts'
+
+export interface Protection {
+  readonly at: Timestamp
+  readonly limitMs: number
+}
+
+/** An idle standalone node writes this key to advance its time. */
+export const clockKey = Uint8Array.of(0, 0, 0, storageIds.feed, 0)
+const prefix = Uint8Array.of(0, 0, 0, storageIds.feed, 1)
+
+export function isInForce({ at, limitMs }: Protection, nowMicros: number): boolean {
+  return nowMicros - at <= limitMs * 1000
+}
+
+function decode(value: Uint8Array): Protection {
+  const from = new ByteReader(value)
+  return { at: from.i64(), limitMs: from.f64() }
+}
+
+/** Returns the oldest timestamp that a protection in force holds, or Infinity. */
+export async function oldestProtected(store: TransactionStore, nowMicros: number): Promise<Timestamp> {
+  let oldest = Number.POSITIVE_INFINITY
+  await store.scan({ start: prefix, end: storageEnd(storageIds.feed) }, (_key, value) => {
+    const protection = decode(value)
+    if (isInForce(protection, nowMicros)) oldest = Math.min(oldest, protection.at)
+  })
+  return oldest
+}
+
+/** Stores or removes a protection. Returns the one that it replaced. */
+export function replaceProtection(
+  store: TransactionStore,
+  name: string,
+  protection: Protection | undefined,
+): Promise<Protection | undefined> {
+  const key = Buffer.concat([prefix, Buffer.from(name)])
+  return transact(store, async (tx) => {
+    const before = await readForUpdate(tx, key)
+    if (protection !== undefined) {
+      const out = new ByteWriter(16)
+      out.i64(protection.at)
+      out.f64(protection.limitMs)
+      tx.put(key, out.copy())
+    } else if (before !== undefined) tx.delete(key)
+    return before && decode(before)
+  })
+}

@@ -1,0 +1,34 @@
+/** Promise-based helpers for the short internal transactions that keep a node's own records. */
+import { ROW, type Step, WAIT } from '../base/index.ts'
+import { copyOf } from '../encoding/index.ts'
+import { forUpdate, LockOwner } from './lock-table.ts'
+import type { TransactionStore } from './store.ts'
+import type { Transaction } from './transaction.ts'
+
+async function settle(tx: Transaction, call: () => Step): Promise<Step> {
+  for (;;) {
+    const step = call()
+    if (step !== WAIT) return step
+    await tx.blocker!.ready()
+  }
+}
+
+/** Runs the work in a READ COMMITTED transaction and commits it. */
+export async function transact<T>(store: TransactionStore, work: (tx: Transaction) => T | Promise<T>): Promise<T> {
+  const tx = store.begin(new LockOwner(0), 'read committed')
+  try {
+    tx.startStatement()
+    const result = await work(tx)
+    await settle(tx, () => tx.commit())
+    return result
+  } finally {
+    if (!tx.ended) tx.rollback()
+  }
+}
+
+/** Locks a key and returns a copy of its newest value. */
+export async function readForUpdate(tx: Transaction, key: Uint8Array): Promise<Uint8Array | undefined> {
+  await settle(tx, () => tx.lockRow(key, forUpdate))
+  if ((await settle(tx, () => tx.getLatest(key))) !== ROW) return undefined
+  return copyOf(tx.found.slab.bytes, tx.found.valueStart, tx.found.valueEnd)
+}

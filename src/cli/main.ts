@@ -23,6 +23,7 @@ program
   .option('--http <host:port>', 'HTTP listen address (default 127.0.0.1:7480)')
   .option('--config <file>', 'JSON configuration file; flags override it')
   .option('--init <file>', 'SQL script to run at startup if the database has no tables')
+  .option('--engine <name>', 'lsm (default), sqlite, rocksdb or lmdb')
   .option('--compaction <strategy>', 'leveled (default) or size-tiered')
   .option('--peer <host:port>', 'listen address for other nodes; enables cluster mode')
   .option('--advertise <host:port>', 'address that other nodes connect to, if it differs from --peer')

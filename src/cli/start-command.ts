@@ -18,6 +18,7 @@ export interface StartOptions {
   readonly http?: string
   readonly config?: string
   readonly log?: string
+  readonly engine?: string
   readonly compaction?: string
   readonly init?: string
   readonly insecure?: boolean

@@ -38,7 +38,10 @@ function describe(status: Record<string, any>): string {
     const { active, commits, rollbacks } = transactions
     lines.push(['transactions', `${active} open, ${commits} committed, ${rollbacks} rolled back`])
   }
-  if (engine) {
+  if (engine?.backend) {
+    lines.push(['memory', `${formatBytes(engine.memtableBytes)} in memtables`])
+    lines.push(['engine', `${engine.backend.name}, ${formatBytes(engine.backend.bytes)}`])
+  } else if (engine) {
     const tables = engine.levels.reduce((sum: number, level: any) => sum + level.tables, 0)
     const bytes = engine.levels.reduce((sum: number, level: any) => sum + level.bytes, 0)
     lines.push([

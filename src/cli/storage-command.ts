@@ -77,11 +77,17 @@ function section<T>(title: string, rows: readonly T[], columns: readonly Column<
 }
 
 function describe(report: StorageReport): string {
-  const { problems } = report
+  const { problems, backend, engine } = report
   const bytes = report.tables.reduce((sum, table) => sum + table.bytes, 0)
-  const head =
-    `${report.directory}: format ${report.formatVersion}, ${report.tables.length} SSTables with ${formatBytes(bytes)}, ` +
-    `${report.segments.length} log segments\n\n`
+  const size = backend && ` with ${backend.versions} versions in ${formatBytes(backend.bytes)}`
+  const store =
+    engine === 'lsm' ? `${report.tables.length} SSTables with ${formatBytes(bytes)}` : `${engine} engine${size ?? ''}`
+  const head = `${report.directory}: format ${report.formatVersion}, ${store}, ${report.segments.length} log segments\n\n`
+  const read = `${formatBytes(report.bytesVerified)} read`
+  const sound =
+    engine === 'lsm'
+      ? `All checksums are valid (${read}).\n`
+      : `The log's checksums are valid (${read}), and every version in the ${engine} store is readable.\n`
   const streams: Column<StorageReport['streams'][number]>[] = [
     ['stream', number, (row) => row.stream],
     ['first', number, (row) => row.firstIndex],
@@ -117,7 +123,7 @@ function describe(report: StorageReport): string {
   ]
   const verdict =
     problems.length === 0
-      ? `All checksums are valid (${formatBytes(report.bytesVerified)} read).\n`
+      ? sound
       : problems
           .map(({ message, detail }) => `DAMAGED: ${message}${detail === undefined ? '' : `\n  ${detail}`}\n`)
           .join('')

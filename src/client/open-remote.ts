@@ -18,6 +18,8 @@ export interface OpenOptions {
   readonly applicationName?: string
   /** Sessions at once; calls beyond it wait for their turn. Default 10. */
   readonly maxSessions?: number
+  /** The storage engine of a new data directory. Default 'lsm'. An existing directory keeps its own. */
+  readonly engine?: 'lsm' | 'sqlite' | 'rocksdb' | 'lmdb'
   /** The compaction strategy of a data directory. Default 'leveled'. Other targets reject it. */
   readonly compaction?: 'leveled' | 'size-tiered'
 }

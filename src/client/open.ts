@@ -19,9 +19,10 @@ import { SessionClient } from './session-client.ts'
  * incompatible_format, data_corrupted, insufficient_privilege for a directory.
  */
 export async function open(target: string, options: OpenOptions = {}): Promise<Client> {
-  if (options.compaction !== undefined && (target === ':memory:' || isConnectionString(target)))
-    throw new DbError('invalid_parameter_value', 'the option "compaction" applies only to a data directory', {
-      hint: 'For a server, use lattice start --compaction.',
+  const local = (['engine', 'compaction'] as const).find((name) => options[name] !== undefined)
+  if (local !== undefined && (target === ':memory:' || isConnectionString(target)))
+    throw new DbError('invalid_parameter_value', `the option "${local}" applies only to a data directory`, {
+      hint: `For a server, use lattice start --${local}.`,
     })
   return isConnectionString(target) ? openRemote(target, options) : openEmbedded(target, options)
 }
@@ -30,7 +31,7 @@ async function openEmbedded(directory: string, options: OpenOptions): Promise<Cl
   // Loaded only here: a remote client has no use for a whole node.
   const { openStandaloneSql } = await import('../node/database.ts')
   const { acquireDirectory } = await import('./shared-directory.ts')
-  const shared = await acquireDirectory(directory, 'sql', options.compaction)
+  const shared = await acquireDirectory(directory, 'sql', options)
   const { io } = shared
   const { database, close } = await openStandaloneSql(shared).catch(async (error: unknown) => {
     await shared.release()

@@ -4,7 +4,13 @@ import { DbError } from '../base/index.ts'
 import { type NodeIo, nodeIo } from '../io/node/index.ts'
 import { NodeSqlEvents } from '../node/sql-events.ts'
 import { type OpenedStore, openStore } from '../node/store.ts'
-import { type CompactionStrategy, compactionStrategies } from '../storage/index.ts'
+import {
+  type CompactionStrategy,
+  checkEngineName,
+  compactionStrategies,
+  directoryEngine,
+  type EngineChoice,
+} from '../storage/index.ts'
 
 interface Resources {
   readonly io: NodeIo
@@ -32,8 +38,9 @@ const entries = new Map<string | symbol, Entry>()
 export async function acquireDirectory(
   path: string,
   user: 'sql' | 'events',
-  compaction?: CompactionStrategy,
+  { engine, compaction }: EngineChoice = {},
 ): Promise<DirectoryReference> {
+  checkEngineName(engine)
   if (compaction !== undefined && !compactionStrategies.includes(compaction))
     throw new DbError('invalid_parameter_value', `unknown compaction strategy "${compaction}"`, {
       hint: `Use ${compactionStrategies.join(' or ')}.`,
@@ -42,7 +49,7 @@ export async function acquireDirectory(
   const key = directory ?? Symbol()
   while (entries.get(key)?.closing !== undefined) await Promise.allSettled([entries.get(key)?.closing])
   const entry = entries.get(key) ?? {
-    resources: openResources(directory, compaction),
+    resources: openResources(directory, { engine, compaction }),
     compaction: compaction ?? 'leveled',
     users: { sql: 0, events: 0 },
   }
@@ -67,13 +74,19 @@ export async function acquireDirectory(
     entry.closing = closeResources(resources).finally(() => entries.delete(key))
     await entry.closing
   }
+  // Another user may have opened the directory first.
+  if (directory !== undefined && engine !== undefined)
+    await directoryEngine(resources.io, directory, engine).catch(async (error: unknown) => {
+      await release()
+      throw error
+    })
   return { ...resources, release }
 }
 
-async function openResources(directory: string | undefined, compaction?: CompactionStrategy): Promise<Resources> {
+async function openResources(directory: string | undefined, choice: EngineChoice): Promise<Resources> {
   const io = nodeIo({ logLevel: 'warn' })
   try {
-    const opened = await openStore({ io, directory, compaction })
+    const opened = await openStore({ io, directory, ...choice })
     return { io, directory, opened, events: new NodeSqlEvents(io, opened) }
   } catch (error) {
     await io.stop()

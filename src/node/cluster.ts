@@ -33,7 +33,15 @@ import {
 import { ByteWriter } from '../encoding/index.ts'
 import { type Io, readText, writeText } from '../io/index.ts'
 import { ClockGuard, decodeRoute, encodeRoute, firstKey, Host } from '../replication/index.ts'
-import { type CommitLog, type CompactionStrategy, type Engine, openCommitLog, openEngine } from '../storage/index.ts'
+import {
+  type CommitLog,
+  type CompactionStrategy,
+  type Engine,
+  type EngineName,
+  openCommitLog,
+  openSelectedEngine,
+  selectEngine,
+} from '../storage/index.ts'
 import { ClusterStore, LockOwner, TransactionMachine } from '../transaction/index.ts'
 import {
   type JoinOptions,
@@ -77,6 +85,7 @@ export interface ClusterOptions {
   readonly pg: { readonly host: string; readonly port: number }
   readonly httpPort: number
   readonly cacheBytes?: number
+  readonly engine?: EngineName
   readonly compaction?: CompactionStrategy
   /** Of a commit log segment. Default 16 MiB. */
   readonly segmentBytes?: number
@@ -146,10 +155,12 @@ class Opening {
   async open(): Promise<OpenedCluster> {
     const { io, directory, cacheBytes, segmentBytes, memtableBytes, logBudgetBytes, keptEntries } = this.#options
     await this.#checkClusterVersion()
+    const name = await selectEngine(io, directory, this.#options)
     const log = await openCommitLog({ io, directory, segmentBytes, budgetBytes: logBudgetBytes })
     this.#opened.push(() => log.close())
     const { compaction } = this.#options
-    const engine = await openEngine({ io, directory, cacheBytes, compaction, memtableBytes, ballast: log.ballast })
+    const { ballast } = log
+    const engine = await openSelectedEngine(name, { io, directory, cacheBytes, compaction, memtableBytes, ballast })
     this.#opened.push(() => engine.close())
     const { file, known, fresh } = await this.#identify(log, engine)
     releaseStandaloneLog(log)

@@ -15,7 +15,7 @@ import * as v from 'valibot'
 import { DbError } from '../base/index.ts'
 import { formatLocality, type Locality, parseLocality } from '../cluster/index.ts'
 import { type Io, readText } from '../io/index.ts'
-import { compactionStrategies } from '../storage/index.ts'
+import { compactionStrategies, engineNames } from '../storage/index.ts'
 import { type ListenAddress, parseAddress } from './address.ts'
 
 const units: Record<string, number> = { b: 1, kib: 1024, mib: 1024 ** 2, gib: 1024 ** 3, kb: 1000, mb: 1e6, gb: 1e9 }
@@ -77,6 +77,8 @@ const schema = v.strictObject({
   nodeId: v.optional(whole(1, 0xffff_ffff)),
   /** Replication factor. An even number is rounded down. */
   replicas: v.optional(whole(1, 9), 3),
+  /** The storage engine of a new data directory: `lsm` (default), `sqlite`, `rocksdb` or `lmdb`. */
+  engine: v.optional(v.picklist(engineNames)),
   /** The compaction strategy: `leveled` or `size-tiered`. */
   compaction: v.optional(v.picklist(compactionStrategies), 'leveled'),
   /** Partitions split when they exceed this size. */

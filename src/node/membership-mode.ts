@@ -41,6 +41,7 @@ export async function clusterOptions(
     pg: { host: pg.host, port: ports.pg },
     httpPort: ports.http,
     cacheBytes: memory.cache,
+    engine: config.engine,
     compaction: config.compaction,
     certificates: await readCertificates(io, config),
     insecure,

@@ -118,7 +118,7 @@ class StartingNode {
   }
 
   async #open(): Promise<OpenedDatabase> {
-    const { data, memory, compaction } = this.#config
+    const { data, memory, engine, compaction } = this.#config
     const { io, failpoints, open } = this.#options
     const syncPeers = allowedPeers(this.#config)
     if (open === undefined && (await isMember(io, this.#config))) {
@@ -127,7 +127,8 @@ class StartingNode {
       this.#decommissioning = new Decommissioning(this.#member)
       return this.#member
     }
-    return (open ?? openDatabase)({ io, directory: data, cacheBytes: memory.cache, compaction, failpoints, syncPeers })
+    const cacheBytes = memory.cache
+    return (open ?? openDatabase)({ io, directory: data, cacheBytes, engine, compaction, failpoints, syncPeers })
   }
 
   #eventPort(): EventPort {

@@ -14,9 +14,11 @@ import {
   type CommitLog,
   type CompactionStrategy,
   type Engine,
+  type EngineName,
   MemoryEngine,
   openCommitLog,
-  openEngine,
+  openSelectedEngine,
+  selectEngine,
 } from '../storage/index.ts'
 import { TransactionStore } from '../transaction/index.ts'
 import type { Failpoints } from './failpoints.ts'
@@ -36,6 +38,7 @@ export interface StoreOptions {
   /** undefined: in memory only. */
   readonly directory: string | undefined
   readonly cacheBytes?: number
+  readonly engine?: EngineName
   readonly compaction?: CompactionStrategy
   readonly segmentBytes?: number
   readonly failpoints?: Failpoints
@@ -73,7 +76,7 @@ async function openVolatile(io: Io): Promise<OpenedStore> {
 }
 
 async function openDurable(
-  { io, cacheBytes, compaction, segmentBytes, failpoints }: StoreOptions,
+  { io, cacheBytes, engine: requested, compaction, segmentBytes, failpoints }: StoreOptions,
   directory: string,
 ): Promise<OpenedStore> {
   const holdFlush = failpoints?.holdFlush === true
@@ -82,9 +85,11 @@ async function openDurable(
   const opened: (() => Promise<void>)[] = [() => lock.release()]
   try {
     await refuseMember(io, directory)
+    const name = await selectEngine(io, directory, { engine: requested, compaction })
     const log = await openCommitLog({ io, directory, segmentBytes })
     opened.push(() => log.close())
-    const engine = await openEngine({ io, directory, cacheBytes, compaction, holdFlush, ballast: log.ballast })
+    const { ballast } = log
+    const engine = await openSelectedEngine(name, { io, directory, cacheBytes, compaction, holdFlush, ballast })
     opened.push(() => engine.close())
     const { store, replica } = await recoverStandalone(io, log, engine)
     opened.push(() => replica.close())

@@ -2,23 +2,28 @@
  * A data directory: its layout, its format versions, and its migration from earlier releases.
  *
  *   DIR/FORMAT    "latticedb data format 4\n": the version of this layout
- *   DIR/VERSIONS  JSON: for each disk format of the registry, the newest version that the directory may contain
+ *   DIR/VERSIONS  JSON: for each disk format of the registry, the newest version that the directory may contain.
+ *                 An entry for an engine's store format selects that engine; without one the engine is lsm
  *   DIR/BALLAST   space reserved for a full disk (ballast.ts)
  *   DIR/log/      commit log segments         (docs/formats/commit-log.md)
- *   DIR/store/    SSTables and the manifest   (docs/formats/sstable.md, manifest.md)
+ *   DIR/store/    SSTables and the manifest   (docs/formats/sstable.md, manifest.md), or another engine's files
  *
  * Versions are raised before anything else is written, so an older release never reads newer bytes.
  */
 import { checkVersion, DbError, formats, formatsOn } from '../base/index.ts'
 import { type Io, readText, writeText } from '../io/index.ts'
+import { type EngineName, engineNames } from './engine-names.ts'
 
 const formatLine = /^latticedb data format ([0-9]{1,9})\n$/
 const diskFormats = formatsOn('disk')
+const engineFormats = formatsOn('engine')
+const storeFormat = (engine: EngineName): string => `${engine}Store`
 /** The first layout that has a VERSIONS file. */
 const versionedLayout = 4
 
 export interface DirectoryVersions {
   readonly layout: number
+  readonly engine: EngineName
   /** By format name. Empty before layout 4. */
   readonly recorded: Readonly<Record<string, number>>
 }
@@ -29,11 +34,13 @@ export const storeDirectory = (directory: string): string => `${directory}/store
 /**
  * Creates a data directory or migrates an existing one. The caller holds the directory lock. Each step is atomic and
  * idempotent, so the next call resumes after a crash. Throws incompatible_format before writing anything.
+ * @param engine of a new directory. Default lsm.
  */
-export async function openDataDirectory(io: Io, directory: string): Promise<void> {
-  const found = (await io.disk.list(directory)).includes('FORMAT') ? await checkFormat(io, directory) : undefined
+export async function openDataDirectory(io: Io, directory: string, engine: EngineName = 'lsm'): Promise<void> {
+  const found = await findVersions(io, directory)
   if (found === undefined) await createLayout(io, directory)
-  const versions = [...diskFormats].map(([name, { current }]) => [name, current] as const)
+  const store = [...engineFormats].filter(([name]) => name === storeFormat(found?.engine ?? engine))
+  const versions = [...diskFormats, ...store].map(([name, { current }]) => [name, current] as const)
   if (versions.some(([name, current]) => found?.recorded[name] !== current))
     await replaceFile(io, directory, 'VERSIONS', `${JSON.stringify(Object.fromEntries(versions))}\n`)
   // Also covers a rename by an earlier process that was killed before it synced the directory.
@@ -43,6 +50,21 @@ export async function openDataDirectory(io: Io, directory: string): Promise<void
   await replaceFile(io, directory, 'FORMAT', `latticedb data format ${current}\n`)
   await io.disk.syncDirectory(directory)
   if (found !== undefined) io.log.info('directory-migrated', { directory, from: found.layout, to: current })
+}
+
+/** Returns the directory's engine, or for a new one the requested engine or lsm. Throws if the two conflict. */
+export async function directoryEngine(io: Io, directory: string, requested?: EngineName): Promise<EngineName> {
+  const engine = (await findVersions(io, directory))?.engine ?? requested ?? 'lsm'
+  if (requested === undefined || requested === engine) return engine
+  throw new DbError(
+    'invalid_parameter_value',
+    `the directory ${directory} uses the ${engine} storage engine, not ${requested}`,
+    { hint: 'Omit the engine setting. To change engines, dump the data and restore it into a new directory.' },
+  )
+}
+
+async function findVersions(io: Io, directory: string): Promise<DirectoryVersions | undefined> {
+  return (await io.disk.list(directory)).includes('FORMAT') ? checkFormat(io, directory) : undefined
 }
 
 /** Reads a directory's versions. Throws incompatible_format unless this release reads all of them. */
@@ -59,14 +81,14 @@ export async function checkFormat(io: Io, directory: string): Promise<DirectoryV
   checkVersion(formats.directory, layout, subject)
   const recorded = layout < versionedLayout ? {} : await readVersions(io, `${directory}/VERSIONS`)
   for (const [name, version] of Object.entries(recorded)) {
-    const format = diskFormats.get(name)
+    const format = diskFormats.get(name) ?? engineFormats.get(name)
     if (format === undefined)
       throw new DbError('incompatible_format', `${subject} uses the unknown format "${name}", version ${version}`, {
         hint: 'A newer release of LatticeDB wrote it. Use that release or a later one.',
       })
     checkVersion(format, version, `${subject} (${format.title})`)
   }
-  return { layout, recorded }
+  return { layout, recorded, engine: engineNames.find((name) => storeFormat(name) in recorded) ?? 'lsm' }
 }
 
 async function readVersions(io: Io, path: string): Promise<Record<string, number>> {

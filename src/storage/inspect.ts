@@ -7,8 +7,10 @@
  */
 import { DbError, type Timestamp } from '../base/index.ts'
 import type { Io } from '../io/index.ts'
+import { type BackendReport, inspectBackend } from './adapters/inspect-backend.ts'
 import { recoverLog } from './commit-log/recovery.ts'
 import { checkFormat, logDirectory, storeDirectory } from './data-directory.ts'
+import type { EngineName } from './engine-names.ts'
 import { compareKeys } from './key-order.ts'
 import { openBlock } from './lsm/block.ts'
 import { BlockCache } from './lsm/block-cache.ts'
@@ -62,6 +64,9 @@ export interface TableReport {
 export interface StorageReport {
   readonly directory: string
   readonly formatVersion: number
+  readonly engine: EngineName
+  /** For engines other than lsm, which have no manifest, tables or levels. */
+  readonly backend: BackendReport | undefined
   readonly segments: readonly SegmentReport[]
   readonly streams: readonly StreamReport[]
   readonly manifest: string | undefined
@@ -75,12 +80,14 @@ export interface StorageReport {
 
 /** Errors: undefined_file when there is no data directory, incompatible_format; corruption is in the report. */
 export async function inspectStorage(io: Io, directory: string): Promise<StorageReport> {
-  const { layout } = await checkFormat(io, directory)
+  const { layout, engine } = await checkFormat(io, directory)
   const problems: StorageProblem[] = []
   const log = await collecting(problems, () => recoverLog(io, logDirectory(directory)))
   const store = storeDirectory(directory)
-  const found = await collecting(problems, () => readManifest(io, store))
+  const found = engine === 'lsm' ? await collecting(problems, () => readManifest(io, store)) : undefined
   const state = await collecting(problems, async () => found && foldEdits(found.path, found.edits))
+  const other = engine === 'lsm' ? undefined : await collecting(problems, () => inspectBackend(io, directory, engine))
+  const committed = state ?? other?.state
   const segments = (log?.segments ?? []).map(({ path, number, fileBytes, end, groups, records }) => {
     return { path, number, fileBytes, usedBytes: end, groups, records }
   })
@@ -111,18 +118,20 @@ export async function inspectStorage(io: Io, directory: string): Promise<Storage
       term,
       vote,
       commit,
-      flushed: state?.positions.get(stream) ?? 0,
+      flushed: committed?.positions.get(stream) ?? 0,
     }
   })
   return {
     directory,
     formatVersion: layout,
+    engine,
+    backend: other?.report,
     segments,
     streams: streams.sort((a, b) => a.stream - b.stream),
     manifest: found?.path,
     tables,
     levels: levelsOf(tables),
-    collectedBefore: state?.collected ?? 0,
+    collectedBefore: committed?.collected ?? 0,
     bytesVerified,
     problems,
   }

@@ -36,7 +36,7 @@ export const packages: Record<string, readonly string[]> = {
   base: [],
   encoding: ['node:buffer'],
   io: ['node:*', 'pino', 'ws'],
-  storage: ['node:zlib', 'lz4-napi', 'node:crypto', 'node:buffer', 'node:path', 'node:module'],
+  storage: ['node:zlib', 'lz4-napi', 'node:crypto', 'node:buffer', 'node:path', 'node:module', 'node:sqlite'],
   cluster: ['node:zlib'],
   replication: ['@noble/hashes'],
   transaction: [],

@@ -10,6 +10,7 @@
  */
 import '../../io/node/node-version.ts'
 
+import { DbError } from '../../base/index.ts'
 import { type NodeIo, nodeIo } from '../../io/node/index.ts'
 import { nodeWeb as web } from '../../io/node/node-web.ts'
 import { memoryMap, openEventStore } from '../../model/events/index.ts'
@@ -24,6 +25,8 @@ export * from './exports.ts'
 export interface OpenOptions extends SchemaOption {
   /** A directory, of one process at a time; other stores and `open()` may share it. ':memory:' (default): gone when closed. */
   readonly at?: string
+  /** The storage engine of a new directory. Default 'lsm'. An existing directory keeps its own. */
+  readonly engine?: 'lsm' | 'sqlite' | 'rocksdb' | 'lmdb'
 }
 
 interface Backend {
@@ -47,10 +50,10 @@ async function openInMemory(name: string): Promise<Backend> {
 }
 
 /** Opens the directory's event database of that name, which SQL and a node's HTTP port also use. */
-async function openInDirectory(name: string, path: string): Promise<Backend> {
+async function openInDirectory(name: string, path: string, engine: OpenOptions['engine']): Promise<Backend> {
   // Loaded only here: a store in memory has no use for storage.
   const { acquireDirectory } = await import('../shared-directory.ts')
-  const { io, events, release } = await acquireDirectory(path, 'events')
+  const { io, events, release } = await acquireDirectory(path, 'events', { engine })
   const { store, views } = await events.open(name, false).catch(async (error: unknown) => {
     await release()
     throw error
@@ -76,8 +79,12 @@ export class EventStore<Out = unknown, In = Out> extends SyncedStore<Out, In> {
   static open<T = unknown>(name: string, options?: OpenOptions): Promise<EventStore<T>>
   static async open(name: string, options: OpenOptions = {}): Promise<EventStore<any>> {
     const check = await checkOf(options)
-    const { at = ':memory:' } = options
-    const { io, opened } = await (at === ':memory:' ? openInMemory(name) : openInDirectory(name, at))
+    const { at = ':memory:', engine } = options
+    if (at === ':memory:' && engine !== undefined)
+      throw new DbError('invalid_parameter_value', 'the option "engine" applies only to a data directory', {
+        hint: 'Name the directory in the option "at".',
+      })
+    const { io, opened } = await (at === ':memory:' ? openInMemory(name) : openInDirectory(name, at, engine))
     return new EventStore(opened, io, check)
   }
 }

@@ -19,7 +19,7 @@ import type { Version } from './version.ts'
 
 export class MergeCursor implements EngineCursor {
   #batch: SlabBatch | undefined = takeBatch()
-  readonly #version: Version
+  readonly #version: Pick<Version, 'retain' | 'release'>
   readonly #memtables: readonly Memtable[]
   readonly #span: Span
   readonly #reverse: boolean
@@ -38,7 +38,7 @@ export class MergeCursor implements EngineCursor {
   #settled = false
 
   constructor(
-    version: Version,
+    version: Pick<Version, 'retain' | 'release'>,
     memtables: readonly Memtable[],
     sources: Source[],
     span: Span,

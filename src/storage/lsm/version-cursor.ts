@@ -102,7 +102,7 @@ class VersionSource {
 
 export class VersionCursor implements EngineCursor {
   #batch: SlabBatch | undefined = takeBatch()
-  readonly #version: Version
+  readonly #version: Pick<Version, 'retain' | 'release'>
   readonly #memtables: readonly Memtable[]
   readonly #span: Span
   readonly #all: VersionSource[]
@@ -114,7 +114,12 @@ export class VersionCursor implements EngineCursor {
   #opened = false
 
   /** @param feeds newest data first; the cursor releases version and memtables, which are retained for it. */
-  constructor(version: Version, memtables: readonly Memtable[], feeds: readonly Feed[], span: Span) {
+  constructor(
+    version: Pick<Version, 'retain' | 'release'>,
+    memtables: readonly Memtable[],
+    feeds: readonly Feed[],
+    span: Span,
+  ) {
     this.#version = version
     this.#memtables = memtables
     this.#all = feeds.map((feed, priority) => new VersionSource(feed, priority))

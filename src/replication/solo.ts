@@ -149,8 +149,12 @@ export class SoloReplica implements Replica {
   }
 
   async close(): Promise<void> {
-    await this.#log.sync()
-    await this.#queue.idle()
+    // Applying an entry may propose another, as dropping a temporary table does for its sequence.
+    for (let last = -1; last !== this.#lastIndex; ) {
+      last = this.#lastIndex
+      await this.#log.sync()
+      await this.#queue.idle()
+    }
   }
 }
 

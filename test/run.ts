@@ -23,6 +23,7 @@ const groups: Record<string, readonly string[]> = {
   unit: ['src/**/*.test.ts', 'test/*.test.ts'],
   slow,
   cluster: ['test/cluster/*.test.ts'],
+  engines: ['test/engines/*.test.ts'],
   pack: ['test/pack/pack.test.ts'],
   runners: ['test/pack/runners.test.ts'],
 }

@@ -17,11 +17,11 @@ export interface VersionRange {
 export interface Format extends VersionRange {
   /** The format's name in error messages. */
   readonly title: string
-  /** Where the bytes go: a data directory, other nodes of the cluster, sync clients, or a browser's storage. */
+  /** Where the bytes go: any data directory, a directory of one engine, other nodes, sync clients, or a browser. */
   readonly media: readonly Medium[]
 }
 
-export type Medium = 'disk' | 'peer' | 'sync' | 'browser'
+export type Medium = 'disk' | 'engine' | 'peer' | 'sync' | 'browser'
 
 export const formats = {
   /** The set of files in a directory. storage/data-directory.ts migrates it. */
@@ -29,6 +29,10 @@ export const formats = {
   commitLog: { title: 'commit log', current: 3, oldest: 3, media: ['disk'] },
   sstable: { title: 'SSTable', current: 4, oldest: 3, media: ['disk'] },
   manifest: { title: 'manifest', current: 3, oldest: 3, media: ['disk'] },
+  /** Versions, counts and state in a key-value store. A directory records at most one of these, which selects its engine. */
+  sqliteStore: { title: 'SQLite store', current: 1, oldest: 1, media: ['engine'] },
+  rocksdbStore: { title: 'RocksDB store', current: 1, oldest: 1, media: ['engine'] },
+  lmdbStore: { title: 'LMDB store', current: 1, oldest: 1, media: ['engine'] },
   /** The NODE and PEERS files. */
   identity: { title: 'node identity', current: 2, oldest: 1, media: ['disk'] },
   /** Log entries of a standalone node, including the parts of large commits. */

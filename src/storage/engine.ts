@@ -212,6 +212,8 @@ export interface LevelStats {
 }
 
 export interface EngineStats {
+  /** Set by engines on a key-value store, which have no levels, block cache or compactions of their own. */
+  readonly backend?: { readonly name: string; readonly bytes: number; readonly sweeps: number }
   readonly memtables: number
   readonly memtableBytes: number
   readonly memtableEntries: number

@@ -1,4 +1,4 @@
-/** A real node as a process on free ports, for tests that kill, trace and starve it. */
+/** A real node as a process on free ports, for tests that kill, trace and starve it. TEST_ENGINE chooses its storage engine. */
 import { type ChildProcess, spawn } from 'node:child_process'
 import { readFileSync } from 'node:fs'
 import { resolve } from 'node:path'
@@ -53,6 +53,7 @@ export function startNode(data: string, options: StartOptions = {}): Promise<Nod
     `${host}:${pgPort}`,
     '--http',
     `${host}:0`,
+    ...(process.env.TEST_ENGINE === undefined ? [] : ['--engine', process.env.TEST_ENGINE]),
     ...args,
   ]
   const child = spawn(words[0], words.slice(1), {

@@ -165,20 +165,20 @@ export class MvccEngine implements Engine {
     return new MergeCursor(snapshot, memtables, sources, own, reverse, start, end)
   }
 
-  versions(span: Span): EngineCursor {
+  versions(span: Span, after?: Timestamp): EngineCursor {
     const own = { start: Uint8Array.from(span.start), end: span.end && Uint8Array.from(span.end) }
-    const { snapshot, memtables, feeds } = this.#read(own, undefined)
+    const { snapshot, memtables, feeds } = this.#read(own, undefined, after)
     snapshot.retain()
     return new VersionCursor(snapshot, memtables, feeds, own)
   }
 
-  /** Returns a cursor's inputs, newest first. The memtables are retained. */
-  #read(span: Span, at: Timestamp | undefined) {
+  /** Returns a cursor's inputs, newest first, without those that end at or below `after`. Retains the memtables. */
+  #read(span: Span, at: Timestamp | undefined, after: Timestamp = -1) {
     const snapshot = this.#store.snapshot()
-    const memtables = this.#buffer.memtables.filter(({ entries }) => entries > 0)
+    const memtables = this.#buffer.memtables.filter(({ entries, newest }) => entries > 0 && newest > after)
     for (const memtable of memtables) memtable.retain()
     const feeds: Feed[] = memtables.map((one) => new MemtableFeed(one, at === undefined ? one.used : undefined))
-    if (storagesIn(this.#store, span).length > 0)
+    if (storagesIn(this.#store, span).some(([, { newest }]) => newest > after))
       feeds.push(new StoreFeed(this.#store, snapshot.state, this.#options.io.tasks, span, at))
     return { snapshot, memtables, feeds }
   }

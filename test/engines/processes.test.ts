@@ -11,12 +11,13 @@ import { newDirectory } from './open-engine.ts'
 const reused = [
   ['cluster/kill.test.ts', 'kill -9 loses nothing'],
   ['bad-input/disk.test.ts', 'a full disk: writes fail'],
+  ['bad-input/disk.test.ts', 'a node starts on a full disk'],
   ['cluster/failover.test.ts', 'kill -9 of the leader'],
 ]
 
 for (const engine of todaysAdapters) {
   for (const [file, pattern] of reused) {
-    test(`${engine}: ${file}`, (t) => {
+    test(`${engine}: ${pattern}`, (t) => {
       const args = [
         '--test',
         '--test-reporter=tap',

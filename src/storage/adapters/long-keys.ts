@@ -81,10 +81,11 @@ export class LongKeyStore implements KeyValueStore {
       if (value === undefined) deleted.push(key)
     }
     await this.#backend.write(stored)
-    if (deleted.length > 0) await this.#unlink(deleted)
+    // The write has succeeded, whatever becomes of its links.
+    if (deleted.length > 0) await this.#unlink(deleted).catch(() => undefined)
   }
 
-  /** Removes the links that lead to no entry. A crash may leave some, which scans skip. */
+  /** Removes the links that lead to no entry. A crash or a full disk may leave some, which scans skip. */
   async #unlink(deleted: readonly Uint8Array[]): Promise<void> {
     const links: Mutation[] = []
     for (const key of deleted)

@@ -106,7 +106,7 @@ export class StoreFeed implements Feed {
       }
       this.#count(record)
       if (!repeated && isVisible(this.#state, key, generationOf(stored)))
-        versions.push({ key, timestamp, record: new Uint8Array(record) })
+        versions.push({ key, timestamp, record: Buffer.from(record) })
       return true
     })
     return versions
@@ -133,7 +133,7 @@ export class StoreFeed implements Feed {
       if (++steps > stepsBeforeSeek) return false
       const timestamp = timestampOf(stored)
       if ((reverse || best === undefined) && timestamp <= at && isVisible(this.#state, key, generationOf(stored)))
-        best = { key, timestamp, record: new Uint8Array(record) }
+        best = { key, timestamp, record: Buffer.from(record) }
       return true
     })
     if (key === undefined) return versions

@@ -1,5 +1,7 @@
 /** The RocksDB backend, over `@harperfast/rocksdb-js`. Its threads commit, sync and compact. */
-import type { OpenBackend } from '../key-value-store.ts'
+import { DbError } from '../../../base/index.ts'
+import { diskFull } from '../../ballast.ts'
+import { backendError, type OpenBackend } from '../key-value-store.ts'
 import { loadBinding } from './optional-package.ts'
 
 interface Transaction {
@@ -8,6 +10,7 @@ interface Transaction {
 }
 
 interface Database {
+  readonly readOnly: boolean
   getRange(options: object): Iterable<{ key: Uint8Array; value: Uint8Array }>
   transaction(write: (transaction: Transaction) => void): Promise<void>
   syncWal(): Promise<void>
@@ -36,11 +39,32 @@ export function loadRocksdb(): OpenBackend {
   const { RocksDatabase } = loadBinding<Binding>('rocksdb', '@harperfast/rocksdb-js', '2')
   return ({ directory, cacheBytes, readOnly }) => {
     RocksDatabase.config({ blockCacheSize: cacheBytes })
-    const db = RocksDatabase.open(directory, { encoding: 'binary', keyEncoder, readOnly })
-    /** RocksDB rejects all writes after a failed one until it is resumed. */
+    const isFull = (error: unknown) => backendError(directory, error).code === 'disk_full'
+    const open = (readOnly: boolean) => RocksDatabase.open(directory, { encoding: 'binary', keyEncoder, readOnly })
+    /** Opening for writes needs free space. On a full disk the store is read-only until a write finds some. */
+    const openWritable = () => {
+      try {
+        return open(false)
+      } catch (error) {
+        if (!isFull(error)) throw error
+        return open(true)
+      }
+    }
+    let db = readOnly ? open(true) : openWritable()
     const resume = () => {
-      if (db.getLastError() === null) return
-      db.resume()
+      if (db.readOnly) {
+        db.close()
+        db = openWritable()
+        if (db.readOnly) throw diskFull()
+      }
+      // RocksDB rejects all writes after a failed one until it is resumed.
+      const failure = db.getLastError()
+      if (failure === null) return
+      try {
+        db.resume()
+      } catch {
+        throw failure
+      }
       db.setLastError(null)
     }
     const property = (name: string) => db.getDBIntProperty(`rocksdb.${name}`) ?? 0
@@ -58,14 +82,24 @@ export function loadRocksdb(): OpenBackend {
           for (const [key, value] of mutations)
             value === undefined ? transaction.removeSync(key) : transaction.putSync(key, value)
         })
-        await db.syncWal()
+        // The transaction is visible by now, so a failure here must not be retried as a full disk.
+        await db.syncWal().catch((cause: Error) => {
+          throw new DbError('io_error', `could not sync the store in ${directory}: ${cause.message}`, { cause })
+        })
       },
       async shrink(start, end) {
         resume()
         await db.compact({ start, end })
       },
       diskBytes: () => property('total-sst-files-size'),
-      close: async () => db.close(),
+      async close() {
+        try {
+          db.close()
+        } catch (error) {
+          // Closing flushes RocksDB's memtable, which its own log also holds.
+          if (!isFull(error)) throw error
+        }
+      },
     }
   }
 }

@@ -40,8 +40,8 @@ export const formats = {
 
   /** Write sets, row tuples, keys, index entries and sequence values. */
   rows: { title: 'row', current: 1, oldest: 1, media: ['disk', 'peer'] },
-  /** Descriptors as JSON, including the bound queries and statistics in them. */
-  catalog: { title: 'catalog', current: 2, oldest: 1, media: ['disk', 'peer'] },
+  /** Descriptors as JSON, including the bound queries and statistics in them. Version 3 adds publications. */
+  catalog: { title: 'catalog', current: 3, oldest: 1, media: ['disk', 'peer'] },
   /** The CATALOG file of a cluster node. Its descriptors have the catalog format. */
   catalogCopy: { title: 'catalog copy', current: 1, oldest: 1, media: ['disk'] },
   partitionLog: { title: 'partition log entry', current: 1, oldest: 1, media: ['disk', 'peer'] },

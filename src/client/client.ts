@@ -163,6 +163,39 @@ export interface Subscription extends AsyncIterable<Message>, AsyncDisposable {
   close(): Promise<void>
 }
 
+export interface ChangeOptions {
+  /** The `position` of a change, or the result of `started`. Default: the slot's position, or now. */
+  readonly after?: string
+  /** A replication slot that keeps unconfirmed changes. It is created if it is missing. Needs the REPLICATION attribute. */
+  readonly slot?: string
+  /** Ends the iteration with query_canceled. */
+  readonly signal?: AbortSignal
+}
+
+export type Change<Row = AnyRow> = {
+  /** The table's name, or the partition's. */
+  readonly table: string
+  /** Pass it as `after` to continue with the next change. */
+  readonly position: string
+  readonly committedAt: Date
+  /** True for the last change of its commit. */
+  readonly endsCommit: boolean
+} & (
+  | { readonly type: 'insert'; readonly new: Row; readonly old?: undefined }
+  | { readonly type: 'update'; readonly new: Row; readonly old: Row }
+  | { readonly type: 'delete'; readonly new?: undefined; readonly old: Row }
+  | { readonly type: 'truncate'; readonly new?: undefined; readonly old?: undefined }
+)
+
+/** The iterator ends when the stream is closed, and throws when its connection is lost. Leaving the loop closes it. */
+export interface ChangeStream<Row = AnyRow> extends AsyncIterable<Change<Row>>, AsyncDisposable {
+  /** The position at which the stream begins. No commit that starts after this resolves is missed. */
+  readonly started: Promise<string>
+  /** Advances the slot past the whole commits up to a position. Default: the last change delivered. */
+  confirm(position?: string): Promise<void>
+  close(): Promise<void>
+}
+
 /**
  * Sequential calls behave as on one connection: BEGIN, SET and temporary tables carry over. Concurrent calls run in
  * parallel on pooled sessions with the same settings, unless a transaction block is open. See docs/reference/client.md.
@@ -180,6 +213,13 @@ export interface Client extends Queryable, AsyncDisposable {
 
   /** LISTENs; what comes after the promise is fulfilled is not missed. */
   listen(channel: string): Promise<Subscription>
+
+  /**
+   * Follows a table's committed changes, in commit order. `table` is written as for `bulkInsert`.
+   *
+   *   for await (const change of db.changes<Order>('orders', { after: saved })) console.log(change.type, change.new)
+   */
+  changes<Row = AnyRow>(table: string, options?: ChangeOptions): ChangeStream<Row>
 
   /** Ends what runs, closes all sessions, and an embedded database with them. */
   close(): Promise<void>

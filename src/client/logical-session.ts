@@ -101,6 +101,17 @@ export class LogicalSession {
     return channel
   }
 
+  /** Gives a session outside the pool this client's settings. Closes it on failure. */
+  async configure(channel: Channel): Promise<Channel> {
+    try {
+      if (!this.#settings.areAppliedTo(channel)) await this.#settings.applyTo(channel)
+      return channel
+    } catch (error) {
+      await channel.close()
+      throw error
+    }
+  }
+
   /** Call with each statement that runs on a checked-out session. */
   observe(channel: Channel, text: string, values: readonly unknown[]): void {
     this.#settings.observe(channel, text, values)

@@ -3,14 +3,24 @@
  *
  *   query, sql, script, cursor, bulkInsert    a channel for the call, chosen by logical-session.ts
  *   begin, transaction                        a channel of the pool until the end
- *   listen                                    a channel of its own
+ *   listen, changes                           a channel of its own
  *
  * Not here: where channels come from (open.ts).
  */
 import { DbError } from '../base/index.ts'
 import type { Io } from '../io/index.ts'
+import { ChannelChangeStream } from './changes.ts'
 import type { Channel } from './channel.ts'
-import type { Client, RetryOptions, Subscription, Transaction, TransactionOptions } from './client.ts'
+import type {
+  AnyRow,
+  ChangeOptions,
+  ChangeStream,
+  Client,
+  RetryOptions,
+  Subscription,
+  Transaction,
+  TransactionOptions,
+} from './client.ts'
 import { checkConsistency, setLocal, useConsistency } from './consistency.ts'
 import { LogicalSession } from './logical-session.ts'
 import { Pool } from './pool.ts'
@@ -36,7 +46,7 @@ export class SessionClient extends Statements implements Client {
   readonly #pool: Pool
   readonly #ownsPool: boolean
   readonly #session: LogicalSession
-  readonly #subscriptions = new Set<Subscription>()
+  readonly #subscriptions = new Set<{ close(): Promise<void> }>()
   #closing: Promise<void> | undefined
 
   constructor(options: SessionClientOptions, sharedPool?: Pool) {
@@ -116,6 +126,17 @@ export class SessionClient extends Statements implements Client {
     )
     this.#subscriptions.add(subscription)
     return subscription
+  }
+
+  changes<Row = AnyRow>(table: string, options: ChangeOptions = {}): ChangeStream<Row> {
+    const connect = async (): Promise<Channel> => {
+      if (this.#closing !== undefined) throw new DbError('connection_does_not_exist', 'the client is closed')
+      return this.#session.configure(await this.#options.connect())
+    }
+    const ended = (): void => void this.#subscriptions.delete(stream)
+    const stream = new ChannelChangeStream<Row>({ io: this.#options.io, client: this, connect, ended }, table, options)
+    this.#subscriptions.add(stream)
+    return stream
   }
 
   close(): Promise<void> {

@@ -1,6 +1,7 @@
 /** The SQL layer's composition root, and the only file that imports a table or index method. */
 
 import { AutoAnalyze } from './background/auto-analyze.ts'
+import { ReplicationSlots, registerChangeDataCapture, replicationPortal } from './cdc/index.ts'
 import { utilityFields, utilityPortal } from './commands/dispatch.ts'
 import { endTemporaryTables } from './commands/on-commit.ts'
 import { endWithin } from './commands/transaction-commands.ts'
@@ -34,13 +35,20 @@ export async function openDatabase(options: DatabaseOptions): Promise<SqlDatabas
   registerInformationFunctions()
   registerTypeFacts()
   registerSystemCatalogs()
+  registerChangeDataCapture()
   registerBuiltinMethods()
   if (options.temporaryDirectory !== undefined) await clearTemporaryFiles(options.io, options.temporaryDirectory)
   const database = new Database(options, {
-    services: [(opened) => new AutoAnalyze(opened), ...indexMethodServices(), ...tableMethodServices()],
+    services: [
+      (opened) => new AutoAnalyze(opened),
+      (opened) => new ReplicationSlots(opened),
+      ...indexMethodServices(),
+      ...tableMethodServices(),
+    ],
     routines: (session) => new Procedures(session),
     utilityPortal,
     utilityFields,
+    replicationPortal,
     endWithin,
     endTemporaryTables,
   })

@@ -37,6 +37,8 @@ export interface ConnectOptions {
   readonly parameters: ReadonlyMap<string, string>
   /** Peer address for pg_stat_activity, empty when embedded. */
   readonly client: string
+  /** The session also accepts logical replication commands. */
+  readonly replication?: boolean
 }
 
 export interface Notice {
@@ -143,7 +145,23 @@ export interface RowSink {
   copyOut(bytes: Uint8Array): boolean
 }
 
+export interface CopyStreamSink {
+  /** Queues one CopyData message. The bytes are copied at once. */
+  send(bytes: Uint8Array): void
+  /** Sends the queue, and resolves when the client has room for more. */
+  flush(): Promise<void>
+}
+
+/** Both directions of a COPY BOTH. */
+export interface CopyStream {
+  /** Sends until its portal is closed. */
+  run(sink: CopyStreamSink): Promise<void>
+  receive(message: Uint8Array): void
+}
+
 export interface Portal {
+  /** START_REPLICATION sets it by the time `run` returns END. The stream then takes over until the portal is closed. */
+  readonly stream?: CopyStream | undefined
   readonly fields: readonly Field[] | undefined
   /** COPY … FROM STDIN / TO STDOUT. */
   readonly copy: { readonly direction: 'in' | 'out'; readonly binary: boolean; readonly columns: number } | undefined

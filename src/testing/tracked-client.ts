@@ -9,6 +9,8 @@ import type {
   AnyRow,
   BulkInsertOptions,
   BulkRow,
+  ChangeOptions,
+  ChangeStream,
   Client,
   CursorOptions,
   Message,
@@ -187,6 +189,28 @@ export class TrackedClient extends TrackedQueryable<Client> implements Client {
       const subscription = await this.inner.listen(channel)
       return new TrackedSubscription(subscription, this.pump, `on ${JSON.stringify(channel)} ${this.where}`)
     })
+  }
+
+  changes<Row = AnyRow>(table: string, options?: ChangeOptions): ChangeStream<Row> {
+    const track = <T>(body: () => Promise<T>): Promise<T> => this.track(`the changes of ${table}`, body)
+    let stream!: ChangeStream<Row>
+    const opened = track(async () => {
+      stream = this.inner.changes<Row>(table, options)
+      return stream.started
+    })
+    opened.catch(() => {})
+    const after = <T>(body: () => Promise<T>): Promise<T> => opened.then(() => track(body))
+    const close = (): Promise<void> => (this.#closed ? Promise.resolve() : after(() => stream.close()).catch(() => {}))
+    return {
+      started: opened,
+      confirm: (position) => after(() => stream.confirm(position)),
+      close,
+      [Symbol.asyncDispose]: close,
+      [Symbol.asyncIterator]: () => ({
+        next: () => after(() => stream[Symbol.asyncIterator]().next()),
+        return: () => close().then(() => ({ done: true, value: undefined })),
+      }),
+    }
   }
 
   async close(): Promise<void> {

@@ -20,6 +20,7 @@ import type {
   ExtensionDescriptor,
   FunctionDescriptor,
   Kind,
+  PublicationDescriptor,
   RelationDescriptor,
   RoleDescriptor,
   SchemaDescriptor,
@@ -188,6 +189,12 @@ export class Catalog {
   }
   extensions(): Iterable<ExtensionDescriptor> {
     return this.#tables.extension.values() as Iterable<ExtensionDescriptor>
+  }
+  publications(): Iterable<PublicationDescriptor> {
+    return this.#tables.publication.values() as Iterable<PublicationDescriptor>
+  }
+  publicationNamed(name: string): PublicationDescriptor | undefined {
+    return this.#tables.publication.named(name) as PublicationDescriptor | undefined
   }
   triggers(): Iterable<TriggerDescriptor> {
     return this.#tables.trigger.values() as Iterable<TriggerDescriptor>

@@ -22,6 +22,7 @@ export const kinds = [
   'trigger',
   'statistics',
   'eventDatabase',
+  'publication',
 ] as const
 export type Kind = (typeof kinds)[number]
 
@@ -179,7 +180,7 @@ export interface IndexInfo {
   readonly predicate?: Expr
   readonly method: string
   readonly constraint?: number
-  /** CLUSTER ON and REPLICA IDENTITY USING INDEX have named it; kept for pg_dump. */
+  /** CLUSTER ON and REPLICA IDENTITY USING INDEX have named it. */
   readonly clustered?: boolean
   readonly replicaIdentity?: boolean
   /** The partitioned table's index that it is a part of. */
@@ -414,6 +415,30 @@ export interface ExtensionDescriptor extends Named {
   readonly version: string
 }
 
+export const publicationActions = ['insert', 'update', 'delete', 'truncate'] as const
+export type PublicationAction = (typeof publicationActions)[number]
+
+export interface PublishedTable {
+  /** Of its row in pg_publication_rel. */
+  readonly oid: number
+  readonly table: number
+  /** Attribute numbers, ascending; absent for all columns. */
+  readonly columns?: readonly number[]
+  /** The row filter, over the table as entry 0. */
+  readonly where?: Expr
+}
+
+/** Its lists may name dropped objects; see publications.ts. */
+export interface PublicationDescriptor extends Named {
+  readonly kind: 'publication'
+  readonly allTables: boolean
+  readonly tables: readonly PublishedTable[]
+  readonly schemas: readonly { readonly oid: number; readonly schema: number }[]
+  readonly actions: readonly PublicationAction[]
+  /** publish_via_partition_root. */
+  readonly viaRoot: boolean
+}
+
 export interface TriggerDescriptor extends Named {
   readonly kind: 'trigger'
   readonly table: number
@@ -483,3 +508,4 @@ export type Descriptor =
   | ExtensionDescriptor
   | TriggerDescriptor
   | StatisticsDescriptor
+  | PublicationDescriptor

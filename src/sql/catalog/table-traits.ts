@@ -34,6 +34,8 @@ export const tableCapabilities = [
   'rename',
   // The rows are in the transactional store, where DDL can validate, rewrite and copy them.
   'rewrite',
+  // The rows are in the transactional store, so the change feed carries them: publications and lattice_changes().
+  'changeFeed',
   // Statements may run while the node has no catalog lease.
   'offline',
 ] as const

@@ -6,7 +6,9 @@ import type { Session } from '../session/session.ts'
 import { setParameter } from '../session/settings/roles.ts'
 import { settingText } from '../session/settings/setting-text.ts'
 import { checkSetting, settingFacts } from '../session/settings/settings.ts'
+import { importSnapshot, requireSnapshotImport } from '../session/transaction/snapshot-import.ts'
 import type { Field } from '../session-api.ts'
+import { parseLsn } from '../types/commit-lsn.ts'
 import { applyModes } from './transaction-commands.ts'
 
 export const setCommands: CommandTable = {
@@ -17,6 +19,11 @@ export const setCommands: CommandTable = {
 function* runSet(session: Session, node: any): Command {
   session.requireLive()
   const name: string = node.name ?? ''
+  if (name === 'TRANSACTION SNAPSHOT') {
+    requireSnapshotImport(session, 'SET TRANSACTION SNAPSHOT')
+    yield* importSnapshot(session, parseLsn(node.args[0].A_Const.sval.sval ?? '', 'snapshot identifier'))
+    return { tag: 'SET' }
+  }
   if (node.kind === 'VAR_SET_MULTI') return setMulti(session, node, name)
   if (node.kind === 'VAR_RESET_ALL') {
     session.settings.resetAll()

@@ -11,6 +11,7 @@ import { extensionCommands } from './database/extensions.ts'
 import { schemaCommands } from './database/schemas.ts'
 import { dropCommands } from './drop.ts'
 import { indexCommands } from './index/indexes.ts'
+import { publicationCommands } from './publication/publications.ts'
 import { renameCommands } from './rename.ts'
 import { functionCommands } from './routine/functions.ts'
 import { ruleCommands } from './routine/rules.ts'
@@ -43,4 +44,5 @@ export const ddlCommands: CommandTable = {
   ...policyCommands,
   ...ruleCommands,
   ...statisticsCommands,
+  ...publicationCommands,
 }

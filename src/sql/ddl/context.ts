@@ -246,6 +246,7 @@ const places: Record<string, string> = {
   WHERE: 'index predicate',
   GENERATED: 'column generation expression',
   PARTITION: 'partition key expression',
+  'PUBLICATION WHERE': 'publication WHERE expression',
 }
 
 export function refuseSubqueries(expr: Expr, what: string): void {

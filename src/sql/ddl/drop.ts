@@ -26,6 +26,7 @@ import {
   requireUser,
 } from './context.ts'
 import { dropExtension } from './database/extensions.ts'
+import { dropPublication } from './publication/publications.ts'
 import {
   bodiesUsing,
   dropFunctions,
@@ -93,6 +94,9 @@ function* drop(session: DdlContext, node: any): Command {
     case 'OBJECT_STATISTIC_EXT':
       for (const o of node.objects as any[]) yield* dropStatistics(session, o, node.missing_ok === true)
       return { tag: 'DROP STATISTICS' }
+    case 'OBJECT_PUBLICATION':
+      for (const o of node.objects) dropPublication(session, o.String.sval, node.missing_ok === true)
+      return { tag: 'DROP PUBLICATION' }
     case 'OBJECT_EXTENSION':
       for (const o of node.objects as any[])
         yield* dropExtension(session, o.String.sval, node.missing_ok === true, cascade)
@@ -111,7 +115,6 @@ const missingWords: Readonly<Record<string, string>> = {
   OBJECT_FDW: 'foreign-data wrapper',
   OBJECT_FOREIGN_SERVER: 'server',
   OBJECT_FOREIGN_TABLE: 'foreign table',
-  OBJECT_PUBLICATION: 'publication',
   OBJECT_TSCONFIGURATION: 'text search configuration',
   OBJECT_TSDICTIONARY: 'text search dictionary',
   OBJECT_TSPARSER: 'text search parser',

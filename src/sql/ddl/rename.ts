@@ -36,6 +36,7 @@ import {
 } from './context.ts'
 import { ownDatabase } from './database/databases.ts'
 import { schemaOf } from './database/schemas.ts'
+import { renamePublication, setPublicationOwner } from './publication/publications.ts'
 import { isRoutine, ownRoutine, wordOf } from './routine/routines.ts'
 import { renameRule } from './routine/rules.ts'
 import { renameTrigger } from './routine/triggers.ts'
@@ -181,6 +182,9 @@ function* rename(session: DdlContext, node: any): Command {
     case 'OBJECT_STATISTIC_EXT':
       yield* renameStatistics(session, node)
       return { tag: 'ALTER STATISTICS' }
+    case 'OBJECT_PUBLICATION':
+      renamePublication(session, node.object.String.sval, to)
+      return { tag: 'ALTER PUBLICATION' }
     case 'OBJECT_POLICY':
       yield* renamePolicy(session, node)
       return { tag: 'ALTER POLICY' }
@@ -413,6 +417,9 @@ function* setOwner(session: DdlContext, node: any): Command {
     case 'OBJECT_STATISTIC_EXT':
       yield* giveStatistics(session, node, owner)
       return { tag: 'ALTER STATISTICS' }
+    case 'OBJECT_PUBLICATION':
+      setPublicationOwner(session, node.object.String.sval, owner)
+      break
     case 'OBJECT_LANGUAGE':
     case 'OBJECT_EXTENSION':
       break

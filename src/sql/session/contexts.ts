@@ -40,6 +40,7 @@ export interface DdlContext
       | 'changeIn'
       | 'changeUnfenced'
       | 'changes'
+      | 'catalogWriter'
       | 'dropStorage'
       | 'newOid'
       | 'temporarySchema'

@@ -52,6 +52,8 @@ export interface SqlModules {
   readonly services: readonly ServiceFactory[]
   routines(session: Session): RoutineRuntime
   utilityPortal(session: Session, node: Node, text: string, last: boolean, whole: string): Portal
+  /** Returns the portal of a replication command, or undefined for SQL. */
+  replicationPortal(session: Session, text: string): Portal | undefined
   utilityFields(session: Session, node: Node): readonly Field[] | undefined
   endWithin(session: Session, atomic: boolean, how: { readonly commit: boolean; readonly chain: boolean }): Writing
   /** Runs the ON COMMIT actions of temporary tables. */

@@ -123,6 +123,7 @@ export class Session implements SqlSession, ExecutionSession {
   readonly currentValues = new Map<number, number | bigint>()
   lastSequence: number | undefined
   sequenceRecord: Promise<void> | undefined
+  readonly #onClose = new Set<() => void>()
   readonly advisory = new SessionAdvisoryLocks(this)
 
   constructor(database: Database, processId: number, databaseOid: number, role: number, options: ConnectOptions) {
@@ -360,7 +361,10 @@ export class Session implements SqlSession, ExecutionSession {
   script(text: string): Script {
     this.#called()
     this.noteText(text)
-    return this.statementCache.script(this.reading.written(text, true))
+    const command = this.options.replication ? this.database.modules.replicationPortal(this, text) : undefined
+    if (command === undefined) return this.statementCache.script(this.reading.written(text, true))
+    const portals = [command]
+    return { next: () => portals.pop() }
   }
   prepare(text: string, parameterTypes: readonly number[]): Prepared {
     this.#called()
@@ -454,12 +458,19 @@ export class Session implements SqlSession, ExecutionSession {
     this.reading.abort(error)
     this.owner.remote?.abort(error)
   }
+  /** Runs the hook when the session ends, or at once if it has. Returns a function that removes the hook. */
+  onClose(hook: () => void): () => void {
+    if (this.closed) hook()
+    else this.#onClose.add(hook)
+    return () => this.#onClose.delete(hook)
+  }
   close(): void {
     if (this.closed) return
     this.closed = true
     this.timeouts.busy()
     this.#endWaits(new DbError('query_canceled', 'session closed'))
     for (const [, portal] of this.portals) portal.close()
+    for (const hook of this.#onClose) hook()
     if (this.tx?.committing || (this.tx?.ended && !this.failed)) void this.#leaveAfterCommit()
     else this.#leave()
   }
@@ -558,6 +569,10 @@ export class Session implements SqlSession, ExecutionSession {
 
   relyOn(table: number): void {
     this.catalogWriter.relyOn(this.tx!, table)
+  }
+
+  noteSnapshotCatalog(catalog: Catalog): void {
+    this.#own.noteSnapshot(catalog)
   }
 
   requireFilled(relation: RelationDescriptor): void {

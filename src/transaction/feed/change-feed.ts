@@ -38,6 +38,8 @@ export interface FeedOptions {
   /** Changes at or below this timestamp are omitted. */
   readonly after: Timestamp
   readonly previous?: boolean
+  /** Orders the changes of one timestamp: by ascending rank, then by key. */
+  readonly rank?: (change: KeyChange) => number
 }
 
 export interface FeedSubscription {

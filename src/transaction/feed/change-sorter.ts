@@ -15,11 +15,10 @@ interface Run {
   readonly endBlock: number
 }
 
-const compare = (a: KeyChange, b: KeyChange): number => a.timestamp - b.timestamp || compareKeys(a.key, b.key)
-
 export class ChangeSorter {
   readonly #space: SpillSpace | undefined
   readonly #runBytes: number
+  readonly #compare: (a: KeyChange, b: KeyChange) => number
   /** Descending after `finish`. */
   #changes: KeyChange[] = []
   #bytes = 0
@@ -30,7 +29,8 @@ export class ChangeSorter {
   readonly #runs: Run[] = []
 
   /** @param runBytes the memory limit; it does not apply without a disk, where all data is in memory anyway */
-  constructor(space: SpillSpace | undefined, runBytes: number) {
+  constructor(space: SpillSpace | undefined, runBytes: number, rank: (change: KeyChange) => number = () => 0) {
+    this.#compare = (a, b) => a.timestamp - b.timestamp || rank(a) - rank(b) || compareKeys(a.key, b.key)
     this.#space = space?.available ? space : undefined
     this.#runBytes = runBytes
   }
@@ -50,7 +50,7 @@ export class ChangeSorter {
 
   async finish(): Promise<void> {
     if (this.#file === undefined) {
-      this.#changes.sort((a, b) => compare(b, a))
+      this.#changes.sort((a, b) => this.#compare(b, a))
       return
     }
     if (this.#changes.length > 0) await this.#spill()
@@ -91,7 +91,7 @@ export class ChangeSorter {
     let low = 0
     for (let high = runs.length; low < high; ) {
       const middle = (low + high) >>> 1
-      if (compare(runs[middle].head, run.head) > 0) low = middle + 1
+      if (this.#compare(runs[middle].head, run.head) > 0) low = middle + 1
       else high = middle
     }
     if (low === runs.length) runs.push(run)
@@ -102,7 +102,7 @@ export class ChangeSorter {
     const file = (this.#file ??= new SpillFile(this.#space!))
     const out = new ByteWriter(this.#bytes)
     const ends: number[] = []
-    for (const change of this.#changes.sort(compare)) {
+    for (const change of this.#changes.sort(this.#compare)) {
       if (out.length - (ends.at(-1) ?? 0) >= blockBytes) ends.push(out.length)
       writeChange(out, change)
     }

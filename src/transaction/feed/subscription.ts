@@ -32,6 +32,7 @@ export class Subscription implements FeedSubscription {
   readonly #host: SubscriptionHost
   readonly #spans: readonly Span[]
   readonly #previous: boolean
+  readonly #rank: FeedOptions['rank']
   /** The watches in flight, by their first key. One that outlasts a round is reused. */
   readonly #watches = new Set<string>()
   #sorter: ChangeSorter | undefined
@@ -39,13 +40,14 @@ export class Subscription implements FeedSubscription {
   #reject: ((error: DbError) => void) | undefined
   #closed = false
 
-  constructor(host: SubscriptionHost, { spans, after, previous = false }: FeedOptions) {
+  constructor(host: SubscriptionHost, { spans, after, previous = false, rank }: FeedOptions) {
     const first = replicatedSpan.start
     this.#host = host
     this.#spans = spans
       .map(({ start, end }) => ({ start: compareKeys(start, first) < 0 ? first : start, end }))
       .filter(({ start, end }) => end === undefined || compareKeys(start, end) < 0)
     this.#previous = previous
+    this.#rank = rank
     this.position = after
     this.activeMicros = this.#now()
     host.subscriptions.add(this)
@@ -140,7 +142,7 @@ export class Subscription implements FeedSubscription {
 
   async #readRound(): Promise<void> {
     const { store, source, sortBytes } = this.#host
-    const sorter = (this.#sorter = new ChangeSorter(store.spill, sortBytes))
+    const sorter = (this.#sorter = new ChangeSorter(store.spill, sortBytes, this.#rank))
     const after = this.position
     if (this.#closed) throw closed()
     const at = await source.latest(this.#spans)

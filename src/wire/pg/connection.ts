@@ -325,9 +325,9 @@ export class Connection {
   }
 
   #openSession(): void {
-    const { user, database, parameters } = this.#startup!
+    const { user, database, parameters, replication } = this.#startup!
     if (this.#context.full()) throw new DbError('too_many_connections', 'sorry, too many clients already')
-    const session = this.#context.database.connect({ user, database, parameters, client: this.#address })
+    const session = this.#context.database.connect({ user, database, parameters, client: this.#address, replication })
     this.#session = session
     this.#timer?.cancel()
     this.#exchange = undefined

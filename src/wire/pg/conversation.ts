@@ -19,6 +19,7 @@
 import { asDbError, type DbError, END, DbError as Failure, ROW, type Step, WAIT } from '../../base/index.ts'
 import type { Log } from '../../io/index.ts'
 import {
+  type CopyStream,
   mostUnread,
   type Notice,
   type Portal,
@@ -52,6 +53,8 @@ const copyEnd = 6
 const reading = 7
 /** The session waits before the statement is run again. */
 const repeating = 8
+/** COPY BOTH: the portal's stream sends by itself while the client's messages are handled. */
+const streaming = 9
 
 const noBytes = new Uint8Array(0)
 
@@ -145,7 +148,7 @@ export class Conversation implements RowSink, SessionEvents {
   /** The node stops: what runs may end, nothing new begins. */
   stop(): void {
     this.#stopping = true
-    if (this.#doing === idle && !this.#ended) this.#refuse()
+    if ((this.#doing === idle || this.#doing === streaming) && !this.#ended) this.#refuse()
   }
 
   #refuse(): void {
@@ -162,6 +165,7 @@ export class Conversation implements RowSink, SessionEvents {
   handle(frame: FrameReader): Step {
     try {
       if (frame.oversized !== undefined) return this.#rejectOversized(frame.type, frame.oversized)
+      if (this.#doing === streaming) return this.#duringStream(frame)
       return this.#doing === copying ? this.#duringCopy(frame) : this.#dispatch(frame)
     } catch (error) {
       return this.#failed(error)
@@ -328,6 +332,7 @@ export class Conversation implements RowSink, SessionEvents {
         if (this.#beginCopy(portal)) return END
       }
       const step = this.#portal.run(this, 0)
+      if (step === END && this.#portal.stream !== undefined) return this.#beginStream(this.#portal.stream)
       if (step === END) this.#complete()
       else if (step !== ROW) return step
     }
@@ -534,6 +539,37 @@ export class Conversation implements RowSink, SessionEvents {
         throw new Failure('protocol_violation', `unexpected message type ${type} during COPY from stdin`)
       }
     }
+  }
+
+  #beginStream(stream: CopyStream): Step {
+    const outbox = this.#outbox
+    outbox.release()
+    outbox.writer.raw(messages.copyBothResponse)
+    this.#doing = streaming
+    const flush = (): Promise<void> => {
+      outbox.flush()
+      return outbox.drained()
+    }
+    stream.run({ send: (bytes) => void (this.#ended || this.copyOut(bytes)), flush }).catch((error: unknown) => {
+      if (this.#portal?.stream !== stream || this.#ended) return
+      this.#failed(error)
+      this.onIdleOutput()
+    })
+    return END
+  }
+
+  #duringStream(frame: FrameReader): Step {
+    if (frame.type === frontend.copyData) this.#portal!.stream!.receive(frame.buffer.subarray(frame.start, frame.end))
+    else if (frame.type === frontend.terminate) this.#ended = true
+    else if (frame.type === frontend.copyDone) {
+      // libpq expects one CommandComplete for the copy and another for the command.
+      this.#outbox.writer.raw(messages.copyDoneMessage)
+      messages.writeCommandComplete(this.#outbox.writer, 'COPY 0')
+      this.#complete()
+      this.#doing = script
+      return this.#runScript()
+    } else throw new Failure('protocol_violation', `unexpected message type ${frame.type} during replication`)
+    return END
   }
 
   #feed(chunk: Uint8Array): Step {

@@ -86,6 +86,8 @@ export function writeCopyResponse(out: ByteWriter, direction: 'in' | 'out', bina
   end(out, at)
 }
 
+export const copyBothResponse = bare(backend.copyBoth, 0, 0, 0)
+
 /** NegotiateProtocolVersion: the newest version spoken here, and the options of the client that are not known. */
 export function writeNegotiation(out: ByteWriter, version: number, options: readonly string[]): void {
   const at = begin(out, backend.negotiateVersion)

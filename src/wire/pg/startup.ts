@@ -27,6 +27,8 @@ export interface StartupMessage {
   readonly database: string
   /** Everything but user and database. */
   readonly parameters: ReadonlyMap<string, string>
+  /** replication=database. */
+  readonly replication: boolean
   /** When the client asked for what is not known here: the version to go on with, and the options not understood. */
   readonly negotiation: { readonly version: number; readonly options: readonly string[] } | undefined
 }
@@ -74,9 +76,12 @@ function readStartup(body: BodyReader, version: number): StartupMessage {
   if (user === '') {
     throw new DbError('invalid_authorization_specification', 'no PostgreSQL user name specified in startup packet')
   }
-  const replication = parameters.get('replication')
-  if (replication !== undefined && !/^(false|off|no|0)$/i.test(replication)) {
-    throw new DbError('feature_not_supported', 'replication connections are not supported')
+  const mode = parameters.get('replication') ?? 'false'
+  const replication = mode === 'database'
+  if (!replication && !/^(false|off|no|0)$/i.test(mode)) {
+    throw new DbError('feature_not_supported', 'physical replication connections are not supported', {
+      hint: 'Connect with replication=database for logical replication.',
+    })
   }
   const database = parameters.get('database') || user
   for (const name of ['user', 'database', 'replication']) parameters.delete(name)
@@ -84,5 +89,5 @@ function readStartup(body: BodyReader, version: number): StartupMessage {
     minor > newestMinor || unknown.length > 0
       ? { version: protocolVersion(3, Math.min(minor, newestMinor)), options: unknown }
       : undefined
-  return { kind: 'startup', user, database, parameters, negotiation }
+  return { kind: 'startup', user, database, parameters, replication, negotiation }
 }

@@ -80,3 +80,12 @@ create table shop.hits (site text, day int, at int, n bigint, note text default 
 create index on shop.hits (note); alter table shop.hits drop old, add extra int default 4;
 insert into shop.hits values ('a', 1, 1, 5), ('a', 1, 2, 0), ('b', 1, 1, 0);
 update shop.hits set n = n + 1; delete from shop.hits where site = 'b';
+
+create table published (id int primary key, code text not null, n int);
+create unique index published_code on published (code);
+alter table published replica identity using index published_code;
+create schema published;
+create publication everything for all tables with (publish = 'insert, truncate');
+create publication listed for table published (id, code) where (n > 1 and code <> 'x') with (publish_via_partition_root);
+create publication by_schema for tables in schema published;
+comment on publication listed is 'for the warehouse';

@@ -63,6 +63,7 @@ const effective: Readonly<Record<string, string>> = {
   idle_session_timeout: '',
   IntervalStyle: '',
   lock_timeout: '',
+  max_replication_slots: 'For the whole cluster; cannot be changed',
   'pg_stat_statements.max': '',
   'pg_stat_statements.track': '`top` or `none`: statements inside functions are not tracked',
   'pg_stat_statements.track_utility': '',
@@ -75,6 +76,7 @@ const effective: Readonly<Record<string, string>> = {
   standard_conforming_strings: '`off` applies to client statements, not to function bodies',
   statement_timeout: '',
   TimeZone: '',
+  wal_sender_timeout: '',
   work_mem: 'Memory for a sort or hash table before it spills to disk',
   ...Object.fromEntries(planWays.map((way) => [`enable_${way}`, '`off` adds 1e10 to the cost'])),
 }

@@ -9,6 +9,7 @@ import { DbError, type Step } from '../../../base/index.ts'
 import type { RelationDescriptor, RoleDescriptor } from '../../catalog/descriptors.ts'
 import type { Command, CommandTable, DdlContext } from '../context.ts'
 import { describeRelation, dropRelation } from '../drop.ts'
+import { dropPublication } from '../publication/publications.ts'
 import { removeTrigger } from '../routine/triggers.ts'
 import { removeStatistics, replaceStatistics, statisticsWords } from '../table/statistics.ts'
 import { hooksOf } from '../table-hooks.ts'
@@ -42,6 +43,7 @@ function* reassign(session: DdlContext, node: any): Command {
   for (const d of [...catalog.databases()])
     if (roles.has(d.owner)) session.change('database', d.oid, ownedBy(session, d, owner))
   for (const e of [...catalog.eventDatabases()]) if (roles.has(e.owner)) session.change(e.kind, e.oid, { ...e, owner })
+  for (const p of [...catalog.publications()]) if (roles.has(p.owner)) session.change(p.kind, p.oid, { ...p, owner })
   return { tag: 'REASSIGN OWNED' }
 }
 
@@ -66,6 +68,7 @@ function* dropOwned(session: DdlContext, node: any): Command {
   const roles = rolesOf(session, node)
   for (const oid of roles) requireReach(session, oid, 'drop')
   const cascade = node.behavior === 'DROP_CASCADE'
+  for (const p of [...session.catalog.publications()]) if (roles.has(p.owner)) dropPublication(session, p.name, false)
   yield* dropRelations(session, roles, cascade)
   for (const s of [...session.catalog.statisticsObjects()]) if (roles.has(s.object.owner)) removeStatistics(session, s)
   for (const f of [...session.catalog.functions()]) {
@@ -130,6 +133,7 @@ export function refuseDependents(session: DdlContext, role: RoleDescriptor): voi
     if (r.relkind !== 'i') note(r, describeRelation(session, r), onColumns(r))
   for (const s of catalog.schemas()) note(s, `schema ${s.name}`)
   for (const f of catalog.functions()) note(f, `function ${session.types.names.display('regprocedure', f.oid)}`)
+  for (const p of catalog.publications()) note(p, `publication ${p.name}`)
   for (const d of catalog.databases()) note(d, `database ${d.name}`)
   for (const r of catalog.roles())
     if (r.defaultAcls?.some((d) => d.database === session.databaseOid && granted(d.acl)) && r.oid !== role.oid)
@@ -141,7 +145,8 @@ export function refuseDependents(session: DdlContext, role: RoleDescriptor): voi
     const relations = [...other.relations(), ...other.systemGrants()].filter((r) => r.relkind !== 'i')
     const count =
       relations.filter((r) => r.owner === role.oid || granted(r.acl) || onColumns(r)).length +
-      [...other.functions(), ...other.schemas()].filter((o) => o.owner === role.oid || granted(o.acl)).length
+      [...other.functions(), ...other.schemas()].filter((o) => o.owner === role.oid || granted(o.acl)).length +
+      [...other.publications()].filter((p) => p.owner === role.oid).length
     if (count > 0) detail.push(`${count} object${count === 1 ? '' : 's'} in database ${d.name}`)
   }
   if (detail.length === 0) return

@@ -49,6 +49,7 @@ export function* objectsOf(catalog: Catalog, spared: ReadonlySet<number>): Itera
     relations.flatMap((r) => catalog.triggersOf(r.oid)),
   )
   yield* of('extension', catalog.extensions())
+  yield* of('publication', catalog.publications())
   for (const comment of catalog.comments())
     yield { kind: 'comment', oid: comment.oid, sub: comment.sub, descriptor: comment }
   for (const { oid } of relations) {

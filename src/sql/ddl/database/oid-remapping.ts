@@ -12,6 +12,7 @@ import { renumbered, renumberedIndex } from '../../catalog/inheritance.ts'
 import type { EntryColumn } from '../../query.ts'
 import type { DdlContext } from '../context.ts'
 import { describeRelation } from '../drop.ts'
+import { requireUnpublished } from '../publication/publication-dependents.ts'
 import { saved } from '../table/constraints.ts'
 import { requireNoHolders } from '../table/stored-rows.ts'
 import { rewriteWith } from '../table/table-rewrite.ts'
@@ -32,6 +33,7 @@ export function* renumberLike(
   )
     return
   requireNoHolders(session, table)
+  requireUnpublished(session, 'reorder columns', table)
   const numbers = new Map(own.flatMap((c, i) => (c === undefined ? [] : [[c.number, i + 1] as const])))
   const to = (n: number) => numbers.get(n) ?? n
   const columns = model.columns.map((m, i): Column => {

@@ -18,6 +18,7 @@ import {
 } from '../access/privileges.ts'
 import { granteeOf, requireRoleAdmin } from '../access/roles.ts'
 import { type Command, type CommandTable, columnNamed, contextOf, type DdlContext, objectTitle } from '../context.ts'
+import { ownPublication } from '../publication/publications.ts'
 import { ownRoutine } from '../routine/routines.ts'
 import { ruleOf } from '../routine/rules.ts'
 import { triggerOf } from '../routine/triggers.ts'
@@ -106,6 +107,7 @@ const classes = {
   policy: 3256,
   rule: 2618,
   statistics: 3381,
+  publication: 6104,
 }
 
 function* comment(session: DdlContext, node: any): Command {
@@ -178,6 +180,8 @@ function commentTarget(session: DdlContext, node: any): { oid: number; sub: numb
       requireOwner(session, session.catalog.extension(oid)?.owner ?? 10, `extension ${parts[0]}`)
       return { oid, sub: 0, classOid: classes.extension }
     }
+    case 'OBJECT_PUBLICATION':
+      return { oid: ownPublication(session, parts[0]).oid, sub: 0, classOid: classes.publication }
     case 'OBJECT_STATISTIC_EXT':
       return { oid: ownStatistics(session, parts).object.oid, sub: 0, classOid: classes.statistics }
     case 'OBJECT_TABCONSTRAINT': {

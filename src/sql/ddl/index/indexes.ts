@@ -411,6 +411,7 @@ export function* rewriteTable(
   const next = saved(session, after)
   const { writer, x } = writerFor(session, next)
   session.dropStorage(before.storage)
+  session.catalogWriter.noteRewrite(before.storage, next.storage)
   const primary = writer.options.access.primary
   const required = next.columns.filter((c) => c.notNull || writer.options.access.keyColumns.includes(c.number))
   const write = (values: Value[]) => {

@@ -39,6 +39,7 @@ import {
   viewsReading,
 } from '../drop.ts'
 import { containsNull, forEachRow, isEmpty, rewriteTable } from '../index/indexes.ts'
+import { publicationsUsing, removeFromPublication, requireNoMember } from '../publication/publication-dependents.ts'
 import { bodiesUsing, withReaders } from '../routine/function-dependents.ts'
 import { enableRule, removeRule, rulesUsing, ruleWords } from '../routine/rules.ts'
 import { enableTriggers, removeTrigger } from '../routine/triggers.ts'
@@ -55,6 +56,7 @@ import {
   refuseSystemName,
 } from './columns.ts'
 import { addConstraint, adoptable, ConstraintNames, saved, type WrittenConstraint } from './constraints.ts'
+import { chooseIndex } from './index-marks.ts'
 import { addParent, changeHeirs, dropParent, refuseInherited } from './inheritance.ts'
 import {
   alignParts,
@@ -232,6 +234,7 @@ function* action(session: DdlContext, oid: number, cmd: any): Generator<Step, vo
     }
     case 'AT_SetLogged':
     case 'AT_SetUnLogged': {
+      if (cmd.subtype === 'AT_SetUnLogged') requireNoMember(session, table)
       if (table.persistence === 't')
         throw new DbError(
           'invalid_table_definition',
@@ -347,19 +350,6 @@ function* action(session: DdlContext, oid: number, cmd: any): Generator<Step, vo
     default:
       throw new DbError('feature_not_supported', `ALTER TABLE ${String(cmd.subtype).slice(3)} is not supported`)
   }
-}
-
-/** Marks the one index of the table that has the name, or none. */
-function chooseIndex(
-  session: DdlContext,
-  table: RelationDescriptor,
-  mark: 'clustered' | 'replicaIdentity',
-  name: string | undefined,
-): void {
-  const indexes = table.indexes.map((oid) => session.catalog.relationOf(oid))
-  if (name !== undefined && !indexes.some((i) => i.name === name))
-    throw new DbError('undefined_object', `index "${name}" for table "${table.name}" does not exist`)
-  for (const i of indexes) saved(session, { ...i, index: { ...i.index!, [mark]: i.name === name || undefined } })
 }
 
 /** Expressions of indexes are named by their numbers. */
@@ -519,6 +509,7 @@ export function* dropColumn(
   const goes = (r: RelationDescriptor, c?: Column) =>
     views.includes(r) || (c?.name === name && (r.oid === table.oid || inheritsFrom(session.catalog, r.oid, table.oid)))
   const users = [...bodies, ...usersOfSequences(session, sequences, goes)]
+  const publications = publicationsUsing(session, table.oid, column.number)
   const on = (name: string) => ({ name, needs: what })
   const dependents = [
     ...excluding.map((c) => on(`constraint ${c.name} on ${describeRelation(session, table)}`)),
@@ -533,10 +524,12 @@ export function* dropColumn(
         : describeRelation(session, session.catalog.relationOf(c.index!)),
     })),
     ...generated.map((g) => on(`column ${g.name} of ${describeRelation(session, table)}`)),
+    ...publications.map((p) => on(`publication of ${describeRelation(session, table)} in publication ${p.name}`)),
   ]
   requireCascade(session, what, [...dependents, ...users], cascade)
   for (const u of users) yield* u.drop()
   for (const v of views) if (session.catalog.relation(v.oid) !== undefined) yield* dropRelation(session, v, true)
+  for (const p of publications) removeFromPublication(session, p, table.oid)
   for (const t of triggers) removeTrigger(session, t)
   for (const p of policies) removePolicy(session, p.table, p.policy)
   for (const r of rules) removeRule(session, r)

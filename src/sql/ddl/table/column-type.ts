@@ -33,6 +33,7 @@ import {
 } from '../context.ts'
 import { describeRelation, viewsReading } from '../drop.ts'
 import { indexColumn, isEmpty } from '../index/indexes.ts'
+import { requireUnpublished } from '../publication/publication-dependents.ts'
 import { bodiesUsing } from '../routine/function-dependents.ts'
 import { rulesUsing, ruleWords } from '../routine/rules.ts'
 import { alterSequence } from '../sequences.ts'
@@ -229,6 +230,7 @@ function refuseUsers(session: DdlContext, table: RelationDescriptor, column: Col
     const on = describeRelation(session, table)
     refuse('in a trigger definition', `trigger ${trigger.name} on ${on} depends on column "${name}"`)
   }
+  requireUnpublished(session, 'alter type of a column', table, number)
   const [policy] = policiesReading(session, table.oid, number)
   if (policy !== undefined)
     refuse('in a policy definition', `${policyWords(session, policy)} depends on column "${name}"`)

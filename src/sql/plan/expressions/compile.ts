@@ -511,7 +511,12 @@ function buildCall(scope: PlanScope, expr: Func, sub: Build, c: Collector): Node
   const code: FunctionCode = row.source === 'i2toi4' && oidLike.has(expr.type) ? (v: number) => v >>> 0 : plain
   if (row.volatility === 'v') c.volatile = true
   // Waits inside the expression.
-  if (/^(pg_(try_)?advisory|lattice_(cancel|drop)|pg_crypt|pg_sleep|nextval|setval)/.test(row.source)) c.suspends = true
+  if (
+    /^(pg_(try_)?advisory|lattice_(cancel|drop)|pg_crypt|pg_sleep|nextval|setval|pg_\w*replication_slot)/.test(
+      row.source,
+    )
+  )
+    c.suspends = true
   const builtIn = context.names.catalog.function(expr.func) === undefined
   // What the body of a user's function has planned stays with the call.
   if (row.volatility !== 'i' && !builtIn) scope.builder.reuse = 'never'

@@ -507,6 +507,10 @@ export class Database implements SqlDatabase {
       })
     if (!role.login)
       throw new DbError('invalid_authorization_specification', `role "${options.user}" is not permitted to log in`)
+    if (options.replication && !role.superuser && !role.replication)
+      throw new DbError('insufficient_privilege', 'must be superuser or replication role to start walsender', {
+        hint: 'Grant it with ALTER ROLE … REPLICATION.',
+      })
     const own = [...this.sessions.values()].filter((s) => s.authenticated === role.oid)
     if (role.connectionLimit >= 0 && !role.superuser && own.length >= role.connectionLimit)
       throw new DbError('too_many_connections', `too many connections for role "${role.name}"`)

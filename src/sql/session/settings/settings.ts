@@ -126,6 +126,15 @@ function load(): void {
   )
   own('lattice.consistency', 'enum', 'quorum', 'Sets how many replicas of a quorum table must respond.')
   restrict('lattice.consistency', [...consistencyLevels])
+  own(
+    'lattice.slot_retention',
+    'integer',
+    '86400000',
+    'Sets how far a new replication slot may fall behind.',
+    '1000',
+    '2147483647',
+    'ms',
+  )
   own('hnsw.ef_search', 'integer', '40', 'Sets the search effort of hnsw indexes.', '1', '1000')
   own('ivfflat.probes', 'integer', '1', 'Sets the search effort of ivfflat indexes.', '1', '32768')
   own(
@@ -162,7 +171,8 @@ const overrides: Record<string, string> = {
   'pg_stat_statements.save': 'off',
   block_size: '16384',
   application_name: '',
-  wal_level: 'replica',
+  wal_level: 'logical',
+  max_replication_slots: '100',
   fsync: 'on',
 }
 

@@ -53,8 +53,9 @@ export class OwnCatalog {
     this.#laid = undefined
   }
 
-  noteSnapshot(): void {
-    this.#atSnapshot ??= this.#everybodys()
+  /** @param catalog as of the snapshot, if that is a past one */
+  noteSnapshot(catalog?: Catalog): void {
+    this.#atSnapshot ??= catalog ?? this.#everybodys()
   }
 
   /** Raises serialization_failure for an index or a table that others have filled after the snapshot: it would seem empty. */

@@ -1,7 +1,8 @@
 /** Transactional DDL: writes descriptors and schema fences, installs them at commit, and tracks new and dropped storages. */
 
-import type { Transaction } from '../../../transaction/index.ts'
+import { rowExclusive, type Transaction } from '../../../transaction/index.ts'
 import type { Change } from '../../catalog/catalog.ts'
+import { rewriteMarker } from '../../catalog/catalog-history.ts'
 import { descriptorKey, encodeDescriptor, isShared } from '../../catalog/catalog-store.ts'
 import type { Descriptor, RelationDescriptor } from '../../catalog/descriptors.ts'
 import { fencedStorage, fenceKey, raiseFences } from '../../catalog/schema-fence.ts'
@@ -22,6 +23,8 @@ export class CatalogWriter {
   #droppedStorages: number[] = []
   /** Changes to other databases, by their oids: a new one's objects. */
   readonly #elsewhere = new Map<number, Change[]>()
+  /** The storage that each rewrite copied, by its new storage. */
+  readonly #rewrites = new Map<number, number>()
   #hooked = false
 
   constructor(database: Database, databaseOid: number, overlay: OwnCatalog) {
@@ -51,10 +54,29 @@ export class CatalogWriter {
     if (storage !== 0) this.#droppedStorages.push(storage)
   }
 
+  noteRewrite(from: number, to: number): void {
+    if (from !== to) this.#rewrites.set(to, from)
+  }
+
+  /** Tells the change feed's readers which tables were rewritten, but neither truncated nor written by a statement. */
+  #markRewrites(tx: Transaction): void {
+    const committed = this.#database.catalog(this.#databaseOid)
+    for (const { oid } of this.#own.changes) {
+      let storage = this.#own.current.relation(oid)?.storage ?? 0
+      if (!this.#rewrites.has(storage)) continue
+      while (this.#rewrites.has(storage)) storage = this.#rewrites.get(storage)!
+      const isWritten = (tx.store.tables.modesOf(tx.owner, String(oid)) & (1 << rowExclusive)) !== 0
+      const before = committed.relation(oid)
+      if (before?.relkind === 'r' && before.storage === storage && !isWritten)
+        tx.delete(rewriteMarker(this.#databaseOid, oid))
+    }
+  }
+
   /** Arranges for the commit to install the changes. Idempotent. */
   prepare(tx: Transaction): void {
     if (this.#own.changes.length === 0 || this.#hooked) return
     this.#hooked = true
+    if (this.#rewrites.size > 0) this.#markRewrites(tx)
     const all = [[this.#databaseOid, this.#own.changes] as const, ...this.#elsewhere]
     const { sync } = this.#database
     if (sync === undefined) {
@@ -105,6 +127,7 @@ export class CatalogWriter {
     const dropped = this.#droppedStorages
     this.#own.clear()
     if (this.#elsewhere.size > 0) this.#elsewhere.clear()
+    if (this.#rewrites.size > 0) this.#rewrites.clear()
     this.#hooked = false
     if (made.length > 0) this.#madeStorages = []
     if (dropped.length > 0) this.#droppedStorages = []

@@ -21,6 +21,7 @@ import {
   typeVisible,
 } from '../../catalog/names.ts'
 import { predefinedRoles } from '../../catalog/privileges.ts'
+import { isPublishable, replicaIdentityIndex } from '../../catalog/publications.ts'
 import { systemRelation } from '../../catalog/system-schema.ts'
 import { statisticsVisible } from '../../ddl/table/statistics.ts'
 import {
@@ -485,16 +486,12 @@ function describe(): void {
   })
   sessionFunction('pg_relation_is_publishable', (s, oid: number) => {
     const r = s.catalog.relation(oid)
-    return r === undefined
-      ? systemRelation(oid) === undefined
-        ? null
-        : false
-      : r.relkind === 'r' && r.persistence === 'p'
+    return r === undefined ? (systemRelation(oid) === undefined ? null : false) : isPublishable(r)
   })
-  sessionFunction(
-    'pg_get_replica_identity_index',
-    (s, oid: number) => s.catalog.relation(oid)?.constraints.find((c) => c.type === 'p')?.index ?? null,
-  )
+  sessionFunction('pg_get_replica_identity_index', (s, oid: number) => {
+    const table = s.catalog.relation(oid)
+    return (table && replicaIdentityIndex(s.catalog, table)?.oid) ?? null
+  })
 }
 
 interface Identity {

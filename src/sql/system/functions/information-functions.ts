@@ -17,6 +17,7 @@ import { registerCode, registerSetCode } from '../../functions/registry.ts'
 import type { Session } from '../../session/session.ts'
 import { sessionOf } from '../../session/session-lookup.ts'
 import { terminated } from '../../session/signals.ts'
+import { endLsn } from '../../types/commit-lsn.ts'
 import { arrayOf, type SqlArray } from '../../types/container/array.ts'
 import { SqlRecord } from '../../types/container/record.ts'
 import type { Numeric } from '../../types/number/numeric.ts'
@@ -270,9 +271,9 @@ function transactionId(s: Session): number {
   return s.types.transactionMicros
 }
 
-/** The log's position, as far as a byte position says something: the clock, which no two commits share. */
-function logPosition(s: Session): number {
-  return s.clock.wallMicros()
+/** A position that replication slots reach without further writes. In a cluster it is this node's clock. */
+function logPosition({ database: { store, cluster } }: Session): bigint {
+  return endLsn(cluster === undefined ? store.visible : store.clock.next())
 }
 
 /** Transactions that have asked for their id. One that writes or locks a row has an id without asking. */

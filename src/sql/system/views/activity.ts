@@ -2,8 +2,8 @@
  * What is going on: sessions, locks held for transactions, prepared statements, cursors, counters of tables. Made anew for
  * each scan.
  *
- * Counters that this database does not keep are zero; relations about features that it does not have (replication slots,
- * archiving, vacuum progress, …) have no rows.
+ * Counters that this database does not keep are zero; relations about features that it does not have
+ * (archiving, vacuum progress, …) have no rows.
  *
  * Not here: metrics for monitoring (node/metrics.ts).
  */

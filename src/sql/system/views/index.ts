@@ -7,6 +7,7 @@ import { defineDependencies } from './dependencies.ts'
 import { defineInformationObjects } from './information-objects.ts'
 import { defineInformationSchema } from './information-schema.ts'
 import { defineJointStatistics } from './multicolumn-statistics.ts'
+import { definePublications } from './publications.ts'
 import { registerDefined } from './relation.ts'
 import { defineRelations } from './relations.ts'
 import { defineStatements } from './statements.ts'
@@ -28,6 +29,7 @@ export function registerSystemCatalogs(): void {
     defineDependencies()
     defineActivity()
     defineStatements()
+    definePublications()
     defineInformationSchema()
     defineInformationObjects()
     registerDefined()

@@ -1,0 +1,49 @@
+/** Replication slots as stored: one JSON value per slot in the replicated keyspace (docs/formats/change-feed.md). */
+import { storageIds, type Timestamp } from '../../base/index.ts'
+import { readForUpdate, storageEnd, type TransactionStore, transact } from '../../transaction/index.ts'
+
+export interface SlotRecord {
+  readonly name: string
+  readonly database: number
+  /** Distinguishes slots that had the same name. */
+  readonly id: number
+  /** The consumer has confirmed every commit up to this timestamp. */
+  readonly confirmed: Timestamp
+  readonly retentionMs: number
+  /** The session that a temporary slot ends with. The node is 0 on a standalone node. */
+  readonly temporary?: { readonly node: number; readonly process: number }
+}
+
+const prefix = storageEnd(storageIds.replicationSlots - 1)
+const decode = (bytes: Uint8Array): SlotRecord => JSON.parse(Buffer.from(bytes).toString())
+
+/** The name of the slot's protected timestamp. */
+export function protectionOf({ name, id }: SlotRecord): string {
+  return `slot ${name} ${id}`
+}
+
+export async function readSlots(store: TransactionStore): Promise<SlotRecord[]> {
+  const slots: SlotRecord[] = []
+  await store.scan({ start: prefix, end: storageEnd(storageIds.replicationSlots) }, (_key, value) => {
+    slots.push(decode(value))
+  })
+  return slots
+}
+
+/** Replaces a record atomically and returns the result. Undefined stands for an absent slot. */
+export function changeSlot(
+  store: TransactionStore,
+  name: string,
+  change: (slot: SlotRecord | undefined) => SlotRecord | undefined,
+): Promise<SlotRecord | undefined> {
+  const key = Buffer.concat([prefix, Buffer.from(name)])
+  return transact(store, async (tx) => {
+    const stored = await readForUpdate(tx, key)
+    const before = stored && decode(stored)
+    const after = change(before)
+    if (after === before) return after
+    if (after === undefined) tx.delete(key)
+    else tx.put(key, Buffer.from(JSON.stringify(after)))
+    return after
+  })
+}

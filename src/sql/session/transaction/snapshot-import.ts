@@ -1,0 +1,21 @@
+/** Gives a transaction the snapshot at a position of the change feed, to copy tables before following their changes. */
+import { DbError, type Timestamp } from '../../../base/index.ts'
+import { readCatalogAt } from '../../catalog/catalog-history.ts'
+import { awaited } from '../../execute/awaited.ts'
+import type { Writing } from '../../execute/modify/row-writer.ts'
+import type { Session } from '../session.ts'
+
+export function requireSnapshotImport({ tx, block, savepoints }: Session, command: string): void {
+  if (block !== 'explicit' || tx?.isolation !== 'repeatable read')
+    throw new DbError('feature_not_supported', `${command} must be called in a REPEATABLE READ transaction`)
+  if (tx.statement > 0 || savepoints.length > 0)
+    throw new DbError('active_sql_transaction', `${command} must be called before any query`)
+}
+
+/** Reading a table that was truncated or rewritten after the timestamp then fails with serialization_failure. */
+export function* importSnapshot(session: Session, at: Timestamp): Writing {
+  const catalog = yield* awaited(session, readCatalogAt(session.database.store, session.databaseOid, at))
+  session.transaction().readAt(at)
+  session.noteSnapshotCatalog(catalog)
+  session.startStatement()
+}

@@ -1,0 +1,30 @@
+/**
+ * Log sequence numbers. There is no cluster-wide log, so an LSN is a commit timestamp T scaled by 16:
+ *
+ *   16T − 4   the commit's changes      16T   the commit      16T + 4   its end
+ *
+ * The gaps are for clients that acknowledge one more than the LSN that they received.
+ */
+import { DbError, type Timestamp } from '../../base/index.ts'
+
+export const changeLsn = (commit: Timestamp): bigint => BigInt(commit) * 16n - 4n
+export const commitLsn = (commit: Timestamp): bigint => BigInt(commit) * 16n
+export const endLsn = (commit: Timestamp): bigint => BigInt(commit) * 16n + 4n
+
+/** Returns the newest timestamp whose commit lies before the LSN. */
+export function timestampBefore(lsn: bigint | number): Timestamp {
+  return lsn <= 0 ? 0 : Math.min(Number((BigInt(lsn) - 1n) >> 4n), Number.MAX_SAFE_INTEGER)
+}
+
+/** The text of the LSN that follows all commits up to the timestamp. */
+export function lsnAfter(timestamp: Timestamp): string {
+  const lsn = endLsn(timestamp)
+  return `${(lsn >> 32n).toString(16)}/${(lsn & 0xffff_ffffn).toString(16)}`.toUpperCase()
+}
+
+/** The inverse of `lsnAfter`. `what` names the text in the error. */
+export function parseLsn(text: string, what: string): Timestamp {
+  const match = /^([0-9a-f]{1,8})\/([0-9a-f]{1,8})$/i.exec(text)
+  if (match === null) throw new DbError('invalid_parameter_value', `invalid ${what}: "${text}"`)
+  return timestampBefore((BigInt(`0x${match[1]}`) << 32n) | BigInt(`0x${match[2]}`))
+}

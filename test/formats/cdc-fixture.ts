@@ -1,0 +1,31 @@
+/** Writes the fixture of change data capture: `node test/formats/cdc-fixture.ts NAME`. */
+import assert from 'node:assert/strict'
+import { simCluster } from '../../src/testing/index.ts'
+import type { SimDisk } from '../../src/testing/sim-disk.ts'
+import { readSimDisk, saveFixture } from './archive.ts'
+
+const [name] = process.argv.slice(2)
+assert.ok(name, 'usage: node test/formats/cdc-fixture.ts NAME')
+const disks: SimDisk[] = []
+await using cluster = await simCluster({
+  nodes: 1,
+  seed: 1,
+  onWorld: (world) => {
+    const create = world.disk.bind(world)
+    world.disk = (host) => disks[disks.push(create(host)) - 1]
+  },
+})
+for (const statement of [
+  'create table t (id int primary key, v int, hidden text)',
+  'create publication p for table t (id, v) where (id > 0)',
+  "select pg_create_logical_replication_slot('kept', 'pgoutput')",
+  "select pg_create_logical_replication_slot('brief', 'pgoutput', true)",
+  'insert into t values (1, 1)',
+  'alter table t alter hidden type int using 0',
+  'checkpoint',
+  'update t set v = 2',
+  'truncate t',
+])
+  await cluster.connect(1).query(statement)
+await cluster.crash(1)
+saveFixture(name, 'cdc', Object.fromEntries(disks.map((disk) => [disk.name, readSimDisk(disk)])))

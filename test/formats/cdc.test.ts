@@ -1,0 +1,32 @@
+/** Stored publications, replication slots and protected timestamps open whole, an hour after a crash. */
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { SimCluster } from '../../src/testing/sim-cluster.ts'
+import { type Files, fixtureNames, loadFixture, writeSimDisk } from './archive.ts'
+
+for (const name of fixtureNames().filter((release) => release !== '0.0.1'))
+  test(`${name}: change data capture`, async () => {
+    const disks = loadFixture<Record<string, Files>>(name, 'cdc')
+    await using cluster = new SimCluster({
+      nodes: 1,
+      onWorld: (world) => {
+        world.nowMicros = 3_600_000_000
+        const create = world.disk.bind(world)
+        world.disk = (host) => {
+          const disk = create(host)
+          writeSimDisk(disk, disks[disk.name])
+          return disk
+        }
+      },
+    })
+    await cluster.restart(1)
+    await cluster.advance('20s')
+    const db = cluster.connect(1)
+    assert.deepEqual(await db.sql`select slot_name from pg_replication_slots`, [{ slot_name: 'kept' }])
+    assert.deepEqual(await db.sql`select attnames, rowfilter from pg_publication_tables`, [
+      { attnames: ['id', 'v'], rowfilter: '(id > 0)' },
+    ])
+    const messages = await db.sql`select string_agg(chr(get_byte(data, 0)), '') as kinds
+      from pg_logical_slot_get_binary_changes('kept', null, null, 'proto_version', '1', 'publication_names', 'p')`
+    assert.deepEqual(messages, [{ kinds: 'BRICBRUCBRTC' }])
+  })

@@ -24,6 +24,7 @@ const groups: Record<string, readonly string[]> = {
   slow,
   cluster: ['test/cluster/*.test.ts'],
   engines: ['test/engines/*.test.ts'],
+  brokers: ['test/brokers/*.test.ts'],
   pack: ['test/pack/pack.test.ts'],
   runners: ['test/pack/runners.test.ts'],
 }

@@ -51,6 +51,8 @@ export const formats = {
   job: { title: 'job record', current: 1, oldest: 1, media: ['disk', 'peer'] },
   protection: { title: 'protected timestamp', current: 1, oldest: 1, media: ['disk', 'peer'] },
   replicationSlot: { title: 'replication slot', current: 1, oldest: 1, media: ['disk', 'peer'] },
+  /** The states, index entries and messages of the HTTP broker's topics. */
+  topic: { title: 'broker topic', current: 1, oldest: 1, media: ['disk', 'peer'] },
   /** Outbox entries and bridge state. Version 1 kept the outbox under the cluster's storage id. */
   outbox: { title: 'outbox', current: 2, oldest: 1, media: ['disk', 'peer'] },
 
@@ -132,6 +134,8 @@ export const storageIds = {
   /** Protected timestamps of the change feed. */
   feed: 11,
   replicationSlots: 12,
+  /** The topics of the HTTP broker. */
+  topics: 13,
   /** Tables and indexes have ids from here on. */
   firstUser: 16_384,
 } as const

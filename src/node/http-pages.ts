@@ -6,15 +6,19 @@
  *   POST /decommission   Decommissions the node in the body, {"node": 3}; 202 once it has started
  *
  *   /db, /db/…, /{name}/{view}, /openapi.json      event databases (wire/http)
+ *   /broker/v1/topics/…                            broker topics (wire/http)
  *
  * Not here: /healthz and /readyz, the port (http-server.ts); what the answers hold.
  */
 
 import { type FastifyInstance, type FastifyReply, fastify, type RouteShorthandOptions } from 'fastify'
 import { DbError } from '../base/index.ts'
+import { TopicStore } from '../model/topics/topic-store.ts'
+import type { TransactionStore } from '../transaction/index.ts'
 import { checkToken, type Scope } from '../wire/http/access.ts'
 import { type EventPort, eventPort } from '../wire/http/index.ts'
 import { sendError } from '../wire/http/reply.ts'
+import { topicRoutes } from '../wire/http/topic-routes.ts'
 import { tokenOf } from '../wire/sync/bearer-token.ts'
 
 export interface HttpPages {
@@ -26,6 +30,8 @@ export interface HttpPages {
   status(): Record<string, unknown>
   /** Raises when the node cannot go, or when there is no cluster. */
   decommission(node: number): Promise<void>
+  /** Throws cannot_connect_now while the node is starting or stopping. */
+  store(): TransactionStore
 }
 
 /** No page has a JSON Schema: without these its compilers are loaded at every start for nothing. */
@@ -73,6 +79,13 @@ export async function openPages(pages: HttpPages, events: EventPort): Promise<Fa
     return reply.code(202).send({ node })
   })
   await app.register(eventPort, events)
+  let topicStore: TopicStore | undefined
+  const topics = () => {
+    const store = pages.store()
+    topicStore ??= new TopicStore(store)
+    return topicStore
+  }
+  await app.register(topicRoutes, { tokens: events.tokens, log: events.log, topics })
   await app.ready()
   return app
 }

@@ -95,6 +95,7 @@ class StartingNode {
       metrics: () => metrics.exposition(),
       status: () => this.#status(),
       decommission: (node: number) => this.#decommission(node),
+      store: () => this.#serving(this.#opened).opened.store,
     }
     const listener = { ...config.http, hosts: allowedHosts(config), tls: await this.#tls('httpTls') }
     this.#http = await HttpServer.start(listener, pages, this.#eventPort())
@@ -131,13 +132,15 @@ class StartingNode {
     return (open ?? openDatabase)({ io, directory: data, cacheBytes, engine, compaction, failpoints, syncPeers })
   }
 
+  #serving<T>(part: T | undefined): T {
+    if (part !== undefined && this.#unready !== 'stopping') return part
+    throw new DbError('cannot_connect_now', `the node is ${this.#unready ?? 'starting'}`)
+  }
+
   #eventPort(): EventPort {
     const { tokens, cors, limits } = this.#config
     const { tasks, log } = this.#options.io
-    const serving = () => {
-      if (this.#events !== undefined && this.#unready !== 'stopping') return this.#events
-      throw new DbError('cannot_connect_now', `the node is ${this.#unready ?? 'starting'}`)
-    }
+    const serving = () => this.#serving(this.#events)
     return {
       get databases() {
         return serving()

@@ -5,7 +5,7 @@ import { forUpdate, LockOwner } from './lock-table.ts'
 import type { TransactionStore } from './store.ts'
 import type { Transaction } from './transaction.ts'
 
-async function settle(tx: Transaction, call: () => Step): Promise<Step> {
+export async function settle(tx: Transaction, call: () => Step): Promise<Step> {
   for (;;) {
     const step = call()
     if (step !== WAIT) return step

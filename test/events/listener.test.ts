@@ -131,6 +131,7 @@ test('a public port needs TLS and tokens, hides its status, and syncs only with 
     status: () => ({}),
     metrics: async () => ({ text: '', contentType: 'text/plain' }),
     decommission: async () => {},
+    store: () => assert.fail('no request reaches the store'),
   }
   await using app = await openPages(pages, { ...io, tokens, origins: [] } as unknown as EventPort)
   for (const url of ['/status', '/metrics']) {

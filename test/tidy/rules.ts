@@ -35,7 +35,7 @@ const wider: Record<string, readonly string[]> = { cli: ['client'], testing: ['c
 export const packages: Record<string, readonly string[]> = {
   base: [],
   encoding: ['node:buffer'],
-  io: ['node:*', 'pino', 'ws'],
+  io: ['node:*', 'pino', 'ws', '@platformatic/kafka', 'amqplib', '@nats-io/transport-node', '@nats-io/jetstream'],
   storage: ['node:zlib', 'lz4-napi', 'node:crypto', 'node:buffer', 'node:path', 'node:module', 'node:sqlite'],
   cluster: ['node:zlib'],
   replication: ['@noble/hashes'],

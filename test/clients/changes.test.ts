@@ -126,6 +126,8 @@ for (const kind of ['embedded', 'remote']) {
       const pending = closed[Symbol.asyncIterator]().next()
       await closed.close()
       assert.equal((await pending).done, true)
+      const wait = "select * from lattice_changes('d', (select position from lattice_changes('d')), 60000)"
+      await assert.rejects(db.script(`set local statement_timeout = 20; ${wait}`), /statement timeout/)
       const failures = [
         ['missing', undefined, 'undefined_table'],
         ['v', undefined, 'wrong_object_type'],
@@ -178,4 +180,18 @@ test('a slot keeps history through garbage collection, TRUNCATE and failover, un
   await cluster.advance('80s')
   assert.deepEqual((await db.query('select wal_status from pg_replication_slots')).rows, [{ wal_status: 'lost' }])
   await assert.rejects(db.changes('t', { slot: 's' }).started, /can no longer get changes/)
+})
+
+test('without a slot, the history of a truncated table fails instead of seeming empty', async () => {
+  await using cluster = await simCluster({ seed: 1 })
+  const db = cluster.connect(2)
+  await db.query('create table t (id int primary key)')
+  await using live = await follow(db, 't')
+  await db.script('insert into t values (1)')
+  await db.script('truncate t')
+  assert.deepEqual(await read(live, 2), ['insert 1;', 'truncate;'])
+  await cluster.advance('12s')
+  await db.script('insert into t values (2)')
+  assert.deepEqual(await read(live, 1), ['insert 2;'])
+  await assert.rejects(take(db.changes('t', { after: await live.started }), 1), { code: 'snapshot_too_old' })
 })

@@ -65,7 +65,7 @@ function listSlots(session: Session): Cells[] {
   }))
 }
 
-function createSlot(session: Session, name: string, plugin: string, temporary: boolean, twoPhase: boolean): SqlRecord {
+function createSlot(session: Session, name: string, plugin: string, temporary = false, twoPhase = false): SqlRecord {
   if (twoPhase) throw twoPhaseUnsupported()
   const slot = wait(session, createSlot, (slots) => slots.create(session, name, plugin, temporary))
   return record({ slot_name: 19, lsn: 3220 }, [name, endLsn(slot.confirmed)])
@@ -119,25 +119,23 @@ async function readMessages(session: Session, options: OptionList, after: Timest
 }
 
 function registerChangeReader(source: string, consumes: boolean): void {
-  registerSetCode(
-    source,
-    (site, context) => (name: string | null, lsn: Lsn | null, count: number | null, array: SqlArray | null) => {
-      if (name === null) throw new DbError('null_value_not_allowed', 'slot name must not be null')
-      const session = sessionOf(context)
-      return withSlot(session, site, name, async (slot, now) => {
-        const upTo = lsn === null ? now : Math.min(now, timestampBefore(lsn))
-        const { rows, end } = await readMessages(
-          session,
-          optionsOf(array),
-          slot.confirmed,
-          upTo,
-          count || Number.POSITIVE_INFINITY,
-        )
-        if (consumes) slot.confirm(end)
-        return rows
-      })
-    },
-  )
+  registerSetCode(source, (site, context) => (...args: Value[]) => {
+    const [name, lsn, count, array = null] = args.slice(0, site.argTypes.length)
+    if (name === null) throw new DbError('null_value_not_allowed', 'slot name must not be null')
+    const session = sessionOf(context)
+    return withSlot(session, site, name, async (slot, now) => {
+      const upTo = lsn === null ? now : Math.min(now, timestampBefore(lsn))
+      const { rows, end } = await readMessages(
+        session,
+        optionsOf(array),
+        slot.confirmed,
+        upTo,
+        count || Number.POSITIVE_INFINITY,
+      )
+      if (consumes) slot.confirm(end)
+      return rows
+    })
+  })
 }
 
 function publicationTables(session: Session, name: string): SqlRecord[] {

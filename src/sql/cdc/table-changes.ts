@@ -194,11 +194,9 @@ function* readChanges(session: Session, table: number, after: string | null, wai
 }
 
 export function registerTableChanges(): void {
-  registerSetCode(
-    'lattice_changes',
-    (site, context) => (table: number | null, after: string | null, waitMs: number | null) => {
-      const session = sessionOf(context)
-      return table === null ? [] : suspendThrough(session, site, () => readChanges(session, table, after, waitMs ?? 0))
-    },
-  )
+  registerSetCode('lattice_changes', (site, context) => (...args: Value[]) => {
+    const [table, after = null, waitMs] = args.slice(0, site.argTypes.length)
+    const session = sessionOf(context)
+    return table === null ? [] : suspendThrough(session, site, () => readChanges(session, table, after, waitMs ?? 0))
+  })
 }

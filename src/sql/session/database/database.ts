@@ -67,6 +67,8 @@ const firstOid = 16384
 const oidStep = 200
 /** How long dropped storages wait for others to be given back with. */
 const reclaimMs = 5_000
+/** How long they stay at least, so that other nodes' change feed subscribers get past the drop. */
+const graceMicros = 2_000_000
 /** How long a starting node waits for the catalog before it uses its copy. */
 const catalogWaitMs = 3_000
 /** Notifications of other nodes' sessions. */
@@ -129,8 +131,8 @@ export class Database implements SqlDatabase {
   #oidLimit = firstOid
   #nextProcess: number
   maxConnections: number = defaultMaxConnections
-  /** Dropped storages that are still to be reclaimed, each with a timestamp at or above its drop. */
-  readonly #dead = new Map<number, Timestamp>()
+  /** Dropped storages that are still to be reclaimed, each with a timestamp at or above its drop and the monotonic time. */
+  readonly #dead = new Map<number, { readonly at: Timestamp; readonly micros: number }>()
   #closed = false
   #reclaiming: { cancel(): void } | undefined
 
@@ -451,7 +453,7 @@ export class Database implements SqlDatabase {
     this.sequences.drop(storages)
     for (const storage of storages) {
       for (const service of this.services) service.storageDropped?.(storage)
-      this.#dead.set(storage, this.store.clock.last)
+      this.#dead.set(storage, { at: this.store.clock.last, micros: this.io.clock.monotonicMicros() })
     }
     if (this.#reclaiming !== undefined || this.#dead.size === 0 || this.#closed) return
     this.#reclaiming = this.io.tasks.after(reclaimMs, () => {
@@ -464,19 +466,20 @@ export class Database implements SqlDatabase {
   /** Discards the dropped storages whose history the change feed does not need, and tries the others again later. */
   async #discardDead(): Promise<void> {
     const { engine, feed, history } = this.store
-    const candidates = [...this.#dead]
+    const newest = this.io.clock.monotonicMicros() - graceMicros
+    const candidates = [...this.#dead].filter(([, { micros }]) => micros <= newest)
     const needed = await feed.oldestNeeded().catch((error: unknown) => {
       if (error instanceof DbError) return 0
       throw error
     })
     if (this.#closed || this.io.dead) return
-    const dead = candidates.filter(([, at]) => at <= needed)
+    const dead = candidates.filter(([, { at }]) => at <= needed)
     for (const [storage] of dead) this.#dead.delete(storage)
     // This discard may wait for the space that the next one frees.
     this.#reclaiming = undefined
     this.reclaim([])
     if (dead.length === 0) return
-    const spans = dead.map(([storage, at]) => ({ ...storageSpan(storage), at }))
+    const spans = dead.map(([storage, { at }]) => ({ ...storageSpan(storage), at }))
     history.noteDiscarded(spans)
     await engine.discard(spans).catch((error: unknown) => {
       if (!(error instanceof DbError) || error.code !== 'disk_full') throw error

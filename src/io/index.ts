@@ -1,3 +1,5 @@
 export type * from './broker.ts'
+export * from './object-store.ts'
+export * from './open-object-store.ts'
 export * from './ports.ts'
 export * from './text-file.ts'

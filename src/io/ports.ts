@@ -4,6 +4,8 @@
  *
  * Every port belongs to one incarnation of a node: after `Io.dead` is true a pending continuation must not act.
  */
+import type { ObjectStore } from './object-store.ts'
+
 export interface Clock {
   /** Wall clock, microseconds since the Unix epoch, a safe integer. May jump either way. */
   wallMicros(): number
@@ -194,6 +196,8 @@ export interface Io {
   readonly network: Network
   readonly tasks: Tasks
   readonly log: Log
+  /** Opens an `s3://` location. Callers use `openObjectStore`. */
+  readonly openS3?: (location: string) => ObjectStore
   /** True once this incarnation has crashed or stopped. */
   readonly dead: boolean
   /** Ends the node after a failure that must not be survived (a failed fsync, a broken invariant). */

@@ -4,9 +4,10 @@
  *
  * Not here: what survives (sim-disk.ts), other nodes (sim-world.ts).
  */
-import type { Clock, CpuJob, Io, Log, LogFields, Network, Random, Tasks, Timer } from '../io/index.ts'
+import type { Clock, CpuJob, Io, Log, LogFields, Network, ObjectStore, Random, Tasks, Timer } from '../io/index.ts'
 import type { EventOwner, SimEvent } from './event-queue.ts'
 import type { SimDisk, SimDiskPort } from './sim-disk.ts'
+import { SimObjectStore } from './sim-object-store.ts'
 import type { SimRandom } from './sim-random.ts'
 import type { SimWorld } from './sim-world.ts'
 
@@ -52,6 +53,11 @@ export class SimIo implements Io, EventOwner {
 
   get dead(): boolean {
     return this.#dead
+  }
+
+  readonly openS3 = (location: string): ObjectStore => {
+    const travel = () => new Promise<void>((done) => this.later(500 + this.random.below(10_000), done))
+    return new SimObjectStore(this.world.s3, { host: this.host, travel }, location)
   }
 
   fatal(reason: string, cause?: unknown): void {

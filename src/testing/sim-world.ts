@@ -14,6 +14,7 @@ import { type EventOwner, EventQueue, type SimEvent } from './event-queue.ts'
 import { SimDisk } from './sim-disk.ts'
 import { SimIo } from './sim-io.ts'
 import { SimInternet } from './sim-network.ts'
+import { SimObjectService } from './sim-object-store.ts'
 import { SimRandom } from './sim-random.ts'
 import { Trace } from './trace.ts'
 
@@ -22,6 +23,7 @@ export class SimWorld {
   readonly random: SimRandom
   readonly trace = new Trace()
   readonly internet: SimInternet
+  readonly s3 = new SimObjectService()
   /** Microseconds since the world began. */
   nowMicros = 0
   /** The wall clock at that moment: 2026-01-01. */

@@ -11,6 +11,7 @@ import { type LogLevel, nodeLog } from './node-log.ts'
 import { NodeNetwork } from './node-network.ts'
 import { NodeRandom } from './node-random.ts'
 import { NodeTasks } from './node-tasks.ts'
+import { S3ObjectStore } from './s3-object-store.ts'
 
 /** The exit status after a fatal failure: EX_SOFTWARE of sysexits.h. */
 export const fatalStatus = 70
@@ -36,14 +37,16 @@ export function nodeIo(options: NodeIoOptions = {}): NodeIo {
   const log = options.log ?? nodeLog(options.logLevel ?? 'info')
   const exit = options.exit ?? ((status: number) => process.exit(status))
   const tasks = new NodeTasks(workers)
+  const random = new NodeRandom()
   let dead = false
   return {
     clock: new NodeClock(),
-    random: new NodeRandom(),
+    random,
     disk: new NodeDisk(),
     network: new NodeNetwork(),
     tasks,
     log,
+    openS3: (location) => new S3ObjectStore({ tasks, random }, location),
     get dead() {
       return dead
     },

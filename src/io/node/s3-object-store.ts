@@ -1,0 +1,157 @@
+/**
+ * An object store in an S3 bucket. s3mini signs the requests.
+ *
+ * As the S3 user guide prescribes, these are retried with exponential backoff and full jitter: 5xx responses (503 SlowDown
+ * is throttling), 429, RequestTimeout, 409 ConditionalRequestConflict and broken connections.
+ */
+import type { S3mini } from 's3mini'
+import { DbError } from '../../base/index.ts'
+import {
+  checkObjectName,
+  defaultPageSize,
+  holdsBytes,
+  isObjectName,
+  type ObjectPage,
+  type ObjectStore,
+  redactLocation,
+} from '../object-store.ts'
+import type { Random, Tasks } from '../ports.ts'
+import { parseS3Location, type S3Location } from './s3-location.ts'
+
+const maxAttempts = 7
+const firstBackoffMs = 100
+const requestTimeoutMs = 60_000
+
+/** The fields of s3mini's errors. `status` is absent when no response arrived. */
+interface S3Failure {
+  readonly status?: number
+  readonly code?: string
+  readonly name?: string
+}
+
+function isTransient({ status, code }: S3Failure): boolean {
+  if (status === undefined || status === 429 || (status >= 500 && status !== 501)) return true
+  return code === 'RequestTimeout' || code === 'ConditionalRequestConflict' || code === 'OperationAborted'
+}
+
+export class S3ObjectStore implements ObjectStore {
+  readonly location: string
+  readonly #ports: { readonly tasks: Pick<Tasks, 'after'>; readonly random: Random }
+  readonly #s3: S3Location
+  #client: Promise<S3mini> | undefined
+
+  constructor(ports: { tasks: Pick<Tasks, 'after'>; random: Random }, location: string, environment = process.env) {
+    this.#ports = ports
+    this.#s3 = parseS3Location(location, environment)
+    this.location = redactLocation(location).replace(/\/+$/, '')
+  }
+
+  async put(name: string, bytes: Uint8Array): Promise<void> {
+    await this.#upload(name, bytes, {})
+  }
+
+  /** A retry after a lost response finds its own object, so 412 alone does not mean that another writer won. */
+  async putIfAbsent(name: string, bytes: Uint8Array): Promise<boolean> {
+    return (await this.#upload(name, bytes, { 'if-none-match': '*' })) || holdsBytes(this, name, bytes)
+  }
+
+  get(name: string): Promise<Uint8Array | undefined> {
+    return this.#download(name)
+  }
+
+  async getRange(name: string, offset: number, length: number): Promise<Uint8Array | undefined> {
+    // HTTP has no empty range.
+    return (await this.#download(name, offset, offset + Math.max(1, length)))?.subarray(0, length)
+  }
+
+  async list(prefix: string, after?: string, limit = defaultPageSize): Promise<ObjectPage> {
+    const root = this.#s3.prefix
+    const options = after === undefined ? {} : { 'start-after': root + after }
+    const page = await this.#request('list objects', async (client) => {
+      const found = await client.listObjectsPaged('/', root + prefix, limit, undefined, options)
+      if (!found) throw { status: 404, code: 'NoSuchBucket' } satisfies S3Failure
+      return found
+    })
+    const names = (page.objects ?? []).map(({ Key }) => String(Key).slice(root.length))
+    return { names: names.filter(isObjectName), next: page.nextContinuationToken ? names.at(-1) : undefined }
+  }
+
+  async delete(name: string): Promise<void> {
+    const key = this.#key(name)
+    await this.#request(`delete ${name}`, (client) => client.deleteObject(key))
+  }
+
+  #key(name: string): string {
+    return this.#s3.prefix + checkObjectName(name)
+  }
+
+  /** Returns false if a precondition failed. */
+  async #upload(name: string, bytes: Uint8Array, headers: Record<string, string>): Promise<boolean> {
+    const key = this.#key(name)
+    return this.#request(`write ${name}`, async (client) => {
+      try {
+        await (await client.putObject(key, bytes, undefined, undefined, headers)).arrayBuffer()
+        return true
+      } catch (error) {
+        if ((error as S3Failure).status === 412) return false
+        throw error
+      }
+    })
+  }
+
+  async #download(name: string, start?: number, end?: number): Promise<Uint8Array | undefined> {
+    const key = this.#key(name)
+    return this.#request(`read ${name}`, async (client) => {
+      try {
+        return new Uint8Array(await (await client.getObjectRaw(key, start === undefined, start, end)).arrayBuffer())
+      } catch (error) {
+        const { status, code } = error as S3Failure
+        if (status === 416) return new Uint8Array(0)
+        if (status === 404 && code !== 'NoSuchBucket') return undefined
+        throw error
+      }
+    })
+  }
+
+  async #request<T>(action: string, send: (client: S3mini) => Promise<T>): Promise<T> {
+    this.#client ??= connect(this.#s3)
+    const client = await this.#client
+    const { tasks, random } = this.#ports
+    for (let attempt = 1; ; attempt++) {
+      try {
+        return await send(client)
+      } catch (error) {
+        const failure = error as S3Failure
+        if (!isTransient(failure) || attempt === maxAttempts) throw this.#describe(action, failure)
+        await new Promise<void>((done) => tasks.after(random.below(firstBackoffMs * 2 ** (attempt - 1)), done))
+      }
+    }
+  }
+
+  /** Omits the response body, which quotes the access key after a signature error. */
+  #describe(action: string, failure: S3Failure): DbError {
+    const { status, code = failure.name } = failure
+    const cause = status === undefined ? `the request failed (${code})` : `S3 returned ${status} ${code}`
+    const message = `could not ${action} in ${this.location}: ${cause}`
+    if (isTransient(failure))
+      return new DbError('connection_failure', message, { hint: 'Check the endpoint and the network, then retry.' })
+    if (status === 403)
+      return new DbError('insufficient_privilege', message, { hint: 'Check the credentials and the bucket policy.' })
+    if (status === 404) return new DbError('undefined_file', message, { hint: 'Create the bucket first.' })
+    return new DbError('io_error', message, { hint: "Check the endpoint and the bucket's region." })
+  }
+}
+
+type Sign = (method: string, key: string, query: object, headers: object) => unknown
+
+async function connect({ bucketUrl: endpoint, sessionToken, ...identity }: S3Location): Promise<S3mini> {
+  const { S3mini } = await import('s3mini')
+  const client = new S3mini({ ...identity, endpoint, requestAbortTimeout: requestTimeoutMs })
+  if (sessionToken === undefined) return client
+  // s3mini has no option for temporary credentials, and S3 requires their header to be signed.
+  const signer = client as unknown as { _sign: Sign }
+  const sign = signer._sign.bind(client)
+  signer._sign = (method, key, query, headers) =>
+    sign(method, key, query, { ...headers, 'x-amz-security-token': sessionToken })
+  return client
+}

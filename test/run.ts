@@ -25,6 +25,7 @@ const groups: Record<string, readonly string[]> = {
   cluster: ['test/cluster/*.test.ts'],
   engines: ['test/engines/*.test.ts'],
   brokers: ['test/brokers/*.test.ts'],
+  recovery: ['test/recovery/*.test.ts'],
   pack: ['test/pack/pack.test.ts'],
   runners: ['test/pack/runners.test.ts'],
 }

@@ -17,11 +17,11 @@ export interface VersionRange {
 export interface Format extends VersionRange {
   /** The format's name in error messages. */
   readonly title: string
-  /** Where the bytes go: any data directory, a directory of one engine, other nodes, sync clients, or a browser. */
+  /** Where the bytes go: any data directory, a directory of one engine, other nodes, sync clients, a browser, or backups. */
   readonly media: readonly Medium[]
 }
 
-export type Medium = 'disk' | 'engine' | 'peer' | 'sync' | 'browser'
+export type Medium = 'disk' | 'engine' | 'peer' | 'sync' | 'browser' | 'backup'
 
 export const formats = {
   /** The set of files in a directory. storage/data-directory.ts migrates it. */
@@ -53,6 +53,10 @@ export const formats = {
   replicationSlot: { title: 'replication slot', current: 1, oldest: 1, media: ['disk', 'peer'] },
   /** The states, index entries and messages of the HTTP broker's topics. */
   topic: { title: 'broker topic', current: 1, oldest: 1, media: ['disk', 'peer'] },
+  /** The backup source id, backup schedules and archive leases. */
+  backupState: { title: 'backup state', current: 1, oldest: 1, media: ['disk', 'peer'] },
+  /** The objects at a backup destination. Their manifests record the versions of the formats inside. */
+  backup: { title: 'backup', current: 1, oldest: 1, media: ['backup'] },
   /** Outbox entries and bridge state. Version 1 kept the outbox under the cluster's storage id. */
   outbox: { title: 'outbox', current: 2, oldest: 1, media: ['disk', 'peer'] },
 
@@ -136,6 +140,8 @@ export const storageIds = {
   replicationSlots: 12,
   /** The topics of the HTTP broker. */
   topics: 13,
+  /** The backup source id, backup schedules and archive leases. */
+  backups: 14,
   /** Tables and indexes have ids from here on. */
   firstUser: 16_384,
 } as const
@@ -151,6 +157,8 @@ export const logStreams = {
   /** The parts of a standalone node's large commits. */
   commitParts: 3,
   quorum: 4,
+  /** Numbers the write sets that a restore applies to a new engine. It has no log entries. */
+  restore: 5,
   /** Partition replicas have streams from here on. */
   firstReplica: 16,
 } as const

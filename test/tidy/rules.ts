@@ -20,6 +20,7 @@ export const layers = [
   ['jobs'],
   ['model'],
   ['security'],
+  ['backup'],
   ['sql'],
   ['wire'],
   ['node'],
@@ -35,11 +36,21 @@ const wider: Record<string, readonly string[]> = { cli: ['client'], testing: ['c
 export const packages: Record<string, readonly string[]> = {
   base: [],
   encoding: ['node:buffer'],
-  io: ['node:*', 'pino', 'ws', '@platformatic/kafka', 'amqplib', '@nats-io/transport-node', '@nats-io/jetstream'],
+  io: [
+    'node:*',
+    'pino',
+    's3mini',
+    'ws',
+    '@platformatic/kafka',
+    'amqplib',
+    '@nats-io/transport-node',
+    '@nats-io/jetstream',
+  ],
   storage: ['node:zlib', 'lz4-napi', 'node:crypto', 'node:buffer', 'node:path', 'node:module', 'node:sqlite'],
   cluster: ['node:zlib'],
   replication: ['@noble/hashes'],
   transaction: [],
+  backup: ['croner', 'node:zlib'],
   // bcryptjs hashes passwords for pgcrypto's crypt(); node:vm stops regular expressions.
   sql: [
     'libpg-query',

@@ -17,11 +17,11 @@ export interface VersionRange {
 export interface Format extends VersionRange {
   /** The format's name in error messages. */
   readonly title: string
-  /** Where the bytes go: any data directory, a directory of one engine, other nodes, sync clients, a browser, or backups. */
+  /** Where the bytes go: any data directory, a directory of one engine or with one optional feature, other nodes, sync clients, a browser, or backups. */
   readonly media: readonly Medium[]
 }
 
-export type Medium = 'disk' | 'engine' | 'peer' | 'sync' | 'browser' | 'backup'
+export type Medium = 'disk' | 'engine' | 'feature' | 'peer' | 'sync' | 'browser' | 'backup'
 
 export const formats = {
   /** The set of files in a directory. storage/data-directory.ts migrates it. */
@@ -33,6 +33,11 @@ export const formats = {
   sqliteStore: { title: 'SQLite store', current: 1, oldest: 1, media: ['engine'] },
   rocksdbStore: { title: 'RocksDB store', current: 1, oldest: 1, media: ['engine'] },
   lmdbStore: { title: 'LMDB store', current: 1, oldest: 1, media: ['engine'] },
+  /** The KEYS file, and encrypted files, log groups and manifest records. */
+  encryption: { title: 'encryption', current: 1, oldest: 1, media: ['feature'] },
+  /** The COLD file, and the stubs and objects of cold SSTables. */
+  coldTier: { title: 'cold tier', current: 1, oldest: 1, media: ['feature'] },
+  snappy: { title: 'Snappy block', current: 1, oldest: 1, media: ['feature'] },
   /** The NODE and PEERS files. */
   identity: { title: 'node identity', current: 2, oldest: 1, media: ['disk'] },
   /** Log entries of a standalone node, including the parts of large commits. */

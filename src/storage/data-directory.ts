@@ -4,6 +4,8 @@
  *   DIR/FORMAT    "latticedb data format 4\n": the version of this layout
  *   DIR/VERSIONS  JSON: for each disk format of the registry, the newest version that the directory may contain.
  *                 An entry for an engine's store format selects that engine; without one the engine is lsm
+ *   DIR/KEYS      the wrapped data keys of an encrypted directory (docs/formats/encryption.md)
+ *   DIR/COLD      the prefix of its objects in a cold store; cold-cache/ caches them (docs/formats/cold-tier.md)
  *   DIR/BALLAST   space reserved for a full disk (ballast.ts)
  *   DIR/log/      commit log segments         (docs/formats/commit-log.md)
  *   DIR/store/    SSTables and the manifest   (docs/formats/sstable.md, manifest.md), or another engine's files
@@ -17,6 +19,7 @@ import { type EngineName, engineNames } from './engine-names.ts'
 const formatLine = /^latticedb data format ([0-9]{1,9})\n$/
 const diskFormats = formatsOn('disk')
 const engineFormats = formatsOn('engine')
+const featureFormats = formatsOn('feature')
 const storeFormat = (engine: EngineName): string => `${engine}Store`
 /** The first layout that has a VERSIONS file. */
 const versionedLayout = 4
@@ -40,16 +43,30 @@ export async function openDataDirectory(io: Io, directory: string, engine: Engin
   const found = await findVersions(io, directory)
   if (found === undefined) await createLayout(io, directory)
   const store = [...engineFormats].filter(([name]) => name === storeFormat(found?.engine ?? engine))
-  const versions = [...diskFormats, ...store].map(([name, { current }]) => [name, current] as const)
+  const features = [...featureFormats].filter(([name]) => found?.recorded[name] !== undefined)
+  const versions = [...diskFormats, ...store, ...features].map(([name, { current }]) => [name, current] as const)
   if (versions.some(([name, current]) => found?.recorded[name] !== current))
-    await replaceFile(io, directory, 'VERSIONS', `${JSON.stringify(Object.fromEntries(versions))}\n`)
+    await replaceText(io, directory, 'VERSIONS', `${JSON.stringify(Object.fromEntries(versions))}\n`)
   // Also covers a rename by an earlier process that was killed before it synced the directory.
   await io.disk.syncDirectory(directory)
   const { current } = formats.directory
   if (found?.layout === current) return
-  await replaceFile(io, directory, 'FORMAT', `latticedb data format ${current}\n`)
+  await replaceText(io, directory, 'FORMAT', `latticedb data format ${current}\n`)
   await io.disk.syncDirectory(directory)
   if (found !== undefined) io.log.info('directory-migrated', { directory, from: found.layout, to: current })
+}
+
+/** Records an optional format before its first use, so that releases without it refuse the directory. */
+export async function recordFeature(
+  io: Io,
+  directory: string,
+  name: 'encryption' | 'coldTier' | 'snappy',
+): Promise<void> {
+  const { recorded } = await checkFormat(io, directory)
+  const { current } = formats[name]
+  if (recorded[name] !== current)
+    await replaceText(io, directory, 'VERSIONS', `${JSON.stringify({ ...recorded, [name]: current })}\n`)
+  await io.disk.syncDirectory(directory)
 }
 
 /** Returns the directory's engine, or for a new one the requested engine or lsm. Throws if the two conflict. */
@@ -63,7 +80,8 @@ export async function directoryEngine(io: Io, directory: string, requested?: Eng
   )
 }
 
-async function findVersions(io: Io, directory: string): Promise<DirectoryVersions | undefined> {
+/** Returns undefined for a new directory. */
+export async function findVersions(io: Io, directory: string): Promise<DirectoryVersions | undefined> {
   return (await io.disk.list(directory)).includes('FORMAT') ? checkFormat(io, directory) : undefined
 }
 
@@ -81,7 +99,7 @@ export async function checkFormat(io: Io, directory: string): Promise<DirectoryV
   checkVersion(formats.directory, layout, subject)
   const recorded = layout < versionedLayout ? {} : await readVersions(io, `${directory}/VERSIONS`)
   for (const [name, version] of Object.entries(recorded)) {
-    const format = diskFormats.get(name) ?? engineFormats.get(name)
+    const format = diskFormats.get(name) ?? engineFormats.get(name) ?? featureFormats.get(name)
     if (format === undefined)
       throw new DbError('incompatible_format', `${subject} uses the unknown format "${name}", version ${version}`, {
         hint: 'A newer release of LatticeDB wrote it. Use that release or a later one.',
@@ -115,7 +133,7 @@ async function createLayout(io: Io, directory: string): Promise<void> {
 }
 
 /** Replaces a file atomically. The change is durable after the next sync of the directory. */
-async function replaceFile(io: Io, directory: string, name: string, text: string): Promise<void> {
+async function replaceText(io: Io, directory: string, name: string, text: string): Promise<void> {
   await writeText(io, `${directory}/${name}.new`, text)
   await io.disk.syncDirectory(directory)
   await io.disk.rename(`${directory}/${name}.new`, `${directory}/${name}`)

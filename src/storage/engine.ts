@@ -11,7 +11,10 @@
  *
  * Not here: transactions, locks, the log, what a key or value means.
  */
+
 import type { DbError, Step, Timestamp } from '../base/index.ts'
+import type { Codec } from './codec-names.ts'
+import type { Resealable } from './resealable.ts'
 
 /** A piece of memory that holds keys and values: a memtable's arena, a decoded block. */
 export interface Slab {
@@ -72,7 +75,7 @@ export interface LogPosition {
   readonly index: number
 }
 
-export interface Engine {
+export interface Engine extends Resealable {
   /**
    * Makes a committed write set (encoding/write-set.ts) visible at its timestamp, and records `index` as applied for
    * `stream` in the same step. Synchronous. Timestamps of one key never go back; an equal one replaces.
@@ -160,6 +163,8 @@ export interface Engine {
    * that is rewritten or deleted after a flush is overcounted until compaction merges its versions.
    */
   liveKeys(span: Span): number
+  /** Sets the source of codecs by storage id, which new SSTables use. Absent in engines without SSTables. */
+  compressWith?(codecs: () => ReadonlyMap<number, Codec>): void
   stats(): EngineStats
   close(): Promise<void>
 }
@@ -211,7 +216,21 @@ export interface LevelStats {
   readonly bytes: number
 }
 
+export interface TierStats {
+  readonly warmBytes: number
+  readonly coldBytes: number
+  readonly coldTables: number
+  readonly cacheBytes: number
+  readonly cacheHits: number
+  readonly cacheMisses: number
+  readonly moves: number
+  /** Failed requests to the cold store. */
+  readonly errors: number
+}
+
 export interface EngineStats {
+  /** Set if a cold store is configured. */
+  readonly tiers?: TierStats
   /** Set by engines on a key-value store, which have no levels, block cache or compactions of their own. */
   readonly backend?: { readonly name: string; readonly bytes: number; readonly sweeps: number }
   readonly memtables: number

@@ -5,11 +5,14 @@
  *
  * Not here: repair; opening for use (open-storage.ts).
  */
+
 import { DbError, type Timestamp } from '../base/index.ts'
 import type { Io } from '../io/index.ts'
 import { type BackendReport, inspectBackend } from './adapters/inspect-backend.ts'
+import { ColdStore } from './cold/cold-store.ts'
 import { recoverLog } from './commit-log/recovery.ts'
 import { checkFormat, logDirectory, storeDirectory } from './data-directory.ts'
+import { readKeyring } from './encryption/open-keyring.ts'
 import type { EngineName } from './engine-names.ts'
 import { compareKeys } from './key-order.ts'
 import { openBlock } from './lsm/block.ts'
@@ -17,6 +20,7 @@ import { BlockCache } from './lsm/block-cache.ts'
 import { type Codec, codecs, decodeSection, tableCorrupted } from './lsm/codec.ts'
 import { foldEdits, readManifest, type TableChange } from './lsm/manifest.ts'
 import { openTable, type TableFile } from './lsm/table-file.ts'
+import { TableStorage } from './lsm/table-storage.ts'
 
 export interface StorageProblem {
   readonly message: string
@@ -53,7 +57,13 @@ export interface TableReport {
   readonly entries: number
   readonly deletions: number
   readonly superseded: number
+  /** The first block's codec. */
   readonly codec: Codec
+  /** The number of blocks with each codec. */
+  readonly codecs: CodecCounts
+  readonly tier: 'warm' | 'cold'
+  /** The name of its object in the cold store. */
+  readonly object: string | undefined
   /** Keys in [start, end) are visible. */
   readonly start: Uint8Array
   readonly end: Uint8Array
@@ -61,7 +71,18 @@ export interface TableReport {
   readonly newest: Timestamp
 }
 
+type CodecCounts = Partial<Record<Codec, number>>
+
+export interface InspectOptions {
+  /** The master key of an encrypted directory. */
+  readonly key?: Uint8Array
+  /** The location of the cold store. */
+  readonly cold?: string
+}
+
 export interface StorageReport {
+  /** Undefined for a plaintext directory. */
+  readonly encryption: { readonly masterKey: string; readonly dataKey: number; readonly complete: boolean } | undefined
   readonly directory: string
   readonly formatVersion: number
   readonly engine: EngineName
@@ -79,12 +100,14 @@ export interface StorageReport {
 }
 
 /** Errors: undefined_file when there is no data directory, incompatible_format; corruption is in the report. */
-export async function inspectStorage(io: Io, directory: string): Promise<StorageReport> {
+export async function inspectStorage(io: Io, directory: string, options: InspectOptions = {}): Promise<StorageReport> {
   const { layout, engine } = await checkFormat(io, directory)
+  const keys = await readKeyring(io, directory, options.key === undefined ? [] : [options.key])
+  const cold = options.cold === undefined ? undefined : ColdStore.reader(io, directory, options.cold)
   const problems: StorageProblem[] = []
-  const log = await collecting(problems, () => recoverLog(io, logDirectory(directory)))
+  const log = await collecting(problems, () => recoverLog(io, logDirectory(directory), keys))
   const store = storeDirectory(directory)
-  const found = engine === 'lsm' ? await collecting(problems, () => readManifest(io, store)) : undefined
+  const found = engine === 'lsm' ? await collecting(problems, () => readManifest(io, store, keys)) : undefined
   const state = await collecting(problems, async () => found && foldEdits(found.path, found.edits))
   const other = engine === 'lsm' ? undefined : await collecting(problems, () => inspectBackend(io, directory, engine))
   const committed = state ?? other?.state
@@ -93,20 +116,19 @@ export async function inspectStorage(io: Io, directory: string): Promise<Storage
   })
   let bytesVerified = segments.reduce((sum, segment) => sum + segment.usedBytes, 0)
   const tables: TableReport[] = []
-  const verified = new Set<number>()
+  const verified = new Map<number, CodecCounts>()
   for (const change of state?.tables ?? []) {
     const report = await collecting(problems, async () => {
-      const file = await openTable(io, store, change.meta.number, new BlockCache(0))
+      const file = await openTable(new TableStorage(io, store, keys, cold), change.meta.number, new BlockCache(0))
       try {
-        const codec = await verifyTable(file, verified.has(file.number))
-        return reportOf(change, file, codec)
+        return reportOf(change, file, verified.get(file.number) ?? (await verifyTable(file)))
       } finally {
         await file.close()
       }
     })
     if (report === undefined) continue
     if (!verified.has(report.number)) bytesVerified += report.bytes
-    verified.add(report.number)
+    verified.set(report.number, report.codecs)
     tables.push(report)
   }
   tables.sort((a, b) => a.level - b.level || compareKeys(a.start, b.start))
@@ -122,6 +144,7 @@ export async function inspectStorage(io: Io, directory: string): Promise<Storage
     }
   })
   return {
+    encryption: keys && { masterKey: keys.masterFingerprint, dataKey: keys.active, complete: !keys.rotating },
     directory,
     formatVersion: layout,
     engine,
@@ -147,17 +170,17 @@ async function collecting<T>(problems: StorageProblem[], look: () => Promise<T>)
   }
 }
 
-/** Checks every block's checksum and the order of all versions; answers with the first block's codec. */
-async function verifyTable(file: TableFile, alreadyVerified: boolean): Promise<Codec> {
+/** Checks every block's checksum and the order of all versions; returns the codecs in order of first use. */
+async function verifyTable(file: TableFile): Promise<CodecCounts> {
   const { index } = file
-  let codec: Codec = 'none'
+  const counts: CodecCounts = {}
+  const image = await file.image()
   let lastKey: Uint8Array | undefined
   let lastTimestamp = 0
   for (let block = 0; block < index.count; block++) {
-    if (alreadyVerified && block > 0) break
-    const stored = await file.readStored(block, block + 1)
+    const stored = image.subarray(index.offset[block], index.offset[block] + index.stored[block])
     const run = openBlock(decodeSection(stored, 0, file.path, file.number, index.offset[block]))
-    if (block === 0) codec = codecs[stored[4]]
+    counts[codecs[stored[4]]] = (counts[codecs[stored[4]]] ?? 0) + 1
     for (let i = 0; i < run.count; i++) {
       const key = run.bytes.subarray(run.start[i], run.start[i] + run.keyLength(i))
       const order = lastKey === undefined ? -1 : compareKeys(lastKey, key)
@@ -168,10 +191,10 @@ async function verifyTable(file: TableFile, alreadyVerified: boolean): Promise<C
       lastTimestamp = run.timestamp[i]
     }
   }
-  return codec
+  return counts
 }
 
-function reportOf({ level, meta }: TableChange, file: TableFile, codec: Codec): TableReport {
+function reportOf({ level, meta }: TableChange, file: TableFile, counts: CodecCounts): TableReport {
   const { number, bytes, entries, deletions, superseded, oldest, newest, start, end } = meta
   const { path, index } = file
   return {
@@ -183,7 +206,10 @@ function reportOf({ level, meta }: TableChange, file: TableFile, codec: Codec): 
     entries,
     deletions,
     superseded,
-    codec,
+    codec: Object.keys(counts)[0] as Codec,
+    codecs: counts,
+    tier: file.coldObject === undefined ? 'warm' : 'cold',
+    object: file.coldObject,
     start,
     end,
     oldest,

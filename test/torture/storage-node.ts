@@ -9,12 +9,14 @@
  *
  * Not here: when the power goes (storage.test.ts).
  */
+
 import { strict as assert } from 'node:assert'
 import { END, WAIT } from '../../src/base/index.ts'
 import { WriteSetBuilder } from '../../src/encoding/index.ts'
 import type { Io } from '../../src/io/index.ts'
 import { type CommitLog, type LsmEngine, openCommitLog, openEngine } from '../../src/storage/index.ts'
 import type { SimRandom } from '../../src/testing/index.ts'
+import type { AtRest } from './at-rest.ts'
 
 const streams = [1, 2]
 const keysPerStream = 25
@@ -91,12 +93,14 @@ export class StorageNode {
   readonly #random: SimRandom
   readonly #ledger: Ledger
   readonly #bugs: NodeBugs
+  readonly #atRest: AtRest | undefined
   #log!: CommitLog
   #engine!: LsmEngine
   /** Per stream, when the entries that cannot be applied at once will have been. */
   readonly #applying = new Map<number, Promise<void>>()
 
-  constructor(io: Io, random: SimRandom, ledger: Ledger, bugs: NodeBugs) {
+  constructor(io: Io, random: SimRandom, ledger: Ledger, bugs: NodeBugs, atRest?: AtRest) {
+    this.#atRest = atRest
     this.#io = io
     this.#random = random
     this.#ledger = ledger
@@ -106,10 +110,13 @@ export class StorageNode {
   async open(): Promise<void> {
     const io = this.#io
     const directory = '/data'
-    this.#log = await openCommitLog({ io, directory, segmentBytes: 4096, budgetBytes: 24 * 1024 })
+    const { keys, cold } = (await this.#atRest?.open(io, directory)) ?? {}
+    this.#log = await openCommitLog({ io, directory, keys, segmentBytes: 4096, budgetBytes: 24 * 1024 })
     this.#engine = await openEngine({
       io,
       directory,
+      keys,
+      cold,
       memtableBytes: 48_000,
       tableBytes: 1500,
       blockBytes: 400,
@@ -117,6 +124,7 @@ export class StorageNode {
       level0Tables: 2,
       codecs: ['none', 'lz4', 'zstd'],
     })
+    this.#atRest?.attach(this.#log, this.#engine)
   }
 
   /** Replays the log and compares what there is with what was planned and acknowledged. */
@@ -193,6 +201,7 @@ export class StorageNode {
       if (random.chance(0.08)) await this.#engine.flush()
       else if (random.chance(0.04)) void this.#engine.flush()
       if (random.chance(0.03)) await this.#engine.compact()
+      if (this.#atRest !== undefined) await this.#atRest.step(random)
       if (random.chance(0.05)) this.#engine.collectBefore(this.#ledger.clock - 100)
       for (const stream of streams) this.#log.release(stream, this.#engine.flushed(stream))
     }
@@ -201,6 +210,7 @@ export class StorageNode {
   }
 
   async close(): Promise<void> {
+    await this.#atRest?.close()
     await this.#log.close()
     await this.#engine.close()
   }

@@ -9,62 +9,9 @@
 import { strict as assert } from 'node:assert'
 import { test } from 'node:test'
 import type { Io } from '../../src/io/index.ts'
-import { type SimIo, SimRandom, SimWorld } from '../../src/testing/index.ts'
+import type { SimIo } from '../../src/testing/index.ts'
 import { droppingCheckpoints, raiseGhost, withPorts } from './faulty-log.ts'
-import { Ledger, type NodeBugs, StorageNode } from './storage-node.ts'
-
-interface Plan {
-  readonly seed: string
-  readonly rounds: number
-  readonly lives: number
-  readonly bugs?: NodeBugs
-  /** Syncs report success and do nothing. */
-  readonly lyingSync?: boolean
-  readonly io?: (io: SimIo) => Io
-  /** Between a crash and the recovery. */
-  readonly afterCrash?: (io: SimIo) => Promise<unknown>
-}
-
-/** Runs the plan with the power cut at an operation of the first life; answers with the operations of a whole life. */
-async function torture(plan: Plan, cutAt: number | undefined): Promise<number> {
-  const world = new SimWorld(`${plan.seed} ${cutAt ?? 'whole'}`)
-  const disk = world.disk()
-  const ledger = new Ledger()
-  // The work of the first life does not depend on where it is cut.
-  let random = new SimRandom(`work ${plan.seed}`)
-  let total = 0
-  for (let life = 0; life < plan.lives; life++) {
-    const last = cutAt !== undefined && life === plan.lives - 1
-    const io = world.node(disk)
-    if (life > 0 && plan.afterCrash) await world.run(() => plan.afterCrash!(io))
-    const cut = cutAt === undefined || last ? undefined : disk.operations + (life === 0 ? cutAt : random.between(1, 60))
-    disk.onOperation = ({ number, kind }) => {
-      if (number === cut) return 'crash'
-      return plan.lyingSync && (kind === 'sync' || kind === 'syncDirectory') ? 'skip' : undefined
-    }
-    const node = new StorageNode(plan.io ? plan.io(io) : io, random, ledger, plan.bugs ?? {})
-    await world.run(
-      async () => {
-        await node.open()
-        await node.recover()
-        await node.work(last ? 5 : plan.rounds)
-        if (last || cut === undefined) await node.close()
-      },
-      () => io.dead,
-    )
-    assert.equal(
-      io.fatalReason,
-      undefined,
-      `the node ended itself: ${io.fatalReason} ${(io.fatalCause as Error)?.stack}`,
-    )
-    disk.onOperation = undefined
-    total = disk.operations
-    if (cutAt === undefined) return total
-    if (!io.dead) io.crash()
-    random = new SimRandom(`life ${plan.seed} ${cutAt} ${life}`)
-  }
-  return total
-}
+import { type Plan, torture } from './torture.ts'
 
 async function failuresOf(plan: Plan, cuts: number): Promise<number> {
   const total = await torture({ ...plan, lives: 1 }, undefined)

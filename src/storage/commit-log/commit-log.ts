@@ -7,7 +7,9 @@
  *
  * Not here: what a payload means, when an entry is committed (replication), where data lives after it (the engine).
  */
+
 import type { Ballast } from '../ballast.ts'
+import type { Resealable } from '../resealable.ts'
 
 export interface LogRecord {
   readonly stream: number
@@ -28,7 +30,7 @@ export interface HardState {
   readonly commit: number
 }
 
-export interface CommitLog {
+export interface CommitLog extends Resealable {
   /**
    * Copies the record into the current group and returns. `durable` runs when the group is durable, in append
    * order, synchronously with the others of its group. It never runs when the sync fails: the node stops instead.

@@ -7,6 +7,7 @@
  *
  * Not here: its place in a segment's life (segmented-commit-log.ts).
  */
+
 import { putSafe } from '../../encoding/index.ts'
 import {
   alignRecord,
@@ -24,6 +25,7 @@ import {
   viewOf,
   wordsOf,
 } from './layout.ts'
+import { type SegmentCipher, sealedRecordsAt } from './sealed-groups.ts'
 import type { StreamState } from './stream-state.ts'
 
 const initialBytes = 128 * 1024
@@ -40,11 +42,11 @@ export class Group {
   records = 0
   readonly durables: (() => void)[] = []
 
-  /** Empties the group and gives it its place. */
-  begin(segment: number, offset: number): void {
+  /** Empties the group and gives it its place. Its records start at `recordsAt`. */
+  begin(segment: number, offset: number, recordsAt: number): void {
     this.segment = segment
     this.offset = offset
-    this.length = groupHeaderBytes
+    this.length = recordsAt
     this.records = 0
   }
 
@@ -81,15 +83,18 @@ export class Group {
     sealRecord(this.view, this.words, at, markBytes)
   }
 
-  /** Completes the header; the group can be written then. */
-  seal(identity: Uint8Array, number: number, durable: number): void {
+  /** Completes the header, and returns a buffer whose first `length` bytes are to be written. */
+  seal(identity: Uint8Array, number: number, durable: number, cipher: SegmentCipher | undefined): Buffer {
     const { view } = this
     view.setUint32(0, groupMagic, true)
     view.setUint32(8, this.length, true)
     view.setUint32(12, this.records, true)
     putSafe(view, 16, number)
     putSafe(view, 24, durable)
+    if (cipher !== undefined)
+      return cipher.seal(this.bytes, this.bytes.subarray(sealedRecordsAt, this.length), this.offset)
     view.setUint32(4, groupChecksum(identity, this.segment, this.offset, this.bytes, 0, this.length), true)
+    return this.bytes
   }
 
   #open(length: number, kind: number, stream: number, index: number, term: number, fourth: number): number {

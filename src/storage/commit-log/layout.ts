@@ -11,6 +11,7 @@ import { getSafe, putSafe } from '../../encoding/index.ts'
 export const segmentHeaderBytes = 64
 export const groupHeaderBytes = 32
 export const groupMagic = 0x70756f47
+export const sealedGroupMagic = 0x6c616553
 
 /** Kinds of records. */
 export const entryKind = 1
@@ -150,7 +151,9 @@ export function decodeGroup(
   segment: number,
   identity: Uint8Array,
 ): GroupHeader | undefined {
-  if (at + groupHeaderBytes > bytes.length || view.getUint32(at, true) !== groupMagic) return undefined
+  if (at + groupHeaderBytes > bytes.length) return undefined
+  const magic = view.getUint32(at, true)
+  if (magic !== groupMagic && magic !== sealedGroupMagic) return undefined
   const length = view.getUint32(at + 8, true)
   if (length < groupHeaderBytes || at + length > bytes.length) return undefined
   if (view.getUint32(at + 4, true) !== groupChecksum(identity, segment, at, bytes, at, length)) return undefined

@@ -57,7 +57,14 @@ export async function readEntries(
     const segment = segments.at(number)
     let available = number === chunkSegment && offset >= chunkStart ? chunkEnd - offset : 0
     const whole = available >= 8 ? alignRecord(view!.getUint32(offset - chunkStart + 4, true)) : entryHeaderBytes
-    if (available < whole) {
+    if (available < whole && segment.cipher !== undefined) {
+      const last = to <= state.last && state.segmentOf(to) === number ? state.offsetOf(to) : segment.written
+      ;[chunk, chunkStart] = await readSealed(segment, offset, Math.min(last, offset + chunkBytes))
+      view = viewOf(chunk)
+      words = wordsOf(chunk)
+      chunkSegment = number
+      chunkEnd = chunkStart + chunk.length
+    } else if (available < whole) {
       // The length in the record is not trusted before its checksum is: what is written bounds it.
       const want = Math.min(Math.max(chunkBytes, available >= 8 ? whole : 0), segment.written - offset)
       if (chunk === undefined || chunk.length < want) {
@@ -87,6 +94,25 @@ export async function readEntries(
       () => segment.path,
     )
   }
+}
+
+/** Reads and decrypts the whole groups that hold the offsets `first` to `last`. Returns them and their offset. */
+async function readSealed(segment: Segment, first: number, last: number): Promise<[Buffer, number]> {
+  const { sealed } = segment
+  let low = 0
+  for (let high = sealed.length - 1; low < high; ) {
+    const middle = (low + high + 1) >>> 1
+    if (sealed[middle] <= first) low = middle
+    else high = middle - 1
+  }
+  let end = low + 1
+  while (end < sealed.length && sealed[end] <= last) end++
+  const start = sealed[low]
+  const bytes = Buffer.allocUnsafeSlow((sealed[end] ?? segment.written) - start)
+  const count = await readAt(segment, bytes, bytes.length, start)
+  if (count < bytes.length) throw corruptLog(segment.path, start + count, 'the file is truncated')
+  for (let i = low; i < end; i++) segment.cipher!.open(bytes, sealed[i] - start, sealed[i])
+  return [bytes, start]
 }
 
 async function readAt(segment: Segment, into: Buffer, length: number, position: number): Promise<number> {

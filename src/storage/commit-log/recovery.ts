@@ -8,6 +8,7 @@
 import { checkVersion, DbError, formats } from '../../base/index.ts'
 import { getSafe } from '../../encoding/index.ts'
 import type { Io } from '../../io/index.ts'
+import type { Keyring } from '../encryption/keyring.ts'
 import {
   alignGroup,
   alignRecord,
@@ -17,12 +18,14 @@ import {
   entryKind,
   forgetKind,
   type GroupHeader,
+  groupHeaderBytes,
   hardStateKind,
   restartKind,
   segmentHeaderBytes,
   segmentNumberOf,
   viewOf,
 } from './layout.ts'
+import { SegmentCipher } from './sealed-groups.ts'
 import { StreamState } from './stream-state.ts'
 
 /** A segment as recovery found it. */
@@ -34,6 +37,8 @@ export interface FoundSegment {
   readonly end: number
   readonly groups: number
   readonly records: number
+  /** The offsets of its encrypted groups. */
+  readonly sealed: number[]
 }
 
 export interface FoundLog {
@@ -58,7 +63,7 @@ interface Candidate {
   readonly identity: Uint8Array | undefined
 }
 
-export async function recoverLog(io: Io, directory: string): Promise<FoundLog> {
+export async function recoverLog(io: Io, directory: string, keys?: Keyring): Promise<FoundLog> {
   const numbers = (await io.disk.list(directory)).map(segmentNumberOf).filter((number) => number !== undefined)
   const found: FoundLog & { identity: Uint8Array | undefined; lastGroup: number } = {
     identity: undefined,
@@ -92,7 +97,7 @@ export async function recoverLog(io: Io, directory: string): Promise<FoundLog> {
     } else if (found.unused.length > 0) {
       throw corruptLog(found.unused[0].path, 0, 'an older segment is unreadable')
     }
-    const segment = readSegment(candidate, identity, first, found)
+    const segment = readSegment(candidate, identity, first, found, keys)
     torn = { path: segment.path, end: segment.end }
     found.segments.push(segment)
   }
@@ -122,8 +127,11 @@ function readSegment(
   identity: Uint8Array,
   first: GroupHeader,
   found: { streams: Map<number, StreamState>; lastGroup: number; segments: FoundSegment[] },
+  keys: Keyring | undefined,
 ): FoundSegment {
   const { path, number, bytes, view } = candidate
+  const cipher = new SegmentCipher(keys, identity, number, path)
+  const sealed: number[] = []
   let at = segmentHeaderBytes
   let group: GroupHeader | undefined = first
   let groups = 0
@@ -133,7 +141,9 @@ function readSegment(
     if (found.lastGroup !== 0 && group.number !== found.lastGroup + 1) {
       throw corruptLog(path, at, `group ${group.number} follows group ${found.lastGroup}`)
     }
-    readRecords(candidate, at, group, found.streams, oldest)
+    const recordsAt = cipher.open(bytes, at, at)
+    if (recordsAt > at + groupHeaderBytes) sealed.push(at)
+    readRecords(candidate, recordsAt, at + group.length, group, found.streams, oldest)
     found.lastGroup = group.number
     groups++
     records += group.records
@@ -141,7 +151,7 @@ function readSegment(
     group = decodeGroup(bytes, view, at, number, identity)
   }
   rejectLaterGroup(candidate, at, identity)
-  return { path, number, fileBytes: bytes.length, end: at, groups, records }
+  return { path, number, fileBytes: bytes.length, end: at, groups, records, sealed }
 }
 
 /** A sound group behind an unsound one means that the unsound one was durable once. */
@@ -156,14 +166,14 @@ function rejectLaterGroup(candidate: Candidate, from: number, identity: Uint8Arr
 
 function readRecords(
   candidate: Candidate,
-  groupAt: number,
+  start: number,
+  end: number,
   group: GroupHeader,
   streams: Map<number, StreamState>,
   oldest: boolean,
 ): void {
   const { view, path, number } = candidate
-  const end = groupAt + group.length
-  let at = groupAt + 32
+  let at = start
   for (let left = group.records; left > 0; left--) {
     const length = at + 40 <= end ? view.getUint32(at + 4, true) : 0
     if (length < 40 || at + length > end) throw corruptLog(path, at, 'a record extends beyond its group')

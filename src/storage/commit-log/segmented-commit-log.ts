@@ -10,10 +10,14 @@
  *
  * Not here: bytes (layout.ts, group.ts), recovery (recovery.ts), files (segments.ts).
  */
+
 import { assert, DbError } from '../../base/index.ts'
 import type { Io } from '../../io/index.ts'
 import { Ballast, diskFull } from '../ballast.ts'
 import { logDirectory, openDataDirectory } from '../data-directory.ts'
+import type { Keyring } from '../encryption/keyring.ts'
+import { draftSuffix, readFile, replaceFile } from '../replace-file.ts'
+import type { ResealProgress } from '../resealable.ts'
 import type { CommitLog, HardState, LogRecord } from './commit-log.ts'
 import { Group } from './group.ts'
 import {
@@ -29,6 +33,7 @@ import {
 } from './layout.ts'
 import { readEntries } from './read.ts'
 import { recoverLog } from './recovery.ts'
+import { SegmentCipher, sealedRecordsAt } from './sealed-groups.ts'
 import { Segments } from './segments.ts'
 import { StreamState } from './stream-state.ts'
 
@@ -40,6 +45,7 @@ export interface CommitLogOptions {
   readonly segmentBytes?: number
   /** Above this, streams that pin the oldest segments are laggards. Default 512 MiB. */
   readonly budgetBytes?: number
+  readonly keys?: Keyring
 }
 
 /** A group that is larger is closed, so that its write does not delay the acknowledgement of what is in it. */
@@ -58,21 +64,27 @@ const copyForwardBytes = 64 * 1024
  * what the disk reports.
  */
 export async function openCommitLog(options: CommitLogOptions): Promise<CommitLog> {
-  const { io } = options
+  const { io, keys } = options
   await openDataDirectory(io, options.directory)
   const directory = logDirectory(options.directory)
   const segmentBytes = options.segmentBytes ?? 16 * 1024 * 1024
   const ballast = await Ballast.open(io, options.directory, ballastSegments * segmentBytes)
-  const found = await recoverLog(io, directory)
-  const segments = new Segments(io, directory, found.identity ?? io.random.bytes(16), segmentBytes, ballast)
+  if (keys?.allowsPlaintext) await encryptSegments(io, directory, keys)
+  const found = await recoverLog(io, directory, keys)
+  const segments = new Segments(io, directory, found.identity ?? io.random.bytes(16), segmentBytes, ballast, keys)
   for (const name of await io.disk.list(directory)) {
-    if (name.startsWith('spare-')) await segments.adoptSpare(`${directory}/${name}`)
+    const spare = name.startsWith('spare-')
+    if (name.endsWith(draftSuffix) || (spare && keys?.rotating)) await io.disk.remove(`${directory}/${name}`)
+    else if (spare) await segments.adoptSpare(`${directory}/${name}`)
   }
   for (const { path } of found.unused) await io.disk.remove(path)
-  for (const segment of found.segments) await segments.adopt(segment.number, segment.fileBytes, segment.end)
+  for (const segment of found.segments)
+    await segments.adopt(segment.number, segment.fileBytes, segment.end, segment.sealed)
   const tail = found.segments.at(-1)
   // What was read may have been in the page cache only, and will now be acted upon.
   if (tail !== undefined) await segments.at(tail.number).file.sync()
+  // So may the name of a re-encrypted segment.
+  if (keys !== undefined) await io.disk.syncDirectory(directory)
   const log = new SegmentedCommitLog(io, segments, ballast, found.streams, {
     budgetBytes: options.budgetBytes ?? 512 * 1024 * 1024,
     segment: tail?.number ?? 0,
@@ -81,6 +93,22 @@ export async function openCommitLog(options: CommitLogOptions): Promise<CommitLo
   })
   if (tail === undefined) await log.begin()
   return log
+}
+
+/** Encrypts the segments of a plaintext log. Their groups move, so this precedes the recovery that notes offsets. */
+async function encryptSegments(io: Io, directory: string, keys: Keyring): Promise<void> {
+  const { segments, identity } = await recoverLog(io, directory, keys)
+  for (const [done, { path, number, end, sealed }] of segments.entries()) {
+    if (sealed.length > 0) continue
+    io.log.info('encrypting-log', { done, total: segments.length })
+    const cipher = new SegmentCipher(keys, identity!, number, path)
+    await replaceFile(
+      io,
+      io.disk,
+      path,
+      await cipher.reseal(await readFile(io.disk, path), end, () => io.tasks.yield()),
+    )
+  }
 }
 
 interface Start {
@@ -97,6 +125,8 @@ class SegmentedCommitLog implements CommitLog {
   readonly #streams: Map<number, StreamState>
   readonly #forgotten = new Set<number>()
   readonly #budgetBytes: number
+  /** Where the records of a group start. */
+  readonly #recordsAt: number
   /** The group being filled, if it has begun. */
   #filling: Group | undefined
   /** Closed groups before it, the first of which is perhaps being written. */
@@ -127,6 +157,7 @@ class SegmentedCommitLog implements CommitLog {
     this.ballast = ballast
     this.#segments = segments
     this.#streams = streams
+    this.#recordsAt = segments.keys === undefined ? groupHeaderBytes : sealedRecordsAt
     this.#budgetBytes = start.budgetBytes
     this.#segment = start.segment
     this.#position = start.position
@@ -138,6 +169,44 @@ class SegmentedCommitLog implements CommitLog {
   async begin(): Promise<void> {
     this.#room(0)
     this.#kick()
+    await this.sync()
+  }
+
+  async reseal(progress: ResealProgress): Promise<void> {
+    const segments = this.#segments
+    segments.resealing = true
+    try {
+      await segments.dropSpares()
+      // The segment that is prepared ahead may be a recycled file, so it is used up and rewritten too.
+      await this.#startSegment()
+      await this.#startSegment()
+      const closed = segments.used.slice(0, -1)
+      progress.expect(closed.length)
+      for (const segment of closed) {
+        await segments.reseal(segment)
+        progress.advance()
+      }
+      await segments.dropSpares()
+    } finally {
+      segments.resealing = false
+      this.#reclaimSoon()
+    }
+  }
+
+  /** Ends the current segment early. */
+  async #startSegment(): Promise<void> {
+    const segments = this.#segments
+    const next = this.#segment + 1
+    while (this.#segment < next && !segments.made(next)) {
+      if (this.full) throw diskFull()
+      if (this.#segment === segments.newest) segments.prepare(next)
+      await segments.changed()
+    }
+    if (this.#segment < next) {
+      if (this.#filling !== undefined) this.#close()
+      this.#position = segments.capacity(this.#segment)
+      this.#appended(this.#room(0), undefined)
+    }
     await this.sync()
   }
 
@@ -351,7 +420,7 @@ class SegmentedCommitLog implements CommitLog {
       if (fits && (group.length + bytes <= groupLimit || group.records === 0)) return group
       this.#close()
     }
-    if (this.#position + groupHeaderBytes + bytes <= capacity) return this.#open()
+    if (this.#position + this.#recordsAt + bytes <= capacity) return this.#open()
     if (this.#segments.full) throw diskFull()
     this.#segment++
     this.#position = segmentHeaderBytes
@@ -362,7 +431,7 @@ class SegmentedCommitLog implements CommitLog {
 
   #open(): Group {
     const group = this.#free.pop() ?? new Group()
-    group.begin(this.#segment, this.#position)
+    group.begin(this.#segment, this.#position, this.#recordsAt)
     this.#filling = group
     return group
   }
@@ -406,20 +475,21 @@ class SegmentedCommitLog implements CommitLog {
   }
 
   async #writeGroup(group: Group): Promise<void> {
-    group.seal(this.#segments.identity, ++this.#lastSealed, this.#lastDurable)
     const segment = this.#segments.inUse(group.segment) ?? (await this.#segments.take(group.segment))
+    const bytes = group.seal(this.#segments.identity, ++this.#lastSealed, this.#lastDurable, segment.cipher)
     const end = group.offset + group.length
     if (end <= segment.bytes) {
-      await segment.file.write(group.bytes, 0, group.length, group.offset)
+      await segment.file.write(bytes, 0, group.length, group.offset)
     } else {
       // Larger than a segment, and nobody has made room for it: a follower takes what its leader sends.
-      await this.#segments.whenRoom(() => segment.file.write(group.bytes, 0, group.length, group.offset))
+      await this.#segments.whenRoom(() => segment.file.write(bytes, 0, group.length, group.offset))
     }
     if (this.#io.dead) return
     this.#lastDurable = this.#lastSealed
     this.#groups++
     this.#records += group.records
     segment.written = end
+    if (segment.cipher !== undefined) segment.sealed.push(group.offset)
     if (end > segment.bytes) segment.bytes = end
     if (end * 2 > this.#segments.capacity(group.segment)) this.#segments.prepare(group.segment + 1)
     this.#queue.shift()

@@ -7,11 +7,15 @@
  *
  * Not here: what is written into them, when the oldest is released.
  */
+
 import { assert, DbError } from '../../base/index.ts'
 import type { File, Io } from '../../io/index.ts'
 import { type Ballast, diskFull } from '../ballast.ts'
 import { whenDescriptor } from '../descriptors.ts'
+import type { Keyring } from '../encryption/keyring.ts'
+import { readWhole, replaceFile } from '../replace-file.ts'
 import { encodeSegmentHeader, segmentHeaderBytes, segmentName } from './layout.ts'
+import { SegmentCipher } from './sealed-groups.ts'
 
 const zeros = Buffer.alloc(1 << 20)
 /** Released files kept for recycling, where the disk has room; more than that are removed. */
@@ -22,7 +26,11 @@ const firstSegmentBytes = 1 << 20
 export interface Segment {
   readonly number: number
   readonly path: string
-  readonly file: File
+  file: File
+  /** Undefined in a plaintext log. */
+  readonly cipher: SegmentCipher | undefined
+  /** The offsets of its durable encrypted groups, ascending. */
+  readonly sealed: number[]
   bytes: number
   /** The end of its last durable group: what is read behind it may be about to change. */
   written: number
@@ -46,8 +54,12 @@ export class Segments {
   readonly #watchers: (() => void)[] = []
   /** What finds no room is given up, with its error: the log is being closed. */
   givingUp = false
+  readonly keys: Keyring | undefined
+  /** Set during a key rotation: a recycled file would keep data under the old key. */
+  resealing = false
 
-  constructor(io: Io, directory: string, identity: Uint8Array, segmentBytes: number, ballast: Ballast) {
+  constructor(io: Io, directory: string, identity: Uint8Array, segmentBytes: number, ballast: Ballast, keys?: Keyring) {
+    this.keys = keys
     this.#io = io
     this.#ballast = ballast
     this.#directory = directory
@@ -83,7 +95,7 @@ export class Segments {
   }
 
   /** Takes over a segment that recovery found. */
-  async adopt(number: number, bytes: number, written: number): Promise<void> {
+  async adopt(number: number, bytes: number, written: number, sealed: number[]): Promise<void> {
     const path = `${this.#directory}/${segmentName(number)}`
     this.used.push({
       number,
@@ -92,7 +104,30 @@ export class Segments {
       bytes,
       written,
       readers: 0,
+      cipher: this.#cipher(number, path),
+      sealed,
     })
+  }
+
+  #cipher(number: number, path: string): SegmentCipher | undefined {
+    return this.keys && new SegmentCipher(this.keys, this.identity, number, path)
+  }
+
+  /** Re-encrypts a segment that is no longer written to, unless it has been recycled. */
+  async reseal(segment: Segment): Promise<void> {
+    if (!this.used.includes(segment)) return
+    const io = this.#io
+    const old = segment.file
+    segment.readers++
+    try {
+      const bytes = await segment.cipher!.reseal(await readWhole(old), segment.written, () => io.tasks.yield())
+      await replaceFile(io, io.disk, segment.path, bytes)
+      segment.file = await io.disk.open(segment.path, { durable: true })
+      while (segment.readers > 1) await new Promise<void>((done) => io.tasks.after(1, done))
+      await old.close()
+    } finally {
+      segment.readers--
+    }
   }
 
   /** Number of the newest segment in use; 0 when there is none. */
@@ -182,6 +217,7 @@ export class Segments {
   }
 
   get #kept(): number {
+    if (this.resealing) return 0
     return this.#ballast.full ? 1 : keptSpares
   }
 
@@ -243,7 +279,16 @@ export class Segments {
       await file.close()
       throw error
     }
-    return { number, path, file, bytes, written: segmentHeaderBytes, readers: 0 }
+    return {
+      number,
+      path,
+      file,
+      bytes,
+      written: segmentHeaderBytes,
+      readers: 0,
+      cipher: this.#cipher(number, path),
+      sealed: [],
+    }
   }
 
   /** Makes a file of zeros, synced once: as many syncs as writes would each wait for the journal of the file system. */

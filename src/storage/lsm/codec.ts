@@ -5,24 +5,29 @@
  *
  * Not here: which level uses which codec (engine options).
  */
+
 import { createRequire } from 'node:module'
 // A named import of zstd would fail on an old Node before the version check can run.
 import zlib, { crc32 } from 'node:zlib'
-import type * as Lz4 from 'lz4-napi'
 import { DbError } from '../../base/index.ts'
 import { putSafe } from '../../encoding/index.ts'
+import { type Codec, codecs } from '../codec-names.ts'
 
 export const sectionHeader = 16
 
-export type Codec = 'none' | 'lz4' | 'zstd'
-export const codecs: readonly Codec[] = ['none', 'lz4', 'zstd']
+export { type Codec, codecs }
 
-let lz4: typeof Lz4 | undefined
+interface NativeCodec {
+  compressSync(raw: Uint8Array): Buffer
+  uncompressSync(stored: Uint8Array): Buffer
+}
 
-/** The native codec, loaded when a level first needs it. */
-function lz4Codec(): typeof Lz4 {
-  lz4 ??= createRequire(import.meta.url)('lz4-napi') as typeof Lz4
-  return lz4
+const packages = { lz4: 'lz4-napi', snappy: 'snappy' }
+const loaded: Partial<Record<Codec, NativeCodec>> = {}
+
+/** Loads a native codec on first use. */
+function native(codec: keyof typeof packages): NativeCodec {
+  return (loaded[codec] ??= createRequire(import.meta.url)(packages[codec]) as NativeCodec)
 }
 
 const seed = Buffer.alloc(16)
@@ -43,8 +48,8 @@ export function encodeStored(raw: Uint8Array, codec: Codec): { codec: Codec; sto
   if (codec === 'none' || raw.length < 128) return { codec: 'none', stored: raw }
   const buffer = Buffer.from(raw.buffer, raw.byteOffset, raw.length)
   const stored =
-    codec === 'lz4'
-      ? lz4Codec().compressSync(buffer)
+    codec !== 'zstd'
+      ? native(codec).compressSync(buffer)
       : zlib.zstdCompressSync(buffer, { params: { [zlib.constants.ZSTD_c_compressionLevel]: 1 } })
   // What saves less than an eighth is not worth decoding on every read.
   return stored.length > raw.length - raw.length / 8 ? { codec: 'none', stored: raw } : { codec, stored }
@@ -72,8 +77,8 @@ export function decodeSection(bytes: Uint8Array, at: number, path: string, file:
   return out
 }
 
-function decompress(body: Uint8Array, codec: Codec): Uint8Array {
-  const out = codec === 'lz4' ? lz4Codec().uncompressSync(body) : zlib.zstdDecompressSync(body)
+function decompress(body: Uint8Array, codec: Exclude<Codec, 'none'>): Uint8Array {
+  const out = codec === 'zstd' ? zlib.zstdDecompressSync(body) : native(codec).uncompressSync(body)
   // Blocks are read through typed arrays: eight-byte alignment is owed to them.
   return out.byteOffset % 8 === 0 ? out : Uint8Array.from(out)
 }

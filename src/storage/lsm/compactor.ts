@@ -167,7 +167,7 @@ export class Compactor {
       {
         sources: input,
         file,
-        format: { codec: codecOf(this.#settings, level), blockBytes: this.#settings.blockBytes },
+        format: this.#set.format(codecOf(this.#settings, level), this.#settings.blockBytes),
         room,
         threshold: this.#collected(),
         bottom: isBottom(version, level, slice),

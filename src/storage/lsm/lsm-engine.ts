@@ -8,9 +8,11 @@
  *
  * Not here: reading (lsm-reader.ts, merge-cursor.ts), tables on disk (table-set.ts), choosing compactions (compaction/).
  */
+
 import { assert, DbError, type Step, type Timestamp } from '../../base/index.ts'
 import { WriteSetReader } from '../../encoding/index.ts'
 import type { Io } from '../../io/index.ts'
+import { ColdStore, ColdStoreError } from '../cold/cold-store.ts'
 import { openDataDirectory, storeDirectory } from '../data-directory.ts'
 import { whenDescriptor } from '../descriptors.ts'
 import type {
@@ -27,11 +29,13 @@ import type {
   VersionWriter,
 } from '../engine.ts'
 import { compareKeys } from '../key-order.ts'
+import type { ResealProgress } from '../resealable.ts'
 import { Retention } from '../retention.ts'
 import { SingleTimestampWriter } from '../single-timestamp-writer.ts'
 import { Arenas } from './arenas.ts'
 import { Background } from './background.ts'
 import { BlockCache } from './block-cache.ts'
+import type { Codec } from './codec.ts'
 import { flushMemtable } from './compaction/flush.ts'
 import { Compactor } from './compactor.ts'
 import { deepestFree, excise } from './excise.ts'
@@ -46,7 +50,9 @@ import { boundView, SearchKey } from './order.ts'
 import { Source } from './source.ts'
 import { TableFeed } from './table-feed.ts'
 import { metaOf, type TableMeta } from './table-meta.ts'
+import { TableMover } from './table-mover.ts'
 import { type SetChange, TableSet } from './table-set.ts'
+import { TableStorage } from './table-storage.ts'
 import type { Version } from './version.ts'
 import { VersionCursor } from './version-cursor.ts'
 
@@ -59,10 +65,12 @@ export async function openEngine(options: LsmOptions): Promise<LsmEngine> {
   const settings = settingsOf(options)
   await openDataDirectory(io, options.directory)
   const cache = new BlockCache(settings.cacheBytes)
-  const set = await TableSet.open(io, storeDirectory(options.directory), cache)
+  const cold = options.cold && (await ColdStore.open(io, options.directory, options.cold))
+  const set = await TableSet.open(new TableStorage(io, storeDirectory(options.directory), options.keys, cold), cache)
   return new LsmEngine(io, settings, set, cache)
 }
 
+const coldRetryMs = 5_000
 const resolved = Promise.resolve()
 /** Larger write sets go into memtables in slices of this many entries: room is taken for the worst case of each. */
 const sliceEntries = 4096
@@ -79,6 +87,7 @@ export class LsmEngine implements Engine {
   readonly #retention: Retention
   readonly #reader = new LsmReader()
   readonly #compactor: Compactor
+  readonly #mover: TableMover
   readonly #flushing: Background
   readonly #compacting: Background
   readonly #applied: Map<number, number>
@@ -113,6 +122,7 @@ export class LsmEngine implements Engine {
     this.#rooms = new Arenas(io.tasks, tableRoom(settings.memtableBytes), 1)
     this.#memtables = [new Memtable(this.#arenas.take(0))]
     this.#compactor = new Compactor(io, set, settings, () => this.#retention.collected)
+    this.#mover = new TableMover(io, set)
     this.#flushing = new Background(
       io,
       'flush',
@@ -262,6 +272,7 @@ export class LsmEngine implements Engine {
   damage(): DbError | undefined {
     if (this.#corruption === undefined || this.#set.version.levels[0].length < this.#settings.stallTables)
       return undefined
+    if (this.#corruption instanceof ColdStoreError) return this.#corruption
     return new DbError('data_corrupted', `no more rows can be stored: ${this.#corruption.message}`, {
       detail: this.#corruption.detail,
       hint: 'Restore the file, or drop or truncate the unreadable table. Undamaged data remains readable.',
@@ -351,6 +362,19 @@ export class LsmEngine implements Engine {
     return this.#compacting.idle()
   }
 
+  /** Moves the SSTables that are due to the cold tier now, instead of within a few seconds. */
+  moveCold(): Promise<void> {
+    return this.#mover.moveCold()
+  }
+
+  reseal(progress: ResealProgress): Promise<void> {
+    return this.#mover.reseal(progress)
+  }
+
+  compressWith(codecs: () => ReadonlyMap<number, Codec>): void {
+    this.#set.codecs = codecs
+  }
+
   estimate(span: Span): { bytes: number; entries: number } {
     const start = new SearchKey()
     start.set(span.start)
@@ -393,7 +417,9 @@ export class LsmEngine implements Engine {
     const levels = this.#set.version.levels.map((tables, level) => {
       return { level, tables: tables.length, bytes: tables.reduce((sum, { meta }) => sum + meta.bytes, 0) }
     })
+    const tiers = this.#mover.stats()
     return {
+      ...(tiers && { tiers }),
       memtables: this.#memtables.length,
       memtableBytes,
       memtableEntries,
@@ -413,7 +439,7 @@ export class LsmEngine implements Engine {
   async close(): Promise<void> {
     if (this.#closed) return
     this.#closed = true
-    await Promise.all([this.#flushing.stop(), this.#compacting.stop()])
+    await Promise.all([this.#flushing.stop(), this.#compacting.stop(), this.#mover.stop()])
     for (const kept of [this.#arenas, this.#rooms, this.#compactor.rooms]) kept.close()
     await this.#set.close()
   }
@@ -483,7 +509,7 @@ export class LsmEngine implements Engine {
     const memtable = this.#memtables[this.#memtables.length - 1]
     if (this.#memtables.length === 1) return false
     const file = this.#set.newFile()
-    const format = { codec: codecOf(this.#settings, 0), blockBytes: this.#settings.blockBytes }
+    const format = this.#set.format(codecOf(this.#settings, 0), this.#settings.blockBytes)
     const { buffer, firstLeaf, used } = memtable
     const threshold = this.#retention.collected
     const room = this.#rooms.take(tableRoom(used))
@@ -543,6 +569,13 @@ export class LsmEngine implements Engine {
   }
 
   #backgroundFailed(during: string, error: unknown): void {
+    if (error instanceof ColdStoreError) {
+      this.#io.log.warn('cold-store-unavailable', { during, error: error.message })
+      this.#corruption = error
+      this.#relieve()
+      this.#io.tasks.after(coldRetryMs, () => this.#compacting.kick()).unref?.()
+      return
+    }
     if (error instanceof DbError && error.code === 'data_corrupted') {
       // Reads of what is sound go on; the node's health shows it.
       this.#io.log.error('storage-corrupted', { during, error: error.message, detail: error.detail })

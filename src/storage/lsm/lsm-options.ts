@@ -3,8 +3,11 @@
  *
  * Not here: settings of the commit log.
  */
+
 import type { Io } from '../../io/index.ts'
 import type { Ballast } from '../ballast.ts'
+import type { ColdOptions } from '../cold/cold-store.ts'
+import type { Keyring } from '../encryption/keyring.ts'
 import type { Codec } from './codec.ts'
 import type { PickRules } from './compaction/pick.ts'
 import type { CompactionStrategy } from './compaction/strategy.ts'
@@ -37,6 +40,8 @@ export interface LsmOptions {
   readonly ballast?: Ballast
   /** A failpoint: full memtables stay in memory until `flush` is called. Default false. */
   readonly holdFlush?: boolean
+  readonly keys?: Keyring
+  readonly cold?: ColdOptions
 }
 
 export interface LsmSettings {

@@ -3,11 +3,14 @@
  *
  * Not here: what the edits do to the version (table-set.ts).
  */
+
 import { crc32 } from 'node:zlib'
 import { assert, DbError, type Timestamp } from '../../base/index.ts'
 import { ByteWriter, getSafe, putSafe } from '../../encoding/index.ts'
 import type { File, Io } from '../../io/index.ts'
 import { whenDescriptor } from '../descriptors.ts'
+import { keyRequired, notAuthentic } from '../encryption/cipher.ts'
+import { type Keyring, recordOverheadBytes } from '../encryption/keyring.ts'
 import { type TableMeta, tableNumberOf } from './table-meta.ts'
 
 export interface TableChange {
@@ -37,12 +40,14 @@ export function manifestNumberOf(name: string): number | undefined {
 export class Manifest {
   readonly #io: Io
   readonly #directory: string
+  readonly #keys: Keyring | undefined
   #file: File
   #number: number
   #sequence = 0
   #length = 0
 
-  private constructor(io: Io, directory: string, file: File, number: number) {
+  private constructor(io: Io, directory: string, file: File, number: number, keys: Keyring | undefined) {
+    this.#keys = keys
     this.#io = io
     this.#directory = directory
     this.#file = file
@@ -50,11 +55,14 @@ export class Manifest {
   }
 
   /** Begins manifest `number` with the whole state and makes it durable; older ones may go then. */
-  static async create(io: Io, directory: string, number: number, whole: Edit): Promise<Manifest> {
+  static async create(io: Io, directory: string, number: number, whole: Edit, keys?: Keyring): Promise<Manifest> {
     const file = await whenDescriptor(io, () => io.disk.open(`${directory}/${manifestName(number)}`, { create: true }))
     await file.truncate(0)
-    const manifest = new Manifest(io, directory, file, number)
-    await manifest.append(whole)
+    const manifest = new Manifest(io, directory, file, number, keys)
+    await manifest.append(whole).catch(async (error: unknown) => {
+      await file.close()
+      throw error
+    })
     // There is no way back: the next start would believe this manifest, and miss what is added to the one before.
     await whenDescriptor(io, () => io.disk.syncDirectory(directory))
     return manifest
@@ -70,7 +78,7 @@ export class Manifest {
 
   /** Writes and syncs an edit. On an error nothing counts as written; a failed sync ends the node. */
   async append(edit: Edit): Promise<void> {
-    const record = encodeRecord(this.#number, this.#sequence + 1, edit)
+    const record = encodeRecord(this.#number, this.#sequence + 1, edit, this.#keys)
     await this.#file.write(record, 0, record.length, this.#length)
     try {
       await this.#file.sync()
@@ -92,8 +100,9 @@ export class Manifest {
   }
 }
 
-function encodeRecord(number: number, sequence: number, edit: Edit): Buffer {
-  const payload = encodeEdit(edit)
+function encodeRecord(number: number, sequence: number, edit: Edit, keys: Keyring | undefined): Buffer {
+  const plain = encodeEdit(edit)
+  const payload = keys === undefined ? plain : sealEdit(keys, number, sequence, plain)
   const record = Buffer.alloc((recordHeader + payload.length + 7) & ~7)
   const view = new DataView(record.buffer, record.byteOffset)
   view.setUint32(4, payload.length, true)
@@ -101,6 +110,13 @@ function encodeRecord(number: number, sequence: number, edit: Edit): Buffer {
   record.set(payload, recordHeader)
   view.setUint32(0, checksum(number, record, 0, recordHeader + payload.length), true)
   return record
+}
+
+/** An encrypted edit starts with a zero byte. A plaintext one starts with a file number, which is at least 1. */
+function sealEdit(keys: Keyring, number: number, sequence: number, plain: Uint8Array): Buffer {
+  const payload = Buffer.alloc(1 + recordOverheadBytes + plain.length)
+  keys.sealRecord(`manifest ${number}`, Buffer.from(String(sequence)), plain, payload, 1)
+  return payload
 }
 
 const seed = Buffer.alloc(8)
@@ -118,6 +134,7 @@ function corrupt(path: string, offset: number, what: string): DbError {
 export async function readManifest(
   io: Io,
   directory: string,
+  keys?: Keyring,
 ): Promise<{ number: number; path: string; edits: Edit[] } | undefined> {
   const names = await io.disk.list(directory)
   const numbers = names.map(manifestNumberOf).filter((number) => number !== undefined)
@@ -128,7 +145,7 @@ export async function readManifest(
     const bytes = Buffer.alloc(size)
     await file.read(bytes, 0, size, 0)
     await file.close()
-    const edits = decodeRecords(path, number, bytes)
+    const edits = decodeRecords(path, number, bytes, keys)
     if (edits.length > 0) return { number, path, edits }
     // A manifest counts once its first record is durable; only then does its predecessor go, or a first table come.
   }
@@ -170,14 +187,19 @@ export function foldEdits(path: string, edits: readonly Edit[]): ManifestState {
   return { tables: [...tables.values()], positions, nextFile, collected }
 }
 
-function decodeRecords(path: string, number: number, bytes: Buffer): Edit[] {
+function decodeRecords(path: string, number: number, bytes: Buffer, keys: Keyring | undefined): Edit[] {
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength)
   const edits: Edit[] = []
   let at = 0
   for (;;) {
     const length = recordAt(view, bytes, at, number, edits.length + 1)
     if (length === 0) break
-    edits.push(decodeEdit(bytes.subarray(at + recordHeader, at + recordHeader + length), path, at))
+    let payload: Buffer | undefined = bytes.subarray(at + recordHeader, at + recordHeader + length)
+    if (payload[0] !== 0) keys?.checkPlaintext(path, at)
+    else if (keys === undefined) throw keyRequired(`the manifest ${path}`)
+    else payload = keys.openRecord(`manifest ${number}`, Buffer.from(String(edits.length + 1)), payload.subarray(1))
+    if (payload === undefined) throw notAuthentic(path, at)
+    edits.push(decodeEdit(payload, path, at))
     at += (recordHeader + length + 7) & ~7
   }
   for (let later = at + 8; later + recordHeader <= bytes.length; later += 8) {

@@ -7,7 +7,7 @@
  */
 
 import { crc32 } from 'node:zlib'
-import { formats, type Timestamp } from '../../base/index.ts'
+import { formats, nodeLocalSpaces, storageIds, type Timestamp } from '../../base/index.ts'
 import { putSafe } from '../../encoding/index.ts'
 import { BlockBuilder } from './block.ts'
 import { type Codec, codecs, encodeStored, sectionChecksum, sectionHeader } from './codec.ts'
@@ -21,6 +21,8 @@ export const tableMagic = Buffer.from('LATTTBL1', 'latin1')
 
 export interface TableFormat {
   readonly codec: Codec
+  /** Codecs by storage id, which take precedence over `codec`. */
+  readonly overrides?: ReadonlyMap<number, Codec>
   /** A block is closed once it has this size. Bytes. */
   readonly blockBytes: number
 }
@@ -46,6 +48,9 @@ export class TableBuilder {
   readonly #index: IndexRow[] = []
   readonly #keyCounts = new KeyCounts()
   #out: Buffer
+  /** The codec of the open block, and the storage id of its last key. */
+  #codec: Codec
+  #storage = -1
   #length = 0
   #hashes = new Uint32Array(4096)
   #keys = 0
@@ -64,6 +69,7 @@ export class TableBuilder {
     this.#file = file
     this.#format = format
     this.#out = room
+    this.#codec = format.codec
   }
 
   get entries(): number {
@@ -126,6 +132,7 @@ export class TableBuilder {
   }
 
   #note(view: DataView, start: number, length: number, info: number, timestamp: number): void {
+    if (this.#format.overrides !== undefined) this.#enter(storageOf(view, start, info & keyLengthMask))
     this.#entries++
     this.#rawBytes += length
     if (timestamp < this.#oldest) this.#oldest = timestamp
@@ -149,12 +156,21 @@ export class TableBuilder {
     this.#lastTimestamp = timestamp
   }
 
+  /** A block has one codec, so it ends where the codec changes. */
+  #enter(storage: number): void {
+    if (storage === this.#storage) return
+    this.#storage = storage
+    const codec = this.#format.overrides!.get(storage) ?? this.#format.codec
+    if (codec !== this.#codec && this.#block.count > 0) this.#endBlock()
+    this.#codec = codec
+  }
+
   #endBlock(): void {
     const block = this.#block
     const raw = block.finish()
     const key = block.firstKey()
     this.#lastKey = block.lastKey()
-    const offset = this.#section(raw, this.#format.codec)
+    const offset = this.#section(raw, this.#codec)
     this.#index.push({
       key,
       first: block.firstTimestamp,
@@ -193,6 +209,14 @@ export class TableBuilder {
     this.#out.copy(grown, 0, 0, this.#length)
     this.#out = grown
   }
+}
+
+/** The storage id of a key's table or index. Quorum tables have theirs inside a node-local key (docs/formats/quorum.md). */
+function storageOf(view: DataView, start: number, length: number): number {
+  const storage = length < 4 ? storageIds.internal : view.getUint32(start)
+  if (storage !== storageIds.internal || length < 11) return storage
+  const isQuorumData = view.getUint8(start + 4) === nodeLocalSpaces.quorum && view.getUint8(start + 5) <= 1
+  return isQuorumData ? view.getUint32(start + 7) : storage
 }
 
 function encodeIndex(rows: readonly IndexRow[]): Uint8Array {

@@ -7,9 +7,10 @@
  */
 
 import { crc32 } from 'node:zlib'
-import { assert, checkVersion, DbError, formats } from '../../base/index.ts'
+import { assert, checkVersion, formats, storageIds } from '../../base/index.ts'
 import { getSafe } from '../../encoding/index.ts'
 import type { File, Io } from '../../io/index.ts'
+import { ColdFile } from '../cold/cold-file.ts'
 import { openBlock } from './block.ts'
 import type { BlockCache } from './block-cache.ts'
 import { decodeSection, tableCorrupted } from './codec.ts'
@@ -17,7 +18,7 @@ import { KeyCounts, storageIdBytes } from './key-counts.ts'
 import { commonPrefix, compareAt, keyWord } from './order.ts'
 import { keyLengthMask, type Run } from './run.ts'
 import { footerBytes, tableMagic } from './table-builder.ts'
-import { tableName } from './table-meta.ts'
+import type { TableStorage } from './table-storage.ts'
 
 /** Columns of a table's index; see docs/formats/sstable.md. */
 export interface TableIndex {
@@ -37,9 +38,12 @@ export interface TableIndex {
 
 const allocate = (length: number): Buffer => Buffer.allocUnsafeSlow(length)
 
+const imageChunk = 1 << 20
+const firstUserKey = new DataView(new ArrayBuffer(storageIdBytes))
+firstUserKey.setUint32(0, storageIds.firstUser)
+
 export class TableFile {
   readonly number: number
-  readonly path: string
   readonly bytes: number
   readonly index: TableIndex
   readonly filter: Uint8Array
@@ -52,14 +56,15 @@ export class TableFile {
   /** No version names it any more: it goes with its last reference. */
   dropped = false
   readonly #io: Io
-  readonly #file: File
+  #file: File
+  /** Reads in flight on `#file`. */
+  #reads = new Set<Promise<number>>()
   readonly #cache: BlockCache
   readonly #loading = new Map<number, Promise<Run>>()
 
   constructor(io: Io, number: number, file: File, cache: BlockCache, bytes: number, parts: TableParts) {
     this.#io = io
     this.number = number
-    this.path = file.path
     this.bytes = bytes
     this.#file = file
     this.#cache = cache
@@ -68,6 +73,63 @@ export class TableFile {
     this.lastKey = parts.lastKey
     this.keyCounts = parts.keyCounts
     this.slots = new Array(parts.index.count).fill(undefined)
+  }
+
+  get path(): string {
+    return this.#file.path
+  }
+
+  get stored(): File {
+    return this.#file
+  }
+
+  /** The name of its object, if it is in the cold tier. */
+  get coldObject(): string | undefined {
+    return this.#file instanceof ColdFile ? this.#file.stub.object : undefined
+  }
+
+  /** The offsets of the blocks that hold only tables and indexes. Undefined if there are none. */
+  coldRange(): [start: number, end: number] | undefined {
+    const { count, offset, stored } = this.index
+    const first = this.#firstUserBlock()
+    return first === count ? undefined : [offset[first], offset[count - 1] + stored[count - 1]]
+  }
+
+  #firstUserBlock(): number {
+    const block = this.blockOf(firstUserKey, 0, storageIdBytes, Number.MAX_SAFE_INTEGER)
+    return this.compareFirst(block, firstUserKey, 0, storageIdBytes) < 0 ? block + 1 : block
+  }
+
+  /** Reads the whole file. */
+  async image(): Promise<Buffer> {
+    const bytes = allocate(this.bytes)
+    for (let at = 0; at < bytes.length; at += imageChunk)
+      await this.#readAt(bytes.subarray(at, at + imageChunk), Math.min(imageChunk, bytes.length - at), at)
+    return bytes
+  }
+
+  /** Continues with another copy of the same bytes, and removes the previous copy if it has another path. */
+  async switchTo(file: File): Promise<void> {
+    const [old, reads] = [this.#file, this.#reads]
+    this.#file = file
+    this.#reads = new Set()
+    await Promise.allSettled(reads)
+    await old.close()
+    if (old.path === file.path) return
+    await this.#io.disk.remove(old.path)
+    await this.#io.disk.syncDirectory(old.path.slice(0, old.path.lastIndexOf('/')))
+  }
+
+  async #readAt(into: Buffer, length: number, position: number): Promise<void> {
+    const reads = this.#reads
+    const reading = this.#file.read(into, 0, length, position)
+    reads.add(reading)
+    try {
+      const count = await reading
+      if (count < length) throw tableCorrupted(this.path, position + count, 'the file is truncated')
+    } finally {
+      reads.delete(reading)
+    }
   }
 
   /** The last block whose first version is at or before (key, at); 0 when all are behind it. */
@@ -125,7 +187,9 @@ export class TableFile {
       if (under === undefined) break
       await under
     }
-    const end = Math.min(first + count, this.index.count)
+    // Read-ahead must not make a read of system keys depend on the cold store.
+    const local = this.coldObject === undefined ? 0 : this.#firstUserBlock()
+    const end = Math.min(first + count, wanted < local ? local : this.index.count)
     const loading = this.#read(first, end, wanted)
     for (let i = first; i < end; i++) if (!this.#loading.has(i)) this.#loading.set(i, loading)
     try {
@@ -141,8 +205,7 @@ export class TableFile {
     const from = offset[first]
     const length = offset[end - 1] + stored[end - 1] - from
     const bytes = room(length)
-    const count = await this.#file.read(bytes, 0, length, from)
-    if (count < length) throw tableCorrupted(this.path, from + count, 'the file is truncated')
+    await this.#readAt(bytes, length, from)
     return bytes
   }
 
@@ -202,15 +265,9 @@ interface TableParts {
 }
 
 /** Opens a table and checks its footer, index, filter and properties. */
-export async function openTable(io: Io, directory: string, number: number, cache: BlockCache): Promise<TableFile> {
-  const path = `${directory}/${tableName(number)}`
-  let file: File
-  try {
-    file = await io.disk.open(path, { readOnly: true })
-  } catch (error) {
-    if (!(error instanceof DbError) || error.code !== 'undefined_file') throw error
-    throw tableCorrupted(path, 0, 'the file is missing')
-  }
+export async function openTable(storage: TableStorage, number: number, cache: BlockCache): Promise<TableFile> {
+  const { io } = storage
+  const file = await storage.open(number)
   try {
     const size = await file.size()
     const parts = await readParts(file, number, size)

@@ -61,7 +61,12 @@ export function tableName(number: number): string {
   return `${String(number).padStart(10, '0')}.table`
 }
 
-/** The number in a table's file name, or undefined for another file. */
+/** The local file of an SSTable in the cold tier. */
+export function stubName(number: number): string {
+  return `${String(number).padStart(10, '0')}.cold`
+}
+
+/** The number in the name of a table's file or stub, or undefined for another file. */
 export function tableNumberOf(name: string): number | undefined {
-  return /^[0-9]{10}\.table$/.test(name) ? Number(name.slice(0, 10)) : undefined
+  return /^[0-9]{10}\.(table|cold)$/.test(name) ? Number(name.slice(0, 10)) : undefined
 }

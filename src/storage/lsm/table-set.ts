@@ -5,9 +5,14 @@
  *
  * Not here: why tables change (compactor.ts, lsm-engine.ts).
  */
-import type { Timestamp } from '../../base/index.ts'
+
+import { dirname } from 'node:path'
+import { DbError, type Timestamp } from '../../base/index.ts'
 import type { Io } from '../../io/index.ts'
+import { recordFeature } from '../data-directory.ts'
+import { draftSuffix } from '../replace-file.ts'
 import type { BlockCache } from './block-cache.ts'
+import type { Codec } from './codec.ts'
 import { LevelTable } from './level-table.ts'
 import {
   type Edit,
@@ -18,8 +23,10 @@ import {
   readManifest,
   type TableChange,
 } from './manifest.ts'
+import type { TableFormat } from './table-builder.ts'
 import { openTable, type TableFile } from './table-file.ts'
 import { tableName, tableNumberOf } from './table-meta.ts'
+import type { TableStorage } from './table-storage.ts'
 import { levelCount, sortLevel, Version } from './version.ts'
 
 /** What one edit changes; `positions` are streams' applied indexes whose effects the added tables complete. */
@@ -35,6 +42,13 @@ const none: ReadonlyMap<number, number> = new Map()
 export class TableSet {
   readonly #io: Io
   readonly directory: string
+  readonly storage: TableStorage
+  /** Codecs by storage id. */
+  codecs: () => ReadonlyMap<number, Codec> = () => new Map()
+  #usesSnappy = false
+  #snappyRecorded: Promise<void> | undefined
+  /** Tables that no version names, but that cursors may still read. */
+  readonly #dropped = new Set<TableFile>()
   readonly #cache: BlockCache
   readonly #files = new Map<number, TableFile>()
   readonly positions = new Map<number, number>()
@@ -51,17 +65,19 @@ export class TableSet {
   /** Those of them that the manifest still has a position of. */
   readonly #forgetting = new Set<number>()
 
-  private constructor(io: Io, directory: string, cache: BlockCache) {
-    this.#io = io
-    this.directory = directory
+  private constructor(storage: TableStorage, cache: BlockCache) {
+    this.#io = storage.io
+    this.directory = storage.directory
+    this.storage = storage
     this.#cache = cache
     this.version = new Version(Array.from({ length: levelCount }, () => []))
   }
 
   /** Reads the manifest, opens its tables, removes what no manifest names, begins a manifest of its own. */
-  static async open(io: Io, directory: string, cache: BlockCache): Promise<TableSet> {
-    const set = new TableSet(io, directory, cache)
-    const found = await readManifest(io, directory)
+  static async open(storage: TableStorage, cache: BlockCache): Promise<TableSet> {
+    const { io, directory, keys } = storage
+    const set = new TableSet(storage, cache)
+    const found = await readManifest(io, directory, keys)
     const { tables, positions, nextFile, collected } = foldEdits(found?.path ?? '', found?.edits ?? [])
     for (const [stream, index] of positions) set.positions.set(stream, index)
     set.#nextFile = nextFile
@@ -71,8 +87,10 @@ export class TableSet {
     // On a full disk what a killed flush has left is the room for the new manifest.
     await set.#removeLeftovers(found?.number)
     const number = (found?.number ?? 0) + 1
-    set.#manifest = await Manifest.create(io, directory, number, set.#whole())
+    set.#manifest = await Manifest.create(io, directory, number, set.#whole(), keys)
     await set.#removeLeftovers(number)
+    // A removed stub must not return after its object is deleted.
+    if (storage.cold !== undefined) await io.disk.syncDirectory(directory)
     return set
   }
 
@@ -80,10 +98,45 @@ export class TableSet {
     return this.#nextFile++
   }
 
+  /** The format of a new table whose level has this codec. */
+  format(codec: Codec, blockBytes: number): TableFormat {
+    const overrides = this.codecs()
+    this.#usesSnappy ||= [codec, ...overrides.values()].includes('snappy')
+    return { codec, blockBytes, overrides: overrides.size === 0 ? undefined : overrides }
+  }
+
+  liveFiles(): TableFile[] {
+    return [...new Set(this.version.levels.flat().map(({ file }) => file))]
+  }
+
+  /** The cold objects that a version or a cursor uses. */
+  coldObjects(): Set<string> {
+    for (const file of this.#dropped) if (file.references === 0) this.#dropped.delete(file)
+    return new Set([...this.#files.values(), ...this.#dropped].flatMap((file) => file.coldObject ?? []))
+  }
+
+  /** Starts a new manifest after the queued edits. */
+  renewManifest(): Promise<void> {
+    return this.#inTurn(() => this.#renew())
+  }
+
+  #inTurn(work: () => Promise<void>): Promise<void> {
+    const turn = this.#turn.then(work)
+    this.#turn = turn.catch(() => undefined)
+    return turn
+  }
+
   /** Writes a table's bytes and syncs the file; the directory is synced by the edit that adds it. */
   async write(number: number, bytes: Uint8Array): Promise<void> {
     const path = this.pathOf(number)
-    const file = await this.#io.disk.open(path, { create: true })
+    if (this.#usesSnappy) {
+      this.#snappyRecorded ??= recordFeature(this.#io, dirname(this.directory), 'snappy')
+      await this.#snappyRecorded.catch((error: unknown) => {
+        this.#snappyRecorded = undefined
+        throw error
+      })
+    }
+    const file = await this.storage.files.open(path, { create: true })
     try {
       await file.truncate(0)
       for (let at = 0; at < bytes.length; at += writeChunk) {
@@ -92,7 +145,9 @@ export class TableSet {
       try {
         await file.sync()
       } catch (error) {
-        this.#io.fatal('could not fsync an SSTable', error)
+        // An encrypted file writes its last page only now.
+        const full = this.storage.keys !== undefined && error instanceof DbError && error.code === 'disk_full'
+        if (!full) this.#io.fatal('could not fsync an SSTable', error)
         throw error
       }
     } catch (error) {
@@ -127,6 +182,10 @@ export class TableSet {
       const positions = new Map<number, number>()
       try {
         for (const { meta } of added) if (!this.#files.has(meta.number)) opened.push(await this.#open(meta.number))
+        // A key rotation may have begun since they were written.
+        for (const file of opened)
+          if (!this.storage.isCurrent(file.stored))
+            await file.switchTo(await this.storage.rewrite(file.number, await file.image()))
         if (added.length > 0) await this.#io.disk.syncDirectory(this.directory)
         for (const [stream, index] of applied) if (!this.#forgotten.has(stream)) positions.set(stream, index)
         for (const stream of this.#forgetting) positions.set(stream, 0)
@@ -148,9 +207,7 @@ export class TableSet {
       installed?.()
       if (this.#manifest!.overgrown) await this.#renew()
     }
-    const turn = this.#turn.then(run)
-    this.#turn = turn.catch(() => undefined)
-    return turn
+    return this.#inTurn(run)
   }
 
   /** Drops a stream's position; the next edit makes that durable. */
@@ -176,7 +233,7 @@ export class TableSet {
   }
 
   async #open(number: number): Promise<TableFile> {
-    const file = await openTable(this.#io, this.directory, number, this.#cache)
+    const file = await openTable(this.storage, number, this.#cache)
     this.#files.set(number, file)
     return file
   }
@@ -200,6 +257,7 @@ export class TableSet {
       const file = this.#files.get(meta.number)
       if (file === undefined || named.has(meta.number)) continue
       file.dropped = true
+      if (this.storage.cold !== undefined) this.#dropped.add(file)
       this.#files.delete(meta.number)
     }
     before.release()
@@ -213,7 +271,7 @@ export class TableSet {
 
   async #renew(): Promise<void> {
     const old = this.#manifest!
-    this.#manifest = await Manifest.create(this.#io, this.directory, old.number + 1, this.#whole())
+    this.#manifest = await Manifest.create(this.#io, this.directory, old.number + 1, this.#whole(), this.storage.keys)
     await old.remove()
   }
 
@@ -221,8 +279,10 @@ export class TableSet {
     for (const name of await this.#io.disk.list(this.directory)) {
       const table = tableNumberOf(name)
       const other = manifestNumberOf(name)
-      const leftover = (table !== undefined && !this.#files.has(table)) || (other !== undefined && other !== manifest)
-      if (leftover) await this.#io.disk.remove(`${this.directory}/${name}`)
+      const path = `${this.directory}/${name}`
+      const unused = table !== undefined && this.#files.get(table)?.path !== path
+      if (unused || name.endsWith(draftSuffix) || (other !== undefined && other !== manifest))
+        await this.#io.disk.remove(path)
       // A leftover may have a number that the manifest has not given out yet.
       if (table !== undefined && table >= this.#nextFile) this.#nextFile = table + 1
     }

@@ -40,10 +40,10 @@ export const storagePlants: readonly Plant[] = [
     edits: [
       {
         file: 'storage/commit-log/segmented-commit-log.ts',
-        find: 'await segment.file.write(group.bytes',
+        find: 'await segment.file.write(bytes',
         replace: `const early = group.durables.splice(0)
     for (let i = 0; i < early.length; i++) early[i]()
-    await segment.file.write(group.bytes`,
+    await segment.file.write(bytes`,
       },
     ],
     wishes: { faults: ['brownout'], workloads: ['bank', 'registers', 'sessions'], pauseMs: 30 },

@@ -27,14 +27,14 @@ function asPostgres(command: string): void {
 }
 
 /** Returns the function that stops it. */
-export function startPostgres(directory: string): () => void {
+export function startPostgres(directory: string, settings: readonly string[] = []): () => void {
   mkdirSync(directory)
   if (process.getuid?.() === 0) {
     const uid = Number(execFileSync('id', ['-u', 'postgres']).toString())
     chownSync(directory, uid, uid)
   }
   asPostgres(`${bin}/initdb -D ${directory} --encoding=UTF8 --locale=C -A trust >/dev/null`)
-  const options = peerSettings.map((s) => `-c ${s}`).join(' ')
+  const options = [...peerSettings, ...settings].map((s) => `-c ${s}`).join(' ')
   asPostgres(
     `taskset -c 0,1 ${bin}/pg_ctl -D ${directory} -w -l ${directory}/log -o "${options} -c unix_socket_directories=${directory}" start >/dev/null`,
   )

@@ -30,6 +30,7 @@ const all: readonly Suite[] = [
   { file: 'test/cluster/faults.test.ts', env: { CUTS: '6' } },
   { file: 'test/sim/events/events.test.ts', env: { SEED: String(seed), EVENT_RUNS: '3000' } },
   { file: 'test/sim/quorum/quorum.test.ts', env: { SEED: String(seed * 100), QUORUM_RUNS: '40' } },
+  { file: 'test/sim/stream/stream.test.ts', env: { SEED: String(seed * 100), STREAM_RUNS: '30' } },
   { file: 'src/wire/pg/fuzz.test.ts', env: { SEED: String(seed), STREAMS: '60000' } },
   { file: 'src/model/events/views/views-random.test.ts', env: { SEED: String(seed), SEEDS: '100' } },
   { file: 'src/transaction/partitions/large-commits.test.ts', env: { SEED: String(seed), SEEDS: '8' } },

@@ -45,7 +45,7 @@ export const formats = {
 
   /** Write sets, row tuples, keys, index entries and sequence values. */
   rows: { title: 'row', current: 1, oldest: 1, media: ['disk', 'peer'] },
-  /** Descriptors as JSON, including the bound queries and statistics in them. Version 3 adds publications. */
+  /** Descriptors as JSON, including the bound queries and statistics in them. Version 3 adds publications and stream tables. */
   catalog: { title: 'catalog', current: 3, oldest: 1, media: ['disk', 'peer'] },
   /** The CATALOG file of a cluster node. Its descriptors have the catalog format. */
   catalogCopy: { title: 'catalog copy', current: 1, oldest: 1, media: ['disk'] },
@@ -89,6 +89,11 @@ export const formats = {
   /** Range states, local indexes and hints. */
   quorumState: { title: 'quorum replica state', current: 1, oldest: 1, media: ['disk'] },
   quorumRpc: { title: 'quorum RPC', current: 1, oldest: 1, media: ['peer'] },
+
+  /** The row versions, outbox, log and progress records of stream tables. */
+  streamState: { title: 'stream table state', current: 1, oldest: 1, media: ['disk', 'peer'] },
+  /** The frames and messages that peers exchange through a broker. A peer's log stores them too. */
+  streamMessage: { title: 'stream message', current: 1, oldest: 1, media: ['disk', 'sync'] },
 
   eventStore: { title: 'event store', current: 3, oldest: 3, media: ['disk', 'browser'] },
   /** The log stream and key prefix of embedded event stores; node/event-migration.ts migrates version 1. */
@@ -138,7 +143,7 @@ export const storageIds = {
   jobs: 7,
   rings: 8,
   quorumOutbox: 9,
-  /** Row versions, the outbox, the log and the positions of stream tables. */
+  /** The outbox, the log and the progress records of stream tables. */
   streams: 10,
   /** Protected timestamps of the change feed. */
   feed: 11,

@@ -32,6 +32,8 @@ program
   .option('--node-id <number>', 'node id to request when joining', Number)
   .option('--replicas <number>', 'replication factor (default 3)', Number)
   .option('--capacity <number>', 'relative share of quorum tables (default 1)', Number)
+  .option('--broker <url>', 'message broker of stream tables: kafka://, amqp://, nats:// or http://')
+  .option('--peer-name <name>', "this database's name among the peers of stream tables")
   .option('--peer-cert <file>', 'TLS certificate for connections between nodes')
   .option('--peer-key <file>', 'private key of --peer-cert')
   .option('--peer-ca <file>', 'CA certificate of the cluster')

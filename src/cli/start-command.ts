@@ -29,6 +29,8 @@ export interface StartOptions {
   readonly nodeId?: number
   readonly replicas?: number
   readonly capacity?: number
+  readonly broker?: string
+  readonly peerName?: string
   readonly peerCert?: string
   readonly peerKey?: string
   readonly peerCa?: string

@@ -20,6 +20,8 @@ interface Override {
 }
 
 const overrides = new WeakMap<Channel, Override>()
+/** Sessions whose open transaction block has set the level itself. */
+const explicitBlocks = new WeakSet<Channel>()
 
 /** Throws invalid_parameter_value. */
 export function checkConsistency(level: Consistency | undefined): void {
@@ -29,7 +31,12 @@ export function checkConsistency(level: Consistency | undefined): void {
   })
 }
 
-export function setLocal(level: string): string {
+export async function beginAtLevel(channel: Channel, begin: string, level: Consistency): Promise<void> {
+  explicitBlocks.add(channel)
+  await channel.script(`${begin}; ${setLocal(level)}`)
+}
+
+function setLocal(level: string): string {
   return `SET LOCAL ${setting} = '${level}'`
 }
 
@@ -39,6 +46,8 @@ export function useConsistency(
   text: string,
   wanted: Consistency | undefined,
 ): Promise<void> | undefined {
+  if (channel.status === 'I') explicitBlocks.delete(channel)
+  if (controlsSession.test(text) && text.toLowerCase().includes(setting)) explicitBlocks.add(channel)
   if (wanted === undefined && !overrides.has(channel)) return undefined
   // A failed block can only roll back. That undoes the override, because SAVEPOINT never runs under one.
   const undone = channel.status !== 'T' || rollsBack.test(text)
@@ -62,7 +71,11 @@ async function change(channel: Channel, level: Consistency | undefined): Promise
 
 async function changeInBlock(channel: Channel, level: Consistency | undefined): Promise<void> {
   const replaced = overrides.get(channel)?.replaced
-  const [shown] = await channel.script(`SHOW ${setting}; ${setLocal(level ?? replaced!)}`)
+  // Stream tables tell the default from an explicit `quorum`, which SHOW does not.
+  const wasDefault =
+    replaced === 'quorum' && appliedSetting(channel, setting) === undefined && !explicitBlocks.has(channel)
+  const set = level === undefined && wasDefault ? `SET LOCAL ${setting} TO DEFAULT` : setLocal(level ?? replaced!)
+  const [shown] = await channel.script(`SHOW ${setting}; ${set}`)
   if (level === undefined) overrides.delete(channel)
   else overrides.set(channel, { level, replaced: replaced ?? shown.rows[0][setting] })
 }

@@ -22,6 +22,20 @@ export interface OpenOptions {
   readonly engine?: 'lsm' | 'sqlite' | 'rocksdb' | 'lmdb'
   /** The compaction strategy of a data directory. Default 'leveled'. Other targets reject it. */
   readonly compaction?: 'leveled' | 'size-tiered'
+  /**
+   * The broker URL of an embedded database's stream tables.
+   *
+   *   await open('./data', { broker: 'nats://hub:4222', peerName: 'till-1' })
+   */
+  readonly broker?: string
+  /** This database's name in `lattice_peers`. Default: a random id. */
+  readonly peerName?: string
+  /** Limits the data that it sends to the broker. Default: no limit. */
+  readonly publishBytesPerSecond?: number
+  /** The size of its log of stream changes. Default 1 GiB. */
+  readonly publishLogBytes?: number
+  /** Seconds between the checksums that compare its stream tables with other peers. Default 600. */
+  readonly checksumSeconds?: number
 }
 
 export const defaultSessions = 10

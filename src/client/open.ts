@@ -14,6 +14,8 @@ import { EmbeddedChannel } from './embedded-channel.ts'
 import { defaultSessions, type OpenOptions, openRemote } from './open-remote.ts'
 import { SessionClient } from './session-client.ts'
 
+const streamSettings = ['broker', 'peerName', 'publishBytesPerSecond', 'publishLogBytes', 'checksumSeconds'] as const
+
 /**
  * Opens a database. Raises connection_failure, invalid_password and the like for a remote one; lock_file_exists,
  * incompatible_format, data_corrupted, insufficient_privilege for a directory.
@@ -24,6 +26,11 @@ export async function open(target: string, options: OpenOptions = {}): Promise<C
     throw new DbError('invalid_parameter_value', `the option "${local}" applies only to a data directory`, {
       hint: `For a server, use lattice start --${local}.`,
     })
+  const embedded = streamSettings.find((name) => options[name] !== undefined)
+  if (embedded !== undefined && isConnectionString(target))
+    throw new DbError('invalid_parameter_value', `the option "${embedded}" applies only to an embedded database`, {
+      hint: "Set it in the server's configuration.",
+    })
   return isConnectionString(target) ? openRemote(target, options) : openEmbedded(target, options)
 }
 
@@ -31,9 +38,11 @@ async function openEmbedded(directory: string, options: OpenOptions): Promise<Cl
   // Loaded only here: a remote client has no use for a whole node.
   const { openStandaloneSql } = await import('../node/database.ts')
   const { acquireDirectory } = await import('./shared-directory.ts')
+  const hasStreams = streamSettings.some((name) => options[name] !== undefined)
+  const streams = hasStreams ? await (await import('../node/streams.ts')).streamOptions(options) : undefined
   const shared = await acquireDirectory(directory, 'sql', options)
   const { io } = shared
-  const { database, close } = await openStandaloneSql(shared).catch(async (error: unknown) => {
+  const { database, close } = await openStandaloneSql({ ...shared, streams }).catch(async (error: unknown) => {
     await shared.release()
     throw error
   })

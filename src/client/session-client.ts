@@ -21,7 +21,7 @@ import type {
   Transaction,
   TransactionOptions,
 } from './client.ts'
-import { checkConsistency, setLocal, useConsistency } from './consistency.ts'
+import { beginAtLevel, checkConsistency, useConsistency } from './consistency.ts'
 import { LogicalSession } from './logical-session.ts'
 import { Pool } from './pool.ts'
 import { type Lease, Statements } from './statements.ts'
@@ -83,7 +83,7 @@ export class SessionClient extends Statements implements Client {
       const begin = beginStatement(options)
       await useConsistency(channel, begin, undefined)
       if (consistency === undefined) await channel.query(begin, [], false)
-      else await channel.script(`${begin}; ${setLocal(consistency)}`)
+      else await beginAtLevel(channel, begin, consistency)
     } catch (error) {
       this.#pool.release(channel)
       throw error

@@ -44,7 +44,11 @@ export class SessionSettings {
   async capture(channel: Channel): Promise<void> {
     const before = applied.get(channel) ?? defaults
     const custom = [...before.keys()].filter((name) => name.includes('.'))
-    const { rows } = await channel.query(readBack, [[...identity, ...custom, ...this.#changed.get(channel)!]], true)
+    // Only pg_settings tells that the level was reset, and stream tables depend on the difference.
+    const names = [...identity, ...custom, ...this.#changed.get(channel)!].filter(
+      (name) => name !== 'lattice.consistency',
+    )
+    const { rows } = await channel.query(readBack, [names], true)
     this.#changed.delete(channel)
     const after: Values = new Map(rows.filter(([name, value]) => value || !name.includes('.')))
     const changed = [...before.keys(), ...after.keys()].filter((name) => before.get(name) !== after.get(name))

@@ -89,6 +89,16 @@ const schema = v.strictObject({
   hintBytes: v.optional(bytes, 256 * 1024 * 1024),
   /** Limit on the streaming and anti-entropy traffic of quorum tables that this node initiates. */
   streamBytesPerSecond: v.optional(v.pipe(bytes, v.minValue(1)), 64 * 1024 * 1024),
+  /** The [broker](brokers.md) of stream tables. Give all nodes of a cluster the same URL. */
+  broker: v.optional(filled),
+  /** This database's name among the peers of stream tables. Default: a random id. */
+  peerName: v.optional(v.pipe(filled, v.maxLength(128))),
+  /** Limit on the changes and recovery data that this peer sends to the broker. */
+  publishBytesPerSecond: v.optional(v.pipe(bytes, v.minValue(1))),
+  /** Size of this peer's log of stream changes. Peers that are further behind take a checkpoint. */
+  publishLogBytes: v.optional(bytes, 1024 * 1024 * 1024),
+  /** Seconds between the checksums that compare stream tables with other peers. */
+  checksumSeconds: v.optional(seconds(1, 2_000_000), 600),
   /** Bearer tokens for [HTTP access](http.md#access). `printf %s TOKEN | sha256sum` computes the hash. */
   tokens: v.optional(
     v.array(

@@ -5,7 +5,7 @@
  */
 import { DbError } from '../base/index.ts'
 import type { Io } from '../io/index.ts'
-import { openDatabase as openSql, type SqlDatabase } from '../sql/index.ts'
+import { openDatabase as openSql, type SqlDatabase, type SqlStreams, type StreamOptions } from '../sql/index.ts'
 import { type ClusterOptions, type OpenedCluster, openCluster } from './cluster.ts'
 import type { NodeEventDatabases } from './event-databases.ts'
 import { type OpenedQuorum, openQuorum, type QuorumConfig } from './quorum.ts'
@@ -13,12 +13,14 @@ import { NodeSqlCluster } from './sql-cluster.ts'
 import { type EventOptions, NodeSqlEvents } from './sql-events.ts'
 import { type OpenedStore, openStore, type StoreOptions } from './store.ts'
 
-interface QuorumOptions {
+interface ModeOptions {
   readonly quorum?: QuorumConfig
+  readonly streams?: StreamOptions | undefined
 }
 
 export interface OpenedDatabase {
   readonly database: SqlDatabase
+  readonly streams: SqlStreams
   readonly opened: OpenedStore
   readonly quorum: OpenedQuorum
   /** Opened when first asked for: most programs that open a directory have no events. */
@@ -27,22 +29,23 @@ export interface OpenedDatabase {
 }
 
 /** Raises what `openStore` raises. */
-export async function openDatabase(options: StoreOptions & EventOptions & QuorumOptions): Promise<OpenedDatabase> {
+export async function openDatabase(options: StoreOptions & EventOptions & ModeOptions): Promise<OpenedDatabase> {
   const opened = await openStore(options)
   try {
     const { io, directory } = options
     const events = new NodeSqlEvents(io, opened, options)
     const {
       database,
+      streams,
       quorum,
       close: closeSql,
-    } = await openStandaloneSql({ io, directory, opened, events, quorum: options.quorum })
+    } = await openStandaloneSql({ io, directory, opened, events, quorum: options.quorum, streams: options.streams })
     const close = async () => {
       await closeSql()
       await events.close()
       await opened.close()
     }
-    return { database, opened, quorum, events: () => events.databases(), close }
+    return { database, streams, opened, quorum, events: () => events.databases(), close }
   } catch (error) {
     await opened.close()
     throw error
@@ -51,17 +54,24 @@ export async function openDatabase(options: StoreOptions & EventOptions & Quorum
 
 /** Starts SQL over a store and event databases that the caller closes afterwards. */
 export async function openStandaloneSql(
-  options: StoreOptions & QuorumOptions & { readonly opened: OpenedStore; readonly events: NodeSqlEvents },
-): Promise<Pick<OpenedDatabase, 'database' | 'quorum' | 'close'>> {
+  options: StoreOptions & ModeOptions & { readonly opened: OpenedStore; readonly events: NodeSqlEvents },
+): Promise<Pick<OpenedDatabase, 'database' | 'streams' | 'quorum' | 'close'>> {
   const { io, directory, opened, events } = options
   const temporaryDirectory = directory === undefined ? undefined : `${directory}/temporary`
   const quorum = await openQuorum(io, opened, options.quorum)
-  const database = await openSql({ io, store: opened.store, temporaryDirectory, events, quorum })
+  const database = await openSql({
+    io,
+    store: opened.store,
+    temporaryDirectory,
+    events,
+    quorum,
+    streams: options.streams,
+  })
   const close = async () => {
     await database.close()
     await quorum.close()
   }
-  return { database, quorum, close }
+  return { database, streams: database.streams, quorum, close }
 }
 
 const pauseMs = 200
@@ -85,7 +95,7 @@ export interface OpenedClusterDatabase extends OpenedDatabase {
 
 /** The same on a node of a cluster. Raises what `openCluster` raises. */
 export async function openClusterDatabase(
-  options: ClusterOptions & EventOptions & QuorumOptions,
+  options: ClusterOptions & EventOptions & ModeOptions,
 ): Promise<OpenedClusterDatabase> {
   const opened = await openCluster(options)
   try {
@@ -95,7 +105,16 @@ export async function openClusterDatabase(
     const events = new NodeSqlEvents(io, opened, options, opened)
     const quorum = await openQuorum(io, opened, options.quorum, opened)
     const database = await openWhenReachable(io, () =>
-      openSql({ io, store: opened.store, directory, temporaryDirectory, cluster, events, quorum }),
+      openSql({
+        io,
+        store: opened.store,
+        directory,
+        temporaryDirectory,
+        cluster,
+        events,
+        quorum,
+        streams: options.streams,
+      }),
     )
     opened.started()
     const close = async () => {
@@ -105,7 +124,7 @@ export async function openClusterDatabase(
       await events.close()
       await opened.close()
     }
-    return { database, opened, quorum, events: () => events.databases(), close }
+    return { database, streams: database.streams, opened, quorum, events: () => events.databases(), close }
   } catch (error) {
     await opened.close()
     throw error

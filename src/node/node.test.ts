@@ -8,6 +8,7 @@ import pg from 'pg'
 import { DbError } from '../base/index.ts'
 import { type NodeIo, nodeIo } from '../io/node/index.ts'
 import { issueAuthority, issueCertificate, makeVerifier } from '../security/index.ts'
+import { StreamStats } from '../sql/index.ts'
 import { FakeDatabase } from '../wire/pg/fake-database.fixture.ts'
 import { checkConfig, readConfigFile } from './config.ts'
 import type { OpenedDatabase } from './database.ts'
@@ -42,7 +43,8 @@ async function open(options: StoreOptions): Promise<OpenedDatabase> {
     await events.close()
     await opened.close()
   }
-  return { database, opened, quorum, events: () => events.databases(), close }
+  const streams = { stats: new StreamStats(), status: () => undefined }
+  return { database, streams, opened, quorum, events: () => events.databases(), close }
 }
 
 let directories = 0

@@ -31,6 +31,8 @@ import { registerNodeMetrics } from './node-metrics.ts'
 import { registerQuorumMetrics } from './quorum-metrics.ts'
 import type { EventOptions } from './sql-events.ts'
 import type { StoreOptions } from './store.ts'
+import { registerStreamMetrics } from './stream-metrics.ts'
+import { streamOptions } from './streams.ts'
 
 export interface NodeOptions {
   readonly io: Io
@@ -105,6 +107,7 @@ class StartingNode {
     this.#events = await opened.events()
     registerNodeMetrics(metrics, opened.opened, this.#pg)
     registerQuorumMetrics(metrics, opened.quorum.node)
+    registerStreamMetrics(metrics, opened.streams)
     if (this.#member !== undefined) registerClusterMetrics(metrics, this.#member.opened)
     if (!opened.database.startedFromCopy) await this.#options.prepare?.(opened)
     this.#pg.serve(opened.database)
@@ -122,14 +125,28 @@ class StartingNode {
     const { data, memory, engine, compaction } = this.#config
     const { io, failpoints, open } = this.#options
     const syncPeers = allowedPeers(this.#config)
+    const streams = await streamOptions(this.#config)
     if (open === undefined && (await isMember(io, this.#config))) {
       const ports = { pg: this.#pg!.port, http: this.#http!.port }
-      this.#member = await openClusterDatabase({ ...(await clusterOptions(io, this.#config, ports)), syncPeers })
+      this.#member = await openClusterDatabase({
+        ...(await clusterOptions(io, this.#config, ports)),
+        syncPeers,
+        streams,
+      })
       this.#decommissioning = new Decommissioning(this.#member)
       return this.#member
     }
     const cacheBytes = memory.cache
-    return (open ?? openDatabase)({ io, directory: data, cacheBytes, engine, compaction, failpoints, syncPeers })
+    return (open ?? openDatabase)({
+      io,
+      directory: data,
+      cacheBytes,
+      engine,
+      compaction,
+      failpoints,
+      syncPeers,
+      streams,
+    })
   }
 
   #serving<T>(part: T | undefined): T {

@@ -5,6 +5,7 @@
  */
 import { DbError } from '../base/index.ts'
 import { type IdentifierAllocator, serviceBroadcast } from '../cluster/index.ts'
+import type { Timer } from '../io/index.ts'
 import { firstKey } from '../replication/index.ts'
 import type { SqlCluster } from '../sql/index.ts'
 import type { Span } from '../storage/index.ts'
@@ -74,6 +75,31 @@ export class NodeSqlCluster implements SqlCluster {
       ),
     )
     return told
+  }
+
+  async askLeader(key: Uint8Array, topic: string, message: unknown, timeoutMs: number): Promise<unknown> {
+    const { host, transport, store } = this.#opened
+    const node = store.routing.leaderOf(key)
+    if (node === this.nodeId || !host.liveness.hears(node)) return null
+    const response = transport.request(
+      node,
+      serviceBroadcast,
+      Buffer.from(JSON.stringify({ topic, message })),
+      timeoutMs,
+    )
+    const answered = response.then(
+      (bytes): unknown => JSON.parse(Buffer.from(bytes).toString()),
+      (error: unknown) => (error instanceof DbError ? null : Promise.reject(error)),
+    )
+    let timer: Timer | undefined
+    const silent = new Promise<null>((resolve) => {
+      const check = (): void => {
+        if (host.liveness.hears(node, broadcastMs * 1000)) timer = store.io.tasks.after(broadcastMs / 4, check)
+        else resolve(null)
+      }
+      check()
+    })
+    return Promise.race([answered, silent]).finally(() => timer?.cancel())
   }
 
   announce(topic: string, message: unknown): Promise<void> {

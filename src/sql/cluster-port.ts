@@ -13,6 +13,8 @@ export interface SqlCluster {
   newRowId(): number
   /** Tells every other node that can be reached; resolves with the answers, by node, of those that have handled it in time. */
   broadcast(topic: string, message: unknown): Promise<Map<number, unknown>>
+  /** Sends a message to the handler on the leaseholder of a key. Resolves to null if that node is unknown or unreachable. */
+  askLeader(key: Uint8Array, topic: string, message: unknown, timeoutMs: number): Promise<unknown>
   /** Broadcasts, and resolves when every node has handled it or holds no lease any more that was granted before. */
   announce(topic: string, message: unknown): Promise<void>
   /** Until when no later announcement resolves without this node. Monotonic microseconds. Raises connection_failure. */

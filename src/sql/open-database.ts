@@ -19,6 +19,9 @@ import { registerQuorumTables } from './quorum/quorum-method.ts'
 import { Database, type DatabaseOptions } from './session/database/database.ts'
 import { clearTemporaryFiles } from './session/database/spill-files.ts'
 import type { SqlDatabase } from './session-api.ts'
+import { registerStreamTables } from './stream/stream-method.ts'
+import { StreamService } from './stream/stream-service.ts'
+import type { SqlStreams } from './stream-port.ts'
 import { registerCatalogFunctions } from './system/functions/catalog-functions.ts'
 import { registerInformationFunctions } from './system/functions/information-functions.ts'
 import { registerPrivilegeFunctions } from './system/functions/privilege-functions.ts'
@@ -27,7 +30,9 @@ import { registerTypeFacts } from './system/functions/type-facts.ts'
 import { registerSystemCatalogs } from './system/views/index.ts'
 
 /** `close` ends background work; the store is the caller's to close after it. */
-export async function openDatabase(options: DatabaseOptions): Promise<SqlDatabase & { close(): Promise<void> }> {
+export async function openDatabase(
+  options: DatabaseOptions,
+): Promise<SqlDatabase & { readonly streams: SqlStreams; close(): Promise<void> }> {
   await loadParser()
   registerSessionFunctions()
   registerCatalogFunctions()
@@ -54,7 +59,7 @@ export async function openDatabase(options: DatabaseOptions): Promise<SqlDatabas
   })
   registerJobs(database)
   await database.load()
-  return database
+  return Object.assign(database, { streams: database.service(StreamService) })
 }
 
 export function registerBuiltinMethods(): void {
@@ -62,4 +67,5 @@ export function registerBuiltinMethods(): void {
   registerTableMethod(consensusMethod)
   registerQuorumTables()
   registerLocalTables()
+  registerStreamTables()
 }

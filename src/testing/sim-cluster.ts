@@ -20,6 +20,7 @@ import { SessionClient } from '../client/session-client.ts'
 import { type Locality, parseLocality } from '../cluster/index.ts'
 import type { LogFields } from '../io/index.ts'
 import { type Change, firstKey } from '../replication/index.ts'
+import type { StreamOptions } from '../sql/index.ts'
 import type { Span } from '../storage/index.ts'
 import { NodeDisk } from './disk-faults.ts'
 import { type Duration, formatMicros, microsOf } from './duration.ts'
@@ -33,10 +34,11 @@ import { pgPort, SimNode } from './sim-node.ts'
 import type { SimRandom } from './sim-random.ts'
 import { SimStream } from './sim-stream.ts'
 import { SimWorld } from './sim-world.ts'
+import { SimulatedBroker } from './simulated-broker.ts'
 import { keyInTable, partitionsOver, spanOfTable } from './table-places.ts'
 import { TrackedClient } from './tracked-client.ts'
 
-export interface SimClusterOptions {
+export interface SimClusterOptions extends Omit<StreamOptions, 'broker'> {
   /** How many nodes there are from the start: 1 to 64, numbered from 1. Default 3. */
   readonly nodes?: number
   /** Draws everything that is random. Default: LATTICE_SEED, else 1. */
@@ -63,6 +65,13 @@ export interface SimClusterOptions {
    *   await using shop = await simCluster({ nodes: 1, beside: office })
    */
   readonly beside?: SimCluster
+  /**
+   * Connects the cluster's stream tables to `cluster.broker`, which all clusters of the world share.
+   *
+   *   await using office = await simCluster({ broker: true, peerName: 'office' })
+   *   await using shop = await simCluster({ nodes: 1, broker: true, peerName: 'shop', beside: office })
+   */
+  readonly broker?: boolean
   /** @internal Sees the world before anything happens in it. */
   readonly onWorld?: (world: SimWorld) => void
 }
@@ -114,6 +123,7 @@ export class SimCluster implements AsyncDisposable {
   /** All clusters of the world, in starting order. */
   readonly #neighbours: SimCluster[]
   readonly #hostPrefix: string
+  #broker: SimulatedBroker | undefined
   #bug: unknown
   #founder = 0
   #disposed = false
@@ -144,6 +154,11 @@ export class SimCluster implements AsyncDisposable {
     this.#clients = this.#world.node(this.#world.disk(`${this.#hostPrefix}clients`), `${this.#hostPrefix}clients`)
     this.random = this.#world.random.fork(`${this.#hostPrefix}test`)
     for (let n = 1; n <= nodes; n++) this.#make(options.localities?.[n - 1])
+  }
+
+  /** The world's message broker, with its faults. */
+  get broker(): SimulatedBroker {
+    return (this.#neighbours[0].#broker ??= new SimulatedBroker(this.#world))
   }
 
   /** @internal Starts all nodes. */
@@ -483,6 +498,7 @@ export class SimCluster implements AsyncDisposable {
       replicas: this.#options.replicas ?? 3,
       splitBytes: this.#options.splitBytes,
       quorum: { capacity: capacities?.[number - 1], hintBytes, streamBytesPerSecond },
+      streams: (io) => ({ ...this.#options, broker: this.#options.broker ? this.broker.connector(io) : undefined }),
       seeds: () => (this.#founder === 0 ? [] : this.#nodes.filter((n) => n.up).map((n) => n.host)),
       log: (level, event, fields) => this.#note(number, level, event, fields),
     })

@@ -11,6 +11,7 @@ import type { Locality } from '../cluster/index.ts'
 import { type OpenedClusterDatabase, openClusterDatabase } from '../node/database.ts'
 import { drain } from '../node/drain.ts'
 import type { QuorumConfig } from '../node/quorum.ts'
+import type { StreamOptions } from '../sql/index.ts'
 import { PgServer } from '../wire/index.ts'
 import { type Life, SimChannel } from './sim-channel.ts'
 import type { SimDisk } from './sim-disk.ts'
@@ -34,6 +35,7 @@ export interface SimNodeOptions {
   readonly replicas: number
   readonly splitBytes: number | undefined
   readonly quorum: QuorumConfig
+  streams(io: SimIo): StreamOptions
   /** Hosts of other nodes to join through; asked for at each start. */
   readonly seeds: () => readonly string[]
   readonly log: (level: LogLevel, event: string, fields: Record<string, unknown>) => void
@@ -161,6 +163,7 @@ export class SimNode {
       replicas,
       splitBytes,
       quorum: this.#options.quorum,
+      streams: this.#options.streams(io),
     })
     const { database } = opened
     this.#server = await PgServer.start({ io, database, host: this.host, port: pgPort, insecure: true })

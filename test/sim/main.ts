@@ -5,6 +5,7 @@
  *   npm run sim -- --seed 7 [--verbose]                    replays one seed, with what its nodes said
  *   npm run sim -- --workload events --seeds 1000          event stores, which are no cluster: events/main.ts
  *   npm run sim -- --workload quorum --seeds 500           quorum tables: quorum/run.ts
+ *   npm run sim -- --workload stream --seeds 500           stream tables: stream/run.ts
  *
  * One in twenty seeds runs twice and must give the same trace. Ends with 1 when any seed has a violation, or committed too
  * little or suffered too little to prove anything.
@@ -16,7 +17,7 @@ import { availableParallelism } from 'node:os'
 import { join } from 'node:path'
 import { simulateEvents } from './events/main.ts'
 import { describe } from './history.ts'
-import { runQuorumSeed } from './quorum/run.ts'
+import { simulations } from './simulations.ts'
 import { parseOptions, replayCommand, type SuiteOptions } from './swarm/options.ts'
 import { runSeed } from './swarm/run.ts'
 import type { SeedOrder, SeedReport } from './swarm/seed-process.ts'
@@ -41,9 +42,9 @@ function leastOf(seconds: number): { leastCommitted: number; leastFaults: number
   return { leastCommitted: leastCommitted * share, leastFaults: Math.floor(leastFaults * share) }
 }
 
-async function replay(seed: string, { seconds, wishes, verbose, quorum }: SuiteOptions): Promise<number> {
+async function replay(seed: string, { seconds, wishes, verbose, simulation }: SuiteOptions): Promise<number> {
   const started = process.hrtime.bigint()
-  const result = await (quorum ? runQuorumSeed : runSeed)({ seed, seconds, wishes, ...leastOf(seconds) })
+  const result = await (simulation ? simulations[simulation] : runSeed)({ seed, seconds, wishes, ...leastOf(seconds) })
   const realMs = Number(process.hrtime.bigint() - started) / 1e6
   if (verbose) console.log(result.events.join('\n'))
   console.log(`seed ${seed}: ${result.summary}`)
@@ -56,9 +57,9 @@ async function replay(seed: string, { seconds, wishes, verbose, quorum }: SuiteO
 
 async function runMany(suite: SuiteOptions): Promise<number> {
   const orders = Array.from({ length: suite.seeds }, (_, i): SeedOrder => {
-    const { seconds, wishes, quorum } = suite
+    const { seconds, wishes, simulation } = suite
     const twice = (suite.from + i) % twinEvery === 0
-    return { seed: String(suite.from + i), seconds, wishes, quorum, twice, ...leastOf(seconds) }
+    return { seed: String(suite.from + i), seconds, wishes, simulation, twice, ...leastOf(seconds) }
   })
   const started = process.hrtime.bigint()
   const failed: SeedReport[] = []

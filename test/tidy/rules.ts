@@ -48,7 +48,7 @@ export const packages: Record<string, readonly string[]> = {
   ],
   storage: ['node:zlib', 'lz4-napi', 'node:crypto', 'node:buffer', 'node:path', 'node:module', 'node:sqlite'],
   cluster: ['node:zlib'],
-  replication: ['@noble/hashes'],
+  replication: ['@noble/hashes', 'node:zlib'],
   transaction: [],
   backup: ['croner', 'node:zlib'],
   // bcryptjs hashes passwords for pgcrypto's crypt(); node:vm stops regular expressions.

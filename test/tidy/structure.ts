@@ -8,7 +8,7 @@ export type Import = readonly [from: string, to: string]
 const groupedByTopic = ['ddl', 'execute', 'plan', 'session', 'types'].map((name) => `src/sql/${name}`)
 
 const compositionRoot = 'src/sql/open-database.ts'
-const modes = ['consensus', 'local', 'quorum', 'indexes/btree', 'indexes/inverted', 'indexes/vector'].map(
+const modes = ['consensus', 'local', 'quorum', 'stream', 'indexes/btree', 'indexes/inverted', 'indexes/vector'].map(
   (name) => `src/sql/${name}/`,
 )
 

@@ -96,6 +96,8 @@ export interface PlanSettings {
   readonly replica: boolean
   /** False: what a policy would hide rows of is refused. */
   readonly rowSecurity: boolean
+  /** lattice.consistency is `one`: other peers serve the rows that a stream table lacks. */
+  readonly peerFallback: boolean
 }
 
 /** Raises what the statement's text position is known for; `at` is the parser's byte offset. */

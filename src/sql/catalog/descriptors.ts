@@ -294,6 +294,10 @@ export interface RelationDescriptor extends Named {
   readonly unpopulated?: boolean
   /** A continuous view's name in the event database, when a view of another SQL database has the usual one. */
   readonly eventView?: string
+  /** A stream table's name among the peers. It stays when the table's database is renamed. */
+  readonly streamName?: string
+  /** The storage id of a stream table's row versions. */
+  readonly versionStorage?: number
   readonly options?: readonly string[]
   /** Replication mode and its parameters, from WITH (…). */
   readonly acl?: readonly string[]
@@ -509,3 +513,8 @@ export type Descriptor =
   | TriggerDescriptor
   | StatisticsDescriptor
   | PublicationDescriptor
+
+/** Returns the storage ids that a relation owns, apart from those of its indexes. */
+export function storagesOf({ storage, versionStorage }: RelationDescriptor): number[] {
+  return versionStorage === undefined ? [storage] : [storage, versionStorage]
+}

@@ -79,7 +79,7 @@ export class TableMethods<Part extends TableTraits> {
       'feature_not_supported',
       `replication mode "${replicationOf(relation)}" is not available on this node`,
       {
-        hint: 'Omit the option, or use replication = consensus, local or quorum.',
+        hint: 'Omit the option, or use replication = consensus, local, quorum or stream.',
       },
     )
   }
@@ -95,9 +95,14 @@ export function supports(relation: TableKind | undefined, capability: TableCapab
   return relation !== undefined && tableTraits.of(relation).capabilities.has(capability)
 }
 
-/** Throws feature_not_supported. `feature` names the statement or clause in the message. */
-export function requireCapability(relation: RelationDescriptor, capability: TableCapability, feature: string): void {
-  const { capabilities, description, hints } = tableTraits.of(relation)
+/** Throws feature_not_supported. `feature` names the statement or clause in the message; `kind` selects the method. */
+export function requireCapability(
+  relation: RelationDescriptor,
+  capability: TableCapability,
+  feature: string,
+  kind: TableKind = relation,
+): void {
+  const { capabilities, description, hints } = tableTraits.of(kind)
   if (capabilities.has(capability)) return
   throw new DbError(
     'feature_not_supported',

@@ -6,7 +6,13 @@ import { DbError, type Step } from '../../base/index.ts'
 import { usesOf } from '../bind/dependencies.ts'
 import { forEachChild, forEachQueryExpr, forEachSubquery } from '../bind/scope.ts'
 import { findType, formatType, nameParts, resolveTypeName } from '../bind/type-name.ts'
-import { type Column, isConstructor, type RelationDescriptor, type TypeDescriptor } from '../catalog/descriptors.ts'
+import {
+  type Column,
+  isConstructor,
+  type RelationDescriptor,
+  storagesOf,
+  type TypeDescriptor,
+} from '../catalog/descriptors.ts'
 import { extensionOf } from '../catalog/extensions.ts'
 import { findRelation, requireSchema, schemaName, schemaNamed } from '../catalog/names.ts'
 import { ancestorsOf } from '../catalog/partitions.ts'
@@ -360,7 +366,7 @@ function removeRelation(session: DdlContext, relation: RelationDescriptor): void
   if (parent !== undefined) leavePartitioning(session, parent, relation.oid)
   for (const oid of relation.parents ?? []) leaveParent(session, session.catalog.relationOf(oid), relation.oid)
   for (const t of session.catalog.triggersOf(relation.oid)) session.change('trigger', t.oid, undefined)
-  if (relation.relkind !== 'v') session.dropStorage(relation.storage)
+  if (relation.relkind !== 'v') for (const id of storagesOf(relation)) session.dropStorage(id)
   forget(session, relation)
   if (session.catalog.statistics(relation.oid) !== undefined) session.change('statistics', relation.oid, undefined)
   if (relation.rowType !== 0) forgetType(session, session.catalog.type(relation.rowType))

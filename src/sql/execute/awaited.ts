@@ -27,10 +27,15 @@ export function* awaited<T>(x: Pick<Execution, 'blocker'>, promise: Promise<T>):
 
 /** Suspends the statement until the promise settles. The caller is evaluated again, and then gets the result. */
 export function suspendFor<T>(x: Execution, site: object, start: () => Promise<T>): T {
-  const waiting: Writing<T> = x.shared.get(site) ?? awaited(x, start())
+  return suspendOn(x, site, () => awaited(x, start()))
+}
+
+/** As `suspendFor`, for steps that set `x.blocker`. */
+export function suspendOn<T>(x: Execution, site: object, start: () => Writing<T>): T {
+  const waiting: Writing<T> = x.shared.get(site) ?? start()
   x.shared.delete(site)
   const step = waiting.next()
   if (step.done) return step.value
   x.shared.set(site, waiting)
-  return x.suspend(WAIT)
+  return x.suspend(step.value)
 }

@@ -6,12 +6,14 @@
  * After any WAIT the sequence restarts, so `prepare` and `commit` must be idempotent. To survive a crash after the decision,
  * a participant writes its intent to the transaction in `prepare`.
  */
-import type { Step } from '../../base/index.ts'
+import { END, type Step, WAIT } from '../../base/index.ts'
 import type { Transaction } from '../../transaction/index.ts'
 
 export interface TransactionParticipant {
-  /** Set when `prepare` or `commit` returns WAIT. */
+  /** Set when a method returns WAIT. */
   readonly blocker?: { ready(): Promise<void> } | undefined
+  /** Runs when a statement has its table locks and no snapshot yet. Returns END or WAIT. */
+  admit?(tx: Transaction, locks: readonly { readonly key: string }[]): Step
   /** Returns a mark for `rollbackTo`; 0 is the transaction's start. Every statement takes one. */
   savepoint(): number
   rollbackTo(mark: number): void
@@ -32,6 +34,20 @@ export interface Participating {
 export function findParticipant<T>({ participants }: Participating, kind: new (...args: never[]) => T): T | undefined {
   for (const participant of participants) if (participant instanceof kind) return participant
   return undefined
+}
+
+/** Returns END, or WAIT with the session's blocker set. */
+export function admitStatement(
+  session: Participating & { blocker: TransactionParticipant['blocker'] },
+  tx: Transaction,
+  locks: readonly { readonly key: string }[],
+): Step {
+  for (const participant of session.participants) {
+    if (participant.admit?.(tx, locks) !== WAIT) continue
+    session.blocker = participant.blocker
+    return WAIT
+  }
+  return END
 }
 
 const noMarks: readonly number[] = []

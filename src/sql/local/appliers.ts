@@ -15,8 +15,8 @@
 import type { Change } from '../catalog/catalog.ts'
 import type { RelationDescriptor } from '../catalog/descriptors.ts'
 import { storageSpan } from '../execute/tables.ts'
+import { applierSession } from '../replicate/applier.ts'
 import type { Database } from '../session/database/database.ts'
-import { ownSession } from '../session/database/internal-sessions.ts'
 import type { Session } from '../session/session.ts'
 import { TableChanges } from './apply-change.ts'
 import { applySource, entry, isBridged, positionKey, primaryColumns, put } from './bridge.ts'
@@ -31,7 +31,7 @@ const periodMs = 2_000
 export class Appliers {
   readonly #database: Database
   readonly #local: LocalTables
-  readonly #running = new Map<number, Applier>()
+  readonly #running = new Map<number, Bridge>()
 
   constructor(database: Database, local: LocalTables) {
     this.#database = database
@@ -55,7 +55,7 @@ export class Appliers {
     if (running?.source === source) return running?.wake()
     running?.stop()
     this.#running.delete(oid)
-    if (source !== undefined) this.#running.set(oid, new Applier(this.#database, this.#local, database, oid, source))
+    if (source !== undefined) this.#running.set(oid, new Bridge(this.#database, this.#local, database, oid, source))
   }
 
   async close(): Promise<void> {
@@ -63,7 +63,7 @@ export class Appliers {
   }
 }
 
-class Applier {
+class Bridge {
   readonly source: string
   readonly #database: Database
   readonly #local: LocalTables
@@ -146,14 +146,12 @@ class Applier {
   }
 
   async #apply({ store }: OpenTable, table: RelationDescriptor, limit: number): Promise<boolean> {
-    const session = ownSession(this.#database, this.#databaseOid, table.owner)
-    session.settings.initialize('session_replication_role', 'replica')
+    const session = applierSession(this.#database, this.#databaseOid, table.owner)
     this.#session = session
     requireLocal({ session }).applies = true
     try {
       const { identity } = store
       const at = positionKey(table, `${identity.store}.${identity.incarnation}`)
-      session.nextIsolation = 'read committed'
       session.startStatement()
       const tx = session.transaction()
       const from = (await entry<number>(tx, at))?.value ?? 0

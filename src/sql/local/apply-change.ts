@@ -1,21 +1,18 @@
-/**
- * Changes of one bridged table, applied by the statements INSERT … ON CONFLICT DO UPDATE and DELETE: constraints, indexes
- * and foreign keys hold as for anybody.
- *
- * Not here: which events, and when (appliers.ts).
- */
-import { DbError, END, maxSkewMicros, WAIT } from '../../base/index.ts'
+/** Decides which row events of a bridged table are newer than its rows, and hands those to the applier. */
+import { DbError, maxSkewMicros } from '../../base/index.ts'
 import { ByteWriter } from '../../encoding/index.ts'
 import type { StoredEvent } from '../../model/events/index.ts'
 import { cellToleranceMicros } from '../../model/local-tables/row-event.ts'
-import { forUpdate } from '../../transaction/index.ts'
 import { quoteIdentifier } from '../bind/type-name.ts'
 import type { RelationDescriptor } from '../catalog/descriptors.ts'
+import type { Writing } from '../execute/modify/row-writer.ts'
+import { Applier, commit, drive, qualifiedName, type Values } from '../replicate/applier.ts'
 import type { Session } from '../session/session.ts'
 import { releaseSavepoint } from '../session/transaction/savepoints.ts'
-import type { Prepared } from '../session-api.ts'
+import { parseJson } from '../types/json/json-parser.ts'
+import { jsonbOid } from '../types/oids.ts'
 import type { Value } from '../types/type.ts'
-import { originOf, primaryColumns, publishedName, put, type RowTime, rowTime, settled, stampKey } from './bridge.ts'
+import { originOf, primaryColumns, publishedName, put, type RowTime, rowTime, stampKey } from './bridge.ts'
 import { type Change, changeOf } from './change.ts'
 
 const decoder = new TextDecoder()
@@ -25,8 +22,7 @@ export class TableChanges {
   readonly #table: RelationDescriptor
   readonly #name: string
   readonly #origin: string
-  readonly #statements: Statements
-  readonly #prepared = new Map<string, Prepared>()
+  readonly #applier: Applier
   /** What this transaction has applied, by row key. */
   readonly #applied = new Map<string, RowTime>()
 
@@ -40,7 +36,7 @@ export class TableChanges {
     this.#table = table
     this.#name = publishedName(session.catalog, table)
     this.#origin = origin
-    this.#statements = statements(session, table)
+    this.#applier = new Applier(session)
   }
 
   /**
@@ -59,6 +55,7 @@ export class TableChanges {
           releaseSavepoint(this.#session, 'change')
         } catch (error) {
           if (!(error instanceof DbError) || events.length === 1) throw error
+          this.#session.procedures.abandon()
           this.#session.rollbackTo('change')
           releaseSavepoint(this.#session, 'change')
           if (refused.push(event) === 1) reason = error
@@ -77,18 +74,21 @@ export class TableChanges {
     await this.#itsTime(change)
     // Statements take the event's text: its numbers may have more digits than JavaScript's.
     const text = decoder.decode(value)
-    const key = await this.#keyOf(text)
+    const keyValues = await this.#read(primaryColumns(this.#table)!, "$1 -> 'key'", text)
+    const key = this.#keyOf(keyValues)
     if (key === undefined) return
-    const session = this.#session
-    const tx = session.transaction()
-    await settled(tx, () => tx.lockRow(key, forUpdate))
-    session.startStatement()
+    await this.#run(this.#applier.lock([key]))
     const id = Buffer.from(key).toString('latin1')
     const newest = this.#applied.get(id) ?? (await this.newest(key))
     if (newest !== undefined && !isNewer(change, newest)) return
-    await this.#run(change.op === 'delete' ? this.#statements.remove : this.#statements.upsert, text)
+    if (change.op === 'delete') await this.#run(this.#applier.delete(this.#table, [keyValues]))
+    else {
+      const columns = this.#table.columns.filter((c) => !c.dropped && c.generated === undefined).map((c) => c.number)
+      const values = await this.#read(columns, "($1 -> 'row') || ($1 -> 'key')", text)
+      await this.#run(this.#applier.upsert(this.#table, columns, [values]))
+    }
     const time = { at: change.commit, origin: change.origin }
-    put(tx, stampKey(this.#table, key), time)
+    put(this.#session.transaction(), stampKey(this.#table, key), time)
     this.#applied.set(id, time)
   }
 
@@ -116,75 +116,36 @@ export class TableChanges {
     return rowTime(this.#session.transaction(), this.#table, row, this.#origin)
   }
 
-  async commit(): Promise<void> {
-    const session = this.#session
-    while (session.commit() === WAIT) await session.ready()
+  commit(): Promise<void> {
+    return this.#run(commit(this.#session))
   }
 
-  /** The row's key; undefined when the event does not say it. */
-  async #keyOf(text: string): Promise<Uint8Array | undefined> {
-    const access = this.#session.tables.access(this.#session.catalog, this.#table)
-    const [values] = await this.#run(this.#statements.key, text)
+  /** Returns undefined if a key column is NULL. */
+  #keyOf(values: Values): Uint8Array | undefined {
+    const { key, keyColumns } = this.#session.tables.access(this.#session.catalog, this.#table)
     const out = new ByteWriter(64)
-    access.key.start(out)
-    for (const [i, value] of values.entries()) if (access.key.write(i, value, out)) return undefined
+    key.start(out)
+    for (const [i, number] of keyColumns.entries()) if (key.write(i, values[number - 1], out)) return undefined
     return out.copy()
   }
 
-  /** Rows that the statement answers for the event. */
-  async #run(statement: string, event: string): Promise<Value[][]> {
-    const session = this.#session
-    let prepared = this.#prepared.get(statement)
-    if (prepared === undefined) {
-      prepared = session.prepare(statement, [])
-      this.#prepared.set(statement, prepared)
-    }
-    const type = prepared.parameterTypes[0]
-    const portal = session.bind(prepared, [type.parse(event, -1, session.types)])
-    const rows: Value[][] = []
-    const row = (registers: readonly Value[]) => rows.push(portal.fields!.map((f) => registers[f.slot])) > 0
-    try {
-      for (;;) {
-        const step = portal.run({ row, copyOut: () => true }, 0)
-        if (step === END) return rows
-        if (step === WAIT) await portal.ready()
-        else await session.database.io.tasks.yield()
-      }
-    } finally {
-      portal.close()
-    }
+  /** Converts the members of `object`, an SQL expression over the event, to the values of some columns. */
+  async #read(columns: readonly number[], object: string, event: string): Promise<Values> {
+    const table = this.#table
+    const text = (): string =>
+      `SELECT ${columns.map((number) => `r.${quoteIdentifier(table.columns[number - 1].name)}`)}
+        FROM jsonb_populate_record(NULL::${qualifiedName(this.#session.catalog, table)}, ${object}) r`
+    const [row] = await this.#run(this.#applier.query(object, text, [jsonbOid], [parseJson(event)]))
+    const values: Value[] = []
+    for (const [i, number] of columns.entries()) values[number - 1] = row[i]
+    return values
+  }
+
+  #run<T>(steps: Writing<T>): Promise<T> {
+    return drive(this.#session.database, this.#session, steps)
   }
 }
 
 function isNewer(change: Change, { at, origin }: RowTime): boolean {
   return change.commit > at || (change.commit === at && change.origin > origin)
-}
-
-interface Statements {
-  /** Of an event's JSON text each: key columns in their order, and what does the change. */
-  readonly key: string
-  readonly upsert: string
-  readonly remove: string
-}
-
-function statements(session: Session, table: RelationDescriptor): Statements {
-  const schema = session.catalog.schema(table.schema)
-  if (schema === undefined) throw new DbError('undefined_table', `table "${table.name}" no longer exists`)
-  const name = `${quoteIdentifier(schema.name)}.${quoteIdentifier(table.name)}`
-  const keys = primaryColumns(table)!
-  const columns = table.columns.filter((c) => !c.dropped && c.generated === undefined)
-  const list = (of: typeof columns, form = (c: string) => c) => of.map((c) => form(quoteIdentifier(c.name))).join(', ')
-  const key = keys.map((n) => table.columns[n - 1])
-  const others = columns.filter((c) => !keys.includes(c.number))
-  const rows = (json: string) => `jsonb_populate_record(NULL::${name}, ${json}) r`
-  const action = others.length === 0 ? 'NOTHING' : `UPDATE SET ${list(others, (c) => `${c} = excluded.${c}`)}`
-  const same = key.map((c) => `t.${quoteIdentifier(c.name)} = r.${quoteIdentifier(c.name)}`).join(' AND ')
-  const [row, id] = ["$1::jsonb -> 'row'", "$1::jsonb -> 'key'"]
-  return {
-    key: `SELECT ${list(key, (c) => `r.${c}`)} FROM ${rows(id)}`,
-    upsert: `INSERT INTO ${name} (${list(columns)}) OVERRIDING SYSTEM VALUE
-      SELECT ${list(columns, (c) => `r.${c}`)} FROM ${rows(`(${row}) || (${id})`)}
-      ON CONFLICT (${list(key)}) DO ${action}`,
-    remove: `DELETE FROM ${name} t USING ${rows(id)} WHERE ${same}`,
-  }
 }

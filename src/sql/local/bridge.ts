@@ -15,7 +15,7 @@
 import { DbError, ROW, type Step, storageIds, type Timestamp, WAIT } from '../../base/index.ts'
 import { ByteWriter } from '../../encoding/index.ts'
 import type { Io } from '../../io/index.ts'
-import { forUpdate, type Transaction } from '../../transaction/index.ts'
+import { forUpdate, settle, type Transaction } from '../../transaction/index.ts'
 import type { Catalog } from '../catalog/catalog.ts'
 import type { RelationDescriptor } from '../catalog/descriptors.ts'
 import { optionOf } from '../catalog/table-traits.ts'
@@ -117,15 +117,6 @@ export function put(tx: Transaction, key: Uint8Array, value: unknown): void {
   tx.put(key, bytes, 0, bytes.length)
 }
 
-/** The step's answer, once it is not WAIT. */
-export async function settled(tx: Transaction, step: () => Step): Promise<Step> {
-  for (;;) {
-    const answer = step()
-    if (answer !== WAIT) return answer
-    await tx.blocker!.ready()
-  }
-}
-
 export interface Entry<T> {
   readonly value: T
   /** Of the commit that wrote it. */
@@ -134,7 +125,7 @@ export interface Entry<T> {
 
 /** An entry at the transaction's snapshot, its own earlier statements' writes included. */
 export async function entry<T>(tx: Transaction, key: Uint8Array): Promise<Entry<T> | undefined> {
-  if ((await settled(tx, () => tx.get(key))) !== ROW) return undefined
+  if ((await settle(tx, () => tx.get(key))) !== ROW) return undefined
   const { slab, valueStart, valueEnd, timestamp } = tx.found
   return { value: JSON.parse(decoder.decode(slab.bytes.subarray(valueStart, valueEnd))) as T, at: timestamp }
 }
@@ -153,7 +144,7 @@ export async function rowTime(
   own: string,
 ): Promise<RowTime | undefined> {
   const stamp = await entry<Partial<RowTime>>(tx, stampKey(table, row))
-  if ((await settled(tx, () => tx.get(row))) === ROW) {
+  if ((await settle(tx, () => tx.get(row))) === ROW) {
     // A row and the stamp of the event that wrote it are of one commit.
     const { timestamp } = tx.found
     if (timestamp !== stamp?.at) return { at: timestamp, origin: own }
@@ -165,7 +156,7 @@ export async function rowTime(
 
 /** What this cluster's events are told by; undefined before the first table is bridged. */
 export async function originOf(tx: Transaction): Promise<string | undefined> {
-  if ((await settled(tx, () => tx.getLatest(originKey))) !== ROW) return undefined
+  if ((await settle(tx, () => tx.getLatest(originKey))) !== ROW) return undefined
   const { slab, valueStart, valueEnd } = tx.found
   return decoder.decode(slab.bytes.subarray(valueStart, valueEnd))
 }

@@ -14,6 +14,7 @@ import { resolve } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import type { Violation } from '../history.ts'
 import type { Plan } from '../quorum/plan.ts'
+import type { SimulationName } from '../simulations.ts'
 import type { Wishes } from '../swarm/draw.ts'
 
 export interface Edit {
@@ -34,6 +35,8 @@ export interface Plant {
   readonly quorum?: Partial<Plan>
   /** Runs the change feed simulation instead of the swarm. */
   readonly feed?: boolean
+  /** Runs this simulation instead of the swarm. */
+  readonly simulation?: SimulationName
   /** Plays a golden script of src/replication/raft instead of the seeds: what random runs do not come upon. */
   readonly script?: string
   /** What those say who guard what it breaks: it is found when this matches `kind: message` of a violation. */

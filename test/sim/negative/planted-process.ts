@@ -24,6 +24,7 @@ if (bug !== undefined) plant(bug)
 const { runSeed } = await import('../swarm/run.ts')
 const { runQuorumSeed } = await import('../quorum/run.ts')
 const { runFeedSeed } = await import('../feed/run.ts')
+const { simulations } = await import('../simulations.ts')
 const { play } = await import('../../../src/replication/raft/script.harness.ts')
 const scripts = join(import.meta.dirname, '../../../src/replication/raft/golden')
 
@@ -34,8 +35,9 @@ function cpuSeconds(): number {
 }
 
 async function run({ wishing, seed }: Order): Promise<readonly Violation[]> {
-  const { wishes, seconds = 30, script, quorum, feed } = plants.find(({ name }) => name === wishing)!
+  const { wishes, seconds = 30, script, quorum, feed, simulation } = plants.find(({ name }) => name === wishing)!
   if (script !== undefined) return playAll(script)
+  if (simulation !== undefined) return (await simulations[simulation]({ seed, seconds })).violations
   if (feed) return (await runFeedSeed(seed, seconds)).violations
   if (quorum !== undefined) return (await runQuorumSeed({ seed, seconds, plan: quorum })).violations
   return (await runSeed({ seed, seconds, wishes, hasty: true, leastCommitted: 0, leastFaults: 0 })).violations

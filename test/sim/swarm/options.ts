@@ -2,6 +2,7 @@
  * The command line of the suite, and the command that replays a seed: words in, wishes out, and back.
  */
 import { parseArgs } from 'node:util'
+import { type SimulationName, simulations } from '../simulations.ts'
 import { type Shape, type WorkloadName, workloadNames } from '../workloads/index.ts'
 import type { Wishes } from './draw.ts'
 import { type FaultName, faultNames } from './nemesis.ts'
@@ -15,8 +16,8 @@ export interface SuiteOptions {
   readonly jobs: number | undefined
   readonly wishes: Wishes
   readonly verbose: boolean
-  /** Runs the quorum table simulation instead of the swarm. */
-  readonly quorum?: boolean
+  /** Runs this simulation instead of the swarm. */
+  readonly simulation?: SimulationName | undefined
 }
 
 /** Raises on words that it does not know. */
@@ -43,11 +44,11 @@ export function parseOptions(args: readonly string[]): SuiteOptions {
     return words as T[] | undefined
   }
   const isolations = ['read committed', 'repeatable read', 'serializable'] as const
-  const quorum = values.workload === 'quorum'
-  if (quorum && (values.faults ?? values.isolation ?? values.nodes) !== undefined)
-    throw new Error('the quorum workload takes no --faults, --isolation or --nodes')
+  const simulation = Object.keys(simulations).find((name): name is SimulationName => name === values.workload)
+  if (simulation && (values.faults ?? values.isolation ?? values.nodes) !== undefined)
+    throw new Error(`the ${simulation} workload takes no --faults, --isolation or --nodes`)
   return {
-    quorum,
+    simulation,
     seeds: Number(values.seeds),
     from: Number(values.from),
     seed: values.seed,
@@ -55,7 +56,7 @@ export function parseOptions(args: readonly string[]): SuiteOptions {
     jobs: values.jobs === undefined ? undefined : Number(values.jobs),
     verbose: values.verbose,
     wishes: {
-      workloads: quorum ? undefined : known<WorkloadName>(values.workload, workloadNames, 'workload'),
+      workloads: simulation ? undefined : known<WorkloadName>(values.workload, workloadNames, 'workload'),
       faults: known<FaultName>(values.faults, faultNames, 'fault'),
       isolation: known<Shape['isolation']>(values.isolation, isolations, 'isolation')?.[0],
       nodes: values.nodes === undefined ? undefined : Number(values.nodes),
@@ -66,10 +67,10 @@ export function parseOptions(args: readonly string[]): SuiteOptions {
 /** What replays a seed under the same options. */
 export function replayCommand(
   seed: string,
-  { seconds, wishes, quorum }: Pick<SuiteOptions, 'seconds' | 'wishes' | 'quorum'>,
+  { seconds, wishes, simulation }: Pick<SuiteOptions, 'seconds' | 'wishes' | 'simulation'>,
 ): string {
   const words = ['npm run sim --', `--seed ${seed}`]
-  if (quorum) words.push('--workload quorum')
+  if (simulation) words.push(`--workload ${simulation}`)
   if (seconds !== 30) words.push(`--seconds ${seconds}`)
   if (wishes.workloads !== undefined) words.push(`--workload ${wishes.workloads.join(',')}`)
   if (wishes.faults !== undefined) words.push(`--faults ${wishes.faults.join(',')}`)

@@ -7,7 +7,7 @@
  * Not here: which seeds (main.ts).
  */
 import type { Violation } from '../history.ts'
-import { runQuorumSeed } from '../quorum/run.ts'
+import { type SimulationName, simulations } from '../simulations.ts'
 import type { Wishes } from './draw.ts'
 import { runSeed } from './run.ts'
 
@@ -15,7 +15,7 @@ export interface SeedOrder {
   readonly seed: string
   readonly seconds: number
   readonly wishes: Wishes
-  readonly quorum?: boolean
+  readonly simulation?: SimulationName | undefined
   /** Runs it again: the trace must be the same. */
   readonly twice: boolean
   readonly leastCommitted: number
@@ -36,7 +36,7 @@ export interface SeedReport {
 
 async function carryOut(order: SeedOrder): Promise<SeedReport> {
   const started = process.hrtime.bigint()
-  const run = order.quorum ? runQuorumSeed : runSeed
+  const run = order.simulation ? simulations[order.simulation] : runSeed
   const { seed, summary, violations, committed, faults, simulatedMs, hash } = await run(order)
   const all = [...violations]
   let simulated = simulatedMs

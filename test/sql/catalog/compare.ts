@@ -31,7 +31,12 @@ function cell(value: string | null): string {
 export function normalRows(answer: Answer): string[] {
   // Listings of pg_catalog include LatticeDB's own views.
   return (answer.rows ?? [])
-    .filter((row) => !row.some((value) => /^lattice_(jobs|ring|hints|repairs|tombstones)$/.test(String(value))))
+    .filter(
+      (row) =>
+        !row.some((value) =>
+          /^lattice_(jobs|peers|stream_tables|conflicts|quarantine|ring|hints|repairs|tombstones)$/.test(String(value)),
+        ),
+    )
     .map((row) => row.map(cell).join(' │ '))
     .sort()
 }

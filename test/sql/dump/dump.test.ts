@@ -22,6 +22,7 @@ const behaviour = [
   ['table spent', 'ann|9007199254740995.10\n'],
   ['update shop.todo set votes = votes + 1 returning *', '1|a|4|{x}\n'],
   [`update shop.hits set n = n + 1 where site = 'a' and day = 1 returning at, n, extra`, '2|2|4\n1|7|4\n'],
+  ['update stock set count = count + 1 returning *', 'tea|2\n'],
   ['insert into shop.account values (1, 2, 0)', ''],
   [`create table changes ("row" jsonb) with (replication = local); select "row"->'id' from changes`, '2\n'],
   [`select attstorage, attcompression from pg_attribute where attname = 'notes'`, 'x|p\n'],

@@ -89,3 +89,10 @@ create publication everything for all tables with (publish = 'insert, truncate')
 create publication listed for table published (id, code) where (n > 1 and code <> 'x') with (publish_via_partition_root);
 create publication by_schema for tables in schema published;
 comment on publication listed is 'for the warehouse';
+
+create table stock (sku text primary key, count int check (count >= 0)) with (replication = stream);
+create function lowest(a stock, b stock) returns stock immutable language sql as 'select a.sku, least(a.count, b.count)';
+alter table stock set (conflict = 'lowest');
+create index on stock (count);
+create table shop.notes (id int primary key, body text) with (replication = stream, conflict = keep_both);
+insert into stock values ('tea', 1);

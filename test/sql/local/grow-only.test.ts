@@ -205,7 +205,7 @@ test('what stores cannot see to is refused, and said what to do', async () => {
     'create table r (a text, b text, primary key (a, b)) with (replication = local)',
     'create temp table r (a int) with (replication = local)',
     'create table r with (replication = local) as select 1 as a',
-    'create table r (a int) with (replication = stream)',
+    'create table r (a int) with (replication = gossip)',
     'create table r (a text references sale)',
     'update sale set cents = 1',
     'delete from sale',

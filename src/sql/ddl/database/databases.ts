@@ -5,6 +5,7 @@
  */
 import { DbError, type Step } from '../../../base/index.ts'
 import type { DatabaseDescriptor } from '../../catalog/descriptors.ts'
+import { storagesOf } from '../../catalog/descriptors.ts'
 import { awaited } from '../../execute/awaited.ts'
 import { newDatabase, type UsersRequest, usersTopic } from '../../session/database/database.ts'
 import { requireSignal } from '../../session/signals.ts'
@@ -127,7 +128,7 @@ function* drop(session: DdlContext, node: any): Command {
   // Somebody else may have dropped it meanwhile.
   if (!session.database.knows(database.oid)) throw new Outdated()
   for (const { kind, oid, sub, descriptor } of objectsOf(session.database.catalog(database.oid), new Set())) {
-    if (descriptor.kind === 'relation') session.dropStorage(descriptor.storage)
+    if (descriptor.kind === 'relation') for (const id of storagesOf(descriptor)) session.dropStorage(id)
     session.changeIn(database.oid, kind, oid, undefined, sub)
   }
   for (const s of session.catalog.settings())

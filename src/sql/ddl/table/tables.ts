@@ -58,7 +58,7 @@ function* create(session: DdlContext, node: any, text: string): Command {
     throw new DbError('invalid_object_definition', 'cannot create partitioned table as inheritance child')
   if (node.partbound) {
     const partition = yield* createPartition(session, node, schema.oid, temporary)
-    requireCapability({ ...partition, partitionOf: undefined }, 'partitioning', 'PARTITION OF')
+    requireCapability(partition, 'partitioning', 'PARTITION OF', { relkind: 'r', options: partition.options })
     yield* tableCreated(session, partition)
   } else if (node.ofTypename) {
     const { ofType, tableElts } = typedDefinition(session, node)

@@ -34,7 +34,7 @@ export interface ScanOptions {
 }
 
 /** Attribute numbers of the pseudo columns, as in plan/expressions/compile.ts. */
-const presenceColumn = -100
+export const presenceColumn = -100
 const keyColumn = -101
 const xminColumn = -2
 const tableoidColumn = -6

@@ -18,6 +18,7 @@ import {
   type StoredChange,
 } from '../../catalog/catalog-store.ts'
 import type { DatabaseDescriptor, Descriptor, RoleDescriptor, SchemaDescriptor } from '../../catalog/descriptors.ts'
+import { storagesOf } from '../../catalog/descriptors.ts'
 import { withoutHeirs } from '../../catalog/inheritance.ts'
 import { Rights } from '../../catalog/privileges.ts'
 import { CatalogTypes } from '../../catalog/type-lookup.ts'
@@ -27,6 +28,7 @@ import { storageSpan } from '../../execute/tables.ts'
 import type { SqlEvents } from '../../local-port.ts'
 import type { SqlQuorum } from '../../quorum-port.ts'
 import type { ConnectOptions, SqlDatabase, SqlSession } from '../../session-api.ts'
+import type { StreamOptions } from '../../stream-port.ts'
 import { timestamptzOid } from '../../types/oids.ts'
 import { builtinType } from '../../types/registry.ts'
 import { plainContext, type Type, type TypeContext } from '../../types/type.ts'
@@ -59,6 +61,7 @@ export interface DatabaseOptions {
   readonly events?: SqlEvents
   /** The replica and coordinators of quorum tables. */
   readonly quorum?: SqlQuorum
+  readonly streams?: StreamOptions | undefined
 }
 
 /** Object ids of users' objects start here, as in PostgreSQL. */
@@ -302,7 +305,7 @@ export class Database implements SqlDatabase {
 
   /** @param at when the catalog was as `stored`. */
   async #reclaimMissed(stored: readonly StoredChange[], at: Timestamp): Promise<void> {
-    const named = new Set(stored.flatMap(({ descriptor: d }) => (d?.kind === 'relation' ? d.storage : [])))
+    const named = new Set(stored.flatMap(({ descriptor: d }) => (d?.kind === 'relation' ? storagesOf(d) : [])))
     try {
       this.reclaim(await deadStorages(this.store.engine, firstOid, named, at))
     } catch (error) {

@@ -1,6 +1,7 @@
 /** Table locks, read-only checks and schema fences for a plan that is about to run. */
 import { type Step, WAIT } from '../../../base/index.ts'
 import { rowExclusive } from '../../../transaction/index.ts'
+import { admitStatement } from '../../execute/participant.ts'
 import type { Plan } from '../../plan/plan.ts'
 import type { StatementContext } from '../contexts.ts'
 
@@ -22,6 +23,7 @@ export function* lockedPlan(session: StatementContext, make: () => Plan): Genera
       }
     }
     if (waited) continue
+    while (admitStatement(session, tx, plan.locks) === WAIT) yield WAIT
     relyOnWritten(session, plan)
     return plan
   }

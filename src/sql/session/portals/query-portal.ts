@@ -7,6 +7,7 @@ import { DbError, END, ROW, type Step, WAIT, YIELD } from '../../../base/index.t
 import { rerunStatement } from '../../../transaction/index.ts'
 import { runChecks } from '../../execute/constraints/checks.ts'
 import { Execution, suspended } from '../../execute/execution.ts'
+import { admitStatement } from '../../execute/participant.ts'
 import { rowBytes } from '../../execute/row-bytes.ts'
 import type { Plan } from '../../plan/plan.ts'
 import type { Field, Portal, RowSink } from '../../session-api.ts'
@@ -260,7 +261,7 @@ export class QueryPortal implements Portal {
       }
       this.#lock++
     }
-    return ROW
+    return admitStatement(session, tx, locks) === WAIT ? WAIT : ROW
   }
 
   #start(maxRows: number): void {

@@ -124,7 +124,21 @@ function load(): void {
     '0',
     '2147483647',
   )
-  own('lattice.consistency', 'enum', 'quorum', 'Sets how many replicas of a quorum table must respond.')
+  own(
+    'lattice.consistency',
+    'enum',
+    'quorum',
+    'Sets how many replicas of a quorum table, or peers of a stream table, must respond.',
+  )
+  own(
+    'lattice.peer_timeout',
+    'integer',
+    '5000',
+    'Sets how long a statement waits for the peers of stream tables.',
+    '1',
+    '3600000',
+    'ms',
+  )
   restrict('lattice.consistency', [...consistencyLevels])
   own(
     'lattice.slot_retention',
@@ -233,6 +247,11 @@ export class Settings {
     return this.#values.has(name.toLowerCase())
   }
 
+  /** Returns the value that SET, the role or the connection gave, but not the built-in default. `name` is lower case. */
+  explicit(name: string): string | undefined {
+    return this.#values.get(name) ?? this.#initial.get(name)
+  }
+
   /** As SHOW prints it: with a unit where there is one. */
   show(name: string): string {
     const value = this.get(name)
@@ -256,6 +275,7 @@ export class Settings {
       disabled: new Set(planWays.filter((way) => !this.on(`enable_${way}`))),
       replica: this.get('session_replication_role') === 'replica',
       rowSecurity: this.on('row_security'),
+      peerFallback: this.get('lattice.consistency') === 'one',
     }
     return this.#planning
   }

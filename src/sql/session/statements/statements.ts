@@ -11,6 +11,7 @@ import { type BindContext, ParameterTypes, planWays } from '../../bind/context.t
 import { bindModifyNode } from '../../bind/modify.ts'
 import { bindSelectNode } from '../../bind/select.ts'
 import type { Catalog } from '../../catalog/catalog.ts'
+import type { RelationDescriptor } from '../../catalog/descriptors.ts'
 import { findRelation } from '../../catalog/names.ts'
 import type { Node } from '../../parse/parser.ts'
 import { parse, type RawStatement } from '../../parse/parser.ts'
@@ -90,6 +91,8 @@ const planSettings = new Set([
   ...planWays.map((way) => `enable_${way}`),
 ])
 
+const hasPeers = ({ streamName }: RelationDescriptor): boolean => streamName !== undefined
+
 export class StatementCache {
   readonly #session: Session
   /** By text of a script: its parse. */
@@ -108,7 +111,8 @@ export class StatementCache {
   }
 
   settingChanged(name: string): void {
-    if (planSettings.has(name)) this.settingsVersion = ++this.#versions
+    const plansFallback = name === 'lattice.consistency' && this.#session.catalog.relationsWhere(hasPeers).length > 0
+    if (planSettings.has(name) || plansFallback) this.settingsVersion = ++this.#versions
   }
 
   /** The version of settings that a function lays over those of another version: the same for the same ones. */

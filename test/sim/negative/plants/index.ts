@@ -9,6 +9,7 @@ import { quorumPlants } from './quorum.ts'
 import { raftPlants } from './raft.ts'
 import { sqlPlants } from './sql.ts'
 import { storagePlants } from './storage.ts'
+import { streamPlants } from './stream.ts'
 import { transactionPlants } from './transactions.ts'
 
 export const plants: readonly Plant[] = [
@@ -20,4 +21,5 @@ export const plants: readonly Plant[] = [
   ...sqlPlants,
   ...quorumPlants,
   ...feedPlants,
+  ...streamPlants,
 ]

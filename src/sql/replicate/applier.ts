@@ -1,0 +1,171 @@
+/**
+ * The applier that bridges and stream tables share. It writes other peers' rows with INSERT … ON CONFLICT DO UPDATE and
+ * DELETE, many rows to a statement, so indexes, constraints and replica triggers work as for any write.
+ */
+import { type Step, WAIT } from '../../base/index.ts'
+import { forUpdate } from '../../transaction/index.ts'
+import { quoteIdentifier } from '../bind/type-name.ts'
+import type { Catalog } from '../catalog/catalog.ts'
+import type { RelationDescriptor } from '../catalog/descriptors.ts'
+import { Execution } from '../execute/execution.ts'
+import { lock } from '../execute/modify/row-locks.ts'
+import type { Writing } from '../execute/modify/row-writer.ts'
+import { forEachPrefetched } from '../execute/prefetch.ts'
+import { parse } from '../parse/parser.ts'
+import type { Database } from '../session/database/database.ts'
+import { ownSession } from '../session/database/internal-sessions.ts'
+import { lockedPlan } from '../session/portals/plan-locks.ts'
+import { runPlan } from '../session/portals/run-plan.ts'
+import type { Session } from '../session/session.ts'
+import type { PreparedStatement } from '../session/statements/statements.ts'
+import type { Value } from '../types/type.ts'
+
+/** A row's values by attribute number − 1. */
+export type Values = readonly Value[]
+
+/** Rows per statement. Few sizes keep the plans few. */
+const statementSizes = [256, 32, 4, 1]
+const maxParameters = 4096
+
+/** Returns a session in which only ENABLE REPLICA and ENABLE ALWAYS triggers fire. */
+export function applierSession(database: Database, databaseOid: number, role: number): Session {
+  const session = ownSession(database, databaseOid, role)
+  session.settings.initialize('session_replication_role', 'replica')
+  session.settings.initialize('default_transaction_isolation', 'read committed')
+  session.settings.initialize('default_transaction_read_only', 'off')
+  session.settings.initialize('enable_seqscan', 'off')
+  return session
+}
+
+/** Runs steps to their end. After a WAIT it waits for the blocker that `holder` has then. */
+export async function drive<T>(
+  database: Pick<Database, 'io'>,
+  holder: { readonly blocker: { ready(): Promise<void> } | undefined },
+  steps: Writing<T>,
+): Promise<T> {
+  try {
+    for (;;) {
+      const { done, value } = steps.next()
+      if (done) return value
+      await (value === WAIT ? holder.blocker!.ready() : database.io.tasks.yield())
+    }
+  } finally {
+    steps.return(undefined as T)
+  }
+}
+
+export function* commit(session: Session): Writing {
+  for (let step: Step; (step = session.commit()) === WAIT; ) yield step
+}
+
+export function qualifiedName(catalog: Catalog, object: { readonly schema: number; readonly name: string }): string {
+  return `${quoteIdentifier(catalog.schema(object.schema)?.name ?? '')}.${quoteIdentifier(object.name)}`
+}
+
+/** Its steps run in the session's transaction, and set the session's blocker. */
+export class Applier {
+  readonly session: Session
+  readonly #statements = new Map<string, PreparedStatement>()
+  #catalog: Catalog | undefined
+
+  constructor(session: Session) {
+    this.session = session
+  }
+
+  /** Locks rows, present or not, and begins a statement that sees their newest versions. */
+  *lock(keys: readonly Uint8Array[]): Writing {
+    const { session } = this
+    const x = new Execution(0, [], session.transaction(), session)
+    x.startSlice()
+    for (const step of forEachPrefetched(x, keys, (key) => lock(x, key, forUpdate))) {
+      session.blocker = x.blocker
+      yield step
+      x.startSlice()
+    }
+    session.startStatement()
+  }
+
+  /** Inserts or replaces rows with distinct keys. Columns that are not listed get their defaults. */
+  upsert(table: RelationDescriptor, columns: readonly number[], rows: readonly Values[]): Writing {
+    return this.#write(table, 'upsert', columns, rows, (values) => {
+      const key = keyOf(table)
+      const others = table.columns.filter((c) => !c.dropped && c.generated === undefined && !key.includes(c.number))
+      const assignments = others.map(({ name }) => `${quoteIdentifier(name)} = excluded.${quoteIdentifier(name)}`)
+      return `INSERT INTO ${qualifiedName(this.session.catalog, table)} (${namesOf(table, columns)})
+        OVERRIDING SYSTEM VALUE ${values} ON CONFLICT (${namesOf(table, key)})
+        DO ${others.length === 0 ? 'NOTHING' : `UPDATE SET ${assignments}`}`
+    })
+  }
+
+  /** Deletes the rows that have the keys of these rows. */
+  delete(table: RelationDescriptor, rows: readonly Values[]): Writing {
+    const key = keyOf(table)
+    return this.#write(table, 'delete', key, rows, (values) => {
+      const equal = namesOf(table, key).map((name) => `t.${name} = v.${name}`)
+      return `DELETE FROM ${qualifiedName(this.session.catalog, table)} t
+        USING (${values}) v (${namesOf(table, key)}) WHERE ${equal.join(' AND ')}`
+    })
+  }
+
+  /** Runs a statement and returns its rows. `name` identifies the result of `text` under the current catalog. */
+  *query(name: string, text: () => string, types: readonly number[], values: Values): Writing<readonly Values[]> {
+    const { session } = this
+    const plan = yield* lockedPlan(session, () => {
+      if (this.#catalog !== session.catalog) this.#statements.clear()
+      this.#catalog = session.catalog
+      let statement = this.#statements.get(name)
+      if (statement === undefined) {
+        const sql = text()
+        statement = session.statementCache.prepare(sql, parse(sql)[0], types)
+        this.#statements.set(name, statement)
+      }
+      return session.statementCache.planOf(statement)
+    })
+    return (yield* runPlan(session, plan, plan.fields ?? [], values)).rows
+  }
+
+  /** Runs this applier's steps from within another statement, which does not see their writes. */
+  *nested<T>(x: Execution, steps: Writing<T>): Writing<T> {
+    const resume = x.tx.suspendStatement()
+    try {
+      for (;;) {
+        const { done, value } = steps.next()
+        if (done) return value
+        x.blocker = this.session.blocker
+        yield value
+      }
+    } finally {
+      resume()
+    }
+  }
+
+  *#write(
+    table: RelationDescriptor,
+    verb: string,
+    columns: readonly number[],
+    rows: readonly Values[],
+    text: (values: string) => string,
+  ): Writing {
+    for (let done = 0; done < rows.length; ) {
+      const size = statementSizes.find((n) => n <= rows.length - done && n * columns.length <= maxParameters)!
+      const types: number[] = []
+      const values: Value[] = []
+      for (const end = done + size; done < end; done++)
+        for (const number of columns) {
+          types.push(table.columns[number - 1].type)
+          values.push(rows[done][number - 1])
+        }
+      const list = (): string =>
+        `VALUES ${Array.from({ length: size }, (_, row) => `(${columns.map((_, i) => `$${row * columns.length + i + 1}`)})`)}`
+      yield* this.query(`${verb} ${table.oid} ${size} ${columns}`, () => text(list()), types, values)
+    }
+  }
+}
+
+function keyOf(table: RelationDescriptor): readonly number[] {
+  return table.constraints.find(({ type }) => type === 'p')!.columns
+}
+
+function namesOf(table: RelationDescriptor, columns: readonly number[]): string[] {
+  return columns.map((number) => quoteIdentifier(table.columns[number - 1].name))
+}

@@ -1,0 +1,58 @@
+/** A whole cluster as one peer: through any node, with split tables and failovers. */
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { sim, simCluster } from '../../../src/testing/index.ts'
+import { rowsOf } from '../quorum/rows.ts'
+
+const schema = 'create table stock (id int primary key, count int) with (replication = stream, conflict = keep_both)'
+
+test(
+  'a cluster and a single node converge across splits and failovers, and apply whole transactions',
+  sim({ nodes: 3, seeds: 2, broker: true, peerName: 'office' }, async (office) => {
+    await using shop = await simCluster({ nodes: 1, broker: true, peerName: 'shop', beside: office })
+    const till = rowsOf(shop.connect(1))
+    const anyNode = (text: string) => rowsOf(office.connect(office.random.pick(office.alive)))(text)
+    await till(schema)
+    await anyNode(schema)
+    await office.splitAt('stock', 1000)
+    await office.transferPartition(1, 2)
+    const pair = (id: number) => `insert into stock values (${id}, 1), (${1000 + id}, -1)`
+    for (let round = 0; round < 6; round++) {
+      for (let i = 0; i < 5; i++) {
+        await anyNode(pair(10 * round + i))
+        await till(pair(500 + 10 * round + i))
+        for (const rows of [till, anyNode])
+          assert.deepEqual(await rows('select coalesce(sum(count), 0)::int from stock'), ['0'])
+      }
+      const victim = office.random.pick(office.alive)
+      await office.crash(victim)
+      await office.advance('4s')
+      await anyNode(`update stock set count = count where id = ${10 * round}`)
+      await office.restart(victim)
+    }
+    const count = 'select count(*)::int from stock'
+    await office.until(async () => `${await till(count)} ${await anyNode(count)}` === '120 120')
+
+    office.broker.stop()
+    await till('update stock set count = 5 where id = 1001')
+    await anyNode('update stock set count = 6 where id = 1001')
+    office.broker.start()
+    await office.until(async () => (await anyNode('select * from lattice_conflicts')).length === 2)
+    for (const node of office.nodes) {
+      const rows = rowsOf(office.connect(node))
+      await office.until(
+        async () => String(await rows('select name || state from lattice_peers')) === 'officeonline,shoponline',
+      )
+      await till(`insert into stock values (${5000 + node}, 0)`)
+      const { rowCount } = await office
+        .connect(node)
+        .query('select * from stock where id >= 5000', [], { consistency: 'all' })
+      assert.equal(rowCount, node)
+    }
+    await anyNode("select lattice_resolve_conflict(relid, key, version) from lattice_conflicts where peer = 'shop'")
+    const [token] = await anyNode('select lattice_stream_position()')
+    await till(`select lattice_stream_wait('${token}')`)
+    assert.deepEqual(await till('select count from stock where id = 1001'), ['5'])
+    assert.deepEqual(await anyNode('select lattice_stream_check()::int'), ['0'])
+  }),
+)

@@ -40,6 +40,8 @@ export const formats = {
   snappy: { title: 'Snappy block', current: 1, oldest: 1, media: ['feature'] },
   /** The NODE and PEERS files. */
   identity: { title: 'node identity', current: 2, oldest: 1, media: ['disk'] },
+  /** The FENCED and REPLACED files of recovery after quorum loss. */
+  fence: { title: 'fence', current: 1, oldest: 1, media: ['disk', 'peer'] },
   /** Log entries of a standalone node, including the parts of large commits. */
   standaloneLog: { title: 'standalone log entry', current: 1, oldest: 1, media: ['disk'] },
 
@@ -67,7 +69,7 @@ export const formats = {
 
   /**
    * The cluster version (cluster/cluster-version.ts). A release that changes any peer format raises it, and writes the
-   * new format only once that cluster version is active.
+   * new format only once that cluster version is active (version-gate.ts).
    */
   cluster: { title: 'cluster', current: 2, oldest: 2, media: ['peer'] },
   /** The handshake and frames between nodes. */

@@ -104,6 +104,7 @@ export class JobRunner {
 
   /** Writes a job's record. The job starts when the transaction commits. */
   create(tx: Transaction, spec: JobSpec): void {
+    this.#store.versionGate.requireJobKind(spec.kind)
     const createdMicros = this.#io.clock.wallMicros()
     const record: JobRecord = { ...spec, ...this.#newLease(), state: 'running', attempt: 1, createdMicros }
     putRecord(tx, record)

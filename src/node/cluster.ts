@@ -31,8 +31,8 @@ import {
   serviceTransaction,
 } from '../cluster/index.ts'
 import { ByteWriter } from '../encoding/index.ts'
-import { type Io, readText, writeText } from '../io/index.ts'
-import { ClockGuard, decodeRoute, encodeRoute, firstKey, Host } from '../replication/index.ts'
+import { type Io, writeText } from '../io/index.ts'
+import { ClockGuard, decodeRoute, encodeRoute, Host } from '../replication/index.ts'
 import {
   type CommitLog,
   type CompactionStrategy,
@@ -42,6 +42,7 @@ import {
   openSelectedEngine,
   selectEngine,
 } from '../storage/index.ts'
+import { holdVersions, isUnfinalized } from '../storage/unfinalized.ts'
 import { ClusterStore, LockOwner, TransactionMachine } from '../transaction/index.ts'
 import {
   type JoinOptions,
@@ -54,6 +55,9 @@ import {
   type SeedAddress,
 } from '../wire/index.ts'
 import { Controller } from './controller.ts'
+import { Fencing, refuseFenced } from './fencing.ts'
+import { peersFile, readPeers } from './known-peers.ts'
+import { raiseVersions } from './raise-versions.ts'
 import { searchSeeds } from './seed-search.ts'
 import { prepareConversion, releaseStandaloneLog } from './standalone-conversion.ts'
 import type { OpenedStore } from './store.ts'
@@ -67,7 +71,6 @@ const housekeepingMs = 5_000
 const snapshotTopic = 'snapshot '
 /** A node that was removed is talked to for so long. */
 const forgetAfterMs = 10_000
-const peersFile = 'PEERS'
 /** Transactions numbered out of one identifier. */
 const transactionsPerIdentifier = 0x20_0000
 
@@ -143,6 +146,7 @@ class Opening {
   #membership!: Membership
   #version!: ClusterVersion
   readonly #supported: VersionRange
+  #fencing: Fencing | undefined
   #started = false
   #clusterId = ''
 
@@ -154,6 +158,7 @@ class Opening {
 
   async open(): Promise<OpenedCluster> {
     const { io, directory, cacheBytes, segmentBytes, memtableBytes, logBudgetBytes, keptEntries } = this.#options
+    await refuseFenced(io, directory)
     await this.#checkClusterVersion()
     const name = await selectEngine(io, directory, this.#options)
     const log = await openCommitLog({ io, directory, segmentBytes, budgetBytes: logBudgetBytes })
@@ -166,7 +171,10 @@ class Opening {
     releaseStandaloneLog(log)
     const { identity } = file
     this.#clusterId = identity.clusterId
-    this.#version = new ClusterVersion(io, file, this.#supported)
+    let raising: Promise<void> | undefined
+    const raise = () => (raising ??= raiseVersions(io, directory).finally(() => (raising = undefined)))
+    this.#version = new ClusterVersion(io, file, this.#supported, raise)
+    if (this.#version.gate.finalized && (await isUnfinalized(io, directory))) await raise()
     this.#allocator = new IdentifierAllocator(file)
     await this.#allocator.ready()
     const transport = await this.#listen(identity)
@@ -177,7 +185,11 @@ class Opening {
     )
     this.#membership = this.#startMembership(transport, identity, known)
     if (!fresh) this.#search(identity)
+    const fencing = this.#openFencing(identity)
+    fencing.start(this.#membership)
+    this.#opened.push(async () => fencing.stop())
     const machine = new TransactionMachine(engine, clock, io)
+    machine.versionGate = this.#version.gate
     const relay = new Relay({
       transport,
       peers: () => this.#peers(),
@@ -211,6 +223,7 @@ class Opening {
       roundTripMs: (node) => this.#membership.roundTripMs(node),
       snapshots: (own) => this.#exchangeSnapshots(own),
     })
+    store.versionGate = this.#version.gate
     this.#opened.push(async () => store.stop())
     this.#follow(host, store, transport)
     await host.open()
@@ -259,11 +272,23 @@ class Opening {
     })
   }
 
+  /** Refuses a directory of a later cluster version, and holds back the formats of one that may be of an earlier version. */
   async #checkClusterVersion(): Promise<void> {
-    const { io, directory } = this.#options
-    const found = (await readIdentity(io, directory))?.clusterVersion ?? 0
+    const { io, directory, seeds } = this.#options
+    const identity = await readIdentity(io, directory)
+    const founds = identity === undefined && seeds.length === 0
+    const found = founds ? this.#supported.current : (identity?.clusterVersion ?? 0)
     if (found > this.#supported.current)
       checkVersion({ ...formats.cluster, ...this.#supported }, found, `the cluster of the directory ${directory}`)
+    if (found >= formats.cluster.current) return
+    const isStandalone = identity === undefined && (await io.disk.list(directory)).includes('FORMAT')
+    if (!isStandalone) await holdVersions(io, directory)
+  }
+
+  /** Names the option of this node that the previous release could not open a directory with. */
+  #newFeature(): string | undefined {
+    const { engine = 'lsm' } = this.#options
+    return engine === 'lsm' ? undefined : `the ${engine} storage engine`
   }
 
   /** Who we are: as the directory says, or new in a cluster, or the first of one. */
@@ -293,12 +318,15 @@ class Opening {
       }
       return { file: await IdentityFile.create(io, directory, identity), known: [], fresh: true }
     }
-    const attributes = { locality, node: this.#options.nodeId }
+    const feature = this.#newFeature()
+    const attributes = { locality, node: this.#options.nodeId, feature }
+    // A seed of the previous release ignores `feature`, but refuses these versions.
+    const clusterVersions = feature ? { ...this.#supported, oldest: this.#supported.current } : this.#supported
     const { host, port } = this.#options.advertise ?? peer
-    const joining = { token, host, port, attributes, certificates, insecure, clusterVersions: this.#supported }
-    const { clusterId, nodeId, range, members } = await joinCluster(io, seeds, joining)
+    const joining = { token, host, port, attributes, certificates, insecure, clusterVersions }
+    const { clusterId, nodeId, range, members, clusterVersion } = await joinCluster(io, seeds, joining)
     if (range === undefined) throw new DbError('protocol_violation', 'the seed node allocated no identifiers')
-    const file = await IdentityFile.create(io, directory, { clusterId, nodeId, token, ranges: [range] })
+    const file = await IdentityFile.create(io, directory, { clusterId, nodeId, token, ranges: [range], clusterVersion })
     io.log.info('joined-cluster', { cluster: clusterId, node: nodeId })
     return { file, known: members, fresh: true }
   }
@@ -412,10 +440,14 @@ class Opening {
   /** Takes a node in: a node id for good, half of our unused identifiers, whom we know. */
   async #sponsor({ token, certificateNode, attributes }: JoinRequest): Promise<JoinReply> {
     // Before this node serves: when all start at once, they have to find each other first.
-    if (attributes.cluster !== undefined) return this.#recognize(attributes)
+    if (attributes.cluster !== undefined) {
+      await this.#fencing?.check(attributes)
+      return this.#recognize(attributes)
+    }
     const store = this.#store
     if (store === undefined)
       throw new DbError('cannot_connect_now', 'this node is starting', { hint: 'Try again in a moment.' })
+    if (typeof attributes.feature === 'string') this.#version.gate.check(attributes.feature)
     const asked = certificateNode ?? (Number.isSafeInteger(attributes.node) ? (attributes.node as number) : undefined)
     const nodeId = await this.#book(store, token, asked)
     if (certificateNode !== undefined && nodeId !== certificateNode) {
@@ -424,7 +456,13 @@ class Opening {
       })
     }
     const range = await this.#allocator.split()
-    return { clusterId: this.#clusterId, nodeId, range, members: this.#membership.members }
+    return {
+      clusterId: this.#clusterId,
+      nodeId,
+      range,
+      members: this.#membership.members,
+      clusterVersion: this.#version.active,
+    }
   }
 
   /** A node that was here before looks for the cluster: whom we know, if it is ours. */
@@ -479,7 +517,8 @@ class Opening {
   /** Where to find the cluster again: whom we knew, and whom the given members know. Raises what they refuse with. */
   async #findPeers(identity: IdentityFile['identity']): Promise<Member[]> {
     const { io, seeds } = this.#options
-    const known = await this.#readPeers()
+    const known = await readPeers(io, this.#options.directory)
+    await this.#openFencing(identity).probe([...known.map(({ host, peerPort: port }) => ({ host, port })), ...seeds])
     if (seeds.length === 0) return known
     try {
       const { members } = await joinCluster(io, seeds, { ...this.#greeting(identity), timeoutMs: 0 })
@@ -489,6 +528,11 @@ class Opening {
       if (!(error instanceof DbError) || !error.retryable) throw error
       return known
     }
+  }
+
+  #openFencing(identity: IdentityFile['identity']): Fencing {
+    const { io, directory } = this.#options
+    return (this.#fencing ??= new Fencing(io, directory, identity.clusterId, this.#greeting(identity)))
   }
 
   /** How a node that was here before says who it is. */
@@ -519,18 +563,6 @@ class Opening {
     this.#opened.push(async () => search.stop())
   }
 
-  /** Whom we knew when we last ran. */
-  async #readPeers(): Promise<Member[]> {
-    const { io, directory } = this.#options
-    const path = `${directory}/${peersFile}`
-    if (!(await io.disk.list(directory)).includes(peersFile)) return []
-    try {
-      return JSON.parse(await readText(io, path)) as Member[]
-    } catch {
-      return []
-    }
-  }
-
   /** Snapshots that are kept for long are told by gossip, so that nobody collects what they see. */
   #exchangeSnapshots(own: Timestamp | undefined): Timestamp {
     const membership = this.#membership
@@ -550,8 +582,6 @@ class Opening {
     const tick = () => {
       if (stopped || io.dead) return
       store.collect()
-      const replicaNodes = host.router.routes.flatMap(({ nodes, learners }) => [...nodes, ...learners])
-      if (host.replicaFor(firstKey)?.serving) this.#version.advance(this.#membership, replicaNodes)
       this.#version.sync(this.#membership)
       if (!flushing && host.log.laggards().length > 0) {
         flushing = true

@@ -6,15 +6,17 @@
  *                 An entry for an engine's store format selects that engine; without one the engine is lsm
  *   DIR/KEYS      the wrapped data keys of an encrypted directory (docs/formats/encryption.md)
  *   DIR/COLD      the prefix of its objects in a cold store; cold-cache/ caches them (docs/formats/cold-tier.md)
+ *   DIR/UNFINALIZED  keeps VERSIONS at the previous release's versions (unfinalized.ts)
  *   DIR/BALLAST   space reserved for a full disk (ballast.ts)
  *   DIR/log/      commit log segments         (docs/formats/commit-log.md)
  *   DIR/store/    SSTables and the manifest   (docs/formats/sstable.md, manifest.md), or another engine's files
  *
  * Versions are raised before anything else is written, so an older release never reads newer bytes.
  */
-import { checkVersion, DbError, formats, formatsOn } from '../base/index.ts'
+import { checkVersion, DbError, formats, formatsOn, notFinalized, previousRelease } from '../base/index.ts'
 import { type Io, readText, writeText } from '../io/index.ts'
 import { type EngineName, engineNames } from './engine-names.ts'
+import { isUnfinalized } from './unfinalized.ts'
 
 const formatLine = /^latticedb data format ([0-9]{1,9})\n$/
 const diskFormats = formatsOn('disk')
@@ -44,7 +46,11 @@ export async function openDataDirectory(io: Io, directory: string, engine: Engin
   if (found === undefined) await createLayout(io, directory)
   const store = [...engineFormats].filter(([name]) => name === storeFormat(found?.engine ?? engine))
   const features = [...featureFormats].filter(([name]) => found?.recorded[name] !== undefined)
-  const versions = [...diskFormats, ...store, ...features].map(([name, { current }]) => [name, current] as const)
+  const held = await isUnfinalized(io, directory)
+  const versions = [
+    ...(held ? Object.entries({ ...previousRelease.diskFormats, ...found?.recorded }) : []),
+    ...[...(held ? [] : diskFormats), ...store, ...features].map(([name, { current }]) => [name, current] as const),
+  ]
   if (versions.some(([name, current]) => found?.recorded[name] !== current))
     await replaceText(io, directory, 'VERSIONS', `${JSON.stringify(Object.fromEntries(versions))}\n`)
   // Also covers a rename by an earlier process that was killed before it synced the directory.
@@ -63,7 +69,8 @@ export async function recordFeature(
   name: 'encryption' | 'coldTier' | 'snappy',
 ): Promise<void> {
   const { recorded } = await checkFormat(io, directory)
-  const { current } = formats[name]
+  const { current, title } = formats[name]
+  if (recorded[name] === undefined && (await isUnfinalized(io, directory))) throw notFinalized(`the ${title} format`)
   if (recorded[name] !== current)
     await replaceText(io, directory, 'VERSIONS', `${JSON.stringify({ ...recorded, [name]: current })}\n`)
   await io.disk.syncDirectory(directory)

@@ -18,11 +18,13 @@ export class StoreFeed implements ChangeFeed, SubscriptionHost {
     this.source = source
   }
 
-  now(): Promise<Timestamp> {
+  async now(): Promise<Timestamp> {
+    this.store.versionGate.check('the change feed')
     return this.source.now()
   }
 
   subscribe(options: FeedOptions): FeedSubscription {
+    this.store.versionGate.check('the change feed')
     return new Subscription(this, options)
   }
 

@@ -7,7 +7,7 @@
  *   choose C, validate, register in flight, append      one synchronous step
  *   fsync … apply: visible = C, locks released, acknowledged
  */
-import { assert, DbError, HybridClock, type Timestamp } from '../base/index.ts'
+import { assert, DbError, HybridClock, type Timestamp, VersionGate } from '../base/index.ts'
 import { stampSet, WriteSetBuilder, WriteSetReader, writeSetHeader } from '../encoding/index.ts'
 import type { Io } from '../io/index.ts'
 import type { Parts, Replica, StateMachine } from '../replication/index.ts'
@@ -37,6 +37,8 @@ export class TransactionStore implements StateMachine {
   readonly engine: Engine
   readonly clock: HybridClock
   readonly history: NodeHistory
+  /** A cluster node replaces it with that of its cluster version. */
+  versionGate = new VersionGate()
   readonly rows = new LockTable(rowConflicts, () => 'a row')
   readonly tables = new LockTable(tableConflicts, (key) => `relation ${key}`)
   readonly advisory = new LockTable(advisoryConflicts, (key) => `advisory lock [${key}]`)

@@ -86,6 +86,7 @@ export abstract class TransactionState<Store extends TransactionStore = Transact
   }
 
   put(key: Uint8Array, value: Uint8Array, valueStart = 0, valueEnd = value.length): void {
+    if (!this.store.versionGate.finalized) this.store.versionGate.requireStorage(storageId(key))
     if (this.admitsWrite(valueEnd - valueStart))
       this.overlay.write(key, key.length, value, valueStart, valueEnd, this.statement, false)
   }

@@ -3,16 +3,19 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { formats } from '../../src/base/index.ts'
 import { bookedNodes, type OpenedCluster, openCluster } from '../../src/node/cluster.ts'
+import { UpgradeFinalizer } from '../../src/node/finalize-upgrade.ts'
+import { NodeSqlCluster } from '../../src/node/sql-cluster.ts'
 import { sizes } from '../../src/testing/sim-node.ts'
 import { SimWorld } from '../../src/testing/sim-world.ts'
 
 const old = formats.cluster.current
 const next = old + 1
 
-test('the cluster version advances after the last node is upgraded, persists, and excludes older nodes', async () => {
+test('the cluster version advances when an operator finalizes, persists, and excludes older nodes', async () => {
   const world = new SimWorld(1)
   const disks = [1, 2, 3, 4].map((node) => world.disk(`h${node}`))
   const nodes: OpenedCluster[] = []
+  const finalizers: UpgradeFinalizer[] = []
   const start = async (node: number, current: number): Promise<void> => {
     const disk = disks[node - 1]
     disk.mounted?.crash()
@@ -29,6 +32,7 @@ test('the cluster version advances after the last node is upgraded, persists, an
       insecure: true,
       clusterVersions: { oldest: old, current },
     })
+    finalizers[node - 1] = new UpgradeFinalizer(nodes[node - 1], new NodeSqlCluster(nodes[node - 1]))
   }
   const expectVersion = async (version: number): Promise<void> => {
     await new Promise<void>((done) => world.schedule(15_000_000, done))
@@ -42,9 +46,13 @@ test('the cluster version advances after the last node is upgraded, persists, an
       await start(node, next)
       await expectVersion(old)
     }
+    await assert.rejects(finalizers[0].finalize(), /node 3 runs an earlier release/)
     disks[2].mounted?.crash()
     await expectVersion(old)
+    await assert.rejects(finalizers[0].finalize(), /node 3 did not respond/)
     await start(3, next)
+    await expectVersion(old)
+    assert.equal(await finalizers[0].finalize(), next)
     await expectVersion(next)
     await assert.rejects(
       start(4, old),

@@ -161,6 +161,19 @@ export class Host {
 
   /** Opens every replica that this node holds, then begins to take part. */
   async open(): Promise<void> {
+    await this.#replay()
+    this.#heartbeat()
+    this.#wakeAll()
+  }
+
+  /** Applies the committed entries of all replicas, for recovery. No replica campaigns or is removed. */
+  async replayOffline(): Promise<void> {
+    this.#stopped = true
+    await this.#replay()
+    while (this.#making.size > 0) await Promise.all(this.#making)
+  }
+
+  async #replay(): Promise<void> {
     await this.#node.replay()
     const states: { stream: number; state: ReplicaState }[] = []
     await this.scan(replicaStates, (key, value) => {
@@ -178,8 +191,6 @@ export class Host {
     }
     // What is known to be committed comes first: cuts among it bring further replicas.
     for (const replica of [...this.replicas.values()]) await replica.replay()
-    this.#heartbeat()
-    this.#wakeAll()
   }
 
   /**

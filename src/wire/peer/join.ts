@@ -33,6 +33,8 @@ export interface JoinReply {
   /** Absent for a node that asks again, having its part already. */
   readonly range?: IdentifierRange
   readonly members: readonly Member[]
+  /** The active cluster version. The previous release does not send it. */
+  readonly clusterVersion?: number
 }
 
 /** A sponsor's answer; a DbError it raises reaches the joiner. */

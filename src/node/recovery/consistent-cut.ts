@@ -1,0 +1,103 @@
+/**
+ * Finds the newest timestamp at which no distributed transaction is torn among the surviving replicas.
+ *
+ * A follower may have one partition's part of a commit and lack another's. The logs name each commit's participants, and a
+ * partition's log is in timestamp order, so a participant lacks a commit only if its log ends before it.
+ */
+import { maxTimestamp, type Timestamp } from '../../base/index.ts'
+import { inSpan, visitAll } from '../../storage/index.ts'
+import { type LogEvidence, readLogEvidence } from '../../transaction/partitions/log-evidence.ts'
+import type { PartitionState } from '../../transaction/partitions/partition-state.ts'
+import type { KeyRange, Source } from './key-ranges.ts'
+
+export interface RecoveredRange extends KeyRange {
+  readonly source: Source
+  readonly state: PartitionState
+  readonly evidence: LogEvidence
+  /** The replica has every write and prepare up to this timestamp. */
+  readonly frontier: Timestamp
+}
+
+export interface Cut {
+  /** Later commits are discarded. `maxTimestamp` keeps all. */
+  readonly at: Timestamp
+  /** The commit timestamps of the distributed transactions that any survivor knows to be committed. */
+  readonly commits: ReadonlyMap<number, Timestamp>
+  /** The logs show every distributed commit from this timestamp on. */
+  readonly checkedFrom: Timestamp
+  /** Why the result is known or likely to have partial transactions. */
+  readonly inconsistency: string | undefined
+}
+
+export async function examineRange(range: KeyRange, source: Source): Promise<RecoveredRange> {
+  const { survivor, replica } = source
+  const state = survivor.machine.state(replica)
+  const evidence = await readLogEvidence(survivor.log, replica, state)
+  let frontier = evidence.last
+  if (frontier === 0)
+    await visitAll(survivor.engine.cursor(range, maxTimestamp, { deletions: true }), (_key, _value, timestamp) => {
+      frontier = Math.max(frontier, timestamp)
+    })
+  return { ...range, source, state, evidence, frontier }
+}
+
+export function findCut(ranges: readonly RecoveredRange[]): Cut {
+  const commits = new Map(ranges.flatMap(({ evidence }) => [...evidence.commits]))
+  const checkedFrom = Math.max(
+    0,
+    ...ranges.filter(lacksOlderLog).map((range) => range.evidence.first || range.frontier),
+  )
+  const collected = Math.max(...ranges.map(({ source }) => source.survivor.engine.collectedBefore))
+  let at = maxTimestamp
+  let inconsistency: string | undefined
+  for (const [{ frontier, source }, torn] of findTorn(ranges, commits, checkedFrom)) {
+    at = Math.min(at, torn - 1)
+    if (frontier >= checkedFrom) continue
+    // It may also lack commits that the other logs no longer show.
+    if (frontier > collected) at = Math.min(at, frontier)
+    else inconsistency = `partition ${source.replica.partition.id} is further behind than the other logs reach`
+  }
+  if (at >= collected) return { at, commits, checkedFrom, inconsistency }
+  inconsistency = 'some replicas are further behind than the MVCC history of the others reaches'
+  return { at: maxTimestamp, commits, checkedFrom, inconsistency }
+}
+
+/** Whether the log was truncated or replaced by a snapshot. A partition's first stream has its id. */
+function lacksOlderLog({ source: { survivor, replica } }: RecoveredRange): boolean {
+  const { stream, partition, state } = replica
+  return stream !== partition.id || survivor.log.firstIndex(stream) > state.baseIndex + 1
+}
+
+/** Returns the ranges that are behind, each with the first commit that it may lack. */
+function findTorn(
+  ranges: readonly RecoveredRange[],
+  commits: Cut['commits'],
+  checkedFrom: Timestamp,
+): Map<RecoveredRange, Timestamp> {
+  const records = new Map(ranges.flatMap(({ evidence }) => [...evidence.records]))
+  const anchors = new Map(ranges.flatMap(({ evidence }) => [...evidence.anchors]))
+  const rangeOf = (key: Uint8Array) => ranges.find((range) => inSpan(range, key))
+  const torn = new Map<RecoveredRange, Timestamp>()
+  const note = (range: RecoveredRange, at: Timestamp) => torn.set(range, Math.min(at, torn.get(range) ?? at))
+  for (const [transaction, timestamp] of commits) {
+    const record = records.get(transaction)
+    const keys = record ? [record.anchor, ...record.participants] : [anchors.get(transaction)]
+    for (const range of keys.map((key) => key && rangeOf(key))) {
+      if (range === undefined) continue
+      const outcome = range.state.outcome(transaction)
+      // Without the record the other participants are unknown, so a prepared anchor proves nothing.
+      const isWhole = range.state.prepared.has(transaction)
+        ? record !== undefined
+        : (outcome ?? (range.frontier >= timestamp ? timestamp : 0)) > 0
+      if (!isWhole) note(range, timestamp)
+    }
+  }
+  for (const range of ranges)
+    for (const { transaction, timestamp, anchor } of range.state.prepared.values()) {
+      const state = rangeOf(anchor)?.state
+      const isKnown = commits.has(transaction) || state?.prepared.has(transaction) || state?.outcome(transaction) === 0
+      // Its outcome may have left the logs.
+      if (!isKnown && timestamp < checkedFrom) note(range, timestamp)
+    }
+  return torn
+}

@@ -1,0 +1,62 @@
+/** Reads from a replica's log and state which distributed transactions it took part in, for recovery after quorum loss. */
+import type { Timestamp } from '../../base/index.ts'
+import { WriteSetReader } from '../../encoding/index.ts'
+import type { PartitionReplica } from '../../replication/index.ts'
+import type { CommitLog } from '../../storage/index.ts'
+import {
+  decodePrepare,
+  decodeRecord,
+  decodeResolve,
+  kindPrepare,
+  kindRecord,
+  kindResolve,
+  kindWrite,
+  writeHeader,
+} from './entry.ts'
+import type { PartitionState, TransactionRecord } from './partition-state.ts'
+
+export interface LogEvidence {
+  /** Of the first and last write or prepare in the log, which has them in timestamp order. 0 if it has none. */
+  first: Timestamp
+  last: Timestamp
+  /** The anchor key of each transaction that was prepared here. */
+  readonly anchors: Map<number, Uint8Array>
+  readonly commits: Map<number, Timestamp>
+  readonly records: Map<number, TransactionRecord>
+}
+
+/** The replica must have applied its whole log. */
+export async function readLogEvidence(
+  log: CommitLog,
+  { stream }: PartitionReplica,
+  state: PartitionState,
+): Promise<LogEvidence> {
+  const evidence: LogEvidence = { first: 0, last: 0, anchors: new Map(), commits: new Map(), records: new Map() }
+  const noteWrites = (set: Uint8Array): void => {
+    const { timestamp } = new WriteSetReader(set)
+    evidence.first ||= timestamp
+    evidence.last = Math.max(evidence.last, timestamp)
+  }
+  const noteRecord = (record: TransactionRecord): void => {
+    // A fence may have aborted the transaction before its record arrived.
+    if (record.timestamp === 0 || state.outcome(record.transaction) === 0) return
+    evidence.records.set(record.transaction, record)
+    evidence.commits.set(record.transaction, record.timestamp)
+  }
+  const [from, to] = [Math.max(1, log.firstIndex(stream)), log.lastIndex(stream)]
+  if (from <= to)
+    await log.read(stream, from, to, ({ payload }) => {
+      if (payload[0] === kindWrite) noteWrites(payload.subarray(writeHeader))
+      else if (payload[0] === kindRecord) noteRecord(decodeRecord(new Uint8Array(payload)))
+      else if (payload[0] === kindPrepare) {
+        const { transaction, anchor, writes } = decodePrepare(payload)
+        evidence.anchors.set(transaction, new Uint8Array(anchor))
+        noteWrites(writes)
+      } else if (payload[0] === kindResolve) {
+        const { transaction, timestamp } = decodeResolve(payload)
+        if (timestamp > 0) evidence.commits.set(transaction, timestamp)
+      }
+    })
+  for (const record of state.records.values()) noteRecord(record)
+  return evidence
+}

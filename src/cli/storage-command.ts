@@ -4,14 +4,21 @@
  *
  * Not here: reading the files (storage/inspect.ts).
  */
+
 import { DbError } from '../base/index.ts'
 import { nodeIo } from '../io/node/index.ts'
+import { coldLocation, keySource } from '../node/at-rest.ts'
 import { inspectStorage, type StorageReport, type TableReport } from '../storage/index.ts'
 import { formatBytes } from './format-bytes.ts'
 import { formatTable, type TableStyle } from './shell/table.ts'
 
 /** Answers the exit status: 0 sound, 1 damaged. Raises undefined_file, incompatible_format, lock_file_exists. */
-export async function runStorage(directory: string, asJson: boolean, write: (text: string) => void): Promise<number> {
+export async function runStorage(
+  directory: string,
+  asJson: boolean,
+  write: (text: string) => void,
+  options: { readonly keyFile?: string; readonly keyCommand?: string; readonly cold?: string } = {},
+): Promise<number> {
   const io = nodeIo({ logLevel: 'silent' })
   const refuse = (cause: unknown): never => {
     throw notData(directory, cause)
@@ -26,7 +33,8 @@ export async function runStorage(directory: string, asJson: boolean, write: (tex
     await (await io.disk.open(`${directory}/FORMAT`, { readOnly: true }).catch(refuse)).close()
     const lock = await io.disk.lock(directory)
     try {
-      return await inspectStorage(io, directory)
+      const key = await keySource(io, options)?.()
+      return await inspectStorage(io, directory, { key, cold: options.cold && coldLocation(options.cold) })
     } finally {
       await lock.release()
     }
@@ -76,13 +84,25 @@ function section<T>(title: string, rows: readonly T[], columns: readonly Column<
   return `${title}\n${table.replace(/\(\d+ rows?\)\n$/, '')}\n`
 }
 
+/** One line each for encryption and the cold tier, if the directory uses them. */
+function atRest({ encryption, tables }: StorageReport): string {
+  const cold = tables.filter(({ tier }) => tier === 'cold')
+  const coldBytes = formatBytes(cold.reduce((sum, table) => sum + table.bytes, 0))
+  const unfinished = encryption?.complete ? '' : '; re-encryption resumes at the next start'
+  return (
+    (encryption
+      ? `Encrypted with master key ${encryption.masterKey} and data key ${encryption.dataKey}${unfinished}\n`
+      : '') + (cold.length > 0 ? `Cold tier: ${cold.length} SSTables with ${coldBytes}\n` : '')
+  )
+}
+
 function describe(report: StorageReport): string {
   const { problems, backend, engine } = report
   const bytes = report.tables.reduce((sum, table) => sum + table.bytes, 0)
   const size = backend && ` with ${backend.versions} versions in ${formatBytes(backend.bytes)}`
   const store =
     engine === 'lsm' ? `${report.tables.length} SSTables with ${formatBytes(bytes)}` : `${engine} engine${size ?? ''}`
-  const head = `${report.directory}: format ${report.formatVersion}, ${store}, ${report.segments.length} log segments\n\n`
+  const head = `${report.directory}: format ${report.formatVersion}, ${store}, ${report.segments.length} log segments\n${atRest(report)}\n`
   const read = `${formatBytes(report.bytesVerified)} read`
   const sound =
     engine === 'lsm'
@@ -115,7 +135,8 @@ function describe(report: StorageReport): string {
     ['size', number, (row) => formatBytes(row.bytes)],
     ['entries', number, (row) => row.entries],
     ['deletions', number, (row) => row.deletions],
-    ['codec', text, (row) => row.codec],
+    ['codec', text, (row) => Object.keys(row.codecs).join(' ')],
+    ['tier', text, (row) => row.tier],
     ['first key', text, (row) => key(row.start)],
     ['end key', text, (row) => key(row.end)],
     ['oldest', text, (row) => time(row.oldest)],

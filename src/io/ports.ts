@@ -112,6 +112,8 @@ export interface Network {
    * handshake fails. Absent where TLS cannot be had (simulation). `begun`: what the peer has already sent of it.
    */
   secure?(socket: Socket, options: TlsServerOptions | TlsClientOptions, begun?: Uint8Array): Promise<SecureSocket>
+  /** Throws config_file_error, naming `setting`, if no handshake could succeed with these options. */
+  checkTls?(options: TlsServerOptions, setting: string): Promise<void>
 }
 
 export interface ConnectOptions {
@@ -121,8 +123,16 @@ export interface ConnectOptions {
   readonly signal?: AbortSignal
 }
 
+export interface TlsPolicy {
+  /** Default TLSv1.2. */
+  readonly minVersion?: 'TLSv1.2' | 'TLSv1.3'
+  readonly maxVersion?: 'TLSv1.2' | 'TLSv1.3'
+  /** An OpenSSL cipher list, which may include TLS 1.3 suites. Default: Node's. */
+  readonly ciphers?: string
+}
+
 /** Certificates and keys are PEM texts. */
-export interface TlsServerOptions {
+export interface TlsServerOptions extends TlsPolicy {
   readonly role: 'server'
   /** The certificate, followed by intermediate ones. */
   readonly certificate: string
@@ -134,7 +144,7 @@ export interface TlsServerOptions {
   readonly protocol?: string
 }
 
-export interface TlsClientOptions {
+export interface TlsClientOptions extends TlsPolicy {
   readonly role: 'client'
   /** The name that the server's certificate must have; also sent in the handshake. */
   readonly serverName: string

@@ -3,9 +3,9 @@
  *
  * Not here: data files (storage/).
  */
-import type { Io } from './ports.ts'
+import type { Disk as DiskPort } from './ports.ts'
 
-type Disk = Pick<Io, 'disk'>
+type Disk = { readonly disk: Pick<DiskPort, 'open'> }
 
 /** Raises undefined_file, insufficient_privilege. */
 export async function readText({ disk }: Disk, path: string): Promise<string> {

@@ -13,6 +13,7 @@
 import type { IncomingMessage, Server, ServerResponse } from 'node:http'
 import type { FastifyInstance } from 'fastify'
 import { DbError } from '../base/index.ts'
+import type { TlsPolicy } from '../io/index.ts'
 import { isAllowedHost } from '../wire/http/access.ts'
 import { errorBody } from '../wire/http/reply.ts'
 import type { EventPort } from '../wire/index.ts'
@@ -27,9 +28,14 @@ const keepAliveMs = 72_000
 /** Fits a URL with 1,000 event keys and escaped commas. */
 const maxHeaderBytes = 64 * 1024
 
+interface HttpTls extends TlsPolicy {
+  readonly certificate: string
+  readonly key: string
+}
+
 export interface HttpListener extends ListenAddress {
   /** PEM texts. Absent: plain HTTP. */
-  readonly tls?: { readonly certificate: string; readonly key: string }
+  readonly tls?: HttpTls
   /** Accepted names in the Host header; see `isAllowedHost`. */
   readonly hosts: readonly string[]
 }
@@ -74,9 +80,7 @@ export class HttpServer {
       ),
     }
     this.#server =
-      tls === undefined
-        ? createServer(options)
-        : process.getBuiltinModule('node:https').createServer({ ...options, cert: tls.certificate, key: tls.key })
+      tls === undefined ? createServer(options) : https().createServer({ ...options, ...secureContext(tls) })
     this.#server.on('connection', (socket) => {
       this.#sockets.add(socket)
       socket.once('close', () => this.#sockets.delete(socket))
@@ -110,6 +114,11 @@ export class HttpServer {
     return http
   }
 
+  /** Applies to new connections of an HTTPS port. */
+  setCertificate(tls: HttpTls): void {
+    if ('setSecureContext' in this.#server) (this.#server as HttpsServer).setSecureContext(secureContext(tls))
+  }
+
   get port(): number {
     return (this.#server.address() as { port: number }).port
   }
@@ -126,6 +135,13 @@ export class HttpServer {
     this.#pages ??= this.#load()
     return this.#pages
   }
+}
+
+type HttpsServer = ReturnType<ReturnType<typeof https>['createServer']>
+const https = () => process.getBuiltinModule('node:https')
+
+function secureContext({ certificate, key, minVersion = 'TLSv1.2', maxVersion, ciphers }: HttpTls) {
+  return { cert: certificate, key, minVersion, maxVersion, ciphers }
 }
 
 function answer(response: ServerResponse, status: number, body: object): void {

@@ -113,6 +113,15 @@ export function checkAuthority(certificate: string, owner: string): void {
   parsePem(`the authority of ${owner}`, () => new X509Certificate(certificate))
 }
 
+/** Whether one of the authorities signed a certificate of the chain. Both are PEM texts. */
+export function isIssuedBy(chain: string, authorities: string): boolean {
+  const parse = (text: string): X509Certificate[] =>
+    (text.match(/-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g) ?? []).map(
+      (pem) => new X509Certificate(pem),
+    )
+  return parse(authorities).some(({ publicKey }) => parse(chain).some((certificate) => certificate.verify(publicKey)))
+}
+
 function parsePem<T>(subject: string, parse: () => T): T {
   try {
     return parse()

@@ -69,6 +69,10 @@ export class NodeNetwork implements Network {
     const { secureSocket } = await import('./tls.ts')
     return secureSocket(stream, options)
   }
+
+  async checkTls(options: TlsServerOptions, setting: string): Promise<void> {
+    await (await import('./tls.ts')).checkTls(options, setting)
+  }
 }
 
 async function listenLocally(path: string, accept: (socket: Socket) => void): Promise<Listener> {

@@ -3,9 +3,12 @@
  *
  * Not here: issuing certificates (security/certificates.ts), when to ask for TLS (wire/pg).
  */
+
 import { isIP, type Socket as NetSocket } from 'node:net'
+import { duplexPair } from 'node:stream'
 import { createServer, type Server, type TLSSocket, connect as tlsConnect } from 'node:tls'
-import type { SecureSocket, TlsClientOptions, TlsServerOptions } from '../ports.ts'
+import { DbError } from '../../base/index.ts'
+import type { SecureSocket, TlsClientOptions, TlsPolicy, TlsServerOptions } from '../ports.ts'
 import { TcpSocket } from './node-network.ts'
 import { systemError } from './system-error.ts'
 
@@ -57,7 +60,7 @@ class HandshakeServer {
       ca: options.clientAuthority,
       requestCert: options.clientAuthority !== undefined,
       rejectUnauthorized: options.requireClient === true,
-      minVersion: 'TLSv1.2',
+      ...policyOf(options),
       ALPNProtocols: options.protocol === undefined ? undefined : [options.protocol],
     })
     this.#server.on('secureConnection', (secure) => this.#take(secure)?.ready(secure))
@@ -76,6 +79,35 @@ class HandshakeServer {
     const waiting = this.#waiting.get(name)
     this.#waiting.delete(name)
     return waiting
+  }
+}
+
+function policyOf({ minVersion = 'TLSv1.2', maxVersion, ciphers }: TlsPolicy): TlsPolicy {
+  return { minVersion, maxVersion, ciphers }
+}
+
+/** Shakes hands with itself in memory, which also finds ciphers that suit neither the versions nor the key. */
+export async function checkTls(options: TlsServerOptions, setting: string): Promise<void> {
+  const [near, far] = duplexPair()
+  try {
+    await new Promise((done, fail) => {
+      const policy = policyOf(options)
+      createServer({ ...policy, cert: options.certificate, key: options.key })
+        .on('tlsClientError', fail)
+        .emit('connection', far)
+      tlsConnect({ ...policy, socket: near, rejectUnauthorized: false })
+        .on('error', fail)
+        .on('secureConnect', done)
+    })
+  } catch (cause) {
+    const { reason, message } = cause as Error & { reason?: string }
+    throw new DbError('config_file_error', `the setting ${setting} allows no TLS connection: ${reason ?? message}`, {
+      hint: 'Check that minVersion, maxVersion, ciphers and the key type fit together.',
+      cause,
+    })
+  } finally {
+    near.destroy()
+    far.destroy()
   }
 }
 
@@ -104,7 +136,7 @@ function clientSide(stream: NetSocket, options: TlsClientOptions): TLSSocket {
     cert: options.certificate,
     key: options.key,
     rejectUnauthorized: options.verify,
-    minVersion: 'TLSv1.2',
+    ...policyOf(options),
     ...(options.verifyName === false ? { checkServerIdentity: () => undefined } : {}),
   })
 }

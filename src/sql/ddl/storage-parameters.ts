@@ -8,6 +8,7 @@
  */
 
 import { DbError } from '../../base/index.ts'
+import { codecs } from '../../storage/index.ts'
 import type { RelationDescriptor } from '../catalog/descriptors.ts'
 import { parseBool } from '../types/bool.ts'
 import { findAccessMethod, type IndexParameters } from './index/index-definer.ts'
@@ -38,6 +39,7 @@ const vacuum = [
 const heap = [
   ...vacuum,
   ...vacuum.map((name) => `toast.${name}`),
+  'compression',
   'fillfactor',
   'toast_tuple_target',
   'parallel_workers',
@@ -61,7 +63,7 @@ const names: Record<Kind, ReadonlySet<string>> = {
 }
 const ours: Partial<Record<Kind, string>> = {
   table:
-    'LatticeDB adds the parameters replication, "merge.COLUMN", "publish.to" and "apply.from", and for quorum tables replicas, partition_key, clustering_order and ttl.',
+    'LatticeDB adds the parameters compression, replication, "merge.COLUMN", "publish.to" and "apply.from", and for quorum tables replicas, partition_key, clustering_order and ttl.',
   'materialized view': 'LatticeDB adds the parameter continuous.',
 }
 
@@ -96,6 +98,7 @@ export function checkParameters(options: readonly string[], kind: Parametrised):
     }
     if (names[kind].has(name)) {
       if (kind === 'view') checkViewOption(name, option.slice(name.length + 1))
+      if (name === 'compression') checkCompression(option.slice(name.length + 1), options)
       continue
     }
     if (kind === 'table' && hooksOf({ relkind: 'r', options }).some((hooks) => hooks.acceptsOption?.(name, options)))
@@ -117,6 +120,17 @@ export function changedOptions(
     checkParameters(options, kind)
   }
   return options.length > 0 ? options : undefined
+}
+
+function checkCompression(value: string, options: readonly string[]): void {
+  if (!codecs.some((codec) => codec === value.toLowerCase()))
+    throw new DbError('invalid_parameter_value', `invalid value for enum option "compression": ${value}`, {
+      detail: 'Valid values are "lz4", "snappy", "zstd", and "none".',
+    })
+  if (options.some((option) => /^(replication=local|continuous=(?!false|off).*)$/i.test(option)))
+    throw new DbError('feature_not_supported', 'compression cannot be set on a local table or a continuous view', {
+      detail: 'Their rows are in an event store, which uses the default codecs.',
+    })
 }
 
 /** A misspelled value would leave the view without the protection that was asked for. */

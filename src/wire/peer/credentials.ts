@@ -5,16 +5,19 @@
  * Not here: reading certificates (security/node-certificate.ts), making them (lattice cert).
  */
 import { DbError } from '../../base/index.ts'
-import type { TlsClientOptions, TlsServerOptions } from '../../io/index.ts'
+import type { TlsClientOptions, TlsPolicy, TlsServerOptions } from '../../io/index.ts'
 import { isLoopback } from '../pg/pg-server.ts'
 
 /** PEM texts. */
-export interface PeerCertificates {
+interface FixedCertificates extends TlsPolicy {
   readonly certificate: string
   readonly key: string
   /** The cluster's authority. */
   readonly authority: string
 }
+
+/** A function is called for each handshake, so that certificates can change. */
+export type PeerCertificates = FixedCertificates | (() => FixedCertificates)
 
 export interface PeerTls {
   readonly client: TlsClientOptions
@@ -22,10 +25,19 @@ export interface PeerTls {
 }
 
 export function peerTls(certificates: PeerCertificates): PeerTls {
-  const { certificate, key, authority } = certificates
+  const current = typeof certificates === 'function' ? certificates : () => certificates
+  let server: TlsServerOptions | undefined
   return {
-    client: { role: 'client', serverName: 'node', authority, verify: true, verifyName: false, certificate, key },
-    server: { role: 'server', certificate, key, clientAuthority: authority, requireClient: true },
+    get client(): TlsClientOptions {
+      return { ...current(), role: 'client', serverName: 'node', verify: true, verifyName: false }
+    },
+    get server(): TlsServerOptions {
+      const { authority, ...own } = current()
+      // The network parses certificates once per options object.
+      if (server?.certificate !== own.certificate || server.clientAuthority !== authority)
+        server = { ...own, role: 'server', clientAuthority: authority, requireClient: true }
+      return server
+    },
   }
 }
 

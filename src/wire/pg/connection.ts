@@ -61,6 +61,8 @@ export class Connection {
   #frames = new FrameReader()
   #phase: Phase = 'first'
   #secure = false
+  /** The server certificate of this connection's handshake. A reload may replace the context's. */
+  #certificate = ''
   /** Nothing has come in yet. */
   #fresh = true
   #firstMessages = 0
@@ -277,7 +279,9 @@ export class Connection {
   #handOver(begun: Uint8Array | undefined, then: (socket: SecureSocket) => void): void {
     const plain = this.#socket
     this.#phase = 'upgrading'
-    this.#context.io.network.secure!(plain, this.#context.tls!, begun).then(
+    const tls = this.#context.tls!
+    this.#certificate = tls.certificate
+    this.#context.io.network.secure!(plain, tls, begun).then(
       (socket: SecureSocket) => {
         if (this.#phase !== 'upgrading') {
           socket.destroy()
@@ -317,7 +321,7 @@ export class Connection {
       user: startup.user,
       random: context.io.random,
       mockSecret: context.mockSecret,
-      channelBinding: this.#secure ? serverEndPoint(firstCertificate(context.tls!.certificate)) : undefined,
+      channelBinding: this.#secure ? serverEndPoint(firstCertificate(this.#certificate)) : undefined,
     })
     this.#phase = 'authenticating'
     this.#exchange = new SaslExchange(scram)

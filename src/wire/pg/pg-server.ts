@@ -31,7 +31,8 @@ export interface PgServerOptions {
   readonly authenticationTimeoutMs?: number
   /** Longest message after authentication. Default 64 MiB. */
   readonly messageBytes?: number
-  readonly tls?: TlsServerOptions
+  /** A function is called for each handshake, so that certificates can change. */
+  readonly tls?: TlsServerOptions | (() => TlsServerOptions)
   /** Whether clients on this host must show a password too. Default false. */
   readonly loopbackPasswords?: boolean
   /** Neither passwords nor TLS are asked of anybody. Default false. */
@@ -81,6 +82,7 @@ export class PgServer {
   static async start(options: PgServerOptions): Promise<PgServer> {
     const maxConnections = options.maxConnections ?? 500
     let server: PgServer | undefined
+    const offered = new WeakMap<TlsServerOptions, TlsServerOptions>()
     const context: ConnectionContext = {
       io: options.io,
       get database() {
@@ -89,7 +91,11 @@ export class PgServer {
       rounds: new Rounds(options.io.tasks),
       messageBytes: options.messageBytes ?? defaultMessageBytes,
       authenticationTimeoutMs: options.authenticationTimeoutMs ?? 60_000,
-      tls: options.tls && { ...options.tls, protocol: applicationProtocol },
+      get tls() {
+        const tls = typeof options.tls === 'function' ? options.tls() : options.tls
+        if (tls !== undefined && !offered.has(tls)) offered.set(tls, { ...tls, protocol: applicationProtocol })
+        return tls && offered.get(tls)
+      },
       needsPassword: (address) =>
         options.loopbackPasswords === true || (options.insecure !== true && !isLoopback(address)),
       needsTls: (address) => options.insecure !== true && !isLoopback(address),

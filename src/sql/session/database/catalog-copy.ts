@@ -4,9 +4,11 @@
  *
  * docs/formats/catalog.md describes the file.
  */
+
 import { crc32 } from 'node:zlib'
 import { DbError } from '../../../base/index.ts'
 import { type Io, readText, type Timer } from '../../../io/index.ts'
+import type { Keyring } from '../../../storage/index.ts'
 import type { Change } from '../../catalog/catalog.ts'
 import type { CatalogEntry } from '../../catalog/catalog-store.ts'
 import { tableTraits } from '../../catalog/table-traits.ts'
@@ -24,6 +26,7 @@ export class CatalogCopy {
   readonly #io: Io
   readonly #directory: string
   readonly #path: string
+  readonly #keys: Keyring | undefined
   readonly #entries: () => readonly CatalogEntry[]
   /** Whether the file exists or is about to. */
   #wanted = false
@@ -33,7 +36,8 @@ export class CatalogCopy {
   #saving: Promise<void> | undefined
   #closed = false
 
-  constructor(io: Io, directory: string, entries: () => readonly CatalogEntry[]) {
+  constructor(io: Io, directory: string, entries: () => readonly CatalogEntry[], keys?: Keyring) {
+    this.#keys = keys
     this.#io = io
     this.#directory = directory
     this.#path = `${directory}/${fileName}`
@@ -44,7 +48,10 @@ export class CatalogCopy {
   async read(): Promise<CatalogEntry[] | undefined> {
     this.#wanted = (await this.#io.disk.list(this.#directory)).includes(fileName)
     if (!this.#wanted) return undefined
-    const text = await readText(this.#io, this.#path)
+    const text = await readText({ disk: this.#keys ?? this.#io.disk }, this.#path).catch((error: unknown) => {
+      if (error instanceof DbError && error.code === 'data_corrupted') return ''
+      throw error
+    })
     const body = text.slice(0, text.lastIndexOf('\n') + 1)
     if (body !== '' && text.slice(body.length) === String(crc32(body)))
       return body.split('\n').flatMap((line) => (line === '' ? [] : [JSON.parse(line) as CatalogEntry]))
@@ -64,17 +71,22 @@ export class CatalogCopy {
     this.#closed = true
     this.#timer?.cancel()
     await this.#saving
-    if (this.#dirty && !this.#io.dead) await this.#save()
+    if (this.#dirty && !this.#io.dead) await this.#saveInTurn()
   }
 
   #schedule(): void {
     if (!this.#dirty || this.#timer !== undefined || this.#closed || this.#io.dead) return
     this.#timer = this.#io.tasks.after(this.#restMs, () => {
-      this.#saving = this.#save().then(() => {
+      this.#saving = this.#saveInTurn().then(() => {
         this.#timer = undefined
         this.#schedule()
       })
     })
+  }
+
+  /** A key rotation rewrites the file too. */
+  #saveInTurn(): Promise<void> {
+    return this.#keys?.exclusive(() => this.#save()) ?? this.#save()
   }
 
   async #save(): Promise<void> {
@@ -100,7 +112,7 @@ export class CatalogCopy {
 
   async #replace(entries: readonly CatalogEntry[]): Promise<void> {
     const { disk } = this.#io
-    const file = await disk.open(`${this.#path}.new`, { create: true })
+    const file = await (this.#keys ?? disk).open(`${this.#path}.new`, { create: true })
     let position = 0
     let checksum = 0
     const append = async (text: string): Promise<void> => {

@@ -5,6 +5,7 @@
 import { DbError, END, type Step, type Timestamp, WAIT } from '../../../base/index.ts'
 import type { Io } from '../../../io/index.ts'
 import { JobRunner } from '../../../jobs/index.ts'
+import type { KeyRotation } from '../../../storage/index.ts'
 import { type ClusterStore, LockOwner, type TransactionStore } from '../../../transaction/index.ts'
 import { Catalog, type Change } from '../../catalog/catalog.ts'
 import {
@@ -61,6 +62,8 @@ export interface DatabaseOptions {
   readonly events?: SqlEvents
   /** The replica and coordinators of quorum tables. */
   readonly quorum?: SqlQuorum
+  /** Set if the data directory is encrypted. */
+  readonly encryption?: KeyRotation
   readonly streams?: StreamOptions | undefined
 }
 
@@ -107,6 +110,7 @@ export class Database implements SqlDatabase {
   readonly io: Io
   readonly store: TransactionStore
   readonly temporaryDirectory: string | undefined
+  readonly encryption: KeyRotation | undefined
   readonly cluster: SqlCluster | undefined
   /** Keeps this catalog like those of the cluster's other nodes. */
   readonly sync: CatalogSync | undefined
@@ -144,14 +148,15 @@ export class Database implements SqlDatabase {
     this.io = options.io
     this.store = options.store
     this.temporaryDirectory = options.temporaryDirectory
-    options.store.spill = new DiskSpill(options.io, options.temporaryDirectory)
+    this.encryption = options.encryption
+    options.store.spill = new DiskSpill(options.io, options.temporaryDirectory, this.encryption?.keys)
     this.cluster = options.cluster
     this.sync = options.cluster && new CatalogSync(this, options.cluster)
     if (this.sync !== undefined) {
       const { sync } = this
       const programs = new RemotePrograms(this)
       if (options.directory !== undefined)
-        this.#copy = new CatalogCopy(this.io, options.directory, () => sync.entries())
+        this.#copy = new CatalogCopy(this.io, options.directory, () => sync.entries(), this.encryption?.keys)
       this.fenceOf = (table) => sync.fenceOf(table)
       ;(this.store as ClusterStore).leaseholder.compileProgram = (bytes) => programs.compile(bytes)
     }

@@ -4,15 +4,19 @@
  *
  * Not here: what is in them (execute/spill.ts).
  */
+
 import type { File, Io } from '../../../io/index.ts'
+import type { Keyring } from '../../../storage/index.ts'
 import type { SpillSpace } from '../../execute/spill.ts'
 
 export class DiskSpill implements SpillSpace {
   readonly #io: Io
   readonly #directory: string | undefined
+  readonly #keys: Keyring | undefined
 
   /** @param directory undefined: there is no disk, statements keep to their memory. */
-  constructor(io: Io, directory: string | undefined) {
+  constructor(io: Io, directory: string | undefined, keys?: Keyring) {
+    this.#keys = keys
     this.#io = io
     this.#directory = directory
   }
@@ -24,7 +28,7 @@ export class DiskSpill implements SpillSpace {
   async create(): Promise<File> {
     const { disk, random } = this.#io
     const name = Buffer.from(random.bytes(12)).toString('hex')
-    return disk.open(`${this.#directory}/${name}`, { create: true, exclusive: true })
+    return (this.#keys ?? disk).open(`${this.#directory}/${name}`, { create: true, exclusive: true })
   }
 
   async remove(file: File): Promise<void> {

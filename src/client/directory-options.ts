@@ -1,0 +1,25 @@
+/** The options of a data directory that `open()` and `EventStore.open()` share. */
+
+export interface DirectoryOptions {
+  /**
+   * A file of 32 random bytes: the master key for encryption at rest.
+   *
+   *   await open('./data', { keyFile: '/etc/lattice/master.key' })
+   */
+  readonly keyFile?: string
+  /** A shell command that prints the master key, instead of `keyFile`. */
+  readonly keyCommand?: string
+  /** The previous master key. A directory that still uses it changes to the new key. */
+  readonly oldKeyFile?: string
+  /** Allows encrypting a directory that holds plaintext data. */
+  readonly encryptExisting?: boolean
+  /**
+   * Moves SSTables older than `afterSeconds` (default 7 days) to a directory or to S3, behind a local cache of
+   * `cacheBytes` (default 1 GiB).
+   *
+   *   await open('./data', { cold: { location: 's3://bucket/cold', afterSeconds: 86_400 } })
+   */
+  readonly cold?: { readonly location: string; readonly afterSeconds?: number; readonly cacheBytes?: number }
+}
+
+export const directoryOptions = ['keyFile', 'keyCommand', 'oldKeyFile', 'encryptExisting', 'cold'] as const

@@ -113,6 +113,11 @@ const own: Readonly<Record<string, readonly string[]>> = {
     '15068\tlattice_stream_remove\t11\t12\t1\t0\t0\t-\tf\tf\tf\tt\tf\tv\tu\t1\t0\t16\t25\t\\N\t\\N\t\\N\t\\N\tlattice_stream_remove',
     '15069\tlattice_stream_leave\t11\t12\t1\t0\t0\t-\tf\tf\tf\tt\tf\tv\tu\t0\t0\t16\t\t\\N\t\\N\t\\N\t\\N\tlattice_stream_leave',
     '15070\tlattice_stream_join\t11\t12\t1\t0\t0\t-\tf\tf\tf\tt\tf\tv\tu\t0\t0\t16\t\t\\N\t\\N\t\\N\t\\N\tlattice_stream_join',
+    "15080\tlattice_backup\t11\t12\t1\t0\t0\t-\tf\tf\tf\tt\tf\tv\tu\t2\t1\t114\t25 114\t\\N\t\\N\tdestination options\t'{}'::json\tlattice_backup",
+    '15081\tlattice_restore\t11\t12\t1\t0\t0\t-\tf\tf\tf\tt\tf\tv\tu\t2\t0\t114\t25 114\t\\N\t\\N\tsource options\t\\N\tlattice_restore',
+    "15082\tlattice_schedule_backup\t11\t12\t1\t0\t0\t-\tf\tf\tf\tt\tf\tv\tu\t4\t1\t1184\t25 25 25 114\t\\N\t\\N\tname cron destinations options\t'{}'::json\tlattice_schedule_backup",
+    '15083\tlattice_unschedule_backup\t11\t12\t1\t0\t0\t-\tf\tf\tf\tt\tf\tv\tu\t1\t0\t16\t25\t\\N\t\\N\tname\t\\N\tlattice_unschedule_backup',
+    '15084\tlattice_keep_history\t11\t12\t1\t0\t0\t-\tf\tf\tf\tt\tf\tv\tu\t1\t0\t23\t23\t\\N\t\\N\tseconds\t\\N\tlattice_keep_history',
   ],
   pg_class: [
     '15004\tlattice_jobs\t11\t0\t0\tf\tv\t13\tn',
@@ -124,6 +129,8 @@ const own: Readonly<Record<string, readonly string[]>> = {
     '15061\tlattice_stream_tables\t11\t0\t0\tf\tv\t6\tn',
     '15062\tlattice_conflicts\t11\t0\t0\tf\tv\t9\tn',
     '15063\tlattice_quarantine\t11\t0\t0\tf\tv\t6\tn',
+    '15085\tlattice_backup_schedules\t11\t0\t0\tf\tv\t5\tn',
+    '15086\tlattice_archives\t11\t0\t0\tf\tv\t4\tn',
   ],
   pg_attribute: [
     '15004\tid\t20\t8\t1\t0\t-1\tt\td\tp\tf\t0',
@@ -189,6 +196,15 @@ const own: Readonly<Record<string, readonly string[]>> = {
     '15063\treason\t25\t-1\t4\t0\t-1\tf\ti\tx\tf\t100',
     '15063\tsize\t23\t4\t5\t0\t-1\tt\ti\tp\tf\t0',
     '15063\tfirst_bytes\t17\t-1\t6\t0\t-1\tf\ti\tx\tf\t0',
+    '15085\tname\t25\t-1\t1\t0\t-1\tf\ti\tx\tf\t100',
+    '15085\tcron\t25\t-1\t2\t0\t-1\tf\ti\tx\tf\t100',
+    '15085\tdestination\t25\t-1\t3\t0\t-1\tf\ti\tx\tf\t100',
+    '15085\toptions\t25\t-1\t4\t0\t-1\tf\ti\tx\tf\t100',
+    '15085\tnext_run\t1184\t8\t5\t0\t-1\tt\td\tp\tf\t0',
+    '15086\tdestination\t25\t-1\t1\t0\t-1\tf\ti\tx\tf\t100',
+    '15086\tnode\t23\t4\t2\t0\t-1\tt\ti\tp\tf\t0',
+    '15086\tarchived_until\t1184\t8\t3\t0\t-1\tt\td\tp\tf\t0',
+    '15086\terror\t25\t-1\t4\t0\t-1\tf\ti\tx\tf\t100',
   ],
 }
 

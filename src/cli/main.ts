@@ -6,6 +6,7 @@
 import './own-modules.ts'
 import { Command, CommanderError, Option } from 'commander'
 import { version } from '../base/index.ts'
+import { addBackupCommands } from './backup-commands.ts'
 import { explain } from './terminal.ts'
 
 const program = new Command('lattice')
@@ -37,6 +38,8 @@ program
   .option('--peer-cert <file>', 'TLS certificate for connections between nodes')
   .option('--peer-key <file>', 'private key of --peer-cert')
   .option('--peer-ca <file>', 'CA certificate of the cluster')
+  .option('--archive <destination>', 'archive continuously to a directory or s3://bucket/prefix')
+  .option('--archive-key-file <file>', 'file of 32 random bytes that encrypts the archive')
   .option('--insecure', 'accept remote connections without TLS or passwords')
   .addOption(new Option('--log <level>', 'minimum log level').choices(['debug', 'info', 'warn', 'error', 'silent']))
   .action(async (options) => {
@@ -93,6 +96,8 @@ program
     const { runDecommission } = await import('./decommission-command.ts')
     await runDecommission(node, options.http, (text) => void process.stdout.write(text))
   })
+
+addBackupCommands(program)
 
 program
   .command('storage')

@@ -15,6 +15,8 @@
  *
  * Not here: how a statement gets to the database (remote-channel.ts, embedded-channel.ts).
  */
+import type { BackupOptions, BackupResult } from './backup.ts'
+
 export type { ErrorCode } from '../base/index.ts'
 export { DbError } from '../base/index.ts'
 
@@ -220,6 +222,13 @@ export interface Client extends Queryable, AsyncDisposable {
    *   for await (const change of db.changes<Order>('orders', { after: saved })) console.log(change.type, change.new)
    */
   changes<Row = AnyRow>(table: string, options?: ChangeOptions): ChangeStream<Row>
+
+  /**
+   * Backs up the whole cluster to a directory on the server or to `s3://bucket/prefix`. A repeat is incremental.
+   *
+   *   const { time } = await db.backup('/backups/shop', { keep: 7 })
+   */
+  backup(destination: string, options?: BackupOptions): Promise<BackupResult>
 
   /** Ends what runs, closes all sessions, and an embedded database with them. */
   close(): Promise<void>

@@ -1,6 +1,7 @@
 /** The package's entry: `import { open } from 'latticedb'`. */
 import '../io/node/node-version.ts'
 
+export type { BackupOptions, BackupResult } from './backup.ts'
 export * from './client.ts'
 export { parseConnectionString } from './connection-string.ts'
 export { open } from './open.ts'

@@ -7,8 +7,10 @@
  *
  * Not here: where channels come from (open.ts).
  */
+
 import { DbError } from '../base/index.ts'
 import type { Io } from '../io/index.ts'
+import { type BackupOptions, type BackupResult, backUp } from './backup.ts'
 import { ChannelChangeStream } from './changes.ts'
 import type { Channel } from './channel.ts'
 import type {
@@ -126,6 +128,10 @@ export class SessionClient extends Statements implements Client {
     )
     this.#subscriptions.add(subscription)
     return subscription
+  }
+
+  backup(destination: string, options: BackupOptions = {}): Promise<BackupResult> {
+    return backUp(this, destination, options)
   }
 
   changes<Row = AnyRow>(table: string, options: ChangeOptions = {}): ChangeStream<Row> {

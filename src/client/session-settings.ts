@@ -72,7 +72,9 @@ export class SessionSettings {
     applied.set(channel, new Map(values))
     await channel.script('RESET SESSION AUTHORIZATION; RESET ROLE; RESET ALL')
     for (const [name, value] of [...values].sort(([a], [b]) => identity.indexOf(a) - identity.indexOf(b))) {
-      await channel.query('select pg_catalog.set_config($1, $2, false)', [name, value], true)
+      // Only SET can read the past catalog.
+      if (name === 'lattice.as_of') await channel.script(`SET lattice.as_of = '${value.replaceAll("'", "''")}'`)
+      else await channel.query('select pg_catalog.set_config($1, $2, false)', [name, value], true)
     }
     applied.set(channel, values)
   }

@@ -46,6 +46,11 @@ export function redactLocation(location: string): string {
   return location.includes('://') ? location.replace(/[?#].*$/s, '').replace(/\/\/.*@/s, '//') : location
 }
 
+/** Hides the credentials of any location in a text, such as an SQL statement. */
+export function redactCredentials(text: string): string {
+  return text.replace(/\b(access_key_id|secret_access_key|session_token)=[^&'"\s]+/g, '$1=redacted')
+}
+
 /** Yields the names of all pages. */
 export async function* listObjects(store: ObjectStore, prefix: string, after?: string): AsyncGenerator<string> {
   for (let from = after; ; ) {

@@ -99,6 +99,12 @@ const schema = v.strictObject({
   publishLogBytes: v.optional(bytes, 1024 * 1024 * 1024),
   /** Seconds between the checksums that compare stream tables with other peers. */
   checksumSeconds: v.optional(seconds(1, 2_000_000), 600),
+  /** Directory or `s3://bucket/prefix` for continuous archiving. */
+  archive: v.optional(filled),
+  /** File of 32 random bytes that encrypts the archive. */
+  archiveKeyFile: v.optional(filled),
+  /** Compression of the archive: `zstd` or `none`. */
+  archiveCompression: v.optional(v.picklist(['zstd', 'none']), 'zstd'),
   /** Bearer tokens for [HTTP access](http.md#access). `printf %s TOKEN | sha256sum` computes the hash. */
   tokens: v.optional(
     v.array(
@@ -213,7 +219,9 @@ export async function readConfigFile(io: Io, path: string): Promise<Record<strin
   }
   const base = dirname(resolve(path))
   const out: Record<string, unknown> = { ...settings }
-  for (const name of ['data', 'socket', 'init']) if (typeof out[name] === 'string') out[name] = resolve(base, out[name])
+  for (const name of ['data', 'socket', 'archiveKeyFile', 'init'])
+    if (typeof out[name] === 'string') out[name] = resolve(base, out[name])
+  if (typeof out.archive === 'string' && !out.archive.includes('://')) out.archive = resolve(base, out.archive)
   for (const name of ['tls', 'peerTls', 'httpTls']) {
     const files = out[name]
     if (typeof files !== 'object' || files === null) continue

@@ -15,6 +15,7 @@ import { type Io, readText, type TlsServerOptions } from '../io/index.ts'
 import { checkAuthority, checkKeyPair } from '../security/index.ts'
 import { type EventPort, PgServer } from '../wire/index.ts'
 import { formatAddress } from './address.ts'
+import { startArchive } from './archive.ts'
 import { registerClusterMetrics } from './cluster-metrics.ts'
 import { clusterStatus, unreadyReason } from './cluster-status.ts'
 import type { NodeConfig } from './config.ts'
@@ -110,6 +111,7 @@ class StartingNode {
     registerStreamMetrics(metrics, opened.streams)
     if (this.#member !== undefined) registerClusterMetrics(metrics, this.#member.opened)
     if (!opened.database.startedFromCopy) await this.#options.prepare?.(opened)
+    await startArchive(io, config, opened.database)
     this.#pg.serve(opened.database)
     this.#unready = undefined
     const millis = Math.round((io.clock.monotonicMicros() - this.#startedMicros) / 1000)

@@ -1,8 +1,10 @@
 /** Opens a node's quorum replica and connects it to the transactional store and the cluster. */
+import { changeHorizon } from '../backup/index.ts'
+import { DbError, type Timestamp } from '../base/index.ts'
 import type { Io } from '../io/index.ts'
 import { firstRing, Loop, QuorumNode, type QuorumSettings, type Ring } from '../replication/quorum/index.ts'
 import type { SqlQuorum } from '../sql/index.ts'
-import { outboxHorizon, QuorumOutbox, updateRing } from '../transaction/index.ts'
+import { outboxHorizon, QuorumOutbox, type TransactionStore, updateRing } from '../transaction/index.ts'
 import type { OpenedCluster } from './cluster.ts'
 import { RingController } from './ring-controller.ts'
 import type { OpenedStore } from './store.ts'
@@ -35,7 +37,7 @@ export async function openQuorum(
     roundTripMs: (id: number) => cluster.membership.roundTripMs(id),
   }
   const self = cluster?.host.nodeId ?? standaloneId
-  const node = await QuorumNode.open({ ...config, io, self, engine, log, network, horizon: () => outboxHorizon(store) })
+  const node = await QuorumNode.open({ ...config, io, self, engine, log, network, horizon: () => sealHorizon(store) })
   const controller = cluster && new RingController(cluster, node, config.capacity)
   const loadRing = async (replicas: number): Promise<Ring> => {
     if (node.replica.ring(replicas) === undefined) {
@@ -62,4 +64,15 @@ export async function openQuorum(
     if (cluster === undefined) await Promise.all(stopped)
   }
   return { node, outbox, loadRing, close }
+}
+
+/** Replicas keep the tombstones that an outbox entry may still need or that an archive has not read. */
+async function sealHorizon(store: TransactionStore): Promise<Timestamp | undefined> {
+  try {
+    const [outbox, archived] = await Promise.all([outboxHorizon(store), changeHorizon(store)])
+    return outbox && Math.min(outbox, archived)
+  } catch (error) {
+    if (error instanceof DbError) return undefined
+    throw error
+  }
 }

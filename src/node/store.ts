@@ -42,6 +42,8 @@ export interface StoreOptions {
   readonly compaction?: CompactionStrategy
   readonly segmentBytes?: number
   readonly failpoints?: Failpoints
+  /** Opens a directory whose restore is in flight. */
+  readonly restoring?: boolean
 }
 
 export interface OpenedStore {
@@ -76,7 +78,7 @@ async function openVolatile(io: Io): Promise<OpenedStore> {
 }
 
 async function openDurable(
-  { io, cacheBytes, engine: requested, compaction, segmentBytes, failpoints }: StoreOptions,
+  { io, cacheBytes, engine: requested, compaction, segmentBytes, failpoints, restoring }: StoreOptions,
   directory: string,
 ): Promise<OpenedStore> {
   const holdFlush = failpoints?.holdFlush === true
@@ -85,7 +87,7 @@ async function openDurable(
   const opened: (() => Promise<void>)[] = [() => lock.release()]
   try {
     await refuseMember(io, directory)
-    const name = await selectEngine(io, directory, { engine: requested, compaction })
+    const name = await selectEngine(io, directory, { engine: requested, compaction }, restoring)
     const log = await openCommitLog({ io, directory, segmentBytes })
     opened.push(() => log.close())
     const { ballast } = log

@@ -1,3 +1,4 @@
+export * from './aead.ts'
 export * from './certificates.ts'
 export * from './channel-binding.ts'
 export * from './node-certificate.ts'

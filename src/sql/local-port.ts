@@ -3,6 +3,7 @@
  *
  * Not here: how tables become events (local/), who keeps the stores (node/event-databases.ts).
  */
+import type { EventStores } from '../backup/index.ts'
 import type { EventStore } from '../model/events/index.ts'
 import type { Views } from '../model/events/views/index.ts'
 
@@ -20,4 +21,6 @@ export interface SqlEvents {
   isUnused(name: string): Promise<boolean>
   /** The event database of that name, made when it is not there; the same one for as long as the node runs. */
   open(name: string): Promise<LocalStore>
+  /** All event databases, for backups. */
+  databases(): Promise<EventStores>
 }

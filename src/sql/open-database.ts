@@ -1,6 +1,8 @@
 /** The SQL layer's composition root, and the only file that imports a table or index method. */
 
 import { AutoAnalyze } from './background/auto-analyze.ts'
+import { registerBackupFunctions } from './backup/backup-functions.ts'
+import { BackupService } from './backup/backup-service.ts'
 import { ReplicationSlots, registerChangeDataCapture, replicationPortal } from './cdc/index.ts'
 import { utilityFields, utilityPortal } from './commands/dispatch.ts'
 import { endTemporaryTables } from './commands/on-commit.ts'
@@ -41,10 +43,12 @@ export async function openDatabase(
   registerTypeFacts()
   registerSystemCatalogs()
   registerChangeDataCapture()
+  registerBackupFunctions()
   registerBuiltinMethods()
   if (options.temporaryDirectory !== undefined) await clearTemporaryFiles(options.io, options.temporaryDirectory)
   const database = new Database(options, {
     services: [
+      (opened, given) => new BackupService(opened, given),
       (opened) => new AutoAnalyze(opened),
       (opened) => new ReplicationSlots(opened),
       ...indexMethodServices(),

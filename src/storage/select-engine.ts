@@ -14,6 +14,9 @@ export interface EngineChoice extends Pick<LsmOptions, 'compaction'> {
   readonly engine?: EngineName
 }
 
+/** A file that exists while a restore writes the directory. */
+export const restoreMarker = 'RESTORING'
+
 export function checkEngineName(engine: EngineName | undefined): void {
   if (engine !== undefined && !engineNames.includes(engine))
     throw new DbError('invalid_parameter_value', `unknown storage engine "${engine}"`, {
@@ -25,7 +28,16 @@ export function checkEngineName(engine: EngineName | undefined): void {
  * Creates or migrates a directory for its engine. Call it under the directory lock, before opening the commit log.
  * Throws before writing anything if the choice conflicts with the directory or a package is missing.
  */
-export async function selectEngine(io: Io, directory: string, choice: EngineChoice): Promise<EngineName> {
+export async function selectEngine(
+  io: Io,
+  directory: string,
+  choice: EngineChoice,
+  restoring = false,
+): Promise<EngineName> {
+  if (!restoring && (await io.disk.list(directory)).includes(restoreMarker))
+    throw new DbError('object_not_in_prerequisite_state', `the restore into ${directory} did not finish`, {
+      hint: 'Empty the directory and restore again.',
+    })
   const name = await directoryEngine(io, directory, choice.engine)
   if (name === 'lsm') return name
   if (choice.compaction === 'size-tiered')

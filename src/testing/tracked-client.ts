@@ -4,6 +4,7 @@
  *
  * Not here: the client (client/), running the world (pump.ts).
  */
+
 import { DbError } from '../base/index.ts'
 import type {
   AnyRow,
@@ -22,6 +23,7 @@ import type {
   Transaction,
   TransactionOptions,
 } from '../client/client.ts'
+import type { BackupOptions, BackupResult } from '../client/index.ts'
 import type { Outside, Pump } from './pump.ts'
 
 /** Statement text in errors; characters. */
@@ -189,6 +191,10 @@ export class TrackedClient extends TrackedQueryable<Client> implements Client {
       const subscription = await this.inner.listen(channel)
       return new TrackedSubscription(subscription, this.pump, `on ${JSON.stringify(channel)} ${this.where}`)
     })
+  }
+
+  backup(destination: string, options?: BackupOptions): Promise<BackupResult> {
+    return this.track('backup', () => this.inner.backup(destination, options))
   }
 
   changes<Row = AnyRow>(table: string, options?: ChangeOptions): ChangeStream<Row> {

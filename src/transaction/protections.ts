@@ -3,7 +3,7 @@ import { storageIds, type Timestamp } from '../base/index.ts'
 import { ByteReader, ByteWriter } from '../encoding/index.ts'
 import type { TransactionStore } from './store.ts'
 import { readForUpdate, transact } from './transact.ts'
-import { storageEnd } from './transaction.ts'
+import { storageEnd, successor } from './transaction.ts'
 
 export interface Protection {
   readonly at: Timestamp
@@ -23,12 +23,14 @@ function decode(value: Uint8Array): Protection {
   return { at: from.i64(), limitMs: from.f64() }
 }
 
-/** Returns the oldest timestamp that a protection in force holds, or Infinity. */
-export async function oldestProtected(store: TransactionStore, nowMicros: number): Promise<Timestamp> {
+/** Returns the oldest timestamp that a protection in force holds, or Infinity. Only names that start with `named` count. */
+export async function oldestProtected(store: TransactionStore, nowMicros: number, named = ''): Promise<Timestamp> {
   let oldest = Number.POSITIVE_INFINITY
-  await store.scan({ start: prefix, end: storageEnd(storageIds.feed) }, (_key, value) => {
+  await store.scan({ start: prefix, end: storageEnd(storageIds.feed) }, (key, value) => {
+    if (!Buffer.from(key.subarray(prefix.length)).toString().startsWith(named)) return
     const protection = decode(value)
-    if (isInForce(protection, nowMicros)) oldest = Math.min(oldest, protection.at)
+    if (protection.at < 0) oldest = Math.min(oldest, windowStart(protection, nowMicros))
+    else if (isInForce(protection, nowMicros)) oldest = Math.min(oldest, protection.at)
   })
   return oldest
 }
@@ -50,4 +52,28 @@ export function replaceProtection(
     } else if (before !== undefined) tx.delete(key)
     return before && decode(before)
   })
+}
+
+/** The history window is a protection that slides: it holds the last `limitMs`, back to the time `-at` at most. */
+const windowName = 'history window'
+
+export function windowStart({ at, limitMs }: Protection, nowMicros: number): Timestamp {
+  return Math.max(-at, nowMicros - limitMs * 1000)
+}
+
+export async function readHistoryWindow(store: TransactionStore): Promise<Protection | undefined> {
+  const start = Buffer.concat([prefix, Buffer.from(windowName)])
+  let window: Protection | undefined
+  await store.scan({ start, end: successor(start) }, (_key, value) => {
+    window = decode(value)
+  })
+  return window
+}
+
+/** Keeps versions and dropped tables for this long on all nodes, from now on. 0 removes the window. */
+export async function setHistoryWindow(store: TransactionStore, limitMs: number): Promise<void> {
+  const before = await readHistoryWindow(store)
+  const now = store.wallMicros()
+  const at = -(before === undefined ? now : windowStart(before, now))
+  await replaceProtection(store, windowName, limitMs > 0 ? { at, limitMs } : undefined)
 }

@@ -6,15 +6,18 @@
  *   npm run sim -- --workload events --seeds 1000          event stores, which are no cluster: events/main.ts
  *   npm run sim -- --workload quorum --seeds 500           quorum tables: quorum/run.ts
  *   npm run sim -- --workload stream --seeds 500           stream tables: stream/run.ts
+ *   npm run sim -- --workload backup --seeds 300           backups, archives and restores: backup/run.ts
  *
  * One in twenty seeds runs twice and must give the same trace. Ends with 1 when any seed has a violation, or committed too
  * little or suffered too little to prove anything.
  *
  * Not here: one seed (swarm/run.ts).
  */
+
 import { type ChildProcess, fork } from 'node:child_process'
 import { availableParallelism } from 'node:os'
 import { join } from 'node:path'
+import { simulateBackups } from './backup/main.ts'
 import { simulateEvents } from './events/main.ts'
 import { describe } from './history.ts'
 import { simulations } from './simulations.ts'
@@ -31,6 +34,8 @@ const words = process.argv.slice(2)
 if (words[words.indexOf('--workload') + 1] === 'events') {
   const rest = words.toSpliced(words.indexOf('--workload'), 2)
   process.exitCode = await simulateEvents(parseOptions(rest))
+} else if (words[words.indexOf('--workload') + 1] === 'backup') {
+  process.exitCode = await simulateBackups(parseOptions(words.toSpliced(words.indexOf('--workload'), 2)))
 } else {
   const options = parseOptions(words)
   process.exitCode = options.seed === undefined ? await runMany(options) : await replay(options.seed, options)

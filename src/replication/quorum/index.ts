@@ -1,4 +1,5 @@
 export { sealLagMicros } from './anti-entropy.ts'
+export { requestChanges } from './changes.ts'
 export * from './consistency.ts'
 export { failedWith } from './gather.ts'
 export { tokenOf } from './hash.ts'

@@ -19,6 +19,7 @@ export const operations = {
   floor: 8,
   ring: 9,
   nudge: 10,
+  changes: 11,
 } as const
 
 export const statusOk = 0

@@ -1,7 +1,9 @@
 /** Serves the requests of messages.ts from this node's replica. */
+
 import { DbError } from '../../base/index.ts'
 import { ByteReader, ByteWriter } from '../../encoding/index.ts'
 import type { CellClock } from './cell-clock.ts'
+import { serveChanges } from './changes.ts'
 import { type Entry, indexSpace, spaceOf, tableOf } from './keys.ts'
 import { entryAt, scanLocal } from './local-scan.ts'
 import {
@@ -110,6 +112,8 @@ export class ReplicaService {
         if (!read.done) await replica.adopt(Ring.decode(read.rest()))
         replica.statesAt(at)
         return (out) => out.varint(this.#hooks.streamedEpoch(at.replicas))
+      case operations.changes:
+        return serveChanges(replica, read)
       case operations.nudge:
         this.#hooks.nudged(at.replicas, read.varint())
         return noBody

@@ -1,11 +1,14 @@
 /** SET, RESET, SHOW, SET ROLE and SESSION AUTHORIZATION. */
+
 import { DbError } from '../../base/index.ts'
+import { awaited } from '../execute/awaited.ts'
 import type { Command } from '../session/portals/utility-portal.ts'
 import { type CommandTable, textField } from '../session/portals/utility-portal.ts'
 import type { Session } from '../session/session.ts'
 import { setParameter } from '../session/settings/roles.ts'
 import { settingText } from '../session/settings/setting-text.ts'
 import { checkSetting, settingFacts } from '../session/settings/settings.ts'
+import { asOfSetting } from '../session/transaction/as-of.ts'
 import { importSnapshot, requireSnapshotImport } from '../session/transaction/snapshot-import.ts'
 import type { Field } from '../session-api.ts'
 import { parseLsn } from '../types/commit-lsn.ts'
@@ -39,7 +42,9 @@ function* runSet(session: Session, node: any): Command {
         ? currentSetting(session, name)
         : undefined
   const tag = node.kind === 'VAR_RESET' ? 'RESET' : 'SET'
-  if (name === 'transaction_isolation' && value !== undefined)
+  if (name.toLowerCase() === asOfSetting && value)
+    setParameter(session, name, yield* awaited(session, session.asOf.load(value)), local)
+  else if (name === 'transaction_isolation' && value !== undefined)
     applyModes(session, [{ DefElem: { defname: name, arg: { String: { sval: checkSetting(name, value) } } } }])
   else if ((name === 'transaction_read_only' || name === 'transaction_deferrable') && value !== undefined)
     applyModes(session, [{ DefElem: { defname: name, arg: { String: { sval: checkSetting(name, value) } } } }])

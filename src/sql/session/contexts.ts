@@ -8,6 +8,7 @@ export interface StatementContext
   extends ExecutionSession,
     Pick<
       Session,
+      | 'asOf'
       | 'bindContext'
       | 'planBuilder'
       | 'tableRows'

@@ -6,6 +6,7 @@
  *
  * Not here: how a statement runs (query-portal.ts, utility-portal.ts), DDL (ddl/).
  */
+
 import { DbError, END, type ErrorCode, type ErrorFields, type Step, WAIT } from '../../base/index.ts'
 import type { Clock, Timer } from '../../io/index.ts'
 import { endWait, type Isolation, LockOwner, type Transaction } from '../../transaction/index.ts'
@@ -47,6 +48,7 @@ import { Repetition } from './statements/statement-retry.ts'
 import { type PreparedStatement, StatementCache } from './statements/statements.ts'
 import { admission } from './transaction/admission.ts'
 import { SessionAdvisoryLocks } from './transaction/advisory-locks.ts'
+import { AsOf, asOfSetting } from './transaction/as-of.ts'
 import { OwnCatalog } from './transaction/catalog-overlay.ts'
 import { CatalogWriter } from './transaction/catalog-writer.ts'
 import { DeferredChecks } from './transaction/deferred-checks.ts'
@@ -113,7 +115,8 @@ export class Session implements SqlSession, ExecutionSession {
   /** What the transaction says; all it changes is what SHOW says, since none waits for a safe snapshot. */
   deferrable: boolean | undefined
   readonly notifications = new Notifications(this)
-  readonly #own = new OwnCatalog(() => this.database.catalog(this.databaseOid))
+  readonly asOf = new AsOf(this)
+  readonly #own = new OwnCatalog(() => this.asOf.catalog ?? this.database.catalog(this.databaseOid))
   readonly catalogWriter: CatalogWriter
   #cachedVersion = -1
   #cachedRole = 0
@@ -330,6 +333,9 @@ export class Session implements SqlSession, ExecutionSession {
       case 'standard_conforming_strings':
         this.reading.conforming = value === 'on'
         break
+      case asOfSetting:
+        this.asOf.select(value)
+        break
       case 'search_path':
         this.#names = undefined
         break
@@ -510,6 +516,7 @@ export class Session implements SqlSession, ExecutionSession {
   }
   startStatement(): void {
     const tx = this.transaction()
+    this.asOf.enter(tx)
     tx.startStatement()
     if (tx.isolation !== 'read committed') this.#own.noteSnapshot()
     // A transaction of one statement began with it.
@@ -584,6 +591,7 @@ export class Session implements SqlSession, ExecutionSession {
     for (const participant of this.participants) participant.end()
     if (committed && this.tx !== undefined) this.noteSeen(Math.max(this.tx.snapshot, this.tx.commitTimestamp))
     this.tx = undefined
+    this.asOf.leave()
     this.types.transactionMicros = 0
     // It may be the transaction, with all that it has written.
     this.blocker = undefined

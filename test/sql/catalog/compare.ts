@@ -34,7 +34,9 @@ export function normalRows(answer: Answer): string[] {
     .filter(
       (row) =>
         !row.some((value) =>
-          /^lattice_(jobs|peers|stream_tables|conflicts|quarantine|ring|hints|repairs|tombstones)$/.test(String(value)),
+          /^lattice_(archives|backup_schedules|jobs|peers|stream_tables|conflicts|quarantine|ring|hints|repairs|tombstones)$/.test(
+            String(value),
+          ),
         ),
     )
     .map((row) => row.map(cell).join(' │ '))

@@ -73,6 +73,24 @@ export function* copyDatabase(session: DdlContext, source: number, target: numbe
   const locked = session.database.catalog(source)
   const temporary = [...locked.schemas()].filter((s) => s.name.startsWith('pg_temp_'))
   const objects = [...objectsOf(locked, new Set(temporary.map((s) => s.oid)))]
+  const storages = renumberObjects(session, objects, target)
+  for (const { descriptor } of objects) {
+    if (descriptor.kind !== 'relation' || !descriptor.storage) continue
+    const to = storages.get(descriptor.storage)!
+    yield* session.database.sequences.copy(session, descriptor, to)
+    // An index of the table's own key has the table's storage.
+    if (descriptor.relkind !== 'i' || !sharesStorage(catalog, descriptor))
+      yield* copyRows(session, descriptor.storage, to)
+  }
+}
+
+/** Writes the objects into a database under new OIDs, or the `fixed` ones. Returns the new id of each storage. */
+export function renumberObjects(
+  session: DdlContext,
+  objects: readonly Copied[],
+  target: number,
+  fixed: ReadonlyMap<number, number> = new Map(),
+): Map<number, number> {
   const old = { oid: new Set<number>(), storage: new Set<number>() }
   for (const { descriptor } of objects)
     JSON.stringify(descriptor, (key, value) => {
@@ -87,18 +105,11 @@ export function* copyDatabase(session: DdlContext, source: number, target: numbe
         .sort((a, b) => a - b)
         .map((n) => [n, session.newOid()]),
     )
-  const oids = fresh(old.oid)
+  const oids = new Map([...fresh(old.oid), ...fixed])
   const storages = fresh(old.storage)
   for (const { kind, oid, sub, descriptor } of objects)
     session.changeIn(target, kind, oids.get(oid) ?? oid, renamed(descriptor, oids, storages), sub)
-  for (const { descriptor } of objects) {
-    if (descriptor.kind !== 'relation' || !descriptor.storage) continue
-    const to = storages.get(descriptor.storage)!
-    yield* session.database.sequences.copy(session, descriptor, to)
-    // An index of the table's own key has the table's storage.
-    if (descriptor.relkind !== 'i' || !sharesStorage(catalog, descriptor))
-      yield* copyRows(session, descriptor.storage, to)
-  }
+  return storages
 }
 
 function sharesStorage(catalog: Catalog, { index, storage }: RelationDescriptor): boolean {

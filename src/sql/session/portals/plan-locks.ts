@@ -31,7 +31,9 @@ export function* lockedPlan(session: StatementContext, make: () => Plan): Genera
 
 /** Raises read_only_sql_transaction, but for temporary tables. */
 export function requireWritable(session: StatementContext, plan: Plan): void {
+  session.asOf.enter(session.tx!)
   if (!session.tx!.readOnly) return
+  session.asOf.requireHistory(plan.locks)
   for (const { key, mode } of plan.locks)
     if (mode >= rowExclusive) session.requireWritable(plan.command.toUpperCase(), session.catalog.relation(Number(key)))
 }

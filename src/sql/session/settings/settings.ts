@@ -116,6 +116,7 @@ function load(): void {
     '30000',
     'ms',
   )
+  own('lattice.as_of', 'string', '', 'Sets the past time that transactions read at. Empty reads the present.')
   own(
     'lattice.batch_rows',
     'integer',

@@ -6,6 +6,7 @@
  */
 
 import { DbError } from '../../../base/index.ts'
+import { redactCredentials } from '../../../io/index.ts'
 import type { Transaction } from '../../../transaction/index.ts'
 import { changesTo, takesValues } from '../../bind/view-target.ts'
 import type { RelationDescriptor } from '../../catalog/descriptors.ts'
@@ -341,7 +342,7 @@ function backends(): void {
   ask('pg_stat_get_backend_dbid', (o) => o.databaseOid)
   ask('pg_stat_get_backend_userid', (o) => o.sessionRole)
   ask('pg_stat_get_backend_activity', (o, s) =>
-    s.rights.owns(o.sessionRole) ? o.currentText : '<insufficient privilege>',
+    s.rights.owns(o.sessionRole) ? redactCredentials(o.currentText) : '<insufficient privilege>',
   )
   // Who waits at another node is not known here.
   sessionFunction('pg_blocking_pids', ({ database }, pid: number) => {

@@ -8,6 +8,7 @@
  * Not here: metrics for monitoring (node/metrics.ts).
  */
 
+import { redactCredentials } from '../../../io/index.ts'
 import { advisoryShare } from '../../../transaction/index.ts'
 import { extensions } from '../../catalog/extensions.ts'
 import { storageSpan } from '../../execute/tables.ts'
@@ -57,7 +58,7 @@ function* activity(s: Session): Iterable<Cells> {
       wait_event_type: other.owner.waiting === undefined ? (state === 'active' ? null : 'Client') : 'Lock',
       wait_event: other.owner.waiting === undefined ? (state === 'active' ? null : 'ClientRead') : 'transactionid',
       state,
-      query: other.currentText,
+      query: redactCredentials(other.currentText),
       backend_type: 'client backend',
     }
   }

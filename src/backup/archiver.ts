@@ -1,0 +1,168 @@
+/**
+ * Continuous archiving: appends the changes of each round to a chain of segments. One node holds a lease and writes.
+ * The lease only avoids duplicate work: segments are written conditionally, so two writers cannot fork the chain.
+ */
+import { DbError, type Timestamp } from '../base/index.ts'
+import { redactLocation } from '../io/index.ts'
+import { Loop } from '../replication/quorum/index.ts'
+import { currentFormats, prefixes } from './repository/manifest.ts'
+import { collect, partsInFlight, pipelined } from './repository/pipeline.ts'
+import { Repository, type RepositoryOptions } from './repository/repository.ts'
+import { sourceId, updateState } from './state.ts'
+import type { Batch } from './stream/entries.ts'
+import { type ChangePosition, ChangeReader } from './stream/read-changes.ts'
+import { keepChanges } from './stream/retained-changes.ts'
+import type { NodeStores } from './stream/source.ts'
+
+const roundMs = 500
+const renewMs = 2_000
+const leaseMicros = 6_000_000
+/** An idle database still extends the restorable range this often. */
+const idleSegmentMicros = 30_000_000
+const protectMicros = 5_000_000
+/** After a longer outage the archive has a gap and restarts from a full backup. */
+const maxOutageMs = 86_400_000
+
+export interface ArchiveOptions extends RepositoryOptions {
+  readonly location: string
+}
+
+export interface ArchiveState {
+  readonly location: string
+  readonly node: number
+  readonly leaseEndMicros: number
+  readonly archived?: Timestamp
+  readonly error?: string
+}
+
+export interface ArchiveHost {
+  readonly stores: NodeStores
+  readonly nodeId: number
+  /** Runs a full backup to the archive's location and waits for it. */
+  backUp(): Promise<void>
+}
+
+export class Archiver {
+  readonly #host: ArchiveHost
+  readonly #options: ArchiveOptions
+  readonly #loops: Loop[]
+  #repository: Repository | undefined
+  #reader: ChangeReader | undefined
+  #hasLease = false
+  /** The end of the last stored segment. */
+  #archived: Timestamp | undefined
+  /** A new chain gets a segment at once, from which a successor can continue. */
+  #isNewChain = false
+  #protected: Timestamp = 0
+  #error: string | undefined
+
+  constructor(host: ArchiveHost, options: ArchiveOptions) {
+    const { io } = host.stores.store
+    this.#host = host
+    this.#options = options
+    this.#loops = [new Loop(io, renewMs, () => this.#renewLease()), new Loop(io, roundMs, () => this.#tryRound(false))]
+    for (const loop of this.#loops) loop.wake()
+  }
+
+  /** Archives the last changes, if this node is the writer and that is possible. */
+  async stop(): Promise<void> {
+    await Promise.all(this.#loops.map((loop) => loop.stop()))
+    if (this.#reader !== undefined) await this.#tryRound(true)
+    this.#closeReader()
+  }
+
+  async #renewLease(): Promise<void> {
+    const { nodeId: node, stores } = this.#host
+    const location = redactLocation(this.#options.location)
+    const now = stores.store.wallMicros()
+    const state = await updateState<ArchiveState>(stores.store, `archive ${location}`, (stored) => {
+      if (stored !== undefined && stored.node !== node && stored.leaseEndMicros > now) return stored
+      const archived = this.#archived ?? stored?.archived
+      return { location, node, leaseEndMicros: now + leaseMicros, archived, error: this.#error }
+    })
+    this.#hasLease = state?.node === node
+  }
+
+  async #tryRound(isLast: boolean): Promise<void> {
+    const { io } = this.#host.stores.store
+    if (!this.#hasLease) return this.#closeReader()
+    try {
+      await this.#round(isLast)
+      this.#error = undefined
+    } catch (error) {
+      this.#closeReader()
+      const message = error instanceof Error ? error.message : String(error)
+      if (message !== this.#error && !io.dead) io.log.warn('archive-failed', { error: message })
+      this.#error = message
+    }
+  }
+
+  async #round(isLast: boolean): Promise<void> {
+    const { stores } = this.#host
+    const { store } = stores
+    const { location } = this.#options
+    const repository = (this.#repository ??= await Repository.open(
+      store.io,
+      location,
+      this.#options,
+      await sourceId(store),
+    ))
+    const reader = (this.#reader ??= new ChangeReader(stores, await this.#findStart(repository)))
+    const after = this.#archived!
+    const write = (batch: Batch) => repository.writePart(prefixes.archivePart, after, batch)
+    const parts = await collect(pipelined(reader.round(), partsInFlight, write))
+    // Quorum rows and events do not advance a standalone node's time, but a segment needs an end after its start.
+    while (parts.length > 0 && reader.timestamp === after) {
+      await updateState<number>(store, 'clock', () => store.wallMicros())
+      parts.push(...(await collect(pipelined(reader.round(), partsInFlight, write))))
+    }
+    const { timestamp, positions } = reader
+    const isDue = isLast || timestamp - after >= idleSegmentMicros
+    if (timestamp === after || (parts.length === 0 && !isDue && !this.#isNewChain)) return
+    const formats = currentFormats()
+    if (!(await repository.writeManifest({ kind: 'archive', after, timestamp, positions, formats, parts })))
+      return this.#closeReader()
+    this.#archived = timestamp
+    this.#isNewChain = false
+    if (timestamp - this.#protected >= protectMicros) await this.#protect(repository, timestamp)
+  }
+
+  /** Continues the chain if its history still exists, and otherwise starts a new one from a backup. */
+  async #findStart(repository: Repository): Promise<ChangePosition> {
+    const newest = async (prefix: string) => {
+      const at = (await repository.timestamps(prefix)).at(-1)
+      return at === undefined ? undefined : repository.readManifest(prefix, at)
+    }
+    const tail = await newest(prefixes.archive)
+    if (tail !== undefined && (await this.#canContinue(repository, tail.timestamp))) return tail
+    // An older backup is no use: quorum tables may have purged tombstones since.
+    await this.#protect(repository, await this.#host.stores.store.feed.now())
+    await this.#host.backUp()
+    const base = (await newest(prefixes.backup))!
+    this.#archived = base.timestamp
+    this.#isNewChain = true
+    return base
+  }
+
+  async #canContinue(repository: Repository, at: Timestamp): Promise<boolean> {
+    if (this.#host.stores.store.wallMicros() - at > maxOutageMs * 1000) return false
+    try {
+      await this.#protect(repository, at)
+    } catch (error) {
+      if (error instanceof DbError && error.code === 'snapshot_too_old') return false
+      throw error
+    }
+    this.#archived = at
+    return true
+  }
+
+  async #protect(repository: Repository, at: Timestamp): Promise<void> {
+    await keepChanges(this.#host.stores.store, `archive ${repository.id}`, at, maxOutageMs)
+    this.#protected = at
+  }
+
+  #closeReader(): void {
+    this.#reader?.close()
+    this.#reader = undefined
+  }
+}

@@ -1,0 +1,215 @@
+/**
+ * The backup job. A full backup reads a snapshot and resumes from a progress object at the destination. An incremental one
+ * reads the change feed since the newest backup, and starts over after an interruption.
+ */
+import { DbError, type Timestamp } from '../base/index.ts'
+import { redactLocation } from '../io/index.ts'
+import { isFinished, type Job, type JobKind, type JobRecord, type JobRunner, type JobSpec } from '../jobs/index.ts'
+import type { BackupOptions } from './options.ts'
+import { currentFormats, type Manifest, nameOf, type Part, prefixes } from './repository/manifest.ts'
+import { collect, partsInFlight, pipelined } from './repository/pipeline.ts'
+import { Repository } from './repository/repository.ts'
+import { readChain } from './repository/restore-plan.ts'
+import { applyRetention } from './repository/retention.ts'
+import { sourceId } from './state.ts'
+import type { Batch } from './stream/entries.ts'
+import { readEvents } from './stream/event-entries.ts'
+import { readQuorumTables } from './stream/quorum-entries.ts'
+import { ChangeReader } from './stream/read-changes.ts'
+import { readSnapshot } from './stream/read-snapshot.ts'
+import type { NodeStores, Positions } from './stream/source.ts'
+import { Throttle } from './throttle.ts'
+
+export const backupKind = 'backup'
+
+const defaultFullEvery = 14
+const defaultHistorySeconds = 25 * 3600
+/** A job that takes longer loses its snapshot and starts over. */
+const jobProtectionMs = 7 * 86_400_000
+const queuePollMs = 500
+const reportMicros = 1_000_000
+
+interface Payload {
+  readonly location: string
+  readonly options: BackupOptions
+}
+
+interface Checkpoint {
+  /** The timestamp of the full backup in flight. */
+  readonly snapshot?: Timestamp
+  /** The timestamp of the backup, once its manifest is stored. */
+  readonly stored?: Timestamp
+}
+
+interface Progress {
+  readonly parts: Part[]
+  readonly positions: Positions
+  /** In hexadecimal. */
+  readonly lastKey?: string
+}
+
+export function backupSpec(location: string, options: BackupOptions): Omit<JobSpec, 'id' | 'database' | 'owner'> {
+  const payload: Payload = { location, options }
+  return { kind: backupKind, description: `backup to ${redactLocation(location)}`, payload }
+}
+
+export function backupJob(stores: NodeStores, jobs: JobRunner): JobKind {
+  return {
+    run: (job) => new BackupRun(stores, jobs, job).run(),
+    async revert({ record }) {
+      await stores.store.feed.release(protectionOf(record))
+      return undefined
+    },
+  }
+}
+
+const protectionOf = ({ id }: JobRecord): string => `backup job ${id}`
+const hasCode = (error: unknown, ...codes: string[]): boolean => error instanceof DbError && codes.includes(error.code)
+
+class BackupRun {
+  readonly #stores: NodeStores
+  readonly #jobs: JobRunner
+  readonly #job: Job
+  readonly #options: BackupOptions
+  #repository!: Repository
+  #throttle!: Throttle
+
+  constructor(stores: NodeStores, jobs: JobRunner, job: Job) {
+    this.#stores = stores
+    this.#jobs = jobs
+    this.#job = job
+    this.#options = (job.record.payload as Payload).options
+  }
+
+  async run(): Promise<void> {
+    const { store } = this.#stores
+    const { record } = this.#job
+    const { keep, bytesPerSecond, historySeconds = defaultHistorySeconds } = this.#options
+    const { location } = record.payload as Payload
+    this.#repository = await Repository.open(store.io, location, this.#options, await sourceId(store))
+    await this.#waitForEarlierBackups()
+    this.#throttle = new Throttle(store, this.#job.pause, bytesPerSecond)
+    const checkpoint = (record.checkpoint ?? {}) as Checkpoint
+    const at = checkpoint.stored ?? (await this.#write(checkpoint))
+    if (historySeconds > 0)
+      await store.feed.protect(`backup ${this.#repository.id}`, at, historySeconds * 1000).catch((error) => {
+        if (!hasCode(error, 'snapshot_too_old')) throw error
+      })
+    await applyRetention(this.#repository, keep)
+    await store.feed.release(protectionOf(record))
+  }
+
+  /** Backups to one destination take turns, so that retention cannot delete the parent or the parts of one in flight. */
+  async #waitForEarlierBackups(): Promise<void> {
+    const own = this.#job.record
+    if (own.phase !== undefined && own.phase !== 'waiting') return
+    const isAhead = (other: JobRecord): boolean =>
+      other.description === own.description &&
+      other.id !== own.id &&
+      !isFinished(other) &&
+      (other.phase !== 'waiting' || other.id < own.id)
+    await this.#job.save({ phase: 'waiting' })
+    for (;;) {
+      const others = await this.#jobs.list()
+      if (!others.some((other) => other.phase !== undefined && isAhead(other))) break
+      await this.#job.pause(queuePollMs)
+    }
+    await this.#job.save({ phase: 'starting' })
+    // Two jobs that left the queue together both see each other here, or the later one sees the earlier.
+    const isRival = (other: JobRecord) => isAhead(other) && other.phase !== undefined && other.phase !== 'waiting'
+    if (!(await this.#jobs.list()).some(isRival)) return
+    await this.#job.save({ phase: 'waiting' })
+    throw new DbError('object_in_use', 'another backup to this destination is running')
+  }
+
+  async #write({ snapshot }: Checkpoint): Promise<Timestamp> {
+    const parent = snapshot === undefined ? await this.#findParent() : undefined
+    const content = await (parent ? this.#writeIncremental(parent) : this.#writeFull(snapshot)).catch(async (error) => {
+      if (!hasCode(error, 'snapshot_too_old')) throw error
+      return this.#writeFull(undefined)
+    })
+    const rows = content.parts.reduce((sum, { count }) => sum + count, 0)
+    await this.#job.save({ phase: 'finishing', rows })
+    await this.#repository.writeManifest({ ...content, formats: currentFormats() })
+    await this.#job.save({ checkpoint: { stored: content.timestamp } })
+    return content.timestamp
+  }
+
+  /** Returns the newest backup if an incremental one can continue it. */
+  async #findParent(): Promise<Manifest | undefined> {
+    const { full, fullEvery = defaultFullEvery } = this.#options
+    const newest = (await this.#repository.timestamps(prefixes.backup)).at(-1)
+    if (full || newest === undefined) return undefined
+    try {
+      const chain = await readChain(this.#repository, newest)
+      const present = new Set(await this.#repository.names(prefixes.backupPart))
+      const isWhole = chain.every(({ parts }) => parts.every(({ name }) => present.has(name)))
+      return isWhole && chain.length < fullEvery ? chain.at(-1) : undefined
+    } catch (error) {
+      if (!hasCode(error, 'data_corrupted', 'undefined_file')) throw error
+      return undefined
+    }
+  }
+
+  async #writeFull(resumed: Timestamp | undefined): Promise<Omit<Manifest, 'formats'>> {
+    const { feed } = this.#stores.store
+    const at = resumed ?? (await feed.now())
+    await feed.protect(protectionOf(this.#job.record), at, jobProtectionMs)
+    await this.#job.save({ checkpoint: { snapshot: at }, phase: 'full backup' })
+    const progressName = `${nameOf(prefixes.backupPart, at)}-progress`
+    const saved = await this.#repository.readJson<Progress>(progressName)
+    const { parts, positions, lastKey: resumeKey } = saved ?? { parts: [], positions: {} }
+    const after = resumeKey === undefined ? undefined : Buffer.from(resumeKey, 'hex')
+    const batches = readSnapshot(this.#stores, { at, positions, after, pace: this.#throttle.pace })
+    let savedParts = parts.length
+    for await (const { lastKey } of this.#upload(at, batches, parts)) {
+      // The object lists all parts, so it is rewritten less often as it grows.
+      if (lastKey === undefined || parts.length < savedParts + Math.max(8, savedParts / 32)) continue
+      savedParts = parts.length
+      const progress: Progress = { parts, positions, lastKey: Buffer.from(lastKey).toString('hex') }
+      await this.#repository.writeJson(progressName, progress)
+    }
+    return { kind: 'full', after: 0, timestamp: at, positions, parts }
+  }
+
+  async #writeIncremental(parent: Manifest): Promise<Omit<Manifest, 'formats'>> {
+    const stores = this.#stores
+    const { pace } = this.#throttle
+    await stores.store.feed.protect(protectionOf(this.#job.record), parent.timestamp, Number.MAX_SAFE_INTEGER)
+    await this.#job.save({ phase: 'incremental backup' })
+    const started = await stores.store.feed.now()
+    const reader = new ChangeReader(stores, parent)
+    const parts: Part[] = []
+    // Replicas purge the tombstones of quorum tables within seconds, so those tables are copied whole.
+    async function* batches(): AsyncGenerator<Batch> {
+      yield* reader.commits(pace)
+      yield* readQuorumTables(stores, reader.positions, pace)
+      yield* readEvents(stores, reader.positions)
+    }
+    await collect(this.#upload(started, batches(), parts)).finally(() => reader.close())
+    const { timestamp, positions } = reader
+    return { kind: 'incremental', after: parent.timestamp, timestamp, positions, parts }
+  }
+
+  /** Stores the batches and appends their parts in order, yielding after each. */
+  async *#upload(at: Timestamp, batches: AsyncIterable<Batch>, parts: Part[]): AsyncGenerator<Pick<Batch, 'lastKey'>> {
+    const { clock } = this.#stores.store.io
+    const write = async (batch: Batch) => {
+      const read = batch.bytes.length
+      return { read, lastKey: batch.lastKey, part: await this.#repository.writePart(prefixes.backupPart, at, batch) }
+    }
+    let rows = parts.reduce((sum, { count }) => sum + count, 0)
+    let reported = clock.monotonicMicros()
+    for await (const { read, lastKey, part } of pipelined(batches, partsInFlight, write)) {
+      this.#job.signal.throwIfAborted()
+      parts.push(part)
+      rows += part.count
+      yield { lastKey }
+      if (clock.monotonicMicros() - reported >= reportMicros) {
+        await this.#job.save({ rows })
+        reported = clock.monotonicMicros()
+      }
+      await this.#throttle.spend(read)
+    }
+  }
+}

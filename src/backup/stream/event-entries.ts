@@ -1,0 +1,86 @@
+/**
+ * Event stores, and so local tables, as entries. A store's settings precede its first record.
+ *
+ *   0 │ store name  →  settings and view definitions as JSON
+ *   1 │ store name  →  a record, as sync sends it
+ */
+import { crc32 } from 'node:zlib'
+import type { SyncStore } from '../../model/events/index.ts'
+import { viewFromDefinition } from '../../model/events/views/index.ts'
+import { readRecord } from '../../replication/sync/index.ts'
+import { type Batch, BatchBuilder, EntryReader } from './entries.ts'
+import type { EventSettings, EventStores, NodeStores, Positions } from './source.ts'
+
+const settingsEntry = 0
+const recordEntry = 1
+const pageEvents = 1_000
+const pageBytes = 1024 * 1024
+/** The sender of restored records. */
+const noPeer = new Uint8Array(16)
+
+interface StoredSettings extends EventSettings {
+  readonly views: Readonly<Record<string, unknown>>
+}
+
+const entryKey = (kind: number, name: string): Uint8Array => Buffer.concat([Uint8Array.of(kind), Buffer.from(name)])
+
+/** Reads what this node's stores have received after the positions. Each node numbers its events differently. */
+export async function* readEvents({ events, batchBytes }: NodeStores, positions: Positions): AsyncGenerator<Batch> {
+  const stores = await events?.()
+  const builder = new BatchBuilder('events', batchBytes)
+  for (const [name, { schema, bySql }] of [...(stores?.registered() ?? [])]) {
+    const { store, views } = (await stores!.open(name))!
+    const settings: StoredSettings = { schema, bySql, views: Object.fromEntries(views.definitions()) }
+    const text = Buffer.from(JSON.stringify(settings))
+    if (positions[`settings ${name}`] !== crc32(text)) builder.add(entryKey(settingsEntry, name), 0, text)
+    positions[`settings ${name}`] = crc32(text)
+    const key = entryKey(recordEntry, name)
+    const position = `events ${store.identity.store} ${store.identity.incarnation}`
+    for (const end = store.position; (positions[position] ?? 0) < end; ) {
+      const { ids, upTo } = await store.idsAfter(positions[position] ?? 0, pageEvents, undefined)
+      const keys = ids.map((id) => id.key)
+      for await (const records of recordsOf(store, keys)) {
+        for (const record of records) builder.add(key, readRecord(record).timestamp, record)
+        if (builder.isFull) yield* builder.take()
+      }
+      positions[position] = upTo.position
+    }
+  }
+  yield* builder.take()
+}
+
+async function* recordsOf(store: SyncStore, keys: readonly Uint8Array[]): AsyncGenerator<readonly Uint8Array[]> {
+  let behind: Uint8Array | undefined
+  for (let from = 0; from < keys.length; ) {
+    const page = await store.records(keys.slice(from), pageBytes, store.position, behind)
+    yield page.records
+    from += page.taken
+    behind = page.behind
+  }
+}
+
+/** Applies the entries at or below `until`. Settings and erasures have timestamp 0. */
+export async function applyEventEntries(stores: EventStores, bytes: Uint8Array, until: number): Promise<void> {
+  const records = new Map<string, Uint8Array[]>()
+  for (const entry = new EntryReader(bytes); entry.next(); ) {
+    if (entry.timestamp > until) continue
+    const name = Buffer.from(entry.key.subarray(1)).toString()
+    if (entry.key[0] === settingsEntry) await configure(stores, name, JSON.parse(Buffer.from(entry.value!).toString()))
+    else if (records.has(name)) records.get(name)!.push(entry.value!)
+    else records.set(name, [entry.value!])
+  }
+  for (const [name, list] of records) {
+    const { store } = (await stores.open(name))!
+    for (let from = 0; from < list.length; from += pageEvents)
+      await store.receive(noPeer, list.slice(from, from + pageEvents), undefined)
+  }
+}
+
+async function configure(stores: EventStores, name: string, { views: wanted, ...settings }: StoredSettings) {
+  await stores.create(name, settings)
+  const { views } = (await stores.open(name))!
+  for (const [view, definition] of [...views.definitions()])
+    if (JSON.stringify(definition) !== JSON.stringify(wanted[view])) await views.remove(view)
+  for (const [view, definition] of Object.entries(wanted))
+    if (!views.definitions().has(view)) await views.add(viewFromDefinition(definition))
+}

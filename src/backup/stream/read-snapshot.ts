@@ -1,0 +1,61 @@
+/** Reads a whole database as batches: the transactional store at one timestamp, and the other stores as they are now. */
+import { END, type Timestamp, WAIT } from '../../base/index.ts'
+import { compareKeys } from '../../storage/index.ts'
+import { LockOwner, successor } from '../../transaction/index.ts'
+import { type Batch, BatchBuilder } from './entries.ts'
+import { readEvents } from './event-entries.ts'
+import { readQuorumTables } from './quorum-entries.ts'
+import { copiedSpans, type NodeStores, type Positions } from './source.ts'
+
+export interface SnapshotOptions {
+  /** The caller protects it. */
+  readonly at: Timestamp
+  /** Starts empty, and ends as the positions from which a `ChangeReader` continues. */
+  readonly positions: Positions
+  /** Resumes after a batch's `lastKey`. `positions` must then be those of the interrupted read. */
+  readonly after?: Uint8Array
+  /** Awaited after every thousand keys. */
+  readonly pace: () => Promise<void>
+}
+
+export async function* readSnapshot(stores: NodeStores, options: SnapshotOptions): AsyncGenerator<Batch> {
+  // These have no past to read at, so they come first, close to the timestamp.
+  if (options.after === undefined) {
+    yield* readQuorumTables(stores, options.positions, options.pace)
+    yield* readEvents(stores, options.positions)
+  }
+  yield* readKeys(stores, options)
+}
+
+async function* readKeys({ store, batchBytes }: NodeStores, { at, after, pace }: SnapshotOptions) {
+  const builder = new BatchBuilder('snapshot', batchBytes)
+  const transaction = store.beginAt(new LockOwner(0), at)
+  try {
+    for (const span of copiedSpans) {
+      const start = after !== undefined && compareKeys(after, span.start) >= 0 ? successor(after) : span.start
+      if (span.end !== undefined && compareKeys(start, span.end) >= 0) continue
+      const cursor = transaction.cursor({ start, end: span.end })
+      try {
+        for (let step = cursor.next(); step !== END; step = cursor.next()) {
+          if (step === WAIT) {
+            await cursor.ready()
+            continue
+          }
+          const full: Batch[] = []
+          const { count, slabs, slab, keyStart, keyEnd, timestamps, valueStart, valueEnd } = cursor.batch
+          for (let i = 0; i < count; i++) {
+            builder.addRange(slabs[slab[i]].bytes, keyStart[i], keyEnd[i], timestamps[i], valueStart[i], valueEnd[i])
+            if (builder.isFull) full.push(...builder.take())
+          }
+          yield* full
+          await pace()
+        }
+      } finally {
+        cursor.close()
+      }
+    }
+  } finally {
+    transaction.rollback()
+  }
+  yield* builder.take()
+}

@@ -1,0 +1,21 @@
+/** Keeps unread changes for a `ChangeReader`: MVCC versions, dropped tables, and the tombstones of quorum tables. */
+import type { Timestamp } from '../../base/index.ts'
+import { sealLagMicros } from '../../replication/quorum/index.ts'
+import type { TransactionStore } from '../../transaction/index.ts'
+import { oldestProtected } from '../../transaction/protections.ts'
+
+const prefix = 'changes '
+
+/** As `feed.protect`. */
+export function keepChanges(store: TransactionStore, reader: string, at: Timestamp, limitMs: number): Promise<void> {
+  return store.feed.protect(prefix + reader, at, limitMs)
+}
+
+export function releaseChanges(store: TransactionStore, reader: string): Promise<void> {
+  return store.feed.release(prefix + reader)
+}
+
+/** Returns the time up to which quorum replicas may purge tombstones, or Infinity. */
+export async function changeHorizon(store: TransactionStore): Promise<Timestamp> {
+  return (await oldestProtected(store, store.wallMicros(), prefix)) - sealLagMicros
+}

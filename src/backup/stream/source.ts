@@ -1,0 +1,53 @@
+/** The stores of a node that together hold a database, and the part of their keys that a copy includes. */
+import { storageIds } from '../../base/index.ts'
+import type { SyncStore } from '../../model/events/index.ts'
+import type { Views } from '../../model/events/views/index.ts'
+import type { QuorumNode, Ring } from '../../replication/quorum/index.ts'
+import type { Span } from '../../storage/index.ts'
+import { storageEnd, type TransactionStore } from '../../transaction/index.ts'
+
+export interface EventSettings {
+  readonly schema?: object
+  readonly bySql?: boolean
+}
+
+export interface EventStores {
+  registered(): ReadonlyMap<string, EventSettings>
+  create(name: string, settings: EventSettings): Promise<unknown>
+  open(name: string): Promise<{ readonly store: SyncStore; readonly views: Views } | undefined>
+}
+
+export interface QuorumTables {
+  readonly node: QuorumNode
+  loadRing(replicas: number): Promise<Ring>
+}
+
+export interface NodeStores {
+  readonly store: TransactionStore
+  readonly quorum: QuorumTables | undefined
+  readonly events: (() => Promise<EventStores>) | undefined
+  /** The target size of a batch. */
+  batchBytes?: number
+}
+
+/** How far each event store and each quorum replica has been read. Readers advance it in place. */
+export type Positions = Record<string, number>
+
+/** State that describes one cluster: its members, jobs, token rings, protections, replication slots and backups. */
+const clusterState: readonly number[] = [
+  storageIds.cluster,
+  storageIds.jobs,
+  storageIds.rings,
+  storageIds.feed,
+  storageIds.replicationSlots,
+  storageIds.backups,
+]
+
+/** The transactional keyspace without `clusterState`, in ascending order. */
+export const copiedSpans: readonly Span[] = [storageIds.internal, ...clusterState]
+  .sort((a, b) => a - b)
+  .flatMap((skipped, i, all) => {
+    const next: number | undefined = all[i + 1]
+    if (next === skipped + 1) return []
+    return { start: storageEnd(skipped), end: next === undefined ? undefined : storageEnd(next - 1) }
+  })

@@ -1,0 +1,86 @@
+/** `lattice backup`: runs or schedules backups on a server, and reads destinations directly. */
+import { listBackups, Repository, verifyBackups } from '../backup/index.ts'
+import { absoluteLocation, type BackupOptions, backupOptionsJson } from '../client/backup.ts'
+import { type Client, open } from '../client/index.ts'
+import { redactLocation } from '../io/index.ts'
+import { nodeIo } from '../io/node/index.ts'
+import { formatBytes } from './format-bytes.ts'
+
+const progressMs = 2_000
+
+export const print = (line: string): void => void process.stdout.write(`${line}\n`)
+
+/** Returns a function that prints a line to standard error at most every two seconds. */
+export function progressPrinter(): (line: () => string) => void {
+  let last = Date.now()
+  return (line) => {
+    if (Date.now() - last < progressMs) return
+    last = Date.now()
+    process.stderr.write(`${line()}\n`)
+  }
+}
+
+/** Connects, and prints the progress of the kind's jobs while the work runs. */
+export async function withJobProgress(
+  url: string,
+  kind: string,
+  work: (client: Client) => Promise<void>,
+): Promise<void> {
+  const client = await open(url)
+  const running = "select id, phase, rows_done from lattice_jobs where kind = $1 and state = 'running'"
+  const timer = setInterval(async () => {
+    const result = await client.query(running, [kind]).catch(() => undefined)
+    for (const { id, phase, rows_done } of result?.rows ?? [])
+      process.stderr.write(`job ${id}: ${phase ?? 'starting'}, ${rows_done ?? 0} entries\n`)
+  }, progressMs)
+  try {
+    await work(client)
+  } finally {
+    clearInterval(timer)
+    await client.close()
+  }
+}
+
+interface BackupFlags extends BackupOptions {
+  readonly url: string
+  readonly to: readonly string[]
+  readonly schedule?: string
+  readonly name: string
+}
+
+export function runBackup({ url, to, schedule, name, ...options }: BackupFlags): Promise<void> {
+  return withJobProgress(url, 'backup', async (client) => {
+    if (schedule !== undefined) {
+      const values = [name, schedule, to.map(absoluteLocation).join('\n'), backupOptionsJson(options)]
+      const { rows } = await client.query('select lattice_schedule_backup($1, $2, $3, $4)::text as next', values)
+      return print(`schedule "${name}" runs next at ${rows[0].next}`)
+    }
+    for (const destination of to) {
+      const { kind, time, bytes } = await client.backup(destination, options)
+      print(`${kind} backup of ${time} to ${redactLocation(destination)}: ${formatBytes(bytes)}`)
+    }
+  })
+}
+
+export async function runInspection(
+  action: 'list' | 'verify',
+  flags: { from: string; keyFile?: string; json?: boolean },
+) {
+  const io = nodeIo({ logLevel: 'silent' })
+  const repository = await Repository.open(io, absoluteLocation(flags.from), flags)
+  if (action === 'list') {
+    const listing = await listBackups(repository)
+    const lines = [
+      ...listing.backups.map(({ time, kind, bytes }) => `${time}  ${kind.padEnd(11)}  ${formatBytes(bytes)}`),
+      ...listing.archive.map(({ from, to }) => `archive: any time from ${from} to ${to}`),
+    ]
+    print(flags.json ? JSON.stringify(listing) : lines.join('\n') || 'no backups')
+  } else {
+    const report = progressPrinter()
+    const result = await verifyBackups(repository, ({ bytes }) => report(() => `${formatBytes(bytes)} verified`))
+    const total = `${result.objects} objects, ${formatBytes(result.bytes)}, ${result.problems.length} problems`
+    print(flags.json ? JSON.stringify(result) : [...result.problems, total].join('\n'))
+    if (result.problems.length > 0) process.exitCode = 1
+  }
+  await io.stop()
+}

@@ -1,0 +1,93 @@
+/**
+ * Restores a backup to a new standalone data directory, which can also seed a cluster.
+ *
+ *   check key, time and objects ─► RESTORING ─► transactional store ─► quorum tables, events ─► remove RESTORING
+ */
+import {
+  applyEventEntries,
+  applyQuorumEntries,
+  EngineLoader,
+  planRestore,
+  Repository,
+  type RestorePlan,
+  readSteps,
+} from '../backup/index.ts'
+import { DbError, type Timestamp } from '../base/index.ts'
+import { type Io, writeText } from '../io/index.ts'
+import { reserveRestoredIds } from '../sql/backup/identifiers.ts'
+import type { EngineName } from '../storage/index.ts'
+import { restoreMarker } from '../storage/select-engine.ts'
+import { openEventDatabases } from './event-databases.ts'
+import { openQuorum } from './quorum.ts'
+import { type OpenedStore, openStore } from './store.ts'
+
+export interface DirectoryRestore {
+  readonly from: string
+  /** Must be absent or empty. */
+  readonly directory: string
+  /** Default: the newest restorable time. */
+  readonly at?: Timestamp
+  readonly keyFile?: string
+  readonly engine?: EngineName
+  /** Reports stored bytes. The first call precedes the first write to the directory. */
+  readonly progress?: (done: number, total: number) => void
+}
+
+/** Returns the restored time. If it fails after the first write, no node opens the directory. */
+export async function restoreDirectory(io: Io, options: DirectoryRestore): Promise<Timestamp> {
+  const { directory, engine, progress } = options
+  if ((await io.disk.list(directory)).some((name) => name !== 'lost+found'))
+    throw new DbError('object_not_in_prerequisite_state', `the directory ${directory} is not empty`, {
+      hint: 'Restore to a new or empty directory.',
+    })
+  const repository = await Repository.open(io, options.from, options)
+  const plan = await planRestore(repository, options.at)
+  const total = plan.steps.reduce((sum, { part }) => sum + part.bytes, 0)
+  let done = 0
+  const advance = (bytes: number) => progress?.((done += bytes), total)
+  advance(0)
+  await io.disk.makeDirectory(directory)
+  await writeText(io, `${directory}/${restoreMarker}`, '', true)
+  await io.disk.syncDirectory(directory)
+  for (const load of [loadKeys, loadOtherStores]) {
+    const opened = await openStore({ io, directory, engine, restoring: true })
+    await load(opened, repository, plan, advance).finally(() => opened.close())
+  }
+  await io.disk.remove(`${directory}/${restoreMarker}`)
+  await io.disk.syncDirectory(directory)
+  return plan.timestamp
+}
+
+type Advance = (bytes: number) => void
+
+async function loadKeys({ engine }: OpenedStore, repository: Repository, plan: RestorePlan, advance: Advance) {
+  const loader = new EngineLoader(engine)
+  for await (const { part, bytes, after, until } of readSteps(repository, plan.steps, ['snapshot', 'changes'])) {
+    await (part.section === 'snapshot' ? loader.addSnapshot(bytes) : loader.addChanges(bytes, after, until))
+    advance(part.bytes)
+  }
+  await loader.finish(plan.timestamp)
+}
+
+async function loadOtherStores(opened: OpenedStore, repository: Repository, plan: RestorePlan, advance: Advance) {
+  const { store, engine } = opened
+  const quorum = await openQuorum(store.io, opened)
+  const events = await openEventDatabases(store.io, opened)
+  try {
+    for await (const { part, bytes, until } of readSteps(repository, plan.steps, ['quorum', 'events'])) {
+      await (part.section === 'quorum'
+        ? applyQuorumEntries(quorum, bytes, until)
+        : applyEventEntries(events, bytes, until))
+      advance(part.bytes)
+    }
+    const storages = [...quorum.node.replica.tables.keys(), ...plan.steps.map(({ part }) => part.storages?.[1] ?? 0)]
+    await reserveRestoredIds(
+      store,
+      storages.reduce((a, b) => Math.max(a, b), 0),
+    )
+  } finally {
+    await events.close()
+    await quorum.close()
+  }
+  await engine.flush()
+}

@@ -1,0 +1,73 @@
+/** Connects backups to a node's SQL layer: the job kinds, the scheduler and the archiver. */
+import {
+  type ArchiveOptions,
+  Archiver,
+  type BackupOptions,
+  backupJob,
+  backupKind,
+  backupSpec,
+  type NodeStores,
+  startDueBackups,
+  stateKey,
+} from '../../backup/index.ts'
+import { Loop } from '../../replication/quorum/index.ts'
+import { type Database, type DatabaseOptions, superuser } from '../session/database/database.ts'
+import type { DatabaseService } from '../session/modules.ts'
+import type { SqlDatabase } from '../session-api.ts'
+import { restoreJob, restoreKind } from './restore-job.ts'
+
+const schedulePollMs = 1_000
+
+export class BackupService implements DatabaseService {
+  readonly stores: NodeStores
+  readonly #database: Database
+  readonly #scheduler: Loop
+  #archiver: Archiver | undefined
+  /** False once a standalone node has found none. */
+  mayHaveSchedules = true
+
+  constructor(database: Database, { quorum, events }: DatabaseOptions) {
+    this.#database = database
+    this.stores = { store: database.store, quorum, events: events && (() => events.databases()) }
+    this.#scheduler = new Loop(database.io, schedulePollMs, () => this.#runSchedules())
+    database.jobs.register(backupKind, backupJob(this.stores, database.jobs))
+    database.jobs.register(restoreKind, restoreJob(database))
+  }
+
+  start(): void {
+    this.#scheduler.wake()
+  }
+
+  /** Starts continuous archiving from this node. */
+  archive(options: ArchiveOptions): void {
+    const { location, keyFile, compression } = options
+    const backUp = () => this.#backUp(location, { keyFile, compression, full: true, historySeconds: 0 })
+    this.#archiver = new Archiver({ stores: this.stores, nodeId: this.#database.cluster?.nodeId ?? 0, backUp }, options)
+  }
+
+  async stop(): Promise<void> {
+    const stopped = Promise.all([this.#scheduler.stop(), this.#archiver?.stop()])
+    // In a cluster these may be waiting for a majority, and end with the transport.
+    if (this.#database.cluster === undefined) await stopped
+  }
+
+  #backUp(location: string, options: BackupOptions): Promise<void> {
+    const database = this.#database
+    return database.jobs.run({ ...backupSpec(location, options), id: database.newOid(), database: 0, owner: superuser })
+  }
+
+  async #runSchedules(): Promise<void> {
+    const { cluster, store, jobs } = this.#database
+    if (!(cluster?.leads(stateKey('schedule ')) ?? this.mayHaveSchedules)) return
+    this.mayHaveSchedules = false
+    const count = await startDueBackups(store, jobs, () => this.#database.newOid()).catch((error) => {
+      this.mayHaveSchedules = true
+      throw error
+    })
+    this.mayHaveSchedules ||= count > 0
+  }
+}
+
+export function backupServiceOf(database: SqlDatabase): BackupService {
+  return (database as Database).service(BackupService)
+}

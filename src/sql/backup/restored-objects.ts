@@ -1,0 +1,115 @@
+/** Selects the descriptors of one database or table from a backup's catalog, and adapts them to the running cluster. */
+import { DbError } from '../../base/index.ts'
+import { usesOf } from '../bind/dependencies.ts'
+import type { Catalog, Change } from '../catalog/catalog.ts'
+import type { Descriptor, RelationDescriptor } from '../catalog/descriptors.ts'
+import { formatAcl, parseAcl } from '../catalog/privileges.ts'
+import { replicationOf, supports } from '../catalog/table-traits.ts'
+import { objectsOf } from '../ddl/database/copy-database.ts'
+import { firstUserOid } from '../types/oids.ts'
+
+export type RestoredObject = Change & { readonly descriptor: Descriptor }
+
+export const fullRestoreHint = 'Restore the backup to a directory, and copy from there with pg_dump.'
+
+/** A copy must not exchange changes with the original's peers, so stream and bridge options are dropped. */
+const linkOption = /^(replication|conflict|stream_name|publish\.to|apply\.from)=/
+
+function detached(relation: RelationDescriptor): RelationDescriptor {
+  if (replicationOf(relation) !== 'stream' && !supports(relation, 'rewrite'))
+    throw new DbError('feature_not_supported', `cannot restore "${relation.name}" into a running cluster`, {
+      detail: 'Quorum tables, local tables and continuous views are stored outside the transactional store.',
+      hint: fullRestoreHint,
+    })
+  const options = relation.options?.filter((option) => !linkOption.test(option))
+  const unlinked = { streamName: undefined, versionStorage: undefined, options: options?.length ? options : undefined }
+  return { ...relation, ...unlinked }
+}
+
+export function databaseObjects(backup: Catalog): RestoredObject[] {
+  const temporary = [...backup.schemas()].filter(({ name }) => name.startsWith('pg_temp_')).map(({ oid }) => oid)
+  return [...objectsOf(backup, new Set(temporary))].map((object) =>
+    object.descriptor.kind === 'relation' ? { ...object, descriptor: detached(object.descriptor) } : object,
+  )
+}
+
+/** The table with its partitions, indexes, owned sequences and row types. Foreign keys, triggers and rules are omitted. */
+export function tableObjects(
+  backup: Catalog,
+  table: RelationDescriptor,
+  target: { readonly catalog: Catalog; readonly schema: number; readonly name: string },
+): RestoredObject[] {
+  const withParts = (r: RelationDescriptor): RelationDescriptor[] => [
+    r,
+    ...(r.partitioning?.parts ?? []).flatMap((part) => withParts(backup.relationOf(part))),
+  ]
+  const tables = withParts(table)
+  const sequences = [...backup.relations()].filter((r) => tables.some(({ oid }) => oid === r.sequence?.ownedTable))
+  const types = tables.flatMap(({ rowType }) => [rowType, backup.type(rowType)?.array])
+  const oids = new Set([...[...tables, ...sequences].flatMap((r) => [r.oid, ...r.indexes]), ...types])
+  const constraints = new Set(tables.flatMap((r) => r.constraints.map(({ oid }) => oid)))
+  const rename = (name: string): string =>
+    (name.startsWith(table.name) ? target.name + name.slice(table.name.length) : `${target.name}_${name}`).slice(0, 63)
+  const adapt = (d: Descriptor): Descriptor => {
+    if (d.kind === 'type') {
+      const name = d.element === undefined ? rename(d.name) : `_${rename(backup.type(d.element)!.name)}`
+      return { ...d, schema: target.schema, name }
+    }
+    if (d.kind !== 'relation') return d
+    const relation: RelationDescriptor = {
+      ...detached(d),
+      ...{ triggers: undefined, rules: undefined, parents: undefined, heirs: undefined, statisticsObjects: undefined },
+      schema: target.schema,
+      name: rename(d.name),
+      partitionOf: oids.has(d.partitionOf?.parent) ? d.partitionOf : undefined,
+      index: d.index && { ...d.index, partOf: oids.has(d.index.partOf) ? d.index.partOf : undefined },
+      constraints: d.constraints
+        .filter(({ type }) => type !== 'f')
+        .map((c) => ({
+          ...c,
+          name: c.index === undefined ? c.name : rename(c.name),
+          partOf: constraints.has(c.partOf ?? 0) ? c.partOf : undefined,
+        })),
+    }
+    requireDependencies(backup, target.catalog, relation, oids)
+    return relation
+  }
+  return [...objectsOf(backup, new Set())]
+    .filter(({ oid }) => oids.has(oid))
+    .map((object) => ({ ...object, descriptor: adapt(object.descriptor) }))
+}
+
+/** Rows and bound expressions name other objects by OID, so those must still be the same objects. */
+function requireDependencies(backup: Catalog, now: Catalog, relation: RelationDescriptor, own: ReadonlySet<unknown>) {
+  const { relations, functions, types } = usesOf(relation, undefined)
+  const find = (catalog: Catalog, oid: number) => catalog.relation(oid) ?? catalog.type(oid) ?? catalog.function(oid)
+  const layoutOf = (catalog: Catalog, oid: number) => catalog.relation(catalog.type(oid)?.relation ?? 0)?.layouts
+  for (const oid of [...relations.keys(), ...functions, ...types, relation.ofType ?? 0]) {
+    const then = oid < firstUserOid || own.has(oid) ? undefined : find(backup, oid)
+    if (then === undefined) continue
+    if (find(now, oid)?.name === then.name && String(layoutOf(now, oid)) === String(layoutOf(backup, oid))) continue
+    throw new DbError('undefined_object', `the table needs ${then.kind} "${then.name}", which is gone or has changed`, {
+      hint: 'Restore the whole database under a new name.',
+    })
+  }
+}
+
+/** Matches roles by name. Objects of a role that is gone pass to `fallback`, and its privileges are dropped. */
+export function withCurrentRoles(descriptor: Descriptor, backup: Catalog, now: Catalog, fallback: number): Descriptor {
+  const role = (oid: number): number | undefined => {
+    const then = backup.role(oid)
+    return then === undefined ? oid : now.roleNamed(then.name)?.oid
+  }
+  return JSON.parse(JSON.stringify(descriptor), (key, value) => {
+    if (key === 'owner' && typeof value === 'number') return role(value) ?? fallback
+    if (key === 'roles' && Array.isArray(value)) return value.flatMap((oid) => role(oid) ?? [])
+    if (key !== 'acl') return value
+    const owner = 'owner' in descriptor ? descriptor.owner : undefined
+    return formatAcl(
+      parseAcl(backup, value).flatMap(({ grantee: was, grantor, rights }) => {
+        const grantee = role(was) ?? (was === owner ? fallback : undefined)
+        return grantee === undefined ? [] : { grantee, grantor: role(grantor) ?? fallback, rights }
+      }),
+    )
+  })
+}

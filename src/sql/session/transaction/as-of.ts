@@ -1,0 +1,116 @@
+/** lattice.as_of: read-only transactions at a past timestamp, with the tables as they were defined then. */
+import { formatTime, parseTime } from '../../../backup/time-text.ts'
+import { DbError, type Timestamp } from '../../../base/index.ts'
+import type { Transaction } from '../../../transaction/index.ts'
+import { readHistoryWindow, windowStart } from '../../../transaction/protections.ts'
+import type { Catalog, Change } from '../../catalog/catalog.ts'
+import { readCatalogAt } from '../../catalog/catalog-history.ts'
+import { replicationOf, supports } from '../../catalog/table-traits.ts'
+import type { Session } from '../session.ts'
+
+export const asOfSetting = 'lattice.as_of'
+
+const readAllData = 6181
+const unitMicros: Readonly<Record<string, number>> = { ms: 1e3, s: 1e6, min: 6e7, h: 3.6e9, d: 8.64e10 }
+/** The current value, and earlier ones that a rollback may bring back. */
+const maxViews = 8
+
+interface PastView {
+  readonly at: Timestamp
+  readonly catalog: Catalog
+  /** Whether dropped and truncated tables still have their rows. */
+  keepsDropped(): boolean
+}
+
+export class AsOf {
+  readonly #session: Session
+  readonly #views = new Map<string, PastView>()
+  #value = ''
+  #selected: PastView | undefined
+  /** The view of the current transaction. */
+  #pinned: PastView | undefined
+
+  constructor(session: Session) {
+    this.#session = session
+  }
+
+  /** Undefined in the present. */
+  get catalog(): Catalog | undefined {
+    return (this.#pinned ?? this.#selected)?.catalog
+  }
+
+  /** Reads the past catalog, and returns the absolute time for SET to store. */
+  async load(value: string): Promise<string> {
+    const { rights, database, databaseOid } = this.#session
+    // Past privileges and policies would otherwise let a role undo a REVOKE.
+    if (!rights.superuser && !(rights.roles.has(readAllData) && rights.role.bypassRls))
+      throw new DbError('insufficient_privilege', `permission denied to set parameter "${asOfSetting}"`, {
+        hint: 'Use a superuser, or a member of pg_read_all_data with BYPASSRLS.',
+      })
+    const { store } = database
+    const ago = /^-\s*(\d+(?:\.\d+)?)\s*(ms|s|min|h|d)$/.exec(value)
+    const wanted = ago ? store.wallMicros() - Math.round(Number(ago[1]) * unitMicros[ago[2]]) : parseTime(value)
+    const now = await store.feed.now()
+    if (wanted > Math.max(now, store.wallMicros()))
+      throw new DbError('invalid_parameter_value', `${value} is in the future`)
+    const at = Math.min(wanted, now)
+    const window = await readHistoryWindow(store)
+    const past = await readCatalogAt(store, databaseOid, at)
+    const current = database.catalog(databaseOid)
+    const shared = [...current.roles(), ...current.databases()]
+    const catalog = past.with(shared.map((d): Change => ({ kind: d.kind, oid: d.oid, sub: 0, descriptor: d })))
+    const keepsDropped = () => window !== undefined && at >= windowStart(window, store.wallMicros())
+    const time = formatTime(wanted)
+    this.#views.delete(time)
+    this.#views.set(time, { at, catalog, keepsDropped })
+    if (this.#views.size > maxViews) this.#views.delete(this.#views.keys().next().value!)
+    return time
+  }
+
+  select(value: string): void {
+    this.#value = value
+    this.#selected = this.#views.get(value)
+  }
+
+  /** Call it before each statement starts. */
+  enter(tx: Transaction): void {
+    if (this.#value === '' && this.#pinned === undefined) return
+    const view = this.#selected
+    if (this.#value !== '' && view === undefined)
+      throw new DbError('feature_not_supported', `${asOfSetting} takes effect only through SET`, {
+        hint: `Run SET ${asOfSetting} = '…' or SET ${asOfSetting} = ''.`,
+      })
+    if (view === this.#pinned) return
+    if (tx.statement > 0 || view === undefined)
+      throw new DbError('active_sql_transaction', `${asOfSetting} cannot change after a transaction's first query`)
+    tx.isolation = 'repeatable read'
+    tx.readOnly = true
+    tx.readAt(view.at)
+    this.#pinned = view
+  }
+
+  /** Call it when the transaction ends. */
+  leave(): void {
+    this.#pinned = undefined
+  }
+
+  /** Throws for a table that would show present rows, or none. */
+  requireHistory(locks: readonly { readonly key: string }[]): void {
+    const view = this.#pinned
+    if (view === undefined) return
+    const current = this.#session.database.catalog(this.#session.databaseOid)
+    for (const { key } of locks) {
+      const table = view.catalog.relation(Number(key))
+      if (table === undefined || table.relkind === 'v' || table.relkind === 'S') continue
+      if (!supports(table, 'rewrite') && replicationOf(table) !== 'stream')
+        throw new DbError('feature_not_supported', `"${table.name}" keeps no history for ${asOfSetting}`, {
+          hint: 'Only consensus and stream tables can be read in the past.',
+        })
+      const isGone = (oid: number) => current.relation(oid)?.storage !== view.catalog.relation(oid)?.storage
+      if ([table.oid, ...table.indexes].some(isGone) && !view.keepsDropped())
+        throw new DbError('snapshot_too_old', `"${table.name}" or one of its indexes was dropped or rewritten since`, {
+          hint: 'Restore it from a backup. lattice_keep_history() keeps dropped tables from now on.',
+        })
+    }
+  }
+}

@@ -42,6 +42,7 @@ const storageFeatures: Readonly<Record<number, string>> = {
   [storageIds.feed]: 'the change feed',
   [storageIds.replicationSlots]: 'a replication slot',
   [storageIds.topics]: 'a broker topic',
+  [storageIds.backups]: 'a backup',
 }
 
 export function notFinalized(feature: string): DbError {

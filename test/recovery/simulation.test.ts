@@ -1,0 +1,17 @@
+/** One seed of the backup simulation, and its planted bugs. */
+import assert from 'node:assert/strict'
+import { execFile } from 'node:child_process'
+import { join } from 'node:path'
+import { test } from 'node:test'
+import { promisify } from 'node:util'
+import { backupPlants } from '../sim/backup/plants.ts'
+import { runBackupSeed } from '../sim/backup/run.ts'
+
+test('restores equal the history under faults (npm run sim -- --workload backup --seed 1 --seconds 15)', async () => {
+  assert.deepEqual((await runBackupSeed('1', 15)).violations, [])
+})
+
+for (const { name } of backupPlants)
+  test(`the simulation finds the planted bug ${name}`, async () => {
+    await promisify(execFile)(process.execPath, [join(import.meta.dirname, '../sim/backup/plants.ts'), name])
+  })

@@ -1,7 +1,9 @@
 /** `lattice recover`: prints what may be lost, asks for confirmation, and rebuilds a cluster from surviving directories. */
+
 import { resolve } from 'node:path'
 import { directoryTrees } from '../io/node/directory-trees.ts'
 import { nodeIo } from '../io/node/index.ts'
+import { coldLocation, keySource } from '../node/at-rest.ts'
 import type { LossReport, RangeReport } from '../node/recovery/loss-report.ts'
 import { recoverCluster } from '../node/recovery/recover.ts'
 
@@ -9,17 +11,21 @@ export interface RecoverFlags {
   readonly data: readonly string[]
   readonly to: string
   readonly yes?: boolean
+  readonly keyFile?: readonly string[]
+  readonly cold?: string
 }
 
 const print = (line: string): void => void process.stdout.write(`${line}\n`)
 const time = (micros = 0): string => (micros === 0 ? 'none' : new Date(micros / 1000).toISOString())
 
-export async function runRecover({ data, to, yes }: RecoverFlags): Promise<void> {
+export async function runRecover({ data, to, yes, keyFile: keyFiles = [], cold }: RecoverFlags): Promise<void> {
   const io = nodeIo({ logLevel: 'silent' })
   const outcome = await recoverCluster({
     io,
     survivors: data.map((directory) => resolve(directory)),
     target: resolve(to),
+    masterKeys: await Promise.all(keyFiles.map((keyFile) => keySource(io, { keyFile })!())),
+    cold: cold && coldLocation(cold),
     trees: directoryTrees,
     progress: (step) => void process.stderr.write(`${step}\n`),
     confirm: async (report) => {

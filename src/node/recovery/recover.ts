@@ -8,7 +8,14 @@
 import { DbError, formats } from '../../base/index.ts'
 import { drawToken, IdentityFile, readIdentity } from '../../cluster/index.ts'
 import { type Io, readText } from '../../io/index.ts'
-import { checkFormat, openCommitLog, openSelectedEngine, selectEngine } from '../../storage/index.ts'
+import {
+  checkFormat,
+  openCommitLog,
+  openKeyring,
+  openSelectedEngine,
+  readKeyring,
+  selectEngine,
+} from '../../storage/index.ts'
 import type { SeedAddress } from '../../wire/index.ts'
 import { Fenced, fenceFile, fenceMember, readReplaced, replacedBy, writeFence, writeReplaced } from '../fencing.ts'
 import { readPeers } from '../known-peers.ts'
@@ -17,9 +24,9 @@ import { RowCopier } from './copy-rows.ts'
 import { chooseRanges } from './key-ranges.ts'
 import { mergeEventStores, mergeQuorumTables, openQuorumReplicas } from './leaderless-data.ts'
 import { type Findings, type LossReport, reportLosses } from './loss-report.ts'
-import { type Closers, openSurvivor, type Survivor } from './survivor.ts'
+import { type Closers, openSurvivor, type Survivor, type SurvivorAccess } from './survivor.ts'
 
-export interface RecoverOptions {
+export interface RecoverOptions extends SurvivorAccess {
   readonly io: Io
   readonly survivors: readonly string[]
   readonly target: string
@@ -37,6 +44,7 @@ const interrupted = new Fenced('"lattice recover" did not finish writing this di
 export async function recoverCluster(options: RecoverOptions): Promise<'recovered' | 'declined' | 'already recovered'> {
   const { io, target, trees } = options
   const originals = await identify(options)
+  for (const { directory } of originals) await readKeyring(io, directory, options.masterKeys ?? [])
   const locks: Closers = []
   try {
     for (const { directory } of originals) locks.push(await lock(io, directory))
@@ -115,7 +123,7 @@ async function recoverInto(options: RecoverOptions, originals: Original[], close
     progress?.(`reading ${original.directory}`)
     const copy = `${target}/${scratch}/${original.identity.nodeId}`
     await trees.copy(original.directory, copy)
-    survivors.push(await openSurvivor(io, original, copy, closers))
+    survivors.push(await openSurvivor(io, original, copy, closers, options))
   }
   const chosen = chooseRanges(survivors)
   const ranges: RecoveredRange[] = []
@@ -143,15 +151,18 @@ async function recoverInto(options: RecoverOptions, originals: Original[], close
 
 /** The first start creates one partition over these rows, as for a converted standalone directory. */
 async function writeData(
-  { io, target, progress }: RecoverOptions,
+  { io, target, progress, masterKeys }: RecoverOptions,
   findings: Findings,
   closers: Closers,
 ): Promise<void> {
   const { survivors, ranges, quorum, cut } = findings
-  const name = await selectEngine(io, target, { engine: (await checkFormat(io, survivors[0].directory)).engine })
-  const log = await openCommitLog({ io, directory: target })
+  const { engine: wanted } = await checkFormat(io, survivors[0].directory)
+  const master = masterKeys?.[0]
+  const keys = await openKeyring(io, target, master && { key: async () => master }, wanted)
+  const name = await selectEngine(io, target, { engine: wanted })
+  const log = await openCommitLog({ io, directory: target, keys })
   closers.push(() => log.close())
-  const engine = await openSelectedEngine(name, { io, directory: target, ballast: log.ballast })
+  const engine = await openSelectedEngine(name, { io, directory: target, ballast: log.ballast, keys })
   closers.push(() => engine.close())
   const timestamp = Math.max(io.clock.wallMicros(), ...survivors.map(({ newest }) => newest + 1))
   const rows = new RowCopier(io, engine, timestamp)

@@ -3,7 +3,14 @@ import { HybridClock, logStreams, type Timestamp } from '../../base/index.ts'
 import type { NodeIdentity, Transport } from '../../cluster/index.ts'
 import type { Io } from '../../io/index.ts'
 import { ClockGuard, Host, type PartitionReplica } from '../../replication/index.ts'
-import { type CommitLog, type Engine, openCommitLog, openSelectedEngine, selectEngine } from '../../storage/index.ts'
+import {
+  type CommitLog,
+  type Engine,
+  openCommitLog,
+  openSelectedEngine,
+  readKeyring,
+  selectEngine,
+} from '../../storage/index.ts'
 import { TransactionMachine } from '../../transaction/index.ts'
 
 export interface Survivor {
@@ -20,6 +27,13 @@ export interface Survivor {
   readonly newest: Timestamp
 }
 
+export interface SurvivorAccess {
+  /** The master keys of encrypted survivors, in any order. The first one also encrypts the target. */
+  readonly masterKeys?: readonly Uint8Array[]
+  /** The location of their cold store, which is only read. */
+  readonly cold?: string
+}
+
 export type Closers = (() => Promise<void>)[]
 
 export async function openSurvivor(
@@ -27,11 +41,14 @@ export async function openSurvivor(
   source: Pick<Survivor, 'directory' | 'identity'>,
   copy: string,
   closers: Closers,
+  { masterKeys = [], cold: location }: SurvivorAccess = {},
 ): Promise<Survivor> {
+  const keys = await readKeyring(io, copy, masterKeys)
+  const cold = location === undefined ? undefined : { location, readOnly: true }
   const name = await selectEngine(io, copy, {})
-  const log = await openCommitLog({ io, directory: copy })
+  const log = await openCommitLog({ io, directory: copy, keys })
   closers.push(() => log.close())
-  const engine = await openSelectedEngine(name, { io, directory: copy, ballast: log.ballast })
+  const engine = await openSelectedEngine(name, { io, directory: copy, ballast: log.ballast, keys, cold })
   closers.push(() => engine.close())
   const tailEntries = await commitTails(log, engine)
   // Without a wall clock it follows the replayed entries.

@@ -15,6 +15,8 @@ export interface ColdOptions {
   readonly afterSeconds?: number
   /** The limit of the local cache. Default 1 GiB. */
   readonly cacheBytes?: number
+  /** Neither moves nor deletes anything: for the scratch copy of a directory. */
+  readonly readOnly?: boolean
 }
 
 /** A failed request to the cold store. Background work retries it instead of ending the node. */
@@ -32,6 +34,7 @@ const chunkBytes = 512 * 1024
 
 export class ColdStore {
   readonly afterMicros: number
+  readonly readOnly: boolean
   readonly cache: ChunkCache
   /** Failed requests. */
   errors = 0
@@ -44,6 +47,7 @@ export class ColdStore {
     this.#io = io
     this.#objects = objects
     this.#prefix = `${id}-`
+    this.readOnly = options.readOnly === true
     this.afterMicros = (options.afterSeconds ?? 7 * 86_400) * 1e6
     this.cache = new ChunkCache(io, `${directory}/cold-cache`, options.cacheBytes ?? 1 << 30)
   }
@@ -52,7 +56,7 @@ export class ColdStore {
   static async open(io: Io, directory: string, options: ColdOptions): Promise<ColdStore> {
     const objects = openObjectStore(io, options.location)
     const path = `${directory}/${idFile}`
-    await recordFeature(io, directory, 'coldTier')
+    if (!options.readOnly) await recordFeature(io, directory, 'coldTier')
     if (!(await io.disk.list(directory)).includes(idFile))
       await replaceFile(io, io.disk, path, Buffer.from(`${Buffer.from(io.random.bytes(12)).toString('hex')}\n`))
     const id = (await readText(io, path)).trim()

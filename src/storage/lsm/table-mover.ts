@@ -31,7 +31,7 @@ export class TableMover {
   constructor(io: Io, set: TableSet) {
     this.#io = io
     this.#set = set
-    if (set.storage.cold !== undefined) this.#schedule()
+    if (set.storage.cold?.readOnly === false) this.#schedule()
   }
 
   /** Moves the tables that are old enough, and deletes unused objects. */

@@ -7,7 +7,7 @@
  * Not here: giving their space back (database.ts).
  */
 import { END, type Timestamp, WAIT } from '../../../base/index.ts'
-import type { Engine } from '../../../storage/index.ts'
+import { ColdStoreError, type Engine } from '../../../storage/index.ts'
 import { storageSpan } from '../../execute/tables.ts'
 
 /**
@@ -37,6 +37,9 @@ export async function deadStorages(
       if (end === undefined) break
       cursor.seek(fence ? start : end)
     }
+  } catch (error) {
+    // The next start finds the rest.
+    if (!(error instanceof ColdStoreError)) throw error
   } finally {
     cursor.close()
   }

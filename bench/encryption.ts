@@ -1,0 +1,44 @@
+/** The throughput cost of encryption at rest, for `npm run bench:backup`. Alone: `node bench/encryption.ts [ROWS]`. */
+import { randomBytes } from 'node:crypto'
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { open } from '../src/client/open.ts'
+
+const clients = 16
+const rounds = 3
+
+/** Returns rows per second of durable single-row inserts of 1 KB. Above 32,000 rows they include flushes. */
+async function throughput(rows: number, encrypted: boolean): Promise<number> {
+  const directory = mkdtempSync(join(tmpdir(), 'lattice-bench-'))
+  const keyFile = join(directory, 'key')
+  writeFileSync(keyFile, randomBytes(32))
+  const db = await open(join(directory, 'data'), { keyFile: encrypted ? keyFile : undefined, maxSessions: clients })
+  try {
+    await db.query('create table t (k int primary key, v text)')
+    const text = randomBytes(1 << 16).toString('hex')
+    let next = 0
+    const write = async () => {
+      for (let k = next++; k < rows; k = next++) {
+        const at = (k * 1009) % (text.length - 1000)
+        await db.query('insert into t values ($1, $2)', [k, text.slice(at, at + 1000)])
+      }
+    }
+    const began = performance.now()
+    await Promise.all(Array.from({ length: clients }, write))
+    return (rows * 1000) / (performance.now() - began)
+  } finally {
+    await db.close()
+    rmSync(directory, { recursive: true })
+  }
+}
+
+/** Alternates plaintext and encrypted runs, and compares their medians. */
+export async function costOfEncryption(rows: number): Promise<{ plain: number; encrypted: number; percent: number }> {
+  const runs: number[][] = [[], []]
+  for (let i = 0; i < 2 * rounds; i++) runs[i % 2].push(await throughput(rows, i % 2 === 1))
+  const [plain, encrypted] = runs.map((rates) => rates.sort((a, b) => a - b)[rounds >> 1])
+  return { plain, encrypted, percent: 100 * (1 - encrypted / plain) }
+}
+
+if (import.meta.main) console.log(await costOfEncryption(Number(process.argv[2] ?? 200_000)))

@@ -20,6 +20,13 @@ export interface StartOptions {
   readonly log?: string
   readonly engine?: string
   readonly compaction?: string
+  readonly keyFile?: string
+  readonly keyCommand?: string
+  readonly oldKeyFile?: string
+  readonly encryptExisting?: boolean
+  readonly cold?: string
+  readonly coldAfter?: number
+  readonly coldCache?: string
   readonly init?: string
   readonly insecure?: boolean
   readonly peer?: string
@@ -39,12 +46,15 @@ export interface StartOptions {
 /** Resolves when the node has stopped. Raises what keeps it from starting. */
 export async function runStart(options: StartOptions): Promise<void> {
   const reader = nodeIo({ logLevel: 'silent' })
-  const { config: path, peerCert, peerKey, peerCa, ...flags } = options
+  const { config: path, peerCert, peerKey, peerCa, cold, coldAfter, coldCache, ...flags } = options
   const settings = path === undefined ? {} : await readConfigFile(reader, path)
-  const given = { certificate: peerCert, key: peerKey, authority: peerCa }
-  const named = Object.fromEntries(Object.entries(given).filter(([, file]) => file !== undefined))
-  const certificates = Object.keys(named).length === 0 ? {} : { peerTls: { ...(settings.peerTls as object), ...named } }
-  const config = checkConfig({ ...settings, ...flags, ...certificates }, path ?? 'the command line')
+  const nested = (setting: string, given: Record<string, unknown>) => {
+    const named = Object.entries(given).filter(([, value]) => value !== undefined)
+    return named.length === 0 ? {} : { [setting]: { ...(settings[setting] as object), ...Object.fromEntries(named) } }
+  }
+  const certificates = nested('peerTls', { certificate: peerCert, key: peerKey, authority: peerCa })
+  const tiers = nested('cold', { location: cold, afterSeconds: coldAfter, cacheBytes: coldCache })
+  const config = checkConfig({ ...settings, ...flags, ...certificates, ...tiers }, path ?? 'the command line')
   const io = nodeIo({ logLevel: config.log })
   const failpoints = readFailpoints(process.env.LATTICE_FAILPOINTS)
   if (failpoints !== undefined) io.log.warn('failpoints', { ...failpoints })
@@ -54,6 +64,8 @@ export async function runStart(options: StartOptions): Promise<void> {
   void stop.then(() => serving || process.exit(0))
   const node = await startNode(config, { io, failpoints, prepare: initialization(io, config.init) })
   serving = true
+  // Without TLS, a hangup ends the process as usual.
+  if (config.tls ?? config.httpTls ?? config.peerTls) process.on('SIGHUP', () => void node.reloadCertificates())
   collectWhenIdle()
   await stop
   await node.stop()

@@ -3,13 +3,15 @@
  *
  * Not here: the protocol (remote-channel.ts), addresses (connection-string.ts).
  */
+
 import { nodeIo } from '../io/node/index.ts'
 import type { Client } from './client.ts'
 import { parseConnectionString } from './connection-string.ts'
+import type { DirectoryOptions } from './directory-options.ts'
 import { RemoteChannel } from './remote-channel.ts'
 import { SessionClient } from './session-client.ts'
 
-export interface OpenOptions {
+export interface OpenOptions extends DirectoryOptions {
   /** Default: as the connection string says, or 'lattice'. */
   readonly user?: string
   readonly password?: string

@@ -7,9 +7,11 @@
  *
  * Not here: sessions (the channels), building the database (node/).
  */
+
 import { DbError } from '../base/index.ts'
 import type { Client } from './client.ts'
 import { isConnectionString } from './connection-string.ts'
+import { directoryOptions } from './directory-options.ts'
 import { EmbeddedChannel } from './embedded-channel.ts'
 import { defaultSessions, type OpenOptions, openRemote } from './open-remote.ts'
 import { SessionClient } from './session-client.ts'
@@ -21,10 +23,10 @@ const streamSettings = ['broker', 'peerName', 'publishBytesPerSecond', 'publishL
  * incompatible_format, data_corrupted, insufficient_privilege for a directory.
  */
 export async function open(target: string, options: OpenOptions = {}): Promise<Client> {
-  const local = (['engine', 'compaction'] as const).find((name) => options[name] !== undefined)
+  const local = (['engine', 'compaction', ...directoryOptions] as const).find((name) => options[name] !== undefined)
   if (local !== undefined && (target === ':memory:' || isConnectionString(target)))
     throw new DbError('invalid_parameter_value', `the option "${local}" applies only to a data directory`, {
-      hint: `For a server, use lattice start --${local}.`,
+      hint: `For a server, use lattice start --${local.replace(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`)}.`,
     })
   const embedded = streamSettings.find((name) => options[name] !== undefined)
   if (embedded !== undefined && isConnectionString(target))

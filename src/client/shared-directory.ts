@@ -1,7 +1,9 @@
 /** Reference-counted data directories: `open()` and `EventStore.open()` in one process share a lock, log and engine. */
+
 import { resolve } from 'node:path'
 import { DbError } from '../base/index.ts'
 import { type NodeIo, nodeIo } from '../io/node/index.ts'
+import { type AtRestSettings, atRestOptions, keySource } from '../node/at-rest.ts'
 import { NodeSqlEvents } from '../node/sql-events.ts'
 import { type OpenedStore, openStore } from '../node/store.ts'
 import {
@@ -10,6 +12,7 @@ import {
   compactionStrategies,
   directoryEngine,
   type EngineChoice,
+  fingerprintOf,
 } from '../storage/index.ts'
 
 interface Resources {
@@ -28,6 +31,7 @@ export interface DirectoryReference extends Resources {
 interface Entry {
   readonly resources: Promise<Resources>
   readonly compaction: CompactionStrategy
+  readonly cold: AtRestSettings['cold']
   readonly users: Record<'sql' | 'events', number>
   closing?: Promise<void>
 }
@@ -38,8 +42,9 @@ const entries = new Map<string | symbol, Entry>()
 export async function acquireDirectory(
   path: string,
   user: 'sql' | 'events',
-  { engine, compaction }: EngineChoice = {},
+  options: EngineChoice & AtRestSettings = {},
 ): Promise<DirectoryReference> {
+  const { engine, compaction } = options
   checkEngineName(engine)
   if (compaction !== undefined && !compactionStrategies.includes(compaction))
     throw new DbError('invalid_parameter_value', `unknown compaction strategy "${compaction}"`, {
@@ -49,7 +54,8 @@ export async function acquireDirectory(
   const key = directory ?? Symbol()
   while (entries.get(key)?.closing !== undefined) await Promise.allSettled([entries.get(key)?.closing])
   const entry = entries.get(key) ?? {
-    resources: openResources(directory, { engine, compaction }),
+    resources: openResources(directory, options),
+    cold: options.cold,
     compaction: compaction ?? 'leveled',
     users: { sql: 0, events: 0 },
   }
@@ -63,6 +69,11 @@ export async function acquireDirectory(
     throw new DbError('object_in_use', `the directory ${path} is already open with ${entry.compaction} compaction`, {
       hint: 'Call open() before EventStore.open().',
     })
+  if (options.cold !== undefined && options.cold?.location !== entry.cold?.location)
+    throw new DbError('object_in_use', `the directory ${path} is already open without that cold store`, {
+      hint: 'Pass the same option "cold" to every open() and EventStore.open().',
+    })
+  const first = users.sql + users.events === 0
   users[user]++
   const resources = await entry.resources.catch((error: unknown) => {
     if (entries.get(key) === entry) entries.delete(key)
@@ -75,18 +86,37 @@ export async function acquireDirectory(
     await entry.closing
   }
   // Another user may have opened the directory first.
-  if (directory !== undefined && engine !== undefined)
-    await directoryEngine(resources.io, directory, engine).catch(async (error: unknown) => {
+  if (directory !== undefined && !first)
+    await checkShared(resources, directory, options).catch(async (error: unknown) => {
       await release()
       throw error
     })
   return { ...resources, release }
 }
 
-async function openResources(directory: string | undefined, choice: EngineChoice): Promise<Resources> {
+async function checkShared(
+  { io, opened }: Resources,
+  directory: string,
+  options: EngineChoice & AtRestSettings,
+): Promise<void> {
+  if (options.engine !== undefined) await directoryEngine(io, directory, options.engine)
+  const key = await keySource(io, options)?.()
+  if ((key && fingerprintOf(key)) === opened.encryption?.keys.masterFingerprint) return
+  const how =
+    opened.encryption === undefined ? 'without encryption' : key === undefined ? 'with a key' : 'with another key'
+  throw new DbError('invalid_password', `the directory ${directory} is already open ${how}`, {
+    hint: 'Pass the same key to every open() and EventStore.open().',
+  })
+}
+
+async function openResources(
+  directory: string | undefined,
+  options: EngineChoice & AtRestSettings,
+): Promise<Resources> {
   const io = nodeIo({ logLevel: 'warn' })
   try {
-    const opened = await openStore({ io, directory, ...choice })
+    const { engine, compaction } = options
+    const opened = await openStore({ io, directory, engine, compaction, ...atRestOptions(io, options) })
     return { io, directory, opened, events: new NodeSqlEvents(io, opened) }
   } catch (error) {
     await io.stop()

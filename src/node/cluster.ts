@@ -6,6 +6,7 @@
  *
  * Not here: SQL on top (database.ts), moving replicas (controller.ts), doors (node.ts).
  */
+
 import {
   assert,
   checkVersion,
@@ -38,6 +39,7 @@ import {
   type CompactionStrategy,
   type Engine,
   type EngineName,
+  KeyRotation,
   openCommitLog,
   openSelectedEngine,
   selectEngine,
@@ -54,6 +56,7 @@ import {
   type PeerTransport,
   type SeedAddress,
 } from '../wire/index.ts'
+import { type AtRestOptions, openAtRest } from './at-rest.ts'
 import { Controller } from './controller.ts'
 import { Fencing, refuseFenced } from './fencing.ts'
 import { peersFile, readPeers } from './known-peers.ts'
@@ -74,7 +77,7 @@ const forgetAfterMs = 10_000
 /** Transactions numbered out of one identifier. */
 const transactionsPerIdentifier = 0x20_0000
 
-export interface ClusterOptions {
+export interface ClusterOptions extends AtRestOptions {
   readonly io: Io
   readonly directory: string
   readonly peer: { readonly host: string; readonly port: number }
@@ -160,12 +163,22 @@ class Opening {
     const { io, directory, cacheBytes, segmentBytes, memtableBytes, logBudgetBytes, keptEntries } = this.#options
     await refuseFenced(io, directory)
     await this.#checkClusterVersion()
+    const keys = await openAtRest(io, directory, this.#options)
     const name = await selectEngine(io, directory, this.#options)
-    const log = await openCommitLog({ io, directory, segmentBytes, budgetBytes: logBudgetBytes })
+    const log = await openCommitLog({ io, directory, keys, segmentBytes, budgetBytes: logBudgetBytes })
     this.#opened.push(() => log.close())
-    const { compaction } = this.#options
+    const { compaction, cold } = this.#options
     const { ballast } = log
-    const engine = await openSelectedEngine(name, { io, directory, cacheBytes, compaction, memtableBytes, ballast })
+    const engine = await openSelectedEngine(name, {
+      io,
+      keys,
+      cold,
+      directory,
+      cacheBytes,
+      compaction,
+      memtableBytes,
+      ballast,
+    })
     this.#opened.push(() => engine.close())
     const { file, known, fresh } = await this.#identify(log, engine)
     releaseStandaloneLog(log)
@@ -238,9 +251,12 @@ class Opening {
       for (const close of this.#opened.toReversed()) await close()
     }
     const { port: peerPort } = transport
+    const encryption = keys && new KeyRotation(io, directory, keys, this.#options.encryption!.key, [log, engine])
+    if (encryption !== undefined) this.#opened.push(() => encryption.stop())
     return {
       store,
       engine,
+      encryption,
       log,
       host,
       membership: this.#membership,
@@ -282,12 +298,16 @@ class Opening {
       checkVersion({ ...formats.cluster, ...this.#supported }, found, `the cluster of the directory ${directory}`)
     if (found >= formats.cluster.current) return
     const isStandalone = identity === undefined && (await io.disk.list(directory)).includes('FORMAT')
-    if (!isStandalone) await holdVersions(io, directory)
+    // Only a finalized cluster accepts such a node.
+    const joinsFinalized = identity === undefined && this.#newFeature() !== undefined
+    if (!isStandalone && !joinsFinalized) await holdVersions(io, directory)
   }
 
   /** Names the option of this node that the previous release could not open a directory with. */
   #newFeature(): string | undefined {
-    const { engine = 'lsm' } = this.#options
+    const { engine = 'lsm', encryption, cold } = this.#options
+    if (encryption !== undefined) return 'encryption at rest'
+    if (cold !== undefined) return 'a cold tier'
     return engine === 'lsm' ? undefined : `the ${engine} storage engine`
   }
 

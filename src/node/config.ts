@@ -10,6 +10,7 @@
  *
  * Paths in the file are relative to the file's directory. Not here: what the settings do.
  */
+
 import { dirname, resolve } from 'node:path'
 import * as v from 'valibot'
 import { DbError } from '../base/index.ts'
@@ -17,6 +18,7 @@ import { formatLocality, type Locality, parseLocality } from '../cluster/index.t
 import { type Io, readText } from '../io/index.ts'
 import { compactionStrategies, engineNames } from '../storage/index.ts'
 import { type ListenAddress, parseAddress } from './address.ts'
+import { coldLocation } from './at-rest.ts'
 
 const units: Record<string, number> = { b: 1, kib: 1024, mib: 1024 ** 2, gib: 1024 ** 3, kb: 1000, mb: 1e6, gb: 1e9 }
 const sizePattern = /^\s*(\d+(?:\.\d+)?)\s*([kmg]?i?b)\s*$/i
@@ -44,6 +46,9 @@ const seconds = (least: number, most: number) => v.pipe(v.number(), v.minValue(l
 const isOrigin = (text: string): boolean =>
   text === '*' || (/^https?:\/\/[^/@?#*]+\/?$/.test(text) && URL.canParse(text))
 
+const tlsVersion = v.optional(v.picklist(['TLSv1.2', 'TLSv1.3']))
+const tlsPolicy = { minVersion: tlsVersion, maxVersion: tlsVersion, ciphers: v.optional(filled) }
+
 const schema = v.strictObject({
   /** The data directory. One process holds it at a time. */
   data: filled,
@@ -63,8 +68,10 @@ const schema = v.strictObject({
   loopbackPasswords: v.optional(v.boolean(), false),
   /** Seconds that running statements may continue after SIGTERM. */
   graceSeconds: v.optional(seconds(0, 3600), 10),
-  /** `certificate`, `key` and optionally `authority`, as PEM files: TLS for PostgreSQL clients. */
-  tls: v.optional(v.strictObject({ certificate: v.string(), key: v.string(), authority: v.optional(v.string()) })),
+  /** `certificate`, `key` and optionally `authority`, as PEM files: TLS for PostgreSQL clients. All three TLS settings take [`minVersion`, `maxVersion` and `ciphers`](../../docs/operating/encryption.md#tls). */
+  tls: v.optional(
+    v.strictObject({ certificate: v.string(), key: v.string(), authority: v.optional(v.string()), ...tlsPolicy }),
+  ),
   /** Listen address for other nodes, 127.0.0.1:7400 by default. This or `join` makes the node a cluster member. */
   peer: v.optional(v.string()),
   /** The address that other nodes connect to, if it differs from `peer`, which may then be a wildcard. */
@@ -81,6 +88,18 @@ const schema = v.strictObject({
   engine: v.optional(v.picklist(engineNames)),
   /** The compaction strategy: `leveled` or `size-tiered`. */
   compaction: v.optional(v.picklist(compactionStrategies), 'leveled'),
+  /** A file of 32 random bytes: the master key for [encryption at rest](../../docs/operating/encryption.md). */
+  keyFile: v.optional(filled),
+  /** A shell command that prints the master key, instead of `keyFile`. */
+  keyCommand: v.optional(filled),
+  /** The previous master key. A directory that still uses it changes to the new key at startup. */
+  oldKeyFile: v.optional(filled),
+  /** Allow encrypting a directory that holds plaintext data. */
+  encryptExisting: v.optional(v.boolean(), false),
+  /** `location`, and optionally `afterSeconds` and `cacheBytes`: the [cold tier](../../docs/operating/storage-tiers.md). */
+  cold: v.optional(
+    v.strictObject({ location: filled, afterSeconds: v.optional(seconds(0, 1e10)), cacheBytes: v.optional(bytes) }),
+  ),
   /** Partitions split when they exceed this size. */
   splitBytes: v.optional(bytes, 64 * 1024 * 1024),
   /** This node's share of the rows of quorum tables, relative to the other nodes: 0.01 to 1000. */
@@ -119,7 +138,7 @@ const schema = v.strictObject({
   /** Origins of web pages that may use the event databases: "https://app.example", or "*" for all. */
   cors: v.optional(v.array(filled), []),
   /** `certificate` and `key`, as PEM files: the HTTP port serves HTTPS. */
-  httpTls: v.optional(v.strictObject({ certificate: filled, key: filled })),
+  httpTls: v.optional(v.strictObject({ certificate: filled, key: filled, ...tlsPolicy })),
   /** Host names that the HTTP port serves besides localhost and IP addresses: "db.example", or "*" for all. */
   httpHosts: v.optional(
     v.array(v.pipe(v.string(), v.regex(/^(\*|[\w.-]+)$/, 'must be a host name without a port, or "*"'))),
@@ -130,7 +149,7 @@ const schema = v.strictObject({
     v.array(v.pipe(v.string(), v.check(isOrigin, 'must be like "https://hub.example:7480", or "*"'))),
   ),
   /** `certificate`, `key` and `authority`, as PEM files: mutual TLS between nodes. */
-  peerTls: v.optional(v.strictObject({ certificate: filled, key: filled, authority: filled })),
+  peerTls: v.optional(v.strictObject({ certificate: filled, key: filled, authority: filled, ...tlsPolicy })),
   /** Client connections, message size and login time. */
   limits: v.optional(
     v.strictObject({
@@ -219,15 +238,18 @@ export async function readConfigFile(io: Io, path: string): Promise<Record<strin
   }
   const base = dirname(resolve(path))
   const out: Record<string, unknown> = { ...settings }
-  for (const name of ['data', 'socket', 'archiveKeyFile', 'init'])
+  for (const name of ['data', 'socket', 'archiveKeyFile', 'init', 'keyFile', 'oldKeyFile'])
     if (typeof out[name] === 'string') out[name] = resolve(base, out[name])
   if (typeof out.archive === 'string' && !out.archive.includes('://')) out.archive = resolve(base, out.archive)
+  const cold = out.cold as { location?: unknown } | null | undefined
+  if (typeof cold?.location === 'string' && cold.location !== '')
+    out.cold = { ...cold, location: coldLocation(cold.location, base) }
   for (const name of ['tls', 'peerTls', 'httpTls']) {
     const files = out[name]
     if (typeof files !== 'object' || files === null) continue
     const absolute = Object.entries(files).map(([use, file]) => [
       use,
-      typeof file === 'string' ? resolve(base, file) : file,
+      typeof file === 'string' && !(use in tlsPolicy) ? resolve(base, file) : file,
     ])
     out[name] = Object.fromEntries(absolute)
   }

@@ -62,6 +62,7 @@ export async function openStandaloneSql(
   const database = await openSql({
     io,
     store: opened.store,
+    encryption: opened.encryption,
     temporaryDirectory,
     events,
     quorum,
@@ -108,6 +109,7 @@ export async function openClusterDatabase(
       openSql({
         io,
         store: opened.store,
+        encryption: opened.encryption,
         directory,
         temporaryDirectory,
         cluster,

@@ -7,10 +7,10 @@
  * Not here: joining (cluster.ts), doors (node.ts).
  */
 import { readIdentity } from '../cluster/index.ts'
-import { type Io, readText } from '../io/index.ts'
-import { checkAuthority, checkKeyPair } from '../security/index.ts'
-import type { PeerCertificates } from '../wire/index.ts'
+import type { Io } from '../io/index.ts'
 import type { ListenAddress } from './address.ts'
+import { atRestOptions } from './at-rest.ts'
+import type { PortCertificates } from './certificates.ts'
 import type { ClusterOptions } from './cluster.ts'
 import type { NodeConfig } from './config.ts'
 import type { QuorumConfig } from './quorum.ts'
@@ -27,6 +27,7 @@ export async function clusterOptions(
   io: Io,
   config: NodeConfig,
   ports: { readonly pg: number; readonly http: number },
+  peerTls: PortCertificates | undefined,
 ): Promise<ClusterOptions & { readonly quorum: QuorumConfig }> {
   const { data, peer, advertise, join, locality, nodeId, pg, memory, insecure, replicas, splitBytes } = config
   const { capacity, hintBytes, streamBytesPerSecond } = config
@@ -43,23 +44,11 @@ export async function clusterOptions(
     cacheBytes: memory.cache,
     engine: config.engine,
     compaction: config.compaction,
-    certificates: await readCertificates(io, config),
+    ...atRestOptions(io, config),
+    certificates: peerTls && (() => ({ ...peerTls.current, authority: peerTls.current.clientAuthority! })),
     insecure,
     replicas,
     splitBytes,
     quorum: { capacity, hintBytes, streamBytesPerSecond },
   }
-}
-
-async function readCertificates(io: Io, { peerTls }: NodeConfig): Promise<PeerCertificates | undefined> {
-  if (peerTls === undefined) return undefined
-  const { certificate, key, authority } = peerTls
-  const certificates = {
-    certificate: await readText(io, certificate),
-    key: await readText(io, key),
-    authority: await readText(io, authority),
-  }
-  checkKeyPair(certificates, `peerTls (${certificate}, ${key})`)
-  checkAuthority(certificates.authority, `peerTls (${authority})`)
-  return certificates
 }

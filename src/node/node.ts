@@ -11,11 +11,13 @@
  */
 
 import { DbError } from '../base/index.ts'
-import { type Io, readText, type TlsServerOptions } from '../io/index.ts'
-import { checkAuthority, checkKeyPair } from '../security/index.ts'
+import type { Io } from '../io/index.ts'
 import { type EventPort, PgServer } from '../wire/index.ts'
 import { formatAddress } from './address.ts'
 import { startArchive } from './archive.ts'
+import { atRestOptions } from './at-rest.ts'
+import { registerEncryptionMetrics, registerTierMetrics } from './at-rest-metrics.ts'
+import { PortCertificates } from './certificates.ts'
 import { registerClusterMetrics } from './cluster-metrics.ts'
 import { clusterStatus, unreadyReason } from './cluster-status.ts'
 import type { NodeConfig } from './config.ts'
@@ -50,6 +52,8 @@ export interface RunningNode {
   /** Absent on a node of its own. */
   readonly peerPort: number | undefined
   readonly opened: OpenedDatabase
+  /** Reads the TLS files again. Unusable ones are logged and ignored. */
+  reloadCertificates(): Promise<void>
   /** Drains and closes everything; resolves when the directory is released. Calling it again waits for the same. */
   stop(): Promise<void>
 }
@@ -71,6 +75,7 @@ class StartingNode {
   readonly #options: NodeOptions
   readonly #startedMicros: number
   #unready: string | undefined = 'starting'
+  readonly #certificates: PortCertificates[] = []
   #http: HttpServer | undefined
   #pg: PgServer | undefined
   #opened: OpenedDatabase | undefined
@@ -100,13 +105,17 @@ class StartingNode {
       decommission: (node: number) => this.#decommission(node),
       store: () => this.#serving(this.#opened).opened.store,
     }
-    const listener = { ...config.http, hosts: allowedHosts(config), tls: await this.#tls('httpTls') }
+    const httpTls = await this.#tls('httpTls')
+    const listener = { ...config.http, hosts: allowedHosts(config), tls: httpTls?.current }
     this.#http = await HttpServer.start(listener, pages, this.#eventPort())
+    if (httpTls !== undefined) httpTls.onChange = (changed) => this.#http!.setCertificate(changed)
     const opened = await this.#open()
     this.#opened = opened
     opened.database.maxConnections = config.limits.connections
     this.#events = await opened.events()
     registerNodeMetrics(metrics, opened.opened, this.#pg)
+    if (opened.opened.encryption !== undefined) registerEncryptionMetrics(metrics, opened.opened.encryption)
+    if (config.cold !== undefined) registerTierMetrics(metrics, opened.opened.engine)
     registerQuorumMetrics(metrics, opened.quorum.node)
     registerStreamMetrics(metrics, opened.streams)
     if (this.#member !== undefined) registerClusterMetrics(metrics, this.#member.opened)
@@ -120,7 +129,10 @@ class StartingNode {
     const cluster = this.#member?.opened
     const place = cluster && { node: cluster.host.nodeId, cluster: cluster.clusterId, peerPort: cluster.peerPort }
     io.log.info('ready', { pgPort, httpPort, ...place, data: config.data, millis })
-    return { pgPort, httpPort, peerPort: cluster?.peerPort, opened, stop: () => this.stop() }
+    const reloadCertificates = async () => {
+      for (const port of this.#certificates) await port.reload()
+    }
+    return { reloadCertificates, pgPort, httpPort, peerPort: cluster?.peerPort, opened, stop: () => this.stop() }
   }
 
   async #open(): Promise<OpenedDatabase> {
@@ -131,7 +143,7 @@ class StartingNode {
     if (open === undefined && (await isMember(io, this.#config))) {
       const ports = { pg: this.#pg!.port, http: this.#http!.port }
       this.#member = await openClusterDatabase({
-        ...(await clusterOptions(io, this.#config, ports)),
+        ...(await clusterOptions(io, this.#config, ports, await this.#tls('peerTls'))),
         syncPeers,
         streams,
       })
@@ -140,6 +152,7 @@ class StartingNode {
     }
     const cacheBytes = memory.cache
     return (open ?? openDatabase)({
+      ...atRestOptions(io, this.#config),
       io,
       directory: data,
       cacheBytes,
@@ -178,7 +191,7 @@ class StartingNode {
     await this.#decommissioning.start(node)
   }
 
-  async #listen(tls: TlsServerOptions | undefined): Promise<PgServer> {
+  async #listen(tls: PortCertificates | undefined): Promise<PgServer> {
     const { pg, socket, limits, insecure, loopbackPasswords } = this.#config
     try {
       return await PgServer.start({
@@ -189,7 +202,7 @@ class StartingNode {
         maxConnections: limits.connections,
         messageBytes: limits.messageBytes,
         authenticationTimeoutMs: limits.authenticationSeconds * 1000,
-        tls,
+        tls: tls && (() => tls.current),
         insecure,
         loopbackPasswords,
       })
@@ -202,19 +215,11 @@ class StartingNode {
     }
   }
 
-  async #tls(setting: 'tls' | 'httpTls'): Promise<TlsServerOptions | undefined> {
-    const files: NodeConfig['tls'] = this.#config[setting]
-    if (files === undefined) return undefined
-    const { io } = this.#options
-    const tls: TlsServerOptions = {
-      role: 'server',
-      certificate: await readText(io, files.certificate),
-      key: await readText(io, files.key),
-      clientAuthority: files.authority === undefined ? undefined : await readText(io, files.authority),
-    }
-    checkKeyPair(tls, `${setting} (${files.certificate}, ${files.key})`)
-    if (tls.clientAuthority !== undefined) checkAuthority(tls.clientAuthority, `tls (${files.authority})`)
-    return tls
+  async #tls(setting: 'tls' | 'httpTls' | 'peerTls'): Promise<PortCertificates | undefined> {
+    const files = this.#config[setting]
+    const certificates = files && (await PortCertificates.open(this.#options.io, setting, files))
+    if (certificates !== undefined) this.#certificates.push(certificates)
+    return certificates
   }
 
   #status(): Record<string, unknown> {
@@ -232,6 +237,7 @@ class StartingNode {
           ? undefined
           : { active: opened.store.active.size, commits: opened.store.commits, rollbacks: opened.store.rollbacks },
       engine: opened?.engine.stats(),
+      encryption: opened?.encryption?.status(),
       log: opened?.log?.stats(),
       ...(this.#member && clusterStatus(this.#member.opened)),
     }
@@ -245,6 +251,7 @@ class StartingNode {
   async #stop(): Promise<void> {
     const { io } = this.#options
     this.#unready = 'stopping'
+    for (const port of this.#certificates) port.stop()
     if (this.#opened !== undefined) io.log.info('stopping', { clients: this.#pg?.stats().connections })
     this.#decommissioning?.stop()
     if (this.#member !== undefined) await drain(this.#member.opened)

@@ -15,12 +15,14 @@ import {
   type CompactionStrategy,
   type Engine,
   type EngineName,
+  KeyRotation,
   MemoryEngine,
   openCommitLog,
   openSelectedEngine,
   selectEngine,
 } from '../storage/index.ts'
 import { TransactionStore } from '../transaction/index.ts'
+import { type AtRestOptions, openAtRest } from './at-rest.ts'
 import type { Failpoints } from './failpoints.ts'
 import { findLegacySpaces, isLegacyEventWrite } from './legacy-events.ts'
 import { VolatileReplica } from './volatile-replica.ts'
@@ -33,7 +35,7 @@ const nodeId = 1
 /** How often superseded versions and log segments are looked at. */
 const housekeepingMs = 5_000
 
-export interface StoreOptions {
+export interface StoreOptions extends AtRestOptions {
   readonly io: Io
   /** undefined: in memory only. */
   readonly directory: string | undefined
@@ -51,6 +53,8 @@ export interface OpenedStore {
   readonly engine: Engine
   /** undefined in memory. */
   readonly log: CommitLog | undefined
+  /** Set if the directory is encrypted. */
+  readonly encryption?: KeyRotation
   /** Writes what is in flight, closes files, releases the directory. */
   close(): Promise<void>
 }
@@ -78,7 +82,17 @@ async function openVolatile(io: Io): Promise<OpenedStore> {
 }
 
 async function openDurable(
-  { io, cacheBytes, engine: requested, compaction, segmentBytes, failpoints, restoring }: StoreOptions,
+  {
+    io,
+    encryption: keyOptions,
+    cold,
+    cacheBytes,
+    engine: requested,
+    compaction,
+    segmentBytes,
+    failpoints,
+    restoring,
+  }: StoreOptions,
   directory: string,
 ): Promise<OpenedStore> {
   const holdFlush = failpoints?.holdFlush === true
@@ -87,20 +101,32 @@ async function openDurable(
   const opened: (() => Promise<void>)[] = [() => lock.release()]
   try {
     await refuseMember(io, directory)
+    const keys = await openAtRest(io, directory, { encryption: keyOptions, cold, engine: requested })
     const name = await selectEngine(io, directory, { engine: requested, compaction }, restoring)
-    const log = await openCommitLog({ io, directory, segmentBytes })
+    const log = await openCommitLog({ io, directory, keys, segmentBytes })
     opened.push(() => log.close())
     const { ballast } = log
-    const engine = await openSelectedEngine(name, { io, directory, cacheBytes, compaction, holdFlush, ballast })
+    const engine = await openSelectedEngine(name, {
+      io,
+      keys,
+      cold,
+      directory,
+      cacheBytes,
+      compaction,
+      holdFlush,
+      ballast,
+    })
     opened.push(() => engine.close())
     const { store, replica } = await recoverStandalone(io, log, engine)
     opened.push(() => replica.close())
+    const encryption = keys && new KeyRotation(io, directory, keys, keyOptions!.key, [log, engine])
+    if (encryption !== undefined) opened.push(() => encryption.stop())
     const stopHousekeeping = keepHouse(io, store, engine, holdFlush ? undefined : log)
     const close = async () => {
       stopHousekeeping()
       await closeAll(opened)
     }
-    return { store, engine, log, close }
+    return { store, engine, log, encryption, close }
   } catch (error) {
     await closeAll(opened)
     throw error

@@ -1,6 +1,7 @@
 /** The SQL layer's composition root, and the only file that imports a table or index method. */
 
 import { AutoAnalyze } from './background/auto-analyze.ts'
+import { tableCompression } from './background/table-compression.ts'
 import { registerBackupFunctions } from './backup/backup-functions.ts'
 import { BackupService } from './backup/backup-service.ts'
 import { ReplicationSlots, registerChangeDataCapture, replicationPortal } from './cdc/index.ts'
@@ -25,6 +26,7 @@ import { registerStreamTables } from './stream/stream-method.ts'
 import { StreamService } from './stream/stream-service.ts'
 import type { SqlStreams } from './stream-port.ts'
 import { registerCatalogFunctions } from './system/functions/catalog-functions.ts'
+import { registerEncryptionFunctions } from './system/functions/encryption-functions.ts'
 import { registerInformationFunctions } from './system/functions/information-functions.ts'
 import { registerPrivilegeFunctions } from './system/functions/privilege-functions.ts'
 import { registerSessionFunctions } from './system/functions/session-functions.ts'
@@ -40,6 +42,7 @@ export async function openDatabase(
   registerCatalogFunctions()
   registerPrivilegeFunctions()
   registerInformationFunctions()
+  registerEncryptionFunctions()
   registerTypeFacts()
   registerSystemCatalogs()
   registerChangeDataCapture()
@@ -50,6 +53,7 @@ export async function openDatabase(
     services: [
       (opened, given) => new BackupService(opened, given),
       (opened) => new AutoAnalyze(opened),
+      tableCompression,
       (opened) => new ReplicationSlots(opened),
       ...indexMethodServices(),
       ...tableMethodServices(),

@@ -45,6 +45,10 @@ export interface SimClusterOptions extends Omit<StreamOptions, 'broker'> {
   readonly seed?: number | string
   /** Copies of each partition, an odd number. Default 3, or what the nodes suffice for. */
   readonly replicas?: number
+  /** Encrypts each node's disk with a key of its own, so that `lattice_rotate_data_key()` works. Default false. */
+  readonly encrypted?: boolean
+  /** Moves SSTables of this age to a simulated S3 bucket. Default: no cold tier. */
+  readonly coldAfterSeconds?: number
   /** Partitions above so many bytes are cut in two by themselves. Default 64 MiB. */
   readonly splitBytes?: number
   /** Where each node is: 'region=eu,zone=a' or an object, the widest place first. Default: all alike. */
@@ -490,13 +494,17 @@ export class SimCluster implements AsyncDisposable {
 
   #make(locality: Locality | string | undefined): SimNode {
     const number = this.#nodes.length + 1
-    const { capacities, hintBytes, streamBytesPerSecond } = this.#options
+    const { capacities, hintBytes, streamBytesPerSecond, encrypted, coldAfterSeconds: afterSeconds } = this.#options
     const node = new SimNode(this.#world, {
       number,
       hostPrefix: this.#hostPrefix,
       locality: typeof locality === 'string' ? parseLocality(locality) : (locality ?? {}),
       replicas: this.#options.replicas ?? 3,
       splitBytes: this.#options.splitBytes,
+      atRest: {
+        encryption: encrypted ? { key: async () => new Uint8Array(32).fill(number) } : undefined,
+        cold: afterSeconds === undefined ? undefined : { location: 's3://sim/cold', afterSeconds },
+      },
       quorum: { capacity: capacities?.[number - 1], hintBytes, streamBytesPerSecond },
       streams: (io) => ({ ...this.#options, broker: this.#options.broker ? this.broker.connector(io) : undefined }),
       seeds: () => (this.#founder === 0 ? [] : this.#nodes.filter((n) => n.up).map((n) => n.host)),

@@ -5,9 +5,11 @@
  *
  * Not here: the cluster (sim-cluster.ts), what a node consists of (node/).
  */
+
 import { DbError } from '../base/index.ts'
 import { EmbeddedChannel } from '../client/embedded-channel.ts'
 import type { Locality } from '../cluster/index.ts'
+import type { AtRestOptions } from '../node/at-rest.ts'
 import { type OpenedClusterDatabase, openClusterDatabase } from '../node/database.ts'
 import { drain } from '../node/drain.ts'
 import type { QuorumConfig } from '../node/quorum.ts'
@@ -35,6 +37,7 @@ export interface SimNodeOptions {
   readonly replicas: number
   readonly splitBytes: number | undefined
   readonly quorum: QuorumConfig
+  readonly atRest: AtRestOptions
   streams(io: SimIo): StreamOptions
   /** Hosts of other nodes to join through; asked for at each start. */
   readonly seeds: () => readonly string[]
@@ -159,6 +162,7 @@ export class SimNode {
       pg: { host: this.host, port: pgPort },
       httpPort,
       ...sizes,
+      ...this.#options.atRest,
       insecure: true,
       replicas,
       splitBytes,

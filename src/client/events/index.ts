@@ -8,6 +8,7 @@
  *
  * Not here: what a store does (synced-store.ts), browsers (browser.ts).
  */
+import { type DirectoryOptions, directoryOptions } from '../directory-options.ts'
 import '../../io/node/node-version.ts'
 
 import { DbError } from '../../base/index.ts'
@@ -22,7 +23,7 @@ import { checkOf, type SchemaOption, SyncedStore } from './synced-store.ts'
 
 export * from './exports.ts'
 
-export interface OpenOptions extends SchemaOption {
+export interface OpenOptions extends SchemaOption, DirectoryOptions {
   /** A directory, of one process at a time; other stores and `open()` may share it. ':memory:' (default): gone when closed. */
   readonly at?: string
   /** The storage engine of a new directory. Default 'lsm'. An existing directory keeps its own. */
@@ -50,10 +51,10 @@ async function openInMemory(name: string): Promise<Backend> {
 }
 
 /** Opens the directory's event database of that name, which SQL and a node's HTTP port also use. */
-async function openInDirectory(name: string, path: string, engine: OpenOptions['engine']): Promise<Backend> {
+async function openInDirectory(name: string, path: string, options: OpenOptions): Promise<Backend> {
   // Loaded only here: a store in memory has no use for storage.
   const { acquireDirectory } = await import('../shared-directory.ts')
-  const { io, events, release } = await acquireDirectory(path, 'events', { engine })
+  const { io, events, release } = await acquireDirectory(path, 'events', options)
   const { store, views } = await events.open(name, false).catch(async (error: unknown) => {
     await release()
     throw error
@@ -79,12 +80,13 @@ export class EventStore<Out = unknown, In = Out> extends SyncedStore<Out, In> {
   static open<T = unknown>(name: string, options?: OpenOptions): Promise<EventStore<T>>
   static async open(name: string, options: OpenOptions = {}): Promise<EventStore<any>> {
     const check = await checkOf(options)
-    const { at = ':memory:', engine } = options
-    if (at === ':memory:' && engine !== undefined)
-      throw new DbError('invalid_parameter_value', 'the option "engine" applies only to a data directory', {
+    const { at = ':memory:' } = options
+    const local = (['engine', ...directoryOptions] as const).find((option) => options[option] !== undefined)
+    if (at === ':memory:' && local !== undefined)
+      throw new DbError('invalid_parameter_value', `the option "${local}" applies only to a data directory`, {
         hint: 'Name the directory in the option "at".',
       })
-    const { io, opened } = await (at === ':memory:' ? openInMemory(name) : openInDirectory(name, at, engine))
+    const { io, opened } = await (at === ':memory:' ? openInMemory(name) : openInDirectory(name, at, options))
     return new EventStore(opened, io, check)
   }
 }

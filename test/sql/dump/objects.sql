@@ -23,7 +23,7 @@ revoke execute on function touch from public;
 create table author (
   id int generated always as identity primary key, n serial, name addons.citext unique, feels mood[], p pair, size positive,
   twice int generated always as (id * 2) stored, gone int, bio text collate "C", notes text, v vector(2), h hstore, s span
-) with (fillfactor = 70);
+) with (fillfactor = 70, compression = 'zstd');
 alter table author drop gone, alter bio set statistics 50, alter bio set storage external, alter notes set compression pglz,
   replica identity full, cluster on author_pkey;
 insert into author (name, feels, p, bio, v, h, s) values ('Ann', '{sad}', '(1,glad)', e'a\tb\\', '[1,2]', 'a=>b', '[1,2)');

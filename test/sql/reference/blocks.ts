@@ -109,7 +109,9 @@ function configuration(): string {
 // ---- metrics, system relations
 
 function metrics(): string {
-  const source = ['node', 'quorum', 'stream', 'cluster'].map((name) => read(`src/node/${name}-metrics.ts`)).join('')
+  const source = ['node', 'at-rest', 'quorum', 'stream', 'cluster']
+    .map((name) => read(`src/node/${name}-metrics.ts`))
+    .join('')
   const calls = source.matchAll(/metrics\.(counter|gauges?)\(\s*'(\w+)',\s*'((?:[^'\\]|\\.)*)',\s*(?:'(\w+)',)?/g)
   const rows = [...calls].map(([, kind, name, help, label]) => [
     code(label === undefined ? name : `${name}{${label}}`),

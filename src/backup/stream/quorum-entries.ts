@@ -1,5 +1,5 @@
 /** The rows of quorum tables as entries: the row's key, the time of its newest write, and its record. */
-import { storageIds } from '../../base/index.ts'
+import { DbError, storageIds } from '../../base/index.ts'
 import {
   decodeRecord,
   type Entry,
@@ -29,7 +29,11 @@ async function loadRings({ store, quorum }: NodeStores): Promise<Ring[]> {
 
 function liveNodes({ node }: QuorumTables, rings: readonly Ring[]): number[] {
   const ids = new Set(rings.flatMap(({ state }) => state.nodes.map(({ id }) => id)))
-  return [...ids].filter((id) => node.peers.isUp(id))
+  const live = [...ids].filter((id) => node.peers.isUp(id))
+  // A node that has just started hears nobody yet, and would miss acknowledged writes.
+  if (live.length * 2 < ids.size)
+    throw new DbError('connection_failure', `only ${live.length} of ${ids.size} nodes with quorum tables are reachable`)
+  return live
 }
 
 function addEntries({ store }: NodeStores, builder: BatchBuilder, entries: readonly Entry[]): void {

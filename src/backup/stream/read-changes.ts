@@ -4,7 +4,7 @@ import type { FeedSubscription } from '../../transaction/index.ts'
 import { type Batch, BatchBuilder } from './entries.ts'
 import { readEvents } from './event-entries.ts'
 import { readQuorumChanges } from './quorum-entries.ts'
-import { copiedSpans, type NodeStores, type Positions } from './source.ts'
+import { copiedSpans, type NodeStores, type Positions, waitForWallClock } from './source.ts'
 
 export interface ChangePosition {
   readonly timestamp: Timestamp
@@ -53,6 +53,7 @@ export class ChangeReader implements ChangePosition {
       await pace?.()
     }
     yield* builder.take()
+    await waitForWallClock(this.#stores, this.timestamp)
   }
 
   close(): void {

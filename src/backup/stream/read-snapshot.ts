@@ -5,7 +5,7 @@ import { LockOwner, successor } from '../../transaction/index.ts'
 import { type Batch, BatchBuilder } from './entries.ts'
 import { readEvents } from './event-entries.ts'
 import { readQuorumTables } from './quorum-entries.ts'
-import { copiedSpans, type NodeStores, type Positions } from './source.ts'
+import { copiedSpans, type NodeStores, type Positions, waitForWallClock } from './source.ts'
 
 export interface SnapshotOptions {
   /** The caller protects it. */
@@ -21,6 +21,7 @@ export interface SnapshotOptions {
 export async function* readSnapshot(stores: NodeStores, options: SnapshotOptions): AsyncGenerator<Batch> {
   // These have no past to read at, so they come first, close to the timestamp.
   if (options.after === undefined) {
+    await waitForWallClock(stores, options.at)
     yield* readQuorumTables(stores, options.positions, options.pace)
     yield* readEvents(stores, options.positions)
   }

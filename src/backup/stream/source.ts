@@ -1,5 +1,5 @@
 /** The stores of a node that together hold a database, and the part of their keys that a copy includes. */
-import { storageIds } from '../../base/index.ts'
+import { storageIds, type Timestamp } from '../../base/index.ts'
 import type { SyncStore } from '../../model/events/index.ts'
 import type { Views } from '../../model/events/views/index.ts'
 import type { QuorumNode, Ring } from '../../replication/quorum/index.ts'
@@ -51,3 +51,12 @@ export const copiedSpans: readonly Span[] = [storageIds.internal, ...clusterStat
     if (next === skipped + 1) return []
     return { start: storageEnd(skipped), end: next === undefined ? undefined : storageEnd(next - 1) }
   })
+
+/** The hybrid clock leads by less than this, unless the wall clock was set back. */
+const maxWaitMs = 5_000
+
+/** After a failover, commit timestamps run ahead of the wall clock that stamps quorum writes and events. */
+export async function waitForWallClock({ store }: NodeStores, at: Timestamp): Promise<void> {
+  const aheadMs = (at - store.wallMicros()) / 1000
+  if (aheadMs > 0) await new Promise<void>((done) => store.io.tasks.after(Math.min(maxWaitMs, aheadMs), done))
+}

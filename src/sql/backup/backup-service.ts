@@ -1,4 +1,5 @@
 /** Connects backups to a node's SQL layer: the job kinds, the scheduler and the archiver. */
+
 import {
   type ArchiveOptions,
   Archiver,
@@ -12,11 +13,14 @@ import {
 } from '../../backup/index.ts'
 import { Loop } from '../../replication/quorum/index.ts'
 import { type Database, type DatabaseOptions, superuser } from '../session/database/database.ts'
+import { within } from '../session/database/within.ts'
 import type { DatabaseService } from '../session/modules.ts'
 import type { SqlDatabase } from '../session-api.ts'
 import { restoreJob, restoreKind } from './restore-job.ts'
 
 const schedulePollMs = 1_000
+/** How long a stopping cluster node waits for its last archive segment. */
+const lastSegmentMs = 3_000
 
 export class BackupService implements DatabaseService {
   readonly stores: NodeStores
@@ -49,6 +53,7 @@ export class BackupService implements DatabaseService {
     const stopped = Promise.all([this.#scheduler.stop(), this.#archiver?.stop()])
     // In a cluster these may be waiting for a majority, and end with the transport.
     if (this.#database.cluster === undefined) await stopped
+    else if (this.#archiver !== undefined) await within(this.#database.io, lastSegmentMs, stopped)
   }
 
   #backUp(location: string, options: BackupOptions): Promise<void> {

@@ -2,18 +2,17 @@
  * One seed of the backup simulation. Three nodes archive and take backups while nodes crash and S3 fails. Restores to
  * random times are then compared with the cluster's own MVCC history, commit timestamps included.
  */
+
 import { copiedSpans, listBackups, parseTime, Repository, verifyBackups } from '../../../src/backup/index.ts'
 import { DbError, storageIds } from '../../../src/base/index.ts'
-import { EmbeddedChannel } from '../../../src/client/embedded-channel.ts'
-import { SessionClient } from '../../../src/client/session-client.ts'
 import { writeText } from '../../../src/io/index.ts'
-import { openDatabase } from '../../../src/node/database.ts'
 import { restoreDirectory } from '../../../src/node/restore.ts'
 import { backupServiceOf } from '../../../src/sql/backup/backup-service.ts'
 import { visitAll } from '../../../src/storage/index.ts'
 import { type SimCluster, simCluster } from '../../../src/testing/index.ts'
 import type { SimIo } from '../../../src/testing/sim-io.ts'
 import { LockOwner, type TransactionStore } from '../../../src/transaction/index.ts'
+import { openSimulated } from './standalone.ts'
 
 const [archive, backups, keyFile] = ['s3://sim/archive', 's3://sim/backups', '/backup.key']
 const accounts = 60
@@ -186,13 +185,14 @@ class BackupSimulation {
   async #check(io: SimIo, from: string, key: string | undefined, at: number): Promise<void> {
     const directory = `/restore-${this.#restored++}`
     await restoreDirectory(io, { from, directory, at, keyFile: key })
-    const { database, opened, close } = await openDatabase({ io, directory })
-    const [found, wanted] = [await contents(opened.store, at), await contents(this.#cluster.opened(1).opened.store, at)]
+    const { db: client, store } = await openSimulated(io, directory)
+    const [found, wanted] = [
+      await contents(store, store.visible),
+      await contents(this.#cluster.opened(1).opened.store, at),
+    ]
     const only = (a: string[], b: Set<string>) => a.filter((line) => !b.has(line))
     const differing = [...only(found, new Set(wanted)), ...only(wanted, new Set(found))]
     if (differing.length > 0) throw new Error(`${differing.length} keys differ, such as ${differing[0].slice(0, 80)}`)
-    const connect = async () => new EmbeddedChannel(io, database, 'lattice', 'lattice', '')
-    const client = new SessionClient({ io, connect, maxSessions: 1, onClose: close })
     const [{ total }] = (await client.query('select sum(balance)::int as total from account')).rows
     if (total !== accounts * 100) throw new Error(`the balances sum to ${total}`)
     const ids = new Set((await client.query('select id from q')).rows.map(({ id }) => id))

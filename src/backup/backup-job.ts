@@ -4,7 +4,15 @@
  */
 import { DbError, type Timestamp } from '../base/index.ts'
 import { redactLocation } from '../io/index.ts'
-import { isFinished, type Job, type JobKind, type JobRecord, type JobRunner, type JobSpec } from '../jobs/index.ts'
+import {
+  heldPhase,
+  isFinished,
+  type Job,
+  type JobKind,
+  type JobRecord,
+  type JobRunner,
+  type JobSpec,
+} from '../jobs/index.ts'
 import type { BackupOptions } from './options.ts'
 import { currentFormats, type Manifest, nameOf, type Part, prefixes } from './repository/manifest.ts'
 import { collect, partsInFlight, pipelined } from './repository/pipeline.ts'
@@ -32,6 +40,8 @@ const reportMicros = 1_000_000
 interface Payload {
   readonly location: string
   readonly options: BackupOptions
+  /** It starts only in the maintenance window. */
+  readonly scheduled?: true
 }
 
 interface Checkpoint {
@@ -48,8 +58,12 @@ interface Progress {
   readonly lastKey?: string
 }
 
-export function backupSpec(location: string, options: BackupOptions): Omit<JobSpec, 'id' | 'database' | 'owner'> {
-  const payload: Payload = { location, options }
+export function backupSpec(
+  location: string,
+  options: BackupOptions,
+  scheduled?: true,
+): Omit<JobSpec, 'id' | 'database' | 'owner'> {
+  const payload: Payload = { location, options, scheduled }
   return { kind: backupKind, description: `backup to ${redactLocation(location)}`, payload }
 }
 
@@ -85,7 +99,8 @@ class BackupRun {
     const { store } = this.#stores
     const { record } = this.#job
     const { keep, bytesPerSecond, historySeconds = defaultHistorySeconds } = this.#options
-    const { location } = record.payload as Payload
+    const { location, scheduled } = record.payload as Payload
+    if (scheduled && (record.phase ?? heldPhase) === heldPhase) await this.#job.awaitWindow()
     this.#repository = await Repository.open(store.io, location, this.#options, await sourceId(store))
     await this.#waitForEarlierBackups()
     this.#throttle = new Throttle(store, this.#job.pause, bytesPerSecond)
@@ -102,11 +117,12 @@ class BackupRun {
   /** Backups to one destination take turns, so that retention cannot delete the parent or the parts of one in flight. */
   async #waitForEarlierBackups(): Promise<void> {
     const own = this.#job.record
-    if (own.phase !== undefined && own.phase !== 'waiting') return
+    if (own.phase !== undefined && own.phase !== 'waiting' && own.phase !== heldPhase) return
     const isAhead = (other: JobRecord): boolean =>
       other.description === own.description &&
       other.id !== own.id &&
       !isFinished(other) &&
+      other.phase !== heldPhase &&
       (other.phase !== 'waiting' || other.id < own.id)
     await this.#job.save({ phase: 'waiting' })
     for (;;) {

@@ -55,7 +55,7 @@ export async function startDueBackups(store: TransactionStore, jobs: JobRunner, 
     await updateState<Schedule>(store, `schedule ${name}`, (stored, tx) => {
       if (stored === undefined || stored.nextMicros > now) return stored
       const { locations, options, owner, database, cron } = stored
-      for (const spec of locations.map((location) => backupSpec(location, options)))
+      for (const spec of locations.map((location) => backupSpec(location, options, true)))
         if (!running.includes(spec.description)) jobs.create(tx, { ...spec, id: newId(), owner, database })
       return { ...stored, nextMicros: nextRun(cron, now) }
     })

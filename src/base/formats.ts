@@ -47,7 +47,7 @@ export const formats = {
 
   /** Write sets, row tuples, keys, index entries and sequence values. */
   rows: { title: 'row', current: 1, oldest: 1, media: ['disk', 'peer'] },
-  /** Descriptors as JSON, including the bound queries and statistics in them. Version 3 adds publications and stream tables. */
+  /** Descriptors as JSON, with their bound queries and statistics. Version 3 adds publications, stream tables and system settings. */
   catalog: { title: 'catalog', current: 3, oldest: 1, media: ['disk', 'peer'] },
   /** The CATALOG file of a cluster node. Its descriptors have the catalog format. */
   catalogCopy: { title: 'catalog copy', current: 1, oldest: 1, media: ['disk'] },
@@ -71,7 +71,7 @@ export const formats = {
    * The cluster version (cluster/cluster-version.ts). A release that changes any peer format raises it, and writes the
    * new format only once that cluster version is active (version-gate.ts).
    */
-  cluster: { title: 'cluster', current: 2, oldest: 2, media: ['peer'] },
+  cluster: { title: 'cluster', current: 3, oldest: 2, media: ['peer'] },
   /** The handshake and frames between nodes. */
   peer: { title: 'peer protocol', current: 2, oldest: 2, media: ['peer'] },
   gossip: { title: 'gossip', current: 1, oldest: 1, media: ['peer'] },

@@ -4,7 +4,7 @@
  * Exit status: 0 done, 1 failed, 2 misused.
  */
 import './own-modules.ts'
-import { Command, CommanderError, Option } from 'commander'
+import { Argument, Command, CommanderError, Option } from 'commander'
 import { version } from '../base/index.ts'
 import { addBackupCommands } from './backup-commands.ts'
 import { explain } from './terminal.ts'
@@ -105,6 +105,36 @@ program
   })
 
 addBackupCommands(program)
+
+program
+  .command('recover')
+  .description('rebuild a cluster that has lost its quorum from the directories of stopped survivors')
+  .requiredOption(
+    '--data <directory>',
+    'directory of a surviving node; repeatable',
+    (text: string, all: string[] = []) => [...all, text],
+  )
+  .requiredOption('--to <directory>', 'empty directory for the first node of the new cluster')
+  .option('--key-file <file>', 'master key of encrypted survivors; repeatable', (text: string, all: string[] = []) => [
+    ...all,
+    text,
+  ])
+  .option('--cold <location>', 'cold store of the survivors')
+  .option('--yes', 'recover without asking')
+  .action(async (options) => {
+    const { runRecover } = await import('./recover-command.ts')
+    await runRecover(options)
+  })
+
+program
+  .command('upgrade')
+  .description("finalize a rolling upgrade: enable the new release's formats, after which no node can go back")
+  .addArgument(new Argument('<action>').choices(['finalize']))
+  .option('--url <url>', 'connection string of a superuser', 'postgres://lattice@127.0.0.1:7432/lattice')
+  .action(async (_action, options) => {
+    const { runFinalize } = await import('./upgrade-command.ts')
+    await runFinalize(options.url)
+  })
 
 program
   .command('storage')

@@ -32,6 +32,8 @@ export interface JobRecord extends JobSpec {
   readonly checkpoint?: unknown
   readonly phase?: string
   readonly rows?: number
+  /** A client on another node waits for the job, so the maintenance window does not hold it. */
+  readonly awaited?: boolean
   /** The reason for reverting. */
   readonly error?: JobError
 }

@@ -10,6 +10,7 @@
 import { DbError } from '../base/index.ts'
 import type { Io, Timer } from '../io/index.ts'
 import type { Transaction, TransactionStore } from '../transaction/index.ts'
+import type { MaintenanceWindow } from './maintenance-window.ts'
 import {
   isFinished,
   type JobError,
@@ -26,6 +27,8 @@ import {
 const leaseMicros = 10_000_000
 const heartbeatMs = 3_000
 const retryMs = 200
+const windowPollMs = 1_000
+export const heldPhase = 'waiting for maintenance window'
 /** Finished jobs kept per kind. */
 const historyLength = 100
 const cancelled: JobError = { code: 'query_canceled', message: 'the job was cancelled' }
@@ -39,6 +42,8 @@ export interface Job {
   save(progress: Pick<JobRecord, 'checkpoint' | 'phase' | 'rows'>): Promise<void>
   /** Throws if the job must stop. */
   pause(ms: number): Promise<void>
+  /** Call it before each step of heavy work. Waits for the maintenance window, unless a client waits for the job. */
+  awaitWindow(): Promise<void>
 }
 
 export interface JobKind {
@@ -61,6 +66,9 @@ interface Lease {
 }
 
 export class JobRunner {
+  window: MaintenanceWindow = () => true
+  /** For each local caller of `wait`: its job, and whether a client still depends on it. */
+  readonly #waiters = new Set<{ readonly id: number; readonly isAttended: () => boolean }>()
   readonly #io: Io
   readonly #store: TransactionStore
   readonly #cluster: Cluster | undefined
@@ -114,23 +122,34 @@ export class JobRunner {
   }
 
   /** Creates a job and waits for it. */
-  async run(spec: JobSpec): Promise<void> {
+  async run(spec: JobSpec, isAttended?: () => boolean): Promise<void> {
     await transact(this.#store, (tx) => this.create(tx, spec))
-    await this.wait(spec.id)
+    await this.wait(spec.id, isAttended)
   }
 
   list(): Promise<JobRecord[]> {
     return readRecords(this.#store)
   }
 
-  /** Waits until a job finishes on any node, and throws its error. */
-  async wait(id: number): Promise<void> {
+  /**
+   * Waits until a job finishes on any node, and throws its error.
+   * @param isAttended whether a client is waiting, which exempts the job from the maintenance window
+   */
+  async wait(id: number, isAttended = (): boolean => true): Promise<void> {
+    const waiter = { id, isAttended }
+    this.#waiters.add(waiter)
+    await this.#poll(id, isAttended).finally(() => this.#waiters.delete(waiter))
+  }
+
+  async #poll(id: number, isAttended: () => boolean): Promise<void> {
     while (!this.#stopped) {
       const lease = this.#leases.get(id)
       await (lease?.done ?? this.#sleep(retryMs))
       if (this.#stopped) break
       const records = lease ? [lease.record] : await readRecords(this.#store, id).catch(ignoreTransient)
       if (records?.length === 0) throw new DbError('undefined_object', `job ${id} does not exist`)
+      if (records?.[0].phase === heldPhase && isAttended())
+        await updateRecord(this.#store, id, () => ({ awaited: true })).catch(ignoreTransient)
       if (records === undefined || !isFinished(records[0])) continue
       const { error } = records[0]
       if (error === undefined) return
@@ -239,7 +258,21 @@ export class JobRunner {
       signal,
       save: (progress) => this.#update(lease, () => progress).then(() => signal.throwIfAborted()),
       pause: (ms) => this.#sleep(ms).then(() => signal.throwIfAborted()),
+      awaitWindow: () => this.#awaitWindow(lease, signal),
     }
+  }
+
+  async #awaitWindow(lease: Lease, signal: AbortSignal): Promise<void> {
+    const { id, phase } = lease.record
+    const mayRun = (): boolean =>
+      this.window(this.#io.clock.wallMicros()) ||
+      lease.record.awaited === true ||
+      [...this.#waiters].some((waiter) => waiter.id === id && waiter.isAttended())
+    if (mayRun()) return
+    await this.#update(lease, () => ({ phase: heldPhase }))
+    while (!mayRun() && !signal.aborted) await this.#sleep(windowPollMs)
+    signal.throwIfAborted()
+    await this.#update(lease, () => ({ phase: phase === heldPhase ? undefined : phase }))
   }
 
   async #finish(lease: Lease, state: JobRecord['state']): Promise<void> {

@@ -58,7 +58,7 @@ import {
 } from '../wire/index.ts'
 import { type AtRestOptions, openAtRest } from './at-rest.ts'
 import { Controller } from './controller.ts'
-import { Fencing, refuseFenced } from './fencing.ts'
+import { Fencing, readReplaced, refuseFenced } from './fencing.ts'
 import { peersFile, readPeers } from './known-peers.ts'
 import { raiseVersions } from './raise-versions.ts'
 import { searchSeeds } from './seed-search.ts'
@@ -142,7 +142,7 @@ export async function openCluster(options: ClusterOptions): Promise<OpenedCluste
 }
 
 class Opening {
-  readonly #options: ClusterOptions
+  #options: ClusterOptions
   readonly #opened: (() => Promise<void>)[]
   #store: ClusterStore | undefined
   #allocator!: IdentifierAllocator
@@ -162,6 +162,7 @@ class Opening {
   async open(): Promise<OpenedCluster> {
     const { io, directory, cacheBytes, segmentBytes, memtableBytes, logBudgetBytes, keptEntries } = this.#options
     await refuseFenced(io, directory)
+    await this.#ignoreReplacedSeeds()
     await this.#checkClusterVersion()
     const keys = await openAtRest(io, directory, this.#options)
     const name = await selectEngine(io, directory, this.#options)
@@ -286,6 +287,13 @@ class Opening {
       isQuorum: (nodes) => voters().some((all) => all.filter((node) => nodes.includes(node)).length > all.length / 2),
       suspended: () => host().dropLeases(),
     })
+  }
+
+  /** A recovered node starts its cluster alone, even with the join addresses of the cluster that it replaced. */
+  async #ignoreReplacedSeeds(): Promise<void> {
+    const { io, directory } = this.#options
+    if ((await readReplaced(io, directory)).length === 0 || (await readPeers(io, directory)).length > 0) return
+    if ((await readIdentity(io, directory))?.nodeId === founder) this.#options = { ...this.#options, seeds: [] }
   }
 
   /** Refuses a directory of a later cluster version, and holds back the formats of one that may be of an earlier version. */

@@ -19,6 +19,7 @@ import {
 } from '../cluster/index.ts'
 import type { Io } from '../io/index.ts'
 import { Changes, decodeRoute, type Host, type PartitionReplica, type Route } from '../replication/index.ts'
+import type { PlacementPolicy } from '../sql/cluster-port.ts'
 import { storageId } from '../transaction/index.ts'
 import { type UnderReplication, underReplication } from './under-replication.ts'
 
@@ -52,6 +53,8 @@ const reportTicks = 10
 
 export class Controller {
   readonly changes: Changes
+  /** Set by ALTER SYSTEM. */
+  policy: PlacementPolicy = { splits: true, rebalances: true }
   readonly #options: ControllerOptions
   readonly #moving = new Set<number>()
   /** Since when nodes are dead or stopping. */
@@ -90,7 +93,7 @@ export class Controller {
     }
     if (++this.#ticks % sizeTicks === 0) {
       host.publishSizes()
-      this.#splitLarge()
+      if (this.policy.splits) this.#splitLarge()
     }
     if (host.log.full) this.#leave()
     if (this.#ticks % learnerTicks === 0) {
@@ -137,7 +140,7 @@ export class Controller {
     const known = new Map(host.router.routes.map((r) => [r.partition.id, r]))
     const led = partitions.filter((p) => known.get(p.id)!.leader !== 0)
     const repairs = placement.repairs(led, limit)
-    return repairs.length > 0 ? repairs : placement.rebalance(led, Math.min(1, limit))
+    return repairs.length > 0 || !this.policy.rebalances ? repairs : placement.rebalance(led, Math.min(1, limit))
   }
 
   nodes(): PlacementNode[] {
@@ -233,7 +236,7 @@ export class Controller {
       if (!replica.serving || replica.frozen || this.#splitting || host.machine.isLoading(replica)) continue
       const { start, end } = replica.partition
       const { bytes } = host.engine.estimate({ start, end })
-      if (bytes > splitBytes) this.#split(replica)
+      if (bytes > (this.policy.splitBytes ?? splitBytes)) this.#split(replica)
     }
   }
 

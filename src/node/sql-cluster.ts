@@ -7,11 +7,13 @@ import { DbError } from '../base/index.ts'
 import { type IdentifierAllocator, serviceBroadcast } from '../cluster/index.ts'
 import type { Timer } from '../io/index.ts'
 import { firstKey } from '../replication/index.ts'
+import type { PlacementPolicy } from '../sql/cluster-port.ts'
 import type { SqlCluster } from '../sql/index.ts'
 import type { Span } from '../storage/index.ts'
 import { catalogLeaseMs, grantOperation, leaseLeftOperation } from '../transaction/index.ts'
 import { AdvisoryLocks } from './advisory-locks.ts'
 import { bookedNodes, type OpenedCluster } from './cluster.ts'
+import { UpgradeFinalizer } from './finalize-upgrade.ts'
 
 const broadcastMs = 2_000
 /** How much less of a lease its holder counts on, for clocks that drift apart. */
@@ -25,6 +27,7 @@ export class NodeSqlCluster implements SqlCluster {
   readonly #identifiers: IdentifierAllocator
   readonly #handlers = new Map<string, (message: any, from: number) => unknown>()
   readonly #advisory: AdvisoryLocks
+  readonly #finalizer: UpgradeFinalizer
   #rowBlock = 0
   #rows = rowsPerIdentifier
 
@@ -39,6 +42,15 @@ export class NodeSqlCluster implements SqlCluster {
       return Buffer.from(JSON.stringify(answer ?? null))
     })
     this.#advisory = new AdvisoryLocks(opened)
+    this.#finalizer = new UpgradeFinalizer(opened, this)
+  }
+
+  finalizeUpgrade(): Promise<number> {
+    return this.#finalizer.finalize()
+  }
+
+  setPlacementPolicy(policy: PlacementPolicy): void {
+    this.#opened.controller.policy = policy
   }
 
   stop(): void {

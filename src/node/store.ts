@@ -21,9 +21,11 @@ import {
   openSelectedEngine,
   selectEngine,
 } from '../storage/index.ts'
+import { releaseVersions } from '../storage/unfinalized.ts'
 import { TransactionStore } from '../transaction/index.ts'
 import { type AtRestOptions, openAtRest } from './at-rest.ts'
 import type { Failpoints } from './failpoints.ts'
+import { refuseFenced } from './fencing.ts'
 import { findLegacySpaces, isLegacyEventWrite } from './legacy-events.ts'
 import { VolatileReplica } from './volatile-replica.ts'
 
@@ -100,7 +102,10 @@ async function openDurable(
   const lock = await io.disk.lock(directory)
   const opened: (() => Promise<void>)[] = [() => lock.release()]
   try {
+    await refuseFenced(io, directory)
     await refuseMember(io, directory)
+    // A failed attempt to join a cluster leaves the versions held.
+    await releaseVersions(io, directory)
     const keys = await openAtRest(io, directory, { encryption: keyOptions, cold, engine: requested })
     const name = await selectEngine(io, directory, { engine: requested, compaction }, restoring)
     const log = await openCommitLog({ io, directory, keys, segmentBytes })

@@ -5,6 +5,13 @@
  */
 import type { Span } from '../storage/index.ts'
 
+export interface PlacementPolicy {
+  readonly splits: boolean
+  readonly rebalances: boolean
+  /** Overrides the node's configuration. */
+  readonly splitBytes?: number
+}
+
 export interface SqlCluster {
   readonly nodeId: number
   /** An id that no object of the cluster has had: of objects and of storages. */
@@ -25,6 +32,9 @@ export interface SqlCluster {
   estimate(span: Span): { bytes: number; entries: number }
   /** Whether this node has replicas of the whole span. */
   holds(span: Span): boolean
+  setPlacementPolicy(policy: PlacementPolicy): void
+  /** Ends a rolling upgrade. Returns the active cluster version. */
+  finalizeUpgrade(): Promise<number>
   /** Throws cannot_connect_now while this node's clock is out of bounds. */
   checkClock(): void
   /** Whether this node is the one to look after what begins at the key, such as its statistics. */

@@ -21,6 +21,7 @@ import { Procedures } from './plpgsql/procedures.ts'
 import { registerQuorumTables } from './quorum/quorum-method.ts'
 import { Database, type DatabaseOptions } from './session/database/database.ts'
 import { clearTemporaryFiles } from './session/database/spill-files.ts'
+import { SystemSettings } from './session/settings/system-settings.ts'
 import type { SqlDatabase } from './session-api.ts'
 import { registerStreamTables } from './stream/stream-method.ts'
 import { StreamService } from './stream/stream-service.ts'
@@ -31,6 +32,7 @@ import { registerInformationFunctions } from './system/functions/information-fun
 import { registerPrivilegeFunctions } from './system/functions/privilege-functions.ts'
 import { registerSessionFunctions } from './system/functions/session-functions.ts'
 import { registerTypeFacts } from './system/functions/type-facts.ts'
+import { registerUpgradeFunctions } from './system/functions/upgrade-functions.ts'
 import { registerSystemCatalogs } from './system/views/index.ts'
 
 /** `close` ends background work; the store is the caller's to close after it. */
@@ -44,6 +46,7 @@ export async function openDatabase(
   registerInformationFunctions()
   registerEncryptionFunctions()
   registerTypeFacts()
+  registerUpgradeFunctions()
   registerSystemCatalogs()
   registerChangeDataCapture()
   registerBackupFunctions()
@@ -52,6 +55,7 @@ export async function openDatabase(
   const database = new Database(options, {
     services: [
       (opened, given) => new BackupService(opened, given),
+      (opened) => new SystemSettings(opened),
       (opened) => new AutoAnalyze(opened),
       tableCompression,
       (opened) => new ReplicationSlots(opened),

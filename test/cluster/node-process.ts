@@ -26,6 +26,8 @@ export interface NodeProcess {
 
 export interface StartOptions {
   readonly args?: readonly string[]
+  /** The `bin/lattice` of another checkout. */
+  readonly launcher?: string
   readonly env?: NodeJS.ProcessEnv
   /** A program that runs the node, with its arguments. */
   readonly under?: readonly string[]
@@ -45,7 +47,7 @@ export function startNode(data: string, options: StartOptions = {}): Promise<Nod
   const { args = [], env = {}, under = [], pgPort = 0, host = '127.0.0.1' } = options
   const words = [
     ...under,
-    launcher,
+    options.launcher ?? launcher,
     'start',
     '--data',
     data,

@@ -15,6 +15,7 @@ export interface NodeOptions {
   /** Port on this host at which the other nodes are to reach it, given the one that it listens on. */
   readonly advertise?: (listens: number) => Promise<number>
   readonly data?: string
+  readonly launcher?: string
 }
 
 const readyMs = 20_000
@@ -75,6 +76,7 @@ export class ProcessCluster {
     const node = await startNode(this.dataOf(number), {
       host: options.host,
       under: options.under,
+      launcher: options.launcher,
       pgPort,
       args: [
         '--peer',

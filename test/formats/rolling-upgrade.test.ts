@@ -3,7 +3,6 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { formats } from '../../src/base/index.ts'
 import { bookedNodes, type OpenedCluster, openCluster } from '../../src/node/cluster.ts'
-import { UpgradeFinalizer } from '../../src/node/finalize-upgrade.ts'
 import { NodeSqlCluster } from '../../src/node/sql-cluster.ts'
 import { sizes } from '../../src/testing/sim-node.ts'
 import { SimWorld } from '../../src/testing/sim-world.ts'
@@ -15,7 +14,7 @@ test('the cluster version advances when an operator finalizes, persists, and exc
   const world = new SimWorld(1)
   const disks = [1, 2, 3, 4].map((node) => world.disk(`h${node}`))
   const nodes: OpenedCluster[] = []
-  const finalizers: UpgradeFinalizer[] = []
+  const finalizers: NodeSqlCluster[] = []
   const start = async (node: number, current: number): Promise<void> => {
     const disk = disks[node - 1]
     disk.mounted?.crash()
@@ -32,7 +31,7 @@ test('the cluster version advances when an operator finalizes, persists, and exc
       insecure: true,
       clusterVersions: { oldest: old, current },
     })
-    finalizers[node - 1] = new UpgradeFinalizer(nodes[node - 1], new NodeSqlCluster(nodes[node - 1]))
+    finalizers[node - 1] = new NodeSqlCluster(nodes[node - 1])
   }
   const expectVersion = async (version: number): Promise<void> => {
     await new Promise<void>((done) => world.schedule(15_000_000, done))
@@ -46,13 +45,13 @@ test('the cluster version advances when an operator finalizes, persists, and exc
       await start(node, next)
       await expectVersion(old)
     }
-    await assert.rejects(finalizers[0].finalize(), /node 3 runs an earlier release/)
+    await assert.rejects(finalizers[0].finalizeUpgrade(), /node 3 runs an earlier release/)
     disks[2].mounted?.crash()
     await expectVersion(old)
-    await assert.rejects(finalizers[0].finalize(), /node 3 did not respond/)
+    await assert.rejects(finalizers[0].finalizeUpgrade(), /node 3 did not respond/)
     await start(3, next)
     await expectVersion(old)
-    assert.equal(await finalizers[0].finalize(), next)
+    assert.equal(await finalizers[0].finalizeUpgrade(), next)
     await expectVersion(next)
     await assert.rejects(
       start(4, old),

@@ -50,6 +50,7 @@ export const packages: Record<string, readonly string[]> = {
   cluster: ['node:zlib'],
   replication: ['@noble/hashes', 'node:zlib'],
   transaction: [],
+  jobs: ['croner'],
   backup: ['croner', 'node:zlib'],
   // bcryptjs hashes passwords for pgcrypto's crypt(); node:vm stops regular expressions.
   sql: [

@@ -14,19 +14,19 @@ import { storageSpan } from '../execute/tables.ts'
 import { type Background, inBackground } from '../session/database/background.ts'
 import { type Database, superuser } from '../session/database/database.ts'
 import type { Session } from '../session/session.ts'
+import { SystemSettings } from '../session/settings/system-settings.ts'
 
 const kind = 'analyze'
 const periodMs = 15_000
 /** Rest between slices, several times as long as they are: clients' statements come first. */
 const restMs = 10
-/** PostgreSQL's autovacuum_analyze_threshold and scale factor. */
-const threshold = 50
-const scale = 0.1
 
 export class AutoAnalyze {
   readonly #database: Database
   #timer: { cancel(): void } | undefined
   #stopped = false
+  /** The one job that waits for the maintenance window. Rounds go on, for index maintenance. */
+  #held: Promise<void> | undefined
   /** Entries of tables, superseded versions among them, when they were read: rows alone would look outdated for ever. */
   readonly #entries = new Map<number, number>()
 
@@ -80,6 +80,10 @@ export class AutoAnalyze {
   }
 
   #outdated(databaseOid: number, relation: RelationDescriptor): boolean {
+    const settings = this.#database.service(SystemSettings).node
+    if (!settings.on('autovacuum')) return false
+    const threshold = settings.number('autovacuum_analyze_threshold')
+    const scale = settings.number('autovacuum_analyze_scale_factor')
     const rows = this.#database.catalog(databaseOid).statistics(relation.oid)?.rows
     const entries = this.#entriesOf(relation)
     if (rows === undefined) {
@@ -98,11 +102,20 @@ export class AutoAnalyze {
 
   async #analyze(databaseOid: number, relation: RelationDescriptor): Promise<void> {
     const { oid: table, name: description, owner } = relation
-    const id = this.#database.newOid()
-    await this.#database.jobs.run({ id, kind, description, database: databaseOid, owner, payload: { table } })
+    const { jobs, io } = this.#database
+    const isOpen = jobs.window(io.clock.wallMicros())
+    if (this.#held !== undefined) return
+    const spec = { id: this.#database.newOid(), kind, description, database: databaseOid, owner, payload: { table } }
+    // A job that starts inside the window may finish outside it.
+    const running = jobs.run(spec, () => isOpen)
+    if (isOpen) return running
+    this.#held = running
+      .catch((error) => io.log.info('automatic-analyze-interrupted', { error: String(error) }))
+      .finally(() => (this.#held = undefined))
   }
 
-  async #run({ record, signal }: Job): Promise<void> {
+  async #run({ record, signal, awaitWindow }: Job): Promise<void> {
+    await awaitWindow()
     const { table } = record.payload as { table: number }
     const background = { ...this.#background(record.database), stopped: () => signal.aborted || this.#database.io.dead }
     await inBackground(background, superuser, (session) => this.#read(session, table))

@@ -404,6 +404,9 @@ export interface CommentDescriptor {
   readonly text: string
 }
 
+/** The `oid` of the setting descriptor of ALTER SYSTEM. No role has it. */
+export const systemSettingsOid = 1
+
 export interface SettingDescriptor {
   readonly kind: 'setting'
   /** Role, or 0. */

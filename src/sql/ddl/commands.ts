@@ -5,6 +5,7 @@ import { ownershipCommands } from './access/ownership.ts'
 import { policyCommands } from './access/policies.ts'
 import { roleCommands } from './access/roles.ts'
 import type { CommandTable } from './context.ts'
+import { alterSystemCommands } from './database/alter-system.ts'
 import { databaseCommands } from './database/databases.ts'
 import { defaultSettingCommands } from './database/default-settings.ts'
 import { extensionCommands } from './database/extensions.ts'
@@ -38,6 +39,7 @@ export const ddlCommands: CommandTable = {
   ...grantCommands,
   ...ownershipCommands,
   ...defaultSettingCommands,
+  ...alterSystemCommands,
   ...extensionCommands,
   ...functionCommands,
   ...triggerCommands,

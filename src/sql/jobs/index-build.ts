@@ -115,6 +115,7 @@ class IndexBuild {
   async #backfill(tableOid: number): Promise<void> {
     const database = this.#database
     const { record, signal } = this.#job
+    await this.#job.awaitWindow()
     const before = this.#checkpoint
     const after = await jobTransaction(database, this.#job, (session) =>
       backfillBatch(session, tableOid, this.#oid, before),

@@ -71,7 +71,7 @@ export function* runAsJob(
   }
   session.owner.remote = { forLock: false, abort }
   if (session.cancelled !== undefined) abort(session.cancelled)
-  jobs.wait(id).then(resolve, reject)
+  jobs.wait(id, () => !session.closed).then(resolve, reject)
   try {
     yield* awaited(session, promise)
   } finally {

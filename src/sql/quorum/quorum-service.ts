@@ -7,6 +7,7 @@ import type { Database } from '../session/database/database.ts'
 import type { DatabaseService } from '../session/modules.ts'
 import type { Session } from '../session/session.ts'
 import { plainContext, type TypeContext } from '../types/type.ts'
+import { migrateFormerPartitions } from './former-partitions.ts'
 import { QuorumSession } from './quorum-session.ts'
 import { isQuorumTable, replicasOfTable } from './quorum-table.ts'
 import { keyCodec } from './row-codec.ts'
@@ -26,6 +27,10 @@ export class QuorumService implements DatabaseService {
     this.quorum = quorum
     this.#database = database
     this.#loop = new Loop(database.io, 5_000, () => this.#maintain())
+  }
+
+  migrate(): Promise<void> {
+    return migrateFormerPartitions(this.#database, this.quorum)
   }
 
   start(): void {

@@ -15,12 +15,16 @@ import type { Session } from './session.ts'
 
 /** State or background work that lives as long as the node's SQL layer. */
 export interface DatabaseService {
+  /** Corrects descriptors of earlier releases, before any service starts. */
+  migrate?(): Promise<void>
   /** Runs once the catalog is loaded. */
   start?(): void
   /** Runs when the node starts from its copy of the catalog. `start` follows once a majority is reachable. */
   startFromCopy?(): void
   participant?(session: Session): TransactionParticipant
   catalogChanged?(before: Catalog, database: number, changes: readonly Change[]): void
+  /** Runs after a change to the objects that all databases share. */
+  sharedChanged?(): void
   storageDropped?(storage: number): void
   /** Runs at shutdown, while the catalog is still synchronized. */
   stop?(): Promise<void>

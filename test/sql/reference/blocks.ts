@@ -40,13 +40,17 @@ function ownSettings(): string {
     .map((f) => {
       const listed = f.type === 'bool' ? ['on', 'off'] : f.values
       const range = listed?.join(', ') || `${f.min} to ${f.max}${f.unit === null ? '' : ` ${f.unit}`}`
-      return [code(f.name), code(settings.show(f.name)), range, f.description]
+      const scope = f.context === 'sighup' ? ' Set with [ALTER SYSTEM](../operating/system-settings.md).' : ''
+      return [code(f.name), code(settings.show(f.name)), f.type === 'string' ? 'text' : range, f.description + scope]
     })
   return table(['Setting', 'Default', 'Values', 'Meaning'], rows)
 }
 
 /** PostgreSQL's settings that do something here, and what they do where that is not all that they do there. */
 const effective: Readonly<Record<string, string>> = {
+  autovacuum: 'Automatic ANALYZE. Set with ALTER SYSTEM',
+  autovacuum_analyze_threshold: 'Set with ALTER SYSTEM',
+  autovacuum_analyze_scale_factor: 'Set with ALTER SYSTEM',
   application_name: '',
   bytea_output: '',
   check_function_bodies: '',

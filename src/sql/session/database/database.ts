@@ -187,6 +187,8 @@ export class Database implements SqlDatabase {
     await this.#reclaimMissed(stored, this.sync?.readAt ?? this.store.visible)
     await this.#dropLeftovers(stored)
     this.sync?.start()
+    // A partition without a majority must not hold up the start.
+    await within(this.io, catalogWaitMs, Promise.all(this.services.map((service) => service.migrate?.())))
     this.#startBackground(stored)
   }
 
@@ -404,6 +406,7 @@ export class Database implements SqlDatabase {
         if (c.descriptor === undefined) this.#forget(c.oid)
         else if (!this.#catalogs.has(c.oid)) this.#catalogs.set(c.oid, this.#emptyCatalog(c.oid))
       }
+      for (const service of this.services) service.sharedChanged?.()
     }
     // A database may have been dropped while a commit to it was on its way: statistics, or a session's temporary tables.
     const before = this.#catalogs.get(database)

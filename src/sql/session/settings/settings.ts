@@ -158,6 +158,16 @@ function load(): void {
     'on',
     'Caches plans and shares them between statements that differ only in literals.',
   )
+  const ofNode = (...given: Parameters<typeof own>) => {
+    own(...given)
+    facts.set(given[0], { ...facts.get(given[0])!, context: 'sighup' })
+  }
+  ofNode('lattice.maintenance_window', 'string', '', 'Sets when heavy background jobs may run. Empty means always.')
+  ofNode('lattice.maintenance_timezone', 'string', 'UTC', 'Sets the time zone of the maintenance window.')
+  ofNode('lattice.auto_split', 'bool', 'on', 'Splits partitions as they grow.')
+  ofNode('lattice.auto_rebalance', 'bool', 'on', 'Moves replicas to balance the nodes. Repairs always run.')
+  const splitSize = "Sets the size above which partitions split. 0 uses the node's splitBytes."
+  ofNode('lattice.split_size', 'integer', '0', splitSize, '0', '2147483647', 'kB')
 }
 load()
 
@@ -222,6 +232,8 @@ interface Undo {
 export class Settings {
   readonly #values = new Map<string, string>()
   readonly #initial = new Map<string, string>()
+  /** The values of ALTER SYSTEM, which all other sources override. */
+  #system: ReadonlyMap<string, string> = new Map()
   #undo: Undo[] = []
   #changes = 0
   readonly #changed: (name: string, value: string) => void
@@ -240,7 +252,9 @@ export class Settings {
 
   find(name: string): string | undefined {
     const key = name.toLowerCase()
-    return this.#values.get(key) ?? this.#initial.get(key) ?? overrides[key] ?? facts.get(key)?.boot
+    return (
+      this.#values.get(key) ?? this.#initial.get(key) ?? this.#system.get(key) ?? overrides[key] ?? facts.get(key)?.boot
+    )
   }
 
   /** Whether SET or set_config has overridden the session's default. */
@@ -250,7 +264,24 @@ export class Settings {
 
   /** Returns the value that SET, the role or the connection gave, but not the built-in default. `name` is lower case. */
   explicit(name: string): string | undefined {
-    return this.#values.get(name) ?? this.#initial.get(name)
+    return this.#values.get(name) ?? this.#initial.get(name) ?? this.#system.get(name)
+  }
+
+  isFromSystem(name: string): boolean {
+    const key = name.toLowerCase()
+    return this.#system.has(key) && !this.#initial.has(key) && !this.#values.has(key)
+  }
+
+  /** @param values validated, by lower-case name */
+  applySystem(values: ReadonlyMap<string, string>): void {
+    const keys = [...new Set([...this.#system.keys(), ...values.keys()])]
+    const before = keys.map((key) => this.find(key))
+    this.#system = values
+    for (const [i, key] of keys.entries()) {
+      if (this.find(key) === before[i]) continue
+      this.#planning = undefined
+      this.#changed(facts.get(key)?.name ?? key, this.find(key) ?? '')
+    }
   }
 
   /** As SHOW prints it: with a unit where there is one. */
@@ -569,4 +600,4 @@ function withUnit(value: string, unit: string): string {
   return `${size / s}${name}`
 }
 
-export { facts as settingFacts }
+export { facts as settingFacts, validate as validateSetting }

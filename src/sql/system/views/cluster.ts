@@ -6,6 +6,7 @@
  */
 
 import type { RoleDescriptor } from '../../catalog/descriptors.ts'
+import { systemSettingsOid } from '../../catalog/descriptors.ts'
 import { schemaOfFact } from '../../catalog/extensions.ts'
 import { extensionOfFact, factsOf } from '../../catalog/facts.ts'
 import {
@@ -173,7 +174,7 @@ export function defineCluster(): void {
   ])
   define('pg_db_role_setting', function* (s) {
     for (const d of s.catalog.settings())
-      yield { setdatabase: d.database, setrole: d.oid, setconfig: textArray(d.values) }
+      if (d.oid !== systemSettingsOid) yield { setdatabase: d.database, setrole: d.oid, setconfig: textArray(d.values) }
   })
   define('pg_default_acl', function* (s) {
     for (const r of s.catalog.roles()) {

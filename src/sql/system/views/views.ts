@@ -154,7 +154,13 @@ function* settings(s: Session): Iterable<Cells> {
       short_desc: f.description,
       context: f.context,
       vartype: f.type,
-      source: s.settings.isSet(f.name) ? 'session' : same ? 'default' : 'override',
+      source: s.settings.isSet(f.name)
+        ? 'session'
+        : s.settings.isFromSystem(f.name)
+          ? 'configuration file'
+          : same
+            ? 'default'
+            : 'override',
       min_val: f.min,
       max_val: f.max,
       enumvals: f.type === 'enum' ? arrayOf(25, f.values) : null,

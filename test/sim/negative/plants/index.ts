@@ -4,6 +4,7 @@
 import type { Plant } from '../plant.ts'
 import { feedPlants } from './feed.ts'
 import { leasePlants } from './leases.ts'
+import { operationPlants } from './operations.ts'
 import { partitionPlants } from './partitions.ts'
 import { quorumPlants } from './quorum.ts'
 import { raftPlants } from './raft.ts'
@@ -22,4 +23,5 @@ export const plants: readonly Plant[] = [
   ...quorumPlants,
   ...feedPlants,
   ...streamPlants,
+  ...operationPlants,
 ]

@@ -1,0 +1,46 @@
+/** ALTER SYSTEM SET and RESET. The values are one shared descriptor, so they commit and replicate like other DDL. */
+import type { AlterSystemStmt } from '@pgsql/types'
+import { DbError } from '../../../base/index.ts'
+import { parseMaintenanceWindow } from '../../../jobs/index.ts'
+import { systemSettingsOid } from '../../catalog/descriptors.ts'
+import { settingText } from '../../session/settings/setting-text.ts'
+import { checkSetting, type SettingFacts, settingFacts, validateSetting } from '../../session/settings/settings.ts'
+import { nodeParameters } from '../../session/settings/system-settings.ts'
+import { type Command, type CommandTable, type DdlContext, refuseInBlock } from '../context.ts'
+
+export const alterSystemCommands: CommandTable = {
+  AlterSystemStmt: { transactional: 'inside', writes: true, run: alterSystem },
+}
+
+function* alterSystem(session: DdlContext, { setstmt }: AlterSystemStmt): Command {
+  if (!session.rights.superuser)
+    throw new DbError('insufficient_privilege', 'must be superuser to execute ALTER SYSTEM')
+  refuseInBlock(session, 'ALTER SYSTEM')
+  const { kind, name = '', args } = setstmt!
+  let values: string[] = []
+  if (kind !== 'VAR_RESET_ALL') {
+    const facts = settableFacts(name)
+    const before = session.catalog.setting(systemSettingsOid, 0)?.values ?? []
+    values = before.filter((text) => !text.startsWith(`${facts.name}=`))
+    if (kind === 'VAR_SET_VALUE') values.push(`${facts.name}=${checkValue(facts.name, settingText(name, args!))}`)
+  }
+  const descriptor = { kind: 'setting', oid: systemSettingsOid, database: 0, values } as const
+  session.change('setting', systemSettingsOid, values.length === 0 ? undefined : descriptor)
+  return { tag: 'ALTER SYSTEM' }
+}
+
+function settableFacts(name: string): SettingFacts {
+  const facts = settingFacts.get(name.toLowerCase())
+  if (facts === undefined) throw new DbError('undefined_object', `unrecognized configuration parameter "${name}"`)
+  const isSessionDefault = /^(super)?user$/.test(facts.context) && !facts.name.startsWith('transaction_')
+  if (isSessionDefault || nodeParameters.has(facts.name)) return facts
+  throw new DbError('cant_change_runtime_param', `parameter "${facts.name}" cannot be changed with ALTER SYSTEM`, {
+    hint: `It sets session defaults, and ${[...nodeParameters].join(', ')}. Other options belong in the node's configuration.`,
+  })
+}
+
+function checkValue(name: string, text: string): string {
+  if (name === 'lattice.maintenance_window') parseMaintenanceWindow(text, 'UTC')
+  if (name === 'lattice.maintenance_timezone') parseMaintenanceWindow('', text)
+  return nodeParameters.has(name) ? validateSetting(name, text) : checkSetting(name, text)
+}

@@ -1,0 +1,73 @@
+/** Applies the cluster-wide settings of ALTER SYSTEM, which the catalog stores and replicates, to this node and its sessions. */
+import { parseMaintenanceWindow } from '../../../jobs/index.ts'
+import { systemSettingsOid } from '../../catalog/descriptors.ts'
+import type { Database } from '../database/database.ts'
+import type { DatabaseService } from '../modules.ts'
+import type { Session } from '../session.ts'
+import { Settings } from './settings.ts'
+
+/** The parameters of a node, as opposed to a session, that ALTER SYSTEM may set. Each has an effect. */
+export const nodeParameters: ReadonlySet<string> = new Set([
+  'autovacuum',
+  'autovacuum_analyze_threshold',
+  'autovacuum_analyze_scale_factor',
+  'lattice.maintenance_window',
+  'lattice.maintenance_timezone',
+  'lattice.auto_split',
+  'lattice.auto_rebalance',
+  'lattice.split_size',
+])
+
+export class SystemSettings implements DatabaseService {
+  /** The settings that background work reads. */
+  readonly node = new Settings(() => {})
+  readonly #database: Database
+  #stored: readonly string[] | undefined
+  #values: ReadonlyMap<string, string> = new Map()
+
+  constructor(database: Database) {
+    this.#database = database
+  }
+
+  start(): void {
+    this.sharedChanged()
+  }
+
+  startFromCopy(): void {
+    this.sharedChanged()
+  }
+
+  sharedChanged(): void {
+    const database = this.#database
+    const stored = database.catalog(database.anyDatabase()).setting(systemSettingsOid, 0)?.values
+    if (stored === this.#stored) return
+    this.#stored = stored
+    const pairs = (stored ?? []).map((text) => /^(.*?)=(.*)$/s.exec(text)!)
+    this.#values = new Map(pairs.map(([, name, value]) => [name.toLowerCase(), value]))
+    this.#configureNode()
+    for (const session of database.sessions.values()) {
+      // A transaction keeps the settings that it began with.
+      if (session.tx === undefined || session.tx.ended) this.applyTo(session)
+      else session.tx.onEnd(() => this.applyTo(session))
+    }
+  }
+
+  applyTo(session: Session): void {
+    session.settings.applySystem(this.#values)
+  }
+
+  #configureNode(): void {
+    const { node } = this
+    const { jobs, cluster } = this.#database
+    node.applySystem(this.#values)
+    jobs.window = parseMaintenanceWindow(
+      node.get('lattice.maintenance_window'),
+      node.get('lattice.maintenance_timezone'),
+    )
+    cluster?.setPlacementPolicy({
+      splits: node.on('lattice.auto_split'),
+      rebalances: node.on('lattice.auto_rebalance'),
+      splitBytes: node.number('lattice.split_size') * 1024 || undefined,
+    })
+  }
+}

@@ -18,6 +18,7 @@ import { assert, DbError, END, ROW, WAIT } from '../../base/index.ts'
 import { checksum, serviceSnapshot } from '../../cluster/index.ts'
 import { ByteReader, ByteWriter } from '../../encoding/index.ts'
 import type { EngineCursor } from '../../storage/index.ts'
+import { ColdStoreError } from '../../storage/index.ts'
 import { decodeConfiguration, encodeConfiguration } from '../raft/index.ts'
 import {
   addressedSpan,
@@ -114,7 +115,12 @@ export class SnapshotSender {
       const cursor = sending.cursors[0]
       const step = cursor.next(256)
       if (step === WAIT) {
-        await cursor.ready()
+        await cursor.ready().catch((error: unknown) => {
+          if (!(error instanceof ColdStoreError)) throw error
+          this.#end(token)
+          // The receiver would take an io_error for a failure of its own disk.
+          throw new DbError('object_not_in_prerequisite_state', error.message)
+        })
         if (!this.#sending.has(token))
           throw new DbError('object_not_in_prerequisite_state', 'the snapshot is no longer offered')
         continue

@@ -58,7 +58,11 @@ class BackupSimulation {
   #faults = 0
   #restored = 0
 
-  constructor(cluster: SimCluster) {
+  /** Whether nodes are encrypted and have a cold tier. */
+  readonly #atRest: boolean
+
+  constructor(cluster: SimCluster, atRest: boolean) {
+    this.#atRest = atRest
     this.#cluster = cluster
   }
 
@@ -94,6 +98,8 @@ class BackupSimulation {
     this.#stopped = true
     cluster.world.s3.onRequest = undefined
     await drive(cluster, Promise.all(workers))
+    const rotating = () => cluster.nodes.some((node) => cluster.opened(node).opened.encryption?.keys.rotating)
+    if (this.#atRest) await cluster.until(() => !rotating(), '60s')
     await cluster.connect(1).query('select lattice_backup($1, \'{"keep": 3}\')', [backups])
     const end = this.#now
     const caughtUp = 'select from lattice_archives where extract(epoch from archived_until) * 1e6 > $1'
@@ -103,7 +109,7 @@ class BackupSimulation {
     }
     if (this.#now >= end + 60e6) this.violations.push('the archive did not catch up')
     await drive(cluster, this.#checkAll())
-    return `${this.#faults} faults, ${this.#restored} restores`
+    return `${this.#faults} faults, ${this.#restored} restores${this.#atRest ? ', encrypted with a cold tier' : ''}`
   }
 
   async #write(): Promise<void> {
@@ -144,6 +150,12 @@ class BackupSimulation {
     const { random } = cluster
     const node = random.pick(cluster.nodes)
     const kind = random.below(4)
+    if (this.#atRest) {
+      // The fault interrupts a key rotation, and a flush gives the cold tier something to move.
+      await drive(cluster, cluster.opened(node).opened.engine.flush())
+      await cluster.connect(node).query('select lattice_rotate_data_key()').catch(ignore)
+      await cluster.advance(`${random.below(60)}ms`)
+    }
     if (kind <= 1) await cluster.crash(node)
     else if (kind === 2)
       cluster.partition(
@@ -205,8 +217,10 @@ class BackupSimulation {
 }
 
 export async function runBackupSeed(seed: string, seconds: number): Promise<BackupSeedResult> {
-  await using cluster = await simCluster({ nodes: 3, seed, callTimeout: '300s' })
-  const simulation = new BackupSimulation(cluster)
+  const atRest = /[258]$/.test(seed)
+  const storage = atRest ? { encrypted: true, coldAfterSeconds: 2 } : {}
+  await using cluster = await simCluster({ nodes: 3, seed, callTimeout: '300s', ...storage })
+  const simulation = new BackupSimulation(cluster, atRest)
   const summary = await simulation.run(seconds)
   return { violations: simulation.violations, summary }
 }

@@ -1,16 +1,16 @@
-/** The throughput cost of encryption at rest, for `npm run bench:backup`. Alone: `node bench/encryption.ts [ROWS]`. */
+/** The throughput cost of encryption at rest. Each run inserts a fifth of `--mb`. */
 import { randomBytes } from 'node:crypto'
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
-import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { open } from '../src/client/open.ts'
+import { open } from '../../src/client/open.ts'
+import type { Topic } from '../backup-load.ts'
 
 const clients = 16
 const rounds = 3
 
 /** Returns rows per second of durable single-row inserts of 1 KB. Above 32,000 rows they include flushes. */
-async function throughput(rows: number, encrypted: boolean): Promise<number> {
-  const directory = mkdtempSync(join(tmpdir(), 'lattice-bench-'))
+async function throughput(parent: string, rows: number, encrypted: boolean): Promise<number> {
+  const directory = mkdtempSync(join(parent, 'run-'))
   const keyFile = join(directory, 'key')
   writeFileSync(keyFile, randomBytes(32))
   const db = await open(join(directory, 'data'), { keyFile: encrypted ? keyFile : undefined, maxSessions: clients })
@@ -34,11 +34,15 @@ async function throughput(rows: number, encrypted: boolean): Promise<number> {
 }
 
 /** Alternates plaintext and encrypted runs, and compares their medians. */
-export async function costOfEncryption(rows: number): Promise<{ plain: number; encrypted: number; percent: number }> {
+const topic: Topic = async (directory, options, report) => {
+  const rows = options.number('mb', 1000) * 200
   const runs: number[][] = [[], []]
-  for (let i = 0; i < 2 * rounds; i++) runs[i % 2].push(await throughput(rows, i % 2 === 1))
+  for (let i = 0; i < 2 * rounds; i++) runs[i % 2].push(await throughput(directory, rows, i % 2 === 1))
   const [plain, encrypted] = runs.map((rates) => rates.sort((a, b) => a - b)[rounds >> 1])
-  return { plain, encrypted, percent: 100 * (1 - encrypted / plain) }
+  const rates = { ours: encrypted, peerName: 'plaintext', peer: plain, higherIsBetter: true }
+  report.row({ bench: 'backup', row: 'encrypted inserts', unit: 'rows/s', ...rates })
+  const target = { peerName: 'target', peer: 10, higherIsBetter: false }
+  report.row({ bench: 'backup', row: 'cost of encryption', unit: '%', ours: 100 * (1 - encrypted / plain), ...target })
 }
 
-if (import.meta.main) console.log(await costOfEncryption(Number(process.argv[2] ?? 200_000)))
+export default topic

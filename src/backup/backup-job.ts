@@ -117,7 +117,7 @@ class BackupRun {
   /** Backups to one destination take turns, so that retention cannot delete the parent or the parts of one in flight. */
   async #waitForEarlierBackups(): Promise<void> {
     const own = this.#job.record
-    if (own.phase !== undefined && own.phase !== 'waiting' && own.phase !== heldPhase) return
+    if (own.phase !== undefined && !['waiting', 'starting', heldPhase].includes(own.phase)) return
     const isAhead = (other: JobRecord): boolean =>
       other.description === own.description &&
       other.id !== own.id &&

@@ -2,7 +2,7 @@
 import { DbError, type Timestamp } from '../../base/index.ts'
 import { EntryReader } from '../stream/entries.ts'
 import { formatTime } from '../time-text.ts'
-import { type Manifest, nameOf, type Part, prefixes, storedBytes } from './manifest.ts'
+import { type Manifest, manifestName, nameOf, type Part, prefixes, storedBytes } from './manifest.ts'
 import { collect, manifestsInFlight, partsInFlight, pipelined } from './pipeline.ts'
 import { noBackups, type Repository } from './repository.ts'
 
@@ -69,6 +69,7 @@ export async function verifyBackups(repository: Repository, progress?: (so: Veri
     let previous: Manifest | undefined
     const read = (at: Timestamp) => repository.readManifest(prefix, at).catch(report)
     for await (const manifest of pipelined(await repository.timestamps(prefix), manifestsInFlight, read)) {
+      const known = result.problems.length
       if (manifest !== undefined && !backups.includes(manifest.after)) {
         if (manifest.kind === 'incremental') report(repository.missing(nameOf(prefix, manifest.after)))
         if (
@@ -83,6 +84,13 @@ export async function verifyBackups(repository: Repository, progress?: (so: Veri
       if (manifest !== undefined) result.objects++
       for await (const _ of pipelined(manifest?.parts ?? [], partsInFlight, (part) => verifyPart(part).catch(report)))
         progress?.(result)
+      // Retention may have deleted it meanwhile, and deletes a manifest before its parts.
+      if (
+        manifest !== undefined &&
+        result.problems.length > known &&
+        !(await repository.objects.get(manifestName(manifest)))
+      )
+        result.problems.length = known
     }
   }
   return result

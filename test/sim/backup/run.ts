@@ -108,6 +108,13 @@ class BackupSimulation {
       await cluster.advance('1s')
     }
     if (this.#now >= end + 60e6) this.violations.push('the archive did not catch up')
+    // Jobs of crashed nodes may still be running, and would expire backups during the checks.
+    while (
+      (await this.#query("select from lattice_jobs where kind = 'backup' and state = 'running'"))?.rows.length !== 0
+    ) {
+      if (this.#now > end + 180e6) throw new Error('a backup job did not finish')
+      await cluster.advance('1s')
+    }
     await drive(cluster, this.#checkAll())
     return `${this.#faults} faults, ${this.#restored} restores${this.#atRest ? ', encrypted with a cold tier' : ''}`
   }

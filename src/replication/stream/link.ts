@@ -37,6 +37,8 @@ export interface Response<T> {
 
 export interface LinkHandlers {
   heartbeat(sender: number, heartbeat: Heartbeat): void
+  /** Reports the sender of a log message. */
+  origin(sender: number, name: string): void
   /** Resolves to undefined to leave the request unanswered. */
   request(kind: string, body: unknown): Promise<Response<unknown> | undefined>
   /** Reports a message that cannot be read. */
@@ -100,9 +102,12 @@ export class Link {
     this.openedMicros = this.heardMicros = scope.io.clock.monotonicMicros()
   }
 
-  /** Publishes encoded log messages. */
-  publish(messages: readonly Uint8Array[]): Promise<void> {
-    return this.#publish(this.#changes, messages)
+  /** Publishes encoded log messages. They carry the peer's name, because a reader may never hear its heartbeats. */
+  publish(name: string, messages: readonly Uint8Array[]): Promise<void> {
+    return this.#publish(
+      this.#changes,
+      messages.map((message) => labelled(name, message)),
+    )
   }
 
   async readChanges(after: number | undefined): Promise<ChangeReader> {
@@ -114,8 +119,11 @@ export class Link {
       for (const raw of batch) {
         try {
           const whole = frames.add(raw.bytes)
-          if (whole !== undefined && whole.sender !== this.#self)
-            deliveries.push({ origin: whole.sender, message: decodeMessage(whole.bytes), offset: raw.offset })
+          if (whole === undefined || whole.sender === this.#self) continue
+          const reader = new ByteReader(whole.bytes)
+          const name = reader.text()
+          deliveries.push({ origin: whole.sender, message: decodeMessage(reader.rest()), offset: raw.offset })
+          this.#handlers.origin(whole.sender, name)
         } catch (error) {
           if (!(error instanceof DbError)) throw error
           await this.#handlers.unreadable('changes', raw, error.message)
@@ -172,10 +180,7 @@ export class Link {
   }
 
   #send(envelope: Envelope, payload?: Uint8Array): Promise<void> {
-    const out = new ByteWriter(1024 + (payload?.length ?? 0))
-    out.text(JSON.stringify(envelope))
-    if (payload !== undefined) out.raw(payload)
-    return this.#publish(this.#control, [out.bytes])
+    return this.#publish(this.#control, [labelled(JSON.stringify(envelope), payload)])
   }
 
   #publish(topic: Topic, messages: readonly Uint8Array[]): Promise<void> {
@@ -187,4 +192,11 @@ export class Link {
     this.#nextId = (this.#nextId + 1) >>> 0
     return this.#nextId
   }
+}
+
+function labelled(label: string, payload: Uint8Array = new Uint8Array(0)): Uint8Array {
+  const out = new ByteWriter(16 + label.length + payload.length)
+  out.text(label)
+  out.raw(payload)
+  return out.bytes
 }

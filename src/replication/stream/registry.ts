@@ -85,8 +85,8 @@ export class Registry {
   }
 
   /** Registers the origin of a change. */
-  notice(id: number): void {
-    if (!this.#peers.has(id)) this.#set({ id, name: peerIdText(id), seenAt: 0, removed: false })
+  notice(id: number, name: string): void {
+    if (!this.#peers.has(id)) this.#set({ id, name, seenAt: 0, removed: false })
   }
 
   hear(id: number, heartbeat: Heartbeat): void {

@@ -28,6 +28,7 @@ const tickMs = 250
 const offsetSaveMs = 5_000
 
 export interface ConnectionHost {
+  readonly name: string
   readonly replica: Replica
   readonly applier: LogApplier
   readonly registry: Registry
@@ -141,7 +142,7 @@ export class Connection {
       messages.push(message)
       bytes += message.length
     }
-    if (messages.length > 0) await this.link.publish(messages)
+    if (messages.length > 0) await this.link.publish(this.#host.name, messages)
     log.published = messages.length > 0 ? positionAfter(decodeMessage(messages[messages.length - 1])) : head
     stats.publishedBytes += bytes
     this.#scope.notify()
@@ -149,7 +150,7 @@ export class Connection {
   }
 
   async #consume(): Promise<void> {
-    const { replica, applier, registry } = this.#host
+    const { replica, applier } = this.#host
     const { clock } = replica.database.io
     const reader = (this.#reader = await this.link.readChanges(replica.progress.offset))
     for (let savedMicros = 0; ; ) {
@@ -157,7 +158,6 @@ export class Connection {
         if (this.#reader === reader) throw error
       })
       if (batch === undefined) return
-      for (const { origin } of batch.deliveries) registry.notice(origin)
       for (let rest = await applier.apply(batch.deliveries); rest.length > 0; rest = await applier.apply(rest))
         await this.recovery.fillGap(rest[0])
       if (clock.monotonicMicros() - savedMicros < offsetSaveMs * 1000) continue

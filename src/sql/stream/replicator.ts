@@ -212,6 +212,7 @@ export class Replicator implements ConnectionHost {
 
   readonly #handlers: LinkHandlers = {
     heartbeat: (sender, heartbeat) => this.#hear(sender, heartbeat),
+    origin: (sender, name) => this.registry.notice(sender, name),
     request: async (kind, body) => (this.yields ? undefined : servePeer(this, kind, body)),
     unreadable: (topic, message, reason) => this.#quarantine.add(topic, message, reason),
   }

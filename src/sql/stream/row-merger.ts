@@ -2,8 +2,8 @@
 import { DbError, ROW, type Step, WAIT } from '../../base/index.ts'
 import {
   absentRow,
-  dominates,
   emptyVector,
+  entryOf,
   mergeStates,
   type Row,
   type RowState,
@@ -110,7 +110,7 @@ export class RowMerger {
     const tx = this.session.transaction()
     for (const [i, state] of (yield* this.#lockStates(keys)).entries()) {
       if (table.visible(state) !== undefined) tx.delete(table.versionKey(versionSpaces.tombstones, keys[i]))
-      else if (dominates(this.#options.floor, state.vector)) {
+      else if (state.siblings.every(({ origin, timestamp }) => timestamp <= entryOf(this.#options.floor, origin))) {
         tx.delete(keys[i])
         table.putState(tx, keys[i], state, absentRow, this.#options.self)
       }

@@ -21,7 +21,7 @@ export const violation = (kind: string, message: string): Violation => ({ kind, 
 
 /**
  * Compares the live versions of a row with the model.
- * @param deletesCanWin under `lww`, a version that lost to a concurrent delete is purged with the tombstone
+ * @param deletesCanWin under `lww`, a version that lost to a later, concurrent delete is purged with the tombstone
  */
 export function checkRow(writes: readonly Write[], found: readonly string[], deletesCanWin: boolean): Violation[] {
   const violations: Violation[] = []
@@ -37,14 +37,10 @@ export function checkRow(writes: readonly Write[], found: readonly string[], del
         violation('stream-false-conflict', `${row} keeps ${value}, which ${later.value ?? 'a delete'} saw`),
       )
   }
-  for (const [i, { value, certain, peer }] of writes.entries()) {
+  for (const [i, { value, certain }] of writes.entries()) {
     if (value === undefined || !certain || found.includes(value)) continue
     const seen = writes.some((write) => write.supersedes.includes(value) || write.maySupersede.includes(value))
-    const lostToDelete = (write: Write, at: number): boolean =>
-      write.value === undefined &&
-      (write.peer !== peer || at > i) &&
-      !writes[i].supersedes.includes(write.supersedes[0])
-    const afterTombstone = deletesCanWin && writes.some(lostToDelete)
+    const afterTombstone = deletesCanWin && writes.slice(i).some((write) => write.value === undefined)
     if (!seen && !afterTombstone)
       violations.push(violation('stream-lost', `${row} lacks ${value}, which no write saw; it has [${found}]`))
   }

@@ -6,11 +6,15 @@ import { type OpenedDatabase, openDatabase } from '../../../src/node/database.ts
 import type { RelationDescriptor } from '../../../src/sql/catalog/descriptors.ts'
 import { storageSpan } from '../../../src/sql/execute/tables.ts'
 import type { StreamOptions } from '../../../src/sql/index.ts'
+import { loadParser } from '../../../src/sql/parse/parser.ts'
 import type { Database } from '../../../src/sql/session/database/database.ts'
 import type { SimDisk } from '../../../src/testing/sim-disk.ts'
 import type { SimIo } from '../../../src/testing/sim-io.ts'
 import { SimWorld } from '../../../src/testing/sim-world.ts'
 import { SimulatedBroker } from '../../../src/testing/simulated-broker.ts'
+
+// Simulated time would run on while the parser loads.
+await loadParser()
 
 const latticeDatabase = 6
 

@@ -40,6 +40,7 @@ export function addBackupCommands(program: Command): void {
     .option('--at <timestamp>', 'time to restore, such as 2026-03-01T14:30:00Z (default: the newest)')
     .option('--key-file <file>', keyHelp)
     .addOption(new Option('--data <directory>', 'new data directory').conflicts(['url', 'database', 'table', 'as']))
+    .addOption(new Option('--data-key-file <file>', 'master key that encrypts the new directory').conflicts('as'))
     .addOption(new Option('--engine <name>', 'storage engine of the new directory').conflicts('as'))
     .option('--url <url>', `running cluster to restore into (default ${defaultUrl})`)
     .option('--database <name>', 'database to restore, or the one that held --table')

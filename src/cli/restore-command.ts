@@ -15,11 +15,19 @@ interface RestoreFlags {
   readonly data?: string
   readonly at?: string
   readonly keyFile?: string
+  readonly dataKeyFile?: string
   readonly engine?: EngineName
   readonly as?: string
 }
 
-export async function runRestore({ from: location, url, data, engine, ...options }: RestoreFlags): Promise<void> {
+export async function runRestore({
+  from: location,
+  url,
+  data,
+  engine,
+  dataKeyFile,
+  ...options
+}: RestoreFlags): Promise<void> {
   const from = absoluteLocation(location)
   if (data === undefined)
     return withJobProgress(url, 'restore', async (client) => {
@@ -39,7 +47,15 @@ export async function runRestore({ from: location, url, data, engine, ...options
   }
   try {
     const at = options.at === undefined ? undefined : parseTime(options.at)
-    const time = await restoreDirectory(io, { from, directory, at, keyFile: options.keyFile, engine, progress })
+    const time = await restoreDirectory(io, {
+      from,
+      directory,
+      at,
+      keyFile: options.keyFile,
+      dataKeyFile,
+      engine,
+      progress,
+    })
     print(`restored ${directory} as of ${formatTime(time)}`)
   } catch (error) {
     // The directory was empty, so everything in it is ours.

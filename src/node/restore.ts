@@ -3,6 +3,7 @@
  *
  *   check key, time and objects ─► RESTORING ─► transactional store ─► quorum tables, events ─► remove RESTORING
  */
+
 import {
   applyEventEntries,
   applyQuorumEntries,
@@ -17,6 +18,7 @@ import { type Io, writeText } from '../io/index.ts'
 import { reserveRestoredIds } from '../sql/backup/identifiers.ts'
 import type { EngineName } from '../storage/index.ts'
 import { restoreMarker } from '../storage/select-engine.ts'
+import { keySource } from './at-rest.ts'
 import { openEventDatabases } from './event-databases.ts'
 import { openQuorum } from './quorum.ts'
 import { type OpenedStore, openStore } from './store.ts'
@@ -28,6 +30,8 @@ export interface DirectoryRestore {
   /** Default: the newest restorable time. */
   readonly at?: Timestamp
   readonly keyFile?: string
+  /** The master key that encrypts the new directory. `keyFile` is the backup's key. */
+  readonly dataKeyFile?: string
   readonly engine?: EngineName
   /** Reports stored bytes. The first call precedes the first write to the directory. */
   readonly progress?: (done: number, total: number) => void
@@ -40,6 +44,8 @@ export async function restoreDirectory(io: Io, options: DirectoryRestore): Promi
     throw new DbError('object_not_in_prerequisite_state', `the directory ${directory} is not empty`, {
       hint: 'Restore to a new or empty directory.',
     })
+  const master = await keySource(io, { keyFile: options.dataKeyFile })?.()
+  const encryption = master && { key: async () => master }
   const repository = await Repository.open(io, options.from, options)
   const plan = await planRestore(repository, options.at)
   const total = plan.steps.reduce((sum, { part }) => sum + part.bytes, 0)
@@ -50,7 +56,7 @@ export async function restoreDirectory(io: Io, options: DirectoryRestore): Promi
   await writeText(io, `${directory}/${restoreMarker}`, '', true)
   await io.disk.syncDirectory(directory)
   for (const load of [loadKeys, loadOtherStores]) {
-    const opened = await openStore({ io, directory, engine, restoring: true })
+    const opened = await openStore({ io, directory, engine, encryption, restoring: true })
     await load(opened, repository, plan, advance).finally(() => opened.close())
   }
   await io.disk.remove(`${directory}/${restoreMarker}`)

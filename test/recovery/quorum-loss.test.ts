@@ -1,7 +1,7 @@
 /** Two of three real nodes are lost during bank transfers, and the runbook recovers the cluster. */
 import assert from 'node:assert/strict'
 import { execFile } from 'node:child_process'
-import { mkdtempSync, readdirSync, rmSync } from 'node:fs'
+import { mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { test } from 'node:test'
@@ -24,7 +24,9 @@ test('the sum holds after two of three disks are lost', async (t) => {
     await using db = await open(cluster.node(node).url)
     return (await db.query(sql)).rows[0]
   }
-  await cluster.form()
+  const key = join(cluster.directory, 'key')
+  writeFileSync(key, Buffer.alloc(32, 1), { mode: 0o600 })
+  await cluster.form(3, (node) => ({ args: node === 3 ? ['--key-file', key] : [] }))
   await query(1, `alter system set lattice.split_size = '64kB'`)
   await query(1, 'create table account (id int primary key, balance int, pad text)')
   await query(1, 'insert into account select i, 100, md5(i::text) from generate_series(1, 3000) i')
@@ -43,6 +45,8 @@ test('the sum holds after two of three disks are lost', async (t) => {
 
   await assert.rejects(recover(cluster.dataOf(1), target), /is not the directory of a cluster node/)
   await assert.rejects(recover(survivor, cluster.dataOf(3)), /is not empty/)
+  await assert.rejects(recover(cluster.dataOf(3), target), /key/)
+  assert.match(await recover(cluster.dataOf(3), target, '--key-file', key), /from node 3.*account/)
   const before = { ...readDirectory(survivor), LOCK: undefined }
   assert.match(await recover(survivor, target), /partition \d+ from node 2.*account[\s\S]*Nothing was changed/)
   assert.deepEqual({ ...readDirectory(survivor), LOCK: undefined }, before)

@@ -1,7 +1,7 @@
 /** A rolling upgrade of three real nodes under load, from the previous release: forward, back, forward, finalize. */
 import assert from 'node:assert/strict'
 import { execFileSync, spawnSync } from 'node:child_process'
-import { mkdtempSync, symlinkSync } from 'node:fs'
+import { mkdtempSync, symlinkSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { test } from 'node:test'
@@ -41,11 +41,16 @@ test('a rolling upgrade is reversible until it is finalized', { skip }, async (t
   const makesProgress = (before = writers.acknowledged) =>
     until('writes', 60_000, async () => writers.acknowledged > before + 20)
   /** As behind a load balancer, clients leave a node before it stops. */
-  const restart = async (node: number, launcher: string | undefined): Promise<void> => {
+  const restart = async (
+    node: number,
+    launcher: string | undefined,
+    meanwhile?: () => Promise<void>,
+  ): Promise<void> => {
     serving.delete(node)
     await makesProgress()
     await cluster.node(node).end()
-    await cluster.start(node, [], { launcher })
+    await meanwhile?.()
+    await cluster.start(node, [], { launcher, args: [] })
     serving.add(node)
     await makesProgress()
   }
@@ -57,7 +62,10 @@ test('a rolling upgrade is reversible until it is finalized', { skip }, async (t
 
   for (const node of [1, 2]) await restart(node, undefined)
   await assert.rejects(query(1, 'select lattice_finalize_upgrade()'), /node 3 runs an earlier release/)
-  await restart(3, undefined)
+  const key = join(cluster.directory, 'key')
+  writeFileSync(key, Buffer.alloc(32, 1), { mode: 0o600 })
+  const encrypted = { launcher: undefined, args: ['--key-file', key, '--encrypt-existing'] }
+  await restart(3, undefined, () => assert.rejects(cluster.start(3, [], encrypted), /until the upgrade is finalized/))
   const backup = `select lattice_backup('${join(cluster.directory, 'backup')}')`
   for (const sql of ['create publication p', "alter system set work_mem = '8MB'", backup])
     await assert.rejects(query(2, sql), { sqlstate: '55000', hint: /lattice upgrade finalize/ }, sql)

@@ -89,7 +89,7 @@ async function loseQuorum({ cluster, counts, events }: Scenario, survivors: read
 }
 
 /** Recovers on the disk of node 1, which ends with the result in /data. */
-async function recover(
+export async function recover(
   { cluster, diskOf, counts, events }: Scenario,
   survivors: readonly number[],
 ): Promise<LossReport> {

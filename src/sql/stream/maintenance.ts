@@ -36,6 +36,14 @@ export async function purgeTombstones(replica: Replica, stable: Vector): Promise
     )
 }
 
+/** For a database that has never had peers, from which a dropped table's rows could come back. */
+export function closeHoles(replica: Replica): Promise<void> {
+  return replica.change(async ({ progress }) => {
+    for (const name of replica.tables.keys())
+      if (progress.table(name).holes.length > 0) progress.cover(name, progress.table(name).holes)
+  })
+}
+
 /** Fills added columns from the values that peers sent earlier, forgets dropped ones, and applies a new conflict policy. */
 export async function fitVersions(replica: Replica): Promise<void> {
   for (const name of replica.tables.keys()) {

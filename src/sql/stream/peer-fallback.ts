@@ -70,12 +70,14 @@ class PeerFallback extends Operator {
 
   open(x: Execution): void {
     this.#input.open(x)
-    this.#steps = this.#key === undefined ? this.#awaitRecovery(x) : this.#lookUp(x, this.#key)
+    if (streamSession(x.session).level === undefined) this.#steps = undefined
+    else this.#steps = this.#key === undefined ? this.#awaitRecovery(x) : this.#lookUp(x, this.#key)
   }
 
   next(x: Execution): Step {
+    if (this.#steps === undefined) return this.#input.next(x)
     requireRealRun(x)
-    return this.#steps!.next().value ?? (this.#key === undefined ? this.#input.next(x) : END)
+    return this.#steps.next().value ?? (this.#key === undefined ? this.#input.next(x) : END)
   }
 
   close(x: Execution): void {

@@ -29,7 +29,7 @@ import type { Database } from '../session/database/database.ts'
 import type { StreamOptions, StreamStats } from '../stream-port.ts'
 import { Connection, type ConnectionHost } from './connection.ts'
 import { LogApplier } from './log-applier.ts'
-import { fitVersions, purgeTombstones } from './maintenance.ts'
+import { closeHoles, fitVersions, purgeTombstones } from './maintenance.ts'
 import { servePeer } from './peer-requests.ts'
 import { Quarantine } from './quarantine.ts'
 import { Replica } from './replica.ts'
@@ -287,6 +287,7 @@ export class Replicator implements ConnectionHost {
       if (replica.outdated) await replica.change(async () => {})
       const { tables } = replica
       await fitVersions(replica)
+      if (this.options.broker === undefined && this.registry.members.length === 0) await closeHoles(replica)
       // A peer that has yet to meet the others does not know who must see its tombstones.
       const knowsPeers = this.options.broker === undefined || this.state === 'online'
       const stable = knowsPeers

@@ -46,7 +46,7 @@ const streamMethod: TableMethod = {
   writer: (options) => new RowWriter(options),
   consistency(session, _table, use) {
     const { level, service } = streamSession(session)
-    const replicas = service.status()?.peers.length ?? 1
+    const replicas = service.peerCount
     const needed =
       level === undefined || level === 'one'
         ? 1

@@ -14,6 +14,8 @@ import { StreamSession } from './stream-session.ts'
 import { streamTables } from './stream-table.ts'
 
 const topic = 'streams'
+const countTopic = 'stream-peers'
+const announceMs = 5_000
 const stateKey = streamKey(streamSpaces.logState)
 const leaseCheckMs = 250
 const restartMs = 500
@@ -42,9 +44,13 @@ export class StreamService implements DatabaseService, SqlStreams {
   readonly stats = new StreamStats()
   /** Whether there is a broker or there has been a stream table. Until then nothing runs. */
   inUse: boolean
+  /** The registered peers, this one included, as the replicator last announced them. */
+  peerCount = 1
   readonly #database: Database
   readonly #scope: Scope
   #replicator: Replicator | undefined
+  /** The reason why the last run ended. */
+  #failure: string | undefined
 
   constructor(database: Database, options: StreamOptions = {}) {
     this.#database = database
@@ -52,6 +58,7 @@ export class StreamService implements DatabaseService, SqlStreams {
     this.inUse = options.broker !== undefined
     this.#scope = new Scope(database.io)
     database.cluster?.onBroadcast(topic, (call: Call) => this.#serve(call))
+    database.cluster?.onBroadcast(countTopic, (count: number) => void (this.peerCount = count))
   }
 
   start(): void {
@@ -101,6 +108,7 @@ export class StreamService implements DatabaseService, SqlStreams {
       await this.#scope.until(() => this.#replicator?.scope.active === true && this.#leads, leaseCheckMs)
     }
     throw new DbError('cannot_connect_now', 'stream replication is not running', {
+      detail: this.#failure && `Its last run on this node ended because ${this.#failure}.`,
       hint: 'Retry. The log shows the cause as "stream-replication-stopped".',
     })
   }
@@ -126,6 +134,16 @@ export class StreamService implements DatabaseService, SqlStreams {
     }
   }
 
+  /** It repeats the count for nodes that have restarted. */
+  async #announceCount({ scope, registry }: Replicator): Promise<void> {
+    for (;;) {
+      const { changes, peers } = registry
+      this.peerCount = peers.length + 1
+      if (this.options.broker !== undefined) await this.#database.cluster?.broadcast(countTopic, this.peerCount)
+      await scope.until(() => registry.changes !== changes, announceMs)
+    }
+  }
+
   async #run(): Promise<void> {
     const { io } = this.#database
     await this.#scope.until(() => this.inUse)
@@ -134,7 +152,9 @@ export class StreamService implements DatabaseService, SqlStreams {
     scope.spawn(async () => {
       this.#replicator = await Replicator.start(this.#database, scope, this.options, this.stats)
       this.#replicator.replica.outdated = true
+      this.#failure = undefined
       scope.notify()
+      await this.#announceCount(this.#replicator)
     })
     if (this.#database.cluster !== undefined)
       scope.loop(async () => {
@@ -146,7 +166,9 @@ export class StreamService implements DatabaseService, SqlStreams {
     this.#replicator?.replica.close()
     this.#replicator = undefined
     this.#scope.check()
-    if (reason.code !== 'cannot_connect_now') io.log.warn('stream-replication-stopped', { reason: reason.message })
+    if (reason.code !== 'cannot_connect_now' && reason.message !== this.#failure)
+      io.log.warn('stream-replication-stopped', { reason: reason.message })
+    this.#failure = reason.message
     await this.#scope.sleep(restartMs)
   }
 }

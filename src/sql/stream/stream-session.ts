@@ -36,8 +36,9 @@ export class StreamSession implements TransactionParticipant {
     this.#session = session
   }
 
-  /** The level that was set, if any. Without one, stream tables use this peer alone. */
+  /** The level that was set, if any. Without one, stream tables use this peer alone, as the node's own sessions always do. */
   get level(): Consistency | undefined {
+    if (this.#session.processId === 0) return undefined
     return this.#session.settings.explicit('lattice.consistency') as Consistency | undefined
   }
 

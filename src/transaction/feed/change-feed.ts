@@ -38,8 +38,6 @@ export interface FeedOptions {
   /** Changes at or below this timestamp are omitted. */
   readonly after: Timestamp
   readonly previous?: boolean
-  /** A pending `next` does not keep the process alive. */
-  readonly unref?: boolean
   /** Orders the changes of one timestamp: by ascending rank, then by key. */
   readonly rank?: (change: KeyChange) => number
 }

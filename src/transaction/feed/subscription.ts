@@ -32,7 +32,6 @@ export class Subscription implements FeedSubscription {
   readonly #host: SubscriptionHost
   readonly #spans: readonly Span[]
   readonly #previous: boolean
-  readonly #unref: boolean
   readonly #rank: FeedOptions['rank']
   /** The watches in flight, by their first key. One that outlasts a round is reused. */
   readonly #watches = new Set<string>()
@@ -41,7 +40,7 @@ export class Subscription implements FeedSubscription {
   #reject: ((error: DbError) => void) | undefined
   #closed = false
 
-  constructor(host: SubscriptionHost, { spans, after, previous = false, rank, unref = false }: FeedOptions) {
+  constructor(host: SubscriptionHost, { spans, after, previous = false, rank }: FeedOptions) {
     const first = replicatedSpan.start
     this.#host = host
     this.#spans = spans
@@ -49,7 +48,6 @@ export class Subscription implements FeedSubscription {
       .filter(({ start, end }) => end === undefined || compareKeys(start, end) < 0)
     this.#previous = previous
     this.#rank = rank
-    this.#unref = unref
     this.position = after
     this.activeMicros = this.#now()
     host.subscriptions.add(this)
@@ -138,7 +136,6 @@ export class Subscription implements FeedSubscription {
         resolve()
       }
       const timer = this.#host.store.io.tasks.after(this.#closed ? 0 : Math.min(Math.max(0, ms), 60_000), wake)
-      if (this.#unref) timer.unref?.()
       this.#wake = wake
     })
   }

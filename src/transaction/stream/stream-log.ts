@@ -93,7 +93,7 @@ export class StreamLog {
   /** Runs until the scope ends. `floor` returns the causal context that all unsequenced writes share. */
   async sequence(floor: () => Vector): Promise<void> {
     const after = await this.#store.feed.now()
-    const subscription = this.#store.feed.subscribe({ spans: [outbox], after, unref: true })
+    const subscription = this.#store.feed.subscribe({ spans: [outbox], after })
     this.#scope.onEnd(() => subscription.close())
     await this.#recover(after, floor)
     for (;;) {

@@ -5,11 +5,13 @@
  *
  *   npm run sim -- --workload stream --seed 7 [--verbose]
  */
+
+import assert from 'node:assert/strict'
 import type { SimRandom } from '../../../src/testing/sim-random.ts'
 import type { Violation } from '../history.ts'
 import type { RunResult } from '../swarm/run.ts'
 import { violation } from './causal-model.ts'
-import { type Backup, type Peer, PeerWorld } from './peer.ts'
+import { type Backup, type Peer, PeerDied, PeerWorld } from './peer.ts'
 import { schema, Workload } from './workload.ts'
 
 const faultNames = ['crash', 'stop', 'block', 'purge', 'lose-tail', 'garbage', 'wipe', 'restore'] as const
@@ -105,8 +107,22 @@ class Run {
 
   async #client(peer: Peer, random: SimRandom, endMicros: number): Promise<void> {
     while (this.#world.world.nowMicros < endMicros) {
-      await this.#workload.step(peer, random)
+      await this.#workload.step(peer, random, () => void this.#watch())
       await this.#world.sleep(random.below(2 * meanPauseMs))
+    }
+  }
+
+  /** Reads each peer as soon as it has applied rows, while the parts of a large transaction arrive. */
+  async #watch(): Promise<void> {
+    const applied = this.#peers.map(({ opened }) => opened!.streams.stats.appliedRows)
+    for (let ms = 0; ms < 200; ms++) {
+      for (const [i, peer] of this.#peers.entries()) {
+        const before = applied[i]
+        applied[i] = peer.opened!.streams.stats.appliedRows
+        if (applied[i] !== before)
+          await this.#workload.readBatches(peer).catch((error) => assert.ok(error instanceof PeerDied))
+      }
+      await this.#world.sleep(1)
     }
   }
 

@@ -45,12 +45,12 @@ export class Workload {
   readonly #forgotten = new Map<string, string[]>()
   #next = 0
 
-  async step(peer: Peer, random: SimRandom): Promise<void> {
+  async step(peer: Peer, random: SimRandom, watch: () => void): Promise<void> {
     try {
       const kind = random.below(10)
       if (kind < 7) await this.#writeRegister(peer, random)
-      else if (kind < 9) await this.#writeBatch(peer, random)
-      else await this.#readBatches(peer)
+      else if (kind < 9) await this.#writeBatch(peer, random, watch)
+      else await this.readBatches(peer)
     } catch (error) {
       if (!(error instanceof PeerDied))
         this.violations.push(violation('stream-unavailable', `${peer.name}: ${(error as Error).stack}`))
@@ -111,8 +111,8 @@ export class Workload {
     this.committed++
   }
 
-  /** A few batches span several log messages. */
-  async #writeBatch(peer: Peer, random: SimRandom): Promise<void> {
+  /** A few batches span several log messages. `watch` is called when one has committed. */
+  async #writeBatch(peer: Peer, random: SimRandom, watch: () => void): Promise<void> {
     const id = ++this.#next
     const [size, padding] = random.chance(0.02) ? [12, 60_000] : [2 + random.below(4), 10]
     const batch = { peer: peer.name, certain: false }
@@ -122,10 +122,11 @@ export class Workload {
     )
     batch.certain = true
     this.committed++
+    if (padding > 10) watch()
   }
 
   /** An online peer shows only whole transactions. */
-  async #readBatches(peer: Peer): Promise<void> {
+  async readBatches(peer: Peer): Promise<void> {
     const online = () => peer.opened!.streams.status()?.peers[0].state === 'online'
     if (!online()) return
     const torn = await peer.rows('select batch from batches group by batch, size having count(*) <> size')

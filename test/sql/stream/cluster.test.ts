@@ -48,6 +48,9 @@ test(
         .connect(node)
         .query('select * from stock where id >= 5000', [], { consistency: 'all' })
       assert.equal(rowCount, node)
+      await office.until(async () =>
+        /Replicas Asked: 1 of 2/.test(String(await rows('explain (consistency) table stock'))),
+      )
     }
     await anyNode("select lattice_resolve_conflict(relid, key, version) from lattice_conflicts where peer = 'shop'")
     const [token] = await anyNode('select lattice_stream_position()')

@@ -1,6 +1,7 @@
 /** Stream tables between healthy peers: writes, conflicts, schema changes and consistency levels. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { Peer } from '../../sim/stream/peer.ts'
 import { scenario, stock } from './peers.ts'
 
 const all = 'select * from stock order by 1'
@@ -242,5 +243,36 @@ test(
     await assert.rejects(b.rows("set statement_timeout = 100; select lattice_stream_wait('00000000000f:5')"), {
       sqlstate: '57014',
     })
+  }),
+)
+
+test(
+  'a default level for the whole database does not hold up the applier',
+  scenario(async (world) => {
+    const [a, b] = await world.peers('ab', `${stock}; commit; alter role lattice set lattice.consistency = 'all'`)
+    b.crash()
+    await b.start()
+    await a.rows("insert into stock values ('tea', 1)")
+    assert.deepEqual(await b.rows(all), ['tea 1'])
+  }),
+)
+
+test(
+  'a database without a broker purges its tombstones, also after a table was dropped and created again',
+  scenario(async (world) => {
+    const alone = new Peer(world, 'alone', {})
+    alone.disconnected = true
+    await alone.start()
+    for (const text of [
+      stock,
+      "insert into stock values ('tea', 1)",
+      'select * from lattice_peers',
+      'drop table stock',
+      stock,
+    ])
+      await alone.rows(text)
+    await alone.rows("insert into stock values ('jam', 1)")
+    await alone.rows('delete from stock')
+    assert.ok(await world.until(async () => (await alone.versionKeys('stock')) === 0, 30_000))
   }),
 )

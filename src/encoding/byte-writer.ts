@@ -121,8 +121,10 @@ export class ByteWriter {
     const b = this.buffer
     let at = this.length
     while (value > 0x7fffffff) {
-      b[at++] = (value % 128) | 0x80
-      value = Math.floor(value / 128)
+      // The remainder of a double is a slow library call.
+      const rest = Math.floor(value / 128)
+      b[at++] = (value - rest * 128) | 0x80
+      value = rest
     }
     while (value > 0x7f) {
       b[at++] = (value & 0x7f) | 0x80

@@ -49,8 +49,13 @@ export function writeState(out: ByteWriter, state: RowState, self: number, share
 }
 
 function writeText(out: ByteWriter, text: string | null): void {
-  out.varint(text === null ? 0 : Buffer.byteLength(text) + 1)
-  if (text !== null) out.utf8(text)
+  if (text === null) return void out.u8(0)
+  // A character takes at most three bytes, so the length of a short text fits the one byte reserved for it.
+  const short = text.length < 42
+  const at = out.length
+  out.varint(short ? 0 : Buffer.byteLength(text) + 1)
+  const length = out.utf8(text)
+  if (short) out.buffer[at] = length + 1
 }
 
 /** Reads consecutive row states. Throws data_corrupted. */
@@ -95,9 +100,18 @@ export class StateReader extends ByteReader {
     while (texts.length < count) {
       const length = this.varint() - 1
       if (this.at + length > this.bytes.length) throw new DbError('data_corrupted', 'truncated row')
-      texts.push(length < 0 ? null : this.#buffer.toString('utf8', this.at, (this.at += length)))
+      texts.push(length < 0 ? null : this.#decode(this.at, (this.at += length)))
     }
     return texts
+  }
+
+  /** A few ASCII characters are decoded before a native call would have begun. */
+  #decode(start: number, end: number): string {
+    const { bytes } = this
+    let text = ''
+    let at = start
+    if (end - start <= 10) while (at < end && bytes[at] < 0x80) text += String.fromCharCode(bytes[at++])
+    return at === end ? text : this.#buffer.toString('utf8', start, end)
   }
 }
 

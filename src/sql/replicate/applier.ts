@@ -2,16 +2,19 @@
  * The applier that bridges and stream tables share. It writes other peers' rows with INSERT … ON CONFLICT DO UPDATE and
  * DELETE, many rows to a statement, so indexes, constraints and replica triggers work as for any write.
  */
-import { type Step, WAIT } from '../../base/index.ts'
+import { type Step, WAIT, YIELD } from '../../base/index.ts'
 import { forUpdate } from '../../transaction/index.ts'
+import { ParameterTypes } from '../bind/context.ts'
 import { quoteIdentifier } from '../bind/type-name.ts'
 import type { Catalog } from '../catalog/catalog.ts'
 import type { RelationDescriptor } from '../catalog/descriptors.ts'
 import { Execution } from '../execute/execution.ts'
 import { lock } from '../execute/modify/row-locks.ts'
-import type { Writing } from '../execute/modify/row-writer.ts'
+import type { RowWriter, Writing } from '../execute/modify/row-writer.ts'
 import { forEachPrefetched } from '../execute/prefetch.ts'
 import { parse } from '../parse/parser.ts'
+import { standaloneWriter } from '../plan/modify/plan-modify.ts'
+import type { PlanBuilder } from '../plan/scope.ts'
 import type { Database } from '../session/database/database.ts'
 import { ownSession } from '../session/database/internal-sessions.ts'
 import { lockedPlan } from '../session/portals/plan-locks.ts'
@@ -22,6 +25,11 @@ import type { Value } from '../types/type.ts'
 
 /** A row's values by attribute number − 1. */
 export type Values = readonly Value[]
+
+export interface AbsentRow {
+  readonly key: Uint8Array
+  readonly values: Value[]
+}
 
 /** Rows per statement. Few sizes keep the plans few. */
 const statementSizes = [256, 32, 4, 1]
@@ -66,6 +74,7 @@ export function qualifiedName(catalog: Catalog, object: { readonly schema: numbe
 export class Applier {
   readonly session: Session
   readonly #statements = new Map<string, PreparedStatement>()
+  readonly #writers = new Map<number, { readonly builder: PlanBuilder; readonly writer: RowWriter }>()
   #catalog: Catalog | undefined
 
   constructor(session: Session) {
@@ -97,6 +106,38 @@ export class Applier {
     })
   }
 
+  /**
+   * Inserts complete rows whose keys are locked and known to be free. Unless a trigger or an index needs the statement,
+   * it skips the look-up of each key. The table must have no foreign keys.
+   */
+  *insertAbsent(table: RelationDescriptor, columns: readonly number[], rows: readonly AbsentRow[]): Writing {
+    const { session } = this
+    if (rows.length === 0) return
+    this.#followCatalog()
+    let compiled = this.#writers.get(table.oid)
+    if (compiled === undefined) {
+      const builder = session.planBuilder(session.bindContext('', new ParameterTypes([], false)))
+      this.#writers.set(table.oid, (compiled = { builder, writer: standaloneWriter(builder, table).writer }))
+    }
+    const { builder, writer } = compiled
+    if (!writer.appendable || writer.options.triggers !== undefined)
+      return yield* this.upsert(
+        table,
+        columns,
+        rows.map(({ values }) => values),
+      )
+    const x = (builder.running = new Execution(builder.registers, [], session.transaction(), session))
+    for (const reset of builder.resets) reset(x)
+    x.startSlice()
+    for (const { key, values } of rows) {
+      yield* writer.completing(x, values)
+      writer.put(x, values, key)
+      if (!x.tick()) continue
+      yield YIELD
+      x.startSlice()
+    }
+  }
+
   /** Deletes the rows that have the keys of these rows. */
   delete(table: RelationDescriptor, rows: readonly Values[]): Writing {
     const key = keyOf(table)
@@ -111,8 +152,7 @@ export class Applier {
   *query(name: string, text: () => string, types: readonly number[], values: Values): Writing<readonly Values[]> {
     const { session } = this
     const plan = yield* lockedPlan(session, () => {
-      if (this.#catalog !== session.catalog) this.#statements.clear()
-      this.#catalog = session.catalog
+      this.#followCatalog()
       let statement = this.#statements.get(name)
       if (statement === undefined) {
         const sql = text()
@@ -137,6 +177,13 @@ export class Applier {
     } finally {
       resume()
     }
+  }
+
+  #followCatalog(): void {
+    if (this.#catalog === this.session.catalog) return
+    this.#catalog = this.session.catalog
+    this.#statements.clear()
+    this.#writers.clear()
   }
 
   *#write(

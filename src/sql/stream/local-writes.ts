@@ -94,7 +94,7 @@ export class LocalWrites implements ChangeSink {
     const out = this.#entry
     const write = { origin: 0, timestamp: 0, deleted, restored: this.#restored, row: withColumns(row, extra) }
     const after = afterWrite(before, write, kept)
-    if (out.length === 0) out.text(table.headerText)
+    if (out.length === 0) out.block(table.headerBytes)
     const start = out.length
     writeState(out, after, 0, table.header.columns)
     if (out.length - start > maxRowBytes)

@@ -20,7 +20,8 @@ import { type ApplyBatch, TableFailure } from './apply-batch.ts'
 import type { Quarantine } from './quarantine.ts'
 import type { Replica } from './replica.ts'
 
-const batchBytes = 512 * 1024
+/** Small batches hold few locks, and commit as one log entry. */
+const batchBytes = 64 * 1024
 const maxHeaders = 1024
 
 /** A message whose checksum is right but whose content cannot be read. */

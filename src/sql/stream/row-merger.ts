@@ -15,7 +15,7 @@ import {
 import type { Found } from '../../storage/index.ts'
 import { keyText } from '../../transaction/index.ts'
 import { equalBytes, type Writing } from '../execute/modify/row-writer.ts'
-import type { Applier, Values } from '../replicate/applier.ts'
+import type { AbsentRow, Applier, Values } from '../replicate/applier.ts'
 import type { Session } from '../session/session.ts'
 import { releaseSavepoint } from '../session/transaction/savepoints.ts'
 import type { Value } from '../types/type.ts'
@@ -37,6 +37,8 @@ export interface Incoming {
 const transientClasses = /^(08|40|53|55|57|58|72)/
 
 export const isTransient = (error: DbError): boolean => error.retryable || transientClasses.test(error.sqlstate)
+
+const isDeleted = (version: Version): boolean => version.deleted
 
 interface PendingRow {
   readonly key: Uint8Array
@@ -61,6 +63,7 @@ export class RowMerger {
   readonly #options: MergerOptions
   readonly #pending = new Map<string, PendingRow>()
   readonly #upserts = new Map<string, { readonly columns: readonly number[]; readonly rows: Values[] }>()
+  #inserts: AbsentRow[] = []
   #deletes: Values[] = []
 
   constructor(applier: Applier, table: StreamTable, options: MergerOptions) {
@@ -98,9 +101,11 @@ export class RowMerger {
     this.#pending.clear()
     const states = yield* this.#lockStates(rows.map(({ key }) => key))
     for (let i = 0; i < rows.length; i++) yield* this.#merge(rows[i], states[i])
+    yield* this.#applier.insertAbsent(table.descriptor, table.numbers, this.#inserts)
     for (const group of this.#upserts.values()) yield* this.#applier.upsert(table.descriptor, group.columns, group.rows)
     yield* this.#applier.delete(table.descriptor, this.#deletes)
     this.#upserts.clear()
+    this.#inserts = []
     this.#deletes = []
   }
 
@@ -166,7 +171,8 @@ export class RowMerger {
       if (values === undefined || (rewrite && !equalBytes(table.keyOf(values), key))) tx.delete(key)
       else this.#deletes.push(values)
     } else if (live.length > 1) yield* this.#writeMerged(live)
-    else if (rewrite || stored.siblings.length > 1 || !sameVersion(visible, shown)) this.#upsert(visible.row!, pending)
+    else if (rewrite || stored.siblings.length > 1 || !sameVersion(visible, shown))
+      this.#upsert(visible.row!, pending, stored.siblings.every(isDeleted) && !rewrite)
     // Commit validates only written rows, so the row is written whenever its state is.
     else tx.put(key, current!.slab.bytes.slice(current!.valueStart, current!.valueEnd))
     this.changed++
@@ -184,11 +190,12 @@ export class RowMerger {
     return { ...version, row: selectColumns(row, (name) => !dropped.includes(name)) }
   }
 
-  #upsert(row: Row, pending: PendingRow): void {
+  #upsert(row: Row, pending: PendingRow, absent: boolean): void {
     const { known, knownText } = this.table.fit(row.columns)
     const values = row === pending.parsed ? pending.values! : this.table.valuesOf(row)
     const group = this.#upserts.get(knownText)
-    if (group === undefined) this.#upserts.set(knownText, { columns: known, rows: [values] })
+    if (absent && known.length === this.table.numbers.length) this.#inserts.push({ key: pending.key, values })
+    else if (group === undefined) this.#upserts.set(knownText, { columns: known, rows: [values] })
     else group.rows.push(values)
   }
 

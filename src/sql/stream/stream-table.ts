@@ -74,6 +74,7 @@ export class StreamTable {
   readonly descriptor: RelationDescriptor
   readonly header: TableHeader
   readonly headerText: string
+  readonly headerBytes: Uint8Array
   readonly context: TypeContext
   /** The attribute numbers of `header.columns`. Generated columns are not replicated. */
   readonly numbers: readonly number[]
@@ -99,6 +100,7 @@ export class StreamTable {
       key: access.keyColumns.map((number) => descriptor.columns[number - 1].name),
     }
     this.headerText = JSON.stringify(this.header)
+    this.headerBytes = Buffer.from(this.headerText)
   }
 
   get mergesRows(): boolean {

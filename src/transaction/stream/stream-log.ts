@@ -24,10 +24,10 @@ import { transact } from '../transact.ts'
 import { successor, type Transaction } from '../transaction.ts'
 import { readRecord, replaceRecord, streamKey, streamSpaces, streamSpan } from './keys.ts'
 
-const messageBytes = 256 * 1024
+const messageBytes = 64 * 1024
 const pageBytes = 1024 * 1024
 /** Under load, commits are collected for this long. */
-const lingerMs = 4
+const lingerMs = 10
 const idleMs = 1_000
 const outbox = streamSpan(streamSpaces.outbox)
 

@@ -130,7 +130,7 @@ const schema = v.strictObject({
       v.strictObject({
         name: filled,
         sha256: v.pipe(v.string(), v.regex(/^[0-9a-f]{64}$/, 'must be 64 hexadecimal digits in lower case')),
-        scopes: v.pipe(v.array(v.picklist(['read', 'write', 'admin'])), v.minLength(1)),
+        scopes: v.pipe(v.array(v.picklist(['read', 'write', 'broker', 'admin'])), v.minLength(1)),
       }),
     ),
     [],

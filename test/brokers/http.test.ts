@@ -13,7 +13,7 @@ import { writerToken } from './servers/lattice.ts'
 import { password, userInfo } from './servers/launcher.ts'
 
 securitySuite('http', ({ server, connect }) => {
-  test('only an admin token is accepted', async () => {
+  test('a token without the broker scope is rejected', async () => {
     const anonymous = server().url.replace(`${userInfo}@`, '')
     await assert.rejects(connect(anonymous), { code: 'invalid_password' })
     await assert.rejects(connect(`${anonymous}&token=${writerToken}`), { code: 'insufficient_privilege' })

@@ -1,4 +1,4 @@
-/** The HTTP broker: routes for topics, which need the admin scope (docs/reference/http.md). */
+/** The HTTP broker: routes for topics, which need the scope `broker` or `admin` (docs/reference/http.md). */
 import type { Readable } from 'node:stream'
 import type { FastifyInstance, FastifyRequest } from 'fastify'
 import { DbError } from '../../base/index.ts'
@@ -37,7 +37,7 @@ export async function topicRoutes(app: FastifyInstance, { tokens, log, topics }:
   app.setErrorHandler((error, _request, reply) => sendError(error as Error, reply, log))
   app.addHook('onRequest', async ({ headers }) => {
     checkOrigin([], headers.origin, headers.host)
-    checkToken(tokens, tokenOf(headers.authorization), 'admin')
+    checkToken(tokens, tokenOf(headers.authorization), 'broker', 'admin')
   })
   const admit = concurrencyLimit(maxConcurrentAppends)
 

@@ -9,7 +9,7 @@ import { topicsPath } from '../../../src/io/topic-frames.ts'
 import { freePort } from '../../cluster/process-cluster.ts'
 import { type LaunchOptions, password, type Recipe, userInfo } from './launcher.ts'
 
-/** A token of a secure node that lacks the admin scope. */
+/** A token of a secure node that lacks the broker scope. */
 export const writerToken = 'writer-token'
 
 const sha256 = (token: string) => createHash('sha256').update(token).digest('hex')
@@ -17,7 +17,7 @@ const sha256 = (token: string) => createHash('sha256').update(token).digest('hex
 export async function lattice({ directory, tls }: LaunchOptions): Promise<Recipe> {
   const address = `127.0.0.1:${await freePort()}`
   const tokens = [
-    { name: 'peers', sha256: sha256(password), scopes: ['admin'] },
+    { name: 'peers', sha256: sha256(password), scopes: ['broker'] },
     { name: 'writer', sha256: sha256(writerToken), scopes: ['read', 'write'] },
   ]
   const security = tls && { tokens, httpTls: { certificate: tls.cert, key: tls.key } }

@@ -59,15 +59,25 @@ async function* recordsOf(store: SyncStore, keys: readonly Uint8Array[]): AsyncG
   }
 }
 
-/** Applies the entries at or below `until`. Settings and erasures have timestamp 0. */
-export async function applyEventEntries(stores: EventStores, bytes: Uint8Array, until: number): Promise<void> {
+/**
+ * Applies the entries at or below `until`. Settings and erasures have timestamp 0.
+ * @param targets the stores that receive the entries of a store
+ */
+export async function applyEventEntries(
+  stores: EventStores,
+  bytes: Uint8Array,
+  until: number,
+  targets = (name: string): readonly string[] => [name],
+): Promise<void> {
   const records = new Map<string, Uint8Array[]>()
   for (const entry = new EntryReader(bytes); entry.next(); ) {
     if (entry.timestamp > until) continue
-    const name = Buffer.from(entry.key.subarray(1)).toString()
-    if (entry.key[0] === settingsEntry) await configure(stores, name, JSON.parse(Buffer.from(entry.value!).toString()))
-    else if (records.has(name)) records.get(name)!.push(entry.value!)
-    else records.set(name, [entry.value!])
+    for (const name of targets(Buffer.from(entry.key.subarray(1)).toString())) {
+      if (entry.key[0] === settingsEntry)
+        await configure(stores, name, JSON.parse(Buffer.from(entry.value!).toString()))
+      else if (records.has(name)) records.get(name)!.push(entry.value!)
+      else records.set(name, [entry.value!])
+    }
   }
   for (const [name, list] of records) {
     const { store } = (await stores.open(name))!

@@ -16,7 +16,8 @@ import { type Database, type DatabaseOptions, superuser } from '../session/datab
 import { within } from '../session/database/within.ts'
 import type { DatabaseService } from '../session/modules.ts'
 import type { SqlDatabase } from '../session-api.ts'
-import { restoreJob, restoreKind } from './restore-job.ts'
+import { restoreJob } from './restore-job.ts'
+import { restoreKind } from './table-restorer.ts'
 
 const schedulePollMs = 1_000
 /** How long a stopping cluster node waits for its last archive segment. */

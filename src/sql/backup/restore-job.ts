@@ -8,7 +8,6 @@ import {
   parseTime,
   planRestore,
   Repository,
-  type RestorePlan,
   readSteps,
   sourceId,
   storageOf,
@@ -37,8 +36,7 @@ import {
   tableObjects,
   withCurrentRoles,
 } from './restored-objects.ts'
-
-export const restoreKind = 'restore'
+import { type RestoreSource, restoreKind, tableRestorers } from './table-restorer.ts'
 
 export interface RestoreOptions {
   /** The database to restore, or the one that held `table`. Default: the session's. */
@@ -73,14 +71,9 @@ export async function restoreSpec(session: Session, location: string, json: stri
   return { spec: { kind: restoreKind, description, payload }, time: formatTime(timestamp) }
 }
 
-interface Source {
-  readonly repository: Repository
-  readonly plan: RestorePlan
-}
-
 /** Visits the writes to the storages in order: the snapshot, then the changes. Yields after each part. */
 async function* replay(
-  { repository, plan }: Source,
+  { repository, plan }: RestoreSource,
   storages: ReadonlySet<number>,
   visit: (entry: EntryReader) => void,
 ) {
@@ -95,7 +88,7 @@ async function* replay(
   }
 }
 
-async function readDefinitions(source: Source, name: string) {
+async function readDefinitions(source: RestoreSource, name: string) {
   const changes = new Map<string, StoredChange>()
   const counters = new Map<number, Uint8Array | undefined>()
   const visit = ({ key, value }: EntryReader): void => {
@@ -111,7 +104,11 @@ async function readDefinitions(source: Source, name: string) {
   return { backup: Catalog.empty(oid).with([...shared, ...stored.filter((c) => c.database === oid)]), counters }
 }
 
-function notInBackup(code: 'invalid_catalog_name' | 'undefined_table', object: string, { plan }: Source): DbError {
+function notInBackup(
+  code: 'invalid_catalog_name' | 'undefined_table',
+  object: string,
+  { plan }: RestoreSource,
+): DbError {
   return new DbError(code, `${object} did not exist at ${formatTime(plan.timestamp)}`, { hint: 'Choose another time.' })
 }
 
@@ -136,7 +133,7 @@ export function restoreJob(database: Database): JobKind {
           // The new object takes the job's id, so a job that is adopted after its commit finds it.
           const { id } = job.record
           if ((session.catalog.database(id) ?? session.catalog.relation(id)) !== undefined) return { tag: '' }
-          const { objects, storages } = define(session, job, source, definitions.backup)
+          const { objects, storages } = yield* define(session, job, source, definitions.backup)
           yield* copyRows(session, job, source, { ...definitions, objects, storages, isForeign })
           return { tag: '' }
         }),
@@ -145,25 +142,31 @@ export function restoreJob(database: Database): JobKind {
   }
 }
 
-function define(session: Session, { record }: Job, source: Source, backup: Catalog) {
+function* define(session: Session, { record }: Job, source: RestoreSource, backup: Catalog) {
   const { table: tableName, as } = record.payload as Payload
   const { catalog } = session
   const adopt = <D extends RestoredObject['descriptor']>(d: D) =>
     withCurrentRoles(d, backup, catalog, session.role) as D
-  const write = (objects: RestoredObject[], target: number, fixed: [number, number][]) => {
-    const adopted = objects.map((object) => ({ ...object, descriptor: adopt(object.descriptor) }))
-    return { objects, storages: renumberObjects(session, adopted, target, new Map(fixed)) }
+  function* write(found: RestoredObject[], schemas: Catalog, target: number, fixed: [number, number][]) {
+    const objects: RestoredObject[] = []
+    for (const object of found) {
+      const d = adopt(object.descriptor)
+      const defining = d.kind === 'relation' && tableRestorers.of(d).restore?.define?.(session, d, schemas)
+      objects.push({ ...object, descriptor: defining ? yield* defining : d })
+    }
+    return { objects, storages: renumberObjects(session, objects, target, new Map(fixed)) }
   }
   if (tableName === undefined) {
     if (Buffer.byteLength(as) > 63) throw new DbError('name_too_long', `the name "${as}" is longer than 63 bytes`)
     if (catalog.databaseNamed(as)) throw new DbError('duplicate_database', `database "${as}" already exists`)
     const objects = databaseObjects(backup)
     session.change('database', record.id, { ...adopt(backup.database(backup.databaseOid)!), oid: record.id, name: as })
-    return write(objects, record.id, [])
+    return yield* write(objects, backup, record.id, [])
   }
   const [from, to] = [qualified(tableName), qualified(as)]
   const table = backup.relationNamed(backup.schemaNamed(from.schema ?? 'public')?.oid ?? 0, from.name)
-  if (table?.relkind !== 'r') throw notInBackup('undefined_table', `table "${tableName}"`, source)
+  if (table === undefined || (table.relkind !== 'r' && tableRestorers.of(table).restore === undefined))
+    throw notInBackup('undefined_table', `table "${tableName}"`, source)
   const schemaName = to.schema ?? from.schema ?? 'public'
   const schema = catalog.schemaNamed(schemaName)?.oid
   if (schema === undefined) throw new DbError('invalid_schema_name', `schema "${schemaName}" does not exist`)
@@ -171,7 +174,7 @@ function define(session: Session, { record }: Job, source: Source, backup: Catal
   for (const { descriptor: d } of objects)
     if ('schema' in d && (catalog.relationNamed(schema, d.name) ?? catalog.typeNamed(schema, d.name)))
       throw new DbError('duplicate_table', `relation "${d.name}" already exists`, { hint: 'Choose another name.' })
-  return write(objects, session.databaseOid, [[table.oid, record.id]])
+  return yield* write(objects, catalog, session.databaseOid, [[table.oid, record.id]])
 }
 
 interface Copy extends Awaited<ReturnType<typeof readDefinitions>> {
@@ -180,7 +183,7 @@ interface Copy extends Awaited<ReturnType<typeof readDefinitions>> {
   readonly isForeign: boolean
 }
 
-function* copyRows(session: Session, job: Job, source: Source, copy: Copy): Steps {
+function* copyRows(session: Session, job: Job, source: RestoreSource, copy: Copy): Steps {
   const { backup, counters, objects, storages } = copy
   const tx = session.transaction()
   const keyless = objects.flatMap(({ descriptor: d }) =>
@@ -220,4 +223,11 @@ function* copyRows(session: Session, job: Job, source: Source, copy: Copy): Step
     tx.put(sequenceKey(to), Buffer.from(counter))
     session.sequences.load(to, counter)
   }
+  const progress = async (more: number): Promise<void> => {
+    job.signal.throwIfAborted()
+    await job.save({ phase: 'copying rows', rows: (rows += more) })
+  }
+  const all = objects.flatMap(({ descriptor }) => (descriptor.kind === 'relation' ? descriptor : []))
+  for (const [{ restore }, relations] of Map.groupBy(all, (relation) => tableRestorers.of(relation)))
+    if (restore?.copyRows) yield* restore.copyRows(session, { ...source, backup, relations, storages, progress })
 }

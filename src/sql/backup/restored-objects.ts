@@ -4,9 +4,9 @@ import { usesOf } from '../bind/dependencies.ts'
 import type { Catalog, Change } from '../catalog/catalog.ts'
 import type { Descriptor, RelationDescriptor } from '../catalog/descriptors.ts'
 import { formatAcl, parseAcl } from '../catalog/privileges.ts'
-import { replicationOf, supports } from '../catalog/table-traits.ts'
 import { objectsOf } from '../ddl/database/copy-database.ts'
 import { firstUserOid } from '../types/oids.ts'
+import { tableRestorers } from './table-restorer.ts'
 
 export type RestoredObject = Change & { readonly descriptor: Descriptor }
 
@@ -16,11 +16,7 @@ export const fullRestoreHint = 'Restore the backup to a directory, and copy from
 const linkOption = /^(replication|conflict|stream_name|publish\.to|apply\.from)=/
 
 function detached(relation: RelationDescriptor): RelationDescriptor {
-  if (replicationOf(relation) !== 'stream' && !supports(relation, 'rewrite'))
-    throw new DbError('feature_not_supported', `cannot restore "${relation.name}" into a running cluster`, {
-      detail: 'Quorum tables, local tables and continuous views are stored outside the transactional store.',
-      hint: fullRestoreHint,
-    })
+  if (tableRestorers.of(relation).restore !== undefined) return relation
   const options = relation.options?.filter((option) => !linkOption.test(option))
   const unlinked = { streamName: undefined, versionStorage: undefined, options: options?.length ? options : undefined }
   return { ...relation, ...unlinked }
@@ -33,7 +29,7 @@ export function databaseObjects(backup: Catalog): RestoredObject[] {
   )
 }
 
-/** The table with its partitions, indexes, owned sequences and row types. Foreign keys, triggers and rules are omitted. */
+/** The table with its partitions, companions, indexes, owned sequences and row types. Foreign keys, triggers and rules are omitted. */
 export function tableObjects(
   backup: Catalog,
   table: RelationDescriptor,
@@ -43,7 +39,7 @@ export function tableObjects(
     r,
     ...(r.partitioning?.parts ?? []).flatMap((part) => withParts(backup.relationOf(part))),
   ]
-  const tables = withParts(table)
+  const tables = [...withParts(table), ...(tableRestorers.of(table).restore?.companions?.(table, backup) ?? [])]
   const sequences = [...backup.relations()].filter((r) => tables.some(({ oid }) => oid === r.sequence?.ownedTable))
   const types = tables.flatMap(({ rowType }) => [rowType, backup.type(rowType)?.array])
   const oids = new Set([...[...tables, ...sequences].flatMap((r) => [r.oid, ...r.indexes]), ...types])

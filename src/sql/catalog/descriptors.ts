@@ -292,7 +292,7 @@ export interface RelationDescriptor extends Named {
   readonly view?: Query
   /** A materialized view that was made or refreshed WITH NO DATA: it cannot be read. */
   readonly unpopulated?: boolean
-  /** A continuous view's name in the event database, when a view of another SQL database has the usual one. */
+  /** A continuous view's name in the event database, when the usual one is taken; or a restored local table's event database. */
   readonly eventView?: string
   /** A stream table's name among the peers. It stays when the table's database is renamed. */
   readonly streamName?: string

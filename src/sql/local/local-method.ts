@@ -20,6 +20,7 @@ import { LocalService } from './local-service.ts'
 import { LocalSession, requireLocal } from './local-session.ts'
 import { isContinuousView, isMerging, storeName } from './local-table.ts'
 import { withMissingValues } from './pending-key.ts'
+import { continuousRestore, localRestore } from './restore.ts'
 import { restoresDefaultKey, settlePendingKey, suspendKey } from './restored-key.ts'
 
 const eventBacked = {
@@ -68,6 +69,7 @@ const localMethod: TableMethod = {
   estimateRows: (context, table) =>
     findParticipant(context, LocalSession)?.tables.countOf(storeName(context.catalog, table)),
   checkModify: checkLocalChange,
+  restore: localRestore,
   writer: (options, catalog) =>
     new LocalRowWriter(
       { ...options, indexes: [], unordered: [], exclusions: [] },
@@ -108,6 +110,7 @@ const continuousMethod: TableMethod = {
   capabilities: new Set(['createAs', 'alter', 'offline']),
   owns: (relation) => isContinuousView(relation) && replicationOf(relation) === 'consensus',
   readsSources: true,
+  restore: continuousRestore,
   estimateRows: () => undefined,
   writer({ access }) {
     throw new DbError('wrong_object_type', `cannot change materialized view "${access.descriptor.name}"`)

@@ -57,6 +57,10 @@ export class LocalTables {
     this.#events.checkName(name)
   }
 
+  databases(): ReturnType<SqlEvents['databases']> {
+    return this.#events.databases()
+  }
+
   isUnused(name: string): Promise<boolean> {
     return this.#events.isUnused(name)
   }

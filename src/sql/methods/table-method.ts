@@ -1,13 +1,14 @@
 /** Table methods: one for each replication mode. The rest of the SQL layer asks the method and never tests for a mode. */
 
 import { DbError } from '../../base/index.ts'
+import { type TableRestorer, tableRestorers } from '../backup/table-restorer.ts'
 import { tableTraits } from '../catalog/table-traits.ts'
 import { type TableExplainer, tableExplainers } from '../commands/explain-consistency.ts'
 import { type TableDefiner, tableDefiners } from '../ddl/table-hooks.ts'
 import { type TablePlanner, tablePlanners } from '../plan/table-planner.ts'
 import type { ServiceFactory } from '../session/modules.ts'
 
-export interface TableMethod extends TablePlanner, TableDefiner, TableExplainer {
+export interface TableMethod extends TablePlanner, TableDefiner, TableExplainer, TableRestorer {
   /** Creates the method's state on a node. The service supplies each session's transaction participant. */
   readonly service?: ServiceFactory
 }
@@ -20,7 +21,8 @@ export function registerTableMethod(method: TableMethod): void {
   if (methods.some(({ name }) => name === method.name))
     throw new DbError('duplicate_object', `table method "${method.name}" already exists`)
   methods.push(method)
-  for (const layer of [tableTraits, tablePlanners, tableDefiners, tableExplainers]) layer.all.push(method)
+  for (const layer of [tableTraits, tablePlanners, tableDefiners, tableExplainers, tableRestorers])
+    layer.all.push(method)
 }
 
 export function tableMethodServices(): ServiceFactory[] {

@@ -9,6 +9,7 @@ import { QuorumService } from './quorum-service.ts'
 import { QuorumSession } from './quorum-session.ts'
 import { hasQuorumMode, replicasOfTable } from './quorum-table.ts'
 import { QuorumWriter } from './quorum-writer.ts'
+import { quorumRestore } from './restore.ts'
 import { checkQuorumModify } from './statement-rules.ts'
 import { registerTokenFunction } from './token-function.ts'
 
@@ -32,6 +33,7 @@ const quorumMethod: TableMethod = {
   paths: quorumPaths,
   consistency: quorumReport,
   checkModify: checkQuorumModify,
+  restore: quorumRestore,
   writer: (options) => new QuorumWriter(options),
 }
 

@@ -1,5 +1,7 @@
 /** Keeps a node's quorum replica in line with the catalog: rings, secondary indexes, and the space of dropped tables. */
+import { isFinished } from '../../jobs/index.ts'
 import { type IndexDefinition, Loop } from '../../replication/quorum/index.ts'
+import { restoreKind } from '../backup/table-restorer.ts'
 import type { Catalog, Change } from '../catalog/catalog.ts'
 import type { RelationDescriptor } from '../catalog/descriptors.ts'
 import type { SqlQuorum } from '../quorum-port.ts'
@@ -97,9 +99,13 @@ export class QuorumService implements DatabaseService {
   }
 
   async #maintain(): Promise<void> {
-    const { sync, io } = this.#database
+    const { sync, io, jobs } = this.#database
     const { replica } = this.quorum.node
     for (const replicas of new Set(this.#tables.map(replicasOfTable))) await this.quorum.loadRing(replicas)
+    if (sync?.isCurrent() === false) return
+    // A restore writes rows long before it commits their table.
+    if (this.#unnamedSince.size > 0 && (await jobs.list()).some((job) => job.kind === restoreKind && !isFinished(job)))
+      this.#unnamedSince.clear()
     if (sync?.isCurrent() === false) return
     const named = new Set(this.#tables.map(({ storage }) => storage))
     const now = io.clock.monotonicMicros()

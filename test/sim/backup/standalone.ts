@@ -4,9 +4,9 @@ import { SessionClient } from '../../../src/client/session-client.ts'
 import type { Io } from '../../../src/io/index.ts'
 import { openDatabase } from '../../../src/node/database.ts'
 
-export async function openSimulated(io: Io, directory: string) {
+export async function openSimulated(io: Io, directory: string, name = 'lattice') {
   const { database, opened, close: onClose, events } = await openDatabase({ io, directory })
-  const connect = async () => new EmbeddedChannel(io, database, 'lattice', 'lattice', '')
+  const connect = async () => new EmbeddedChannel(io, database, 'lattice', name, '')
   const db = new SessionClient({ io, connect, maxSessions: 2, onClose })
   const sleep = (ms: number) => new Promise<void>((done) => io.tasks.after(ms, done))
   const column = async (text: string) => (await db.query(text)).rows.map((row) => Object.values(row)[0])

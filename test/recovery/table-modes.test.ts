@@ -1,0 +1,67 @@
+/** Quorum tables, local tables and continuous views are restored under new names into a running cluster. */
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { backupServiceOf } from '../../src/sql/backup/backup-service.ts'
+import { simCluster, simIo } from '../../src/testing/index.ts'
+import { openSimulated } from '../sim/backup/standalone.ts'
+
+const restore = (options: object) => `select lattice_restore('s3://b/c', '${JSON.stringify(options)}')`
+
+test('DROP TABLE is undone for every table method', async () => {
+  await using cluster = await simCluster({ nodes: 3, callTimeout: '120s' })
+  const run = async (...statements: string[]) => {
+    for (const text of statements) await cluster.connect(2).query(text)
+  }
+  const rows = async (text: string) =>
+    (await cluster.connect(3).query(text)).rows.map((row) => Object.values(row).join(' '))
+  await run(
+    `create table q (p int, c int, v text, n bigint, primary key (p, c)) with (replication = quorum, "merge.n" = 'counter')`,
+    'create index on q (v)',
+    "insert into q select p, c, 'old', 1 from generate_series(1, 2) p, generate_series(1, 3) c",
+    "update q set v = 'new', n = n + 4 where p = 1 and c = 1",
+    'delete from q where p = 1 and c = 2',
+    'delete from q where p = 2',
+    'create table l (v int) with (replication = local)',
+    'create materialized view totals with (continuous) as select v, count(*) as n from l group by v',
+    'insert into l (v) values (1), (1), (2)',
+    `create table m (id text primary key, n bigint) with (replication = local, "merge.n" = 'counter')`,
+    "insert into m values ('a', 2)",
+  )
+  await cluster.advance('2s')
+  await run("select lattice_backup('s3://b/c')", 'insert into l (v) values (3)', 'drop table q, l, m cascade')
+  await cluster.advance('30s')
+  await run(...['q', 'm'].map((table) => restore({ table, as: table })), restore({ table: 'l', as: 'k' }))
+  await run(restore({ table: 'totals', as: 'sums' }))
+  await run('update q set n = n + 1 where p = 1 and c = 1', 'update m set n = n + 1', 'insert into k (v) values (2)')
+  await cluster.advance('30s')
+  assert.deepEqual(await rows('select * from q order by p, c'), ['1 1 new 6', '1 3 old 1'])
+  assert.deepEqual(await rows("select c from q where v = 'new'"), ['1'])
+  assert.deepEqual(await rows('select * from m'), ['a 3'])
+  assert.deepEqual(await rows('select * from k_totals order by v'), ['1 2', '2 2'])
+  assert.deepEqual(await rows('select * from sums order by v'), ['1 2', '2 1'])
+})
+
+test('a slow restore of a database keeps its quorum rows, and shares no events with the original', async () => {
+  const { io, run } = simIo(1)
+  await run(async () => {
+    const { db, database, column, sleep } = await openSimulated(io, '/data')
+    backupServiceOf(database).stores.batchBytes = 1_000
+    await db.script(`
+      create table q (v int primary key) with (replication = quorum); create table l (v int) with (replication = local);
+      create materialized view totals with (continuous) as select v, count(*) as n from l group by v`)
+    await db.script('insert into q select generate_series(1, 2500); insert into l (v) values (1)')
+    await db.backup('s3://b/c')
+    // A small heap forces several passes, and slow writes outlast the grace period of unnamed tables.
+    const { writes } = backupServiceOf(database).stores.quorum!.node
+    const write = writes.write.bind(writes)
+    writes.write = (...args) => sleep(15_000).then(() => write(...args))
+    Object.defineProperty(io.tasks, 'heapBytes', { value: 2_000_000 })
+    await db.query(restore({ database: 'lattice', as: 'copy' }))
+    await db.query('insert into l (v) values (2)')
+    assert.deepEqual(await column('select v from totals order by v'), [1, 2])
+    await db.close()
+    const copy = await openSimulated(io, '/data', 'copy')
+    assert.deepEqual(await copy.column('select count(*)::int from q'), [2500])
+    assert.deepEqual(await copy.column('select v from totals'), [1])
+  })
+})

@@ -10,6 +10,7 @@ import { collect, partsInFlight, pipelined } from './repository/pipeline.ts'
 import { Repository, type RepositoryOptions } from './repository/repository.ts'
 import { sourceId, updateState } from './state.ts'
 import type { Batch } from './stream/entries.ts'
+import { quorumReadUntil } from './stream/quorum-entries.ts'
 import { type ChangePosition, ChangeReader } from './stream/read-changes.ts'
 import { keepChanges } from './stream/retained-changes.ts'
 import type { NodeStores } from './stream/source.ts'
@@ -22,6 +23,7 @@ const idleSegmentMicros = 30_000_000
 const protectMicros = 5_000_000
 /** After a longer outage the archive has a gap and restarts from a full backup. */
 const maxOutageMs = 86_400_000
+const maxUnreadMicros = (maxOutageMs / 2) * 1000
 
 export interface ArchiveOptions extends RepositoryOptions {
   readonly location: string
@@ -124,7 +126,7 @@ export class Archiver {
       return this.#closeReader()
     this.#archived = timestamp
     this.#isNewChain = false
-    if (timestamp - this.#protected >= protectMicros) await this.#protect(repository, timestamp)
+    if (timestamp - this.#protected >= protectMicros) await this.#protect(repository, { timestamp, positions })
   }
 
   /** Continues the chain if its history still exists, and otherwise starts a new one from a backup. */
@@ -134,9 +136,9 @@ export class Archiver {
       return at === undefined ? undefined : repository.readManifest(prefix, at)
     }
     const tail = await newest(prefixes.archive)
-    if (tail !== undefined && (await this.#canContinue(repository, tail.timestamp))) return tail
+    if (tail !== undefined && (await this.#canContinue(repository, tail))) return tail
     // An older backup is no use: quorum tables may have purged tombstones since.
-    await this.#protect(repository, await this.#host.stores.store.feed.now())
+    await this.#protect(repository, { timestamp: await this.#host.stores.store.feed.now(), positions: {} })
     await this.#host.backUp()
     const base = (await newest(prefixes.backup))!
     this.#archived = base.timestamp
@@ -144,10 +146,11 @@ export class Archiver {
     return base
   }
 
-  async #canContinue(repository: Repository, at: Timestamp): Promise<boolean> {
+  async #canContinue(repository: Repository, tail: ChangePosition): Promise<boolean> {
+    const at = tail.timestamp
     if (this.#host.stores.store.wallMicros() - at > maxOutageMs * 1000) return false
     try {
-      await this.#protect(repository, at)
+      await this.#protect(repository, tail)
     } catch (error) {
       if (error instanceof DbError && error.code === 'snapshot_too_old') return false
       throw error
@@ -156,9 +159,11 @@ export class Archiver {
     return true
   }
 
-  async #protect(repository: Repository, at: Timestamp): Promise<void> {
+  async #protect(repository: Repository, { timestamp, positions }: ChangePosition): Promise<void> {
+    // Replicas that are out of reach must keep their tombstones, but not for so long that the protection lapses.
+    const at = Math.min(timestamp, Math.max(quorumReadUntil(positions), timestamp - maxUnreadMicros))
     await keepChanges(this.#host.stores.store, `archive ${repository.id}`, at, maxOutageMs)
-    this.#protected = at
+    this.#protected = timestamp
   }
 
   #closeReader(): void {

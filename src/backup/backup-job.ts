@@ -1,6 +1,6 @@
 /**
  * The backup job. A full backup reads a snapshot and resumes from a progress object at the destination. An incremental one
- * reads the change feed since the newest backup, and starts over after an interruption.
+ * reads the change feed since the newest backup, compares the quorum tables with their copies, and starts over after an interruption.
  */
 import { DbError, type Timestamp } from '../base/index.ts'
 import { redactLocation } from '../io/index.ts'
@@ -14,10 +14,11 @@ import {
   type JobSpec,
 } from '../jobs/index.ts'
 import type { BackupOptions } from './options.ts'
+import { diffQuorumRows } from './quorum-diff.ts'
 import { currentFormats, type Manifest, nameOf, type Part, prefixes } from './repository/manifest.ts'
 import { collect, partsInFlight, pipelined } from './repository/pipeline.ts'
 import { Repository } from './repository/repository.ts'
-import { readChain } from './repository/restore-plan.ts'
+import { quorumChain, readChain } from './repository/restore-plan.ts'
 import { applyRetention } from './repository/retention.ts'
 import { sourceId } from './state.ts'
 import type { Batch } from './stream/entries.ts'
@@ -139,9 +140,9 @@ class BackupRun {
   }
 
   async #write({ snapshot }: Checkpoint): Promise<Timestamp> {
-    const parent = snapshot === undefined ? await this.#findParent() : undefined
-    const content = await (parent ? this.#writeIncremental(parent) : this.#writeFull(snapshot)).catch(async (error) => {
-      if (!hasCode(error, 'snapshot_too_old')) throw error
+    const chain = snapshot === undefined ? await this.#findChain() : undefined
+    const content = await (chain ? this.#writeIncremental(chain) : this.#writeFull(snapshot)).catch(async (error) => {
+      if (!hasCode(error, 'snapshot_too_old') && !(chain && hasCode(error, 'data_corrupted'))) throw error
       return this.#writeFull(undefined)
     })
     const rows = content.parts.reduce((sum, { count }) => sum + count, 0)
@@ -151,8 +152,8 @@ class BackupRun {
     return content.timestamp
   }
 
-  /** Returns the newest backup if an incremental one can continue it. */
-  async #findParent(): Promise<Manifest | undefined> {
+  /** Returns the newest backup's chain if an incremental one can continue it. */
+  async #findChain(): Promise<Manifest[] | undefined> {
     const { full, fullEvery = defaultFullEvery } = this.#options
     const newest = (await this.#repository.timestamps(prefixes.backup)).at(-1)
     if (full || newest === undefined) return undefined
@@ -160,7 +161,7 @@ class BackupRun {
       const chain = await readChain(this.#repository, newest)
       const present = new Set(await this.#repository.names(prefixes.backupPart))
       const isWhole = chain.every(({ parts }) => parts.every(({ name }) => present.has(name)))
-      return isWhole && chain.length < fullEvery ? chain.at(-1) : undefined
+      return isWhole && chain.length < fullEvery ? chain : undefined
     } catch (error) {
       if (!hasCode(error, 'data_corrupted', 'undefined_file')) throw error
       return undefined
@@ -185,10 +186,12 @@ class BackupRun {
       const progress: Progress = { parts, positions, lastKey: Buffer.from(lastKey).toString('hex') }
       await this.#repository.writeJson(progressName, progress)
     }
-    return { kind: 'full', after: 0, timestamp: at, positions, parts }
+    return { kind: 'full', after: 0, timestamp: at, positions, quorumRows: 'all', parts }
   }
 
-  async #writeIncremental(parent: Manifest): Promise<Omit<Manifest, 'formats'>> {
+  async #writeIncremental(chain: readonly Manifest[]): Promise<Omit<Manifest, 'formats'>> {
+    const parent = chain.at(-1)!
+    const repository = this.#repository
     const stores = this.#stores
     const { pace } = this.#throttle
     await stores.store.feed.protect(protectionOf(this.#job.record), parent.timestamp, Number.MAX_SAFE_INTEGER)
@@ -196,15 +199,16 @@ class BackupRun {
     const started = await stores.store.feed.now()
     const reader = new ChangeReader(stores, parent)
     const parts: Part[] = []
-    // Replicas purge the tombstones of quorum tables within seconds, so those tables are copied whole.
+    const quorumRows = parent.quorumRows === undefined ? 'all' : 'changed'
     async function* batches(): AsyncGenerator<Batch> {
       yield* reader.commits(pace)
-      yield* readQuorumTables(stores, reader.positions, pace)
+      const scan = readQuorumTables(stores, reader.positions, pace)
+      yield* quorumRows === 'all' ? scan : diffQuorumRows(scan, repository, quorumChain(chain), stores.batchBytes)
       yield* readEvents(stores, reader.positions)
     }
     await collect(this.#upload(started, batches(), parts)).finally(() => reader.close())
     const { timestamp, positions } = reader
-    return { kind: 'incremental', after: parent.timestamp, timestamp, positions, parts }
+    return { kind: 'incremental', after: parent.timestamp, timestamp, positions, quorumRows, parts }
   }
 
   /** Stores the batches and appends their parts in order, yielding after each. */

@@ -19,6 +19,8 @@ export interface Manifest {
   readonly after: Timestamp
   readonly timestamp: Timestamp
   readonly positions: Positions
+  /** Set if a backup's quorum rows are in key order: all rows, or the differences from the backups that it continues. */
+  readonly quorumRows?: 'all' | 'changed'
   /** The versions of the disk formats that the writer used. */
   readonly formats: Readonly<Record<string, number>>
   readonly parts: readonly Part[]

@@ -29,6 +29,11 @@ export async function readChain(repository: Repository, at: Timestamp): Promise<
   return chain
 }
 
+/** Returns the backups at the end of a chain that together hold its quorum rows. */
+export function quorumChain(chain: readonly Manifest[]): Manifest[] {
+  return chain.slice(chain.findLastIndex(({ quorumRows }) => quorumRows !== 'changed'))
+}
+
 /**
  * The index of the first segment that a restore from the backup reads. The segment before the backup's is included: its
  * quorum rows and events may have been read after the backup's.
@@ -47,13 +52,13 @@ export async function planRestore(repository: Repository, target?: Timestamp): P
   const { segments, reached } = await readSegments(repository, base, target)
   const timestamp = target ?? reached
   if (reached < timestamp) throw outsideArchive(timestamp, `the nearest earlier time is ${formatTime(reached)}`)
+  const quorumBackups = quorumChain(chain)
   const steps = [...chain, ...segments].flatMap((manifest) =>
     manifest.parts.flatMap((part): RestoreStep[] => {
       const isArchive = manifest.kind === 'archive'
       if (part.section === 'snapshot' || part.section === 'changes')
         return manifest.after < timestamp ? [{ part, after: isArchive ? base : 0, until: timestamp }] : []
-      // Every backup holds all quorum rows.
-      if (part.section === 'quorum' && !isArchive && manifest.timestamp !== base) return []
+      if (part.section === 'quorum' && !isArchive && !quorumBackups.includes(manifest)) return []
       // A quorum record replaces earlier ones, so it is the only trace of the writes before its round.
       const isWhole = part.section === 'quorum' ? manifest.timestamp <= timestamp : segments.length === 0 || !target
       return [{ part, after: -1, until: isWhole ? maxTimestamp : timestamp }]

@@ -1,10 +1,13 @@
 /** The rows of quorum tables as entries: the row's key, the time of its newest write, and its record. */
-import { DbError, storageIds } from '../../base/index.ts'
+import { DbError, storageIds, type Timestamp } from '../../base/index.ts'
 import {
   decodeRecord,
   type Entry,
   firstUnmet,
+  isCovered,
+  isPartitionKey,
   newestOf,
+  partitionKeyOf,
   type Ring,
   replicasOf,
   requestChanges,
@@ -19,6 +22,10 @@ import type { NodeStores, Positions, QuorumTables } from './source.ts'
 
 const pageRows = 1_000
 const positionOf = (node: number): string => `quorum ${node}`
+/** The wall time of the last read that reached a quorum of every range. */
+const lastCompleteRead = 'quorum time'
+/** A replica that reports a write this late may have missed later ones too. */
+const lateMicros = 1_000_000
 
 async function loadRings({ store, quorum }: NodeStores): Promise<Ring[]> {
   const counts: number[] = []
@@ -36,6 +43,21 @@ function liveNodes({ node }: QuorumTables, rings: readonly Ring[]): number[] {
   return live
 }
 
+/** Returns the error of a read at QUORUM, if some range has too few live replicas. */
+function missingQuorum({ node }: QuorumTables, rings: readonly Ring[], live: readonly number[]): DbError | undefined {
+  const isLive = (id: number) => live.includes(id)
+  for (const ring of rings) {
+    const unmet = firstUnmet(requirementsOf(ring, ring.placements, 'quorum', node.peers.self), isLive)
+    if (unmet !== undefined) return unmetLevel('quorum', unmet, isLive, 'read')
+  }
+  return undefined
+}
+
+/** Returns the time after which replicas that were out of reach may hold unread tombstones, or Infinity. */
+export function quorumReadUntil(positions: Positions): Timestamp {
+  return positions[lastCompleteRead] ?? Number.POSITIVE_INFINITY
+}
+
 function addEntries({ store }: NodeStores, builder: BatchBuilder, entries: readonly Entry[]): void {
   // An open counter shard ends in the future.
   const now = store.wallMicros()
@@ -43,7 +65,7 @@ function addEntries({ store }: NodeStores, builder: BatchBuilder, entries: reado
     if (record.length > 0) builder.add(key, Math.min(now, newestOf(decodeRecord(record))), record)
 }
 
-/** Reads all rows and tombstones at QUORUM. Throws connection_failure if a range has too few live replicas. */
+/** Reads all rows and tombstones at QUORUM, in key order. Throws connection_failure if a range has too few live replicas. */
 export async function* readQuorumTables(
   stores: NodeStores,
   positions: Positions,
@@ -53,11 +75,9 @@ export async function* readQuorumTables(
   if (rings.length === 0) return
   const { peers, reads } = stores.quorum!.node
   const live = liveNodes(stores.quorum!, rings)
-  for (const ring of rings) {
-    const isLive = (node: number) => live.includes(node)
-    const unmet = firstUnmet(requirementsOf(ring, ring.placements, 'quorum', peers.self), isLive)
-    if (unmet !== undefined) throw unmetLevel('quorum', unmet, isLive, 'read')
-  }
+  const error = missingQuorum(stores.quorum!, rings, live)
+  if (error !== undefined) throw error
+  positions[lastCompleteRead] = stores.store.wallMicros()
   const tables = new Map<number, number>()
   for (const node of live) {
     const page = await requestChanges(peers, node, Number.MAX_SAFE_INTEGER)
@@ -65,18 +85,49 @@ export async function* readQuorumTables(
     for (const { id, replicas } of page.tables) tables.set(id, replicas)
   }
   const builder = new BatchBuilder('quorum', stores.batchBytes)
-  for (const [id, replicas] of tables) {
+  for (const [id, replicas] of [...tables].sort((a, b) => a[1] - b[1] || a[0] - b[0])) {
     await stores.quorum!.loadRing(replicas)
     let rest: { start: Uint8Array; end: Uint8Array } | undefined = tableSpan(rowSpace, replicas, id)
+    let partition: Uint8Array | undefined
     while (rest !== undefined) {
-      const page = await reads.scan({ ...rest, partition: undefined, reverse: false, limit: pageRows }, 'quorum')
-      addEntries(stores, builder, page.entries)
+      const page = await reads.scan({ ...rest, partition, reverse: false, limit: pageRows }, 'quorum')
+      // The previous page may have come from replicas that had already purged these range tombstones.
+      const { parts: ranges } = decodeRecord(page.partition)
+      const isDeleted = ({ key, record }: Entry) => isCovered(ranges, key, decodeRecord(record))
+      addEntries(stores, builder, ranges.length === 0 ? page.entries : page.entries.filter((e) => !isDeleted(e)))
       if (builder.isFull) yield* builder.take()
       rest = page.rest
+      partition = rest && partitionKeyOf(page.entries.at(-1)!.key)
       await pace()
     }
   }
   yield* builder.take()
+}
+
+/**
+ * Replaces late records by a read at QUORUM. A replica that returns may report a row whose tombstone was read long ago,
+ * and is purged before the next backup. A restore from that backup would bring the row back.
+ */
+async function reconcileLate({ store, quorum }: NodeStores, entries: readonly Entry[]): Promise<Entry[]> {
+  const lateBefore = store.wallMicros() - lateMicros
+  const isLate = ({ record }: Entry): boolean => {
+    const { cells, timestamp } = decodeRecord(record)
+    return cells !== undefined && timestamp < lateBefore
+  }
+  const { late = [], fresh = [] } = Object.groupBy(entries, (entry) => (isLate(entry) ? 'late' : 'fresh'))
+  for (const group of Map.groupBy(late, ({ key }) => replicasOf(key)).values()) {
+    for (let at = 0; at < group.length; ) {
+      const rows = group.slice(at, at + pageRows)
+      // A partition's record precedes its rows, because range tombstones are purged last.
+      const keys = rows.flatMap(({ key }) => [partitionKeyOf(key), key].filter((k) => k !== undefined))
+      const records = await quorum!.node.reads.get(keys, 'quorum')
+      for (const [i, record] of records.entries()) {
+        fresh.push({ key: keys[i], record })
+        if (!isPartitionKey(keys[i])) at++
+      }
+    }
+  }
+  return fresh
 }
 
 /** Reads the changed rows of each live replica. A replica that is down keeps its position and is read when it returns. */
@@ -85,17 +136,21 @@ export async function* readQuorumChanges(stores: NodeStores, positions: Position
   if (rings.length === 0) return
   const { peers } = stores.quorum!.node
   const builder = new BatchBuilder('quorum', stores.batchBytes)
-  for (const node of liveNodes(stores.quorum!, rings)) {
+  const started = stores.store.wallMicros()
+  const live = liveNodes(stores.quorum!, rings)
+  const isComplete = missingQuorum(stores.quorum!, rings, live) === undefined
+  for (const node of live) {
     const after = positions[positionOf(node)] ?? 0
     let page = await requestChanges(peers, node, after)
     const { index } = page
     for (; ; page = await requestChanges(peers, node, after, page.next)) {
-      addEntries(stores, builder, page.entries)
+      addEntries(stores, builder, isComplete ? await reconcileLate(stores, page.entries) : page.entries)
       if (builder.isFull) yield* builder.take()
       if (page.next === undefined) break
     }
     positions[positionOf(node)] = index
   }
+  if (isComplete || positions[lastCompleteRead] === undefined) positions[lastCompleteRead] = started
   yield* builder.take()
 }
 

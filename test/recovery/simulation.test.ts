@@ -8,7 +8,7 @@ import { backupPlants } from '../sim/backup/plants.ts'
 import { runBackupSeed } from '../sim/backup/run.ts'
 
 test('restores equal the history under faults (npm run sim -- --workload backup --seed 1 --seconds 15)', async () => {
-  assert.deepEqual((await runBackupSeed('1', 15)).violations, [])
+  assert.deepEqual((await runBackupSeed({ seed: '1', seconds: 15 })).violations, [])
 })
 
 for (const { name } of backupPlants)

@@ -17,7 +17,6 @@
 import { type ChildProcess, fork } from 'node:child_process'
 import { availableParallelism } from 'node:os'
 import { join } from 'node:path'
-import { simulateBackups } from './backup/main.ts'
 import { simulateEvents } from './events/main.ts'
 import { describe } from './history.ts'
 import { simulations } from './simulations.ts'
@@ -34,8 +33,6 @@ const words = process.argv.slice(2)
 if (words[words.indexOf('--workload') + 1] === 'events') {
   const rest = words.toSpliced(words.indexOf('--workload'), 2)
   process.exitCode = await simulateEvents(parseOptions(rest))
-} else if (words[words.indexOf('--workload') + 1] === 'backup') {
-  process.exitCode = await simulateBackups(parseOptions(words.toSpliced(words.indexOf('--workload'), 2)))
 } else {
   const options = parseOptions(words)
   process.exitCode = options.seed === undefined ? await runMany(options) : await replay(options.seed, options)

@@ -1,4 +1,5 @@
 /** The simulations that `--workload` runs instead of the swarm. */
+import { runBackupSeed } from './backup/run.ts'
 import { runQuorumLossSeed } from './operations/quorum-loss.ts'
 import { runVersionGateSeed } from './operations/version-gate.ts'
 import { runQuorumSeed } from './quorum/run.ts'
@@ -7,6 +8,7 @@ import { runStreamSeed } from './stream/run.ts'
 export const simulations = {
   quorum: runQuorumSeed,
   stream: runStreamSeed,
+  backup: runBackupSeed,
   'quorum-loss': runQuorumLossSeed,
   'version-gate': runVersionGateSeed,
 }

@@ -33,6 +33,8 @@ if (import.meta.main) {
   plant(planted)
   const { runBackupSeed } = await import('./run.ts')
   process.exitCode = 1
-  for (let seed = 1; seed <= 5 && process.exitCode !== 0; seed++)
-    if (planted.guards.test((await runBackupSeed(String(seed), 6)).violations.join())) process.exitCode = 0
+  for (let seed = 1; seed <= 5 && process.exitCode !== 0; seed++) {
+    const { violations } = await runBackupSeed({ seed: String(seed), seconds: 6 })
+    if (violations.some(({ message }) => planted.guards.test(message))) process.exitCode = 0
+  }
 }

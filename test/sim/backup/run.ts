@@ -9,19 +9,15 @@ import { writeText } from '../../../src/io/index.ts'
 import { restoreDirectory } from '../../../src/node/restore.ts'
 import { backupServiceOf } from '../../../src/sql/backup/backup-service.ts'
 import { visitAll } from '../../../src/storage/index.ts'
-import { type SimCluster, simCluster } from '../../../src/testing/index.ts'
+import type { SimCluster } from '../../../src/testing/index.ts'
 import type { SimIo } from '../../../src/testing/sim-io.ts'
 import { LockOwner, type TransactionStore } from '../../../src/transaction/index.ts'
+import { runScenario, type Scenario } from '../operations/scenario.ts'
 import { openSimulated } from './standalone.ts'
 
 const [archive, backups, keyFile] = ['s3://sim/archive', 's3://sim/backups', '/backup.key']
 const accounts = 60
 const restores = 4
-
-export interface BackupSeedResult {
-  readonly violations: string[]
-  readonly summary: string
-}
 
 const ignore = (error: unknown): undefined => {
   if (!(error instanceof DbError)) throw error
@@ -50,28 +46,35 @@ async function contents(store: TransactionStore, at: number): Promise<string[]> 
 }
 
 class BackupSimulation {
-  readonly violations: string[] = []
+  readonly #scenario: Scenario
   readonly #cluster: SimCluster
   /** For each key of the quorum table: when its insert was acknowledged, and when its delete began and ended. */
   readonly #quorumRows = new Map<number, { inserted: number; deleting?: number; deleted?: number }>()
   #stopped = false
-  #faults = 0
   #restored = 0
 
   /** Whether nodes are encrypted and have a cold tier. */
   readonly #atRest: boolean
 
-  constructor(cluster: SimCluster, atRest: boolean) {
+  constructor(scenario: Scenario, atRest: boolean) {
     this.#atRest = atRest
-    this.#cluster = cluster
+    this.#scenario = scenario
+    this.#cluster = scenario.cluster
+  }
+
+  #fail(message: string): void {
+    this.#scenario.expect(false, 'backup', message)
   }
 
   get #now(): number {
     return this.#cluster.world.epochMicros + this.#cluster.world.nowMicros
   }
 
-  #query(text: string, values: unknown[] = []) {
-    return this.#cluster.connect(this.#cluster.random.pick(this.#cluster.alive)).query(text, values).catch(ignore)
+  async #query(text: string, values: unknown[] = []) {
+    const client = this.#cluster.connect(this.#cluster.random.pick(this.#cluster.alive))
+    const result = await client.query(text, values).catch(ignore)
+    if (result !== undefined) this.#scenario.counts.committed++
+    return result
   }
 
   async #startArchiver(node: number): Promise<void> {
@@ -82,7 +85,7 @@ class BackupSimulation {
   }
 
   async run(seconds: number): Promise<string> {
-    const cluster = this.#cluster
+    const { cluster, counts } = this.#scenario
     await cluster.connect(1).script(`
       select lattice_keep_history(3600);
       create table account (id int primary key, balance int); create index on account (balance);
@@ -94,7 +97,7 @@ class BackupSimulation {
     cluster.world.s3.onRequest = () =>
       cluster.random.chance(0.01) ? cluster.random.pick(['unavailable', 'lost-response'] as const) : undefined
     const workers = [this.#write(), this.#writeQuorum(), this.#backUp()]
-    for (const end = this.#now + seconds * 1e6; this.#now < end; this.#faults++) await this.#injectFault()
+    for (const end = this.#now + seconds * 1e6; this.#now < end; counts.faults++) await this.#injectFault()
     this.#stopped = true
     cluster.world.s3.onRequest = undefined
     await drive(cluster, Promise.all(workers))
@@ -107,7 +110,7 @@ class BackupSimulation {
       await this.#query("insert into log (note) values ('end')")
       await cluster.advance('1s')
     }
-    if (this.#now >= end + 60e6) this.violations.push('the archive did not catch up')
+    if (this.#now >= end + 60e6) this.#fail('the archive did not catch up')
     // Jobs of crashed nodes may still be running, and would expire backups during the checks.
     while (
       (await this.#query("select from lattice_jobs where kind = 'backup' and state = 'running'"))?.rows.length !== 0
@@ -116,7 +119,7 @@ class BackupSimulation {
       await cluster.advance('1s')
     }
     await drive(cluster, this.#checkAll())
-    return `${this.#faults} faults, ${this.#restored} restores${this.#atRest ? ', encrypted with a cold tier' : ''}`
+    return `${counts.faults} faults, ${this.#restored} restores${this.#atRest ? ', encrypted with a cold tier' : ''}`
   }
 
   async #write(): Promise<void> {
@@ -185,19 +188,16 @@ class BackupSimulation {
       const io = world.node(world.disk('restore'), 'restore')
       await writeText(io, keyFile, 'k'.repeat(32))
       const repository = await Repository.open(io, from, { keyFile: key })
-      this.violations.push(...(await verifyBackups(repository)).problems)
+      for (const problem of (await verifyBackups(repository)).problems) this.#fail(problem)
       const listing = await listBackups(repository)
       const times = listing.backups.slice(-2).map(({ time }) => parseTime(time))
-      if (from === archive && listing.archive.length !== 1)
-        this.violations.push(`${listing.archive.length} archive ranges`)
+      if (from === archive && listing.archive.length !== 1) this.#fail(`${listing.archive.length} archive ranges`)
       for (const range of listing.archive) {
         const [start, end] = [parseTime(range.from), parseTime(range.to)]
         for (let i = 0; i < restores; i++) times.push(start + random.below(end - start))
       }
       for (const at of times)
-        await this.#check(io, from, key, at).catch((error) =>
-          this.violations.push(`restore of ${from} at ${at}: ${error}`),
-        )
+        await this.#check(io, from, key, at).catch((error) => this.#fail(`restore of ${from} at ${at}: ${error}`))
     }
   }
 
@@ -223,11 +223,11 @@ class BackupSimulation {
   }
 }
 
-export async function runBackupSeed(seed: string, seconds: number): Promise<BackupSeedResult> {
+export function runBackupSeed({ seed, seconds }: { seed: string; seconds: number }) {
   const atRest = /[258]$/.test(seed)
   const storage = atRest ? { encrypted: true, coldAfterSeconds: 2 } : {}
-  await using cluster = await simCluster({ nodes: 3, seed, callTimeout: '300s', ...storage })
-  const simulation = new BackupSimulation(cluster, atRest)
-  const summary = await simulation.run(seconds)
-  return { violations: simulation.violations, summary }
+  return runScenario({ nodes: 3, seed, callTimeout: '300s', ...storage }, async (scenario) => {
+    await scenario.cluster.boot()
+    scenario.events.push(await new BackupSimulation(scenario, atRest).run(seconds))
+  })
 }

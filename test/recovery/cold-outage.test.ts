@@ -28,6 +28,12 @@ test('restarts, splits and snapshots survive an outage of the cold store', async
   await cluster.crash(1)
   await cluster.advance('15s')
   assert.deepEqual(cluster.alive, [2, 3, added])
+  await cluster.advance('30s')
+  const since = cluster.now
+  await cluster.advance('30s')
+  const failures = cluster.log.filter(({ event, at }) => event === 'snapshot-failed' && at > since)
+  const counts = [...Map.groupBy(failures, ({ fields }) => fields.partition).values()].map(({ length }) => length)
+  assert.ok(counts.length > 0 && Math.max(...counts) <= 3, `failed snapshots per partition in 30 s: ${counts}`)
   cluster.world.s3.onRequest = undefined
   await cluster.advance('10s')
   assert.deepEqual((await cluster.connect(added).query(count)).rows, [{ n: 6000 }])

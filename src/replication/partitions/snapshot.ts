@@ -39,6 +39,9 @@ const chunkBytes = 512 * 1024
 /** A follower that asks for nothing for so long has given up. */
 const idleMs = 30_000
 const requestMs = 10_000
+/** After a failure, the receiver ignores that leader's offers for a time that doubles between these bounds. */
+const minBackoffMs = 100
+const maxBackoffMs = 10_000
 
 interface Sending {
   readonly cursors: EngineCursor[]
@@ -162,6 +165,8 @@ export class SnapshotReceiver {
   /** One at a time: installing flushes and edits the manifest. */
   #queue: Promise<void> = Promise.resolve()
   readonly #fetching = new Set<PartitionReplica>()
+  /** By partition, because a move that times out starts over with a new replica. */
+  readonly #backoffs = new Map<number, { from: number; ms: number; untilMicros: number }>()
 
   constructor(host: Host) {
     this.#host = host
@@ -169,17 +174,25 @@ export class SnapshotReceiver {
 
   receive(replica: PartitionReplica, offer: { from: number; index: number; term: number }): void {
     if (this.#fetching.has(replica)) return
-    this.#fetching.add(replica)
     const { io } = this.#host
+    const { id } = replica.partition
+    const now = io.clock.monotonicMicros()
+    const last = this.#backoffs.get(id)
+    const backoff = last?.from === offer.from && now < last.untilMicros + maxBackoffMs * 1000 ? last : undefined
+    if (backoff !== undefined && now < backoff.untilMicros) return
+    this.#fetching.add(replica)
     this.#queue = this.#queue.then(async () => {
       try {
         if (!io.dead && !replica.removed) await this.#receive(replica, offer)
+        this.#backoffs.delete(id)
       } catch (error) {
         if (io.dead) return
+        const ms = backoff === undefined ? minBackoffMs : Math.min(maxBackoffMs, 2 * backoff.ms)
+        this.#backoffs.set(id, { from: offer.from, ms, untilMicros: io.clock.monotonicMicros() + ms * 1000 })
         // The leader offers again. What is not an operating condition is a bug and ends the node.
         if (!(error instanceof DbError) || error.code === 'io_error')
           io.fatal('a snapshot could not be installed', error)
-        else io.log.warn('snapshot-failed', { partition: replica.partition.id, error: error.message })
+        else io.log.warn('snapshot-failed', { partition: id, error: error.message, retryMs: ms })
         replica.installing = false
       } finally {
         this.#fetching.delete(replica)

@@ -10,6 +10,7 @@ import {
   join,
   type Link,
   liveMs,
+  meet,
   type PeerState,
   positionAfter,
   type Registry,
@@ -77,14 +78,19 @@ export class Connection {
       registry.live.some(({ heardMicros }) => heardMicros! < checkpointMicros + tickMs * 1000)
     )
       return 'catch-up'
-    this.#target ??= withoutEntry(
-      registry.live.reduce<Vector>(
-        (all, { id, heartbeat }) => join(all, [id, heartbeat!.head, ...heartbeat!.positions]),
-        [],
-      ),
-      replica.log.id,
-    )
-    return dominates(replica.progress.vector, this.#target) ? 'online' : 'catch-up'
+    this.#target ??= this.#reported()
+    const { vector } = replica.progress
+    // Changes that no live peer reports any more may be lost.
+    return dominates(vector, this.#target) || dominates(vector, meet(this.#target, this.#reported()))
+      ? 'online'
+      : 'catch-up'
+  }
+
+  /** Returns the other peers' changes that the live ones have. */
+  #reported(): Vector {
+    const { registry, replica } = this.#host
+    const vectors = registry.live.map(({ id, heartbeat }): Vector => [id, heartbeat!.head, ...heartbeat!.positions])
+    return withoutEntry(vectors.reduce(join, []), replica.log.id)
   }
 
   /** Sends the next heartbeat now. */

@@ -135,6 +135,7 @@ const own: Readonly<Record<string, readonly string[]>> = {
     '15063\tlattice_quarantine\t11\t0\t0\tf\tv\t6\tn',
     '15085\tlattice_backup_schedules\t11\t0\t0\tf\tv\t5\tn',
     '15086\tlattice_archives\t11\t0\t0\tf\tv\t4\tn',
+    '15087\tlattice_standby\t11\t0\t0\tf\tv\t5\tn',
   ],
   pg_attribute: [
     '15004\tid\t20\t8\t1\t0\t-1\tt\td\tp\tf\t0',
@@ -209,6 +210,11 @@ const own: Readonly<Record<string, readonly string[]>> = {
     '15086\tnode\t23\t4\t2\t0\t-1\tt\ti\tp\tf\t0',
     '15086\tarchived_until\t1184\t8\t3\t0\t-1\tt\td\tp\tf\t0',
     '15086\terror\t25\t-1\t4\t0\t-1\tf\ti\tx\tf\t100',
+    '15087\tsource\t25\t-1\t1\t0\t-1\tf\ti\tx\tf\t100',
+    '15087\tstate\t25\t-1\t2\t0\t-1\tf\ti\tx\tf\t100',
+    '15087\tcurrent_as_of\t1184\t8\t3\t0\t-1\tt\td\tp\tf\t0',
+    '15087\tlag_seconds\t701\t8\t4\t0\t-1\tt\td\tp\tf\t0',
+    '15087\terror\t25\t-1\t5\t0\t-1\tf\ti\tx\tf\t100',
   ],
 }
 

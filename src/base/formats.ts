@@ -38,6 +38,8 @@ export const formats = {
   /** The COLD file, and the stubs and objects of cold SSTables. */
   coldTier: { title: 'cold tier', current: 1, oldest: 1, media: ['feature'] },
   snappy: { title: 'Snappy block', current: 1, oldest: 1, media: ['feature'] },
+  /** The STANDBY file and a standby's position in its archive. */
+  standby: { title: 'standby', current: 1, oldest: 1, media: ['feature'] },
   /** The NODE and PEERS files. */
   identity: { title: 'node identity', current: 2, oldest: 1, media: ['disk'] },
   /** The FENCED and REPLACED files of recovery after quorum loss. */

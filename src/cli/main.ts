@@ -47,6 +47,8 @@ program
   .option('--peer-ca <file>', 'CA certificate of the cluster')
   .option('--archive <destination>', 'archive continuously to a directory or s3://bucket/prefix')
   .option('--archive-key-file <file>', 'file of 32 random bytes that encrypts the archive')
+  .option('--standby-of <destination>', "run as a read-only standby that follows a primary's archive")
+  .option('--standby-key-file <file>', 'key file of that archive')
   .option('--insecure', 'accept remote connections without TLS or passwords')
   .addOption(new Option('--log <level>', 'minimum log level').choices(['debug', 'info', 'warn', 'error', 'silent']))
   .action(async (options) => {
@@ -105,6 +107,17 @@ program
   })
 
 addBackupCommands(program)
+
+program
+  .command('promote')
+  .description('make a standby writable, after it has replayed all of the archive that it can reach')
+  .option('--url <url>', 'connection string of a superuser on the standby', 'postgres://lattice@127.0.0.1:7432/lattice')
+  .option('--primary <url>', 'planned switchover: first wait for all that this primary has committed')
+  .option('--timeout <seconds>', 'time limit of each wait', Number, 60)
+  .action(async (options) => {
+    const { runPromote } = await import('./promote-command.ts')
+    await runPromote(options)
+  })
 
 program
   .command('recover')

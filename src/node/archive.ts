@@ -7,8 +7,16 @@ import { backupServiceOf } from '../sql/backup/backup-service.ts'
 import type { SqlDatabase } from '../sql/index.ts'
 import type { NodeConfig } from './config.ts'
 
-/** Rejects a malformed destination or key file. An unreachable destination does not keep the node from serving. */
-export async function startArchive(io: Io, config: NodeConfig, database: SqlDatabase): Promise<void> {
+/**
+ * Rejects a malformed destination or key file. An unreachable destination does not keep the node from serving.
+ * @param promoted on a standby, which archives only after its promotion
+ */
+export async function startArchive(
+  io: Io,
+  config: NodeConfig,
+  database: SqlDatabase,
+  promoted?: Promise<void>,
+): Promise<void> {
   const { archive, archiveKeyFile, archiveCompression: compression } = config
   if (archive === undefined && archiveKeyFile !== undefined)
     throw new DbError('config_file_error', '--archive-key-file needs --archive')
@@ -17,5 +25,7 @@ export async function startArchive(io: Io, config: NodeConfig, database: SqlData
   const keyFile = archiveKeyFile && resolve(archiveKeyFile)
   openObjectStore(io, location)
   if (keyFile !== undefined) await readKeyFile(io, keyFile)
-  backupServiceOf(database).archive({ location, keyFile, compression })
+  const start = () => backupServiceOf(database).archive({ location, keyFile, compression })
+  if (promoted === undefined) start()
+  else void promoted.then(start)
 }

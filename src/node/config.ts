@@ -124,6 +124,10 @@ const schema = v.strictObject({
   archiveKeyFile: v.optional(filled),
   /** Compression of the archive: `zstd` or `none`. */
   archiveCompression: v.optional(v.picklist(['zstd', 'none']), 'zstd'),
+  /** The archive of a primary. The node runs as its read-only [standby](../../docs/operating/standby.md). */
+  standbyOf: v.optional(filled),
+  /** The key file of that archive. */
+  standbyKeyFile: v.optional(filled),
   /** Bearer tokens for [HTTP access](http.md#access). `printf %s TOKEN | sha256sum` computes the hash. */
   tokens: v.optional(
     v.array(
@@ -238,9 +242,10 @@ export async function readConfigFile(io: Io, path: string): Promise<Record<strin
   }
   const base = dirname(resolve(path))
   const out: Record<string, unknown> = { ...settings }
-  for (const name of ['data', 'socket', 'archiveKeyFile', 'init', 'keyFile', 'oldKeyFile'])
+  for (const name of ['data', 'socket', 'archiveKeyFile', 'standbyKeyFile', 'init', 'keyFile', 'oldKeyFile'])
     if (typeof out[name] === 'string') out[name] = resolve(base, out[name])
-  if (typeof out.archive === 'string' && !out.archive.includes('://')) out.archive = resolve(base, out.archive)
+  for (const name of ['archive', 'standbyOf'])
+    if (typeof out[name] === 'string' && !out[name].includes('://')) out[name] = resolve(base, out[name])
   const cold = out.cold as { location?: unknown } | null | undefined
   if (typeof cold?.location === 'string' && cold.location !== '')
     out.cold = { ...cold, location: coldLocation(cold.location, base) }

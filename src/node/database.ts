@@ -3,6 +3,7 @@
  *
  * Not here: doors (node.ts).
  */
+import type { StandbySource } from '../backup/standby/follower.ts'
 import { DbError } from '../base/index.ts'
 import type { Io } from '../io/index.ts'
 import { openDatabase as openSql, type SqlDatabase, type SqlStreams, type StreamOptions } from '../sql/index.ts'
@@ -11,6 +12,8 @@ import type { NodeEventDatabases } from './event-databases.ts'
 import { type OpenedQuorum, openQuorum, type QuorumConfig } from './quorum.ts'
 import { NodeSqlCluster } from './sql-cluster.ts'
 import { type EventOptions, NodeSqlEvents } from './sql-events.ts'
+import { Standby } from './standby.ts'
+import { prepareStandby } from './standby-directory.ts'
 import { type OpenedStore, openStore, type StoreOptions } from './store.ts'
 
 interface ModeOptions {
@@ -23,14 +26,21 @@ export interface OpenedDatabase {
   readonly streams: SqlStreams
   readonly opened: OpenedStore
   readonly quorum: OpenedQuorum
+  /** Set if the node started as a standby. */
+  readonly standby?: Standby
   /** Opened when first asked for: most programs that open a directory have no events. */
   events(): Promise<NodeEventDatabases>
   close(): Promise<void>
 }
 
 /** Raises what `openStore` raises. */
-export async function openDatabase(options: StoreOptions & EventOptions & ModeOptions): Promise<OpenedDatabase> {
-  const opened = await openStore(options)
+export async function openDatabase(
+  options: StoreOptions & EventOptions & ModeOptions & { readonly standbyOf?: StandbySource },
+): Promise<OpenedDatabase> {
+  const { standbyOf } = options
+  if (standbyOf !== undefined) await prepareStandby(options, standbyOf)
+  const opened = await openStore({ ...options, standby: standbyOf !== undefined })
+  const standby = standbyOf && new Standby(opened, options.directory!, standbyOf)
   try {
     const { io, directory } = options
     const events = new NodeSqlEvents(io, opened, options)
@@ -39,13 +49,31 @@ export async function openDatabase(options: StoreOptions & EventOptions & ModeOp
       streams,
       quorum,
       close: closeSql,
-    } = await openStandaloneSql({ io, directory, opened, events, quorum: options.quorum, streams: options.streams })
-    const close = async () => {
+    } = await openStandaloneSql({
+      io,
+      directory,
+      opened,
+      events,
+      quorum: options.quorum,
+      streams: options.streams,
+      recovery: standby,
+    })
+    const closeAboveStore = async () => {
+      await standby?.stop()
       await closeSql()
       await events.close()
+    }
+    await standby
+      ?.start(database, quorum, () => events.databases())
+      .catch(async (error) => {
+        await closeAboveStore()
+        throw error
+      })
+    const close = async () => {
+      await closeAboveStore()
       await opened.close()
     }
-    return { database, streams, opened, quorum, events: () => events.databases(), close }
+    return { database, streams, opened, quorum, standby, events: () => events.databases(), close }
   } catch (error) {
     await opened.close()
     throw error
@@ -54,7 +82,8 @@ export async function openDatabase(options: StoreOptions & EventOptions & ModeOp
 
 /** Starts SQL over a store and event databases that the caller closes afterwards. */
 export async function openStandaloneSql(
-  options: StoreOptions & ModeOptions & { readonly opened: OpenedStore; readonly events: NodeSqlEvents },
+  options: StoreOptions &
+    ModeOptions & { readonly opened: OpenedStore; readonly events: NodeSqlEvents; readonly recovery?: Standby },
 ): Promise<Pick<OpenedDatabase, 'database' | 'streams' | 'quorum' | 'close'>> {
   const { io, directory, opened, events } = options
   const temporaryDirectory = directory === undefined ? undefined : `${directory}/temporary`
@@ -67,6 +96,7 @@ export async function openStandaloneSql(
     events,
     quorum,
     streams: options.streams,
+    standby: options.recovery,
   })
   const close = async () => {
     await database.close()

@@ -12,6 +12,7 @@
 
 import { DbError } from '../base/index.ts'
 import type { Io } from '../io/index.ts'
+import { readOnlyStandby } from '../transaction/store.ts'
 import { type EventPort, PgServer } from '../wire/index.ts'
 import { formatAddress } from './address.ts'
 import { startArchive } from './archive.ts'
@@ -33,6 +34,8 @@ import { PrometheusMetrics } from './metrics.ts'
 import { registerNodeMetrics } from './node-metrics.ts'
 import { registerQuorumMetrics } from './quorum-metrics.ts'
 import type { EventOptions } from './sql-events.ts'
+import { registerStandbyMetrics } from './standby-metrics.ts'
+import { standbySource } from './standby-source.ts'
 import type { StoreOptions } from './store.ts'
 import { registerStreamMetrics } from './stream-metrics.ts'
 import { streamOptions } from './streams.ts'
@@ -119,8 +122,9 @@ class StartingNode {
     registerQuorumMetrics(metrics, opened.quorum.node)
     registerStreamMetrics(metrics, opened.streams)
     if (this.#member !== undefined) registerClusterMetrics(metrics, this.#member.opened)
-    if (!opened.database.startedFromCopy) await this.#options.prepare?.(opened)
-    await startArchive(io, config, opened.database)
+    if (opened.standby !== undefined) registerStandbyMetrics(metrics, opened.standby)
+    else if (!opened.database.startedFromCopy) await this.#options.prepare?.(opened)
+    await startArchive(io, config, opened.database, opened.standby?.promoted)
     this.#pg.serve(opened.database)
     this.#unready = undefined
     const millis = Math.round((io.clock.monotonicMicros() - this.#startedMicros) / 1000)
@@ -140,6 +144,7 @@ class StartingNode {
     const { io, failpoints, open } = this.#options
     const syncPeers = allowedPeers(this.#config)
     const streams = await streamOptions(this.#config)
+    const standbyOf = await standbySource(io, this.#config)
     if (open === undefined && (await isMember(io, this.#config))) {
       const ports = { pg: this.#pg!.port, http: this.#http!.port }
       this.#member = await openClusterDatabase({
@@ -158,6 +163,7 @@ class StartingNode {
       cacheBytes,
       engine,
       compaction,
+      standbyOf,
       failpoints,
       syncPeers,
       streams,
@@ -176,6 +182,9 @@ class StartingNode {
     return {
       get databases() {
         return serving()
+      },
+      requireWritable: () => {
+        if (this.#opened?.standby?.status() !== undefined) throw readOnlyStandby()
       },
       tasks,
       log,
@@ -239,6 +248,7 @@ class StartingNode {
       engine: opened?.engine.stats(),
       encryption: opened?.encryption?.status(),
       log: opened?.log?.stats(),
+      standby: this.#opened?.standby?.status(),
       ...(this.#member && clusterStatus(this.#member.opened)),
     }
   }

@@ -2,7 +2,7 @@
 import { changeHorizon } from '../backup/index.ts'
 import { DbError, type Timestamp } from '../base/index.ts'
 import type { Io } from '../io/index.ts'
-import { firstRing, Loop, QuorumNode, type QuorumSettings, type Ring } from '../replication/quorum/index.ts'
+import { firstRing, Loop, QuorumNode, type QuorumSettings, Ring } from '../replication/quorum/index.ts'
 import type { SqlQuorum } from '../sql/index.ts'
 import { outboxHorizon, QuorumOutbox, type TransactionStore, updateRing } from '../transaction/index.ts'
 import type { OpenedCluster } from './cluster.ts'
@@ -15,6 +15,8 @@ export interface QuorumConfig extends QuorumSettings {
 }
 
 export interface OpenedQuorum extends SqlQuorum {
+  /** Stores the rings that a standby adopted without a commit. */
+  storeRings(): Promise<void>
   close(): Promise<void>
 }
 
@@ -39,17 +41,20 @@ export async function openQuorum(
   const self = cluster?.host.nodeId ?? standaloneId
   const node = await QuorumNode.open({ ...config, io, self, engine, log, network, horizon: () => sealHorizon(store) })
   const controller = cluster && new RingController(cluster, node, config.capacity)
+  const newRing = (replicas: number) =>
+    firstRing(replicas, controller?.ringNodes([]) ?? [{ id: standaloneId, weight: 1, locality: {} }])
+  const storeRing = (replicas: number) =>
+    updateRing(store, replicas, (stored) => (stored ? undefined : newRing(replicas)))
   const loadRing = async (replicas: number): Promise<Ring> => {
-    if (node.replica.ring(replicas) === undefined) {
-      const nodes = controller?.ringNodes([]) ?? [{ id: standaloneId, weight: 1, locality: {} }]
-      await node.replica.adopt(
-        await updateRing(store, replicas, (stored) => (stored ? undefined : firstRing(replicas, nodes))),
-      )
-    }
+    if (node.replica.ring(replicas) === undefined)
+      await node.replica.adopt(store.standby ? new Ring(newRing(replicas)) : await storeRing(replicas))
     return node.replica.ring(replicas)!
   }
+  const storeRings = async (): Promise<void> => {
+    for (const replicas of [...node.replica.keyspaces.keys()]) await storeRing(replicas)
+  }
   const outbox = new QuorumOutbox(store, node, loadRing)
-  const leads = (): boolean => controller?.leads ?? true
+  const leads = (): boolean => controller?.leads ?? !store.standby
   const loops = [
     new Loop(io, 1_000, async () => void (leads() && (await controller?.run()))),
     new Loop(io, 5_000, async () => void (leads() && (await outbox.recover()))),
@@ -63,11 +68,13 @@ export async function openQuorum(
     // In a cluster these may be waiting for a majority, and end with the transport.
     if (cluster === undefined) await Promise.all(stopped)
   }
-  return { node, outbox, loadRing, close }
+  return { node, outbox, loadRing, storeRings, close }
 }
 
 /** Replicas keep the tombstones that an outbox entry may still need or that an archive has not read. */
 async function sealHorizon(store: TransactionStore): Promise<Timestamp | undefined> {
+  // A standby may yet receive writes of any age.
+  if (store.standby) return undefined
   try {
     const [outbox, archived] = await Promise.all([outboxHorizon(store), changeHorizon(store)])
     return outbox && Math.min(outbox, archived)

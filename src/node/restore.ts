@@ -7,12 +7,16 @@
 import {
   applyEventEntries,
   applyQuorumEntries,
+  BatchBuilder,
   EngineLoader,
+  firstSegmentFor,
   planRestore,
+  prefixes,
   Repository,
   type RestorePlan,
   readSteps,
 } from '../backup/index.ts'
+import { encodePosition, positionKey } from '../backup/standby/position.ts'
 import { DbError, type Timestamp } from '../base/index.ts'
 import { type Io, writeText } from '../io/index.ts'
 import { reserveRestoredIds } from '../sql/backup/identifiers.ts'
@@ -21,7 +25,7 @@ import { restoreMarker } from '../storage/select-engine.ts'
 import { keySource } from './at-rest.ts'
 import { openEventDatabases } from './event-databases.ts'
 import { openQuorum } from './quorum.ts'
-import { type OpenedStore, openStore } from './store.ts'
+import { type OpenedStore, openStore, type StoreOptions } from './store.ts'
 
 export interface DirectoryRestore {
   readonly from: string
@@ -33,19 +37,21 @@ export interface DirectoryRestore {
   /** The master key that encrypts the new directory. `keyFile` is the backup's key. */
   readonly dataKeyFile?: string
   readonly engine?: EngineName
+  /** Seeds a standby. The caller has checked the directory, and `mark` precedes the first write to it. */
+  readonly standby?: Pick<StoreOptions, 'encryption'> & { mark(): Promise<void> }
   /** Reports stored bytes. The first call precedes the first write to the directory. */
   readonly progress?: (done: number, total: number) => void
 }
 
 /** Returns the restored time. If it fails after the first write, no node opens the directory. */
 export async function restoreDirectory(io: Io, options: DirectoryRestore): Promise<Timestamp> {
-  const { directory, engine, progress } = options
-  if ((await io.disk.list(directory)).some((name) => name !== 'lost+found'))
+  const { directory, engine, progress, standby } = options
+  if (standby === undefined && (await io.disk.list(directory)).some((name) => name !== 'lost+found'))
     throw new DbError('object_not_in_prerequisite_state', `the directory ${directory} is not empty`, {
       hint: 'Restore to a new or empty directory.',
     })
   const master = await keySource(io, { keyFile: options.dataKeyFile })?.()
-  const encryption = master && { key: async () => master }
+  const encryption = standby?.encryption ?? (master && { key: async () => master })
   const repository = await Repository.open(io, options.from, options)
   const plan = await planRestore(repository, options.at)
   const total = plan.steps.reduce((sum, { part }) => sum + part.bytes, 0)
@@ -53,10 +59,18 @@ export async function restoreDirectory(io: Io, options: DirectoryRestore): Promi
   const advance = (bytes: number) => progress?.((done += bytes), total)
   advance(0)
   await io.disk.makeDirectory(directory)
-  await writeText(io, `${directory}/${restoreMarker}`, '', true)
+  await standby?.mark()
+  await writeText(io, `${directory}/${restoreMarker}`, '', standby === undefined)
   await io.disk.syncDirectory(directory)
   for (const load of [loadKeys, loadOtherStores]) {
-    const opened = await openStore({ io, directory, engine, encryption, restoring: true })
+    const opened = await openStore({
+      io,
+      directory,
+      engine,
+      encryption,
+      restoring: true,
+      standby: standby !== undefined,
+    })
     await load(opened, repository, plan, advance).finally(() => opened.close())
   }
   await io.disk.remove(`${directory}/${restoreMarker}`)
@@ -66,13 +80,31 @@ export async function restoreDirectory(io: Io, options: DirectoryRestore): Promi
 
 type Advance = (bytes: number) => void
 
-async function loadKeys({ engine }: OpenedStore, repository: Repository, plan: RestorePlan, advance: Advance) {
+async function loadKeys({ engine, store }: OpenedStore, repository: Repository, plan: RestorePlan, advance: Advance) {
   const loader = new EngineLoader(engine)
   for await (const { part, bytes, after, until } of readSteps(repository, plan.steps, ['snapshot', 'changes'])) {
     await (part.section === 'snapshot' ? loader.addSnapshot(bytes) : loader.addChanges(bytes, after, until))
     advance(part.bytes)
   }
+  if (store.standby) await loader.addChanges(await firstPosition(repository, plan), 0, plan.timestamp)
   await loader.finish(plan.timestamp)
+}
+
+const highestStorageOf = ({ steps }: RestorePlan): number =>
+  steps.reduce((highest, { part }) => Math.max(highest, part.storages?.[1] ?? 0), 0)
+
+/** Returns a batch that writes a new standby's position. */
+async function firstPosition(repository: Repository, plan: RestorePlan): Promise<Uint8Array> {
+  const { timestamp } = plan
+  const segments = await repository.timestamps(prefixes.archive)
+  const next = Math.min(timestamp, segments[firstSegmentFor(segments, timestamp)] ?? timestamp)
+  const batch = new BatchBuilder('changes')
+  batch.add(
+    positionKey,
+    timestamp,
+    encodePosition({ repository: repository.id, next, highestStorage: highestStorageOf(plan) }),
+  )
+  return batch.take()[0].bytes
 }
 
 async function loadOtherStores(opened: OpenedStore, repository: Repository, plan: RestorePlan, advance: Advance) {
@@ -86,11 +118,13 @@ async function loadOtherStores(opened: OpenedStore, repository: Repository, plan
         : applyEventEntries(events, bytes, until))
       advance(part.bytes)
     }
-    const storages = [...quorum.node.replica.tables.keys(), ...plan.steps.map(({ part }) => part.storages?.[1] ?? 0)]
-    await reserveRestoredIds(
-      store,
-      storages.reduce((a, b) => Math.max(a, b), 0),
-    )
+    const storages = [...quorum.node.replica.tables.keys(), highestStorageOf(plan)]
+    // A standby reserves them when it is promoted.
+    if (!store.standby)
+      await reserveRestoredIds(
+        store,
+        storages.reduce((a, b) => Math.max(a, b), 0),
+      )
   } finally {
     await events.close()
     await quorum.close()

@@ -48,6 +48,8 @@ export interface StoreOptions extends AtRestOptions {
   readonly failpoints?: Failpoints
   /** Opens a directory whose restore is in flight. */
   readonly restoring?: boolean
+  /** Opens a standby's directory, and refuses local commits. */
+  readonly standby?: boolean
 }
 
 export interface OpenedStore {
@@ -94,6 +96,7 @@ async function openDurable(
     segmentBytes,
     failpoints,
     restoring,
+    standby = false,
   }: StoreOptions,
   directory: string,
 ): Promise<OpenedStore> {
@@ -107,7 +110,7 @@ async function openDurable(
     // A failed attempt to join a cluster leaves the versions held.
     await releaseVersions(io, directory)
     const keys = await openAtRest(io, directory, { encryption: keyOptions, cold, engine: requested })
-    const name = await selectEngine(io, directory, { engine: requested, compaction }, restoring)
+    const name = await selectEngine(io, directory, { engine: requested, compaction, standby }, restoring)
     const log = await openCommitLog({ io, directory, keys, segmentBytes })
     opened.push(() => log.close())
     const { ballast } = log
@@ -124,6 +127,7 @@ async function openDurable(
     opened.push(() => engine.close())
     const { store, replica } = await recoverStandalone(io, log, engine)
     opened.push(() => replica.close())
+    store.standby = standby
     const encryption = keys && new KeyRotation(io, directory, keys, keyOptions!.key, [log, engine])
     if (encryption !== undefined) opened.push(() => encryption.stop())
     const stopHousekeeping = keepHouse(io, store, engine, holdFlush ? undefined : log)

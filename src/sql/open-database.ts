@@ -4,6 +4,7 @@ import { AutoAnalyze } from './background/auto-analyze.ts'
 import { tableCompression } from './background/table-compression.ts'
 import { registerBackupFunctions } from './backup/backup-functions.ts'
 import { BackupService } from './backup/backup-service.ts'
+import { registerStandbyFunctions } from './backup/standby-functions.ts'
 import { ReplicationSlots, registerChangeDataCapture, replicationPortal } from './cdc/index.ts'
 import { utilityFields, utilityPortal } from './commands/dispatch.ts'
 import { endTemporaryTables } from './commands/on-commit.ts'
@@ -50,6 +51,7 @@ export async function openDatabase(
   registerSystemCatalogs()
   registerChangeDataCapture()
   registerBackupFunctions()
+  registerStandbyFunctions()
   registerBuiltinMethods()
   if (options.temporaryDirectory !== undefined) await clearTemporaryFiles(options.io, options.temporaryDirectory)
   const database = new Database(options, {

@@ -66,7 +66,7 @@ export async function openDataDirectory(io: Io, directory: string, engine: Engin
 export async function recordFeature(
   io: Io,
   directory: string,
-  name: 'encryption' | 'coldTier' | 'snappy',
+  name: 'encryption' | 'coldTier' | 'snappy' | 'standby',
 ): Promise<void> {
   const { recorded } = await checkFormat(io, directory)
   const { current, title } = formats[name]

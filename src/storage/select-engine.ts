@@ -12,10 +12,14 @@ import type { LsmOptions } from './lsm/lsm-options.ts'
 export interface EngineChoice extends Pick<LsmOptions, 'compaction'> {
   /** Default: the directory's engine, or lsm for a new directory. */
   readonly engine?: EngineName
+  /** Allows a standby's directory. */
+  readonly standby?: boolean
 }
 
 /** A file that exists while a restore writes the directory. */
 export const restoreMarker = 'RESTORING'
+/** A file that exists until a standby is promoted. */
+export const standbyMarker = 'STANDBY'
 
 export function checkEngineName(engine: EngineName | undefined): void {
   if (engine !== undefined && !engineNames.includes(engine))
@@ -34,7 +38,12 @@ export async function selectEngine(
   choice: EngineChoice,
   restoring = false,
 ): Promise<EngineName> {
-  if (!restoring && (await io.disk.list(directory)).includes(restoreMarker))
+  const names = await io.disk.list(directory)
+  if (!choice.standby && names.includes(standbyMarker))
+    throw new DbError('object_not_in_prerequisite_state', `the directory ${directory} belongs to a standby`, {
+      hint: 'Run it with lattice start --standby-of. To make it writable, then run lattice promote.',
+    })
+  if (!restoring && names.includes(restoreMarker))
     throw new DbError('object_not_in_prerequisite_state', `the restore into ${directory} did not finish`, {
       hint: 'Empty the directory and restore again.',
     })

@@ -29,6 +29,13 @@ import type { TransactionState } from './transaction-state.ts'
 /** An entry that stands for parts: a write set's header without entries, and how many parts there are, u32. */
 const standInBytes = writeSetHeader + 4
 
+/** @param command as in "cannot execute INSERT" */
+export function readOnlyStandby(command = 'a write'): DbError {
+  return new DbError('read_only_sql_transaction', `cannot execute ${command} on a standby`, {
+    hint: 'Write to the primary, or promote this node with pg_promote().',
+  })
+}
+
 /** How long superseded versions are kept for reads in the past. */
 const defaultRetentionMs = 60_000
 
@@ -44,6 +51,8 @@ export class TransactionStore implements StateMachine {
   readonly advisory = new LockTable(advisoryConflicts, (key) => `advisory lock [${key}]`)
   /** Everything committed at or below this is applied; reads start here. */
   visible: Timestamp = 0
+  /** While set, only `replay` commits. A local commit would move `visible` past the primary's next transactions. */
+  standby = false
   readonly active = new ActiveTransactions<TransactionState>()
   retentionMs = defaultRetentionMs
   /** Transactions that write more go into the log in parts, which are smaller. Bytes. */
@@ -190,12 +199,14 @@ export class TransactionStore implements StateMachine {
 
   /** Raises disk_full or data_corrupted, but not for what may put an end to either. */
   #admit(set: Uint8Array): void {
+    if (this.standby) throw readOnlyStandby()
     const refusal = this.full ? diskFull() : this.engine.damage()
     if (refusal !== undefined && needsRoom(set)) throw refusal
   }
 
   /** As `commit`, for tidying up, of whose failure nobody could be told: false when the disk has refused it. */
   commitIfRoom(builder: WriteSetBuilder, transactionId: number, applied: () => void): boolean {
+    if (this.standby) return false
     try {
       this.commit(builder, transactionId, applied)
       return true
@@ -214,12 +225,29 @@ export class TransactionStore implements StateMachine {
   /** As `commit`, of all that `addPart` was given for the transaction. */
   commitParts(parts: Parts, count: number, transactionId: number, applied: () => void): Timestamp {
     const timestamp = this.clock.next()
+    this.#replica!.propose(this.standIn(timestamp, count), transactionId, applied, parts)
+    return timestamp
+  }
+
+  /** Returns the log entry that commits a transaction's parts. */
+  standIn(timestamp: Timestamp, count: number): Uint8Array {
     const entry = new Uint8Array(standInBytes)
     const view = new DataView(entry.buffer)
     stampSet(view, 0, timestamp)
     view.setUint32(writeSetHeader, count)
+    return entry
+  }
+
+  /** Appends a primary's write set, or the stand-in of its parts, with the timestamp that it carries. Throws disk_full. */
+  replay(entry: Uint8Array, transactionId: number, applied: () => void, parts?: Parts): void {
+    if (this.full) throw diskFull()
     this.#replica!.propose(entry, transactionId, applied, parts)
-    return timestamp
+  }
+
+  /** As `addPart`, for `replay`. */
+  replayPart(part: Uint8Array, transactionId: number): Promise<void> {
+    if (this.full) throw diskFull()
+    return this.#replica!.addPart(part, transactionId)
   }
 
   /** The transaction does not commit. */

@@ -7,7 +7,7 @@ import { EntryReader, storageOf } from './entries.ts'
 const stream = logStreams.restore
 
 /** A node delivers only the outbox entries that carry its id, and a standalone node's id is 0. */
-function withoutNodeId(key: Uint8Array): Uint8Array {
+export function withoutNodeId(key: Uint8Array): Uint8Array {
   return storageOf(key) === storageIds.outbox ? key.slice().fill(0, 4, 8) : key
 }
 

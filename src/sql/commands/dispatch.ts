@@ -2,7 +2,9 @@
  * Commands that are not queries, by the name of their parse node: which module runs each, how it stands to
  * transactions, and what columns it returns.
  */
+
 import { DbError } from '../../base/index.ts'
+import { readOnlyStandby } from '../../transaction/store.ts'
 import { copyPortal } from '../copy/copy-portal.ts'
 import { ddlCommands } from '../ddl/commands.ts'
 import type { CommandTable } from '../ddl/context.ts'
@@ -32,6 +34,9 @@ const commands: CommandTable = {
   ExplainStmt: { transactional: 'inside', writes: false, run: explainCommand, fields: explainFields },
 }
 
+/** Allowed in a read-only transaction, but not on a standby. */
+const primaryOnly: ReadonlySet<string> = new Set(['VacuumStmt', 'ReindexStmt', 'NotifyStmt', 'ListenStmt'])
+
 export function utilityPortal(session: Session, node: Node, text: string, last: boolean, whole: string): Portal {
   const kind = Object.keys(node)[0]
   const inner = (node as any)[kind]
@@ -41,6 +46,7 @@ export function utilityPortal(session: Session, node: Node, text: string, last: 
   const entry = commands[kind]
   if (entry === undefined) throw new DbError('feature_not_supported', `${describe(kind)} is not supported`)
   return new UtilityPortal(session, node, text, last, entry.transactional, entry.fields?.(session, inner), () => {
+    if (session.database.inRecovery && (entry.writes || primaryOnly.has(kind))) throw readOnlyStandby(describe(kind))
     if (entry.writes && session.transaction().readOnly) {
       throw new DbError('read_only_sql_transaction', `cannot execute ${describe(kind)} in a read-only transaction`)
     }

@@ -97,6 +97,7 @@ export function currentSetting(session: Session, name: string): string {
     case 'transaction_isolation':
       return session.tx?.isolation ?? session.settings.get('default_transaction_isolation')
     case 'transaction_read_only':
+      if (session.database.inRecovery) return 'on'
       return (session.tx?.readOnly ?? session.settings.on('default_transaction_read_only')) ? 'on' : 'off'
     case 'transaction_deferrable':
       return (session.deferrable ?? session.settings.on('default_transaction_deferrable')) ? 'on' : 'off'

@@ -1,6 +1,8 @@
 /** BEGIN, COMMIT, ROLLBACK, savepoints, SET CONSTRAINTS, LOCK TABLE. */
+
 import { DbError, END, type Step, WAIT } from '../../base/index.ts'
 import type { Isolation } from '../../transaction/index.ts'
+import { readOnlyStandby } from '../../transaction/store.ts'
 import { ParameterTypes } from '../bind/context.ts'
 import { lookUpRelation } from '../bind/from.ts'
 import type { Catalog } from '../catalog/catalog.ts'
@@ -181,6 +183,7 @@ export function applyModes(session: Session, options: any): void {
         session.tx.isolation = level
       }
     } else if (defname === 'transaction_read_only') {
+      if (!on && session.database.inRecovery) throw readOnlyStandby('a read-write transaction')
       session.nextReadOnly = on
       if (session.tx === undefined) continue
       if (session.tx.readOnly && !on) requireReadWrite(session)

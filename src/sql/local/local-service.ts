@@ -13,8 +13,10 @@ export class LocalService implements DatabaseService {
   readonly tables: LocalTables
   readonly views: ContinuousViews
   readonly #appliers: Appliers
+  readonly #database: Database
 
   constructor(database: Database, events: SqlEvents) {
+    this.#database = database
     this.tables = new LocalTables(database.io, events, { store: database.store, node: database.cluster?.nodeId ?? 0 })
     this.views = new ContinuousViews(database, this.tables)
     this.#appliers = new Appliers(database, this.tables)
@@ -32,7 +34,7 @@ export class LocalService implements DatabaseService {
 
   catalogChanged(before: Catalog, database: number, changes: readonly Change[]): void {
     this.views.changed(before, database, changes)
-    this.#appliers.changed(database, changes)
+    if (!this.#database.inRecovery) this.#appliers.changed(database, changes)
   }
 
   async close(): Promise<void> {

@@ -19,7 +19,7 @@ export interface DatabaseService {
   migrate?(): Promise<void>
   /** Runs once the catalog is loaded. */
   start?(): void
-  /** Runs when the node starts from its copy of the catalog. `start` follows once a majority is reachable. */
+  /** Runs when the node starts as a standby or from its copy of the catalog. `start` follows once it can commit. */
   startFromCopy?(): void
   participant?(session: Session): TransactionParticipant
   catalogChanged?(before: Catalog, database: number, changes: readonly Change[]): void

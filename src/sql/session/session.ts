@@ -10,6 +10,7 @@
 import { DbError, END, type ErrorCode, type ErrorFields, type Step, WAIT } from '../../base/index.ts'
 import type { Clock, Timer } from '../../io/index.ts'
 import { endWait, type Isolation, LockOwner, type Transaction } from '../../transaction/index.ts'
+import { readOnlyStandby } from '../../transaction/store.ts'
 import { type BindContext, ParameterTypes } from '../bind/context.ts'
 import type { Catalog, Change } from '../catalog/catalog.ts'
 import type { Deferrable, Descriptor, Kind, RelationDescriptor, RoleDescriptor } from '../catalog/descriptors.ts'
@@ -251,6 +252,7 @@ export class Session implements SqlSession, ExecutionSession {
     this.lastSequence = sequence
   }
   requireWritable(command: string, written: RelationDescriptor | undefined): void {
+    if (this.database.inRecovery) throw readOnlyStandby(command)
     if (this.tx?.readOnly && written?.persistence !== 't')
       throw new DbError('read_only_sql_transaction', `cannot execute ${command} in a read-only transaction`)
   }
@@ -509,7 +511,8 @@ export class Session implements SqlSession, ExecutionSession {
     if (this.tx === undefined) {
       this.database.cluster?.checkClock()
       const isolation = this.nextIsolation ?? this.#defaultIsolation
-      this.tx = this.database.store.begin(this.owner, isolation, this.nextReadOnly ?? this.#defaultReadOnly)
+      const readOnly = this.database.inRecovery || (this.nextReadOnly ?? this.#defaultReadOnly)
+      this.tx = this.database.store.begin(this.owner, isolation, readOnly)
       this.types.transactionMicros = this.tx.startMicros - microsTo2000
     }
     return this.tx
@@ -518,7 +521,10 @@ export class Session implements SqlSession, ExecutionSession {
     const tx = this.transaction()
     this.asOf.enter(tx)
     tx.startStatement()
-    if (tx.isolation !== 'read committed') this.#own.noteSnapshot()
+    if (tx.isolation !== 'read committed') {
+      this.#own.noteSnapshot()
+      if (this.database.inRecovery) this.#own.pin()
+    }
     // A transaction of one statement began with it.
     const micros = this.block === 'none' && tx.statement === 1 ? tx.startMicros : this.clock.wallMicros()
     this.types.statementMicros = micros - microsTo2000

@@ -37,6 +37,8 @@ export interface EventPort {
   readonly origins: readonly string[]
   /** Longest body that is held in memory. Bytes. */
   readonly maxBodyBytes: number
+  /** Throws read_only_sql_transaction on a standby. */
+  requireWritable?(): void
 }
 
 /** Below this a compressed answer is no smaller on the wire. Bytes. */
@@ -69,6 +71,7 @@ export async function eventPort(app: FastifyInstance, port: EventPort): Promise<
     const scope = request.routeOptions.config.scope ?? (changing ? 'write' : 'read')
     if (scope === 'open') return
     checkToken(port.tokens, tokenOf(headers.authorization, headers['sec-websocket-protocol']), scope)
+    if (changing) port.requireWritable?.()
   })
   await app.register(compress, {
     threshold: compressFrom,

@@ -34,7 +34,7 @@ export function normalRows(answer: Answer): string[] {
     .filter(
       (row) =>
         !row.some((value) =>
-          /^lattice_(archives|backup_schedules|jobs|peers|stream_tables|conflicts|quarantine|ring|hints|repairs|tombstones)$/.test(
+          /^lattice_(archives|backup_schedules|jobs|peers|standby|stream_tables|conflicts|quarantine|ring|hints|repairs|tombstones)$/.test(
             String(value),
           ),
         ),

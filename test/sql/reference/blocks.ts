@@ -113,7 +113,7 @@ function configuration(): string {
 // ---- metrics, system relations
 
 function metrics(): string {
-  const source = ['node', 'at-rest', 'quorum', 'stream', 'cluster']
+  const source = ['node', 'at-rest', 'quorum', 'stream', 'standby', 'cluster']
     .map((name) => read(`src/node/${name}-metrics.ts`))
     .join('')
   const calls = source.matchAll(/metrics\.(counter|gauges?)\(\s*'(\w+)',\s*'((?:[^'\\]|\\.)*)',\s*(?:'(\w+)',)?/g)

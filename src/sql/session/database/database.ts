@@ -29,6 +29,7 @@ import { storageSpan } from '../../execute/tables.ts'
 import type { SqlEvents } from '../../local-port.ts'
 import type { SqlQuorum } from '../../quorum-port.ts'
 import type { ConnectOptions, SqlDatabase, SqlSession } from '../../session-api.ts'
+import type { SqlStandby } from '../../standby-port.ts'
 import type { StreamOptions } from '../../stream-port.ts'
 import { timestamptzOid } from '../../types/oids.ts'
 import { builtinType } from '../../types/registry.ts'
@@ -65,6 +66,7 @@ export interface DatabaseOptions {
   /** Set if the data directory is encrypted. */
   readonly encryption?: KeyRotation
   readonly streams?: StreamOptions | undefined
+  readonly standby?: SqlStandby
 }
 
 /** Object ids of users' objects start here, as in PostgreSQL. */
@@ -130,6 +132,9 @@ export class Database implements SqlDatabase {
   readonly startedMicros: number
   readonly statistics: StatementStatistics
   startedFromCopy = false
+  readonly standby: SqlStandby | undefined
+  /** True on a standby until its promotion: every transaction is read-only. */
+  inRecovery: boolean
   readonly #copy: CatalogCopy | undefined
   readonly #catalogs = new Map<number, Catalog>()
   /** By database; see `UsersRequest`. Monotonic microseconds. */
@@ -151,6 +156,8 @@ export class Database implements SqlDatabase {
     this.encryption = options.encryption
     options.store.spill = new DiskSpill(options.io, options.temporaryDirectory, this.encryption?.keys)
     this.cluster = options.cluster
+    this.standby = options.standby
+    this.inRecovery = options.standby !== undefined
     this.sync = options.cluster && new CatalogSync(this, options.cluster)
     if (this.sync !== undefined) {
       const { sync } = this
@@ -185,10 +192,25 @@ export class Database implements SqlDatabase {
     this.sync?.load(read)
     this.#build(stored)
     await this.#reclaimMissed(stored, this.sync?.readAt ?? this.store.visible)
+    if (this.inRecovery) {
+      for (const service of this.services) service.startFromCopy?.()
+      return
+    }
     await this.#dropLeftovers(stored)
     this.sync?.start()
     // A partition without a majority must not hold up the start.
     await within(this.io, catalogWaitMs, Promise.all(this.services.map((service) => service.migrate?.())))
+    this.#startBackground(stored)
+  }
+
+  /** Runs the steps of `load` that a standby skipped, and admits writes. The store accepts commits by now. */
+  async endRecovery(): Promise<void> {
+    const stored = (await this.#readStored()).entries.map(({ change }) => change)
+    this.#oidLimit = this.#nextOid = await firstUnusedOid(this.store)
+    await this.#dropLeftovers(stored)
+    for (const service of this.services) await service.migrate?.()
+    this.inRecovery = false
+    for (const session of this.sessions.values()) session.settings.initialize('in_hot_standby', 'off')
     this.#startBackground(stored)
   }
 
@@ -484,7 +506,9 @@ export class Database implements SqlDatabase {
       throw error
     })
     if (this.#closed || this.io.dead) return
-    const dead = candidates.filter(([, { at }]) => at <= needed)
+    // Replayed DDL takes no table locks, so a standby's readers may still use a dropped table.
+    const oldestRead = this.standby === undefined ? Number.POSITIVE_INFINITY : this.store.oldestSnapshot()
+    const dead = candidates.filter(([, { at }]) => at <= Math.min(needed, oldestRead))
     for (const [storage] of dead) this.#dead.delete(storage)
     // This discard may wait for the space that the next one frees.
     this.#reclaiming = undefined

@@ -9,6 +9,7 @@ export function initializeSettings(session: Session): void {
   const { options, databaseOid, role } = session
   session.database.service(SystemSettings).applyTo(session)
   session.settings.initialize('session_authorization', options.user)
+  if (session.database.inRecovery) session.settings.initialize('in_hot_standby', 'on')
   for (const [of, where] of [
     [0, 0],
     [0, databaseOid],

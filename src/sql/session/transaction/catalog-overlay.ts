@@ -20,13 +20,15 @@ export class OwnCatalog {
   #laid: Catalog | undefined
   /** Everybody's when the transaction took a snapshot that lasts. */
   #atSnapshot: Catalog | undefined
+  /** On a standby, the catalog of a lasting snapshot: no table lock holds back replayed DDL. */
+  #pinned: Catalog | undefined
 
   constructor(everybodys: () => Catalog) {
     this.#everybodys = everybodys
   }
 
   get current(): Catalog {
-    const now = this.#everybodys()
+    const now = this.#pinned ?? this.#everybodys()
     if (this.#changes.length === 0) return now
     if (this.#base !== now || this.#laid === undefined) {
       this.#base = now
@@ -58,6 +60,10 @@ export class OwnCatalog {
     this.#atSnapshot ??= catalog ?? this.#everybodys()
   }
 
+  pin(): void {
+    this.#pinned ??= this.#everybodys()
+  }
+
   /** Raises serialization_failure for an index or a table that others have filled after the snapshot: it would seem empty. */
   requireFilled({ oid, name, storage, index }: RelationDescriptor): void {
     const then = this.#atSnapshot
@@ -74,6 +80,7 @@ export class OwnCatalog {
 
   clear(): void {
     this.#atSnapshot = undefined
+    this.#pinned = undefined
     if (this.#changes.length > 0) this.#changes = []
     this.#base = undefined
     this.#laid = undefined

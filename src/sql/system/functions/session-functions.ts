@@ -51,7 +51,6 @@ function identity(): void {
   })
   sessionFunction('pg_backend_pid', (s) => s.processId)
   sessionFunction('pgsql_version', () => `PostgreSQL 15.18 (LatticeDB ${version}) on Node.js, 64-bit`)
-  sessionFunction('pg_is_in_recovery', () => false)
   sessionFunction('pg_postmaster_start_time', (s) => s.database.startedMicros - 946_684_800_000_000)
   sessionFunction('pg_conf_load_time', (s) => s.database.startedMicros - 946_684_800_000_000)
   sessionFunction('current_query', (s) => s.currentText)

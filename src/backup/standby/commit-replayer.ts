@@ -1,0 +1,130 @@
+/**
+ * Replays a primary's transactions through a standby's commit log. Each is one atomic commit with its original
+ * timestamp, so `store.visible` is both the readers' snapshot and the point at which replay resumes after a crash.
+ */
+import { logStreams, storageIds, type Timestamp } from '../../base/index.ts'
+import { WriteSetBuilder } from '../../encoding/index.ts'
+import { partsOf } from '../../replication/solo.ts'
+import type { CommitLog } from '../../storage/index.ts'
+import type { TransactionStore } from '../../transaction/index.ts'
+import { withoutNodeId } from '../stream/engine-loader.ts'
+import { EntryReader, storageOf } from '../stream/entries.ts'
+
+export type ReplayedWrite = readonly [key: Uint8Array, value: Uint8Array | undefined]
+
+export interface ReplayTarget {
+  readonly store: TransactionStore
+  readonly log: CommitLog
+  /** Receives a commit's writes to the catalog and to sequences as it becomes visible. */
+  replayed(writes: readonly ReplayedWrite[]): void
+}
+
+const partBytes = 512 * 1024
+/** Bounds the time for which one group commit blocks readers. */
+const maxCommitsInFlight = 1_000
+
+export class CommitReplayer {
+  lastCommit: Timestamp | undefined
+  highestStorage = 0
+  readonly #target: ReplayTarget
+  /** The open transaction. It may continue in the next batch. */
+  #timestamp: Timestamp = 0
+  #set = new WriteSetBuilder()
+  #parts = 0
+  #metadata: ReplayedWrite[] = []
+  #transactionId = 1
+  #inFlight = 0
+  #applied = Promise.resolve()
+
+  constructor(target: ReplayTarget) {
+    this.#target = target
+  }
+
+  /** Skips the transactions that are visible already. The last one stays open. */
+  async addChanges(bytes: Uint8Array): Promise<void> {
+    const { store } = this.#target
+    for (const entry = new EntryReader(bytes); entry.next(); ) {
+      const { key, value, timestamp } = entry
+      const storage = storageOf(key)
+      if (storage > this.highestStorage) this.highestStorage = storage
+      if (timestamp <= store.visible) continue
+      if (timestamp !== this.#timestamp) await this.commitBefore(timestamp)
+      else if (this.#set.writer.length >= partBytes) await this.#addPart()
+      this.#timestamp = timestamp
+      if (value === undefined) this.#set.delete(withoutNodeId(key))
+      else this.#set.put(withoutNodeId(key), value)
+      if (storage === storageIds.catalog || storage === storageIds.sequences) this.#metadata.push([key, value])
+    }
+  }
+
+  /** Commits the open transaction if it is older. The caller has added all of its writes. */
+  async commitBefore(timestamp: Timestamp): Promise<void> {
+    if (this.#timestamp > 0 && this.#timestamp < timestamp) await this.#commit(true)
+  }
+
+  /** Commits everything, with one more write at the segment's end, and waits until it is durable and visible. */
+  async finish(end: Timestamp, key: Uint8Array, value: (lastCommit?: Timestamp) => Uint8Array): Promise<void> {
+    const open = this.#timestamp
+    await this.commitBefore(end)
+    this.#timestamp = end
+    this.#set.put(key, value(open || this.lastCommit))
+    await this.#commit(open === end)
+    await this.#applied
+  }
+
+  /** Discards the open transaction after an error. */
+  async abandon(): Promise<void> {
+    if (this.#parts > 0) this.#target.store.dropParts(this.#transactionId)
+    this.#reset()
+    await this.#applied
+  }
+
+  async #addPart(): Promise<void> {
+    const { store } = this.#target
+    const part = this.#set.finish(this.#timestamp)
+    await store.makeRoom(part.length)
+    await store.replayPart(part, this.#transactionId)
+    this.#parts++
+    this.#set = new WriteSetBuilder()
+  }
+
+  async #commit(isPrimarys: boolean): Promise<void> {
+    const { store, log } = this.#target
+    if (this.#parts > 0) await this.#addPart()
+    if (store.engine.stalled) await store.engine.unstalled()
+    await store.makeRoom(this.#set.writer.length)
+    const [timestamp, metadata, transactionId] = [this.#timestamp, this.#metadata, this.#transactionId]
+    const { promise, resolve } = Promise.withResolvers<void>()
+    const applied = (): void => {
+      if (isPrimarys) this.lastCommit = timestamp
+      if (metadata.length > 0) this.#target.replayed(metadata)
+      this.#inFlight--
+      resolve()
+    }
+    if (this.#parts === 0) store.replay(this.#set.finish(timestamp), transactionId, applied)
+    else {
+      const payload = store.standIn(timestamp, this.#parts)
+      const stream = logStreams.node
+      const entry = {
+        stream,
+        index: log.lastIndex(stream) + 1,
+        term: log.hardState(stream).term,
+        transactionId,
+        payload,
+      }
+      const parts = partsOf(entry, { log, machine: store, partStream: logStreams.commitParts })
+      store.replay(payload, transactionId, applied, parts)
+    }
+    this.#applied = promise
+    this.#reset()
+    if (++this.#inFlight >= maxCommitsInFlight) await promise
+  }
+
+  #reset(): void {
+    this.#timestamp = 0
+    this.#set = new WriteSetBuilder()
+    this.#parts = 0
+    this.#metadata = []
+    this.#transactionId++
+  }
+}

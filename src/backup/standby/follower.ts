@@ -1,0 +1,193 @@
+/**
+ * Log shipping: polls a primary's archive and replays each new segment.
+ *
+ * The archive is the only link. The primary keeps no state for a standby and opens no port to it, and a standby can still
+ * read the last segments after the primary's region is lost.
+ */
+import { DbError, maxTimestamp, type Timestamp } from '../../base/index.ts'
+import { Loop } from '../../replication/quorum/index.ts'
+import { type Manifest, nameOf, type Part, prefixes, timestampOf } from '../repository/manifest.ts'
+import { partsInFlight, pipelined } from '../repository/pipeline.ts'
+import { Repository } from '../repository/repository.ts'
+import { applyEventEntries } from '../stream/event-entries.ts'
+import { applyQuorumEntries } from '../stream/quorum-entries.ts'
+import type { EventStores, QuorumTables } from '../stream/source.ts'
+import { formatTime } from '../time-text.ts'
+import { CommitReplayer, type ReplayTarget } from './commit-replayer.ts'
+import { type Heartbeat, heartbeatName } from './heartbeat.ts'
+import { encodePosition, positionKey, type StandbyPosition } from './position.ts'
+
+const pollMs = 200
+/** A listing costs more than a read, so an idle standby looks for a gap only this often. */
+const gapCheckMicros = 5_000_000
+const finalAttempts = 5
+
+export const reseedHint = 'Start a standby on an empty directory.'
+
+export interface StandbySource {
+  readonly location: string
+  readonly keyFile?: string
+}
+
+export interface FollowerTarget extends ReplayTarget {
+  readonly quorum: QuorumTables
+  events(): Promise<EventStores>
+}
+
+export class Follower {
+  /** The cause of the last failed poll, until one succeeds. */
+  error: DbError | undefined
+  readonly #target: FollowerTarget
+  readonly #source: StandbySource
+  readonly #replayer: CommitReplayer
+  readonly #loop: Loop
+  readonly #repositoryId: string
+  #repository: Repository | undefined
+  #next: Timestamp
+  #heartbeatMicros = 0
+  #gapCheckDue = 0
+  #stopped = false
+
+  constructor(target: FollowerTarget, source: StandbySource, position: StandbyPosition) {
+    this.#target = target
+    this.#source = source
+    this.#repositoryId = position.repository
+    this.#next = position.next
+    this.#replayer = new CommitReplayer(target)
+    this.#replayer.lastCommit = position.lastCommit
+    this.#replayer.highestStorage = position.highestStorage
+    this.#loop = new Loop(target.store.io, pollMs, () => this.#attempt(() => this.#poll()))
+  }
+
+  get position(): StandbyPosition {
+    const { lastCommit, highestStorage } = this.#replayer
+    return { repository: this.#repositoryId, next: this.#next, lastCommit, highestStorage }
+  }
+
+  /** The standby has every transaction that the primary committed before this time. */
+  get currentAsOf(): Timestamp {
+    return Math.max(this.#target.store.visible, this.#heartbeatMicros)
+  }
+
+  /** Throws for a wrong key or another cluster's archive. An unreachable archive is retried in the background. */
+  async start(): Promise<void> {
+    this.#loop.wake()
+    const { promise: slow, resolve } = Promise.withResolvers<void>()
+    const timer = this.#target.store.io.tasks.after(2_000, resolve)
+    try {
+      await Promise.race([this.#open(), slow])
+    } catch (error) {
+      const refusals = ['invalid_parameter_value', 'object_not_in_prerequisite_state']
+      if (!(error instanceof DbError) || refusals.includes(error.code)) throw error
+    } finally {
+      timer.cancel()
+    }
+  }
+
+  async stop(): Promise<void> {
+    this.#stopped = true
+    await this.#loop.stop()
+  }
+
+  /** Stops polling and replays the segments that exist now. Leaves `error` set if some could not be read. */
+  async drain(): Promise<void> {
+    await this.stop()
+    for (let attempt = 1; attempt <= finalAttempts; attempt++) {
+      const from = this.#next
+      await this.#attempt(async () => {
+        const repository = await this.#open()
+        const last = (await repository.timestamps(prefixes.archive)).at(-1) ?? 0
+        while (this.#next <= last) if (!(await this.#replayNext(repository))) await this.#crossGap(repository)
+      })
+      if (this.error === undefined) return
+      if (this.#next > from) attempt = 0
+      await new Promise<void>((done) => this.#target.store.io.tasks.after(pollMs, done))
+    }
+  }
+
+  async #attempt(work: () => Promise<void>): Promise<void> {
+    try {
+      await work()
+      this.error = undefined
+    } catch (error) {
+      if (!(error instanceof DbError)) throw error
+      await this.#replayer.abandon()
+      const { message, hint } = error
+      if (message !== this.error?.message) this.#target.store.io.log.warn('standby-stalled', { error: message, hint })
+      this.error = error
+      this.#repository = undefined
+      this.#gapCheckDue = 0
+    }
+  }
+
+  async #open(): Promise<Repository> {
+    const { location } = this.#source
+    const repository = this.#repository ?? (await Repository.open(this.#target.store.io, location, this.#source))
+    if (repository.id === this.#repositoryId) return (this.#repository = repository)
+    throw new DbError(
+      'object_not_in_prerequisite_state',
+      `this standby has diverged from ${repository.location}: it was copied from another archive`,
+      { hint: reseedHint },
+    )
+  }
+
+  async #poll(): Promise<void> {
+    const repository = await this.#open()
+    const from = this.#next
+    while (!this.#stopped && (await this.#replayNext(repository))) this.error = undefined
+    if (this.#next > from) return
+    const heartbeat = await repository.readJson<Heartbeat>(heartbeatName)
+    if (heartbeat?.archived === this.#next) this.#heartbeatMicros = Math.max(this.#heartbeatMicros, heartbeat.micros)
+    const now = this.#target.store.io.clock.monotonicMicros()
+    if (now < this.#gapCheckDue) return
+    this.#gapCheckDue = now + gapCheckMicros
+    // The destination may have been emptied and reused.
+    this.#repository = undefined
+    await this.#crossGap(await this.#open())
+  }
+
+  /** Throws snapshot_too_old if the next segment is gone, unless the standby's base backup covers the gap. */
+  async #crossGap(repository: Repository): Promise<void> {
+    const { store } = this.#target
+    const { names } = await repository.objects.list(prefixes.archive, nameOf(prefixes.archive, this.#next), 1)
+    // The next segment may have been written since the last read.
+    if (names.length === 0 || (await this.#replayNext(repository))) return
+    const resumes = timestampOf(names[0])
+    if (resumes > store.visible)
+      throw new DbError(
+        'snapshot_too_old',
+        `the standby has fallen behind retention: it needs the changes after ${formatTime(store.visible)}, ` +
+          `but ${repository.location} continues at ${formatTime(resumes)}`,
+        { hint: reseedHint },
+      )
+    this.#next = resumes
+  }
+
+  async #replayNext(repository: Repository): Promise<boolean> {
+    if ((await repository.objects.getRange(nameOf(prefixes.archive, this.#next), 0, 1)) === undefined) return false
+    const segment = await repository.readManifest(prefixes.archive, this.#next)
+    await this.#replay(repository, segment)
+    this.#next = segment.timestamp
+    return true
+  }
+
+  /** The position commits last. Quorum records and events merge idempotently, so a segment may be replayed again. */
+  async #replay(repository: Repository, { parts, timestamp }: Manifest): Promise<void> {
+    const target = this.#target
+    const replayer = this.#replayer
+    const read = async (part: Part) => ({ section: part.section, bytes: await repository.readPart(part) })
+    for await (const { section, bytes } of pipelined(parts, partsInFlight, read)) {
+      if (section === 'changes') {
+        await replayer.addChanges(bytes)
+        continue
+      }
+      await replayer.commitBefore(timestamp)
+      if (section === 'quorum') await applyQuorumEntries(target.quorum, bytes, maxTimestamp)
+      else await applyEventEntries(await target.events(), bytes, maxTimestamp)
+    }
+    if (timestamp <= target.store.visible) return
+    await replayer.finish(timestamp, positionKey, (lastCommit) =>
+      encodePosition({ ...this.position, next: timestamp, lastCommit }),
+    )
+  }
+}

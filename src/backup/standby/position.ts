@@ -1,0 +1,29 @@
+/** A standby's position in its primary's archive. It commits with the last transaction of each segment. */
+import type { Timestamp } from '../../base/index.ts'
+import { successor, type TransactionStore } from '../../transaction/index.ts'
+import { stateKey } from '../state.ts'
+
+export interface StandbyPosition {
+  /** The id of the repository that the standby follows. */
+  readonly repository: string
+  /** The start of the next segment. */
+  readonly next: Timestamp
+  /** The timestamp of the last replayed transaction. */
+  readonly lastCommit?: Timestamp
+  /** The highest storage id of any copied key, including those of dropped tables. */
+  readonly highestStorage: number
+  /** Set by the first commit of a promotion. No segment is replayed after it. */
+  readonly promoted?: boolean
+}
+
+export const positionKey = stateKey('standby')
+
+export const encodePosition = (position: StandbyPosition): Uint8Array => Buffer.from(JSON.stringify(position))
+
+export async function readPosition(store: TransactionStore): Promise<StandbyPosition> {
+  let text = ''
+  await store.scan({ start: positionKey, end: successor(positionKey) }, (_key, value) => {
+    text = Buffer.from(value).toString()
+  })
+  return JSON.parse(text)
+}

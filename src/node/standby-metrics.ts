@@ -1,0 +1,14 @@
+/** The metrics of a node that started as a standby. All are 0 after its promotion. */
+import type { SqlStandby } from '../sql/standby-port.ts'
+import type { Metrics } from './metrics.ts'
+
+export function registerStandbyMetrics(metrics: Metrics, standby: SqlStandby): void {
+  metrics.gauge(
+    'lattice_standby_lag_seconds',
+    'Time since the standby was last known to have all commits of its primary.',
+    () => standby.status()?.lagSeconds ?? 0,
+  )
+  metrics.gauge('lattice_standby_stalled', '1 if the standby cannot read or replay the archive, else 0.', () =>
+    Number(standby.status()?.error !== undefined),
+  )
+}

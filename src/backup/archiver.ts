@@ -8,6 +8,7 @@ import { Loop } from '../replication/quorum/index.ts'
 import { currentFormats, prefixes } from './repository/manifest.ts'
 import { collect, partsInFlight, pipelined } from './repository/pipeline.ts'
 import { Repository, type RepositoryOptions } from './repository/repository.ts'
+import { type Heartbeat, heartbeatName } from './standby/heartbeat.ts'
 import { sourceId, updateState } from './state.ts'
 import type { Batch } from './stream/entries.ts'
 import { quorumReadUntil } from './stream/quorum-entries.ts'
@@ -20,6 +21,8 @@ const renewMs = 2_000
 const leaseMicros = 6_000_000
 /** An idle database still extends the restorable range this often. */
 const idleSegmentMicros = 30_000_000
+/** Every second idle round. */
+const heartbeatMicros = 900_000
 const protectMicros = 5_000_000
 /** After a longer outage the archive has a gap and restarts from a full backup. */
 const maxOutageMs = 86_400_000
@@ -57,6 +60,7 @@ export class Archiver {
   #isNewChain = false
   #protected: Timestamp = 0
   #error: string | undefined
+  #heartbeatMicros = 0
 
   constructor(host: ArchiveHost, options: ArchiveOptions) {
     const { io } = host.stores.store
@@ -111,6 +115,7 @@ export class Archiver {
     ))
     const reader = (this.#reader ??= new ChangeReader(stores, await this.#findStart(repository)))
     const after = this.#archived!
+    const began = store.wallMicros()
     const write = (batch: Batch) => repository.writePart(prefixes.archivePart, after, batch)
     const parts = await collect(pipelined(reader.round(), partsInFlight, write))
     // Quorum rows and events do not advance a standalone node's time, but a segment needs an end after its start.
@@ -120,13 +125,20 @@ export class Archiver {
     }
     const { timestamp, positions } = reader
     const isDue = isLast || timestamp - after >= idleSegmentMicros
-    if (timestamp === after || (parts.length === 0 && !isDue && !this.#isNewChain)) return
+    if (timestamp === after || (parts.length === 0 && !isDue && !this.#isNewChain))
+      return this.#beat(repository, { archived: after, micros: began })
     const formats = currentFormats()
     if (!(await repository.writeManifest({ kind: 'archive', after, timestamp, positions, formats, parts })))
       return this.#closeReader()
     this.#archived = timestamp
     this.#isNewChain = false
     if (timestamp - this.#protected >= protectMicros) await this.#protect(repository, { timestamp, positions })
+  }
+
+  async #beat(repository: Repository, heartbeat: Heartbeat): Promise<void> {
+    if (Math.abs(heartbeat.micros - this.#heartbeatMicros) < heartbeatMicros) return
+    await repository.writeJson(heartbeatName, heartbeat)
+    this.#heartbeatMicros = heartbeat.micros
   }
 
   /** Continues the chain if its history still exists, and otherwise starts a new one from a backup. */

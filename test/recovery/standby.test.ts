@@ -30,8 +30,8 @@ test('a standby replays DDL, roles, sequences and large transactions, and refuse
     insert into t (v) select repeat('x', 20000) from generate_series(1, 80)`)
   await replicate('create database other')
   await replicate('insert into q values (1)')
-  const facts = `select pg_is_in_recovery(), current_setting('in_hot_standby'), pg_last_xact_replay_timestamp() <= now(),
-    (select count(*)::int from t), (select last_value >= 80 from t_id_seq), (select count(*)::int from q),
+  const facts = `select pg_is_in_recovery(), current_setting('in_hot_standby'), pg_last_xact_replay_timestamp() <= now() as replayed,
+    (select count(*)::int from t) as t, (select last_value >= 80 from t_id_seq), (select count(*)::int from q) as q,
     has_table_privilege('reader', 't', 'select'), (select count(*)::int from pg_database where datname = 'other')`
   assert.deepEqual(await site.rows(facts), [[true, 'on', true, 80, true, 1, true, 1]])
   await site.start()

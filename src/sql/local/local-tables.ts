@@ -29,11 +29,13 @@ export class LocalTables {
   readonly #opened = new Map<string, Promise<OpenTable>>()
   readonly #stores = new Map<string, EventStore>()
   readonly #turns = new Map<string, Promise<void>>()
+  readonly #place: OutboxPlace
   #ready: Promise<void> | undefined
 
   constructor(io: Io, events: SqlEvents, place: OutboxPlace) {
     this.#io = io
     this.#events = events
+    this.#place = place
     this.#ulids = new UlidSource(io.random)
     this.#clock = new HybridClock(() => io.clock.wallMicros())
     this.outbox = new Outbox(place, (name) => events.open(name), io)
@@ -46,6 +48,8 @@ export class LocalTables {
   }
 
   #drained(): Promise<void> {
+    // The primary delivers its outbox, and a standby replays the result.
+    if (this.#place.store.standby) return Promise.resolve()
     this.#ready ??= this.outbox.drain().catch((error) => {
       this.#ready = undefined
       throw error

@@ -103,6 +103,8 @@ export class QuorumService implements DatabaseService {
     const { replica } = this.quorum.node
     for (const replicas of new Set(this.#tables.map(replicasOfTable))) await this.quorum.loadRing(replicas)
     if (sync?.isCurrent() === false) return
+    // A standby may have a table's rows long before the segment with its descriptor.
+    if (this.#database.inRecovery) return
     // A restore writes rows long before it commits their table.
     if (this.#unnamedSince.size > 0 && (await jobs.list()).some((job) => job.kind === restoreKind && !isFinished(job)))
       this.#unnamedSince.clear()

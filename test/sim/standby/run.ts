@@ -8,7 +8,7 @@ import { StandbySite, startArchiver } from './site.ts'
 
 const accounts = 40
 /** `rewritten` is truncated and refilled in one transaction, so a stale catalog finds an old row or none. */
-const invariants = `select (select sum(balance)::int from account), (select count(*)::int from rewritten, epoch where a = b),
+const invariants = `select (select sum(balance)::int from account), (select count(*)::int from rewritten, epoch where a = b) as matches,
   (select count(*)::int from transfer)`
 const contents = ['account', 'transfer', 'rewritten', 'q', 'notes'].map(
   (name) => `select t::text from ${name} t order by 1`,
@@ -22,7 +22,7 @@ async function write(cluster: SimCluster, id: number): Promise<void> {
   const others = [
     `truncate rewritten; insert into rewritten values (${id}); update epoch set b = ${id}`,
     `insert into q values (${id})`,
-    `insert into notes (value) values ('${id}')`,
+    `insert into notes (v) values (${id})`,
   ]
   const client = cluster.connect(random.pick(cluster.alive))
   await client.script(random.chance(0.6) ? transfer : random.pick(others)).catch((error) => {
@@ -39,7 +39,7 @@ export async function runStandbySeed(seed: string, rounds: number): Promise<stri
     create table account (id int primary key, balance int); insert into account select generate_series(1, ${accounts}), 100;
     create table transfer (id int); create table rewritten as select 0 a; create table epoch as select 0 b;
     create table q (id int primary key) with (replication = quorum);
-    create table notes (key text primary key default ulid(), value jsonb) with (replication = local)`)
+    create table notes (v int) with (replication = local)`)
   await cluster.splitAt('account', accounts / 2)
   for (const node of cluster.nodes) startArchiver(cluster, node)
   await cluster.advance('3s')

@@ -1,6 +1,7 @@
 /** Table locks, read-only checks and schema fences for a plan that is about to run. */
 import { type Step, WAIT } from '../../../base/index.ts'
-import { rowExclusive } from '../../../transaction/index.ts'
+import { accessShare, rowExclusive } from '../../../transaction/index.ts'
+import { readOnlyStandby } from '../../../transaction/store.ts'
 import { admitStatement } from '../../execute/participant.ts'
 import type { Plan } from '../../plan/plan.ts'
 import type { StatementContext } from '../contexts.ts'
@@ -36,6 +37,8 @@ export function requireWritable(session: StatementContext, plan: Plan): void {
   session.asOf.requireHistory(plan.locks)
   for (const { key, mode } of plan.locks)
     if (mode >= rowExclusive) session.requireWritable(plan.command.toUpperCase(), session.catalog.relation(Number(key)))
+  if (session.tx!.store.standby && plan.locks.some(({ mode }) => mode > accessShare))
+    throw readOnlyStandby('SELECT with a locking clause')
 }
 
 /** The transaction's work relies on the definitions of the tables that the plan writes to, as they are known now. */

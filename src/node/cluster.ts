@@ -32,7 +32,7 @@ import {
   serviceTransaction,
 } from '../cluster/index.ts'
 import { ByteWriter } from '../encoding/index.ts'
-import { type Io, writeText } from '../io/index.ts'
+import type { Io } from '../io/index.ts'
 import { ClockGuard, decodeRoute, encodeRoute, Host } from '../replication/index.ts'
 import {
   type CommitLog,
@@ -59,7 +59,7 @@ import {
 import { type AtRestOptions, openAtRest } from './at-rest.ts'
 import { Controller } from './controller.ts'
 import { Fencing, readReplaced, refuseFenced } from './fencing.ts'
-import { peersFile, readPeers } from './known-peers.ts'
+import { readPeers, writePeers } from './known-peers.ts'
 import { raiseVersions } from './raise-versions.ts'
 import { searchSeeds } from './seed-search.ts'
 import { prepareConversion, releaseStandaloneLog } from './standalone-conversion.ts'
@@ -248,7 +248,7 @@ class Opening {
     this.#opened.push(async () => controller.stop())
     const stopHousekeeping = this.#keepHouse(store, host)
     const close = async () => {
-      stopHousekeeping()
+      await stopHousekeeping()
       for (const close of this.#opened.toReversed()) await close()
     }
     const { port: peerPort } = transport
@@ -602,11 +602,12 @@ class Opening {
     return oldest
   }
 
-  #keepHouse(store: ClusterStore, host: Host): () => void {
+  #keepHouse(store: ClusterStore, host: Host): () => Promise<void> {
     const { io, directory } = this.#options
     let stopped = false
     let flushing = false
     let written = ''
+    let writing: Promise<void> | undefined
     const tick = () => {
       if (stopped || io.dead) return
       store.collect()
@@ -621,19 +622,19 @@ class Opening {
       const peers = JSON.stringify(
         this.#membership.members.filter((m) => m.state !== 'left' && m.nodeId !== host.nodeId),
       )
-      // Replacing the file empties it first.
-      if (peers !== written && !host.log.full) {
+      if (peers !== written && !writing && !host.log.full) {
         written = peers
-        writeText(io, `${directory}/${peersFile}`, peers).catch((error) =>
-          io.log.warn('peers-not-written', { error: (error as Error).message }),
-        )
+        writing = writePeers(io, directory, peers)
+          .catch((error: Error) => io.log.warn('peers-not-written', { error: error.message }))
+          .finally(() => (writing = undefined))
       }
       timer = io.tasks.after(housekeepingMs, tick)
     }
     let timer = io.tasks.after(1_000, tick)
-    return () => {
+    return async () => {
       stopped = true
       timer.cancel()
+      await writing
     }
   }
 }

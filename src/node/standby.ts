@@ -15,6 +15,7 @@ import type { Database } from '../sql/session/database/database.ts'
 import { installReplayed } from '../sql/session/database/replayed-commit.ts'
 import type { SqlStandby, StandbyStatus } from '../sql/standby-port.ts'
 import { recordFeature } from '../storage/data-directory.ts'
+import { diskFull } from '../storage/index.ts'
 import { standbyMarker } from '../storage/select-engine.ts'
 import type { OpenedQuorum } from './quorum.ts'
 import type { OpenedStore } from './store.ts'
@@ -88,6 +89,7 @@ export class Standby implements SqlStandby {
 
   promote(): Promise<string | undefined> {
     if (this.#promotion !== undefined) return this.#promotion
+    if (this.#opened.store.full) throw diskFull()
     this.#promotion = this.#promote()
     // Replay has ended, and a restart either resumes it or completes the promotion.
     this.#promotion.catch((error) => this.#opened.store.io.fatal('the promotion failed', error))

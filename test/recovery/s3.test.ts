@@ -5,11 +5,13 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, before, test } from 'node:test'
+import { runPromote } from '../../src/cli/promote-command.ts'
 import { open } from '../../src/client/index.ts'
 import { openObjectStore } from '../../src/io/index.ts'
 import { nodeIo } from '../../src/io/node/index.ts'
 import { objectStoreConformance } from '../../src/io/object-store.conformance.ts'
 import { restoreDirectory } from '../../src/node/restore.ts'
+import { startNode } from '../cluster/node-process.ts'
 import { type S3Server, withoutSeaweedFs as skip, startSeaweedFs } from './seaweedfs.ts'
 
 const io = nodeIo({ logLevel: 'error' })
@@ -64,4 +66,21 @@ test('S3: an encrypted backup restores, and no object or view shows data or cred
     const { rows } = await db.query(`select v::text from ${view} v where ${literal} <> ''`)
     assert.ok(rows.length > 0 && !JSON.stringify(rows).includes(server.secret), view)
   }
+})
+
+test('S3: a standby follows the archive and shows no credentials', { skip }, async (t) => {
+  const directory = mkdtempSync(join(tmpdir(), 'lattice-s3-standby-'))
+  const location = server.location(`archive-${prefixes++}`)
+  const [primary, standby] = await Promise.all([
+    startNode(join(directory, 'primary'), { args: ['--archive', location] }),
+    startNode(join(directory, 'standby'), { args: ['--standby-of', location] }),
+  ])
+  t.after(() => Promise.all([primary.end(), standby.end()]).then(() => rmSync(directory, { recursive: true })))
+  await using source = await open(primary.url)
+  await using copy = await open(standby.url)
+  await source.script('create table t as select 1 a')
+  assert.deepEqual((await copy.query('select source from lattice_standby')).rows, [{ source: location.split('?')[0] }])
+  await runPromote({ url: standby.url, primary: primary.url, timeout: 60 })
+  assert.deepEqual((await copy.query('table t')).rows, [{ a: 1 }])
+  assert.doesNotMatch(standby.log(), /secret_access_key/)
 })

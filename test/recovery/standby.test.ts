@@ -63,6 +63,27 @@ test('a standby replays DDL, roles, sequences and large transactions, and refuse
   await assert.rejects(site.start(), /is not a standby/)
 })
 
+test('stream, bridged and local tables are readable on a standby and writable after its promotion', async () => {
+  await using pair = await startPair()
+  const { cluster, site, replicate } = pair
+  const tables = ['streamed', 'bridged', 'notes']
+  const insert = (v: number) => tables.map((name) => `insert into ${name} (v) values (${v})`)
+  const counts = `select ${tables.map((name) => `(select count(*)::int from ${name}) as ${name}`)}, (select count(*)::int from total) as total`
+  await replicate(`create table streamed (v int primary key) with (replication = stream);
+    create table bridged (v int primary key) with (publish.to = 'shared', apply.from = 'shared');
+    create table notes (v int) with (replication = local);
+    create table q (v int primary key) with (replication = quorum)`)
+  await replicate('create materialized view total with (continuous) as select v, count(*) from notes group by v')
+  for (const text of [...insert(1), 'insert into q values (1)']) await replicate(text)
+  assert.deepEqual(await site.rows(counts), [[1, 1, 1, 1]])
+  for (const text of insert(2)) await assert.rejects(site.rows(text), { sqlstate: '25006' })
+  await replicate('drop table q')
+  await cluster.until(() => site.opened.quorum.node.replica.tables.size === 0, '60s')
+  await site.rows('select pg_promote()')
+  for (const text of insert(2)) await site.rows(text)
+  assert.deepEqual(await site.rows(counts), [[2, 2, 2, 2]])
+})
+
 test('a repeatable read transaction keeps a table that the primary drops', async () => {
   await using pair = await startPair()
   const { cluster, site, replicate } = pair
@@ -104,8 +125,17 @@ test('a standby waits for an unreachable archive, and reports a gap or another a
   await assert.rejects(site.start(null), /belongs to a standby/)
 })
 
-test('standby reads are consistent under faults (node test/sim/standby/run.ts 1)', async () => {
-  assert.deepEqual(await runStandbySeed('1', 120), [])
+test('a standby is promoted although its archive does not respond', async () => {
+  await using pair = await startPair()
+  const { site, replicate } = pair
+  await replicate('create table t as select 1 a')
+  site.dropRequests()
+  assert.deepEqual(await site.rows('select pg_promote()'), [[true]])
+  assert.deepEqual(await site.rows('update t set a = a + 1 returning a'), [[2]])
+})
+
+test('standby reads are consistent under faults (npm run sim -- --workload standby --seed 1 --seconds 6)', async () => {
+  assert.deepEqual((await runStandbySeed({ seed: '1', seconds: 6 })).violations, [])
 })
 
 for (const { name } of standbyPlants)

@@ -3,12 +3,14 @@ import { runBackupSeed } from './backup/run.ts'
 import { runQuorumLossSeed } from './operations/quorum-loss.ts'
 import { runVersionGateSeed } from './operations/version-gate.ts'
 import { runQuorumSeed } from './quorum/run.ts'
+import { runStandbySeed } from './standby/run.ts'
 import { runStreamSeed } from './stream/run.ts'
 
 export const simulations = {
   quorum: runQuorumSeed,
   stream: runStreamSeed,
   backup: runBackupSeed,
+  standby: runStandbySeed,
   'quorum-loss': runQuorumLossSeed,
   'version-gate': runVersionGateSeed,
 }

@@ -20,7 +20,8 @@ import { encodePosition, positionKey, type StandbyPosition } from './position.ts
 const pollMs = 200
 /** A listing costs more than a read, so an idle standby looks for a gap only this often. */
 const gapCheckMicros = 5_000_000
-const finalAttempts = 5
+/** A promotion or a shutdown gives up on an archive that makes no progress for this long. */
+const patienceMs = 10_000
 
 export const reseedHint = 'Start a standby on an empty directory.'
 
@@ -92,17 +93,43 @@ export class Follower {
   /** Stops polling and replays the segments that exist now. Leaves `error` set if some could not be read. */
   async drain(): Promise<void> {
     await this.stop()
-    for (let attempt = 1; attempt <= finalAttempts; attempt++) {
+    const { clock, tasks } = this.#target.store.io
+    for (let progressed = clock.monotonicMicros(); clock.monotonicMicros() - progressed < patienceMs * 1000; ) {
       const from = this.#next
       await this.#attempt(async () => {
         const repository = await this.#open()
-        const last = (await repository.timestamps(prefixes.archive)).at(-1) ?? 0
-        while (this.#next <= last) if (!(await this.#replayNext(repository))) await this.#crossGap(repository)
+        const last = await this.#lastSegment(repository)
+        while (this.#next <= last)
+          if (!(await this.#replayNext(repository)) && !(await this.#crossGap(repository))) break
       })
       if (this.error === undefined) return
-      if (this.#next > from) attempt = 0
-      await new Promise<void>((done) => this.#target.store.io.tasks.after(pollMs, done))
+      if (this.#next > from) progressed = clock.monotonicMicros()
+      else if (!this.error.retryable) return
+      await new Promise<void>((done) => tasks.after(pollMs, done))
     }
+  }
+
+  async #lastSegment({ objects }: Repository): Promise<Timestamp> {
+    let last = nameOf(prefixes.archive, this.#next)
+    for (;;) {
+      const { names, next } = await this.#read(objects.list(prefixes.archive, last))
+      last = names.at(-1) ?? last
+      if (next === undefined) return timestampOf(last)
+    }
+  }
+
+  /** Once the follower has stopped, fails a read that hangs: the S3 client would retry it for minutes. */
+  #read<T>(reading: Promise<T>): Promise<T> {
+    const { tasks } = this.#target.store.io
+    return new Promise((resolve, reject) => {
+      const check = (): void => {
+        if (this.#stopped)
+          reject(new DbError('connection_failure', `the archive did not respond within ${patienceMs / 1000} s`))
+        else timer = tasks.after(patienceMs, check)
+      }
+      let timer = tasks.after(patienceMs, check)
+      reading.then(resolve, reject).finally(() => timer.cancel())
+    })
   }
 
   async #attempt(work: () => Promise<void>): Promise<void> {
@@ -122,7 +149,8 @@ export class Follower {
 
   async #open(): Promise<Repository> {
     const { location } = this.#source
-    const repository = this.#repository ?? (await Repository.open(this.#target.store.io, location, this.#source))
+    const repository =
+      this.#repository ?? (await this.#read(Repository.open(this.#target.store.io, location, this.#source)))
     if (repository.id === this.#repositoryId) return (this.#repository = repository)
     throw new DbError(
       'object_not_in_prerequisite_state',
@@ -136,7 +164,7 @@ export class Follower {
     const from = this.#next
     while (!this.#stopped && (await this.#replayNext(repository))) this.error = undefined
     if (this.#next > from) return
-    const heartbeat = await repository.readJson<Heartbeat>(heartbeatName)
+    const heartbeat = await this.#read(repository.readJson<Heartbeat>(heartbeatName))
     if (heartbeat?.archived === this.#next) this.#heartbeatMicros = Math.max(this.#heartbeatMicros, heartbeat.micros)
     const now = this.#target.store.io.clock.monotonicMicros()
     if (now < this.#gapCheckDue) return
@@ -146,12 +174,15 @@ export class Follower {
     await this.#crossGap(await this.#open())
   }
 
-  /** Throws snapshot_too_old if the next segment is gone, unless the standby's base backup covers the gap. */
-  async #crossGap(repository: Repository): Promise<void> {
+  /** Returns whether it advanced. Throws snapshot_too_old for a gap that the standby's base backup does not cover. */
+  async #crossGap(repository: Repository): Promise<boolean> {
     const { store } = this.#target
-    const { names } = await repository.objects.list(prefixes.archive, nameOf(prefixes.archive, this.#next), 1)
+    const { names } = await this.#read(
+      repository.objects.list(prefixes.archive, nameOf(prefixes.archive, this.#next), 1),
+    )
+    if (names.length === 0) return false
     // The next segment may have been written since the last read.
-    if (names.length === 0 || (await this.#replayNext(repository))) return
+    if (await this.#replayNext(repository)) return true
     const resumes = timestampOf(names[0])
     if (resumes > store.visible)
       throw new DbError(
@@ -161,11 +192,13 @@ export class Follower {
         { hint: reseedHint },
       )
     this.#next = resumes
+    return true
   }
 
   async #replayNext(repository: Repository): Promise<boolean> {
-    if ((await repository.objects.getRange(nameOf(prefixes.archive, this.#next), 0, 1)) === undefined) return false
-    const segment = await repository.readManifest(prefixes.archive, this.#next)
+    if ((await this.#read(repository.objects.getRange(nameOf(prefixes.archive, this.#next), 0, 1))) === undefined)
+      return false
+    const segment = await this.#read(repository.readManifest(prefixes.archive, this.#next))
     await this.#replay(repository, segment)
     this.#next = segment.timestamp
     return true
@@ -175,7 +208,7 @@ export class Follower {
   async #replay(repository: Repository, { parts, timestamp }: Manifest): Promise<void> {
     const target = this.#target
     const replayer = this.#replayer
-    const read = async (part: Part) => ({ section: part.section, bytes: await repository.readPart(part) })
+    const read = async (part: Part) => ({ section: part.section, bytes: await this.#read(repository.readPart(part)) })
     for await (const { section, bytes } of pipelined(parts, partsInFlight, read)) {
       if (section === 'changes') {
         await replayer.addChanges(bytes)

@@ -24,6 +24,8 @@ export class QuorumService implements DatabaseService {
   #tables: readonly RelationDescriptor[] = []
   /** Since when a current catalog has not named a stored table, by storage id. */
   readonly #unnamedSince = new Map<number, number>()
+  /** On a standby: the stored tables whose DROP or TRUNCATE it has replayed. */
+  readonly #replayedDrops = new Set<number>()
 
   constructor(database: Database, quorum: SqlQuorum) {
     this.quorum = quorum
@@ -57,6 +59,10 @@ export class QuorumService implements DatabaseService {
       )
     )
       this.#refresh()
+  }
+
+  storageDropped(storage: number): void {
+    if (this.#database.inRecovery && this.quorum.node.replica.tables.has(storage)) this.#replayedDrops.add(storage)
   }
 
   async stop(): Promise<void> {
@@ -103,8 +109,6 @@ export class QuorumService implements DatabaseService {
     const { replica } = this.quorum.node
     for (const replicas of new Set(this.#tables.map(replicasOfTable))) await this.quorum.loadRing(replicas)
     if (sync?.isCurrent() === false) return
-    // A standby may have a table's rows long before the segment with its descriptor.
-    if (this.#database.inRecovery) return
     // A restore writes rows long before it commits their table.
     if (this.#unnamedSince.size > 0 && (await jobs.list()).some((job) => job.kind === restoreKind && !isFinished(job)))
       this.#unnamedSince.clear()
@@ -115,6 +119,8 @@ export class QuorumService implements DatabaseService {
       const since = this.#unnamedSince.get(table.id) ?? now
       this.#unnamedSince.delete(table.id)
       if (named.has(table.id)) continue
+      // A standby may have a table's rows long before the segment with its descriptor.
+      if (this.#database.inRecovery && !this.#replayedDrops.has(table.id)) continue
       if (now - since < droppedAfterMicros) this.#unnamedSince.set(table.id, since)
       else await replica.drop(table)
     }

@@ -30,5 +30,6 @@ if (import.meta.main) {
   const { runStandbySeed } = await import('./run.ts')
   process.exitCode = 1
   for (let seed = 1; seed <= 5 && process.exitCode !== 0; seed++)
-    if (planted.guards.test((await runStandbySeed(String(seed), 40)).join())) process.exitCode = 0
+    if (planted.guards.test(JSON.stringify((await runStandbySeed({ seed: String(seed), seconds: 2 })).violations)))
+      process.exitCode = 0
 }

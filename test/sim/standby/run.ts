@@ -3,10 +3,12 @@
  * read on the standby must hold the invariants, and after a promotion it must equal the primary.
  */
 import { DbError } from '../../../src/base/index.ts'
-import { type SimCluster, simCluster } from '../../../src/testing/index.ts'
+import type { SimCluster } from '../../../src/testing/index.ts'
+import { runScenario, type Scenario } from '../operations/scenario.ts'
 import { StandbySite, startArchiver } from './site.ts'
 
 const accounts = 40
+const roundsPerSecond = 20
 /** `rewritten` is truncated and refilled in one transaction, so a stale catalog finds an old row or none. */
 const invariants = `select (select sum(balance)::int from account), (select count(*)::int from rewritten, epoch where a = b) as matches,
   (select count(*)::int from transfer)`
@@ -30,9 +32,12 @@ async function write(cluster: SimCluster, id: number): Promise<void> {
   })
 }
 
-/** Returns the violations. */
-export async function runStandbySeed(seed: string, rounds: number): Promise<string[]> {
-  await using cluster = await simCluster({ nodes: 3, seed })
+export function runStandbySeed({ seed, seconds }: { readonly seed: string; readonly seconds: number }) {
+  return runScenario({ nodes: 3, seed }, (scenario) => play(scenario, seconds * roundsPerSecond))
+}
+
+async function play({ cluster, expect, counts, events }: Scenario, rounds: number): Promise<void> {
+  await cluster.boot()
   const { random, world } = cluster
   const site = new StandbySite(cluster)
   await cluster.connect(1).script(`
@@ -48,21 +53,24 @@ export async function runStandbySeed(seed: string, rounds: number): Promise<stri
   await site.start()
   world.s3.onRequest = () => (random.chance(0.02) ? random.pick(['unavailable', 'lost-response'] as const) : undefined)
 
-  const violations = new Set<string>()
   let newest = 0
   const check = async () => {
     const [[total, matches, transfers]] = await site.rows(invariants)
-    if (total !== accounts * 100) violations.add(`the sum is ${total}`)
-    if (matches !== 1) violations.add('the catalog does not match the rows')
-    if (Number(transfers) < newest) violations.add(`reads went back from ${newest} to ${transfers} transfers`)
-    newest = Number(transfers)
+    expect(total === accounts * 100, 'standby', `the sum is ${total}`)
+    expect(matches === 1, 'standby', 'the catalog does not match the rows')
+    expect(Number(transfers) >= newest, 'standby', `reads went back from ${newest} to ${transfers} transfers`)
+    counts.committed = newest = Number(transfers)
   }
   for (let round = 1; round <= rounds; round++) {
     await write(cluster, round)
     await cluster.advance(`${random.below(100)}ms`)
-    if (random.chance(0.08)) await site.start()
+    if (random.chance(0.08)) {
+      counts.faults++
+      await site.start()
+    }
     if (random.chance(0.02)) {
       const node = random.pick(cluster.nodes)
+      counts.faults++
       await cluster.crash(node)
       await cluster.restart(node)
       startArchiver(cluster, node)
@@ -83,17 +91,10 @@ export async function runStandbySeed(seed: string, rounds: number): Promise<stri
   await check()
   for (const query of contents) {
     const wanted = (await cluster.connect(1).query(query)).rows.map((row) => Object.values(row))
-    if (JSON.stringify(await site.rows(query)) !== JSON.stringify(wanted)) violations.add(`rows differ: ${query}`)
+    expect(JSON.stringify(await site.rows(query)) === JSON.stringify(wanted), 'standby', `rows differ: ${query}`)
   }
+  events.push(`${counts.faults} crashes, promoted with ${newest} transfers`)
   await site.rows('insert into transfer values (0)')
   const [[, , transfers]] = await site.rows(invariants)
-  if (transfers !== newest + 1) violations.add('a row id was reused')
-  return [...violations]
+  expect(transfers === newest + 1, 'standby', 'a row id was reused')
 }
-
-if (import.meta.main)
-  for (const seed of process.argv.slice(2)) {
-    const violations = await runStandbySeed(seed, 120)
-    console.log(`seed ${seed}: ${violations.join('; ') || 'ok'}`)
-    if (violations.length > 0) process.exitCode = 1
-  }

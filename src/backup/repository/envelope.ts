@@ -3,7 +3,8 @@
  *
  *   "LBK" │ u8 flags: 1 zstd, 2 encrypted │ body │ u32 CRC-32 of all before it
  */
-import { constants, crc32, zstdCompressSync, zstdDecompressSync } from 'node:zlib'
+// A named import of zstd would fail on an old Node before the version check can run.
+import zlib, { constants, crc32 } from 'node:zlib'
 import type { CpuJob } from '../../io/index.ts'
 import { decrypt, encrypt } from '../../security/aead.ts'
 
@@ -35,7 +36,7 @@ export function checksumOf(object: Uint8Array): number {
 export function wrap({ name, bytes, key, compress, nonce }: WrapInput): Uint8Array {
   const flags = (compress ? zstdFlag : 0) | (key ? encryptedFlag : 0)
   const params = { [constants.ZSTD_c_compressionLevel]: 1 }
-  const packed = compress ? zstdCompressSync(bytes, { chunkSize, params }) : bytes
+  const packed = compress ? zlib.zstdCompressSync(bytes, { chunkSize, params }) : bytes
   const body = key ? encrypt(key, nonce, packed, contextOf(flags, name)) : packed
   const object = new Uint8Array(headerBytes + body.length + 4)
   const view = new DataView(object.buffer)
@@ -56,7 +57,7 @@ export function unwrap({ name, bytes, key }: Content): Uint8Array | string {
   const body = bytes.subarray(headerBytes, -4)
   const packed = key ? decrypt(key, body, contextOf(flags, name)) : body
   if (packed === undefined) return 'fails authentication'
-  return flags & zstdFlag ? zstdDecompressSync(packed, { chunkSize }) : packed
+  return flags & zstdFlag ? zlib.zstdDecompressSync(packed, { chunkSize }) : packed
 }
 
 export const wrapJob: CpuJob<WrapInput, Uint8Array> = { module: import.meta.url, name: 'wrap', run: wrap }

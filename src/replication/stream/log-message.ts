@@ -73,23 +73,29 @@ export interface Section {
 /** Collects the sections of a message. A section omits its header if it repeats the one before. */
 export class SectionWriter {
   readonly out = new ByteWriter(4096)
-  #header: Uint8Array | undefined
+  #headerBlock: Uint8Array | undefined
 
   /** @param entry an outbox entry: the header as a block, then the states */
   add(commit: Timestamp, entry: Uint8Array): void {
-    const reader = new ByteReader(entry)
-    const header = reader.block()
-    this.out.varint(commit)
-    if (this.#header !== undefined && Buffer.compare(header, this.#header) === 0) this.out.u8(0)
-    else this.out.block(header)
-    this.#header = header
-    this.out.block(reader.rest())
+    const { out } = this
+    out.varint(commit)
+    const last = this.#headerBlock
+    let repeats = last !== undefined
+    for (let i = 0; repeats && i < last!.length; i++) repeats = entry[i] === last![i]
+    if (repeats) out.u8(0)
+    else {
+      const reader = new ByteReader(entry)
+      reader.block()
+      out.raw((this.#headerBlock = entry.subarray(0, reader.at)))
+    }
+    out.varint(entry.length - this.#headerBlock!.length)
+    out.range(entry, this.#headerBlock!.length, entry.length)
   }
 
   take(): Uint8Array {
     const sections = this.out.copy()
     this.out.reset()
-    this.#header = undefined
+    this.#headerBlock = undefined
     return sections
   }
 }

@@ -103,12 +103,12 @@ export class Connection {
     const scope = this.#scope
     scope.loop(() => this.#beat())
     scope.loop(() => this.#watch())
+    scope.loop(() => this.#consume())
     await scope.until(() => this.echoed)
     await scope.sleep(handshakeMs)
     this.joined = true
     scope.notify()
     scope.loop(() => this.#publish())
-    scope.loop(() => this.#consume())
     scope.loop(async () => {
       // The subscription may be waiting beyond the end of a topic that lost messages.
       if (await this.recovery.syncStalled()) this.#resubscribe()

@@ -12,7 +12,7 @@ import {
   type Vector,
   type Version,
 } from '../../replication/stream/index.ts'
-import type { Found } from '../../storage/index.ts'
+import { compareKeys, type Found } from '../../storage/index.ts'
 import { keyText } from '../../transaction/index.ts'
 import { equalBytes, type Writing } from '../execute/modify/row-writer.ts'
 import type { AbsentRow, Applier, Values } from '../replicate/applier.ts'
@@ -48,6 +48,20 @@ interface PendingRow {
   readonly values: Value[] | undefined
 }
 
+/** Sorts rows and joins those with equal keys. Locking in key order avoids deadlocks with statements that scan. */
+function byKey(pending: PendingRow[]): PendingRow[] {
+  const rows: PendingRow[] = []
+  for (const row of pending.sort((a, b) => compareKeys(a.key, b.key))) {
+    const last = rows.at(-1)
+    if (last === undefined || !equalBytes(last.key, row.key)) rows.push(row)
+    else {
+      last.incoming.push(...row.incoming)
+      rows[rows.length - 1] = { ...row, incoming: last.incoming }
+    }
+  }
+  return rows
+}
+
 export interface MergerOptions {
   readonly self: number
   readonly floor: Vector
@@ -61,7 +75,9 @@ export class RowMerger {
   conflicts = 0
   readonly #applier: Applier
   readonly #options: MergerOptions
-  readonly #pending = new Map<string, PendingRow>()
+  #pending: PendingRow[] = []
+  /** The pending keys, if the table has triggers. */
+  readonly #keys = new Set<string>()
   readonly #upserts = new Map<string, { readonly columns: readonly number[]; readonly rows: Values[] }>()
   #inserts: AbsentRow[] = []
   #deletes: Values[] = []
@@ -78,7 +94,7 @@ export class RowMerger {
   }
 
   get size(): number {
-    return this.#pending.size
+    return this.#pending.length
   }
 
   /** Queues a state. Returns false if `flush` must come first, so that triggers see each change of a row. */
@@ -86,19 +102,19 @@ export class RowMerger {
     const parsed = incoming.state.siblings.at(-1)?.row
     const values = parsed && this.table.valuesOf(parsed)
     const key = incoming.key ?? this.table.keyOf(values ?? [])
-    const text = keyText(key, 0, key.length)
-    const earlier = this.#pending.get(text)?.incoming
-    if (earlier !== undefined && this.table.descriptor.triggers?.length) return false
-    earlier?.push(incoming)
-    this.#pending.set(text, { key, incoming: earlier ?? [incoming], parsed, values })
+    if (this.table.descriptor.triggers?.length) {
+      const { size } = this.#keys
+      if (this.#keys.add(keyText(key, 0, key.length)).size === size) return false
+    }
+    this.#pending.push({ key, incoming: [incoming], parsed, values })
     return true
   }
 
   *flush(): Writing {
     const { table } = this
-    // Key order avoids deadlocks with statements that scan.
-    const rows = [...this.#pending.keys()].sort().map((text) => this.#pending.get(text)!)
-    this.#pending.clear()
+    const rows = byKey(this.#pending)
+    this.#pending = []
+    this.#keys.clear()
     const states = yield* this.#lockStates(rows.map(({ key }) => key))
     for (let i = 0; i < rows.length; i++) yield* this.#merge(rows[i], states[i])
     yield* this.#applier.insertAbsent(table.descriptor, table.numbers, this.#inserts)

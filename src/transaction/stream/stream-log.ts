@@ -27,7 +27,7 @@ import { readRecord, replaceRecord, streamKey, streamSpaces, streamSpan } from '
 const messageBytes = 64 * 1024
 const pageBytes = 1024 * 1024
 /** Under load, commits are collected for this long. */
-const lingerMs = 10
+const lingerMs = 20
 const idleMs = 1_000
 const outbox = streamSpan(streamSpaces.outbox)
 
@@ -99,7 +99,7 @@ export class StreamLog {
     for (;;) {
       const batch = await subscription.next(idleMs)
       const entries = await this.#append(batch, floor())
-      if (entries > 1 && entries < 1000 && this.head.parts === 0) await this.#scope.sleep(lingerMs)
+      if (entries > 1 && entries < 2000 && this.head.parts === 0) await this.#scope.sleep(lingerMs)
     }
   }
 

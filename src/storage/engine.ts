@@ -67,6 +67,8 @@ export interface CursorOptions {
   reverse?: boolean
   /** Also yields keys whose newest version ≤ S is a deletion, with valueStart = -1. */
   deletions?: boolean
+  /** False keeps the blocks that this cursor reads out of the block cache. */
+  fillCache?: boolean
 }
 
 /** Position of an applied entry: (stream, index) of the commit log. */

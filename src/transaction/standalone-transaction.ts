@@ -95,7 +95,7 @@ export class StandaloneTransaction extends TransactionState implements Transacti
 
   cursor(span: Span, reverse = false): EngineCursor {
     if (this.isolation === 'serializable') (this.#reads ??= new ReadSet()).add(span.start, span.end)
-    const cursor = this.store.engine.cursor(span, this.snapshot, reverse ? { reverse } : undefined)
+    const cursor = this.store.engine.cursor(span, this.snapshot, { reverse, fillCache: this.fillCache })
     return withOwnWrites(cursor, this.overlay, span, this.statement, reverse)
   }
 

@@ -34,6 +34,7 @@ export abstract class TransactionState<Store extends TransactionStore = Transact
   blocker: { ready(): Promise<void> } | undefined
   commitTimestamp: Timestamp = 0
   rerunnable = false
+  fillCache = true
   /** A lock's timestamp is the one after which no other transaction may have changed the row. */
   readonly rowLocks = new LockSet()
   lockCount = 0

@@ -56,6 +56,8 @@ export interface Transaction {
   readonly batch: BatchedAccess | undefined
   /** Whether the driver of the current statement catches `rerunStatement`. */
   rerunnable: boolean
+  /** False keeps the blocks that its scans read on this node out of the block cache. */
+  fillCache: boolean
   /** Whether it has written or locked a row, even in a savepoint that was rolled back. */
   readonly hasWritten: boolean
   readonly committing: boolean

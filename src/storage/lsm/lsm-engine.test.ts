@@ -1,9 +1,10 @@
+import assert from 'node:assert/strict'
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { after } from 'node:test'
+import { after, test } from 'node:test'
 import { nodeIo } from '../../io/node/index.ts'
-import { engineConformance } from '../engine.conformance.ts'
+import { engineConformance, scan, span, write } from '../engine.conformance.ts'
 import { streamsConformance } from '../streams.conformance.ts'
 import type { CompactionStrategy } from './compaction/strategy.ts'
 import { openEngine } from './lsm-engine.ts'
@@ -34,3 +35,22 @@ engineConformance('size-tiered LSM engine', () => openSmall('size-tiered'))
 streamsConformance('size-tiered LSM engine', () => openSmall('size-tiered'))
 streamsConformance('LSM engine', open)
 streamsConformance('LSM engine of small parts', openSmall)
+
+test('a cursor that does not fill the cache reads the same rows', async () => {
+  const engine = await openSmall()
+  for (let round = 1; round <= 6; round++) {
+    const keys = Array.from({ length: 500 }, (_, i) => `key ${1000 + i * round}`)
+    write(engine, round, Object.fromEntries(keys.map((key) => [key, `${key} ${round}`.repeat(5)])))
+    await engine.flush()
+  }
+  const cached = engine.stats().blockCacheBytes
+  const forwards = await scan(engine, span(''), 5, { fillCache: false })
+  const backwards = await scan(engine, span(''), 5, { fillCache: false, reverse: true })
+  const sought = await scan(engine, span(''), 5, { fillCache: false }, 100, 'key 2000')
+  assert.ok(engine.stats().blockCacheBytes <= cached)
+  assert.deepEqual(forwards, await scan(engine, span(''), 5))
+  assert.deepEqual(backwards, forwards.toReversed())
+  assert.deepEqual(sought, await scan(engine, span(''), 5, {}, 100, 'key 2000'))
+  assert.ok(engine.stats().blockCacheBytes > cached)
+  await engine.close()
+})

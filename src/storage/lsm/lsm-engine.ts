@@ -210,6 +210,7 @@ export class LsmEngine implements Engine {
   cursor(span: Span, at: Timestamp, options?: CursorOptions): EngineCursor {
     const reverse = options?.reverse ?? false
     const deletions = options?.deletions ?? false
+    const fillCache = options?.fillCache ?? true
     const start = boundView(span.start)
     const end = span.end && boundView(span.end)
     const own = { start: start.bytes, end: end?.bytes }
@@ -225,12 +226,12 @@ export class LsmEngine implements Engine {
     }
     for (const table of version.levels[0]) {
       if (table.meta.oldest > at || !table.overlaps(own)) continue
-      add(new TableFeed([table], end))
+      add(new TableFeed([table], end, fillCache))
     }
     for (let level = 1; level < version.levels.length; level++) {
       const tables = version.levels[level]
       if (tables.length === 0) continue
-      add(new TableFeed(tables, end))
+      add(new TableFeed(tables, end, fillCache))
     }
     return new MergeCursor(version, memtables, sources, own, reverse, start, end)
   }

@@ -47,8 +47,12 @@ export class TableFeed implements Feed {
   #at = 0
   #backwards = false
   #loaded: Run | undefined
+  readonly #fillCache: boolean
+  /** The last blocks read, when they bypass the cache. */
+  #uncached: { readonly table: LevelTable; readonly first: number; readonly runs: readonly Run[] } | undefined
 
-  constructor(tables: readonly LevelTable[], until: BoundView | undefined) {
+  constructor(tables: readonly LevelTable[], until: BoundView | undefined, fillCache = true) {
+    this.#fillCache = fillCache
     this.#tables = tables
     this.#until = until
   }
@@ -131,7 +135,7 @@ export class TableFeed implements Feed {
 
   again(): Step {
     const table = this.#tables[this.#table]
-    const run = table.file.block(this.#block) ?? this.#loaded
+    const run = table.file.block(this.#block) ?? this.#loaded ?? this.#uncachedBlock(table)
     this.#loaded = undefined
     if (run === undefined) return WAIT
     this.run = run
@@ -148,13 +152,19 @@ export class TableFeed implements Feed {
   }
 
   async ready(): Promise<void> {
-    const { file } = this.#tables[this.#table]
+    const table = this.#tables[this.#table]
     const block = this.#block
     const first = this.#backwards ? Math.max(0, block - this.#readahead + 1) : block
     const count = this.#backwards ? block - first + 1 : this.#readahead
     if (this.#readahead < longestReadahead) this.#readahead *= 2
     // Kept until it is taken, however small the cache.
-    this.#loaded = await file.load(first, count, block)
+    if (this.#fillCache) this.#loaded = await table.file.load(first, count, block)
+    else this.#uncached = { table, first, runs: await table.file.loadUncached(first, count) }
+  }
+
+  #uncachedBlock(table: LevelTable): Run | undefined {
+    const held = this.#uncached
+    return held?.table === table ? held.runs[this.#block - held.first] : undefined
   }
 
   #beyond(table: LevelTable): boolean {

@@ -199,6 +199,16 @@ export class TableFile {
     }
   }
 
+  /** Reads up to `count` blocks with one read, without adding them to the cache. Throws data_corrupted. */
+  async loadUncached(first: number, count: number): Promise<Run[]> {
+    const { offset, stored } = this.index
+    const end = Math.min(first + count, this.index.count)
+    const bytes = await this.readStored(first, end)
+    const runs: Run[] = []
+    for (let i = first; i < end; i++) runs.push(this.#decode(i, copyOf(bytes, offset[i] - offset[first], stored[i])))
+    return runs
+  }
+
   /** Reads blocks [first, end) as they are stored, past the cache, into memory that `room` gives. */
   async readStored(first: number, end: number, room: (length: number) => Buffer = allocate): Promise<Buffer> {
     const { offset, stored } = this.index
@@ -244,10 +254,13 @@ export class TableFile {
 
   /** Each block has memory of its own, so that they can leave one by one. */
   #open(index: number, own: Uint8Array): Run {
-    const raw = decodeSection(own, 0, this.path, this.number, this.index.offset[index])
-    const run = openBlock(raw)
+    const run = this.#decode(index, own)
     if (this.slots[index] === undefined) this.#cache.add(run, this.slots, index)
     return run
+  }
+
+  #decode(index: number, own: Uint8Array): Run {
+    return openBlock(decodeSection(own, 0, this.path, this.number, this.index.offset[index]))
   }
 }
 

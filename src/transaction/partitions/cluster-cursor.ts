@@ -108,7 +108,7 @@ export class ClusterCursor implements EngineCursor {
       snapshot.trackSpan(part.span)
     }
     this.#startPart(at, part.rest)
-    this.#local = engine.cursor(part.span, at, reverse ? { reverse } : undefined)
+    this.#local = engine.cursor(part.span, at, { reverse, fillCache: transaction.fillCache })
     return ROW
   }
 

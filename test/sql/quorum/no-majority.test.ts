@@ -3,6 +3,7 @@ import assert from 'node:assert/strict'
 import { type TestContext, test } from 'node:test'
 import pg from 'pg'
 import type { Queryable } from '../../../src/client/index.ts'
+import { JobRunner } from '../../../src/jobs/runner.ts'
 import { CatalogCopy } from '../../../src/sql/session/database/catalog-copy.ts'
 import { CatalogSync } from '../../../src/sql/session/database/catalog-sync.ts'
 import { simCluster } from '../../../src/testing/index.ts'
@@ -172,10 +173,13 @@ async function rowsAfterStaleCopy(t: TestContext, plant?: () => { restore(): voi
   await cluster.advance('1s')
   await crashAll(cluster)
   frozen.mock.restore()
+  // Listing jobs needs a majority, which would stop the reclaimer even without the lease check.
+  const noJobs = t.mock.method(JobRunner.prototype, 'list', async () => [])
   const bug = plant?.()
   await cluster.restart(1)
   await cluster.advance('30s')
   bug?.restore()
+  noJobs.mock.restore()
   await restartRest(cluster)
   await cluster.transferLeader('c2', 1)
   return await column(db, 'select count(*) from q2 union all select count(*) from c2')

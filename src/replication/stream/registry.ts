@@ -3,8 +3,15 @@ import type { Timestamp } from '../../base/index.ts'
 import type { Clock } from '../../io/index.ts'
 import type { Vector } from './version-vector.ts'
 
-export const peerStates = ['offline', 'recovery', 'checkpoint sync', 'log sync', 'catch-up', 'online'] as const
-export type PeerState = (typeof peerStates)[number] | 'duplicate' | 'left'
+export type PeerState =
+  | 'offline'
+  | 'recovery'
+  | 'checkpoint sync'
+  | 'log sync'
+  | 'catch-up'
+  | 'online'
+  | 'duplicate'
+  | 'left'
 
 export const heartbeatMs = 1_000
 /** A peer is live for this long after its last heartbeat. */

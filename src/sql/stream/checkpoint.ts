@@ -71,11 +71,11 @@ export async function servePage(replica: Replica, request: PageRequest): Promise
     for (const [i, asked] of request.ranges.entries()) {
       const range = await readRange(tx, table, replica.log.id, [end!, toKey(asked.end)], donorRange)
       end = range.end
-      if (range.cut || rangeChecksum(range) !== asked.checksum) {
+      if (range.truncated || rangeChecksum(range) !== asked.checksum) {
         differing.push(i)
         for (const row of range.rows) writeRow(out, row, table, replica.log.id)
       }
-      if (range.cut || out.length >= donorRange.bytes) break
+      if (range.truncated || out.length >= donorRange.bytes) break
       await replica.database.io.tasks.yield()
     }
     return { body: { ...described, header: table.headerText, differing, end: toText(end) }, payload: out.bytes }

@@ -7,6 +7,7 @@ import {
   type Link,
   liveMs,
   mergeStates,
+  otherTables,
   type Peer,
   parseHeader,
   peerIdText,
@@ -72,7 +73,7 @@ export function status(replicator: Replicator): StreamStatus {
   const lagMicros = Math.max(0, ...peers.map((peer) => peer.lagMicros))
   const self = { id: peerIdText(log.id), name, self: true, state, seenAt: clock.wallMicros(), lagMicros, problem }
   const tables = [...progress.tables].flatMap(([name, { oid, holes, problem }]): TableStatus[] => {
-    if (name === '') return []
+    if (name === otherTables) return []
     const state = oid === 0 ? 'missing' : problem !== undefined ? 'paused' : holes.length > 0 ? 'recovery' : 'online'
     return [{ name, state, problem }]
   })
@@ -95,7 +96,7 @@ async function waitFor(
   const names = (): string[] => [...(request.tables ?? replica.tables.keys())]
   const behind = (): string | undefined => names().find((name) => !hasChanges(replica, [name], request.vector))
   if (await scope.until(() => !replica.outdated && behind() === undefined, request.timeoutMs)) return null
-  const problem = replica.progress.table(behind() ?? '').problem
+  const problem = replica.progress.table(behind() ?? otherTables).problem
   throw new DbError(
     'connection_failure',
     `stream table "${behind()}" did not catch up within ${Math.round(request.timeoutMs)} ms`,
@@ -124,6 +125,13 @@ async function writeBarrier(
   return null
 }
 
+/** Returns how many of the registered peers a level needs, this one included. */
+export function neededPeers(level: Consistency, registered: number): number {
+  if (level === 'one') return 1
+  if (level === 'two') return 2
+  return level === 'all' ? registered : (registered >> 1) + 1
+}
+
 /** Returns the positions of as many other peers as the level needs. Throws connection_failure. */
 async function askEnough(
   replicator: Replicator,
@@ -133,7 +141,7 @@ async function askEnough(
   const { registry, scope } = replicator
   const link = await linkOf(replicator, timeoutMs)
   const registered = registry.peers.length + 1
-  const needed = level === 'all' ? registered : level === 'two' ? 2 : (registered >> 1) + 1
+  const needed = neededPeers(level, registered)
   const vectors: Vector[] = []
   const { live } = registry
   let asking = live.length + 1 >= needed

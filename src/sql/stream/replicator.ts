@@ -67,6 +67,8 @@ export class Replicator implements ConnectionHost {
   #downtime: readonly [Timestamp, Timestamp] = [0, 0]
   /** The last heartbeat of another peer with this one's id or name. */
   #twin: { readonly instance: number; readonly heardMicros: number } | undefined
+  /** When a peer last reported that it is a duplicate. */
+  #duplicateMicros = Number.NEGATIVE_INFINITY
   #savedChanges = 0
 
   static async start(
@@ -232,7 +234,6 @@ export class Replicator implements ConnectionHost {
     if (state === 'duplicate') this.#duplicateMicros = this.#now
     else if (sender !== this.replica.log.id) registry.hear(sender, heartbeat)
   }
-  #duplicateMicros = Number.NEGATIVE_INFINITY
 
   async #tick(): Promise<void> {
     const { replica, registry, options } = this
@@ -288,7 +289,7 @@ export class Replicator implements ConnectionHost {
       const { tables } = replica
       await fitVersions(replica)
       if (this.options.broker === undefined && this.registry.members.length === 0) await closeHoles(replica)
-      // A peer that has yet to meet the others does not know who must see its tombstones.
+      // A peer that has not synced with the others does not know who must see its tombstones.
       const knowsPeers = this.options.broker === undefined || this.state === 'online'
       const stable = knowsPeers
         ? stability.advance(this.#acknowledged, this.registry.peers, replica.progress)

@@ -4,6 +4,7 @@ import { RowWriter } from '../execute/modify/row-writer.ts'
 import { registerTableMethod, type TableMethod } from '../methods/table-method.ts'
 import { registerAdministration } from './administration.ts'
 import { streamDefinition } from './definition.ts'
+import { neededPeers } from './operations.ts'
 import { streamPaths } from './peer-fallback.ts'
 import { StreamService } from './stream-service.ts'
 import { streamSession } from './stream-session.ts'
@@ -47,14 +48,7 @@ const streamMethod: TableMethod = {
   consistency(session, _table, use) {
     const { level, service } = streamSession(session)
     const replicas = service.peerCount
-    const needed =
-      level === undefined || level === 'one'
-        ? 1
-        : level === 'two'
-          ? 2
-          : level === 'all'
-            ? replicas
-            : (replicas >> 1) + 1
+    const needed = neededPeers(level ?? 'one', replicas)
     return {
       level: level ?? 'eventual',
       replicas,

@@ -26,6 +26,8 @@ export class StreamSession implements TransactionParticipant {
   readonly #session: Session
   #entry: ByteWriter | undefined
   #written: readonly RelationDescriptor[] | undefined
+  /** The stream names of the tables whose rows the transaction put in the outbox. */
+  #published: string[] = []
   #publisher: Publisher | undefined
   #publishing: Writing | undefined
   #replicating: Writing | undefined
@@ -135,7 +137,6 @@ export class StreamSession implements TransactionParticipant {
     }
     this.#closePublisher()
   }
-  #published: string[] = []
 
   commit(): Step {
     if (this.#published.length === 0) return END

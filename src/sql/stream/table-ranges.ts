@@ -23,7 +23,7 @@ export interface Range {
   /** The last key of the range, or undefined if it reaches the end of the table. */
   readonly end: Uint8Array | undefined
   /** A limit ended it before the requested end. */
-  readonly cut: boolean
+  readonly truncated: boolean
 }
 
 export interface RangeLimits {
@@ -40,11 +40,11 @@ export async function readRange(
   limits: RangeLimits,
 ): Promise<Range> {
   const stateKey = (key: Uint8Array): Uint8Array => table.versionKey(versionSpaces.states, table.rowKey(key))
-  let [end, cut] = [upTo, false]
+  let [end, truncated] = [upTo, false]
   const read = async (keyOf: (key: Uint8Array) => Uint8Array, whole: Span, prefix: number): Promise<StoredEntry[]> => {
     const span = { start: successor(keyOf(after)), end: end === undefined ? whole.end : successor(keyOf(end)) }
     const { entries, more } = await readPage(tx, span, limits.rows, limits.bytes)
-    if (more) [end, cut] = [entries[entries.length - 1].key.subarray(prefix), true]
+    if (more) [end, truncated] = [entries[entries.length - 1].key.subarray(prefix), true]
     return entries.map((entry) => ({ ...entry, key: entry.key.subarray(prefix) }))
   }
   const states = await read(stateKey, table.versionSpan(versionSpaces.states), 5)
@@ -56,7 +56,7 @@ export async function readRange(
     const { key } = order <= 0 ? states[s] : values[v]
     rows.push(rangeRow(table, self, key, order <= 0 ? states[s++] : undefined, order >= 0 ? values[v++] : undefined))
   }
-  return { rows, end, cut }
+  return { rows, end, truncated }
 }
 
 /** Reads one row, which may be absent. */

@@ -1,9 +1,9 @@
 /** Declares `lattice backup` and `lattice restore`. */
 import { type Command, Option } from 'commander'
 
-const defaultUrl = 'postgres://lattice@127.0.0.1:7432/lattice'
+export const defaultUrl = 'postgres://lattice@127.0.0.1:7432/lattice'
 const keyHelp = 'file of 32 random bytes that encrypts the destination'
-const append = (text: string, all: string[] = []): string[] => [...all, text]
+export const append = (text: string, all: string[] = []): string[] => [...all, text]
 
 export function addBackupCommands(program: Command): void {
   const backup = program.command('backup').description('back up a running database, and list or verify backups')

@@ -6,7 +6,7 @@
 import './own-modules.ts'
 import { Argument, Command, CommanderError, Option } from 'commander'
 import { version } from '../base/index.ts'
-import { addBackupCommands } from './backup-commands.ts'
+import { addBackupCommands, append, defaultUrl } from './backup-commands.ts'
 import { explain } from './terminal.ts'
 
 const program = new Command('lattice')
@@ -111,7 +111,7 @@ addBackupCommands(program)
 program
   .command('promote')
   .description('make a standby writable, after it has replayed all of the archive that it can reach')
-  .option('--url <url>', 'connection string of a superuser on the standby', 'postgres://lattice@127.0.0.1:7432/lattice')
+  .option('--url <url>', 'connection string of a superuser on the standby', defaultUrl)
   .option('--primary <url>', 'planned switchover: first wait for all that this primary has committed')
   .option('--timeout <seconds>', 'time limit of each wait', Number, 60)
   .action(async (options) => {
@@ -122,16 +122,9 @@ program
 program
   .command('recover')
   .description('rebuild a cluster that has lost its quorum from the directories of stopped survivors')
-  .requiredOption(
-    '--data <directory>',
-    'directory of a surviving node; repeatable',
-    (text: string, all: string[] = []) => [...all, text],
-  )
+  .requiredOption('--data <directory>', 'directory of a surviving node; repeatable', append)
   .requiredOption('--to <directory>', 'empty directory for the first node of the new cluster')
-  .option('--key-file <file>', 'master key of encrypted survivors; repeatable', (text: string, all: string[] = []) => [
-    ...all,
-    text,
-  ])
+  .option('--key-file <file>', 'master key of encrypted survivors; repeatable', append)
   .option('--cold <location>', 'cold store of the survivors')
   .option('--yes', 'recover without asking')
   .action(async (options) => {
@@ -143,7 +136,7 @@ program
   .command('upgrade')
   .description("finalize a rolling upgrade: enable the new release's formats, after which no node can go back")
   .addArgument(new Argument('<action>').choices(['finalize']))
-  .option('--url <url>', 'connection string of a superuser', 'postgres://lattice@127.0.0.1:7432/lattice')
+  .option('--url <url>', 'connection string of a superuser', defaultUrl)
   .action(async (_action, options) => {
     const { runFinalize } = await import('./upgrade-command.ts')
     await runFinalize(options.url)
@@ -171,10 +164,7 @@ program
   .option('--dir <directory>', 'directory of the CA and the new files', 'certs')
   .option('--days <number>', 'validity in days', Number, 365)
   .option('--id <number>', 'node id', Number)
-  .option('--host <name>', 'host name or IP address of the node; repeatable', (text: string, all: string[] = []) => [
-    ...all,
-    text,
-  ])
+  .option('--host <name>', 'host name or IP address of the node; repeatable', append)
   .action(async (kind, name, options, command) => {
     if (!['authority', 'node', 'client'].includes(kind))
       command.error(`error: unknown certificate kind '${kind}': use authority, node or client`)

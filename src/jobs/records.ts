@@ -3,8 +3,6 @@ import { type DbError, storageIds } from '../base/index.ts'
 import { ByteWriter } from '../encoding/index.ts'
 import { readForUpdate, storageEnd, type Transaction, type TransactionStore, transact } from '../transaction/index.ts'
 
-export { transact }
-
 export interface JobSpec {
   /** An object id. */
   readonly id: number

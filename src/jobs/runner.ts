@@ -9,7 +9,7 @@
  */
 import { DbError } from '../base/index.ts'
 import type { Io, Timer } from '../io/index.ts'
-import type { Transaction, TransactionStore } from '../transaction/index.ts'
+import { type Transaction, type TransactionStore, transact } from '../transaction/index.ts'
 import type { MaintenanceWindow } from './maintenance-window.ts'
 import {
   isFinished,
@@ -20,7 +20,6 @@ import {
   putRecord,
   type RecordChange,
   readRecords,
-  transact,
   updateRecord,
 } from './records.ts'
 

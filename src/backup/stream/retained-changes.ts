@@ -11,10 +11,6 @@ export function keepChanges(store: TransactionStore, reader: string, at: Timesta
   return store.feed.protect(prefix + reader, at, limitMs)
 }
 
-export function releaseChanges(store: TransactionStore, reader: string): Promise<void> {
-  return store.feed.release(prefix + reader)
-}
-
 /** Returns the time up to which quorum replicas may purge tombstones, or Infinity. */
 export async function changeHorizon(store: TransactionStore): Promise<Timestamp> {
   return (await oldestProtected(store, store.wallMicros(), prefix)) - sealLagMicros

@@ -1,9 +1,11 @@
 /**
  * A cluster's own backup records, as JSON. Backups omit them, so a restored database starts with none.
  *
- *   storage id 14 │ "source"             the random id that destinations know the cluster by
- *                 │ "schedule " name     a schedule
- *                 │ "archive " id        an archiver's lease and progress
+ *   storage id 14 │ "source"              the random id that destinations know the cluster by
+ *                 │ "schedule " name      a schedule
+ *                 │ "archive " location   an archiver's lease and progress
+ *                 │ "clock"               written by the archiver to advance the commit timestamp
+ *                 │ "standby"             a standby's position
  */
 import { storageIds } from '../base/index.ts'
 import { readForUpdate, storageEnd, type Transaction, type TransactionStore, transact } from '../transaction/index.ts'

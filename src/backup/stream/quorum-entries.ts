@@ -37,7 +37,7 @@ async function loadRings({ store, quorum }: NodeStores): Promise<Ring[]> {
 function liveNodes({ node }: QuorumTables, rings: readonly Ring[]): number[] {
   const ids = new Set(rings.flatMap(({ state }) => state.nodes.map(({ id }) => id)))
   const live = [...ids].filter((id) => node.peers.isUp(id))
-  // A node that has just started hears nobody yet, and would miss acknowledged writes.
+  // A node that has just started has no heartbeats from its peers yet, and would miss acknowledged writes.
   if (live.length * 2 < ids.size)
     throw new DbError('connection_failure', `only ${live.length} of ${ids.size} nodes with quorum tables are reachable`)
   return live

@@ -34,16 +34,7 @@ import {
 import { ByteWriter } from '../encoding/index.ts'
 import type { Io } from '../io/index.ts'
 import { ClockGuard, decodeRoute, encodeRoute, Host } from '../replication/index.ts'
-import {
-  type CommitLog,
-  type CompactionStrategy,
-  type Engine,
-  type EngineName,
-  KeyRotation,
-  openCommitLog,
-  openSelectedEngine,
-  selectEngine,
-} from '../storage/index.ts'
+import { type CommitLog, type CompactionStrategy, type Engine, type EngineName, KeyRotation } from '../storage/index.ts'
 import { holdVersions, isUnfinalized } from '../storage/unfinalized.ts'
 import { ClusterStore, LockOwner, TransactionMachine } from '../transaction/index.ts'
 import {
@@ -56,10 +47,11 @@ import {
   type PeerTransport,
   type SeedAddress,
 } from '../wire/index.ts'
-import { type AtRestOptions, openAtRest } from './at-rest.ts'
+import type { AtRestOptions } from './at-rest.ts'
 import { Controller } from './controller.ts'
 import { Fencing, readReplaced, refuseFenced } from './fencing.ts'
 import { readPeers, writePeers } from './known-peers.ts'
+import { openLogAndEngine } from './log-and-engine.ts'
 import { raiseVersions } from './raise-versions.ts'
 import { searchSeeds } from './seed-search.ts'
 import { prepareConversion, releaseStandaloneLog } from './standalone-conversion.ts'
@@ -160,27 +152,11 @@ class Opening {
   }
 
   async open(): Promise<OpenedCluster> {
-    const { io, directory, cacheBytes, segmentBytes, memtableBytes, logBudgetBytes, keptEntries } = this.#options
+    const { io, directory, memtableBytes, logBudgetBytes, keptEntries } = this.#options
     await refuseFenced(io, directory)
     await this.#ignoreReplacedSeeds()
     await this.#checkClusterVersion()
-    const keys = await openAtRest(io, directory, this.#options)
-    const name = await selectEngine(io, directory, this.#options)
-    const log = await openCommitLog({ io, directory, keys, segmentBytes, budgetBytes: logBudgetBytes })
-    this.#opened.push(() => log.close())
-    const { compaction, cold } = this.#options
-    const { ballast } = log
-    const engine = await openSelectedEngine(name, {
-      io,
-      keys,
-      cold,
-      directory,
-      cacheBytes,
-      compaction,
-      memtableBytes,
-      ballast,
-    })
-    this.#opened.push(() => engine.close())
+    const { keys, log, engine } = await openLogAndEngine(this.#options, this.#opened, { memtableBytes, logBudgetBytes })
     const { file, known, fresh } = await this.#identify(log, engine)
     releaseStandaloneLog(log)
     const { identity } = file

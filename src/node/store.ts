@@ -17,16 +17,14 @@ import {
   type EngineName,
   KeyRotation,
   MemoryEngine,
-  openCommitLog,
-  openSelectedEngine,
-  selectEngine,
 } from '../storage/index.ts'
 import { releaseVersions } from '../storage/unfinalized.ts'
 import { TransactionStore } from '../transaction/index.ts'
-import { type AtRestOptions, openAtRest } from './at-rest.ts'
+import type { AtRestOptions } from './at-rest.ts'
 import type { Failpoints } from './failpoints.ts'
 import { refuseFenced } from './fencing.ts'
 import { findLegacySpaces, isLegacyEventWrite } from './legacy-events.ts'
+import { openLogAndEngine } from './log-and-engine.ts'
 import { VolatileReplica } from './volatile-replica.ts'
 
 /** The stream of the node's one partition, and the node's number in its group of one. */
@@ -85,21 +83,8 @@ async function openVolatile(io: Io): Promise<OpenedStore> {
   return { store, engine, log: undefined, close }
 }
 
-async function openDurable(
-  {
-    io,
-    encryption: keyOptions,
-    cold,
-    cacheBytes,
-    engine: requested,
-    compaction,
-    segmentBytes,
-    failpoints,
-    restoring,
-    standby = false,
-  }: StoreOptions,
-  directory: string,
-): Promise<OpenedStore> {
+async function openDurable(options: StoreOptions, directory: string): Promise<OpenedStore> {
+  const { io, failpoints, standby = false } = options
   const holdFlush = failpoints?.holdFlush === true
   await io.disk.makeDirectory(directory)
   const lock = await io.disk.lock(directory)
@@ -109,26 +94,11 @@ async function openDurable(
     await refuseMember(io, directory)
     // A failed attempt to join a cluster leaves the versions held.
     await releaseVersions(io, directory)
-    const keys = await openAtRest(io, directory, { encryption: keyOptions, cold, engine: requested })
-    const name = await selectEngine(io, directory, { engine: requested, compaction, standby }, restoring)
-    const log = await openCommitLog({ io, directory, keys, segmentBytes })
-    opened.push(() => log.close())
-    const { ballast } = log
-    const engine = await openSelectedEngine(name, {
-      io,
-      keys,
-      cold,
-      directory,
-      cacheBytes,
-      compaction,
-      holdFlush,
-      ballast,
-    })
-    opened.push(() => engine.close())
+    const { keys, log, engine } = await openLogAndEngine({ ...options, directory }, opened, { holdFlush })
     const { store, replica } = await recoverStandalone(io, log, engine)
     opened.push(() => replica.close())
     store.standby = standby
-    const encryption = keys && new KeyRotation(io, directory, keys, keyOptions!.key, [log, engine])
+    const encryption = keys && new KeyRotation(io, directory, keys, options.encryption!.key, [log, engine])
     if (encryption !== undefined) opened.push(() => encryption.stop())
     const stopHousekeeping = keepHouse(io, store, engine, holdFlush ? undefined : log)
     const close = async () => {

@@ -8,17 +8,11 @@
 import { DbError, formats } from '../../base/index.ts'
 import { drawToken, IdentityFile, readIdentity } from '../../cluster/index.ts'
 import { type Io, readText } from '../../io/index.ts'
-import {
-  checkFormat,
-  openCommitLog,
-  openKeyring,
-  openSelectedEngine,
-  readKeyring,
-  selectEngine,
-} from '../../storage/index.ts'
+import { checkFormat, readKeyring } from '../../storage/index.ts'
 import type { SeedAddress } from '../../wire/index.ts'
 import { Fenced, fenceFile, fenceMember, readReplaced, replacedBy, writeFence, writeReplaced } from '../fencing.ts'
 import { readPeers } from '../known-peers.ts'
+import { openLogAndEngine } from '../log-and-engine.ts'
 import { examineRange, findCut, type RecoveredRange } from './consistent-cut.ts'
 import { RowCopier } from './copy-rows.ts'
 import { chooseRanges } from './key-ranges.ts'
@@ -158,12 +152,8 @@ async function writeData(
   const { survivors, ranges, quorum, cut } = findings
   const { engine: wanted } = await checkFormat(io, survivors[0].directory)
   const master = masterKeys?.[0]
-  const keys = await openKeyring(io, target, master && { key: async () => master }, wanted)
-  const name = await selectEngine(io, target, { engine: wanted })
-  const log = await openCommitLog({ io, directory: target, keys })
-  closers.push(() => log.close())
-  const engine = await openSelectedEngine(name, { io, directory: target, ballast: log.ballast, keys })
-  closers.push(() => engine.close())
+  const encryption = master && { key: async () => master }
+  const { log, engine } = await openLogAndEngine({ io, directory: target, engine: wanted, encryption }, closers)
   const timestamp = Math.max(io.clock.wallMicros(), ...survivors.map(({ newest }) => newest + 1))
   const rows = new RowCopier(io, engine, timestamp)
   for (const [i, range] of ranges.entries()) {

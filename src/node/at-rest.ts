@@ -2,6 +2,7 @@
 import { resolve } from 'node:path'
 import { DbError } from '../base/index.ts'
 import { type Io, openObjectStore } from '../io/index.ts'
+import { keyBytes, readKeyFile } from '../security/aead.ts'
 import {
   type ColdOptions,
   directoryEngine,
@@ -26,8 +27,6 @@ export interface AtRestOptions {
   readonly cold?: ColdOptions
 }
 
-const keyBytes = 32
-const keyHint = 'Create one with: openssl rand -out FILE 32'
 const invalid = (message: string, hint?: string): DbError => new DbError('invalid_parameter_value', message, { hint })
 
 export function atRestOptions(io: Io, settings: AtRestSettings): AtRestOptions {
@@ -48,20 +47,7 @@ export function keySource(io: Io, { keyFile, keyCommand }: Omit<AtRestSettings, 
     return async () => parseKey(await (await import('../io/node/key-command.ts')).runKeyCommand(keyCommand))
   if (keyFile === undefined) return undefined
   const path = resolve(keyFile)
-  return () => readKey(io, path)
-}
-
-async function readKey(io: Io, path: string): Promise<Uint8Array> {
-  const file = await io.disk.open(path, { readOnly: true })
-  try {
-    const key = new Uint8Array(keyBytes)
-    const size = await file.size()
-    if (size !== keyBytes) throw invalid(`the key file ${path} has ${size} bytes, not ${keyBytes}`, keyHint)
-    await file.read(key, 0, keyBytes, 0)
-    return key
-  } finally {
-    await file.close()
-  }
+  return () => readKeyFile(io, path)
 }
 
 function parseKey(output: Buffer): Uint8Array {

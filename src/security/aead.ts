@@ -15,11 +15,14 @@ const tagBytes = 16
 export async function readKeyFile({ disk }: Pick<Io, 'disk'>, path: string): Promise<Uint8Array> {
   const file = await disk.open(path, { readOnly: true })
   try {
-    const key = new Uint8Array(keyBytes + 1)
-    if ((await file.read(key, 0, key.length, 0)) === keyBytes) return key.slice(0, keyBytes)
-    throw new DbError('invalid_parameter_value', `the key file ${path} must hold exactly ${keyBytes} bytes`, {
-      hint: `Create one with: head -c ${keyBytes} /dev/urandom > FILE`,
-    })
+    const size = await file.size()
+    if (size !== keyBytes)
+      throw new DbError('invalid_parameter_value', `the key file ${path} has ${size} bytes, not ${keyBytes}`, {
+        hint: `Create one with: openssl rand -out FILE ${keyBytes}`,
+      })
+    const key = new Uint8Array(keyBytes)
+    await file.read(key, 0, keyBytes, 0)
+    return key
   } finally {
     await file.close()
   }

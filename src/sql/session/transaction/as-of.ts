@@ -5,7 +5,7 @@ import type { Transaction } from '../../../transaction/index.ts'
 import { readHistoryWindow, windowStart } from '../../../transaction/protections.ts'
 import type { Catalog, Change } from '../../catalog/catalog.ts'
 import { readCatalogAt } from '../../catalog/catalog-history.ts'
-import { replicationOf, supports } from '../../catalog/table-traits.ts'
+import { supports } from '../../catalog/table-traits.ts'
 import type { Session } from '../session.ts'
 
 export const asOfSetting = 'lattice.as_of'
@@ -102,7 +102,7 @@ export class AsOf {
     for (const { key } of locks) {
       const table = view.catalog.relation(Number(key))
       if (table === undefined || table.relkind === 'v' || table.relkind === 'S') continue
-      if (!supports(table, 'rewrite') && replicationOf(table) !== 'stream')
+      if (!supports(table, 'rewrite'))
         throw new DbError('feature_not_supported', `"${table.name}" keeps no history for ${asOfSetting}`, {
           hint: 'Only consensus and stream tables can be read in the past.',
         })

@@ -3,11 +3,10 @@ import type { Timestamp } from '../../base/index.ts'
 import { type Span, visitAll } from '../../storage/index.ts'
 import { LockOwner, type TransactionStore } from '../../transaction/index.ts'
 import { Catalog, type Change } from './catalog.ts'
-import { descriptorKey } from './catalog-store.ts'
-import { type Descriptor, kinds } from './descriptors.ts'
+import { decodeStoredChange, descriptorKey, isDescriptorKey } from './catalog-store.ts'
+import { kinds } from './descriptors.ts'
 import { withoutHeirs } from './inheritance.ts'
 
-const descriptorKeyBytes = 17
 /** The storage id and the database. */
 const prefixBytes = 8
 
@@ -30,11 +29,7 @@ export function isRewriteMarker({ kind, sub }: Change): boolean {
 
 /** Returns undefined for name locks and statistics, which do not affect the meaning of rows. */
 export function decodeCatalogChange(key: Uint8Array, value: Uint8Array | undefined): Change | undefined {
-  const kind = kinds[key[prefixBytes]]
-  if (key.length !== descriptorKeyBytes || kind === 'statistics') return undefined
-  const view = new DataView(key.buffer, key.byteOffset, key.length)
-  const descriptor: Descriptor | undefined = value && JSON.parse(Buffer.from(value).toString())
-  return { kind, oid: view.getUint32(9), sub: view.getUint32(13), descriptor }
+  return isDescriptorKey(key) && kinds[key[prefixBytes]] !== 'statistics' ? decodeStoredChange(key, value) : undefined
 }
 
 /** Lays one commit's changes over a catalog. */

@@ -40,6 +40,20 @@ export interface StoredChange extends Change {
   readonly database: number
 }
 
+/** Returns false for the key of a name lock. */
+export function isDescriptorKey(key: Uint8Array): boolean {
+  return key.length === 17
+}
+
+/** Decodes a write to a `descriptorKey`. A deletion has no value. */
+export function decodeStoredChange(key: Uint8Array, value: Uint8Array | undefined): StoredChange {
+  const view = new DataView(key.buffer, key.byteOffset, key.length)
+  const kind = kinds[key[8]]
+  if (kind === undefined) throw new DbError('data_corrupted', `the catalog holds an object of unknown kind ${key[8]}`)
+  const descriptor: Descriptor | undefined = value && JSON.parse(Buffer.from(value).toString())
+  return { database: view.getUint32(4), kind, oid: view.getUint32(9), sub: view.getUint32(13), descriptor }
+}
+
 /** Every stored entry of one storage id, in key order. The timestamp that it was read at. */
 export function readAll(
   store: TransactionStore,
@@ -68,12 +82,7 @@ export interface CatalogVersions {
 export async function readCatalogVersions(store: TransactionStore): Promise<CatalogVersions> {
   const entries: CatalogEntry[] = []
   const at = await readAll(store, catalogStorage, (key, value, timestamp) => {
-    const view = new DataView(key.buffer, key.byteOffset, key.length)
-    const kind = kinds[key[8]]
-    if (kind === undefined) throw new DbError('data_corrupted', `the catalog holds an object of unknown kind ${key[8]}`)
-    const descriptor = JSON.parse(Buffer.from(value).toString()) as Descriptor
-    const change = { database: view.getUint32(4), kind, oid: view.getUint32(9), sub: view.getUint32(13), descriptor }
-    entries.push({ change, timestamp })
+    entries.push({ change: decodeStoredChange(key, value), timestamp })
   })
   return { at, entries }
 }

@@ -2,24 +2,20 @@
 import type { ReplayedWrite } from '../../../backup/standby/commit-replayer.ts'
 import { storageIds } from '../../../base/index.ts'
 import { isRewriteMarker } from '../../catalog/catalog-history.ts'
-import type { StoredChange } from '../../catalog/catalog-store.ts'
-import { kinds, type RelationDescriptor, storagesOf } from '../../catalog/descriptors.ts'
+import { decodeStoredChange, isDescriptorKey, type StoredChange } from '../../catalog/catalog-store.ts'
+import { type RelationDescriptor, storagesOf } from '../../catalog/descriptors.ts'
 import type { Database } from './database.ts'
-
-const descriptorKeyBytes = 17
 
 export function installReplayed(database: Database, writes: readonly ReplayedWrite[]): void {
   const changes: StoredChange[] = []
   for (const [key, value] of writes) {
     const view = new DataView(key.buffer, key.byteOffset, key.length)
-    const owner = view.getUint32(4)
-    const text = value && Buffer.from(value).toString()
     if (view.getUint32(0) === storageIds.sequences) {
-      if (text === undefined) database.sequences.forget(owner)
-      else database.sequences.load(owner, text)
-    } else if (key.length === descriptorKeyBytes) {
-      const [kind, oid, sub] = [kinds[key[8]], view.getUint32(9), view.getUint32(13)]
-      const change = { database: owner, kind, oid, sub, descriptor: text && JSON.parse(text) }
+      const sequence = view.getUint32(4)
+      if (value === undefined) database.sequences.forget(sequence)
+      else database.sequences.load(sequence, Buffer.from(value).toString())
+    } else if (isDescriptorKey(key)) {
+      const change = decodeStoredChange(key, value)
       if (!isRewriteMarker(change)) changes.push(change)
     }
   }

@@ -8,7 +8,7 @@ import { parserOf, type ValueParser } from './values.ts'
 
 const waitMs = 5_000
 /** How often a stream without unconfirmed changes moves its slot, so that a quiet table does not outlast the retention. */
-const idleConfirmMicros = 600_000_000
+const idleConfirmMicros = waitMs * 1000
 const poll = 'select * from pg_catalog.lattice_changes($1::pg_catalog.oid, $2, $3)'
 const advance = 'select end_lsn::pg_catalog.text from pg_catalog.pg_replication_slot_advance($1, $2)'
 

@@ -195,3 +195,15 @@ test('without a slot, the history of a truncated table fails instead of seeming 
   assert.deepEqual(await read(live, 1), ['insert 2;'])
   await assert.rejects(take(db.changes('t', { after: await live.started }), 1), { code: 'snapshot_too_old' })
 })
+
+test('a stream on a quiet table keeps a slot with a short retention', async () => {
+  await using cluster = await simCluster({ seed: 1 })
+  const db = cluster.connect(1)
+  await db.script("create table t (id int primary key); set lattice.slot_retention = '30s'")
+  await using stream = await follow(db, 't', { slot: 's' })
+  const next = read(stream, 1)
+  await cluster.advance('45s')
+  await db.query('insert into t values (1)')
+  assert.deepEqual(await next, ['insert 1;'])
+  await stream.confirm()
+})

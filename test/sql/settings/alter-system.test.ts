@@ -38,6 +38,7 @@ test('bad input changes nothing', async () => {
     ['set lattice.typo = 1', '42704'],
     ['set shared_buffers = 100', '55P02'],
     ['set transaction_read_only = on', '55P02'],
+    [`set lattice.as_of = '-1s'`, '55P02'],
     [`set lattice.maintenance_window = '25:00-26:00'`, '22023'],
     [`set lattice.maintenance_window = '* * 30 2 *'`, '22023'],
     [`set lattice.maintenance_timezone = 'Mars/Olympus'`, '22023'],
@@ -107,4 +108,13 @@ test('windows follow midnight, weekdays and daylight saving time', () => {
   const inside = ['01-05T22:30', '01-05T23:59', '07-06T21:30', '01-04T11:59:59', '07-05T10:00']
   const outside = ['01-05T22:29', '01-06T00:00', '07-06T23:00', '01-05T11:30', '07-05T11:00']
   assert.deepEqual([inside.filter(at), outside.filter(at)], [inside, []])
+})
+
+test('a session can lift a read-only default for everyone', async () => {
+  await using db = await open(':memory:')
+  await db.query('alter system set default_transaction_read_only = on')
+  await db.query('set default_transaction_read_only = off')
+  await db.query('alter system reset default_transaction_read_only')
+  await db.query('reset default_transaction_read_only')
+  assert.equal(await value(db, 'show default_transaction_read_only'), 'off')
 })

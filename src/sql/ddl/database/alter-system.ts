@@ -32,7 +32,7 @@ function* alterSystem(session: DdlContext, { setstmt }: AlterSystemStmt): Comman
 function settableFacts(name: string): SettingFacts {
   const facts = settingFacts.get(name.toLowerCase())
   if (facts === undefined) throw new DbError('undefined_object', `unrecognized configuration parameter "${name}"`)
-  const isSessionDefault = /^(super)?user$/.test(facts.context) && !facts.name.startsWith('transaction_')
+  const isSessionDefault = /^(super)?user$/.test(facts.context) && !/^transaction_|^lattice\.as_of$/.test(facts.name)
   if (isSessionDefault || nodeParameters.has(facts.name)) return facts
   throw new DbError('cant_change_runtime_param', `parameter "${facts.name}" cannot be changed with ALTER SYSTEM`, {
     hint: `It sets session defaults, and ${[...nodeParameters].join(', ')}. Other options belong in the node's configuration.`,

@@ -158,7 +158,9 @@ function eventRoutes(): string {
 // ---- command line
 
 export function commandNames(): string[] {
-  return [...read('src/cli/main.ts').matchAll(/\.command\('(\w+)'\)/g)].map((m) => m[1])
+  return [
+    ...(read('src/cli/main.ts') + read('src/cli/backup-commands.ts')).matchAll(/program\s*\.command\('(\w+)'\)/g),
+  ].map((m) => m[1])
 }
 
 function commands(): string {

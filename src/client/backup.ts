@@ -1,5 +1,7 @@
 /** `Client.backup`: a call of `lattice_backup()`. */
+
 import { resolve } from 'node:path'
+import { isDirectoryLocation } from '../io/index.ts'
 import type { Queryable } from './client.ts'
 
 export interface BackupOptions {
@@ -27,7 +29,8 @@ export interface BackupResult {
 }
 
 /** The server takes absolute paths only. */
-export const absoluteLocation = (location: string): string => (location.includes('://') ? location : resolve(location))
+export const absoluteLocation = (location: string): string =>
+  isDirectoryLocation(location) ? resolve(location) : location
 
 export function backupOptionsJson(options: { readonly keyFile?: string }): string {
   return JSON.stringify({ ...options, keyFile: options.keyFile && resolve(options.keyFile) })

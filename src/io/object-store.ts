@@ -43,7 +43,13 @@ export function checkObjectName(name: string): string {
 
 /** Removes the user information and the parameters, which may hold credentials. */
 export function redactLocation(location: string): string {
-  return location.includes('://') ? location.replace(/[?#].*$/s, '').replace(/\/\/.*@/s, '//') : location
+  if (isDirectoryLocation(location)) return location
+  return redactCredentials(location.replace(/[?#].*$/s, '').replace(/\/\/.*@/s, '//'))
+}
+
+/** Returns false for a URL, including a mistyped one, whose credentials must not end up in a directory name. */
+export function isDirectoryLocation(location: string): boolean {
+  return !/:\/\/|^s3:/i.test(location) && redactCredentials(location) === location
 }
 
 /** Hides the credentials of any location in a text, such as an SQL statement. */

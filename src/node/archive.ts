@@ -1,7 +1,7 @@
 /** Starts continuous archiving from a node's configuration. */
 import { resolve } from 'node:path'
 import { DbError } from '../base/index.ts'
-import { type Io, openObjectStore } from '../io/index.ts'
+import { type Io, isDirectoryLocation, openObjectStore } from '../io/index.ts'
 import { readKeyFile } from '../security/index.ts'
 import { backupServiceOf } from '../sql/backup/backup-service.ts'
 import type { SqlDatabase } from '../sql/index.ts'
@@ -21,7 +21,7 @@ export async function startArchive(
   if (archive === undefined && archiveKeyFile !== undefined)
     throw new DbError('config_file_error', '--archive-key-file needs --archive')
   if (archive === undefined) return
-  const location = archive.includes('://') ? archive : resolve(archive)
+  const location = isDirectoryLocation(archive) ? resolve(archive) : archive
   const keyFile = archiveKeyFile && resolve(archiveKeyFile)
   openObjectStore(io, location)
   if (keyFile !== undefined) await readKeyFile(io, keyFile)

@@ -1,7 +1,7 @@
 /** Turns the settings of encryption and the cold tier into storage options, and opens a directory's keys. */
 import { resolve } from 'node:path'
 import { DbError } from '../base/index.ts'
-import { type Io, openObjectStore } from '../io/index.ts'
+import { type Io, isDirectoryLocation, openObjectStore } from '../io/index.ts'
 import { keyBytes, readKeyFile } from '../security/aead.ts'
 import {
   type ColdOptions,
@@ -74,7 +74,7 @@ function checkCold(io: Io, cold: ColdOptions): ColdOptions {
 
 /** Makes a directory path absolute. */
 export function coldLocation(location: string, base = '.'): string {
-  return location.includes('://') ? location : resolve(base, location)
+  return isDirectoryLocation(location) ? resolve(base, location) : location
 }
 
 /** Returns the directory's keys, if it is encrypted. Call it under the directory lock, before anything is written. */

@@ -15,7 +15,7 @@ import { dirname, resolve } from 'node:path'
 import * as v from 'valibot'
 import { DbError } from '../base/index.ts'
 import { formatLocality, type Locality, parseLocality } from '../cluster/index.ts'
-import { type Io, readText } from '../io/index.ts'
+import { type Io, isDirectoryLocation, readText } from '../io/index.ts'
 import { compactionStrategies, engineNames } from '../storage/index.ts'
 import { type ListenAddress, parseAddress } from './address.ts'
 import { coldLocation } from './at-rest.ts'
@@ -245,7 +245,7 @@ export async function readConfigFile(io: Io, path: string): Promise<Record<strin
   for (const name of ['data', 'socket', 'archiveKeyFile', 'standbyKeyFile', 'init', 'keyFile', 'oldKeyFile'])
     if (typeof out[name] === 'string') out[name] = resolve(base, out[name])
   for (const name of ['archive', 'standbyOf'])
-    if (typeof out[name] === 'string' && !out[name].includes('://')) out[name] = resolve(base, out[name])
+    if (typeof out[name] === 'string' && isDirectoryLocation(out[name])) out[name] = resolve(base, out[name])
   const cold = out.cold as { location?: unknown } | null | undefined
   if (typeof cold?.location === 'string' && cold.location !== '')
     out.cold = { ...cold, location: coldLocation(cold.location, base) }

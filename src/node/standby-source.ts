@@ -2,12 +2,12 @@
 import { resolve } from 'node:path'
 import type { StandbySource } from '../backup/standby/follower.ts'
 import { DbError } from '../base/index.ts'
-import type { Io } from '../io/index.ts'
+import { type Io, isDirectoryLocation } from '../io/index.ts'
 import { readKeyFile } from '../security/index.ts'
 import type { NodeConfig } from './config.ts'
 import { isMember } from './membership-mode.ts'
 
-const absolute = (location: string): string => (location.includes('://') ? location : resolve(location))
+const absolute = (location: string): string => (isDirectoryLocation(location) ? resolve(location) : location)
 
 /** Returns undefined on a primary. Throws config_file_error for settings that a standby cannot have. */
 export async function standbySource(io: Io, config: NodeConfig): Promise<StandbySource | undefined> {

@@ -126,3 +126,24 @@ test(
     await world.expect([a, b], 'select * from stock order by 1', ['rice 3', 'tea 1'])
   }),
 )
+
+test('credentials reach no view through statement texts, and a mistyped location is no directory', async () => {
+  const { io, run } = simIo(1)
+  await run(async () => {
+    const { db } = await openSimulated(io, '/data')
+    const credentials = 'access_key_id=a&secret_access_key=hidden'
+    const call = `lattice_backup('s3://b/c?${credentials}')`
+    await db.query('create extension pg_stat_statements')
+    for (const text of [`do $$ begin perform ${call}; end $$`, `explain analyze select ${call}`]) await db.query(text)
+    await db.query(`prepare p as select ${call}`)
+    for (const view of ['pg_stat_statements', 'pg_prepared_statements']) {
+      const text = JSON.stringify((await db.query(`select v::text from ${view} v`)).rows)
+      assert.match(text, /secret_access_key=redacted/, view)
+      assert.doesNotMatch(text, /hidden/, view)
+    }
+    const isRedacted = ({ message }: Error) => /invalid location/.test(message) && !/hidden/.test(message)
+    for (const start of ['s3:/b/c?', 'b/c?', '/b/c?', 'gs://b/c&'])
+      await assert.rejects(db.backup(start + credentials), isRedacted, start)
+    await assert.rejects(db.backup('s3:/b/c'), isRedacted)
+  })
+})

@@ -332,7 +332,7 @@ export function defineActivity(): void {
         const { source, preparedMicros } = p as PreparedStatement
         yield {
           name,
-          statement: source ?? p.text,
+          statement: redactCredentials(source ?? p.text),
           prepare_time: preparedMicros - microsTo2000,
           parameter_types: arrayOf(
             2206,

@@ -29,11 +29,12 @@ export const predefinedRoles: ReadonlyMap<number, string> = new Map([
   [4544, 'pg_checkpoint'],
 ])
 export const databaseOwner = 6171
+export const readAllStats = 3375
 const readAllData = 6181
 const writeAllData = 6182
 const monitor = 3373
 /** What members of pg_monitor are members of. */
-const monitorRoles = [3374, 3375, 3377]
+const monitorRoles = [3374, readAllStats, 3377]
 
 export type ObjectKind = 'relation' | 'sequence' | 'column' | 'schema' | 'database' | 'function'
 

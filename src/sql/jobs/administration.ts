@@ -1,13 +1,14 @@
 /** The `lattice_jobs` view and `lattice_cancel_job()`. */
+
 import { DbError } from '../../base/index.ts'
 import type { JobRecord } from '../../jobs/index.ts'
+import { readAllStats } from '../catalog/privileges.ts'
 import { suspendFor } from '../execute/awaited.ts'
 import type { Session } from '../session/session.ts'
 import { sessionFunction } from '../system/functions/session-functions.ts'
 import { type Cells, define } from '../system/views/relation.ts'
 
 const microsTo2000 = 946_684_800_000_000
-const readAllStats = 3375
 
 function listJobs(session: Session): Cells[] {
   const { rights, catalog, database } = session

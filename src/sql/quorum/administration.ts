@@ -1,7 +1,9 @@
 /** The `lattice_*` views of quorum tables, and `lattice_drop_hints()`. They describe the node that the session is connected to. */
+
 import { DbError } from '../../base/index.ts'
 import { formatLocality } from '../../cluster/index.ts'
 import { type QuorumNode, type ReplicaSets, repairStatus } from '../../replication/quorum/index.ts'
+import { readAllStats } from '../catalog/privileges.ts'
 import { suspendFor } from '../execute/awaited.ts'
 import type { Session } from '../session/session.ts'
 import { microsTo2000 } from '../session/type-context.ts'
@@ -9,8 +11,6 @@ import { sessionFunction } from '../system/functions/session-functions.ts'
 import { type Cells, define } from '../system/views/relation.ts'
 import { quorumSession } from './quorum-session.ts'
 import { isQuorumTable } from './quorum-table.ts'
-
-const readAllStats = 3375
 
 const nodeOf = (session: Session): QuorumNode => quorumSession(session).quorum.node
 const monitors = ({ rights }: Session): boolean => rights.superuser || rights.roles.has(readAllStats)

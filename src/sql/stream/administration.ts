@@ -1,6 +1,8 @@
 /** The `lattice_*` views and functions of stream tables. They describe the whole peer, on any of its nodes. */
+
 import { DbError } from '../../base/index.ts'
 import { entryOf, originsOf, peerIdText, type Vector } from '../../replication/stream/index.ts'
+import { readAllStats } from '../catalog/privileges.ts'
 import { suspendFor } from '../execute/awaited.ts'
 import type { Session } from '../session/session.ts'
 import { microsTo2000 } from '../session/type-context.ts'
@@ -12,8 +14,6 @@ import { readQuarantine } from './quarantine.ts'
 import type { StreamService } from './stream-service.ts'
 import { streamSession } from './stream-session.ts'
 import { conflictPolicy, streamTables } from './stream-table.ts'
-
-const readAllStats = 3375
 
 const monitors = ({ rights }: Session): boolean => rights.superuser || rights.roles.has(readAllStats)
 const timeOf = (micros: number): number | null => (micros > 0 ? micros - microsTo2000 : null)

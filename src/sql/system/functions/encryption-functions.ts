@@ -1,11 +1,11 @@
 /** Key rotation and its progress. The functions act on the node that the session is connected to. */
+
 import { DbError } from '../../../base/index.ts'
 import type { KeyRotation } from '../../../storage/index.ts'
+import { readAllStats } from '../../catalog/privileges.ts'
 import { suspendFor } from '../../execute/awaited.ts'
 import type { Session } from '../../session/session.ts'
 import { sessionFunction } from './session-functions.ts'
-
-const readAllStats = 3375
 
 function rotationOf({ rights, database }: Session): KeyRotation {
   if (!rights.superuser) throw new DbError('insufficient_privilege', 'must be superuser to rotate encryption keys')

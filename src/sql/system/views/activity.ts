@@ -11,6 +11,7 @@
 import { redactCredentials } from '../../../io/index.ts'
 import { advisoryShare } from '../../../transaction/index.ts'
 import { extensions } from '../../catalog/extensions.ts'
+import { readAllStats } from '../../catalog/privileges.ts'
 import { storageSpan } from '../../execute/tables.ts'
 import type { Cursor } from '../../session/portals/cursor.ts'
 import type { Session } from '../../session/session.ts'
@@ -21,7 +22,6 @@ import { relationsOf } from './views.ts'
 
 const microsTo2000 = 946_684_800_000_000
 /** pg_read_all_stats, whose members see what others do. */
-const readAllStats = 3375
 
 function* activity(s: Session): Iterable<Cells> {
   for (const other of s.database.sessions.values()) {

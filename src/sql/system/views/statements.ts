@@ -5,6 +5,7 @@
  */
 
 import { redactCredentials } from '../../../io/index.ts'
+import { readAllStats } from '../../catalog/privileges.ts'
 import { systemRelationNamed } from '../../catalog/system-schema.ts'
 import type { Session } from '../../session/session.ts'
 import type { StatementCounts } from '../../session/statements/statement-statistics.ts'
@@ -14,7 +15,6 @@ import { type Cells, define } from './relation.ts'
 
 const microsTo2000 = 946_684_800_000_000
 /** pg_read_all_stats, whose members see what others do. */
-const readAllStats = 3375
 /** What stands for the extension's schema. */
 const space = 15_810
 

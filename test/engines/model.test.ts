@@ -164,6 +164,8 @@ for (const name of adapters) {
   })
 }
 
+test('a sweep under an old snapshot leaves newer versions for the next sweep', () => compare('sqlite', 20_813))
+
 test('the comparison catches a backend that drops deletions', async () => {
   const planted: Wrap = (backend) => ({
     ...backend,

@@ -105,7 +105,7 @@ export class GarbageCollector {
   }
 
   async *#sweepStorage(storage: number, { state, collected }: Snapshot, unswept: number): Task {
-    const { revealed } = this.#store
+    const { revealed, state: current } = this.#store
     let key: Uint8Array | undefined
     let superseded = false
     /** A deletion goes after the versions that it hides, or a crash would bring them back. */
@@ -115,7 +115,12 @@ export class GarbageCollector {
       spanOfStorage(storage),
       true,
       (entry, garbage) => {
-        if (!isVisible(state, entry.key, generationOf(entry.stored))) return
+        const generation = generationOf(entry.stored)
+        if (!isVisible(state, entry.key, generation)) {
+          // A version that is newer than the snapshot stays unswept.
+          if (isVisible(current, entry.key, generation)) kept++
+          return
+        }
         const first = key === undefined || compareKeys(key, entry.key) !== 0
         if (first) {
           if (deletion !== undefined) garbage.push(deletion)

@@ -40,6 +40,8 @@ export const formats = {
   snappy: { title: 'Snappy block', current: 1, oldest: 1, media: ['feature'] },
   /** The STANDBY file and a standby's position in its archive. */
   standby: { title: 'standby', current: 1, oldest: 1, media: ['feature'] },
+  /** The METRICS file. It records its own version, and a release that cannot read it starts an empty history. */
+  metricsHistory: { title: 'metrics history', current: 1, oldest: 1, media: [] },
   /** The NODE and PEERS files. */
   identity: { title: 'node identity', current: 2, oldest: 1, media: ['disk'] },
   /** The FENCED and REPLACED files of recovery after quorum loss. */

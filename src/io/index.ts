@@ -1,4 +1,5 @@
 export type * from './broker.ts'
+export type * from './machine.ts'
 export * from './object-store.ts'
 export * from './open-object-store.ts'
 export * from './ports.ts'

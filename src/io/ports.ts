@@ -4,6 +4,7 @@
  *
  * Every port belongs to one incarnation of a node: after `Io.dead` is true a pending continuation must not act.
  */
+import type { Machine } from './machine.ts'
 import type { ObjectStore } from './object-store.ts'
 
 export interface Clock {
@@ -35,6 +36,8 @@ export interface Disk {
   syncDirectory(directory: string): Promise<void>
   /** Bytes free for us on the file system of `path`. */
   freeBytes(path: string): Promise<number>
+  /** The size of the file system of `path`, without the blocks that are reserved for others. */
+  totalBytes(path: string): Promise<number>
   /** Holds the directory for this process until released; a second holder gets lock_file_exists. */
   lock(directory: string): Promise<DirectoryLock>
 }
@@ -206,6 +209,8 @@ export interface Io {
   readonly network: Network
   readonly tasks: Tasks
   readonly log: Log
+  /** Absent in simulation. */
+  readonly machine?: Machine
   /** Opens an `s3://` location. Callers use `openObjectStore`. */
   readonly openS3?: (location: string) => ObjectStore
   /** True once this incarnation has crashed or stopped. */

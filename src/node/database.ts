@@ -6,7 +6,13 @@
 import type { StandbySource } from '../backup/standby/follower.ts'
 import { DbError } from '../base/index.ts'
 import type { Io } from '../io/index.ts'
-import { openDatabase as openSql, type SqlDatabase, type SqlStreams, type StreamOptions } from '../sql/index.ts'
+import {
+  openDatabase as openSql,
+  type SqlDatabase,
+  type SqlDiagnostics,
+  type SqlStreams,
+  type StreamOptions,
+} from '../sql/index.ts'
 import { type ClusterOptions, type OpenedCluster, openCluster } from './cluster.ts'
 import type { NodeEventDatabases } from './event-databases.ts'
 import { type OpenedQuorum, openQuorum, type QuorumConfig } from './quorum.ts'
@@ -23,6 +29,8 @@ interface ModeOptions {
 
 export interface OpenedDatabase {
   readonly database: SqlDatabase
+  /** Absent where a test has replaced the SQL layer. */
+  readonly diagnostics?: SqlDiagnostics
   readonly streams: SqlStreams
   readonly opened: OpenedStore
   readonly quorum: OpenedQuorum
@@ -46,6 +54,7 @@ export async function openDatabase(
     const events = new NodeSqlEvents(io, opened, options)
     const {
       database,
+      diagnostics,
       streams,
       quorum,
       close: closeSql,
@@ -73,7 +82,7 @@ export async function openDatabase(
       await closeAboveStore()
       await opened.close()
     }
-    return { database, streams, opened, quorum, standby, events: () => events.databases(), close }
+    return { database, diagnostics, streams, opened, quorum, standby, events: () => events.databases(), close }
   } catch (error) {
     await opened.close()
     throw error
@@ -84,7 +93,7 @@ export async function openDatabase(
 export async function openStandaloneSql(
   options: StoreOptions &
     ModeOptions & { readonly opened: OpenedStore; readonly events: NodeSqlEvents; readonly recovery?: Standby },
-): Promise<Pick<OpenedDatabase, 'database' | 'streams' | 'quorum' | 'close'>> {
+): Promise<Pick<OpenedDatabase, 'database' | 'diagnostics' | 'streams' | 'quorum' | 'close'>> {
   const { io, directory, opened, events } = options
   const temporaryDirectory = directory === undefined ? undefined : `${directory}/temporary`
   const quorum = await openQuorum(io, opened, options.quorum)
@@ -92,6 +101,7 @@ export async function openStandaloneSql(
     io,
     store: opened.store,
     encryption: opened.encryption,
+    directory,
     temporaryDirectory,
     events,
     quorum,
@@ -102,7 +112,7 @@ export async function openStandaloneSql(
     await database.close()
     await quorum.close()
   }
-  return { database, streams: database.streams, quorum, close }
+  return { database, diagnostics: database.diagnostics, streams: database.streams, quorum, close }
 }
 
 const pauseMs = 200
@@ -156,7 +166,15 @@ export async function openClusterDatabase(
       await events.close()
       await opened.close()
     }
-    return { database, streams: database.streams, opened, quorum, events: () => events.databases(), close }
+    return {
+      database,
+      diagnostics: database.diagnostics,
+      streams: database.streams,
+      opened,
+      quorum,
+      events: () => events.databases(),
+      close,
+    }
   } catch (error) {
     await opened.close()
     throw error

@@ -89,19 +89,24 @@ export class NodeSqlCluster implements SqlCluster {
     return told
   }
 
+  otherNodes(): { nodeId: number; up: boolean }[] {
+    return this.#opened.membership.members
+      .filter(({ nodeId, state }) => nodeId !== this.nodeId && state !== 'left')
+      .map(({ nodeId, state }) => ({ nodeId, up: state !== 'dead' }))
+  }
+
+  async askNode(node: number, topic: string, message: unknown, timeoutMs: number): Promise<unknown> {
+    const body = Buffer.from(JSON.stringify({ topic, message }))
+    const response = await this.#opened.transport.request(node, serviceBroadcast, body, timeoutMs)
+    return JSON.parse(Buffer.from(response).toString())
+  }
+
   async askLeader(key: Uint8Array, topic: string, message: unknown, timeoutMs: number): Promise<unknown> {
-    const { host, transport, store } = this.#opened
+    const { host, store } = this.#opened
     const node = store.routing.leaderOf(key)
     if (node === this.nodeId || !host.liveness.hears(node)) return null
-    const response = transport.request(
-      node,
-      serviceBroadcast,
-      Buffer.from(JSON.stringify({ topic, message })),
-      timeoutMs,
-    )
-    const answered = response.then(
-      (bytes): unknown => JSON.parse(Buffer.from(bytes).toString()),
-      (error: unknown) => (error instanceof DbError ? null : Promise.reject(error)),
+    const answered = this.askNode(node, topic, message, timeoutMs).catch((error: unknown) =>
+      error instanceof DbError ? null : Promise.reject(error),
     )
     let timer: Timer | undefined
     const silent = new Promise<null>((resolve) => {

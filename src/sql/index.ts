@@ -1,4 +1,5 @@
 export type { SqlCluster } from './cluster-port.ts'
+export type { SqlDiagnostics } from './diagnostics-port.ts'
 export type { LocalStore, SqlEvents } from './local-port.ts'
 export { openDatabase } from './open-database.ts'
 export type { SqlQuorum } from './quorum-port.ts'

@@ -10,6 +10,9 @@ import { utilityFields, utilityPortal } from './commands/dispatch.ts'
 import { endTemporaryTables } from './commands/on-commit.ts'
 import { endWithin } from './commands/transaction-commands.ts'
 import { consensusMethod } from './consensus/consensus-method.ts'
+import { Diagnostics } from './diagnostics/diagnostics.ts'
+import { registerDiagnostics } from './diagnostics/views/index.ts'
+import type { SqlDiagnostics } from './diagnostics-port.ts'
 import { btreeMethod } from './indexes/btree/btree-method.ts'
 import { invertedMethod } from './indexes/inverted/inverted-method.ts'
 import { vectorMethod } from './indexes/vector/vector-method.ts'
@@ -17,6 +20,7 @@ import { registerJobs } from './jobs/index.ts'
 import { registerLocalTables } from './local/local-method.ts'
 import { indexMethodServices, registerIndexMethod } from './methods/index-method.ts'
 import { registerTableMethod, tableMethodServices } from './methods/table-method.ts'
+import { IndexUse } from './monitoring/index-use.ts'
 import { loadParser } from './parse/parser.ts'
 import { Procedures } from './plpgsql/procedures.ts'
 import { registerQuorumTables } from './quorum/quorum-method.ts'
@@ -39,7 +43,9 @@ import { registerSystemCatalogs } from './system/views/index.ts'
 /** `close` ends background work; the store is the caller's to close after it. */
 export async function openDatabase(
   options: DatabaseOptions,
-): Promise<SqlDatabase & { readonly streams: SqlStreams; close(): Promise<void> }> {
+): Promise<
+  SqlDatabase & { readonly streams: SqlStreams; readonly diagnostics: SqlDiagnostics; close(): Promise<void> }
+> {
   await loadParser()
   registerSessionFunctions()
   registerCatalogFunctions()
@@ -52,6 +58,7 @@ export async function openDatabase(
   registerChangeDataCapture()
   registerBackupFunctions()
   registerStandbyFunctions()
+  registerDiagnostics()
   registerBuiltinMethods()
   if (options.temporaryDirectory !== undefined) await clearTemporaryFiles(options.io, options.temporaryDirectory)
   const database = new Database(options, {
@@ -60,6 +67,8 @@ export async function openDatabase(
       (opened) => new SystemSettings(opened),
       (opened) => new AutoAnalyze(opened),
       tableCompression,
+      (opened) => new IndexUse(opened.io.clock),
+      (opened, given) => new Diagnostics(opened, given.directory),
       (opened) => new ReplicationSlots(opened),
       ...indexMethodServices(),
       ...tableMethodServices(),
@@ -73,7 +82,10 @@ export async function openDatabase(
   })
   registerJobs(database)
   await database.load()
-  return Object.assign(database, { streams: database.service(StreamService) })
+  return Object.assign(database, {
+    streams: database.service(StreamService),
+    diagnostics: database.service(Diagnostics),
+  })
 }
 
 export function registerBuiltinMethods(): void {

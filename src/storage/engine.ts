@@ -168,6 +168,8 @@ export interface Engine extends Resealable {
   /** Sets the source of codecs by storage id, which new SSTables use. Absent in engines without SSTables. */
   compressWith?(codecs: () => ReadonlyMap<number, Codec>): void
   stats(): EngineStats
+  /** Lists the SSTables by level. Absent in engines without SSTables. */
+  sstables?(): SSTableInfo[]
   close(): Promise<void>
 }
 
@@ -216,6 +218,17 @@ export interface LevelStats {
   readonly level: number
   readonly tables: number
   readonly bytes: number
+}
+
+export interface SSTableInfo {
+  readonly level: number
+  readonly number: number
+  readonly bytes: number
+  readonly entries: number
+  readonly deletions: number
+  /** The table holds keys in [start, end). */
+  readonly start: Uint8Array
+  readonly end: Uint8Array
 }
 
 export interface TierStats {

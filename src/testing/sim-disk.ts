@@ -258,6 +258,10 @@ export class SimDiskPort implements Disk {
     return Math.min(Number.MAX_SAFE_INTEGER, this.#disk.capacityBytes - this.#disk.usedBytes())
   }
 
+  async totalBytes(_path: string): Promise<number> {
+    return Math.min(Number.MAX_SAFE_INTEGER, this.#disk.capacityBytes)
+  }
+
   async lock(directory: string): Promise<DirectoryLock> {
     return this.#disk.lock(this.#io, directory)
   }

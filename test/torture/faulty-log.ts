@@ -64,6 +64,7 @@ export function droppingCheckpoints(io: SimIo): Io {
     remove: (path) => io.disk.remove(path),
     syncDirectory: (directory) => io.disk.syncDirectory(directory),
     freeBytes: (path) => io.disk.freeBytes(path),
+    totalBytes: (path) => io.disk.totalBytes(path),
     lock: (directory) => io.disk.lock(directory),
   }
   return withPorts(io, { disk })

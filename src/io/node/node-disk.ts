@@ -89,6 +89,13 @@ export class NodeDisk implements Disk {
     return found.bavail * found.bsize
   }
 
+  async totalBytes(path: string): Promise<number> {
+    const found = await fs.promises.statfs(path).catch((error) => {
+      throw systemError(error, `find the size of the file system of ${path}`)
+    })
+    return (found.blocks - found.bfree + found.bavail) * found.bsize
+  }
+
   lock(directory: string): Promise<DirectoryLock> {
     return lockDirectory(directory)
   }

@@ -4,13 +4,16 @@
  * Not here: what a node is made of (node/).
  */
 import { availableParallelism } from 'node:os'
+import type { LogLine } from '../machine.ts'
 import type { Io, Log } from '../ports.ts'
 import { NodeClock } from './node-clock.ts'
 import { NodeDisk } from './node-disk.ts'
 import { type LogLevel, nodeLog } from './node-log.ts'
+import { NodeMachine } from './node-machine.ts'
 import { NodeNetwork } from './node-network.ts'
 import { NodeRandom } from './node-random.ts'
 import { NodeTasks } from './node-tasks.ts'
+import { RetainingLog } from './retaining-log.ts'
 import { S3ObjectStore } from './s3-object-store.ts'
 
 /** The exit status after a fatal failure: EX_SOFTWARE of sysexits.h. */
@@ -34,7 +37,8 @@ export interface NodeIo extends Io {
 
 export function nodeIo(options: NodeIoOptions = {}): NodeIo {
   const workers = options.workers ?? Math.min(4, Math.max(1, availableParallelism()))
-  const log = options.log ?? nodeLog(options.logLevel ?? 'info')
+  const recent: LogLine[] = []
+  const log = new RetainingLog(options.log ?? nodeLog(options.logLevel ?? 'info'), recent)
   const exit = options.exit ?? ((status: number) => process.exit(status))
   const tasks = new NodeTasks(workers)
   const random = new NodeRandom()
@@ -46,6 +50,7 @@ export function nodeIo(options: NodeIoOptions = {}): NodeIo {
     network: new NodeNetwork(),
     tasks,
     log,
+    machine: new NodeMachine(recent),
     openS3: (location) => new S3ObjectStore({ tasks, random }, location),
     get dead() {
       return dead

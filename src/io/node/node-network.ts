@@ -102,11 +102,15 @@ async function listenLocally(path: string, accept: (socket: Socket) => void): Pr
   }
 }
 
+/** The payload of all sockets of this process. */
+export const traffic = { receivedBytes: 0, sentBytes: 0 }
+
 /**
  * Node hands a chunk to `push`, which emits it and then looks, in a tick of its own, whether there is more to be read. A
  * socket that flows is being read anyway.
  */
 function pushAtOnce(this: NetSocket, chunk: Uint8Array | null): boolean {
+  if (chunk !== null) traffic.receivedBytes += chunk.length
   const flows = chunk !== null && this.readableFlowing === true && this.readableLength === 0
   return (flows && this.emit('data', chunk)) || NetSocket.prototype.push.call(this, chunk)
 }
@@ -138,6 +142,7 @@ export class TcpSocket implements Socket {
   }
 
   write(bytes: Uint8Array): boolean {
+    traffic.sentBytes += bytes.length
     return this.#socket.write(bytes)
   }
 

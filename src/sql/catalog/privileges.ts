@@ -30,6 +30,7 @@ export const predefinedRoles: ReadonlyMap<number, string> = new Map([
 ])
 export const databaseOwner = 6171
 export const readAllStats = 3375
+export const readServerFiles = 4569
 const readAllData = 6181
 const writeAllData = 6182
 const monitor = 3373

@@ -8,7 +8,16 @@ import type { Value } from '../types/type.ts'
 import type { RelationDescriptor } from './descriptors.ts'
 
 /** Makes the rows of a virtual relation for a session: arrays of values in column order. */
-export type RowSource = (session: SystemSession) => readonly (readonly Value[])[]
+export type RowSource = (session: SystemSession, bounds?: readonly ColumnBound[]) => readonly (readonly Value[])[]
+
+/** A condition of the query, which a source may use to make fewer rows. The scan still tests every row. */
+export interface ColumnBound {
+  readonly column: string
+  /** The B-tree strategy, from 1 (less) to 5 (greater). */
+  readonly strategy: number
+  /** An array for `= ANY`. */
+  readonly value: Value
+}
 
 /** What row sources may look at; the session layer extends it (execute/session.ts narrows it). */
 export interface SystemSession {
@@ -22,6 +31,8 @@ export interface SystemRelation {
   readonly rows: RowSource | undefined
   /** Whether rows depend on the catalog alone and may be kept until it changes. */
   readonly stable: boolean
+  /** The columns whose bounds the source wants. */
+  readonly searchable?: readonly string[]
 }
 
 const byName = new Map<string, SystemRelation>()

@@ -22,7 +22,8 @@ export interface ReportOptions {
 
 interface Node extends NodeDescription {
   readonly estimate: Estimate
-  readonly width: number
+  /** Known only for plans that EXPLAIN made. */
+  readonly width: number | undefined
   readonly measured: Counts | undefined
   readonly rejected: number
   readonly sort: SortReport | undefined
@@ -73,7 +74,7 @@ export class PlanReport {
         operator,
         below.map((input) => input.estimate),
       ),
-      width: this.#builder.widths!.of(operator, (register) => this.#builder.typeOfRegister(register)),
+      width: this.#builder.widths?.of(operator, (register) => this.#builder.typeOfRegister(register)),
       measured: this.#measured?.of(operator),
     }
     const [input] = below
@@ -121,7 +122,7 @@ export class PlanReport {
     if (this.#options.costs) {
       const { startup, cost, rows } = node.estimate
       const costs = `cost=${startup.toFixed(2)}..${cost.toFixed(2)}`
-      line += `  (${costs} rows=${wholeRows(rows)} width=${node.width})`
+      line += `  (${costs} rows=${wholeRows(rows)}${node.width === undefined ? '' : ` width=${node.width}`})`
     }
     if (measured?.loops === 0) line += ' (never executed)'
     else if (measured !== undefined) {

@@ -211,6 +211,10 @@ export class Session implements SqlSession, ExecutionSession {
   workMemory = 0
   statementTimeout = 0
   planCache = true
+  monitored = true
+  slowMicros = Number.POSITIVE_INFINITY
+  /** When the commit in flight began to wait, on the monotonic clock; -1 if none does. */
+  #commitSince = -1
   #defaultIsolation: Isolation = 'read committed'
   #defaultReadOnly = false
   /** How old what is read may be. Milliseconds. */
@@ -320,6 +324,9 @@ export class Session implements SqlSession, ExecutionSession {
     this.timeouts.idleInTransaction = this.settings.number('idle_in_transaction_session_timeout')
     this.maxStaleness = this.settings.number('lattice.max_staleness')
     this.planCache = this.settings.on('lattice.plan_cache')
+    this.monitored = this.settings.on('lattice.diagnostics')
+    const slowMs = this.settings.number('lattice.slow_query_threshold')
+    this.slowMicros = slowMs < 0 ? Number.POSITIVE_INFINITY : slowMs * 1000
     const isolation = this.settings.get('default_transaction_isolation')
     // Literals are compared by their address, and this is compared several times a statement.
     this.#defaultIsolation =
@@ -568,6 +575,7 @@ export class Session implements SqlSession, ExecutionSession {
     return END
   }
   #wait(on: Pick<TransactionParticipant, 'blocker'>): Step {
+    if (this.monitored && this.#commitSince < 0) this.#commitSince = this.clock.monotonicMicros()
     this.blocker = on.blocker
     return WAIT
   }
@@ -593,6 +601,10 @@ export class Session implements SqlSession, ExecutionSession {
   }
 
   #ended(committed: boolean): void {
+    if (this.#commitSince >= 0) {
+      if (committed) this.database.monitor.commitLatency.add(this.clock.monotonicMicros() - this.#commitSince)
+      this.#commitSince = -1
+    }
     const logged = (this.tx?.commitTimestamp ?? 0) > 0
     for (const participant of this.participants) participant.end()
     if (committed && this.tx !== undefined) this.noteSeen(Math.max(this.tx.snapshot, this.tx.commitTimestamp))

@@ -25,6 +25,7 @@ import type {
   Found,
   LogPosition,
   Span,
+  SSTableInfo,
   TableWriter,
   VersionWriter,
 } from '../engine.ts'
@@ -406,6 +407,10 @@ export class LsmEngine implements Engine {
       keys += memtable.keyCounts.get(storage) ?? memtable.measure(start, span.end && boundView(span.end)).entries
     for (const tables of this.#set.version.levels) for (const table of tables) keys += table.liveKeys(storage, span)
     return keys
+  }
+
+  sstables(): SSTableInfo[] {
+    return this.#set.version.levels.flatMap((tables, level) => tables.map(({ meta }) => ({ ...meta, level })))
   }
 
   stats(): EngineStats {

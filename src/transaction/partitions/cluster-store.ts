@@ -94,11 +94,11 @@ export class ClusterStore extends TransactionStore {
     this.visible = -1
     options.host.transport.onRequest(serviceTableLocks, (from, body) => this.#answerTableLock(from, body))
     options.host.transport.onRequest(serviceEnded, (_from, body) => this.#ended(body))
-    this.#detector = new DeadlockDetector(options.host, this.#waitSource())
+    this.#detector = new DeadlockDetector(options.host, this.waitSource())
     this.#schedule()
   }
 
-  #waitSource(): WaitSource {
+  waitSource(): WaitSource {
     const nameOf = (owner: LockOwner) => {
       for (const [name, one] of this.leaseholder.locks.byName) if (one === owner) return name
       for (const [name, one] of this.#tableOwners) if (one.owner === owner) return name

@@ -13,6 +13,7 @@ import { join } from 'node:path'
 import { checkConfig } from '../../../src/node/config.ts'
 import { planWays } from '../../../src/sql/bind/context.ts'
 import { systemRelations } from '../../../src/sql/catalog/system-schema.ts'
+import { metricDescriptions } from '../../../src/sql/monitoring/metric-names.ts'
 import { Settings, settingFacts } from '../../../src/sql/session/settings/settings.ts'
 import { registerSystemCatalogs } from '../../../src/sql/system/views/index.ts'
 import { openApi } from '../../../src/wire/http/openapi.ts'
@@ -180,6 +181,11 @@ export const blocks: Readonly<Record<string, () => string>> = {
   'effective settings': effectiveSettings,
   configuration,
   metrics,
+  'sampled metrics': () =>
+    table(
+      ['Name', 'Description'],
+      Object.entries(metricDescriptions).map(([name, text]) => [code(name), text]),
+    ),
   'live relations': liveRelations,
   pages,
   'event routes': eventRoutes,

@@ -3,6 +3,7 @@ import type { AlterSystemStmt } from '@pgsql/types'
 import { DbError } from '../../../base/index.ts'
 import { parseMaintenanceWindow } from '../../../jobs/index.ts'
 import { systemSettingsOid } from '../../catalog/descriptors.ts'
+import { parseAlertRules } from '../../monitoring/alert-rules.ts'
 import { settingText } from '../../session/settings/setting-text.ts'
 import { checkSetting, type SettingFacts, settingFacts, validateSetting } from '../../session/settings/settings.ts'
 import { nodeParameters } from '../../session/settings/system-settings.ts'
@@ -42,5 +43,6 @@ function settableFacts(name: string): SettingFacts {
 function checkValue(name: string, text: string): string {
   if (name === 'lattice.maintenance_window') parseMaintenanceWindow(text, 'UTC')
   if (name === 'lattice.maintenance_timezone') parseMaintenanceWindow('', text)
+  if (name === 'lattice.alert_rules') parseAlertRules(text)
   return nodeParameters.has(name) ? validateSetting(name, text) : checkSetting(name, text)
 }

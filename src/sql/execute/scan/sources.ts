@@ -1,6 +1,6 @@
 /** Rows from elsewhere than tables: functions in FROM, system relations, set operations. */
 import { DbError, END, ROW, type Step, YIELD } from '../../../base/index.ts'
-import { systemRelation } from '../../catalog/system-schema.ts'
+import { type ColumnBound, systemRelation } from '../../catalog/system-schema.ts'
 import { requireShape, type SqlRecord } from '../../types/container/record.ts'
 import type { Type, Value } from '../../types/type.ts'
 import { type Execution, type NodeDescription, Operator } from '../execution.ts'
@@ -96,6 +96,7 @@ export class SystemScan extends Operator {
   #at = 0
   #held = false
   readonly lookup: { readonly column: number; readonly value: (x: Execution) => Value; readonly type: Type } | undefined
+  readonly bounds: readonly (Omit<ColumnBound, 'value'> & { readonly value: (x: Execution) => Value })[]
 
   constructor(
     relation: number,
@@ -103,6 +104,7 @@ export class SystemScan extends Operator {
     byColumn: ReadonlyMap<number, number>,
     filter: Condition | undefined,
     lookup: SystemScan['lookup'],
+    bounds: SystemScan['bounds'],
   ) {
     super()
     this.relation = relation
@@ -111,6 +113,7 @@ export class SystemScan extends Operator {
     this.registers = [...byColumn.values()]
     this.filter = filter
     this.lookup = lookup
+    this.bounds = bounds
   }
   produces(): readonly number[] {
     return this.registers
@@ -124,7 +127,8 @@ export class SystemScan extends Operator {
   /** Not at the opening: the value that is looked up may have to be waited for. */
   #find(x: Execution): readonly (readonly Value[])[] {
     const { lookup } = this
-    const all = systemRows(x, this.relation)
+    const bounds = this.bounds.map((bound) => ({ ...bound, value: bound.value(x) }))
+    const all = systemRows(x, this.relation, bounds)
     return lookup === undefined ? all : indexed(all, lookup.column, lookup.type, lookup.value(x))
   }
   next(x: Execution): Step {
@@ -159,7 +163,7 @@ export class SystemScan extends Operator {
   }
 }
 
-function systemRows(x: Execution, oid: number): readonly (readonly Value[])[] {
+function systemRows(x: Execution, oid: number, bounds: readonly ColumnBound[]): readonly (readonly Value[])[] {
   const cached = x.session.cache.get(oid)
   if (cached !== undefined) return cached
   const relation = systemRelation(oid)
@@ -169,7 +173,7 @@ function systemRows(x: Execution, oid: number): readonly (readonly Value[])[] {
     return [[last, 0, called]]
   }
   if (relation?.rows === undefined) throw new DbError('undefined_table', `relation with OID ${oid} does not exist`)
-  const rows = relation.rows(x.session)
+  const rows = relation.rows(x.session, bounds)
   if (relation.stable) x.session.cache.set(oid, rows)
   return rows
 }

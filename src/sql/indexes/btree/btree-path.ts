@@ -4,6 +4,7 @@ import { conjuncts } from '../../bind/scope.ts'
 import type { Eval } from '../../execute/execution.ts'
 import { type IndexRange, IndexScan, nullKey } from '../../execute/scan/index-scan.ts'
 import type { IndexAccess, TableAccess } from '../../execute/tables.ts'
+import { IndexUse, isAdaptiveIndexName } from '../../monitoring/index-use.ts'
 import { batchFilter } from '../../plan/clauses/batch-plan.ts'
 import { remoteCost } from '../../plan/cluster-planning.ts'
 import { listLength, selectivity } from '../../plan/cost/estimate.ts'
@@ -114,8 +115,10 @@ export function btreePath(
       remoteCost(rel.scope.builder, reads, isRepeated(rel, conditions)),
     startup: penalty,
     ordered: ordered !== undefined,
-    build: () =>
-      withReadsAbove(
+    build: () => {
+      const { name, oid } = index.descriptor
+      if (isAdaptiveIndexName(name)) rel.scope.builder.resets.push((x) => x.session.service(IndexUse).note(oid))
+      return withReadsAbove(
         rest,
         (own) =>
           new IndexScan({
@@ -127,7 +130,8 @@ export function btreePath(
             reverse: ordered === 'reverse',
             range: makeRange(search),
           }),
-      ),
+      )
+    },
   }
 }
 

@@ -43,7 +43,7 @@ import { withLocks } from '../modify/row-locks.ts'
 import { withValues } from '../parameter-values.ts'
 import { built, cheapest, compileAll, type Path, rowCost } from '../paths/access-path.ts'
 import { withAutomaticIndex } from '../paths/automatic-path.ts'
-import { bare, isColumn, strictOperands } from '../paths/key-bounds.ts'
+import { bare, boundsOf, compileBound, isColumn, strictOperands } from '../paths/key-bounds.ts'
 import { listLookup } from '../paths/list-lookup.ts'
 import { memberPaths } from '../paths/member-paths.ts'
 import { membersOf } from '../paths/members.ts'
@@ -57,7 +57,17 @@ import { viewQuery } from '../view.ts'
 import { addBarrier, isDiscreet } from './barrier.ts'
 import { type Item, joinAll, joinInOrder, joinWays, nestedLoop } from './join-order.ts'
 import { pushDown } from './push-down.ts'
-import { type Condition, condition, containsSublink, queryRels, Rel, relsOf, setRel, subset } from './rel.ts'
+import {
+  type Condition,
+  condition,
+  containsSublink,
+  queryRels,
+  Rel,
+  readsAround,
+  relsOf,
+  setRel,
+  subset,
+} from './rel.ts'
 import { extractSemiJoins, type SemiJoin } from './semi-join.ts'
 
 /** Lists of more rows are long. */
@@ -573,6 +583,21 @@ export function iterator(
   return { uses, iterate: row.volatility === 'v' ? volatileCall(scope, call, row.name, iterate) : iterate }
 }
 
+/** The conditions on a view's searchable columns whose values stay the same while the statement runs. */
+function systemBounds(rel: Rel, oid: number, conditions: readonly Condition[]): SystemScan['bounds'] {
+  const relation = systemRelation(oid)
+  if (relation?.searchable === undefined) return []
+  const own = conditions.filter((c) => c.rels.size === 1 && !c.hasSublink && !readsAround(c.scope, c.expr))
+  return relation.descriptor.columns
+    .filter(({ name }) => relation.searchable!.includes(name))
+    .flatMap(({ name, number }) =>
+      own
+        .flatMap((c) => boundsOf(rel, c, { column: number }))
+        .filter((bound) => bound.exact && bound.convert === undefined)
+        .map((bound) => ({ column: name, strategy: bound.strategy, value: compileBound(bound).eval })),
+    )
+}
+
 function systemPaths(rel: Rel): Item['paths'] {
   return (available, conditions) => {
     const { scope } = rel
@@ -601,8 +626,9 @@ function systemPaths(rel: Rel): Item['paths'] {
             lookup === undefined
               ? undefined
               : { column: lookup.column, value: value!.eval, type: typeOf(scope, lookup.type) }
+          const bounds = systemBounds(rel, entry.relation, usable)
           return new LateRegisters(
-            (registers) => new SystemScan(entry.relation, entry.alias, registers, filter, by),
+            (registers) => new SystemScan(entry.relation, entry.alias, registers, filter, by, bounds),
             byColumn,
           )
         },

@@ -65,6 +65,9 @@ export interface Order {
   readonly keys: readonly SortItem[]
 }
 
+/** The index advisor registers here to see each way in which a plan considers reading a table. */
+export const scanObservers = new WeakMap<object, (request: IndexRequest) => void>()
+
 /** About what it costs to plan a statement. */
 const planningCost = 10
 
@@ -102,7 +105,9 @@ export function relationPaths(
     ordered: false,
     build: () => withReadsAbove(usable, (own) => wholeScan(rel, access, own, total)),
   })
-  out.push(...indexPaths({ rel, access, conditions: usable, total, rows, order, nearest }))
+  const request = { rel, access, conditions: usable, total, rows, order, nearest }
+  scanObservers.get(scope.builder.context)?.(request)
+  out.push(...indexPaths(request))
   for (const c of usable) {
     const path = unionPath(rel, c, usable, rows, (chosen) => {
       const ways = indexPaths({ rel, access, conditions: chosen, total, rows: total })

@@ -40,6 +40,7 @@ import { Session } from '../session.ts'
 import { defaultMaxConnections } from '../settings/settings.ts'
 import { terminated } from '../signals.ts'
 import { ParseQueue } from '../statements/parse-queue.ts'
+import { StatementMonitor } from '../statements/statement-monitor.ts'
 import { StatementStatistics } from '../statements/statement-statistics.ts'
 import type { Message } from '../transaction/notifications.ts'
 import { CatalogCopy } from './catalog-copy.ts'
@@ -55,7 +56,7 @@ export interface DatabaseOptions {
   readonly store: TransactionStore
   /** Where statements put what their memory cannot hold; undefined: nowhere. */
   readonly temporaryDirectory?: string
-  /** Where a cluster node keeps its copy of the catalog. */
+  /** The data directory, for the metrics history and a cluster node's copy of the catalog. */
   readonly directory?: string
   /** The cluster that the node belongs to; undefined: it is alone. */
   readonly cluster?: SqlCluster
@@ -131,6 +132,7 @@ export class Database implements SqlDatabase {
   readonly listeners = new Map<string, Set<Session>>()
   readonly startedMicros: number
   readonly statistics: StatementStatistics
+  readonly monitor = new StatementMonitor()
   startedFromCopy = false
   readonly standby: SqlStandby | undefined
   /** True on a standby until its promotion: every transaction is read-only. */

@@ -13,6 +13,7 @@ import type { Plan } from '../../plan/plan.ts'
 import type { Field, Portal, RowSink } from '../../session-api.ts'
 import type { Value } from '../../types/type.ts'
 import type { Session } from '../session.ts'
+import { StatementTiming } from '../statements/statement-monitor.ts'
 import type { PreparedStatement } from '../statements/statements.ts'
 import { boundStaleness } from '../transaction/staleness.ts'
 import { Effects } from '../transaction/statement-undo.ts'
@@ -61,6 +62,8 @@ export class QueryPortal implements Portal {
   #resume: (() => void) | undefined
   #checks: Generator<Step, void, void> | undefined
   #timer: { cancel(): void } | undefined
+  #timing: StatementTiming | undefined
+  #affected = 0
 
   constructor(session: Session, statement: PreparedStatement, values: readonly Value[], last: boolean, text: string) {
     this.#session = session
@@ -68,6 +71,14 @@ export class QueryPortal implements Portal {
     this.#values = values
     this.#last = last
     this.#text = text
+  }
+
+  /** Reports this execution to the statement monitor. */
+  monitor(): void {
+    const { database } = this.#session
+    const statement = this.#statement
+    statement.counts = database.monitor.countsOf(this.#session, statement.text, statement.counts)
+    this.#timing = new StatementTiming(this.#session, statement.counts, this.#text)
   }
 
   get statement(): PreparedStatement {
@@ -103,9 +114,10 @@ export class QueryPortal implements Portal {
       this.#plan.busy = false
       this.#plan = undefined
     }
-    if (this.#claim().builder.wantsValues) {
+    const { wantsValues } = this.#claim().builder
+    if (wantsValues || this.#timing?.analyzes) {
       this.#plan!.busy = false
-      this.#plan = statementCache.planOf(statement, this.#values)
+      this.#plan = statementCache.planOf(statement, wantsValues ? this.#values : undefined, true)
     }
     const { fields } = this.#plan!
     this.#moved =
@@ -126,6 +138,7 @@ export class QueryPortal implements Portal {
   run(sink: RowSink, maxRows: number): Step {
     const session = this.#session
     try {
+      this.#timing?.start()
       if (this.#resume !== undefined) this.#takeUp(this.#resume)
       const step = this.#advance(sink, maxRows)
       if (step === END) this.#release()
@@ -136,7 +149,7 @@ export class QueryPortal implements Portal {
         this.#restart()
         return this.run(sink, maxRows)
       }
-      this.#release()
+      this.#release(error)
       if (session.cancelled !== undefined && error === session.cancelled) session.cancelled = undefined
       throw error
     }
@@ -144,6 +157,7 @@ export class QueryPortal implements Portal {
 
   /** The client has the rows that it asked for, and may run other statements, or rest, before it asks for more. */
   #setAside(): void {
+    this.#timing?.pause()
     this.#timer?.cancel()
     this.#resume = this.#x!.tx.suspendStatement()
   }
@@ -272,6 +286,7 @@ export class QueryPortal implements Portal {
     session.refreshCache()
     const tx = session.transaction()
     relyOnWritten(session, plan)
+    if (this.#timing?.analyzes) this.#timing.analyze(plan)
     const x = new Execution(plan.registers, this.#values, tx, session)
     x.startSlice()
     this.startedMicros = x.sliceStarted
@@ -379,10 +394,14 @@ export class QueryPortal implements Portal {
     const plan = this.#plan!
     this.#session.noteSeen(x.tx.snapshot)
     plan.operator.close(x)
+    this.#affected = x.affected
     this.tag = `${tags[plan.command]} ${plan.command === 'select' ? this.#rows - this.#reported : x.affected}`
   }
 
-  #release(): void {
+  #release(error?: unknown): void {
+    const rows = this.#plan?.command === 'select' ? this.#rows : this.#affected
+    this.#timing?.end(rows, error, this.#plan, this.#values)
+    this.#timing = undefined
     this.#endOptimism()
     this.#timer?.cancel()
     this.#timer = undefined

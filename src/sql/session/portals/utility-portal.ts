@@ -10,6 +10,8 @@ import { textOid } from '../../types/oids.ts'
 import { builtinType } from '../../types/registry.ts'
 import type { Value } from '../../types/type.ts'
 import type { Session } from '../session.ts'
+import { StatementTiming } from '../statements/statement-monitor.ts'
+import { QueryPortal } from './query-portal.ts'
 
 export interface CommandResult {
   readonly tag: string
@@ -25,11 +27,13 @@ export type Transactional =
   /** Handles transactions itself. */
   | 'itself'
 
-abstract class PlainPortal implements Portal {
+export abstract class PlainPortal implements Portal {
   readonly fields: readonly Field[] | undefined = undefined
   readonly copy: Portal['copy'] = undefined
   tag = ''
   abstract run(sink: RowSink, maxRows: number): Step
+  /** Reports this execution to the statement monitor. */
+  monitor(_text: string): void {}
   ready(): Promise<void> {
     return Promise.resolve()
   }
@@ -62,6 +66,7 @@ export class UtilityPortal extends PlainPortal {
   #running = false
   #result: CommandResult | undefined
   #at = 0
+  #timing: StatementTiming | undefined
 
   constructor(
     session: Session,
@@ -82,7 +87,27 @@ export class UtilityPortal extends PlainPortal {
     this.#make = make
   }
 
+  override monitor(text: string): void {
+    const session = this.#session
+    this.#timing = new StatementTiming(session, session.database.monitor.countsOf(session, text), text)
+  }
+
   run(sink: RowSink, maxRows: number): Step {
+    const timing = this.#timing
+    if (timing === undefined) return this.#advance(sink, maxRows)
+    timing.start()
+    try {
+      const step = this.#advance(sink, maxRows)
+      if (step === END) timing.end(this.#at)
+      else if (step === ROW) timing.pause()
+      return step
+    } catch (error) {
+      timing.end(0, error)
+      throw error
+    }
+  }
+
+  #advance(sink: RowSink, maxRows: number): Step {
     const session = this.#session
     if (this.#result === undefined) {
       if (this.#command === undefined) {
@@ -150,6 +175,11 @@ export class ExecutePortal extends PlainPortal {
     this.#portals = [parameters, statement]
     this.fields = statement.fields
     this.#last = last
+  }
+
+  override monitor(text: string): void {
+    const statement = this.#portals.at(-1)
+    if (statement instanceof QueryPortal || statement instanceof PlainPortal) statement.monitor(text)
   }
 
   run(sink: RowSink, maxRows: number): Step {

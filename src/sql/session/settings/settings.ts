@@ -168,6 +168,24 @@ function load(): void {
   ofNode('lattice.auto_rebalance', 'bool', 'on', 'Moves replicas to balance the nodes. Repairs always run.')
   const splitSize = "Sets the size above which partitions split. 0 uses the node's splitBytes."
   ofNode('lattice.split_size', 'integer', '0', splitSize, '0', '2147483647', 'kB')
+  const ofSuperuser = (...given: Parameters<typeof own>) => {
+    own(...given)
+    facts.set(given[0], { ...facts.get(given[0])!, context: 'superuser' })
+  }
+  ofSuperuser('lattice.diagnostics', 'bool', 'on', 'Times statements, and samples metrics for history and alerts.')
+  const slow = 'Sets the duration from which a statement enters the slow-query log. -1 turns the log off.'
+  ofSuperuser('lattice.slow_query_threshold', 'integer', '100', slow, '-1', '2147483647', 'ms')
+  ofNode('lattice.alert_rules', 'string', '', 'Adds alert rules, or replaces built-in ones.')
+  ofNode(
+    'lattice.adaptive_indexing',
+    'bool',
+    'off',
+    'Creates the indexes that slow queries lack, and drops unused ones.',
+  )
+  const budget = 'Sets the total size of adaptive indexes.'
+  ofNode('lattice.adaptive_index_budget', 'integer', '1048576', budget, '0', '2147483647', 'kB')
+  const unused = 'Sets how long an adaptive index may go unused before it is dropped.'
+  ofNode('lattice.adaptive_index_unused', 'integer', '604800', unused, '60', '2147483647', 's')
 }
 load()
 

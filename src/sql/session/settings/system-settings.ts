@@ -16,6 +16,10 @@ export const nodeParameters: ReadonlySet<string> = new Set([
   'lattice.auto_split',
   'lattice.auto_rebalance',
   'lattice.split_size',
+  'lattice.alert_rules',
+  'lattice.adaptive_indexing',
+  'lattice.adaptive_index_budget',
+  'lattice.adaptive_index_unused',
 ])
 
 export class SystemSettings implements DatabaseService {

@@ -19,11 +19,27 @@ export interface StatementCounts extends StatementText {
   /** Sum of squared distances from the mean. */
   squares: number
   usage: number
+  /** Set once the entry has been removed. Holders of a reference look it up again. */
+  evicted: boolean
+  /** The next execution counts the rows of each operator. */
+  analyzeNext: boolean
 }
 
 /** How much less an entry's use counts with every clearing, and the share that goes then. */
 const decay = 0.99
 const clearedShare = 0.05
+
+export function countCall(c: StatementCounts, millis: number, rows: number): void {
+  const before = c.mean
+  c.calls++
+  c.usage++
+  c.rows += rows
+  c.total += millis
+  c.least = Math.min(c.least, millis)
+  c.most = Math.max(c.most, millis)
+  c.mean += (millis - before) / c.calls
+  c.squares += (millis - before) * (millis - c.mean)
+}
 
 export class StatementStatistics {
   readonly #counts = new Map<string, StatementCounts>()
@@ -37,30 +53,30 @@ export class StatementStatistics {
   }
 
   count(user: number, database: number, statement: StatementText, millis: number, rows: number, max: number): void {
-    const key = `${user} ${database} ${statement.id}`
+    countCall(this.entry(user, database, statement, max), millis, rows)
+  }
+
+  /** Returns the statement's entry, which is new if it has no calls. */
+  entry(user: number, database: number, { id, text }: StatementText, max: number): StatementCounts {
+    const key = `${user} ${database} ${id}`
     let c = this.#counts.get(key)
     if (c === undefined) {
       if (this.#counts.size >= max) this.#clear()
-      const none = { calls: 0, rows: 0, total: 0, least: millis, most: millis, mean: 0, squares: 0, usage: 0 }
-      c = { ...statement, user, database, ...none }
+      const none = { calls: 0, rows: 0, total: 0, least: Infinity, most: 0, mean: 0, squares: 0, usage: 0 }
+      c = { id, text, user, database, ...none, evicted: false, analyzeNext: false }
       this.#counts.set(key, c)
     }
-    const before = c.mean
-    c.calls++
-    c.usage++
-    c.rows += rows
-    c.total += millis
-    c.least = Math.min(c.least, millis)
-    c.most = Math.max(c.most, millis)
-    c.mean += (millis - before) / c.calls
-    c.squares += (millis - before) * (millis - c.mean)
+    return c
   }
 
   #clear(): void {
     this.clearings++
     const byUse = [...this.#counts].sort(([, a], [, b]) => a.usage - b.usage)
     for (const [, c] of byUse) c.usage *= decay
-    for (const [key] of byUse.slice(0, Math.max(10, byUse.length * clearedShare))) this.#counts.delete(key)
+    for (const [key, c] of byUse.slice(0, Math.max(10, byUse.length * clearedShare))) {
+      c.evicted = true
+      this.#counts.delete(key)
+    }
   }
 
   /** Forgets what is of the user, the database and the statement; 0 stands for all. */

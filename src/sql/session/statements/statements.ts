@@ -24,9 +24,10 @@ import type { Type, Value } from '../../types/type.ts'
 import { BoundCall, callPortal } from '../portals/call-portal.ts'
 import { counted } from '../portals/counted-portal.ts'
 import { QueryPortal } from '../portals/query-portal.ts'
-import { EmptyPortal } from '../portals/utility-portal.ts'
+import { EmptyPortal, PlainPortal } from '../portals/utility-portal.ts'
 import type { Session } from '../session.ts'
 import { type Lifted, type Literals, liftLiterals, literalKey } from './literals.ts'
+import type { StatementCounts } from './statement-statistics.ts'
 
 export class PreparedStatement implements Prepared {
   readonly text: string
@@ -48,6 +49,8 @@ export class PreparedStatement implements Prepared {
   startByte = 0
   /** The PREPARE statement that made it, when one did. */
   source: string | undefined
+  /** Its entry in the statement monitor. */
+  counts: StatementCounts | undefined
 
   constructor(
     text: string,
@@ -327,9 +330,10 @@ export class StatementCache {
 
   // ---- common
 
-  /** What clients send comes by here: pg_stat_statements counts it, in databases that have that. */
+  /** What clients send comes by here: the monitor times it, and pg_stat_statements counts it in databases that have that. */
   counted(portal: Portal, text: string): Portal {
     const session = this.#session
+    if (session.monitored && (portal instanceof QueryPortal || portal instanceof PlainPortal)) portal.monitor(text)
     return session.catalog.extensionNamed('pg_stat_statements') === undefined ? portal : counted(session, portal, text)
   }
 
@@ -393,13 +397,13 @@ export class StatementCache {
     return new QueryPortal(this.#session, statement, values, last, text)
   }
 
-  /** The statement's plan, made when there is none or it is in use; with `values`, one for these alone. */
-  planOf(statement: PreparedStatement, values?: readonly Value[]): Plan {
+  /** The statement's plan, made when there is none or it is in use; with `values`, one for these alone. An `own` one is never shared. */
+  planOf(statement: PreparedStatement, values?: readonly Value[], own = values !== undefined): Plan {
     const session = this.#session
     let known = statement.plan
     if (known?.builder.reuse === 'same-catalog' && known.catalog !== session.catalog) known = undefined
     if (known?.role !== session.role) known = undefined
-    if (known !== undefined && !known.busy && values === undefined) return known
+    if (known !== undefined && !known.busy && !own) return known
     const parameters = new ParameterTypes(statement.parameterTypes.map((t) => t.oid))
     parameters.values = values
     // A literal may say 'now'.
@@ -410,7 +414,7 @@ export class StatementCache {
       session.tables,
       session.tableRows,
     )
-    if (known === undefined && values === undefined && plan.builder.reuse !== 'never') statement.plan = plan
+    if (known === undefined && !own && plan.builder.reuse !== 'never') statement.plan = plan
     return plan
   }
 }

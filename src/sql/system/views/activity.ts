@@ -21,21 +21,19 @@ import { type Cells, define } from './relation.ts'
 import { relationsOf } from './views.ts'
 
 const microsTo2000 = 946_684_800_000_000
-/** pg_read_all_stats, whose members see what others do. */
+
+/** @param asking the session is the one that reads the view */
+export function stateOf(session: Session, asking: boolean): string {
+  if ((asking || session.running !== undefined) && session.tx !== undefined) return 'active'
+  if (session.failed) return 'idle in transaction (aborted)'
+  return session.block === 'explicit' ? 'idle in transaction' : 'idle'
+}
 
 function* activity(s: Session): Iterable<Cells> {
   for (const other of s.database.sessions.values()) {
     const database = s.catalog.database(other.databaseOid)
     const since = (micros: number) => (micros === 0 ? null : micros - microsTo2000)
-    const running = other === s || other.running !== undefined
-    const state =
-      running && other.tx !== undefined
-        ? 'active'
-        : other.failed
-          ? 'idle in transaction (aborted)'
-          : other.block === 'explicit'
-            ? 'idle in transaction'
-            : 'idle'
+    const state = stateOf(other, other === s)
     const who = {
       datid: other.databaseOid,
       datname: database?.name ?? null,
@@ -65,7 +63,7 @@ function* activity(s: Session): Iterable<Cells> {
 }
 
 /** By mode of table locks. */
-const tableModes = [
+export const tableModes = [
   'AccessShareLock',
   'RowShareLock',
   'RowExclusiveLock',

@@ -14,7 +14,7 @@ import type { Column, Constraint, RelationDescriptor } from '../../catalog/descr
 import { extensionOfFact, type Fact, factsOf, procNamed } from '../../catalog/facts.ts'
 import { informationSchema } from '../../catalog/names.ts'
 import { shownAcl } from '../../catalog/privileges.ts'
-import { registerSystemRelation, type SystemSession } from '../../catalog/system-schema.ts'
+import { type ColumnBound, registerSystemRelation, type SystemSession } from '../../catalog/system-schema.ts'
 import type { Session } from '../../session/session.ts'
 import { arrayOf, SqlArray } from '../../types/container/array.ts'
 import { builtinType } from '../../types/registry.ts'
@@ -22,18 +22,24 @@ import type { Value } from '../../types/type.ts'
 
 /** A row by column name. */
 export type Cells = Readonly<Record<string, Value>>
-export type Maker = (session: Session) => Iterable<Cells>
+export type Maker = (session: Session, bounds: readonly ColumnBound[]) => Iterable<Cells>
 
 interface Definition {
   readonly make: Maker
   readonly stable: boolean
+  readonly searchable: readonly string[] | undefined
 }
 
 const definitions = new Map<string, Definition>()
 
 /** The users' rows of a catalog (its built-in rows come first), or all rows of a view. `live` ones are not kept. */
-export function define(name: string, make: Maker, live: 'stable' | 'live' = 'stable'): void {
-  definitions.set(name, { make, stable: live === 'stable' })
+export function define(
+  name: string,
+  make: Maker,
+  live: 'stable' | 'live' = 'stable',
+  searchable?: readonly string[],
+): void {
+  definitions.set(name, { make, stable: live === 'stable', searchable })
 }
 
 /** int2vector and oidvector. */
@@ -234,8 +240,9 @@ function register(fact: Fact, columns: readonly Column[]): void {
   }
   const definition = definitions.get(schema === informationSchema ? `information_schema.${name}` : name)
   const facts = schema === 11 && !madeWhole.has(name) ? factsOf(name) : []
-  const make = (session: Session): readonly (readonly Value[])[] => {
-    const own = definition === undefined ? [] : Array.from(definition.make(session), (cells) => rowOf(columns, cells))
+  const make = (session: Session, bounds: readonly ColumnBound[] = []): readonly (readonly Value[])[] => {
+    const own =
+      definition === undefined ? [] : Array.from(definition.make(session, bounds), (cells) => rowOf(columns, cells))
     if (facts.length === 0) return own
     own.push(...Array.from(ofExtensions(session, name, columns, facts), (cells) => rowOf(columns, cells)))
     const base = builtins(name, columns, facts)
@@ -256,6 +263,8 @@ function register(fact: Fact, columns: readonly Column[]): void {
   registerSystemRelation({
     descriptor,
     stable,
-    rows: (session: SystemSession) => (shared ? sharedRows : make)(session as Session),
+    searchable: definition?.searchable,
+    rows: (session: SystemSession, bounds) =>
+      shared ? sharedRows(session as Session) : make(session as Session, bounds),
   })
 }

@@ -1,0 +1,29 @@
+/** The process that a node runs in, as diagnostics observe it. */
+
+export interface ProcessUsage {
+  /** User and system time of all threads since the process started. */
+  readonly cpuMicros: number
+  readonly cores: number
+  readonly residentBytes: number
+  /** The memory of the container, or else of the machine. */
+  readonly memoryLimitBytes: number
+  readonly heapBytes: number
+  /** Traffic of SQL clients and peers since the process started. */
+  readonly receivedBytes: number
+  readonly sentBytes: number
+}
+
+export interface LogLine {
+  readonly wallMicros: number
+  readonly level: 'info' | 'warn' | 'error'
+  readonly event: string
+  readonly fields: Readonly<Record<string, string | number | boolean | null>>
+}
+
+export interface Machine {
+  usage(): ProcessUsage
+  /** The newest lines of the log, oldest first. */
+  recentLog(): readonly LogLine[]
+  /** Samples the main thread while `wait` runs, and returns V8's `.cpuprofile` JSON. Throws object_in_use while another profile runs. */
+  profileCpu(wait: () => Promise<void>): Promise<string>
+}

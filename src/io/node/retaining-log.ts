@@ -1,0 +1,56 @@
+/** A log that also keeps its newest lines in memory, from level info up, whatever level the destination prints. */
+import type { LogLine } from '../machine.ts'
+import type { Log, LogFields } from '../ports.ts'
+
+const maxLines = 2000
+const maxFieldLength = 2000
+
+export class RetainingLog implements Log {
+  readonly #destination: Log
+  readonly #lines: LogLine[]
+  readonly #fields: LogFields
+
+  constructor(destination: Log, lines: LogLine[], fields: LogFields = {}) {
+    this.#destination = destination
+    this.#lines = lines
+    this.#fields = fields
+  }
+
+  debug(event: string, fields?: LogFields): void {
+    this.#destination.debug(event, fields)
+  }
+
+  info(event: string, fields?: LogFields): void {
+    this.#write('info', event, fields)
+  }
+
+  warn(event: string, fields?: LogFields): void {
+    this.#write('warn', event, fields)
+  }
+
+  error(event: string, fields?: LogFields): void {
+    this.#write('error', event, fields)
+  }
+
+  child(fields: LogFields): Log {
+    return new RetainingLog(this.#destination.child(fields), this.#lines, { ...this.#fields, ...fields })
+  }
+
+  #write(level: LogLine['level'], event: string, given: LogFields | undefined): void {
+    this.#destination[level](event, given)
+    const fields: Record<string, LogLine['fields'][string]> = {}
+    for (const [name, value] of Object.entries({ ...this.#fields, ...given }))
+      if (value !== undefined) fields[name] = scalarOf(value)
+    if (this.#lines.push({ wallMicros: Date.now() * 1000, level, event, fields }) > maxLines) this.#lines.shift()
+  }
+}
+
+function scalarOf(value: unknown): LogLine['fields'][string] {
+  if (value === null || typeof value === 'number' || typeof value === 'boolean') return value
+  if (typeof value !== 'object' || value instanceof Error) return String(value).slice(0, maxFieldLength)
+  try {
+    return JSON.stringify(value).slice(0, maxFieldLength)
+  } catch {
+    return '[not serializable]'
+  }
+}

@@ -1,0 +1,44 @@
+/** Removes constants from SQL text: all of them for a fingerprint, or the strings of a statement that may hold a credential. */
+
+/** Longer texts are truncated. */
+const maxLength = 4096
+
+/** Comments, identifiers and parameters, strings of each kind, and numbers. Truncation may have removed a closing delimiter. */
+const token =
+  /(--.*|\/\*[\s\S]*?(?:\*\/|$))|(e'(?:[^'\\]|''|\\[\s\S]?)*'?|'(?:[^']|'')*'?|\$([a-z_\u0080-\uffff][\w\u0080-\uffff]*|)\$[\s\S]*?(?:\$\3\$|$))|"(?:[^"]|"")*"?|[a-z_$\u0080-\uffff][\w$\u0080-\uffff]*|((?:\d+\.?\d*|\.\d+)(?:e[-+]?\d+)?)/gi
+
+const credentialHint = /passw|secret|token|crypt|hmac|api_?key|access_key|\bconnection\b|:\/\//i
+
+/** Statements that differ only in constants, comments, spacing or the length of a list have the same fingerprint. */
+export function fingerprint(text: string): string {
+  return text
+    .slice(0, maxLength)
+    .replace(token, (all, comment, string, _tag, number) =>
+      comment !== undefined ? ' ' : string !== undefined || number !== undefined ? '?' : all,
+    )
+    .replace(/\s+/g, ' ')
+    .replace(/\?(?: ?, ?\?)+/g, '?, ...')
+    .replace(/(\(\?(?:, \.\.\.)?\))(?: ?, ?\1)+/g, '$1, ...')
+    .replace(/^ | ?;? ?$/g, '')
+}
+
+export function mayHoldCredentials(text: string): boolean {
+  return credentialHint.test(text)
+}
+
+export function hideStrings(text: string): string {
+  return text.replace(token, (all, comment, string) =>
+    comment !== undefined ? ' ' : string !== undefined ? "'<redacted>'" : all,
+  )
+}
+
+/** The text of a statement as diagnostics show it. */
+export function redactStatement(text: string): string {
+  const shown = text.slice(0, maxLength)
+  return mayHoldCredentials(text) ? hideStrings(shown) : shown
+}
+
+/** Hides the user information and the parameters of every URL in a log message. */
+export function redactUrls(text: string): string {
+  return text.replace(/:\/\/[^\s"']+/g, (url) => url.replace(/\/\/.*@/, '//').replace(/\?.*/, '?redacted'))
+}

@@ -1,0 +1,105 @@
+/** Times the statements of clients: latency histograms, statistics by fingerprint, and the hand-over to the slow-query log. */
+import { TextCache } from '../../../base/index.ts'
+import type { DiagnosticCounters } from '../../diagnostics-port.ts'
+import { hashCode } from '../../functions/hash.ts'
+import { Histogram } from '../../monitoring/histogram.ts'
+import { fingerprint } from '../../monitoring/statement-masking.ts'
+import type { Plan } from '../../plan/plan.ts'
+import type { Value } from '../../types/type.ts'
+import type { Session } from '../session.ts'
+import { countCall, type StatementCounts, StatementStatistics } from './statement-statistics.ts'
+
+const maxFingerprints = 1000
+const maxCachedLength = 4096
+
+export interface SlowExecution {
+  readonly session: Session
+  readonly counts: StatementCounts
+  readonly text: string
+  readonly micros: number
+  readonly rows: number
+  readonly error: unknown
+  readonly plan: Plan | undefined
+  readonly values: readonly Value[]
+}
+
+export interface SlowQuerySink {
+  /** Makes an unshared plan count the rows of each operator. */
+  analyze(plan: Plan): void
+  record(execution: SlowExecution): void
+}
+
+export class StatementMonitor implements DiagnosticCounters {
+  readonly statementLatency = new Histogram()
+  readonly commitLatency = new Histogram()
+  readonly statistics = new StatementStatistics(0)
+  failures = 0
+  slowStatements = 0
+  slowQueries: SlowQuerySink | undefined
+  readonly #byText = new TextCache<StatementCounts>(maxFingerprints, 500_000)
+
+  /** @param known the result of an earlier call for the same text */
+  countsOf({ role, databaseOid }: Session, text: string, known = this.#byText.get(text)): StatementCounts {
+    if (known !== undefined && known.user === role && known.database === databaseOid && !known.evicted) return known
+    const masked = known?.text ?? fingerprint(text)
+    const statement = { id: known?.id ?? hashCode.hashtextextended(masked, 0), text: masked }
+    const counts = this.statistics.entry(role, databaseOid, statement, maxFingerprints)
+    if (text.length <= maxCachedLength) this.#byText.set(text, counts)
+    return counts
+  }
+}
+
+/** The stopwatch of one execution. It stands still while the client holds a suspended portal. */
+export class StatementTiming {
+  /** Whether this execution needs a plan of its own for `analyze`. */
+  analyzes: boolean
+  readonly #session: Session
+  readonly #counts: StatementCounts
+  readonly #text: string
+  /** Monotonic clock; -1 while it stands still. */
+  #since = -1
+  /** -1 before the start and after the end. */
+  #micros = -1
+  #ended = false
+
+  constructor(session: Session, counts: StatementCounts, text: string) {
+    this.#session = session
+    this.#counts = counts
+    this.#text = text
+    this.analyzes = counts.analyzeNext
+    counts.analyzeNext = false
+  }
+
+  start(): void {
+    if (this.#since >= 0 || this.#ended) return
+    this.#since = this.#session.clock.monotonicMicros()
+    if (this.#micros < 0) this.#micros = 0
+  }
+
+  pause(): void {
+    if (this.#since >= 0) this.#micros += this.#session.clock.monotonicMicros() - this.#since
+    this.#since = -1
+  }
+
+  analyze(plan: Plan): void {
+    this.analyzes = false
+    this.#session.database.monitor.slowQueries?.analyze(plan)
+  }
+
+  end(rows: number, error?: unknown, plan?: Plan, values?: readonly Value[]): void {
+    this.pause()
+    const micros = this.#micros
+    if (micros < 0) return
+    this.#micros = -1
+    this.#ended = true
+    const session = this.#session
+    const counts = this.#counts
+    const { monitor } = session.database
+    monitor.statementLatency.add(micros)
+    if (error === undefined) countCall(counts, micros / 1000, rows)
+    else monitor.failures++
+    if (micros < session.slowMicros) return
+    monitor.slowStatements++
+    monitor.slowQueries?.record({ session, counts, text: this.#text, micros, rows, error, plan, values: values ?? [] })
+  }
+}

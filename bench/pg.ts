@@ -1,6 +1,6 @@
 /**
  * `npm run bench:pg`: this node against Debian's PostgreSQL 15 in one run, on the same two cores: pgbench, COPY, GROUP BY,
- * a five-table join, CREATE TABLE. Both sync every commit; PostgreSQL runs with the settings printed.
+ * a five-table join, CREATE TABLE, the cost of diagnostics. Both sync every commit; PostgreSQL runs with the settings printed.
  *
  *   node bench/run.ts pg [--json] [--seconds N] [--scale N] [--only row,row]
  */
@@ -8,6 +8,7 @@ import { execFileSync } from 'node:child_process'
 import { chmodSync, existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import pg from 'pg'
+import { diagnosticsCost } from './pg-diagnostics.ts'
 import { bin, peerSettings, postgresPort, startPostgres } from './postgres.ts'
 import { Options, Report, startLattice } from './report.ts'
 
@@ -197,6 +198,18 @@ async function run(report: Report, options: Options): Promise<void> {
     rate('select-only-prepared', ['-S', '-M', 'prepared'], 38_000)
     rate('select-only-simple', ['-S', '-M', 'simple'], undefined)
     rate('tpcb-prepared', ['-M', 'prepared'], 4_400)
+    for (const [row, args] of [
+      ['diagnostics-select', ['-S']],
+      ['diagnostics-tpcb', []],
+    ] as const) {
+      if (!wanted(row)) continue
+      settle(report)
+      const load = {
+        setDiagnostics: (on: boolean) => void psql(ours, ['-c', `alter system set lattice.diagnostics = ${on}`]),
+        run: (time: number) => tps(ours, ['-c', '32', '-j', '2', '-T', String(time), '-M', 'prepared', ...args]),
+      }
+      diagnosticsCost(report, row, load, seconds)
+    }
     if (wanted('copy')) {
       const file = join(directory, 'accounts.tsv')
       copyFile(file, 1_000_000)

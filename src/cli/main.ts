@@ -7,6 +7,7 @@ import './own-modules.ts'
 import { Argument, Command, CommanderError, Option } from 'commander'
 import { version } from '../base/index.ts'
 import { addBackupCommands, append, defaultUrl } from './backup-commands.ts'
+import { addDiagnoseCommands } from './diagnose-commands.ts'
 import { explain } from './terminal.ts'
 
 const program = new Command('lattice')
@@ -106,6 +107,7 @@ program
     await runDecommission(node, options.http, (text) => void process.stdout.write(text))
   })
 
+addDiagnoseCommands(program)
 addBackupCommands(program)
 
 program

@@ -3,7 +3,6 @@
 export interface ProcessUsage {
   /** User and system time of all threads since the process started. */
   readonly cpuMicros: number
-  readonly cores: number
   readonly residentBytes: number
   /** The memory of the container, or else of the machine. */
   readonly memoryLimitBytes: number

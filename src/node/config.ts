@@ -128,6 +128,16 @@ const schema = v.strictObject({
   standbyOf: v.optional(filled),
   /** The key file of that archive. */
   standbyKeyFile: v.optional(filled),
+  /** URLs that receive this node's [alerts](diagnostics.md#alerts). */
+  alertWebhooks: v.optional(
+    v.array(
+      v.pipe(
+        v.string(),
+        v.check((url) => /^https?:\/\//.test(url) && URL.canParse(url), 'must be an http:// or https:// URL'),
+      ),
+    ),
+    [],
+  ),
   /** Bearer tokens for [HTTP access](http.md#access). `printf %s TOKEN | sha256sum` computes the hash. */
   tokens: v.optional(
     v.array(

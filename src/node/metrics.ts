@@ -6,6 +6,10 @@
  * Not here: which metrics there are (node-metrics.ts).
  */
 import type { Registry } from 'prom-client'
+import type { Histogram } from '../sql/monitoring/histogram.ts'
+
+/** Every power of two from 64 µs to 67 s. */
+const bucketMicros = Array.from({ length: 21 }, (_, i) => 2 ** (6 + i))
 
 export interface Metrics {
   /** A value that only grows; `read` gives it whole. */
@@ -13,6 +17,7 @@ export interface Metrics {
   gauge(name: string, help: string, read: () => number): void
   /** One value a label: `read` gives them all. */
   gauges(name: string, help: string, label: string, read: () => Iterable<readonly [label: string, value: number]>): void
+  histogram(name: string, help: string, source: Histogram): void
   /** The text for Prometheus and its content type. */
   exposition(): Promise<{ text: string; contentType: string }>
 }
@@ -64,6 +69,21 @@ export class PrometheusMetrics implements Metrics {
           for (const [key, value] of read()) this.set({ [label]: key }, value)
         },
       })
+    })
+  }
+
+  histogram(name: string, help: string, source: Histogram): void {
+    const bucket = (le: number | string, value: number) => ({ metricName: `${name}_bucket`, labels: { le }, value })
+    const values = () => [
+      ...bucketMicros.map((micros) => bucket(micros / 1e6, source.countBelow(micros))),
+      bucket('+Inf', source.count),
+      { metricName: `${name}_sum`, labels: {}, value: source.sumMicros / 1e6 },
+      { metricName: `${name}_count`, labels: {}, value: source.count },
+    ]
+    this.#families.push(({ Histogram }, registry) => {
+      // prom-client's histogram takes only single observations, so its reader is replaced.
+      const metric = new Histogram({ name, help, registers: [registry] })
+      Object.assign(metric, { getForPromString: () => ({ name, help, type: 'histogram', values: values() }) })
     })
   }
 

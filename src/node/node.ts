@@ -12,9 +12,11 @@
 
 import { DbError } from '../base/index.ts'
 import type { Io } from '../io/index.ts'
+import type { SqlDiagnostics } from '../sql/index.ts'
 import { readOnlyStandby } from '../transaction/store.ts'
 import { type EventPort, PgServer } from '../wire/index.ts'
 import { formatAddress } from './address.ts'
+import { type AlertWebhook, openWebhooks, webhookBody } from './alert-webhooks.ts'
 import { startArchive } from './archive.ts'
 import { atRestOptions } from './at-rest.ts'
 import { registerEncryptionMetrics, registerTierMetrics } from './at-rest-metrics.ts'
@@ -24,6 +26,7 @@ import { clusterStatus, unreadyReason } from './cluster-status.ts'
 import type { NodeConfig } from './config.ts'
 import { type OpenedClusterDatabase, type OpenedDatabase, openClusterDatabase, openDatabase } from './database.ts'
 import { Decommissioning } from './decommission.ts'
+import { clusterSample, registerDiagnosticsMetrics } from './diagnostics-metrics.ts'
 import { drain } from './drain.ts'
 import type { NodeEventDatabases } from './event-databases.ts'
 import { allowedHosts, allowedPeers, checkExposure, isHttpPublic } from './exposure.ts'
@@ -86,6 +89,7 @@ class StartingNode {
   #member: OpenedClusterDatabase | undefined
   #decommissioning: Decommissioning | undefined
   #events: NodeEventDatabases | undefined
+  #webhooks: readonly AlertWebhook[] = []
   #stopped: Promise<void> | undefined
 
   constructor(config: NodeConfig, options: NodeOptions) {
@@ -119,6 +123,7 @@ class StartingNode {
     registerNodeMetrics(metrics, opened.opened, this.#pg)
     if (opened.opened.encryption !== undefined) registerEncryptionMetrics(metrics, opened.opened.encryption)
     if (config.cold !== undefined) registerTierMetrics(metrics, opened.opened.engine)
+    if (opened.diagnostics !== undefined) await this.#connectDiagnostics(metrics, opened.diagnostics)
     registerQuorumMetrics(metrics, opened.quorum.node)
     registerStreamMetrics(metrics, opened.streams)
     if (this.#member !== undefined) registerClusterMetrics(metrics, this.#member.opened)
@@ -168,6 +173,15 @@ class StartingNode {
       syncPeers,
       streams,
     })
+  }
+
+  async #connectDiagnostics(metrics: PrometheusMetrics, diagnostics: SqlDiagnostics): Promise<void> {
+    this.#webhooks = await openWebhooks(this.#options.io, this.#config.alertWebhooks)
+    diagnostics.onAlert = (event) => {
+      for (const webhook of this.#webhooks) void webhook.send(webhookBody(event))
+    }
+    diagnostics.addSource(() => (this.#member === undefined ? {} : clusterSample(this.#member.opened)))
+    registerDiagnosticsMetrics(metrics, diagnostics, this.#webhooks)
   }
 
   #serving<T>(part: T | undefined): T {
@@ -264,6 +278,7 @@ class StartingNode {
     for (const port of this.#certificates) port.stop()
     if (this.#opened !== undefined) io.log.info('stopping', { clients: this.#pg?.stats().connections })
     this.#decommissioning?.stop()
+    for (const webhook of this.#webhooks) webhook.stop()
     if (this.#member !== undefined) await drain(this.#member.opened)
     await this.#pg?.stop(this.#config.graceSeconds * 1000)
     await this.#opened?.close()

@@ -1,5 +1,5 @@
 /** Resource usage and CPU profiles of this process. */
-import { availableParallelism, totalmem } from 'node:os'
+import { totalmem } from 'node:os'
 import { getHeapStatistics } from 'node:v8'
 import { DbError } from '../../base/index.ts'
 import type { LogLine, Machine, ProcessUsage } from '../machine.ts'
@@ -18,7 +18,6 @@ export class NodeMachine implements Machine {
     const { user, system } = process.cpuUsage()
     return {
       cpuMicros: user + system,
-      cores: availableParallelism(),
       residentBytes: process.memoryUsage.rss(),
       memoryLimitBytes: Math.min(process.constrainedMemory() || Number.POSITIVE_INFINITY, totalmem()),
       heapBytes: getHeapStatistics().used_heap_size,

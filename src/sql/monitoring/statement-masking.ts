@@ -3,9 +3,19 @@
 /** Longer texts are truncated. */
 const maxLength = 4096
 
-/** Comments, identifiers and parameters, strings of each kind, and numbers. Truncation may have removed a closing delimiter. */
-const token =
-  /(--.*|\/\*[\s\S]*?(?:\*\/|$))|(e'(?:[^'\\]|''|\\[\s\S]?)*'?|'(?:[^']|'')*'?|\$([a-z_\u0080-\uffff][\w\u0080-\uffff]*|)\$[\s\S]*?(?:\$\3\$|$))|"(?:[^"]|"")*"?|[a-z_$\u0080-\uffff][\w$\u0080-\uffff]*|((?:\d+\.?\d*|\.\d+)(?:e[-+]?\d+)?)/gi
+const word = String.raw`[a-z_\u0080-\uffff][\w\u0080-\uffff]*`
+/** A nested comment takes the rest of the text, which is safer than guessing its end. */
+const comments = String.raw`--[^\n\r]*|/\*(?:(?!/\*|\*/).)*(?:\*/|.*)`
+const strings = [
+  String.raw`e'(?:[^'\\]|''|\\.?)*'?`,
+  String.raw`(?<=escape )'\\'`,
+  // So does a backslash before a quote, whose meaning depends on standard_conforming_strings.
+  String.raw`'(?:[^'\\]|''|\\(?!'))*(?:'|.*)`,
+  String.raw`\$(${word}|)\$.*?(?:\$\3\$|$)`,
+].join('|')
+const names = String.raw`"(?:[^"]|"")*"?|[a-z_$\u0080-\uffff][\w$\u0080-\uffff]*`
+const numbers = String.raw`(?:\d+\.?\d*|\.\d+)(?:e[-+]?\d+)?`
+const token = new RegExp(`(${comments})|(${strings})|${names}|(${numbers})`, 'gis')
 
 const credentialHint = /passw|secret|token|crypt|hmac|api_?key|access_key|\bconnection\b|:\/\//i
 

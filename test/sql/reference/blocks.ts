@@ -114,13 +114,15 @@ function configuration(): string {
 // ---- metrics, system relations
 
 function metrics(): string {
-  const source = ['node', 'at-rest', 'quorum', 'stream', 'standby', 'cluster']
+  const source = ['node', 'diagnostics', 'at-rest', 'quorum', 'stream', 'standby', 'cluster']
     .map((name) => read(`src/node/${name}-metrics.ts`))
     .join('')
-  const calls = source.matchAll(/metrics\.(counter|gauges?)\(\s*'(\w+)',\s*'((?:[^'\\]|\\.)*)',\s*(?:'(\w+)',)?/g)
+  const calls = source.matchAll(
+    /metrics\.(counter|gauges?|histogram)\(\s*'(\w+)',\s*'((?:[^'\\]|\\.)*)',\s*(?:'(\w+)',)?/g,
+  )
   const rows = [...calls].map(([, kind, name, help, label]) => [
     code(label === undefined ? name : `${name}{${label}}`),
-    kind === 'counter' ? 'counter' : 'gauge',
+    kind === 'gauges' ? 'gauge' : kind,
     help,
   ])
   return table(['Metric', 'Type', 'Description'], rows)
@@ -160,7 +162,9 @@ function eventRoutes(): string {
 
 export function commandNames(): string[] {
   return [
-    ...(read('src/cli/main.ts') + read('src/cli/backup-commands.ts')).matchAll(/program\s*\.command\('(\w+)'\)/g),
+    ...(read('src/cli/main.ts') + read('src/cli/diagnose-commands.ts') + read('src/cli/backup-commands.ts')).matchAll(
+      /program\s*\.command\('(\w+)'\)/g,
+    ),
   ].map((m) => m[1])
 }
 

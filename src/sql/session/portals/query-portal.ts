@@ -420,7 +420,8 @@ export class QueryPortal implements Portal {
   }
 
   ready(): Promise<void> {
-    return this.#session.ready()
+    const wait = this.#session.ready()
+    return this.#timing?.watch(wait) ?? wait
   }
 
   copyIn(): Step {

@@ -151,11 +151,13 @@ export class UtilityPortal extends PlainPortal {
   }
 
   override ready(): Promise<void> {
-    return this.#session.ready()
+    const wait = this.#session.ready()
+    return this.#timing?.watch(wait) ?? wait
   }
   override close(): void {
     // COMMIT and ROLLBACK close all portals, this one among them: it goes on to its end.
     if (this.#running) return
+    this.#timing?.end(this.#at)
     this.#timer?.cancel()
     this.#command?.return({ tag: '' })
   }
@@ -192,7 +194,7 @@ export class ExecutePortal extends PlainPortal {
   }
 
   override ready(): Promise<void> {
-    return this.#session.ready()
+    return (this.#portals[0] ?? this.#session).ready()
   }
   override close(): void {
     for (const portal of this.#portals) portal.close()

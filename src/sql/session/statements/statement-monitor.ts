@@ -61,6 +61,7 @@ export class StatementTiming {
   /** -1 before the start and after the end. */
   #micros = -1
   #ended = false
+  #failure: unknown
 
   constructor(session: Session, counts: StatementCounts, text: string) {
     this.#session = session
@@ -86,7 +87,13 @@ export class StatementTiming {
     this.#session.database.monitor.slowQueries?.analyze(plan)
   }
 
-  end(rows: number, error?: unknown, plan?: Plan, values?: readonly Value[]): void {
+  /** A wait that fails ends the statement without another call of its portal's `run`. */
+  watch(wait: Promise<void>): Promise<void> {
+    wait.catch((error: unknown) => (this.#failure = error))
+    return wait
+  }
+
+  end(rows: number, error: unknown = this.#failure, plan?: Plan, values?: readonly Value[]): void {
     this.pause()
     const micros = this.#micros
     if (micros < 0) return

@@ -62,6 +62,9 @@ test('a rolling upgrade is reversible until it is finalized', { skip }, async (t
 
   for (const node of [1, 2]) await restart(node, undefined)
   await assert.rejects(query(1, 'select lattice_finalize_upgrade()'), /node 3 runs an earlier release/)
+  const reporting = await query(1, 'select distinct node_id from lattice_logs order by 1')
+  assert.deepEqual(reporting, [{ node_id: 1 }, { node_id: 2 }])
+  await assert.rejects(query(1, 'select lattice_cpu_profile(3, 1)'), /a release without diagnostics/)
   const key = join(cluster.directory, 'key')
   writeFileSync(key, Buffer.alloc(32, 1), { mode: 0o600 })
   const encrypted = { launcher: undefined, args: ['--key-file', key, '--encrypt-existing'] }

@@ -3,13 +3,16 @@
 export interface ProcessUsage {
   /** User and system time of all threads since the process started. */
   readonly cpuMicros: number
+  /** Traffic of SQL clients and peers since the process started. */
+  readonly receivedBytes: number
+  readonly sentBytes: number
+}
+
+export interface ProcessMemory {
   readonly residentBytes: number
   /** The memory of the container, or else of the machine. */
   readonly memoryLimitBytes: number
   readonly heapBytes: number
-  /** Traffic of SQL clients and peers since the process started. */
-  readonly receivedBytes: number
-  readonly sentBytes: number
 }
 
 export interface LogLine {
@@ -21,6 +24,8 @@ export interface LogLine {
 
 export interface Machine {
   usage(): ProcessUsage
+  /** May take milliseconds. */
+  memory(): ProcessMemory
   /** The newest lines of the log, oldest first. */
   recentLog(): readonly LogLine[]
   /** Samples the main thread while `wait` runs, and returns V8's `.cpuprofile` JSON. Throws object_in_use while another profile runs. */

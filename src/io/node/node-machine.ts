@@ -2,7 +2,7 @@
 import { totalmem } from 'node:os'
 import { getHeapStatistics } from 'node:v8'
 import { DbError } from '../../base/index.ts'
-import type { LogLine, Machine, ProcessUsage } from '../machine.ts'
+import type { LogLine, Machine, ProcessMemory, ProcessUsage } from '../machine.ts'
 import { traffic } from './node-network.ts'
 
 let profiling = false
@@ -16,12 +16,14 @@ export class NodeMachine implements Machine {
 
   usage(): ProcessUsage {
     const { user, system } = process.cpuUsage()
+    return { cpuMicros: user + system, ...traffic }
+  }
+
+  memory(): ProcessMemory {
     return {
-      cpuMicros: user + system,
       residentBytes: process.memoryUsage.rss(),
       memoryLimitBytes: Math.min(process.constrainedMemory() || Number.POSITIVE_INFINITY, totalmem()),
       heapBytes: getHeapStatistics().used_heap_size,
-      ...traffic,
     }
   }
 

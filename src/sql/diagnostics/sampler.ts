@@ -53,6 +53,7 @@ export class Sampler {
     const latency = now.statementLatency.since(before.statementLatency)
     const commits = now.commitLatency.since(before.commitLatency)
     const { levels, backend } = store.engine.stats()
+    const memory = this.#machine.memory()
     const values: MetricValues = {
       statements_per_second: latency.count / seconds,
       commits_per_second: rate('commits'),
@@ -60,9 +61,9 @@ export class Sampler {
       slow_queries_per_second: rate('slowStatements'),
       connections: sessions.size,
       cpu_percent: rate('cpuMicros') / 1e4,
-      memory_bytes: now.residentBytes,
-      memory_percent: (100 * now.residentBytes) / now.memoryLimitBytes,
-      heap_percent: (100 * now.heapBytes) / io.tasks.heapBytes,
+      memory_bytes: memory.residentBytes,
+      memory_percent: (100 * memory.residentBytes) / memory.memoryLimitBytes,
+      heap_percent: (100 * memory.heapBytes) / io.tasks.heapBytes,
       data_bytes: backend?.bytes ?? levels.reduce((sum, { bytes }) => sum + bytes, 0),
       write_stall_percent: rate('stallMicros') / 1e4,
       network_in_bytes_per_second: rate('receivedBytes'),

@@ -45,6 +45,7 @@ import { SessionTimeouts } from './settings/timeouts.ts'
 import { settleTypes } from './settings/type-settings.ts'
 import { EarlyLocks } from './statements/early-locks.ts'
 import { Reading } from './statements/parse-queue.ts'
+import { EarlyWait } from './statements/statement-monitor.ts'
 import { Repetition } from './statements/statement-retry.ts'
 import { type PreparedStatement, StatementCache } from './statements/statements.ts'
 import { admission } from './transaction/admission.ts'
@@ -82,6 +83,7 @@ export class Session implements SqlSession, ExecutionSession {
   readonly casts = new Casts(this)
   readonly reading = new Reading(this)
   readonly #earlyLocks = new EarlyLocks(this)
+  readonly earlyWait = new EarlyWait(this)
   readonly repetition = new Repetition(this)
   events: SessionEvents = { notice: () => {}, parameter: () => {}, notification: () => {}, terminate: () => {} }
   tx: Transaction | undefined
@@ -371,6 +373,7 @@ export class Session implements SqlSession, ExecutionSession {
   parse(text: string): Step {
     const read = this.reading.written(text)
     const step = this.#earlyLocks.advance(read)
+    if (step !== END || this.earlyWait.waiting) this.earlyWait.note(step, text)
     return step === END ? this.reading.advance(read) : step
   }
   script(text: string): Script {
@@ -429,9 +432,10 @@ export class Session implements SqlSession, ExecutionSession {
     const ready = this.blocker?.ready() ?? Promise.resolve()
     const { waiting, remote } = this.owner
     const limited = this.timeouts.lock > 0 && (waiting !== undefined || remote?.forLock === true)
-    return limited ? this.timeouts.lockWait(this.owner, ready) : ready
+    return this.earlyWait.watch(limited ? this.timeouts.lockWait(this.owner, ready) : ready)
   }
   fail(): void {
+    this.earlyWait.fail()
     this.#endWaits(new DbError('query_canceled', 'canceling statement'))
     this.procedures.abandon()
     this.cancelled = undefined

@@ -54,7 +54,16 @@ test('lock waits and sessions are seen, and cancelled by role, from a third node
     for (const role of ['ann', 'nurse']) await assert.rejects(as(role, cancel), { code: 'insufficient_privilege' })
     assert.deepEqual((await three.query(cancel)).rows, [{ done: true }])
     assert.equal(await waiting, 'query_canceled')
+    const slow = await three.query('select sqlstate from lattice_slow_queries where query = $1', [wanted])
+    assert.deepEqual(slow.rows, [{ sqlstate: '57014' }], wanted!)
   }
+  const holder = await one.begin()
+  await holder.query('lock table t')
+  const waited = two.query('select v from t')
+  await cluster.advance('1s')
+  await Promise.all([holder.commit(), waited])
+  const slow = await three.query("select duration_ms from lattice_slow_queries where query = 'select v from t'")
+  assert.ok(slow.rows[0].duration_ms >= 1000)
   assert.deepEqual((await three.query('select lattice_cancel_backend(2, 5) as done')).rows, [{ done: false }])
 })
 

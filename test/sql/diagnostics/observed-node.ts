@@ -20,14 +20,8 @@ export class ObservedNode {
 
   async start(): Promise<void> {
     const machine: Machine = {
-      usage: () => ({
-        cpuMicros: this.world.nowMicros / 2,
-        residentBytes: this.residentBytes,
-        memoryLimitBytes: 1000,
-        heapBytes: 1,
-        receivedBytes: this.world.nowMicros,
-        sentBytes: 0,
-      }),
+      usage: () => ({ cpuMicros: this.world.nowMicros / 2, receivedBytes: this.world.nowMicros, sentBytes: 0 }),
+      memory: () => ({ residentBytes: this.residentBytes, memoryLimitBytes: 1000, heapBytes: 1 }),
       recentLog: () => this.log,
       profileCpu: (wait) => wait().then(() => '{}'),
     }

@@ -138,17 +138,19 @@ export class QueryPortal implements Portal {
   run(sink: RowSink, maxRows: number): Step {
     const session = this.#session
     try {
-      this.#timing?.start()
       if (this.#resume !== undefined) this.#takeUp(this.#resume)
       const step = this.#advance(sink, maxRows)
       if (step === END) this.#release()
       else if (step === ROW) this.#setAside()
+      // It may wait for a table lock before its execution starts.
+      else this.#timing?.start()
       return step
     } catch (error) {
       if (this.#optimistic && needsNormalRun(error, this.#state === 'validating')) {
         this.#restart()
         return this.run(sink, maxRows)
       }
+      this.#timing?.start()
       this.#release(error)
       if (session.cancelled !== undefined && error === session.cancelled) session.cancelled = undefined
       throw error
@@ -163,6 +165,7 @@ export class QueryPortal implements Portal {
   }
 
   #takeUp(resume: () => void): void {
+    this.#timing?.start()
     this.#session.requireLive()
     this.#session.timeouts.busy()
     this.#resume = undefined
@@ -290,6 +293,7 @@ export class QueryPortal implements Portal {
     const x = new Execution(plan.registers, this.#values, tx, session)
     x.startSlice()
     this.startedMicros = x.sliceStarted
+    this.#timing?.start(this.startedMicros)
     plan.builder.running = x
     session.running = x
     this.#effects = new Effects(session)

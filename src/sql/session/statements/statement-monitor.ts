@@ -1,5 +1,5 @@
 /** Times the statements of clients: latency histograms, statistics by fingerprint, and the hand-over to the slow-query log. */
-import { TextCache } from '../../../base/index.ts'
+import { DbError, END, type Step, TextCache } from '../../../base/index.ts'
 import type { DiagnosticCounters } from '../../diagnostics-port.ts'
 import { hashCode } from '../../functions/hash.ts'
 import { Histogram } from '../../monitoring/histogram.ts'
@@ -58,28 +58,32 @@ export class StatementTiming {
   readonly #text: string
   /** Monotonic clock; -1 while it stands still. */
   #since = -1
-  /** -1 before the start and after the end. */
-  #micros = -1
-  #ended = false
-  #failure: unknown
+  #micros: number
+  #state: 'new' | 'started' | 'ended' = 'new'
+  /** Why a wait failed. */
+  failure: unknown
 
   constructor(session: Session, counts: StatementCounts, text: string) {
     this.#session = session
     this.#counts = counts
     this.#text = text
+    this.#micros = session.earlyWait.take()
     this.analyzes = counts.analyzeNext
     counts.analyzeNext = false
   }
 
-  start(): void {
-    if (this.#since >= 0 || this.#ended) return
-    this.#since = this.#session.clock.monotonicMicros()
-    if (this.#micros < 0) this.#micros = 0
+  /** @param now saves a reading of the clock */
+  start(now?: number): void {
+    if (this.#since >= 0 || this.#state === 'ended') return
+    this.#since = now ?? this.#session.clock.monotonicMicros()
+    this.#state = 'started'
   }
 
-  pause(): void {
+  /** Returns the time so far. */
+  pause(): number {
     if (this.#since >= 0) this.#micros += this.#session.clock.monotonicMicros() - this.#since
     this.#since = -1
+    return this.#micros
   }
 
   analyze(plan: Plan): void {
@@ -89,16 +93,14 @@ export class StatementTiming {
 
   /** A wait that fails ends the statement without another call of its portal's `run`. */
   watch(wait: Promise<void>): Promise<void> {
-    wait.catch((error: unknown) => (this.#failure = error))
+    wait.catch((error: unknown) => (this.failure = error))
     return wait
   }
 
-  end(rows: number, error: unknown = this.#failure, plan?: Plan, values?: readonly Value[]): void {
-    this.pause()
-    const micros = this.#micros
-    if (micros < 0) return
-    this.#micros = -1
-    this.#ended = true
+  end(rows: number, error: unknown = this.failure, plan?: Plan, values?: readonly Value[]): void {
+    if (this.#state !== 'started') return
+    this.#state = 'ended'
+    const micros = this.pause()
     const session = this.#session
     const counts = this.#counts
     const { monitor } = session.database
@@ -108,5 +110,49 @@ export class StatementTiming {
     if (micros < session.slowMicros) return
     monitor.slowStatements++
     monitor.slowQueries?.record({ session, counts, text: this.#text, micros, rows, error, plan, values: values ?? [] })
+  }
+}
+
+/** Times a statement's wait for table locks before it is bound (early-locks.ts), when it has no portal yet. */
+export class EarlyWait {
+  readonly #session: Session
+  #timing: StatementTiming | undefined
+  #micros = 0
+
+  constructor(session: Session) {
+    this.#session = session
+  }
+
+  get waiting(): boolean {
+    return this.#timing !== undefined
+  }
+
+  note(step: Step, text: string): void {
+    const session = this.#session
+    if (step === END) {
+      this.#micros = this.#timing!.pause()
+      this.#timing = undefined
+    } else if (session.monitored) {
+      this.#timing ??= new StatementTiming(session, session.database.monitor.countsOf(session, text), text)
+      this.#timing.start()
+    }
+  }
+
+  /** Returns the finished wait, once. It counts towards the next statement. */
+  take(): number {
+    const micros = this.#micros
+    this.#micros = 0
+    return micros
+  }
+
+  watch(wait: Promise<void>): Promise<void> {
+    return this.#timing?.watch(wait) ?? wait
+  }
+
+  fail(): void {
+    const timing = this.#timing
+    timing?.end(0, timing.failure ?? this.#session.cancelled ?? new DbError('query_canceled', 'canceling statement'))
+    this.#timing = undefined
+    this.#micros = 0
   }
 }

@@ -23,6 +23,7 @@ const groups: Record<string, readonly string[]> = {
   unit: ['src/**/*.test.ts', 'test/*.test.ts'],
   slow,
   cluster: ['test/cluster/*.test.ts'],
+  pool: ['test/pool/*.test.ts'],
   engines: ['test/engines/*.test.ts'],
   brokers: ['test/brokers/*.test.ts'],
   recovery: ['test/recovery/*.test.ts'],

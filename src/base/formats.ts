@@ -42,8 +42,8 @@ export const formats = {
   standby: { title: 'standby', current: 1, oldest: 1, media: ['feature'] },
   /** The METRICS file. It records its own version, and a release that cannot read it starts an empty history. */
   metricsHistory: { title: 'metrics history', current: 1, oldest: 1, media: [] },
-  /** The NODE and PEERS files. */
-  identity: { title: 'node identity', current: 2, oldest: 1, media: ['disk'] },
+  /** The NODE and PEERS files. Version 3 adds a deposit of identifiers. */
+  identity: { title: 'node identity', current: 3, oldest: 1, media: ['disk'] },
   /** The FENCED and REPLACED files of recovery after quorum loss. */
   fence: { title: 'fence', current: 1, oldest: 1, media: ['disk', 'peer'] },
   /** Log entries of a standalone node, including the parts of large commits. */
@@ -55,11 +55,14 @@ export const formats = {
   catalog: { title: 'catalog', current: 3, oldest: 1, media: ['disk', 'peer'] },
   /** The CATALOG file of a cluster node. Its descriptors have the catalog format. */
   catalogCopy: { title: 'catalog copy', current: 1, oldest: 1, media: ['disk'] },
-  partitionLog: { title: 'partition log entry', current: 1, oldest: 1, media: ['disk', 'peer'] },
-  /** Replica records, prepares, commit records and chunks under storage id 0. */
-  partitionState: { title: 'partition state', current: 1, oldest: 1, media: ['disk', 'peer'] },
-  /** Job records, with the payloads and checkpoints of all job kinds. */
-  job: { title: 'job record', current: 1, oldest: 1, media: ['disk', 'peer'] },
+  /** Version 2 adds merges. */
+  partitionLog: { title: 'partition log entry', current: 2, oldest: 1, media: ['disk', 'peer'] },
+  /** Replica records, prepares, commit records and chunks under storage id 0. Version 2 adds the merge state. */
+  partitionState: { title: 'partition state', current: 2, oldest: 1, media: ['disk', 'peer'] },
+  /** The reserves of identifiers and the accepted addresses of nodes. */
+  pool: { title: 'pool record', current: 1, oldest: 1, media: ['disk', 'peer'] },
+  /** Job records, with the payloads and checkpoints of all job kinds. Version 2 adds backups, restores and `awaited`. */
+  job: { title: 'job record', current: 2, oldest: 1, media: ['disk', 'peer'] },
   protection: { title: 'protected timestamp', current: 1, oldest: 1, media: ['disk', 'peer'] },
   replicationSlot: { title: 'replication slot', current: 1, oldest: 1, media: ['disk', 'peer'] },
   /** The states, index entries and messages of the HTTP broker's topics. */
@@ -78,23 +81,26 @@ export const formats = {
   cluster: { title: 'cluster', current: 3, oldest: 2, media: ['peer'] },
   /** The handshake and frames between nodes. */
   peer: { title: 'peer protocol', current: 2, oldest: 2, media: ['peer'] },
-  gossip: { title: 'gossip', current: 1, oldest: 1, media: ['peer'] },
+  /** Version 2 adds bucket checksums, and the size, checksum and decay of entries. */
+  gossip: { title: 'gossip', current: 2, oldest: 1, media: ['peer'] },
   /** Node heartbeats and the closed timestamps that follow them. */
   heartbeat: { title: 'heartbeat', current: 2, oldest: 2, media: ['peer'] },
   raft: { title: 'Raft message', current: 1, oldest: 1, media: ['peer'] },
-  snapshot: { title: 'Raft snapshot', current: 1, oldest: 1, media: ['peer'] },
+  /** Version 2 adds the GC threshold and the merge state to the header. */
+  snapshot: { title: 'Raft snapshot', current: 2, oldest: 1, media: ['peer'] },
   transactionRpc: { title: 'transaction RPC', current: 2, oldest: 2, media: ['peer'] },
   /** Change feed requests. They share the transaction service, and an earlier release rejects them. */
   feedRpc: { title: 'change feed RPC', current: 1, oldest: 1, media: ['peer'] },
-  /** Requests to all other services in cluster/services.ts. */
-  serviceRpc: { title: 'service RPC', current: 1, oldest: 1, media: ['peer'] },
+  /** Requests to all other services in cluster/services.ts. Version 2 adds services, merges and the cluster version in joins. */
+  serviceRpc: { title: 'service RPC', current: 2, oldest: 1, media: ['peer'] },
   scanProgram: { title: 'scan program', current: 2, oldest: 1, media: ['peer'] },
 
   /** Keys, tokens and records of quorum tables, token rings, and their outbox entries. */
   quorumRecord: { title: 'quorum record', current: 1, oldest: 1, media: ['disk', 'peer'] },
   /** Range states, local indexes and hints. */
   quorumState: { title: 'quorum replica state', current: 1, oldest: 1, media: ['disk'] },
-  quorumRpc: { title: 'quorum RPC', current: 1, oldest: 1, media: ['peer'] },
+  /** Version 2 adds the scan for backups. */
+  quorumRpc: { title: 'quorum RPC', current: 2, oldest: 1, media: ['peer'] },
 
   /** The row versions, outbox, log and progress records of stream tables. */
   streamState: { title: 'stream table state', current: 1, oldest: 1, media: ['disk', 'peer'] },
@@ -142,7 +148,7 @@ export const storageIds = {
   internal: 0,
   catalog: 1,
   sequences: 2,
-  /** The node id of each node that has joined. */
+  /** The node id, accepted address and reserve of identifiers of each node that has joined. */
   cluster: 3,
   bridges: 5,
   outbox: 6,

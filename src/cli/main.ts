@@ -40,6 +40,7 @@ program
   .option('--locality <tiers>', 'failure domains, widest first: region=eu,zone=a,host=h1')
   .option('--node-id <number>', 'node id to request when joining', Number)
   .option('--replicas <number>', 'replication factor (default 3)', Number)
+  .option('--role <role>', 'storage, read_replica or gateway (default: derived from disk and CPU)')
   .option('--capacity <number>', 'relative share of quorum tables (default 1)', Number)
   .option('--broker <url>', 'message broker of stream tables: kafka://, amqp://, nats:// or http://')
   .option('--peer-name <name>', "this database's name among the peers of stream tables")

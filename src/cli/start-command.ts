@@ -35,6 +35,7 @@ export interface StartOptions {
   readonly locality?: string
   readonly nodeId?: number
   readonly replicas?: number
+  readonly role?: string
   readonly capacity?: number
   readonly broker?: string
   readonly peerName?: string

@@ -4,7 +4,8 @@
  *
  *   ping, ack       are you there? yes          probe: asked on behalf of another node
  *   gossip          news only
- *   sync, state     all members, and what the maps differ in, both ways
+ *   compare, delta  bucket checksums, and the records of the buckets that differ
+ *   sync, state     the same for the previous release: all members, and what the maps differ in
  *
  * Not here: when they are sent (members.ts).
  */
@@ -28,6 +29,9 @@ export type GossipMessage = News &
     /** Asks for a `state`. */
     | { readonly kind: 'sync'; readonly digest: InfoDigest }
     | { readonly kind: 'state'; readonly wanted: readonly string[] }
+    /** Asks for a `delta`, unless all sums agree. */
+    | { readonly kind: 'compare'; readonly sums: readonly number[] }
+    | { readonly kind: 'delta'; readonly buckets: readonly number[] }
   )
 
 export function encodeGossip(message: GossipMessage): Uint8Array {
@@ -72,6 +76,10 @@ function isSound(message: GossipMessage): boolean {
       )
     case 'state':
       return Array.isArray(message.wanted) && message.wanted.every((key: unknown) => typeof key === 'string')
+    case 'compare':
+      return Array.isArray(message.sums) && message.sums.every(Number.isSafeInteger)
+    case 'delta':
+      return Array.isArray(message.buckets) && message.buckets.every(Number.isSafeInteger)
     default:
       return false
   }

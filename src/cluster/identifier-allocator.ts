@@ -8,7 +8,7 @@
  */
 import { DbError } from '../base/index.ts'
 import { type IdentifierRange, Identifiers } from './identifiers.ts'
-import type { IdentityFile } from './identity.ts'
+import type { Deposit, IdentityFile } from './identity.ts'
 
 const defaultBlock = 1024
 
@@ -19,6 +19,7 @@ export class IdentifierAllocator {
   /** Durable blocks in the order of their use. */
   readonly #blocks: { next: number; readonly end: number }[] = []
   #available = 0
+  #deposits = 0
   #refilling: Promise<void> | undefined
 
   constructor(file: IdentityFile, blockSize = defaultBlock) {
@@ -32,14 +33,19 @@ export class IdentifierAllocator {
     return this.#unused.size + this.#available
   }
 
+  get ranges(): readonly IdentifierRange[] {
+    return this.#unused.ranges
+  }
+
   /**
    * The next identifier; undefined when none is at hand: await `ready()` and ask again. Asks for more in the background
    * long before that.
+   * @param keep also undefined unless this many would be left at hand
    */
-  next(): number | undefined {
+  next(keep = 0): number | undefined {
     if (this.#available <= this.#blockSize / 2 && this.#unused.size > 0) this.#refill().catch(() => {})
     const block = this.#blocks[0]
-    if (block === undefined) return undefined
+    if (this.#available <= keep) return undefined
     const id = block.next++
     this.#available--
     if (block.next === block.end) this.#blocks.shift()
@@ -68,11 +74,11 @@ export class IdentifierAllocator {
   }
 
   /**
-   * Gives half of what is unused to a node that joins; the gift is durable when it returns. Raises
+   * Gives half of what is unused, up to `most`, to another node; the gift is durable when it returns. Raises
    * program_limit_exceeded when there is nothing to give.
    */
-  async split(): Promise<IdentifierRange> {
-    const range = this.#unused.split()
+  async split(most?: number): Promise<IdentifierRange> {
+    const range = this.#unused.split(most)
     if (range === undefined) {
       throw new DbError('program_limit_exceeded', 'this node has no identifiers to allocate', {
         hint: 'Join through another node.',
@@ -82,10 +88,32 @@ export class IdentifierAllocator {
     return range
   }
 
-  /** Takes over the range of a node that is gone for good; durable when it returns. */
-  async add(range: IdentifierRange): Promise<void> {
-    this.#unused.add(range)
+  /** Takes over ranges that their last owner has durably given up; durable when it returns. */
+  async add(...ranges: readonly IdentifierRange[]): Promise<void> {
+    for (const range of ranges) this.#unused.add(range)
     await this.#file.save({ ranges: this.#unused.ranges })
+  }
+
+  get deposit(): Deposit | undefined {
+    return this.#file.identity.deposit
+  }
+
+  /** Durably sets aside all but the lowest `keep` identifiers. There must be no other deposit. */
+  async beginDeposit(keep: number): Promise<void> {
+    const kept = this.#unused.takeAll(keep)
+    const ranges = this.#unused.takeAll(Number.POSITIVE_INFINITY)
+    for (const range of kept) this.#unused.add(range)
+    const number = this.#file.identity.incarnation * 2 ** 20 + ++this.#deposits
+    try {
+      await this.#file.save({ ranges: this.#unused.ranges, deposit: { number, ranges } })
+    } catch (error) {
+      for (const range of ranges) this.#unused.add(range)
+      throw error
+    }
+  }
+
+  endDeposit(): Promise<void> {
+    return this.#file.save({ deposit: undefined })
   }
 
   #refill(): Promise<void> {

@@ -51,8 +51,11 @@ export class Identifiers {
     return { first: range.first, end }
   }
 
-  /** Gives away the upper half of the largest range; undefined when no range has two. */
-  split(): IdentifierRange | undefined {
+  /**
+   * Gives away the upper half of the largest range, or its lowest `most` if that is less. Identifiers in use then stay
+   * low, which a restore needs. Undefined when no range has two.
+   */
+  split(most: number = Number.POSITIVE_INFINITY): IdentifierRange | undefined {
     let largest = -1
     this.#ranges.forEach((range, i) => {
       const size = range.end - range.first
@@ -60,14 +63,27 @@ export class Identifiers {
     })
     if (largest < 0) return undefined
     const { first, end } = this.#ranges[largest]
+    if (end - first > 2 * most) {
+      this.#ranges[largest] = { first: first + most, end }
+      return { first, end: first + most }
+    }
     const middle = first + Math.ceil((end - first) / 2)
     this.#ranges[largest] = { first, end: middle }
     return { first: middle, end }
   }
 
+  /** Takes up to `count` identifiers out, from as many ranges as that needs. */
+  takeAll(count: number): IdentifierRange[] {
+    const range = count > 0 ? this.take(count) : undefined
+    return range === undefined ? [] : [range, ...this.takeAll(count - (range.end - range.first))]
+  }
+
   /** Takes over a range, such as that of a node that is gone for good. */
   add(range: IdentifierRange): void {
-    this.#ranges = new Identifiers([...this.#ranges, range]).#ranges
+    const joined: IdentifierRange[] = []
+    for (const { first, end } of new Identifiers([...this.#ranges, range]).#ranges)
+      joined.push({ first: joined.at(-1)?.end === first ? joined.pop()!.first : first, end })
+    this.#ranges = joined
   }
 }
 

@@ -15,7 +15,8 @@ import { checksum } from './checksum.ts'
 import { type IdentifierRange, isRange } from './identifiers.ts'
 import type { NodeId } from './transport.ts'
 
-const format = formats.identity.current
+/** A file without a deposit is written as format 2, which the previous release reads. */
+const plainFormat = 2
 const fileName = 'NODE'
 
 export interface NodeIdentity {
@@ -30,6 +31,14 @@ export interface NodeIdentity {
   readonly ranges: readonly IdentifierRange[]
   /** The active cluster version. Absent in format 1 and until a joining node has learned it. */
   readonly clusterVersion?: number
+  readonly deposit?: Deposit
+}
+
+/** Ranges on their way into the node's reserve. The node no longer uses them, and repeats the deposit after a crash. */
+export interface Deposit {
+  /** Ascends with each deposit of the node. */
+  readonly number: number
+  readonly ranges: readonly IdentifierRange[]
 }
 
 /** Draws 16 bytes as 32 hex digits: a cluster id or a node's token. */
@@ -83,7 +92,7 @@ export class IdentityFile {
   }
 
   /** Changes what is kept; durable when it returns. Changes are written in the order of the calls. */
-  save(change: Partial<Pick<NodeIdentity, 'incarnation' | 'ranges' | 'clusterVersion'>>): Promise<void> {
+  save(change: Partial<Pick<NodeIdentity, 'incarnation' | 'ranges' | 'clusterVersion' | 'deposit'>>): Promise<void> {
     const saved = this.#saving.then(async () => {
       const next = { ...this.#identity, ...change }
       await this.#write(next)
@@ -95,9 +104,10 @@ export class IdentityFile {
 
   async #write(identity: NodeIdentity): Promise<void> {
     const { disk } = this.#io
-    const { clusterId: cluster, nodeId: node, token, incarnation, clusterVersion } = identity
+    const { clusterId: cluster, nodeId: node, token, incarnation, clusterVersion, deposit } = identity
+    const format = deposit === undefined ? plainFormat : formats.identity.current
     const ranges = identity.ranges.map(({ first, end }) => [first, end])
-    const line = `${JSON.stringify({ format, cluster, node, token, incarnation, ranges, clusterVersion })}\n`
+    const line = `${JSON.stringify({ format, cluster, node, token, incarnation, ranges, clusterVersion, deposit })}\n`
     const bytes = Buffer.from(`${line}crc32 ${checksumText(line)}\n`)
     const path = `${this.#directory}/${fileName}`
     const file = await disk.open(`${path}.new`, { create: true })
@@ -127,11 +137,19 @@ export async function readIdentity(io: Io, directory: string): Promise<NodeIdent
   const found = JSON.parse(match[1])
   checkVersion(formats.identity, found.format, path)
   const ranges = (found.ranges as [number, number][]).map(([first, end]) => ({ first, end }))
-  const { cluster: clusterId, node: nodeId, token, incarnation, clusterVersion } = found
+  const { cluster: clusterId, node: nodeId, token, incarnation, clusterVersion, deposit } = found
   if (!ranges.every(isRange) || !Number.isSafeInteger(nodeId) || !Number.isSafeInteger(incarnation)) {
     throw corrupted(path)
   }
-  return { clusterId, nodeId, token, incarnation, ranges, ...(clusterVersion && { clusterVersion }) }
+  return {
+    clusterId,
+    nodeId,
+    token,
+    incarnation,
+    ranges,
+    ...(clusterVersion && { clusterVersion }),
+    ...(deposit && { deposit }),
+  }
 }
 
 function checksumText(line: string): string {

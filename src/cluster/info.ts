@@ -5,6 +5,7 @@
  * Not here: how entries travel (members.ts). Nothing here is to be relied upon: it is late, or lost until it is
  * published again.
  */
+import { checksum } from './checksum.ts'
 import type { NodeId } from './transport.ts'
 
 export type Json = null | boolean | number | string | readonly Json[] | { readonly [key: string]: Json }
@@ -15,6 +16,25 @@ export interface InfoEntry {
   readonly version: number
   /** Who published it; breaks ties. */
   readonly node: NodeId
+  /** The length and CRC-32 of the four fields above. Gossip format 1 lacks them and `decay`. */
+  readonly size?: number
+  readonly checksum?: number
+  /** How many more hops it travels as news. After that only anti-entropy carries it. */
+  readonly decay?: number
+  /** It rides on pings, and causes no message of its own. */
+  readonly lazy?: boolean
+}
+
+/** Adds the size and checksum. */
+export function sealEntry(entry: InfoEntry): InfoEntry {
+  const bytes = Buffer.from(JSON.stringify([entry.key, entry.value, entry.version, entry.node]))
+  return { ...entry, size: bytes.length, checksum: checksum(bytes) }
+}
+
+export function isIntact(entry: InfoEntry): boolean {
+  if (entry.size === undefined && entry.checksum === undefined) return true
+  const sealed = sealEntry(entry)
+  return sealed.size === entry.size && sealed.checksum === entry.checksum
 }
 
 /** Keys with the versions known, to compare two maps. */
@@ -32,10 +52,19 @@ export class Info {
     for (const entry of this.#entries.values()) if (entry.key.startsWith(prefix) && entry.value !== null) yield entry
   }
 
+  /** All entries, removed ones included. */
+  get all(): Iterable<InfoEntry> {
+    return this.#entries.values()
+  }
+
+  isNews(entry: InfoEntry): boolean {
+    const known = this.#entries.get(entry.key)
+    return known === undefined || compare(known.version, known.node, entry.version, entry.node) < 0
+  }
+
   /** Keeps the entry if it is newer than what is known; says whether it was. */
   merge(entry: InfoEntry): boolean {
-    const known = this.#entries.get(entry.key)
-    if (known !== undefined && compare(known.version, known.node, entry.version, entry.node) >= 0) return false
+    if (!this.isNews(entry)) return false
     this.#entries.set(entry.key, entry)
     return true
   }
@@ -73,6 +102,7 @@ export function isInfoEntry(value: unknown): value is InfoEntry {
     typeof entry.key === 'string' &&
     entry.value !== undefined &&
     Number.isSafeInteger(entry.version) &&
-    Number.isSafeInteger(entry.node)
+    Number.isSafeInteger(entry.node) &&
+    Number.isSafeInteger(entry.decay ?? 0)
   )
 }

@@ -34,19 +34,22 @@ export function formatLocality(locality: Locality): string {
 
 /** 0 when two nodes share all tiers, 1 when they share none: what part of the tiers is not shared. */
 export function distance(a: Locality, b: Locality): number {
-  const left = Object.entries(a)
-  const right = Object.entries(b)
+  const [left, right] = [tiersOf(a), tiersOf(b)]
   const tiers = Math.max(left.length, right.length)
   if (tiers === 0) return 0
   let shared = 0
-  while (
-    shared < Math.min(left.length, right.length) &&
-    left[shared][0] === right[shared][0] &&
-    left[shared][1] === right[shared][1]
-  ) {
-    shared++
-  }
+  while (shared < tiers && left[shared] === right[shared]) shared++
   return (tiers - shared) / tiers
+}
+
+/** Placement compares each locality thousands of times. */
+const tierCache = new WeakMap<Locality, readonly string[]>()
+
+function tiersOf(locality: Locality): readonly string[] {
+  let tiers = tierCache.get(locality)
+  if (tiers === undefined)
+    tierCache.set(locality, (tiers = Object.entries(locality).map(([tier, value]) => `${tier}=${value}`)))
+  return tiers
 }
 
 /** The mean distance of all pairs of a set: 1 when no two share anything, 0 for fewer than two. */

@@ -15,8 +15,9 @@
 import { assert } from '../base/index.ts'
 import type { Random } from '../io/index.ts'
 import { type Coordinate, origin } from './coordinates.ts'
+import { entryBucket, GossipDigest, memberBucket } from './gossip-digest.ts'
 import type { GossipMessage, News } from './gossip-message.ts'
-import { Info, type InfoEntry } from './info.ts'
+import { Info, type InfoEntry, isIntact, sealEntry } from './info.ts'
 import { isNewer, isPresent, type Member } from './member.ts'
 import type { NodeId } from './transport.ts'
 
@@ -59,6 +60,8 @@ export type MemberEvent =
       readonly rttMicros: number | undefined
       readonly coordinate: Coordinate | undefined
     }
+  /** An entry failed its checksum and was dropped. */
+  | { readonly kind: 'corrupt' }
   /** Others thought us dead or dying, and are told otherwise. */
   | { readonly kind: 'refuted'; readonly by: NodeId }
   /** We were removed from the cluster, or a later start of this node is in it. */
@@ -71,6 +74,10 @@ export interface Effects {
 
 /** News per message. */
 const maxNews = 32
+/** The first cluster version whose nodes understand `compare`. */
+const compareProtocol = 3
+/** States that new connections may compare per ping period. A joining node connects to every member at once. */
+const contactsPerPeriod = 4
 
 interface Ping {
   readonly sequence: number
@@ -99,6 +106,10 @@ export class Members {
   readonly #behalf = new Map<number, { readonly origin: NodeId; readonly sequence: number }>()
   /** Unknown nodes that have been asked for their state, and when. */
   readonly #asked = new Map<NodeId, number>()
+  readonly #digest = new GossipDigest()
+  /** The other members that are present. Undefined after a change. */
+  #peers: NodeId[] | undefined
+  #contacts = 0
   #self: Member
   #order: NodeId[] = []
   #urgent: NodeId | undefined
@@ -115,7 +126,7 @@ export class Members {
     this.#self = self
     this.#options = options
     this.#random = random
-    this.#members.set(self.nodeId, self)
+    this.#store(self)
     this.#spreadMember(self)
   }
 
@@ -143,7 +154,7 @@ export class Members {
     const { gossipMs, fanout, syncMs } = this.#options
     if (nowMicros >= this.#nextGossip) {
       this.#nextGossip = nowMicros + gossipMs * 1000
-      if (this.#news.size > 0) {
+      if ([...this.#news.values()].some(({ entry }) => entry?.lazy !== true)) {
         for (const to of this.#pick(fanout)) this.#send(to, { kind: 'gossip', ...this.#compose(to) })
       }
     }
@@ -159,7 +170,7 @@ export class Members {
     for (const entry of message.info) this.#mergeInfo(entry)
     if (!this.#members.has(from) && nowMicros >= (this.#asked.get(from) ?? 0)) {
       this.#asked.set(from, nowMicros + this.#options.periodMs * 1000)
-      this.#sync(from)
+      this.#contact(from)
     }
     this.#answer(from, message, nowMicros)
     return this.#take()
@@ -167,8 +178,19 @@ export class Members {
 
   /** A connection to a node was made: both compare all they know. */
   contact(node: NodeId): Effects {
-    this.#sync(node)
+    this.#contact(node)
     return this.#take()
+  }
+
+  /** Compares all state with a random node at the next tick. */
+  resync(): void {
+    this.#nextSync = 0
+  }
+
+  #contact(node: NodeId): void {
+    // A node that we have not heard of introduces itself by its own news or comparison.
+    if (!this.#members.has(node) && this.#present() > contactsPerPeriod) return
+    if (this.#contacts++ < contactsPerPeriod) this.#sync(node)
   }
 
   /** The connection to a node was lost: it is the next to be pinged. */
@@ -197,7 +219,7 @@ export class Members {
   }
 
   publish(entry: InfoEntry): Effects {
-    this.#mergeInfo(entry)
+    this.#mergeInfo(sealEntry({ ...entry, decay: 3 + 2 * Math.ceil(Math.log2(this.#present())) }))
     return this.#take()
   }
 
@@ -244,6 +266,7 @@ export class Members {
 
   #startPing(now: number): void {
     this.#nextPing = now + this.#options.periodMs * 1000
+    this.#contacts = 0
     const target = this.#nextTarget()
     if (target !== undefined) {
       this.#ping = { sequence: ++this.#sequence, target, sentMicros: now, probed: false }
@@ -279,7 +302,7 @@ export class Members {
 
   /** Up to `count` random others that are present. */
   #pick(count: number, except?: NodeId): NodeId[] {
-    const nodes = [...this.#members.keys()].filter((node) => node !== except && this.#isPeer(node))
+    const nodes = this.#others().filter((node) => node !== except)
     for (let i = 0; i < Math.min(count, nodes.length - 1); i++) {
       const j = i + this.#random.below(nodes.length - i)
       const node = nodes[i]
@@ -315,6 +338,26 @@ export class Members {
       case 'sync': {
         const { newer, wanted } = this.info.compare(message.digest)
         this.#send(from, { kind: 'state', wanted, members: [...this.#members.values()], info: newer })
+        break
+      }
+      case 'compare': {
+        const buckets = this.#digest.differing(message.sums)
+        if (buckets.length > 0) this.#send(from, { kind: 'delta', buckets, ...this.#inBuckets(buckets) })
+        break
+      }
+      case 'delta': {
+        // Its records are merged by now, so any that differs from ours is older.
+        const { members, info } = this.#inBuckets(message.buckets)
+        const theirMembers = new Map(message.members.map((member) => [member.nodeId, member]))
+        const theirInfo = new Info()
+        for (const entry of message.info) theirInfo.merge(entry)
+        const news = {
+          members: members.filter(
+            (own) => !theirMembers.has(own.nodeId) || isNewer(own, theirMembers.get(own.nodeId)!),
+          ),
+          info: info.filter((own) => theirInfo.isNews(own)),
+        }
+        if (news.members.length + news.info.length > 0) this.#send(from, { kind: 'gossip', ...news })
         break
       }
       case 'state': {
@@ -357,7 +400,7 @@ export class Members {
     if (self.state === 'left') return
     if (record.state === 'left') {
       this.#self = record
-      this.#members.set(record.nodeId, record)
+      this.#store(record)
       this.#effects.events.push({ kind: 'expelled', reason: 'left' })
     } else if (record.incarnation > self.incarnation) {
       this.#effects.events.push({ kind: 'expelled', reason: 'incarnation' })
@@ -370,10 +413,31 @@ export class Members {
     }
   }
 
-  #mergeInfo(entry: InfoEntry): void {
-    if (!this.info.merge(entry)) return
-    this.#news.set(`i ${entry.key}`, { member: undefined, entry, sends: 0 })
+  #mergeInfo(received: InfoEntry): void {
+    if (!this.info.isNews(received)) return
+    if (!isIntact(received)) {
+      this.#effects.events.push({ kind: 'corrupt' })
+      return
+    }
+    const entry = received.decay === undefined ? received : { ...received, decay: Math.max(0, received.decay - 1) }
+    const known = this.info.get(entry.key)
+    if (known !== undefined) this.#digest.toggleEntry(known)
+    this.#digest.toggleEntry(entry)
+    this.info.merge(entry)
+    const name = `i ${entry.key}`
+    // A lazy version must not slow down the urgent one that it replaces.
+    const urgent = this.#news.has(name) && this.#news.get(name)!.entry!.lazy !== true
+    if (entry.decay === 0) this.#news.delete(name)
+    else this.#news.set(name, { member: undefined, entry: urgent ? { ...entry, lazy: undefined } : entry, sends: 0 })
     this.#effects.events.push({ kind: 'info', entry })
+  }
+
+  #inBuckets(buckets: readonly number[]): News {
+    const wanted = new Set(buckets)
+    return {
+      members: [...this.#members.values()].filter((member) => wanted.has(memberBucket(member))),
+      info: [...this.info.all].filter((entry) => wanted.has(entryBucket(entry))),
+    }
   }
 
   #suspicionMicros(): number {
@@ -381,10 +445,20 @@ export class Members {
     return periodMs * 1000 * suspicionPeriods * Math.max(1, Math.log2(this.#present()))
   }
 
+  #others(): readonly NodeId[] {
+    return (this.#peers ??= [...this.#members.keys()].filter((node) => this.#isPeer(node)))
+  }
+
   #present(): number {
-    let count = 0
-    for (const member of this.#members.values()) if (isPresent(member)) count++
-    return count
+    return this.#others().length + 1
+  }
+
+  #store(member: Member): void {
+    const known = this.#members.get(member.nodeId)
+    if (known !== undefined) this.#digest.toggleMember(known)
+    this.#digest.toggleMember(member)
+    this.#members.set(member.nodeId, member)
+    this.#peers = undefined
   }
 
   #blame(node: NodeId, state: 'suspect' | 'dead', now: number): void {
@@ -394,7 +468,7 @@ export class Members {
 
   #set(member: Member): void {
     const previous = this.#members.get(member.nodeId)
-    this.#members.set(member.nodeId, member)
+    this.#store(member)
     this.#deadlines.delete(member.nodeId)
     this.#asked.delete(member.nodeId)
     this.#spreadMember(member)
@@ -429,7 +503,9 @@ export class Members {
   }
 
   #sync(to: NodeId): void {
-    this.#send(to, { kind: 'sync', digest: this.info.digest(), members: [...this.#members.values()], info: [] })
+    if ((this.#members.get(to)?.protocol ?? 0) >= compareProtocol)
+      this.#send(to, { kind: 'compare', sums: [...this.#digest.sums], members: [this.#self], info: [] })
+    else this.#send(to, { kind: 'sync', digest: this.info.digest(), members: [...this.#members.values()], info: [] })
   }
 
   #send(to: NodeId, message: GossipMessage): void {

@@ -7,6 +7,7 @@
 import type { Io, Timer } from '../io/index.ts'
 import { type Coordinate, moved, origin, predictedMs, Unreliability } from './coordinates.ts'
 import { decodeGossip, encodeGossip } from './gossip-message.ts'
+import { type HostStatus, hostKey, isHostStatus } from './host-status.ts'
 import type { InfoEntry, Json } from './info.ts'
 import { isPresent, type Member } from './member.ts'
 import { defaultGossip, type Effects, type GossipOptions, type MemberEvent, Members } from './members.ts'
@@ -24,6 +25,13 @@ export interface MembershipOptions {
 
 export type MemberHandler = (member: Member, previous: Member | undefined) => void
 
+/** A stall only ever lengthens a round trip, so coordinates use the shortest of this many. */
+const filterSamples = 4
+/** Round trips after which our coordinate is worth publishing. */
+const settledSamples = 12
+/** Earlier round trips that are replayed with each new one, on average. */
+const replays = 8
+
 export class Membership {
   readonly #io: Io
   readonly #transport: Transport
@@ -34,6 +42,12 @@ export class Membership {
   readonly #onExpelled: ((reason: 'left' | 'incarnation') => void)[] = []
   readonly #coordinates = new Map<NodeId, Coordinate>()
   readonly #reliability = new Map<NodeId, Unreliability>()
+  readonly #roundTrips = new Map<NodeId, number[]>()
+  #samples = 0
+  /** The targets of the last few pings. */
+  recentlyPinged: readonly NodeId[] = []
+  #members: readonly Member[] | undefined
+  #present: readonly Member[] | undefined
   #timer: Timer | undefined
   #garbage = 0
   #closed = false
@@ -65,21 +79,31 @@ export class Membership {
 
   /** Everybody known, by node id; the dead and the departed included. */
   get members(): readonly Member[] {
-    return [...this.#core.all].sort((a, b) => a.nodeId - b.nodeId)
+    return (this.#members ??= [...this.#core.all].sort((a, b) => a.nodeId - b.nodeId))
   }
 
   /** Those that are neither dead nor departed. */
   get present(): readonly Member[] {
-    return this.members.filter(isPresent)
+    return (this.#present ??= this.members.filter(isPresent))
   }
 
   get(node: NodeId): Member | undefined {
     return this.#core.get(node)
   }
 
-  /** Messages that could not be read. */
+  /** Messages and entries that were dropped as corrupt. */
   get garbage(): number {
     return this.#garbage
+  }
+
+  /** Counts an entry whose value its reader could not decode. */
+  countGarbage(): void {
+    this.#garbage++
+  }
+
+  /** Compares all state with another node soon. */
+  resync(): void {
+    this.#core.resync()
   }
 
   /** Called for every record that is new or changed, our own included, in the same turn. */
@@ -115,9 +139,24 @@ export class Membership {
 
   /** Spreads a hint; `null` removes it. Without a version it is above the one known and, roughly, the time. */
   publish(key: string, value: Json, version?: number): void {
+    this.#publish(key, value, version, undefined)
+  }
+
+  /** As `publish`, for a hint that may take seconds to spread and must cause no message of its own. */
+  publishLazily(key: string, value: Json): void {
+    this.#publish(key, value, undefined, true)
+  }
+
+  #publish(key: string, value: Json, version: number | undefined, lazy: true | undefined): void {
     const known = this.#core.info.get(key)?.version ?? 0
     const chosen = version ?? Math.max(known + 1, this.#io.clock.wallMicros())
-    this.#act(this.#core.publish({ key, value, version: chosen, node: this.self.nodeId }))
+    this.#act(this.#core.publish({ key, value, version: chosen, node: this.self.nodeId, lazy }))
+  }
+
+  /** The last status that a node published, possibly in an earlier incarnation. The previous release publishes none. */
+  status(node: NodeId): HostStatus | undefined {
+    const value = this.info(hostKey(node))
+    return isHostStatus(value) ? value : undefined
   }
 
   /** The newest value known; undefined when there is none or it was removed. */
@@ -134,10 +173,23 @@ export class Membership {
     this.#onInfo.push(handler)
   }
 
-  /** The round trip to a node as its coordinate predicts it; undefined before it answered a ping. Milliseconds. */
+  /** Our own coordinate once it has settled, or the newest that is known of another node. */
+  coordinate(node: NodeId): Coordinate | undefined {
+    if (node === this.self.nodeId) return this.#samples >= settledSamples ? this.#core.coordinate : undefined
+    return this.status(node)?.coordinate ?? this.#coordinates.get(node)
+  }
+
+  /** The round trip to a node as its coordinate predicts it; undefined while that is unknown. Milliseconds. */
   roundTripMs(node: NodeId): number | undefined {
-    const there = this.#coordinates.get(node)
+    const there = this.coordinate(node)
     return there && predictedMs(this.#core.coordinate, there)
+  }
+
+  /** Records that a node responded in time, or timed out. */
+  observe(node: NodeId, answered: boolean): void {
+    let reliability = this.#reliability.get(node)
+    if (reliability === undefined) this.#reliability.set(node, (reliability = new Unreliability()))
+    reliability.note(answered, this.#now())
   }
 
   /** From 0, all pings answered, towards 1. */
@@ -170,6 +222,7 @@ export class Membership {
   }
 
   #act({ messages, events }: Effects): void {
+    if (events.some(({ kind }) => kind === 'member' || kind === 'expelled')) this.#members = this.#present = undefined
     if (this.#closed) return
     // Addresses first: messages may go to nodes that are new.
     for (const event of events) if (event.kind === 'member') this.#located(event.member)
@@ -191,19 +244,30 @@ export class Membership {
       for (const handler of this.#onChange) handler(member, previous)
     } else if (event.kind === 'info') for (const handler of this.#onInfo) handler(event.entry)
     else if (event.kind === 'ping') this.#measured(event.node, event.answered, event.rttMicros, event.coordinate)
+    else if (event.kind === 'corrupt') this.#garbage++
     else if (event.kind === 'refuted') log.warn('member-refuted', { by: event.by })
     else for (const handler of this.#onExpelled) handler(event.reason)
   }
 
   #measured(node: NodeId, answered: boolean, rttMicros: number | undefined, there: Coordinate | undefined): void {
-    let reliability = this.#reliability.get(node)
-    if (reliability === undefined) {
-      reliability = new Unreliability()
-      this.#reliability.set(node, reliability)
-    }
-    reliability.note(answered, this.#now())
+    this.observe(node, answered)
+    this.recentlyPinged = [...this.recentlyPinged.slice(-7), node]
     if (rttMicros === undefined || there === undefined) return
     this.#coordinates.set(node, there)
-    this.#core.coordinate = moved(this.#core.coordinate ?? origin, there, rttMicros / 1000, this.#io.random)
+    const recent = [...(this.#roundTrips.get(node) ?? []), rttMicros / 1000].slice(-filterSamples)
+    this.#roundTrips.set(node, recent)
+    this.#samples++
+    this.#core.coordinate = moved(this.#core.coordinate ?? origin, there, Math.min(...recent), this.#io.random)
+    // A ping measures one peer, so replaying the others' round trips makes the coordinate settle much sooner.
+    for (const [other, samples] of this.#roundTrips) {
+      if (other === node || !isPresent(this.get(other)!) || this.#io.random.below(this.#roundTrips.size) >= replays)
+        continue
+      this.#core.coordinate = moved(
+        this.#core.coordinate,
+        this.coordinate(other)!,
+        Math.min(...samples),
+        this.#io.random,
+      )
+    }
   }
 }

@@ -1,13 +1,13 @@
 /**
  * Where replicas go. Pure: the nodes, the replicas and the rules in, decisions out, the same for the same input.
  *
- *   never        two replicas of a partition on one host
+ *   never        two replicas of a partition on one host, or one outside the partition's regions
  *   first        spread over places that fail independently (locality.ts)
- *   then         few replicas, little load, reliable nodes, low node ids
+ *   then         an even share of each disk, little load, reliable nodes, low node ids
  *
  * Not here: carrying decisions out (replication/), measuring load (node/).
  */
-import { diversity, type Locality } from './locality.ts'
+import { distance, diversity, type Locality } from './locality.ts'
 import type { MemberState } from './member.ts'
 import type { NodeId } from './transport.ts'
 
@@ -17,6 +17,8 @@ export interface PlacementNode {
   /** Where its peers reach it; names the machine when the locality does not. */
   readonly host: string
   readonly locality: Locality
+  /** Overrides `machineOf`, for a locality with an inferred region. */
+  readonly machine?: string
   /** How many replicas it has. */
   readonly replicas: number
   /** How busy it is, 0 to 1. */
@@ -25,6 +27,13 @@ export interface PlacementNode {
   readonly unreliability?: number
   /** True when its disk is too full for more. */
   readonly full?: boolean
+  /** The bytes of its replicas, and the size of its disk. Without a capacity it counts as average. */
+  readonly bytes?: number
+  readonly capacity?: number
+  /** It is a proposal or out of sync: it keeps what it has and gets nothing new. */
+  readonly unsettled?: boolean
+  /** What its role, unreliability or full disk moves off it. Replicas imply leases. */
+  readonly shuns?: 'leases' | 'replicas'
 }
 
 export interface PlacedPartition {
@@ -33,11 +42,20 @@ export interface PlacedPartition {
   readonly replicas: readonly NodeId[]
   /** How many replicas it is to have. */
   readonly wanted: number
+  readonly bytes?: number
+  readonly leader?: NodeId
+  /** Requests per second. Balancing the disks never moves a busy leaseholder. */
+  readonly load?: number
+  readonly regions?: readonly string[]
 }
 
 export interface PlacementRules {
   /** Several nodes of one host count as independent: for demos and tests on one machine. */
   readonly allowSameHost?: boolean
+  /** Fills nodes in the order of their ids instead of evenly. */
+  readonly fillsInOrder?: boolean
+  /** An empty replica weighs as much as this many bytes. Default 4 MiB. */
+  readonly replicaBytes?: number
 }
 
 export interface Move {
@@ -48,17 +66,27 @@ export interface Move {
   readonly remove: NodeId | undefined
 }
 
-/** Differences in the number of replicas below this part of the mean are left alone. */
+export type MoveFilter = (from: PlacementNode, to: PlacementNode, required: boolean) => boolean
+
+/** Differences in fill below this part of the mean are left alone. */
 const tolerance = 0.05
+/** When filling in order, a node gets replicas up to the first share of its disk and sheds them above the second. */
+const fillTarget = 0.7
+const fillLimit = 0.8
+const busyLoad = 10
 
 /** Whether a node may be given replicas. */
 function takesReplicas(node: PlacementNode): boolean {
-  return node.state === 'alive' && node.full !== true
+  return node.state === 'alive' && node.full !== true && node.unsettled !== true && node.shuns !== 'replicas'
 }
 
 /** Whether a replica on it will be there for long: it is not dead, gone or on its way out. */
 function keepsReplicas(node: PlacementNode | undefined): boolean {
   return node !== undefined && (node.state === 'alive' || node.state === 'suspect' || node.state === 'joining')
+}
+
+function inRegions(node: PlacementNode, regions: readonly string[] | undefined): boolean {
+  return regions === undefined || regions.includes(node.locality.region)
 }
 
 /** The machine of a node. Nodes on loopback addresses share one unless their localities name different hosts. */
@@ -80,39 +108,100 @@ function formatPlace(locality: Locality): string {
 export class Placement {
   readonly #nodes: ReadonlyMap<NodeId, PlacementNode>
   readonly #rules: PlacementRules
-  /** Changes of the number of replicas by what was decided here already. */
+  readonly #targets: readonly PlacementNode[]
+  readonly #machines = new Map<NodeId, string>()
+  readonly #meanCapacity: number
+  /** Changes of each node's weight by what was decided here already. */
   readonly #planned = new Map<NodeId, number>()
 
   constructor(nodes: readonly PlacementNode[], rules: PlacementRules = {}) {
     this.#nodes = new Map([...nodes].sort((a, b) => a.nodeId - b.nodeId).map((node) => [node.nodeId, node]))
     this.#rules = rules
+    this.#targets = [...this.#nodes.values()].filter(takesReplicas)
+    for (const node of nodes)
+      this.#machines.set(node.nodeId, rules.allowSameHost ? `${node.nodeId}` : (node.machine ?? machineOf(node)))
+    const capacities = this.#targets.flatMap(({ capacity }) => capacity ?? [])
+    this.#meanCapacity = capacities.reduce((a, b) => a + b, 0) / capacities.length || 1
+  }
+
+  node(id: NodeId): PlacementNode | undefined {
+    return this.#nodes.get(id)
+  }
+
+  /** Counts a move in flight as done. */
+  expect(move: Move, partition: PlacedPartition | undefined): void {
+    if (partition !== undefined) this.#plan(move, partition)
   }
 
   /** The node, other than `except`, for one more replica beside those given; undefined when no node may have it. */
-  chooseTarget(beside: readonly NodeId[], except?: NodeId): NodeId | undefined {
+  chooseTarget(
+    beside: readonly NodeId[],
+    except?: NodeId,
+    partition: Partial<PlacedPartition> = {},
+  ): NodeId | undefined {
     const present = beside.flatMap((node) => this.#nodes.get(node) ?? [])
-    const machines = new Set(present.map(machineOf))
-    const free = [...this.#nodes.values()].filter(
+    const free = this.#targets.filter((node) => node.nodeId !== except && this.#admits(node, beside, partition))
+    return this.#best(free, (node) => present.reduce((sum, other) => sum + distance(node.locality, other.locality), 0))
+  }
+
+  /** A move of a follower to the node that keeps the partition's spread, if there is one. */
+  moveTo(partition: PlacedPartition, add: NodeId): Move | undefined {
+    const { id, replicas, leader } = partition
+    const to = this.#nodes.get(add)!
+    if (!takesReplicas(to) || replicas.includes(add) || this.#good(replicas).length < replicas.length) return undefined
+    const nodes = replicas.map((node) => this.#nodes.get(node)!)
+    const fits = (from: PlacementNode): boolean =>
+      this.#admits(
+        to,
+        replicas.filter((node) => node !== from.nodeId),
+        partition,
+      ) && this.#spread([...nodes.filter((node) => node !== from), to]) >= this.#spread(nodes) - 1e-9
+    // The leader goes only if no follower can.
+    const order = (node: PlacementNode): number => (node.nodeId === leader ? -1 : this.#fill(node))
+    const [from] = nodes.filter(fits).sort((a, b) => order(b) - order(a))
+    return from && this.#plan({ partition: id, add, remove: from.nodeId }, partition)
+  }
+
+  /** The next move toward having the replicas on exactly these nodes. */
+  toward(partition: PlacedPartition, wanted: readonly NodeId[]): Move | undefined {
+    const { id, replicas, leader } = partition
+    const add = wanted.find((node) => !replicas.includes(node))
+    const extra = replicas.filter((node) => !wanted.includes(node))
+    const remove =
+      extra.find((node) => !keepsReplicas(this.#nodes.get(node))) ?? extra.find((node) => node !== leader) ?? extra[0]
+    const to = add === undefined ? undefined : this.#nodes.get(add)
+    if (add === undefined ? remove === undefined : to === undefined || !takesReplicas(to)) return undefined
+    return this.#plan({ partition: id, add, remove }, partition)
+  }
+
+  /** Why the partition cannot have the replicas that it should, if that is so. */
+  obstacle({ wanted, regions, replicas }: PlacedPartition): string | undefined {
+    const suitable = [...this.#nodes.values()].filter(
       (node) =>
-        takesReplicas(node) &&
-        node.nodeId !== except &&
-        !beside.includes(node.nodeId) &&
-        (this.#rules.allowSameHost === true || !machines.has(machineOf(node))),
+        inRegions(node, regions) && (takesReplicas(node) || (keepsReplicas(node) && replicas.includes(node.nodeId))),
     )
-    return this.#best(free, (node) => this.#spread([...present, node]))
+    const hosts = new Set(suitable.map(({ nodeId }) => this.#machines.get(nodeId))).size
+    if (hosts >= wanted) return undefined
+    const where =
+      regions === undefined ? '' : ` in ${regions.length === 1 ? 'region' : 'regions'} ${regions.join(', ')}`
+    return `${wanted} replicas need ${wanted} storage hosts with free space${where}, but there ${hosts === 1 ? 'is' : 'are'} ${hosts}`
   }
 
   /**
    * The replica to give up when there is one too many: first one on a node that is gone or going, then one that shares a
    * host, then the one whose loss leaves the rest spread best, on the node with the most to carry.
    */
-  chooseRemoval(replicas: readonly NodeId[], keep: readonly NodeId[] = []): NodeId | undefined {
+  chooseRemoval(
+    replicas: readonly NodeId[],
+    keep: readonly NodeId[] = [],
+    regions?: readonly string[],
+  ): NodeId | undefined {
     const candidates = replicas.filter((node) => !keep.includes(node))
     const lost = candidates.find((node) => !keepsReplicas(this.#nodes.get(node)))
     if (lost !== undefined) return lost
     const nodes = candidates.map((node) => this.#nodes.get(node)!)
-    const shared = this.#rules.allowSameHost === true ? [] : nodes.filter((node) => this.#sharesHost(node, replicas))
-    const from = shared.length > 0 ? shared : nodes
+    const misplaced = nodes.filter((node) => this.#isMisplaced(node, replicas, regions))
+    const from = misplaced.length > 0 ? misplaced : nodes
     const rest = (node: PlacementNode) =>
       replicas.flatMap((other) => (other === node.nodeId ? [] : (this.#nodes.get(other) ?? [])))
     let worst: PlacementNode | undefined
@@ -137,23 +226,25 @@ export class Placement {
     for (const { partition, good } of urgent) {
       if (moves.length >= limit) break
       const move = this.#repair(partition, good)
-      if (move !== undefined) moves.push(this.#plan(move))
+      if (move !== undefined) moves.push(this.#plan(move, partition))
     }
     return moves
   }
 
   /**
-   * Moves that even the number of replicas out or spread a partition better, at most `limit`, at most one per
+   * Moves that even the disks out, take replicas off unsuitable nodes or spread a partition better, at most `limit`, at most one per
    * partition. Partitions that need repair are left alone.
+   * @param allows whether a move between two nodes is this planner's business. `required` marks one that a rule demands.
    */
-  rebalance(partitions: readonly PlacedPartition[], limit: number): Move[] {
+  rebalance(partitions: readonly PlacedPartition[], limit: number, allows: MoveFilter = () => true): Move[] {
     const moves: Move[] = []
-    for (const partition of [...partitions].sort((a, b) => a.id - b.id)) {
+    const mean = this.#meanFill()
+    for (const partition of [...partitions].sort((a, b) => (b.bytes ?? 0) - (a.bytes ?? 0) || a.id - b.id)) {
       if (moves.length >= limit) break
       if (this.#good(partition.replicas).length !== partition.replicas.length) continue
       if (partition.replicas.length !== partition.wanted) continue
-      const move = this.#improve(partition)
-      if (move !== undefined) moves.push(this.#plan(move))
+      const move = this.#improve(partition, mean, allows)
+      if (move !== undefined) moves.push(this.#plan(move, partition))
     }
     return moves
   }
@@ -165,11 +256,12 @@ export class Placement {
    */
   decommissionProblems(leaving: NodeId, partitions: readonly PlacedPartition[]): string[] {
     const problems: string[] = []
-    for (const { id, replicas, wanted } of partitions) {
+    for (const partition of partitions) {
+      const { id, replicas, wanted } = partition
       if (!replicas.includes(leaving)) continue
       const others = replicas.filter((node) => node !== leaving)
       const live = others.filter((node) => keepsReplicas(this.#nodes.get(node)))
-      const target = this.chooseTarget(others, leaving)
+      const target = this.chooseTarget(others, leaving, partition)
       const dead = !keepsReplicas(this.#nodes.get(leaving)) && this.#nodes.get(leaving)?.state !== 'draining'
       const voters = live.length + (dead ? 0 : 1)
       if (voters <= replicas.length / 2) {
@@ -189,34 +281,39 @@ export class Placement {
     return replicas.filter((node) => keepsReplicas(this.#nodes.get(node)))
   }
 
-  #repair({ id, replicas, wanted }: PlacedPartition, good: readonly NodeId[]): Move | undefined {
+  #repair(partition: PlacedPartition, good: readonly NodeId[]): Move | undefined {
+    const { id, replicas, wanted, regions } = partition
     const lost = replicas.find((node) => !good.includes(node))
     // A draining node still holds its copy and counts for the majority; a replacement comes before it goes.
     if (good.length < wanted) {
-      const add = this.chooseTarget(good)
+      const add = this.chooseTarget(good, undefined, partition)
       if (add === undefined) return undefined
       return { partition: id, add, remove: replicas.length >= wanted ? lost : undefined }
     }
-    const remove = lost ?? this.chooseRemoval(replicas)
+    const remove = lost ?? this.chooseRemoval(replicas, [], regions)
     return replicas.length > wanted && remove !== undefined ? { partition: id, add: undefined, remove } : undefined
   }
 
-  #improve({ id, replicas }: PlacedPartition): Move | undefined {
+  #improve(partition: PlacedPartition, mean: number, allows: MoveFilter): Move | undefined {
+    const { id, replicas, regions, leader, load = 0 } = partition
     const nodes = replicas.map((node) => this.#nodes.get(node)!)
     const now = this.#spread(nodes)
-    const doubled = this.#rules.allowSameHost === true ? [] : nodes.filter((node) => this.#sharesHost(node, replicas))
-    const mean = this.#meanReplicas()
+    const misplaced = nodes.filter((node) => this.#isMisplaced(node, replicas, regions))
     let best: { move: Move; gain: number; relief: number } | undefined
-    for (const from of doubled.length > 0 ? doubled : nodes) {
+    for (const from of misplaced.length > 0 ? misplaced : nodes) {
       const rest = replicas.filter((node) => node !== from.nodeId)
-      const add = this.chooseTarget(rest)
-      if (add === undefined || add === from.nodeId || replicas.includes(add)) continue
+      const add = this.chooseTarget(rest, from.nodeId, partition)
+      if (add === undefined) continue
       const to = this.#nodes.get(add)!
       const gain = this.#spread([...nodes.filter((node) => node !== from), to]) - now
-      const relief = this.#count(from) - this.#count(to)
-      // A move must leave the two more even than before, by more than it would take to move back.
-      const uneven = relief >= 2 && Math.max(this.#count(from) - mean, mean - this.#count(to)) > mean * tolerance
-      if (gain < -1e-9 || !(gain > 1e-9 || uneven || doubled.length > 0)) continue
+      // The margin over half the weight keeps the move from being worth reversing.
+      const margin = 0.6 * this.#weight(partition)
+      const relief = this.#fill(from, -margin) - this.#fill(to, margin)
+      const uneven = this.#rules.fillsInOrder
+        ? this.#diskShare(from) > fillLimit && this.#diskShare(to) < fillTarget
+        : relief > 0 && Math.max(this.#fill(from) - mean, mean - this.#fill(to)) > mean * tolerance
+      const wanted = gain > 1e-9 || (gain > -1e-9 && uneven && !(from.nodeId === leader && load >= busyLoad))
+      if (!(wanted || misplaced.length > 0) || !allows(from, to, misplaced.length > 0)) continue
       if (best === undefined || gain > best.gain + 1e-9 || (gain > best.gain - 1e-9 && relief > best.relief)) {
         best = { move: { partition: id, add, remove: from.nodeId }, gain, relief }
       }
@@ -224,27 +321,47 @@ export class Placement {
     return best?.move
   }
 
-  #plan(move: Move): Move {
-    if (move.add !== undefined) this.#planned.set(move.add, (this.#planned.get(move.add) ?? 0) + 1)
-    if (move.remove !== undefined) this.#planned.set(move.remove, (this.#planned.get(move.remove) ?? 0) - 1)
+  #admits(node: PlacementNode, beside: readonly NodeId[], { regions, bytes = 0 }: Partial<PlacedPartition>): boolean {
+    const machine = this.#machines.get(node.nodeId)
+    const fits = (node.bytes ?? 0) + bytes < (node.capacity ?? Number.POSITIVE_INFINITY) * 0.9
+    return fits && inRegions(node, regions) && !beside.some((other) => this.#machines.get(other) === machine)
+  }
+
+  #isMisplaced(node: PlacementNode, replicas: readonly NodeId[], regions: readonly string[] | undefined): boolean {
+    const machine = this.#machines.get(node.nodeId)
+    const sharesHost = replicas.some((other) => other !== node.nodeId && this.#machines.get(other) === machine)
+    return sharesHost || node.shuns === 'replicas' || !inRegions(node, regions)
+  }
+
+  #plan(move: Move, partition: PlacedPartition): Move {
+    const weight = this.#weight(partition)
+    if (move.add !== undefined) this.#planned.set(move.add, (this.#planned.get(move.add) ?? 0) + weight)
+    if (move.remove !== undefined) this.#planned.set(move.remove, (this.#planned.get(move.remove) ?? 0) - weight)
     return move
   }
 
-  #count(node: PlacementNode): number {
-    return node.replicas + (this.#planned.get(node.nodeId) ?? 0)
+  get #replicaBytes(): number {
+    return this.#rules.replicaBytes ?? 4 << 20
   }
 
-  #meanReplicas(): number {
-    const nodes = [...this.#nodes.values()].filter(takesReplicas)
-    return nodes.reduce((sum, node) => sum + this.#count(node), 0) / Math.max(1, nodes.length)
+  /** In empty replicas. */
+  #weight({ bytes = 0 }: PlacedPartition): number {
+    return 1 + bytes / this.#replicaBytes
   }
 
-  #sharesHost(node: PlacementNode, replicas: readonly NodeId[]): boolean {
-    const machine = machineOf(node)
-    return replicas.some((other) => {
-      const there = this.#nodes.get(other)
-      return other !== node.nodeId && there !== undefined && machineOf(there) === machine
-    })
+  /** The weight of a node's replicas, scaled to a disk of average size. */
+  #fill({ nodeId, replicas, bytes = 0, capacity = this.#meanCapacity }: PlacementNode, more = 0): number {
+    const weight = replicas + bytes / this.#replicaBytes + (this.#planned.get(nodeId) ?? 0) + more
+    return (weight * this.#meanCapacity) / capacity
+  }
+
+  #diskShare({ nodeId, bytes = 0, capacity = Number.POSITIVE_INFINITY }: PlacementNode): number {
+    return (bytes + (this.#planned.get(nodeId) ?? 0) * this.#replicaBytes) / capacity
+  }
+
+  #meanFill(): number {
+    const weighted = this.#targets.map((node) => this.#fill(node) * (node.capacity ?? this.#meanCapacity))
+    return weighted.reduce((a, b) => a + b, 0) / this.#meanCapacity / Math.max(1, weighted.length)
   }
 
   /** How independently the nodes fail. */
@@ -271,6 +388,7 @@ export class Placement {
   }
 
   #burden(node: PlacementNode): number {
-    return this.#count(node) * (1 + node.load + 2 * (node.unreliability ?? 0)) + node.load
+    if (this.#rules.fillsInOrder) return this.#diskShare(node) < fillTarget ? -1 / node.nodeId : this.#diskShare(node)
+    return this.#fill(node, 0.5) * (1 + node.load / 10 + 2 * (node.unreliability ?? 0))
   }
 }

@@ -29,6 +29,10 @@ export interface RelayOptions {
   readonly peers: () => readonly NodeId[]
   /** Whether the node has answered us lately. */
   readonly hears: (node: NodeId) => boolean
+  /** Orders the possible relays to a node, the best first. Default: as given. */
+  readonly order?: (to: NodeId, relays: readonly NodeId[]) => readonly NodeId[]
+  /** Called when a direct request to a node has failed. */
+  readonly failed?: (node: NodeId) => void
   /** Returns a reason if this node must not use a service now. The request then fails as if the network were down. */
   readonly blocked?: (service: number) => string | undefined
 }
@@ -40,9 +44,14 @@ export class Relay implements Transport {
   readonly #hears: (node: NodeId) => boolean
   readonly #services = new Map<number, Handler>()
   readonly #blocked: RelayOptions['blocked']
-  #turn = 0
+  readonly #order: RelayOptions['order']
+  readonly #failed: RelayOptions['failed']
+  /** By target: the relays that have failed to reach it in a row. */
+  readonly #misses = new Map<NodeId, number>()
 
-  constructor({ transport, peers, hears, blocked }: RelayOptions) {
+  constructor({ transport, peers, hears, blocked, order, failed }: RelayOptions) {
+    this.#order = order
+    this.#failed = failed
     this.self = transport.self
     this.#direct = transport
     this.#peers = peers
@@ -56,7 +65,9 @@ export class Relay implements Transport {
     if (reason !== undefined) return Promise.reject(new RemoteFailure('connection_failure', reason, false))
     const around = () => this.#around(to, service, body, timeoutMs)
     if (to !== this.self && !this.#hears(to)) return around()
+    if (this.#misses.size > 0) this.#misses.delete(to)
     return this.#direct.request(to, service, body, timeoutMs).catch((error) => {
+      if (error instanceof RemoteFailure) this.#failed?.(to)
       if (isUnseen(error)) return around()
       throw error
     })
@@ -95,14 +106,17 @@ export class Relay implements Transport {
     out.u16(service)
     out.raw(body)
     const request = out.copy()
-    const ways = this.#peers().filter((node) => node !== to && this.#hears(node))
+    const heard = this.#peers().filter((node) => node !== to && this.#hears(node))
+    const ways = this.#order?.(to, heard) ?? heard
     for (let tried = 0; tried < Math.min(ways.length, maxDetours); tried++) {
-      const way = ways[this.#turn++ % ways.length]
+      const misses = this.#misses.get(to) ?? 0
+      const way = ways[misses % ways.length]
       try {
         const answer = await this.#direct.request(way, serviceRelay, request, timeoutMs)
         if (answer[0] === 0) return answer.subarray(1)
         throw new RemoteFailure('connection_failure', `could not reach node ${to} through node ${way}`, answer[1] === 1)
       } catch (error) {
+        if (error instanceof RemoteFailure) this.#misses.set(to, misses + 1)
         if (!isUnseen(error)) throw error
       }
     }

@@ -20,3 +20,7 @@ export const serviceEvents = 11
 export const serviceRelay = 12
 /** Reads, writes and repair of quorum tables. */
 export const serviceQuorum = 13
+/** Reports to region leaders and the controller, and votes on proposed nodes. */
+export const servicePool = 17
+/** Refills of identifier ranges. */
+export const serviceIdentifiers = 18

@@ -51,6 +51,11 @@ export function registerClusterMetrics(
       return ms === undefined ? [] : [[String(nodeId), ms / 1000] as const]
     }),
   )
+  metrics.counter(
+    'lattice_gossip_dropped_total',
+    'Gossip messages and entries dropped as corrupt.',
+    () => membership.garbage,
+  )
   metrics.gauge('lattice_peer_connections', 'Open peer connections.', () => transport.stats().connections)
   metrics.counter(
     'lattice_peer_dropped_total',

@@ -16,27 +16,28 @@ import {
   storageIds,
   type Timestamp,
   type VersionRange,
-  WAIT,
 } from '../base/index.ts'
 import {
   ClusterVersion,
   drawToken,
+  type HostRole,
   IdentifierAllocator,
   IdentityFile,
+  type InfoEntry,
   isPresent,
   type Locality,
   type Member,
   Membership,
+  orderRelays,
   Relay,
   readIdentity,
   serviceTransaction,
 } from '../cluster/index.ts'
-import { ByteWriter } from '../encoding/index.ts'
 import type { Io } from '../io/index.ts'
-import { ClockGuard, decodeRoute, encodeRoute, Host } from '../replication/index.ts'
+import { ClockGuard, encodeRoute, Host, readRoute } from '../replication/index.ts'
 import { type CommitLog, type CompactionStrategy, type Engine, type EngineName, KeyRotation } from '../storage/index.ts'
 import { holdVersions, isUnfinalized } from '../storage/unfinalized.ts'
-import { ClusterStore, LockOwner, TransactionMachine } from '../transaction/index.ts'
+import { ClusterStore, TransactionMachine } from '../transaction/index.ts'
 import {
   type JoinOptions,
   type JoinReply,
@@ -52,6 +53,11 @@ import { Controller } from './controller.ts'
 import { Fencing, readReplaced, refuseFenced } from './fencing.ts'
 import { readPeers, writePeers } from './known-peers.ts'
 import { openLogAndEngine } from './log-and-engine.ts'
+import { Admission } from './pool/admission.ts'
+import { HostAgent } from './pool/host-agent.ts'
+import { IdentifierSupply } from './pool/identifier-supply.ts'
+import { bookNode } from './pool/node-ids.ts'
+import { PoolRpc } from './pool/pool-rpc.ts'
 import { raiseVersions } from './raise-versions.ts'
 import { searchSeeds } from './seed-search.ts'
 import { prepareConversion, releaseStandaloneLog } from './standalone-conversion.ts'
@@ -97,6 +103,10 @@ export interface ClusterOptions extends AtRestOptions {
   readonly insecure?: boolean
   /** How many copies of each partition the cluster keeps. Default 3. */
   readonly replicas?: number
+  /** Overrides the role that follows from the node's disk and CPU. */
+  readonly role?: HostRole
+  /** Up to this many nodes all exchange heartbeats. Default 7. */
+  readonly meshNodes?: number
   /** Several nodes of one host count as independent: for demos and tests. */
   readonly allowSameHost?: boolean
   /** Partitions above this are cut. Bytes. */
@@ -112,6 +122,7 @@ export interface OpenedCluster extends OpenedStore {
   readonly transport: PeerTransport
   readonly controller: Controller
   readonly identifiers: IdentifierAllocator
+  readonly supply: IdentifierSupply
   readonly clusterId: string
   readonly version: ClusterVersion
   readonly peerPort: number
@@ -138,10 +149,12 @@ class Opening {
   readonly #opened: (() => Promise<void>)[]
   #store: ClusterStore | undefined
   #allocator!: IdentifierAllocator
+  #supply!: IdentifierSupply
   #membership!: Membership
   #version!: ClusterVersion
   readonly #supported: VersionRange
   #fencing: Fencing | undefined
+  #peersOf: { readonly present: readonly Member[]; readonly peers: readonly number[] } | undefined
   #started = false
   #clusterId = ''
 
@@ -166,7 +179,7 @@ class Opening {
     this.#version = new ClusterVersion(io, file, this.#supported, raise)
     if (this.#version.gate.finalized && (await isUnfinalized(io, directory))) await raise()
     this.#allocator = new IdentifierAllocator(file)
-    await this.#allocator.ready()
+    if (this.#allocator.size > 0) await this.#allocator.ready()
     const transport = await this.#listen(identity)
     const clockGuard = this.#guardClock(identity.nodeId, () => host)
     const clock = new HybridClock(
@@ -178,12 +191,24 @@ class Opening {
     const fencing = this.#openFencing(identity)
     fencing.start(this.#membership)
     this.#opened.push(async () => fencing.stop())
+    const { gate } = this.#version
+    const membership = this.#membership
+    const supply = (this.#supply = new IdentifierSupply({
+      io,
+      allocator: this.#allocator,
+      transport,
+      membership,
+      gate,
+    }))
+    if (this.#allocator.size < 1024) await supply.ready()
     const machine = new TransactionMachine(engine, clock, io)
     machine.versionGate = this.#version.gate
     const relay = new Relay({
       transport,
       peers: () => this.#peers(),
       hears: (node) => host.liveness.hears(node),
+      order: (to, relays) => orderRelays(identity.nodeId, to, relays, (node) => membership.coordinate(node)),
+      failed: (node) => host.heartbeats.monitor(node),
       blocked: (service) => (this.#started && service === serviceTransaction ? clockGuard.problem : undefined),
     })
     const host: Host = new Host({
@@ -199,8 +224,17 @@ class Opening {
       fresh: identity.incarnation === 1,
       newId: () => this.#newId(),
       peers: () => this.#peers(),
-      publish: (route) =>
-        this.#membership.publish(`partition ${route.partition.id}`, Buffer.from(encodeRoute(route)).toString('base64')),
+      publish: (partition, route, lazy) => {
+        const value = route === undefined ? null : Buffer.from(encodeRoute(route)).toString('base64')
+        if (lazy) membership.publishLazily(`partition ${partition}`, value)
+        else membership.publish(`partition ${partition}`, value)
+      },
+      heartbeats: {
+        // The previous release takes a node that sends it no heartbeats for down.
+        isMesh: () => !gate.finalized || membership.present.length <= (this.#options.meshNodes ?? 7),
+        isAlive: (node) => ['joining', 'alive', 'draining'].includes(membership.get(node)?.state ?? ''),
+        observe: (node, responsive) => membership.observe(node, responsive),
+      },
     })
     this.#opened.push(() => host.close())
     const store = new ClusterStore({
@@ -220,8 +254,7 @@ class Opening {
     if (this.#founds(host, identity.nodeId, known, fresh)) await this.#begin(host, store, identity.token)
     this.#store = store
     this.#membership.change({ state: 'alive' })
-    const controller = new Controller({ ...this.#options, host, membership: this.#membership })
-    this.#opened.push(async () => controller.stop())
+    const controller = this.#startPool(store)
     const stopHousekeeping = this.#keepHouse(store, host)
     const close = async () => {
       await stopHousekeeping()
@@ -240,6 +273,7 @@ class Opening {
       transport,
       controller,
       identifiers: this.#allocator,
+      supply,
       clusterId: identity.clusterId,
       version: this.#version,
       started: () => {
@@ -248,6 +282,23 @@ class Opening {
       peerPort,
       close,
     }
+  }
+
+  #startPool(store: ClusterStore): Controller {
+    const { host } = store
+    const [membership, supply, allocator] = [this.#membership, this.#supply, this.#allocator]
+    const rpc = new PoolRpc(host.transport)
+    const controller = new Controller({ ...this.#options, host, membership, rpc, gate: this.#version.gate })
+    const admission = new Admission(store, membership, rpc)
+    const lastCommit = (): Timestamp => store.history.recent.newest
+    supply.store = store
+    const options = { ...this.#options, host, membership, allocator, supply, admission, lastCommit }
+    const agent = new HostAgent(options, controller.map)
+    this.#opened.push(async () => {
+      agent.stop()
+      controller.stop()
+    })
+    return controller
   }
 
   #guardClock(self: number, host: () => Host): ClockGuard {
@@ -399,9 +450,11 @@ class Opening {
     }
   }
 
-  #peers(): number[] {
-    const self = this.#membership.self.nodeId
-    return this.#membership.present.map((m) => m.nodeId).filter((node) => node !== self)
+  #peers(): readonly number[] {
+    const { self, present } = this.#membership
+    if (this.#peersOf?.present !== present)
+      this.#peersOf = { present, peers: present.map((m) => m.nodeId).filter((node) => node !== self.nodeId) }
+    return this.#peersOf.peers
   }
 
   #isPresent(node: number): boolean {
@@ -412,13 +465,15 @@ class Opening {
   /** What membership learns goes where it is needed. */
   #follow(host: Host, store: ClusterStore, transport: PeerTransport): void {
     const { io } = this.#options
-    const learn = (value: unknown) => {
-      if (typeof value === 'string') host.learn(decodeRoute(Buffer.from(value, 'base64')))
+    const learn = ({ key, value }: InfoEntry): void => {
+      if (!key.startsWith('partition ')) return
+      if (typeof value !== 'string') return host.learnMerged(Number(key.split(' ')[1]))
+      const route = readRoute(value)
+      if (route === undefined) this.#membership.countGarbage()
+      else host.learn(route)
     }
-    for (const { key, value } of this.#membership.infoEntries('partition ')) if (key) learn(value)
-    this.#membership.onInfo(({ key, value }) => {
-      if (key.startsWith('partition ')) learn(value)
-    })
+    for (const entry of this.#membership.infoEntries('partition ')) learn(entry)
+    this.#membership.onInfo(learn)
     this.#membership.onChange((member, previous) => {
       const restarted = previous !== undefined && member.incarnation > previous.incarnation
       if (restarted || !isPresent(member)) store.forgetNode(member.nodeId)
@@ -438,10 +493,10 @@ class Opening {
   /** The first node of a cluster: the first partition, and our own id in the book; what is done of it stays. */
   async #begin(host: Host, store: ClusterStore, token: string): Promise<void> {
     if (host.unborn) await host.bootstrap()
-    await this.#book(store, token, founder)
+    await bookNode(store, token, founder)
   }
 
-  /** Takes a node in: a node id for good, half of our unused identifiers, whom we know. */
+  /** Takes a node in: a node id for good, some of our unused identifiers, whom we know. */
   async #sponsor({ token, certificateNode, attributes }: JoinRequest): Promise<JoinReply> {
     // Before this node serves: when all start at once, they have to find each other first.
     if (attributes.cluster !== undefined) {
@@ -453,13 +508,13 @@ class Opening {
       throw new DbError('cannot_connect_now', 'this node is starting', { hint: 'Try again in a moment.' })
     if (typeof attributes.feature === 'string') this.#version.gate.check(attributes.feature)
     const asked = certificateNode ?? (Number.isSafeInteger(attributes.node) ? (attributes.node as number) : undefined)
-    const nodeId = await this.#book(store, token, asked)
+    const nodeId = await bookNode(store, token, asked ?? 1, (node) => this.#membership.get(node) !== undefined)
     if (certificateNode !== undefined && nodeId !== certificateNode) {
       throw new DbError('object_in_use', `node id ${certificateNode} belongs to another node`, {
         hint: 'Create a certificate with another node id, or with none.',
       })
     }
-    const range = await this.#allocator.split()
+    const range = await this.#supply.grant()
     return {
       clusterId: this.#clusterId,
       nodeId,
@@ -480,42 +535,6 @@ class Opening {
     if (this.#membership.get(nodeId)?.state === 'left')
       throw new DbError('object_not_in_prerequisite_state', `node ${nodeId} was removed from the cluster`, { hint })
     return { clusterId: this.#clusterId, nodeId, members: this.#membership.members }
-  }
-
-  /** The node id of a token, given now if it has none: the one that is asked for if it is free. */
-  async #book(store: ClusterStore, token: string, asked: number | undefined): Promise<number> {
-    for (;;) {
-      const tx = store.begin(new LockOwner(0), 'serializable')
-      try {
-        tx.startStatement()
-        const mine = clusterKey(`token ${token}`)
-        const known = await this.#read(tx, mine)
-        if (known !== undefined) {
-          tx.rollback()
-          return known
-        }
-        let id = asked ?? 1
-        while ((await this.#read(tx, clusterKey(`node ${id}`))) !== undefined) id++
-        tx.put(mine, Buffer.from(String(id)))
-        tx.put(clusterKey(`node ${id}`), Buffer.from(String(id)))
-        while (tx.commit() === WAIT) await tx.blocker!.ready()
-        return id
-      } catch (error) {
-        if (!tx.ended) tx.rollback()
-        if (!(error instanceof DbError) || !error.retryable) throw error
-      }
-    }
-  }
-
-  async #read(tx: ReturnType<ClusterStore['begin']>, key: Uint8Array): Promise<number | undefined> {
-    let step = tx.get(key)
-    while (step === WAIT) {
-      await tx.blocker!.ready()
-      step = tx.get(key)
-    }
-    if (step !== 1) return undefined
-    const { slab, valueStart, valueEnd } = tx.found
-    return Number(Buffer.from(slab.bytes.subarray(valueStart, valueEnd)).toString())
   }
 
   /** Where to find the cluster again: whom we knew, and whom the given members know. Raises what they refuse with. */
@@ -613,19 +632,4 @@ class Opening {
       await writing
     }
   }
-}
-
-/** All that have ever joined: also those that gossip has not told of yet. */
-export async function bookedNodes(store: ClusterStore): Promise<number[]> {
-  const nodes: number[] = []
-  const span = { start: clusterKey('node '), end: clusterKey('node!') }
-  await store.scan(span, (_key, value) => nodes.push(Number(Buffer.from(value).toString())))
-  return nodes
-}
-
-function clusterKey(name: string): Uint8Array {
-  const out = new ByteWriter(64)
-  out.u32(storageIds.cluster)
-  out.utf8(name)
-  return out.copy()
 }

@@ -14,7 +14,7 @@
 import { dirname, resolve } from 'node:path'
 import * as v from 'valibot'
 import { DbError } from '../base/index.ts'
-import { formatLocality, type Locality, parseLocality } from '../cluster/index.ts'
+import { formatLocality, hostRoles, type Locality, parseLocality } from '../cluster/index.ts'
 import { type Io, isDirectoryLocation, readText } from '../io/index.ts'
 import { compactionStrategies, engineNames } from '../storage/index.ts'
 import { type ListenAddress, parseAddress } from './address.ts'
@@ -84,6 +84,8 @@ const schema = v.strictObject({
   nodeId: v.optional(whole(1, 0xffff_ffff)),
   /** Replication factor. An even number is rounded down. */
   replicas: v.optional(whole(1, 9), 3),
+  /** `storage`, `read_replica` or `gateway`. By default the [role](../../docs/operating/pool.md#roles) follows from the node's disk and CPU. */
+  role: v.optional(v.picklist(hostRoles)),
   /** The storage engine of a new data directory: `lsm` (default), `sqlite`, `rocksdb` or `lmdb`. */
   engine: v.optional(v.picklist(engineNames)),
   /** The compaction strategy: `leveled` or `size-tiered`. */

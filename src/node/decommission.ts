@@ -10,13 +10,13 @@
  * Not here: where replicas go (cluster/placement.ts), who carries them there (controller.ts).
  */
 import { DbError } from '../base/index.ts'
-import { isPresent, Placement, serviceDecommission } from '../cluster/index.ts'
+import { isPresent, serviceDecommission } from '../cluster/index.ts'
 import type { Route } from '../replication/index.ts'
 import type { QuorumNode } from '../replication/quorum/index.ts'
 import type { OpenedCluster } from './cluster.ts'
-import { leavingKey } from './controller.ts'
 import type { OpenedClusterDatabase } from './database.ts'
 import { drain } from './drain.ts'
+import { leavingKey } from './pool/pool-map.ts'
 import { lostKey } from './ring-controller.ts'
 
 const requestMs = 10_000
@@ -51,7 +51,7 @@ export class Decommissioning {
     if (member === undefined) throw new DbError('undefined_object', `the cluster has no node ${node}`)
     if (member.state === 'left') return
     if (this.#underWay.has(node) && isPresent(member)) return
-    const problems = new Placement(controller.nodes()).decommissionProblems(node, controller.partitions())
+    const problems = controller.map.placement().decommissionProblems(node, controller.partitions())
     if (problems.length > 0) {
       throw new DbError('object_not_in_prerequisite_state', `node ${node} cannot be decommissioned`, {
         detail: problems.join('\n'),

@@ -7,7 +7,8 @@
  */
 import { DbError } from '../base/index.ts'
 import type { SqlCluster } from '../sql/index.ts'
-import { bookedNodes, type OpenedCluster } from './cluster.ts'
+import type { OpenedCluster } from './cluster.ts'
+import { bookedNodes } from './pool/node-ids.ts'
 
 const topic = 'upgrade'
 

@@ -48,6 +48,7 @@ export async function clusterOptions(
     certificates: peerTls && (() => ({ ...peerTls.current, authority: peerTls.current.clientAuthority! })),
     insecure,
     replicas,
+    role: config.role,
     splitBytes,
     quorum: { capacity, hintBytes, streamBytesPerSecond },
   }

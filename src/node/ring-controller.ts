@@ -2,7 +2,7 @@
  * Keeps the token rings in line with membership. It acts on the leader of the first partition: it starts a move when nodes
  * join, leave or change capacity, tells all nodes, and ends the move when the new replicas have streamed.
  *
- * A node that is merely down keeps its ranges. Only decommissioning takes them away.
+ * A node that is merely down keeps its ranges. Only decommissioning, or a role other than storage, takes them away.
  */
 import { DbError } from '../base/index.ts'
 import { isPresent, type Member, type NodeId } from '../cluster/index.ts'
@@ -18,7 +18,7 @@ import {
 } from '../replication/quorum/index.ts'
 import { updateRing } from '../transaction/index.ts'
 import type { OpenedCluster } from './cluster.ts'
-import { leavingKey } from './controller.ts'
+import { leavingKey } from './pool/pool-map.ts'
 
 /** The gossip key that says that a node, in the incarnation that is its value, was decommissioned while dead. */
 export function lostKey(node: NodeId): string {
@@ -48,8 +48,9 @@ export class RingController {
   /** Returns the nodes that a ring should have, given those that it has. */
   ringNodes(current: readonly RingNode[]): RingNode[] {
     const { membership, host } = this.#cluster
+    const roles = new Map(this.#cluster.controller.map.nodes().map(({ nodeId, role }) => [nodeId, role]))
     const isLeaving = (member: Member): boolean =>
-      member.state === 'left' || membership.info(leavingKey(member.nodeId)) === member.incarnation
+      roles.get(member.nodeId) !== 'storage' || membership.info(leavingKey(member.nodeId)) === member.incarnation
     // A node that was live when asked to leave may only be cut off, with the only copy of a write.
     const isLost = (member: Member): boolean =>
       member.state === 'left' || (!isPresent(member) && membership.info(lostKey(member.nodeId)) === member.incarnation)

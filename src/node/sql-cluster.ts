@@ -4,22 +4,27 @@
  * Not here: rows (transaction/), what is broadcast (sql/).
  */
 import { DbError } from '../base/index.ts'
-import { type IdentifierAllocator, serviceBroadcast } from '../cluster/index.ts'
+import { type IdentifierAllocator, type SpanRules, serviceBroadcast } from '../cluster/index.ts'
 import type { Timer } from '../io/index.ts'
 import { firstKey } from '../replication/index.ts'
-import type { PlacementPolicy } from '../sql/cluster-port.ts'
+import type { NodeRow, PartitionRow, PlacementPolicy } from '../sql/cluster-port.ts'
 import type { SqlCluster } from '../sql/index.ts'
 import type { Span } from '../storage/index.ts'
 import { catalogLeaseMs, grantOperation, leaseLeftOperation } from '../transaction/index.ts'
 import { AdvisoryLocks } from './advisory-locks.ts'
-import { bookedNodes, type OpenedCluster } from './cluster.ts'
+import type { OpenedCluster } from './cluster.ts'
 import { UpgradeFinalizer } from './finalize-upgrade.ts'
+import { bookedNodes } from './pool/node-ids.ts'
+import { nodeRows, partitionRows } from './pool/pool-rows.ts'
 
 const broadcastMs = 2_000
 /** How much less of a lease its holder counts on, for clocks that drift apart. */
 const marginMs = catalogLeaseMs / 10
 /** Row ids numbered out of one identifier. */
 const rowsPerIdentifier = 0x20_0000
+
+/** Identifiers that DDL leaves for transactions and replicas, which cannot wait for more. */
+const keptIdentifiers = 32
 
 export class NodeSqlCluster implements SqlCluster {
   readonly nodeId: number
@@ -50,7 +55,27 @@ export class NodeSqlCluster implements SqlCluster {
   }
 
   setPlacementPolicy(policy: PlacementPolicy): void {
-    this.#opened.controller.policy = policy
+    this.#opened.controller.map.policy = policy
+  }
+
+  setSpanRules(rules: () => SpanRules): void {
+    this.#opened.controller.map.rules = rules
+  }
+
+  placementObstacle({ replicas, regions }: { replicas?: number; regions?: readonly string[] }): string | undefined {
+    const { map } = this.#opened.controller
+    if ((replicas ?? regions) === undefined) return undefined
+    return map.placement().obstacle({ id: 0, replicas: [], wanted: replicas ?? map.defaultReplicas, regions })
+  }
+
+  nodes(): NodeRow[] {
+    const { host, membership, controller } = this.#opened
+    return nodeRows(host, membership, controller.map)
+  }
+
+  partitions(): PartitionRow[] {
+    const { host, membership, controller } = this.#opened
+    return partitionRows(host, membership, controller.map)
   }
 
   stop(): void {
@@ -58,7 +83,7 @@ export class NodeSqlCluster implements SqlCluster {
   }
 
   newObjectId(): number {
-    const id = this.#identifiers.next()
+    const id = this.#identifiers.next(keptIdentifiers)
     if (id === undefined) throw new DbError('program_limit_exceeded', 'no object identifiers are available; try again')
     return id
   }
@@ -136,9 +161,9 @@ export class NodeSqlCluster implements SqlCluster {
   }
 
   async #outwait(telling: Promise<Map<number, unknown>>): Promise<void> {
-    const { store } = this.#opened
+    const { store, controller } = this.#opened
     const [told, all] = await Promise.all([telling, bookedNodes(store)])
-    const untold = all.filter((node) => node !== this.nodeId && !told.has(node))
+    const untold = all.filter((node) => node !== this.nodeId && !told.has(node) && !controller.map.hasLongLeft(node))
     const left = await Promise.all(untold.map((node) => store.routing.ask(leaseLeftOperation, firstKey, node)))
     const leftMs = Math.max(0, ...left)
     if (leftMs > 0) await new Promise<void>((done) => store.io.tasks.after(leftMs, done))

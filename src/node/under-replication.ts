@@ -11,20 +11,24 @@ export interface UnderReplication {
 export interface ReplicationRules {
   readonly replicas?: number
   readonly allowSameHost?: boolean
+  /** Overrides `replicas` for a partition. */
+  readonly replicasOf?: (route: Route) => number
 }
 
 /** Returns undefined when every partition has all its replicas on live nodes. */
 export function underReplication(
   routes: readonly Route[],
   members: readonly Member[],
-  { replicas = 3, allowSameHost }: ReplicationRules,
+  { replicas = 3, allowSameHost, replicasOf = () => replicas }: ReplicationRules,
 ): UnderReplication | undefined {
-  const wanted = replicas % 2 === 0 ? replicas - 1 : replicas
   const live = members.filter(isPresent)
-  const counts = routes.map(({ nodes }) => live.filter(({ nodeId }) => nodes.includes(nodeId)).length)
-  const partitions = counts.filter((count) => count < wanted).length
+  const liveIds = new Set(live.map(({ nodeId }) => nodeId))
+  const short = routes
+    .map((route) => [route.nodes.filter((node) => liveIds.has(node)).length, (replicasOf(route) - 1) | 1])
+    .filter(([count, wanted]) => count < wanted)
+  const partitions = short.length
   if (partitions === 0) return undefined
-  const fewest = counts.reduce((a, b) => Math.min(a, b))
+  const [fewest, wanted] = short.reduce((a, b) => (b[0] < a[0] ? b : a))
   const message = `${partitions} of ${routes.length} partitions under-replicated: as few as ${fewest} of ${wanted} replicas are live`
   const dead = members.filter(({ state }) => state === 'dead').map(({ nodeId }) => nodeId)
   const hosts = allowSameHost ? live.length : new Set(live.map(machineOf)).size

@@ -3,13 +3,52 @@
  *
  * Not here: where rows are (the transaction layer finds them).
  */
+import type { HostRole, HostState, HostStatus, MemberState, SpanRules } from '../cluster/index.ts'
 import type { Span } from '../storage/index.ts'
 
 export interface PlacementPolicy {
   readonly splits: boolean
   readonly rebalances: boolean
+  readonly merges: boolean
+  readonly fillsInOrder: boolean
+  /** The requests per second in a region from which its hot partitions split. 0 means never. */
+  readonly splitLoad: number
   /** Overrides the node's configuration. */
   readonly splitBytes?: number
+}
+
+export interface NodeRow {
+  readonly nodeId: number
+  readonly address?: string
+  readonly sqlAddress?: string
+  readonly httpAddress?: string
+  readonly locality: string
+  readonly region?: string
+  readonly liveness: MemberState
+  readonly state: HostState
+  readonly role: HostRole
+  readonly isRegionLeader: boolean
+  readonly replicas: number
+  readonly leases: number
+  readonly status?: HostStatus
+  readonly identifiers?: number
+  readonly coordinates?: readonly number[]
+  readonly roundTripMs?: number
+  readonly unreliability: number
+  readonly history: readonly number[]
+  readonly startedMicros: number
+}
+
+export interface PartitionRow extends Span {
+  readonly id: number
+  /** 0 if unknown. */
+  readonly leader: number
+  readonly replicas: readonly number[]
+  readonly learners: readonly number[]
+  readonly wanted: number
+  readonly bytes: number
+  readonly load?: number
+  readonly problem?: string
 }
 
 export interface SqlCluster {
@@ -37,6 +76,16 @@ export interface SqlCluster {
   /** Whether this node has replicas of the whole span. */
   holds(span: Span): boolean
   setPlacementPolicy(policy: PlacementPolicy): void
+  /** @param rules returns the current rules, cheaply */
+  setSpanRules(rules: () => SpanRules): void
+  /** Why the nodes cannot satisfy a table's parameters now, if so. */
+  placementObstacle(parameters: {
+    readonly replicas?: number
+    readonly regions?: readonly string[]
+  }): string | undefined
+  nodes(): NodeRow[]
+  /** In the order of keys. */
+  partitions(): PartitionRow[]
   /** Ends a rolling upgrade. Returns the active cluster version. */
   finalizeUpgrade(): Promise<number>
   /** Throws cannot_connect_now while this node's clock is out of bounds. */

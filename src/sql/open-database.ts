@@ -22,6 +22,7 @@ import { indexMethodServices, registerIndexMethod } from './methods/index-method
 import { registerTableMethod, tableMethodServices } from './methods/table-method.ts'
 import { IndexUse } from './monitoring/index-use.ts'
 import { loadParser } from './parse/parser.ts'
+import { registerPlacement, tablePlacement } from './placement/index.ts'
 import { Procedures } from './plpgsql/procedures.ts'
 import { registerQuorumTables } from './quorum/quorum-method.ts'
 import { Database, type DatabaseOptions } from './session/database/database.ts'
@@ -54,6 +55,7 @@ export async function openDatabase(
   registerEncryptionFunctions()
   registerTypeFacts()
   registerUpgradeFunctions()
+  registerPlacement()
   registerSystemCatalogs()
   registerChangeDataCapture()
   registerBackupFunctions()
@@ -69,6 +71,7 @@ export async function openDatabase(
       tableCompression,
       (opened) => new IndexUse(opened.io.clock),
       (opened, given) => new Diagnostics(opened, given.directory),
+      tablePlacement,
       (opened) => new ReplicationSlots(opened),
       ...indexMethodServices(),
       ...tableMethodServices(),

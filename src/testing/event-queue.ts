@@ -16,6 +16,8 @@ export interface EventOwner {
   readonly paused: boolean
   /** Takes an event that was due while the owner was paused. */
   hold(event: SimEvent): void
+  /** Returns true if the owner has queued the event, because its CPU is busy. */
+  defers?(event: SimEvent): boolean
 }
 
 export class EventQueue {

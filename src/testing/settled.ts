@@ -4,15 +4,26 @@
  *
  * Not here: waiting for it (sim-cluster.ts).
  */
+
+import { requiredBoundaries } from '../node/pool/layout.ts'
+import { nodeOfReplica } from '../replication/index.ts'
 import type { SimNode } from './sim-node.ts'
 
 /** Looks only; answers for the nodes that are up. */
-export function isSettled(nodes: readonly SimNode[], replicas: number): boolean {
+export function isSettled(nodes: readonly SimNode[]): boolean {
   const up = nodes.filter((node) => node.up)
   if (up.length === 0) return false
-  const possible = Math.min(replicas, up.length)
-  // An even number of copies survives no more failures than one less.
-  const wanted = possible % 2 === 0 ? possible - 1 : possible
+  const { host: first, controller } = up[0].opened.opened
+  const { map } = controller
+  const pool = map.nodes()
+  const running = pool.filter(({ nodeId }) => up.some(({ number }) => number === nodeId))
+  if (running.some(({ status }) => status === undefined || status.state === 'proposal')) return false
+  const boundaries = requiredBoundaries(map.spanRules, first.router.routes, map.keepsCatalogApart(pool))
+  if (boundaries.some((key) => Buffer.compare(first.router.find(key)?.partition.start ?? key, key) !== 0)) return false
+  const placement = map.placement(running)
+  const reachable = map.partitions(running).filter((partition) => placement.obstacle(partition) === undefined)
+  const wanted = new Map(reachable.map((partition) => [partition.id, partition.wanted]))
+  const readers = pool.filter(({ role }) => role === 'read_replica').map(({ nodeId }) => nodeId)
   const covered = new Map<number, number>()
   for (const node of up) {
     const { host, membership } = node.opened.opened
@@ -22,7 +33,8 @@ export function isSettled(nodes: readonly SimNode[], replicas: number): boolean 
       if (!initialized) return false
       if (!replica.serving) continue
       const { voters, outgoing, learners } = configuration
-      if (outgoing.length + learners.length > 0 || voters.length < wanted) return false
+      if (outgoing.length > 0 || voters.length < (wanted.get(partition.id) ?? 0)) return false
+      if (learners.some((learner) => !readers.includes(nodeOfReplica(learner)))) return false
       covered.set(partition.id, partition.generation)
     }
   }

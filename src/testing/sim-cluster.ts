@@ -17,8 +17,9 @@ import type { Duplex } from 'node:stream'
 import { AssertionError, DbError } from '../base/index.ts'
 import type { Client } from '../client/client.ts'
 import { SessionClient } from '../client/session-client.ts'
-import { type Locality, parseLocality } from '../cluster/index.ts'
+import { type HostRole, type Locality, parseLocality } from '../cluster/index.ts'
 import type { LogFields } from '../io/index.ts'
+import { pinnedLeaseKey, pinnedSplitKey } from '../node/pool/planning-view.ts'
 import { type Change, firstKey } from '../replication/index.ts'
 import type { StreamOptions } from '../sql/index.ts'
 import type { Span } from '../storage/index.ts'
@@ -39,7 +40,7 @@ import { keyInTable, partitionsOver, spanOfTable } from './table-places.ts'
 import { TrackedClient } from './tracked-client.ts'
 
 export interface SimClusterOptions extends Omit<StreamOptions, 'broker'> {
-  /** How many nodes there are from the start: 1 to 64, numbered from 1. Default 3. */
+  /** How many nodes there are from the start: 1 to 128, numbered from 1. Default 3. */
   readonly nodes?: number
   /** Draws everything that is random. Default: LATTICE_SEED, else 1. */
   readonly seed?: number | string
@@ -53,6 +54,10 @@ export interface SimClusterOptions extends Omit<StreamOptions, 'broker'> {
   readonly splitBytes?: number
   /** Where each node is: 'region=eu,zone=a' or an object, the widest place first. Default: all alike. */
   readonly localities?: readonly (Locality | string)[]
+  /** Each node's role, including nodes that are added later. Default: derived, which here is `storage`. */
+  readonly roles?: readonly (HostRole | undefined)[]
+  /** The size of each node's disk, including nodes that are added later. Default: unlimited. */
+  readonly diskBytes?: readonly number[]
   /** Each node's relative share of quorum tables, including nodes that are added later. Default 1. */
   readonly capacities?: readonly number[]
   /** The size of each node's hint store. Default 256 MiB. */
@@ -92,7 +97,7 @@ export interface SimLogEntry {
 }
 
 const keptLog = 1_000
-const maxNodes = 64
+const maxNodes = 128
 const defaultCallMicros = 60_000_000
 /** Between two looks at a condition. */
 const pollMicros = 10_000
@@ -338,6 +343,22 @@ export class SimCluster implements AsyncDisposable {
     })
   }
 
+  /** @internal Gives a stopped node another host name. */
+  readdress(node: number, host: string): void {
+    this.#node(node).host = host
+  }
+
+  /** Moves a node's replicas away and removes it for good. Raises object_not_in_prerequisite_state if data would be lost. */
+  decommission(node: number): Promise<void> {
+    const leaving = this.#node(node)
+    return this.#pump.track(`decommission(${node})`, async () => {
+      const asked = this.#nodes.find((n) => n.up && !n.paused && n !== leaving) ?? this.#anyNode()
+      await asked.decommissioning!.start(node)
+      while (asked.opened.opened.membership.get(node)?.state !== 'left') await this.#pause(10 * pollMicros)
+      if (leaving.up) leaving.kill()
+    })
+  }
+
   /** Stops a node's process without ending it, as a long garbage collection does: it does nothing until `resume`. */
   pause(node: number): void {
     this.#node(node).pause()
@@ -436,13 +457,14 @@ export class SimCluster implements AsyncDisposable {
   /**
    * Cuts the partition where a table begins or, with values, at the row with that primary key (or its first columns).
    * Raises undefined_table; invalid_parameter_value when a partition begins there already; object_in_use while
-   * transactions hold the partition.
+   * transactions hold the partition. The two sides never merge again.
    */
   splitAt(table: string, ...primaryKey: readonly unknown[]): Promise<void> {
     return this.#pump.track(`splitAt(${table})`, async () => {
       const node = this.#anyNode()
       const key = await this.#withChannel((channel) => keyInTable(channel, node, table, primaryKey))
       const end = new Uint8Array([...key, 0])
+      node.opened.opened.membership.publish(pinnedSplitKey(key), true)
       await this.#ask({ start: key, end }, (partition) => ({
         kind: 'split',
         partition,
@@ -452,7 +474,7 @@ export class SimCluster implements AsyncDisposable {
     })
   }
 
-  /** Hands the leadership of a table's partitions to another node that has replicas of them. */
+  /** Hands the leadership of a table's partitions to another node that has replicas of them. Balancing leaves it there. */
   transferLeader(table: string, to: number): Promise<void> {
     return this.#pump.track(`transferLeader(${table}, ${to})`, async () => {
       this.#node(to)
@@ -471,11 +493,14 @@ export class SimCluster implements AsyncDisposable {
 
   async #transfer(span: Span, at: number, to: number, of: string): Promise<void> {
     const place = (): PartitionPlace | undefined => partitionsOver(this.#nodes, span)[at]
-    if (place()?.leader === to) return
-    if (!place()?.replicas.includes(to))
-      throw new DbError('object_not_in_prerequisite_state', `node ${to} has no replica of a partition of ${of}`)
-    await this.#ask(span, (partition) => ({ kind: 'transfer', partition, to }), at)
-    while (place()?.leader !== to) await this.#pause(pollMicros)
+    this.#anyNode().opened.opened.membership.publish(pinnedLeaseKey(place()?.id ?? 0), to)
+    // A node that has just started declines, and the election that follows may go to another.
+    while (place()?.leader !== to) {
+      if (!place()?.replicas.includes(to))
+        throw new DbError('object_not_in_prerequisite_state', `node ${to} has no replica of a partition of ${of}`)
+      await this.#ask(span, (partition) => ({ kind: 'transfer', partition, to }), at)
+      while (place()?.leader === 0) await this.#pause(pollMicros)
+    }
   }
 
   /** Ends the cluster and everything that waits for it. Raises what broke an invariant inside of it, if anything did: a bug
@@ -500,6 +525,7 @@ export class SimCluster implements AsyncDisposable {
       hostPrefix: this.#hostPrefix,
       locality: typeof locality === 'string' ? parseLocality(locality) : (locality ?? {}),
       replicas: this.#options.replicas ?? 3,
+      role: this.#options.roles?.[number - 1],
       splitBytes: this.#options.splitBytes,
       atRest: {
         encryption: encrypted ? { key: async () => new Uint8Array(32).fill(number) } : undefined,
@@ -510,6 +536,7 @@ export class SimCluster implements AsyncDisposable {
       seeds: () => (this.#founder === 0 ? [] : this.#nodes.filter((n) => n.up).map((n) => n.host)),
       log: (level, event, fields) => this.#note(number, level, event, fields),
     })
+    node.disk.capacityBytes = this.#options.diskBytes?.[number - 1] ?? node.disk.capacityBytes
     this.#nodes.push(node)
     return node
   }
@@ -574,7 +601,7 @@ export class SimCluster implements AsyncDisposable {
   }
 
   async #settled(): Promise<void> {
-    while (!isSettled(this.#nodes, this.#options.replicas ?? 3)) await this.#pause(pollMicros)
+    while (!isSettled(this.#nodes)) await this.#pause(pollMicros * Math.ceil(this.#nodes.length / 10))
   }
 
   #pause(micros: number): Promise<void> {

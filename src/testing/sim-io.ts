@@ -35,6 +35,9 @@ export class SimIo implements Io, EventOwner {
   #dead = false
   #paused = false
   #held: SimEvent[] = []
+  /** The world's time at which the work charged so far is done, and the events that wait for that. */
+  #busyUntil = 0
+  readonly #waiting: SimEvent[] = []
   readonly #disk: SimDisk
 
   constructor(world: SimWorld, disk: SimDisk, host: string, incarnation: number) {
@@ -91,6 +94,28 @@ export class SimIo implements Io, EventOwner {
 
   hold(event: SimEvent): void {
     this.#held.push(event)
+  }
+
+  /** Occupies the node's one core. Nothing is charged unless a benchmark does so. */
+  charge(micros: number): void {
+    this.#busyUntil = Math.max(this.#busyUntil, this.world.nowMicros) + micros
+  }
+
+  defers(event: SimEvent): boolean {
+    if (this.#waiting.length === 0 && this.#busyUntil <= this.world.nowMicros) return false
+    if (this.#waiting.push(event) === 1) this.#runWhenFree()
+    return true
+  }
+
+  #runWhenFree(): void {
+    this.world.schedule(Math.ceil(this.#busyUntil - this.world.nowMicros), () => {
+      if (this.#busyUntil <= this.world.nowMicros) {
+        const event = this.#waiting.shift()!
+        if (this.#paused) this.hold(event)
+        else event.run?.()
+      }
+      if (this.#waiting.length > 0) this.#runWhenFree()
+    })
   }
 
   #end(): void {

@@ -8,9 +8,10 @@
 
 import { DbError } from '../base/index.ts'
 import { EmbeddedChannel } from '../client/embedded-channel.ts'
-import type { Locality } from '../cluster/index.ts'
+import type { HostRole, Locality } from '../cluster/index.ts'
 import type { AtRestOptions } from '../node/at-rest.ts'
 import { type OpenedClusterDatabase, openClusterDatabase } from '../node/database.ts'
+import { Decommissioning } from '../node/decommission.ts'
 import { drain } from '../node/drain.ts'
 import type { QuorumConfig } from '../node/quorum.ts'
 import type { StreamOptions } from '../sql/index.ts'
@@ -35,6 +36,7 @@ export interface SimNodeOptions {
   readonly hostPrefix: string
   readonly locality: Locality
   readonly replicas: number
+  readonly role: HostRole | undefined
   readonly splitBytes: number | undefined
   readonly quorum: QuorumConfig
   readonly atRest: AtRestOptions
@@ -74,13 +76,14 @@ class NodeLife implements Life {
 
 export class SimNode {
   readonly number: number
-  readonly host: string
+  host: string
   readonly disk: SimDisk
   /** Wall clock error and drift outlive a restart. */
   skewMicros = 0
   driftPpm = 0
   readonly #world: SimWorld
   readonly #options: SimNodeOptions
+  decommissioning: Decommissioning | undefined
   #life: NodeLife | undefined
   #opened: OpenedClusterDatabase | undefined
   #server: PgServer | undefined
@@ -165,11 +168,13 @@ export class SimNode {
       ...this.#options.atRest,
       insecure: true,
       replicas,
+      role: this.#options.role,
       splitBytes,
       quorum: this.#options.quorum,
       streams: this.#options.streams(io),
     })
     const { database } = opened
+    this.decommissioning = new Decommissioning(opened)
     this.#server = await PgServer.start({ io, database, host: this.host, port: pgPort, insecure: true })
     return opened
   }

@@ -107,7 +107,7 @@ export class SimWorld {
     if (event === undefined) return false
     if (event.at > this.nowMicros) this.nowMicros = event.at
     if (event.owner?.paused) event.owner.hold(event)
-    else event.run!()
+    else if (!event.owner?.defers?.(event)) event.run!()
     return true
   }
 }

@@ -49,6 +49,7 @@ test('a node that is cut off from everybody answers within the bound, and refuse
 
 test('reads at a follower ask nobody; a node without a replica asks the nearest one', async () => {
   await using cluster = await withCounter(2, 4)
+  await cluster.connect(1).query('alter system set lattice.auto_rebalance = off')
   const holders = await cluster.replicasOf('counter')
   const outside = cluster.nodes.find((n) => !holders.includes(n))!
   const leader = await cluster.leaderOf('counter')

@@ -62,10 +62,10 @@ export function findCut(ranges: readonly RecoveredRange[]): Cut {
   return { at: maxTimestamp, commits, checkedFrom, inconsistency }
 }
 
-/** Whether the log was truncated or replaced by a snapshot. A partition's first stream has its id. */
-function lacksOlderLog({ source: { survivor, replica } }: RecoveredRange): boolean {
+/** Whether the log was truncated, merged or replaced by a snapshot. A partition's first stream has its id. */
+function lacksOlderLog({ source: { survivor, replica }, evidence }: RecoveredRange): boolean {
   const { stream, partition, state } = replica
-  return stream !== partition.id || survivor.log.firstIndex(stream) > state.baseIndex + 1
+  return evidence.merged || stream !== partition.id || survivor.log.firstIndex(stream) > state.baseIndex + 1
 }
 
 /** Returns the ranges that are behind, each with the first commit that it may lack. */

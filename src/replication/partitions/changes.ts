@@ -4,6 +4,7 @@
  *   add      learner ─► catches up (snapshot, log) ─► voter
  *   move     learner ─► catches up ─► voter in place of the other, in one joint change
  *   split    freeze ─► nothing prepared or in flight ─► one entry
+ *   merge    see merge-coordinator.ts
  *
  * Whoever decides (the controller) asks the leader; each change ends within its time or is taken back.
  *
@@ -15,15 +16,28 @@ import { serviceChanges } from '../../cluster/index.ts'
 import type { Configuration } from '../raft/index.ts'
 import { covers, nodeOfReplica, replicaOn } from './descriptor.ts'
 import type { Host } from './host.ts'
+import { MergeCoordinator, type MergeRequest } from './merge-coordinator.ts'
 import type { PartitionReplica } from './partition-replica.ts'
+import { until } from './until.ts'
 
 export type Change =
-  | { readonly kind: 'replicas'; readonly partition: number; readonly add?: number; readonly remove?: number }
+  | {
+      readonly kind: 'replicas'
+      readonly partition: number
+      readonly add?: number
+      readonly remove?: number
+      /** The voters' nodes that the change was planned for. */
+      readonly expected?: readonly number[]
+      /** The added replica stays a learner. */
+      readonly learner?: boolean
+    }
+  /** Absorbs the next partition, which is `right`. */
+  | { readonly kind: 'merge'; readonly partition: number; readonly right: number }
+  | MergeRequest
   | { readonly kind: 'transfer'; readonly partition: number; readonly to: number }
   | { readonly kind: 'split'; readonly partition: number; readonly key: string }
   | { readonly kind: 'locks'; readonly partition: number; readonly locks: string }
 
-const pollMs = 20
 const catchUpMs = 60_000
 const configurationMs = 10_000
 const quiescenceMs = 3_000
@@ -34,9 +48,11 @@ const closeEntries = 500
 export class Changes {
   readonly #host: Host
   readonly #running = new Set<number>()
+  readonly #merges: MergeCoordinator
 
   constructor(host: Host) {
     this.#host = host
+    this.#merges = new MergeCoordinator(host, (node, request, timeoutMs) => this.ask(node, request, timeoutMs))
     host.transport.onRequest(serviceChanges, async (_from, body) => {
       const change = JSON.parse(Buffer.from(body).toString()) as Change
       return Buffer.from(JSON.stringify((await this.run(change)) ?? null))
@@ -44,13 +60,11 @@ export class Changes {
   }
 
   /** Asks a partition's leader, here or elsewhere. */
-  async ask(leader: number, change: Change): Promise<unknown> {
+  async ask(leader: number, change: Change, timeoutMs: number = catchUpMs + configurationMs): Promise<unknown> {
     if (leader === this.#host.nodeId) return await this.run(change)
     const body = Buffer.from(JSON.stringify(change))
     return JSON.parse(
-      Buffer.from(
-        await this.#host.transport.request(leader, serviceChanges, body, catchUpMs + configurationMs),
-      ).toString(),
+      Buffer.from(await this.#host.transport.request(leader, serviceChanges, body, timeoutMs)).toString(),
     )
   }
 
@@ -63,33 +77,59 @@ export class Changes {
       this.#host.machine.importLocks(replica, Buffer.from(change.locks, 'base64'))
       return undefined
     }
-    if (!replica.serving) throw notLeading(change.partition)
-    if (this.#running.has(change.partition))
-      throw new DbError('object_in_use', `a change to partition ${change.partition} is already in progress`)
-    this.#running.add(change.partition)
-    try {
-      if (change.kind === 'replicas') await this.#changeReplicas(replica, change.add, change.remove)
-      else if (change.kind === 'transfer') await this.#transfer(replica, change.to)
-      else return await this.#split(replica, Buffer.from(change.key, 'base64'))
-      return undefined
-    } finally {
-      this.#running.delete(change.partition)
-    }
+    if (change.kind === 'confirm') return this.#merges.serve(replica, change)
+    return this.#exclusively(replica, async () => {
+      if (change.kind === 'transfer') return this.#transfer(replica, change.to)
+      if (change.kind === 'unseal') return this.#merges.serve(replica, change)
+      if (replica.merging) throw inProgress(change.partition)
+      if (change.kind === 'split') return this.#split(replica, Buffer.from(change.key, 'base64'))
+      if (change.kind === 'merge') return this.#merge(replica, change.right)
+      if (change.expected !== undefined && `${change.expected}` !== `${replica.voterNodes()}`)
+        throw new DbError('object_not_in_prerequisite_state', 'the replicas have changed since the move was planned')
+      return this.#changeReplicas(replica, change.add, change.remove, change.learner === true)
+    })
   }
 
-  /** Takes learners out that a change which did not end has left behind. */
-  async dropLearners(replica: PartitionReplica): Promise<void> {
+  async #exclusively<T>(replica: PartitionReplica, work: () => Promise<T>): Promise<T> {
     const { id } = replica.partition
-    if (this.#running.has(id)) return
+    if (!replica.serving) throw notLeading(id)
+    if (this.#running.has(id)) throw inProgress(id)
     this.#running.add(id)
     try {
-      await this.#configure(replica, { voters: replica.raft.configuration.voters, learners: [] })
+      return await work()
     } finally {
       this.#running.delete(id)
     }
   }
 
-  async #changeReplicas(replica: PartitionReplica, add: number | undefined, remove: number | undefined): Promise<void> {
+  /** Takes learners out that a change which did not end has left behind, except on the nodes to keep. */
+  async dropLearners(replica: PartitionReplica, keeps: (node: number) => boolean): Promise<void> {
+    const { voters, learners } = replica.raft.configuration
+    const kept = learners.filter((learner) => keeps(nodeOfReplica(learner)))
+    if (kept.length < learners.length)
+      await this.#exclusively(replica, () => this.#configure(replica, { voters, learners: kept }))
+  }
+
+  /** Ends a merge that failed, or that an earlier leader left open. */
+  abandonMerge(left: PartitionReplica): Promise<void> {
+    return this.#exclusively(left, () => this.#merges.abandon(left))
+  }
+
+  async #merge(left: PartitionReplica, id: number): Promise<void> {
+    const right = this.#host.replicas.get(id)
+    const { end } = left.partition
+    if (right === undefined) throw notLeading(id)
+    if (end === undefined || Buffer.compare(end, right.partition.start) !== 0)
+      throw new DbError('object_not_in_prerequisite_state', 'only adjacent partitions can merge')
+    await this.#exclusively(right, () => this.#merges.merge(left, right))
+  }
+
+  async #changeReplicas(
+    replica: PartitionReplica,
+    add: number | undefined,
+    remove: number | undefined,
+    staysLearner: boolean,
+  ): Promise<void> {
     const { raft } = replica
     const gone = remove === undefined ? [] : members(raft.configuration).filter((r) => nodeOfReplica(r) === remove)
     if (remove === this.#host.nodeId) {
@@ -112,12 +152,13 @@ export class Changes {
           progress !== undefined && progress.state === 'replicate' && progress.match + closeEntries >= raft.lastIndex
         )
       }
-      if (!(await this.#until(replica, caughtUp, catchUpMs))) {
+      if (!(await until(this.#host, replica, caughtUp, catchUpMs))) {
         const { voters, learners } = raft.configuration
         await this.#configure(replica, { voters, learners: learners.filter((r) => r !== learner) })
         throw new DbError('object_not_in_prerequisite_state', `the replica on node ${add} did not catch up in time`)
       }
     }
+    if (staysLearner) fresh = undefined
     const { voters, learners } = raft.configuration
     const next = voters.filter((r) => !gone.includes(r))
     if (fresh !== undefined && !next.includes(fresh)) next.push(fresh)
@@ -137,7 +178,8 @@ export class Changes {
       outgoing.length === 0 && same(voters, next.voters) && same(learners, next.learners)
     if (holds(replica.state.configuration)) return
     let proposed = false
-    const done = await this.#until(
+    const done = await until(
+      this.#host,
       replica,
       () => {
         if (!proposed) proposed = replica.proposeConfiguration(next)
@@ -158,7 +200,7 @@ export class Changes {
       const body = Buffer.from(JSON.stringify({ kind: 'locks', partition: replica.partition.id, locks }))
       await transport.request(to, serviceChanges, body, transferMs)
       if (!replica.serving || !replica.transfer(to)) throw notLeading(replica.partition.id)
-      await this.#until(replica, () => replica.raft.role !== 'leader' || !replica.transferring, transferMs)
+      await until(this.#host, replica, () => replica.raft.role !== 'leader' || !replica.transferring, transferMs)
       if (replica.raft.role === 'leader')
         throw new DbError('object_not_in_prerequisite_state', `node ${to} did not take the leadership`)
     } finally {
@@ -171,7 +213,7 @@ export class Changes {
     if (!covers(partition, key) || Buffer.compare(partition.start, key) === 0)
       throw new DbError('invalid_parameter_value', 'the split key must lie inside the partition')
     replica.frozen = true
-    const quiet = await this.#until(replica, () => this.#host.machine.quiescent(replica), quiescenceMs)
+    const quiet = await until(this.#host, replica, () => this.#host.machine.quiescent(replica), quiescenceMs)
     if (!quiet || !replica.serving) {
       replica.frozen = false
       throw new DbError('object_in_use', 'the partition has transactions in flight')
@@ -184,17 +226,6 @@ export class Changes {
       if (!taken) fail(notLeading(partition.id))
     })
   }
-
-  /** Whether the condition held in time while the replica led. */
-  async #until(replica: PartitionReplica, holds: () => boolean, ms: number): Promise<boolean> {
-    const { io } = this.#host
-    const end = this.#host.now() + ms * 1000
-    for (;;) {
-      if (holds()) return true
-      if (this.#host.now() > end || replica.removed || replica.raft.role !== 'leader') return holds()
-      await new Promise<void>((done) => io.tasks.after(pollMs, done))
-    }
-  }
 }
 
 function members({ voters, outgoing, learners }: Configuration): number[] {
@@ -203,4 +234,8 @@ function members({ voters, outgoing, learners }: Configuration): number[] {
 
 function notLeading(partition: number): DbError {
   return new DbError('object_not_in_prerequisite_state', `this node does not lead partition ${partition}`)
+}
+
+function inProgress(partition: number): DbError {
+  return new DbError('object_in_use', `a change to partition ${partition} is already in progress`)
 }

@@ -195,6 +195,14 @@ export class ClosedTimestamps {
     keep(this.#own, sample)
   }
 
+  /** Notes the clocks in a node's response to a heartbeat. That node may send no closings here. */
+  noteResponse(from: number, sample: Sample): void {
+    let source = this.#sources.get(from)
+    if (source === undefined)
+      this.#sources.set(from, (source = { incarnation: 0, number: 0, at: 0, indexes: new Map(), samples: [] }))
+    keep(source.samples, sample)
+  }
+
   #clear(source: Source): void {
     for (const partition of source.indexes.keys()) this.#retire(source, partition)
     source.indexes.clear()

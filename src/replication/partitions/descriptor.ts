@@ -12,7 +12,7 @@
  *
  * Not here: who leads and leases (replica), where others' replicas are (router).
  */
-import { ByteReader, ByteWriter } from '../../encoding/index.ts'
+import { ByteReader, ByteWriter, type WriteSetBuilder } from '../../encoding/index.ts'
 import type { Span } from '../../storage/index.ts'
 import { type Configuration, decodeConfiguration, encodeConfiguration } from '../raft/index.ts'
 
@@ -24,6 +24,19 @@ export interface PartitionDescriptor {
   readonly generation: number
 }
 
+/** A partition's replicated part in a merge. */
+export interface MergeState {
+  /** As a left side: the partition that it is absorbing, or 0, and that partition's epoch. */
+  readonly right: number
+  readonly rightEpoch: number
+  /** As a right side: it serves nothing and accepts no entry. */
+  readonly sealed: boolean
+  /** Counts the abandoned merges in which it was the right side. */
+  readonly epoch: number
+}
+
+export const noMerge: MergeState = { right: 0, rightEpoch: 0, sealed: false, epoch: 0 }
+
 export interface ReplicaState {
   readonly partition: PartitionDescriptor
   readonly replica: number
@@ -33,6 +46,8 @@ export interface ReplicaState {
   readonly baseTerm: number
   /** False until the first snapshot has arrived: the span says nothing yet. */
   readonly initialized: boolean
+  /** Absent until the partition takes part in a merge. */
+  readonly merge?: MergeState
 }
 
 const replicasPerNode = 0x1_0000_0000
@@ -60,6 +75,16 @@ export function replicaStateKey(stream: number): Uint8Array {
   out.u8(0)
   out.u32(stream)
   return out.copy()
+}
+
+/** Records this node's last replica id in a partition, so that the replica is never created again. */
+export function putTombstone(set: WriteSetBuilder, partition: number, replica: number): void {
+  const key = new ByteWriter(13)
+  key.raw(replicaStateKey(0))
+  key.u32(partition)
+  const value = new ByteWriter(8)
+  value.i64(replica)
+  set.put(key.copy(), value.copy())
 }
 
 export const replicaStates: Span = { start: Uint8Array.of(0, 0, 0, 0, 0), end: Uint8Array.of(0, 0, 0, 0, 1) }
@@ -129,6 +154,7 @@ export function encodeReplicaState(state: ReplicaState): Uint8Array {
   out.i64(state.baseIndex)
   out.i64(state.baseTerm)
   out.u8(state.initialized ? 1 : 0)
+  writeMergeState(out, state.merge)
   return out.copy()
 }
 
@@ -139,5 +165,28 @@ export function decodeReplicaState(bytes: Uint8Array): ReplicaState {
   const configuration = decodeConfiguration(read.block())
   const baseIndex = read.i64()
   const baseTerm = read.i64()
-  return { partition, replica, configuration, baseIndex, baseTerm, initialized: read.u8() === 1 }
+  return {
+    partition,
+    replica,
+    configuration,
+    baseIndex,
+    baseTerm,
+    initialized: read.u8() === 1,
+    merge: readMergeState(read),
+  }
+}
+
+/** An optional last field of replica records and snapshot headers. */
+export function writeMergeState(out: ByteWriter, merge: MergeState | undefined): void {
+  if (merge === undefined) return
+  out.u32(merge.right)
+  out.u32(merge.rightEpoch)
+  out.u8(merge.sealed ? 1 : 0)
+  out.u32(merge.epoch)
+}
+
+export function readMergeState(read: ByteReader): MergeState | undefined {
+  return read.done
+    ? undefined
+    : { right: read.u32(), rightEpoch: read.u32(), sealed: read.u8() === 1, epoch: read.u32() }
 }

@@ -12,7 +12,7 @@
  * Not here: choosing where replicas live (controller), transactions (PartitionMachine).
  */
 import { assert, type HybridClock, maxTimestamp, microtask, type Timestamp } from '../../base/index.ts'
-import { channelLiveness, channelRaft, type Transport } from '../../cluster/index.ts'
+import { channelRaft, type Transport } from '../../cluster/index.ts'
 import { ByteReader, ByteWriter, WriteSetBuilder } from '../../encoding/index.ts'
 import type { Io } from '../../io/index.ts'
 import { type CommitLog, type Engine, type Span, visitAll } from '../../storage/index.ts'
@@ -39,15 +39,19 @@ import {
   firstKey,
   nodeOfReplica,
   type PartitionDescriptor,
+  putTombstone,
   type ReplicaState,
   replicaOn,
   replicaStateKey,
   replicaStates,
   spanOf,
 } from './descriptor.ts'
-import { heartbeatMs, isHeartbeat, livenessBytes, NodeLiveness } from './liveness.ts'
+import { type HeartbeatOptions, Heartbeats } from './heartbeats.ts'
+import { heartbeatMs, NodeLiveness } from './liveness.ts'
+import { LoadSampler } from './load-sampler.ts'
 import { LogWindow } from './log-window.ts'
 import { kindBase, kindSplit, type PartitionMachine } from './machine.ts'
+import { isMergedAway } from './merges.ts'
 import { firstReplicaStream, NodeStream, nodeStream } from './node-stream.ts'
 import { fromLog, type Outcome, PartitionReplica } from './partition-replica.ts'
 import { overlap, type Route, Router } from './router.ts'
@@ -80,8 +84,10 @@ export interface HostOptions {
   readonly newId: () => number
   /** Nodes that may be alive, without this one: heartbeats go there. */
   readonly peers: () => readonly number[]
-  /** Tells other nodes where a partition is. */
-  readonly publish: (route: Route) => void
+  /** Tells other nodes where a partition is, or that it was merged away. Lazy news may take seconds. */
+  readonly publish: (partition: number, route: Route | undefined, lazy: boolean) => void
+  /** Default: a full mesh. */
+  readonly heartbeats?: HeartbeatOptions
   readonly keptEntries?: number
 }
 
@@ -95,6 +101,7 @@ export class Host {
   readonly machine: PartitionMachine
   readonly clockGuard: ClockGuard
   readonly liveness: NodeLiveness
+  readonly heartbeats: Heartbeats
   /** What this node promises not to commit below any more where it leads, and what others promised. */
   readonly closings: Closings
   readonly closed: ClosedTimestamps
@@ -104,10 +111,12 @@ export class Host {
   readonly keptEntries: number
   /** Entries that replicas here have proposed. */
   proposals = 0
+  /** The disk still has room for replication, but this node accepts no new rows as a leaseholder. */
+  nearlyFull = false
   readonly #options: HostOptions
   readonly #node: NodeStream
   readonly #active = new Set<PartitionReplica>()
-  readonly #timers: { cancel(): void }[] = []
+  #timer: { cancel(): void } | undefined
   readonly #tombstones = new Map<number, number>()
   readonly #creating = new Set<number>()
   /** Partitions whose data is on its way off this node: nothing may come into their spans meanwhile. */
@@ -143,8 +152,9 @@ export class Host {
       now: () => this.now(),
       fresh: options.fresh,
       durable: () => log.durableGroup,
-      full: () => log.full,
+      full: () => this.full,
       lost: () => this.#outdated(),
+      presumes: (node, withinMicros) => this.heartbeats.presumes(node, withinMicros),
     })
     this.closings = new Closings(options.incarnation, clock, () => this.clockGuard.wallMicros())
     this.closed = new ClosedTimestamps((partition) => this.#readable(partition)?.applied ?? -1)
@@ -152,7 +162,14 @@ export class Host {
     this.#sender = new SnapshotSender(this)
     this.#receiver = new SnapshotReceiver(this)
     transport.onMessage(channelRaft, (from, bytes) => this.#receiveRaft(from, bytes))
-    transport.onMessage(channelLiveness, (from, bytes) => this.#receiveLiveness(from, bytes))
+    this.heartbeats = new Heartbeats(
+      this,
+      options.heartbeats ?? { isMesh: () => true, isAlive: () => false, observe() {} },
+    )
+  }
+
+  get full(): boolean {
+    return this.log.full || this.nearlyFull
   }
 
   now(): number {
@@ -162,13 +179,14 @@ export class Host {
   /** Opens every replica that this node holds, then begins to take part. */
   async open(): Promise<void> {
     await this.#replay()
-    this.#heartbeat()
-    this.#wakeAll()
+    this.heartbeats.start()
+    for (const replica of this.replicas.values()) this.activate(replica)
   }
 
   /** Applies the committed entries of all replicas, for recovery. No replica campaigns or is removed. */
   async replayOffline(): Promise<void> {
     this.#stopped = true
+    this.heartbeats.stop()
     await this.#replay()
     while (this.#making.size > 0) await Promise.all(this.#making)
   }
@@ -202,9 +220,14 @@ export class Host {
       if (stream < firstReplicaStream || owned.has(stream)) continue
       // A partition's first stream has its id.
       if (this.engine.flushed(stream) === 0 && !this.replicas.has(stream) && !this.#tombstones.has(stream)) continue
-      this.log.forget(stream)
-      this.engine.forget(stream)
+      this.forgetStream(stream)
     }
+  }
+
+  forgetStream(stream: number): void {
+    if (this.io.dead || (this.#stopped && this.#opened)) return
+    this.log.forget(stream)
+    this.engine.forget(stream)
   }
 
   /** No replica has ever been here. */
@@ -225,7 +248,8 @@ export class Host {
 
   async close(): Promise<void> {
     this.#stopped = true
-    for (const timer of this.#timers) timer?.cancel()
+    this.#timer?.cancel()
+    this.heartbeats.stop()
     this.#sender.close()
     for (const replica of this.replicas.values()) replica.close()
     // What reads the log or the tables for a replica that is only being made needs them until it is done.
@@ -245,11 +269,14 @@ export class Host {
     return this.#options.peers()
   }
 
-  #syncMicros = 0
+  /** The smoothed time of a durable log write. */
+  syncMicros = 0
+  syncs = 0
 
   /** Takes note of how long it took until something was durable. */
   noteSync(micros: number): void {
-    this.#syncMicros += (micros - this.#syncMicros) / 8
+    this.syncs++
+    this.syncMicros += (micros - this.syncMicros) / 8
   }
 
   /**
@@ -257,7 +284,7 @@ export class Host {
    * wait longer and further apart, lest every candidate be overtaken by the next.
    */
   electionTicks(): number {
-    const round = (2 * this.liveness.roundTripMicros + 2 * this.#syncMicros) / (tickMs * 1000)
+    const round = (2 * this.liveness.roundTripMicros + 2 * this.syncMicros) / (tickMs * 1000)
     const spread = electionSpread + Math.ceil(3 * round)
     return electionTicks + Math.ceil(round) + this.io.random.below(spread)
   }
@@ -325,11 +352,27 @@ export class Host {
   }
 
   /** What this node knows of its own replica goes into its router; leaders tell the others. */
-  learnOwn(replica: PartitionReplica): void {
+  learnOwn(replica: PartitionReplica, lazy = false): void {
     if (!replica.state.initialized) return
     const route = this.routeOf(replica)
     this.router.learn(route)
-    if (replica.serving) this.#options.publish(route)
+    if (replica.serving && !replica.merge.sealed) this.#options.publish(route.partition.id, route, lazy)
+  }
+
+  publishMerged(partition: number): void {
+    this.#options.publish(partition, undefined, false)
+  }
+
+  /** Gossip says that the partition was merged away. A replica that never got its data has no other way to tell. */
+  learnMerged(partition: number): void {
+    const own = this.replicas.get(partition)
+    if (own?.state.initialized === false) this.#removeSoon(own)
+  }
+
+  /** Removes the replicas that missed the merge of their partition. */
+  collectMerged(): void {
+    if (this.#making.size > 0) return
+    for (const replica of this.replicas.values()) if (isMergedAway(this, replica)) this.#removeSoon(replica)
   }
 
   /** Leaders tell the others when a partition's size has changed a good deal: planners and placement count on it. */
@@ -339,7 +382,7 @@ export class Host {
       const known = this.router.find(replica.partition.start)
       const { bytes } = this.engine.estimate(spanOf(replica.partition))
       const change = Math.abs(bytes - (known?.bytes ?? 0))
-      if (change > leastSizeChange && change > (known?.bytes ?? 0) / 5) this.learnOwn(replica)
+      if (change > leastSizeChange && change > (known?.bytes ?? 0) / 10) this.learnOwn(replica, true)
     }
   }
 
@@ -350,7 +393,7 @@ export class Host {
   publishProgress(): void {
     for (const replica of this.replicas.values())
       if (replica.serving && this.router.find(replica.partition.start)?.index !== replica.applied)
-        this.learnOwn(replica)
+        this.learnOwn(replica, true)
   }
 
   routeOf(replica: PartitionReplica): Route {
@@ -394,23 +437,13 @@ export class Host {
     // A cut that is known to be committed brings its right side, which lives on, and may have voted in a former life.
     await replica.replay()
     if (this.replicas.get(replica.partition.id) !== replica) return
-    this.replicas.delete(replica.partition.id)
-    this.#active.delete(replica)
-    replica.close()
-    this.machine.removed(replica)
-    this.closed.forget(replica.partition.id)
+    this.detach(replica)
     const { partition, initialized } = replica.state
-    this.#tombstones.set(partition.id, replica.id)
     if (initialized) this.#leaving.add(partition)
     // What was cut off from it lives on, and its beginning is perhaps only in the log that nobody will read again.
     await this.engine.flush()
-    const tombstone = new ByteWriter(8)
-    tombstone.i64(replica.id)
-    const key = new ByteWriter(13)
-    key.raw(replicaStateKey(0))
-    key.u32(partition.id)
     const set = new WriteSetBuilder()
-    set.put(key.copy(), tombstone.copy())
+    putTombstone(set, partition.id, replica.id)
     set.delete(replicaStateKey(replica.stream))
     await this.#node.write(set, this.clock.next())
     if (initialized && !this.#overlapsReplica(partition, replica))
@@ -421,15 +454,25 @@ export class Host {
     this.io.log.info('replica-removed', { partition: partition.id })
   }
 
-  /** Whether another replica here holds part of the span, or is giving it up: then its data is not ours to replace. */
-  overlaps(partition: PartitionDescriptor, except: PartitionReplica | undefined): boolean {
-    for (const leaving of this.#leaving) if (overlap(leaving, partition)) return true
-    return this.#overlapsReplica(partition, except)
+  /** Ends a replica in memory. The caller sees to its data and its log. */
+  detach(replica: PartitionReplica): void {
+    this.replicas.delete(replica.partition.id)
+    this.#active.delete(replica)
+    replica.close()
+    this.machine.removed(replica)
+    this.closed.forget(replica.partition.id)
+    this.#tombstones.set(replica.partition.id, replica.id)
   }
 
-  #overlapsReplica(partition: PartitionDescriptor, except: PartitionReplica | undefined): boolean {
+  /** Whether another replica here holds part of the span, or is giving it up: then its data is not ours to replace. */
+  overlaps(partition: PartitionDescriptor, ...except: (PartitionReplica | undefined)[]): boolean {
+    for (const leaving of this.#leaving) if (overlap(leaving, partition)) return true
+    return this.#overlapsReplica(partition, ...except)
+  }
+
+  #overlapsReplica(partition: PartitionDescriptor, ...except: (PartitionReplica | undefined)[]): boolean {
     for (const other of this.replicas.values())
-      if (other !== except && other.state.initialized && overlap(other.partition, partition)) return true
+      if (!except.includes(other) && other.state.initialized && overlap(other.partition, partition)) return true
     return false
   }
 
@@ -505,6 +548,7 @@ export class Host {
       learners: side(configuration.learners),
     })
     left.state = { ...left.state, partition: { ...partition, end: key, generation: generation + 1 } }
+    left.load = new LoadSampler()
     // The right side's records come after this one: whoever finds them finds that the cut was committed.
     const { term, vote } = this.log.hardState(left.stream)
     this.log.saveHardState(left.stream, { term, vote, commit: index }, undefined)
@@ -573,7 +617,10 @@ export class Host {
     const out = new ByteWriter(64)
     out.u32(replica.partition.id)
     encodeMessage(out, message)
-    this.transport.send(nodeOfReplica(message.to), channelRaft, out.copy())
+    const node = nodeOfReplica(message.to)
+    // A candidate needs promises as soon as it has won.
+    if (message.type === messageVote) this.heartbeats.monitor(node)
+    this.transport.send(node, channelRaft, out.copy())
   }
 
   #receiveRaft(from: number, bytes: Uint8Array): void {
@@ -607,8 +654,8 @@ export class Host {
     const invites = type === messageAppend || type === messageSnapshotOffer || type === messageVote
     // Or the partition was cut off another one that has not come so far here.
     if (!invites || this.log.streams().includes(id)) return
-    const route = this.router.routes.find((r) => r.partition.id === id)
-    if (route === undefined || this.overlaps(route.partition, undefined) || this.#isWithout(route, wanted)) return
+    const route = this.router.byId(id)
+    if (route === undefined || this.overlaps(route.partition) || this.#isWithout(route, wanted)) return
     this.#creating.add(id)
     const nobody: Configuration = { voters: [], outgoing: [], learners: [] }
     const partition = { id, start: firstKey, end: firstKey, generation: 0 }
@@ -628,16 +675,6 @@ export class Host {
     this.#make(made)
   }
 
-  #receiveLiveness(from: number, bytes: Uint8Array): void {
-    if (this.#stopped || this.io.dead) return
-    const answer = this.liveness.receive(from, bytes, (node) => this.#restarted(node))
-    const news = bytes.subarray(livenessBytes(bytes))
-    let acknowledged: Uint8Array | undefined
-    if (news.length > 0 && isHeartbeat(bytes)) acknowledged = this.closed.receive(from, news)
-    else if (news.length > 0) this.closings.acknowledge(from, news)
-    if (answer !== undefined) this.transport.send(from, channelLiveness, joined(answer, acknowledged))
-  }
-
   #outdated(): void {
     this.io.fatal(
       'this node has lost durable log entries: was its disk restored from a backup? ' +
@@ -645,7 +682,8 @@ export class Host {
     )
   }
 
-  #restarted(node: number): void {
+  /** The node's promises to this one have begun again. */
+  restarted(node: number): void {
     for (const replica of this.replicas.values()) {
       replica.forgetLease()
       const { voters, outgoing, learners } = replica.raft.configuration
@@ -656,29 +694,6 @@ export class Host {
   }
 
   // ---- time
-
-  #heartbeat(): void {
-    if (this.#stopped || this.io.dead) return
-    this.clockGuard.evaluate()
-    this.closings.close((at) => this.#closable(at))
-    this.closed.note({ wall: this.clockGuard.wallMicros(), clock: this.clock.last })
-    for (const peer of this.#options.peers()) {
-      const message = joined(this.liveness.heartbeat(peer), this.closings.messageTo(peer))
-      this.transport.send(peer, channelLiveness, message)
-    }
-    const lapsed = this.liveness.lapsed()
-    if (lapsed.length > 0)
-      for (const replica of this.replicas.values()) if (lapsed.includes(replica.leaderNode)) this.activate(replica)
-    for (const replica of this.replicas.values())
-      if (replica.raft.role === 'leader' && !replica.raft.leaseHolds()) this.activate(replica)
-    this.#timers[0] = this.io.tasks.after(heartbeatMs, () => this.#heartbeat())
-  }
-
-  *#closable(at: Timestamp): Iterable<readonly [number, number]> {
-    // Under the lease that covers the timestamp, as a read of the whole partition at it; the raft's own last index, for
-    // proposals of this turn too.
-    for (const [id, replica] of this.replicas) if (replica.holdsLease(at)) yield [id, replica.raft.lastIndex]
-  }
 
   #readable(partition: number): PartitionReplica | undefined {
     const replica = this.replicas.get(partition)
@@ -695,16 +710,12 @@ export class Host {
     return replica === undefined ? undefined : { replica, at: this.closed.closedAt(partition, replica.applied) }
   }
 
-  #wakeAll(): void {
-    for (const replica of this.replicas.values()) this.activate(replica)
-  }
-
   /** Ticks the replica until nothing is outstanding in it. */
   activate(replica: PartitionReplica): void {
     this.#active.add(replica)
     if (this.#ticking || this.#stopped) return
     this.#ticking = true
-    this.#timers[1] = this.io.tasks.after(tickMs, () => this.#tick())
+    this.#timer = this.io.tasks.after(tickMs, () => this.#tick())
   }
 
   #tick(): void {
@@ -772,14 +783,6 @@ function leadsAt(replica: PartitionReplica, route: Route): boolean {
 /** Nodes of replicas, each once, ascending. */
 function nodesOf(replicas: readonly number[]): number[] {
   return [...new Set(replicas.map(nodeOfReplica))].sort((a, b) => a - b)
-}
-
-function joined(a: Uint8Array, b: Uint8Array | undefined): Uint8Array {
-  if (b === undefined) return a
-  const out = new Uint8Array(a.length + b.length)
-  out.set(a)
-  out.set(b, a.length)
-  return out
 }
 
 export { decodeDescriptor, encodeDescriptor, nodeStream }

@@ -25,7 +25,7 @@
  *
  * Behind them ride closed timestamps (closed-timestamps.ts): closings behind a heartbeat, what has come behind its answer.
  *
- * Not here: sending (host.ts), which partitions lean on which nodes (raft's quorum).
+ * Not here: sending (heartbeats.ts), which partitions lean on which nodes (raft's quorum).
  */
 
 import { DbError, type HybridClock, maxSkewMicros, type Timestamp } from '../../base/index.ts'
@@ -62,6 +62,13 @@ export function livenessBytes(bytes: Uint8Array): number {
   return isHeartbeat(bytes) ? heartbeatBytes : answerBytes
 }
 
+/** The clocks in a response, if its sender trusts them. */
+export function clocksOf(bytes: Uint8Array): { wall: number; clock: Timestamp } | undefined {
+  if (isHeartbeat(bytes) || bytes[49] !== 1) return undefined
+  const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length)
+  return { wall: view.getFloat64(33), clock: view.getFloat64(41) }
+}
+
 /** What a node has said of its log. */
 interface KnownLog {
   incarnation: number
@@ -90,6 +97,8 @@ export interface LivenessOptions {
   readonly full: () => boolean
   /** Others have seen more of our log than there is. */
   readonly lost: () => void
+  /** Whether a node that gets no heartbeats counts as reachable. */
+  readonly presumes: (node: number, withinMicros: number) => boolean
 }
 
 interface NodePromise {
@@ -116,6 +125,7 @@ export class NodeLiveness {
   readonly #durable: () => number
   readonly #full: () => boolean
   readonly #lost: () => void
+  readonly #presumes: LivenessOptions['presumes']
   /** Other nodes whose disks are full. */
   readonly #fullNodes = new Set<number>()
   /** What was durable when this life began. */
@@ -130,7 +140,21 @@ export class NodeLiveness {
   /** What others promised to us. */
   readonly #supports = new Map<number, Support>()
 
-  constructor({ self, incarnation, life, clock, guard, wall, now, fresh, durable, full, lost }: LivenessOptions) {
+  constructor({
+    self,
+    incarnation,
+    life,
+    clock,
+    guard,
+    wall,
+    now,
+    fresh,
+    durable,
+    full,
+    lost,
+    presumes,
+  }: LivenessOptions) {
+    this.#presumes = presumes
     this.#self = self
     this.#incarnation = incarnation
     this.#clock = clock
@@ -163,8 +187,13 @@ export class NodeLiveness {
     return promise !== undefined && promise.until > this.#now()
   }
 
-  /** Whether the node has answered us lately. */
+  /** Whether the node is reachable, as far as is known. No safety property rests on this. */
   hears(node: number, withinMicros = leaseMicros): boolean {
+    return this.responded(node, withinMicros) || this.#presumes(node, withinMicros)
+  }
+
+  /** Whether the node has answered a heartbeat lately. */
+  responded(node: number, withinMicros = leaseMicros): boolean {
     return node === this.#self || this.#now() - (this.#heard.get(node) ?? Number.NEGATIVE_INFINITY) <= withinMicros
   }
 

@@ -16,7 +16,7 @@ export const kindBase = 4
 export const firstMachineKind = 16
 
 export interface PartitionMachine {
-  /** A replica was opened, or a snapshot or merge has replaced what it holds: read what is kept beside rows. */
+  /** A replica was opened, or a snapshot has replaced what it holds: read what is kept beside rows. */
   opened(replica: PartitionReplica): Promise<void>
   /**
    * Applies a committed entry: exactly one `engine.apply` for (stream, index). Deterministic. What it returns goes to
@@ -45,6 +45,10 @@ export interface PartitionMachine {
    * already, or is opened from what a former life has kept.
    */
   split(left: PartitionReplica, right: PartitionReplica | undefined): void
+  /** The recent transaction outcomes of a sealed partition, for the entry that merges it. */
+  exportOutcomes(replica: PartitionReplica): Uint8Array
+  /** The left side takes over the right side's state in memory. `removed` follows for the right side. */
+  merge(left: PartitionReplica, right: PartitionReplica, outcomes: Uint8Array): void
   /** What followers must have beside rows and their addressed keys: goes with snapshots. */
   exportState(replica: PartitionReplica): Uint8Array
   importState(replica: PartitionReplica, state: Uint8Array): void

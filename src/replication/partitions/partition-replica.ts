@@ -25,10 +25,12 @@ import {
   quorum,
   Raft,
 } from '../raft/index.ts'
-import { nodeOfReplica, type PartitionDescriptor, type ReplicaState } from './descriptor.ts'
+import { type MergeState, nodeOfReplica, noMerge, type PartitionDescriptor, type ReplicaState } from './descriptor.ts'
 import type { Host } from './host.ts'
+import { LoadSampler } from './load-sampler.ts'
 import type { LogWindow } from './log-window.ts'
-import { kindBase, kindConfiguration, kindNoop, kindSplit } from './machine.ts'
+import { kindBase, kindConfiguration, kindMerge, kindNoop, kindSplit } from './machine.ts'
+import { applyMerge, awaitRightSide } from './merges.ts'
 
 /** Entries applied between two turns of the loop. */
 const applySlice = 512
@@ -64,9 +66,12 @@ export class PartitionReplica {
   serving = false
   /** No proposals are taken while the span is being changed. */
   frozen = false
-  /** Bytes written since the host last looked, for its choice of splits. */
+  /** Bytes appended to its log since it was opened. */
   writtenBytes = 0
-  requests = 0
+  /** Replaced when the lease or the span changes. */
+  load = new LoadSampler()
+  /** A seal is proposed and not yet applied. No entry may follow it. */
+  #sealing = false
   readonly #host: Host
   readonly #log: CommitLog
   readonly #pending = new Map<number, Pending>()
@@ -118,6 +123,15 @@ export class PartitionReplica {
     return this.state.partition
   }
 
+  get merge(): MergeState {
+    return this.state.merge ?? noMerge
+  }
+
+  /** While it is either side of a merge, its span and replicas must not change otherwise. */
+  get merging(): boolean {
+    return this.#sealing || this.merge.sealed || this.merge.right !== 0
+  }
+
   /** A snapshot is taking the place of what is here: nothing is applied meanwhile. */
   get installing(): boolean {
     return this.#installing
@@ -157,7 +171,7 @@ export class PartitionReplica {
   /** Whether this replica may answer at a timestamp in this very step. */
   holdsLease(at: Timestamp): boolean {
     const { raft } = this
-    if (raft.role !== 'leader' || !this.serving || raft.transferring !== 0) return false
+    if (raft.role !== 'leader' || !this.serving || raft.transferring !== 0 || this.merge.sealed) return false
     if (!this.#host.clockGuard.trusted) return false
     if (this.#host.now() < this.#leaseUntil && at <= this.#ceiling) return true
     if (!raft.leaseHolds()) return false
@@ -201,7 +215,23 @@ export class PartitionReplica {
    * frozen, or too much is under way.
    */
   propose(payload: Uint8Array, transactionId: number, done: (outcome: Outcome) => void, force = false): boolean {
-    if (this.#removed || !this.serving || (this.frozen && !force)) return false
+    if ((this.frozen && !force) || this.#sealing || this.merge.sealed) return false
+    return this.#propose(payload, transactionId, done)
+  }
+
+  /** As `propose`, for the steps of a merge, which a sealed partition accepts too. */
+  proposeMerge(payload: Uint8Array, seals: boolean, done: (outcome: Outcome) => void): boolean {
+    const taken = this.#propose(payload, 0, (outcome) => {
+      if (seals && this.raft.term === term) this.#sealing = false
+      done(outcome)
+    })
+    const { term } = this.raft
+    if (taken && seals) this.#sealing = true
+    return taken
+  }
+
+  #propose(payload: Uint8Array, transactionId: number, done: (outcome: Outcome) => void): boolean {
+    if (this.#removed || !this.serving) return false
     const index = this.raft.propose([{ kind: entryData, transactionId, payload }])
     if (index === undefined) return false
     this.#host.proposals++
@@ -233,7 +263,7 @@ export class PartitionReplica {
   }
 
   proposeConfiguration(next: { voters: readonly number[]; learners: readonly number[] }): boolean {
-    if (this.frozen || this.raft.proposeConfiguration(next) === undefined) return false
+    if (this.frozen || this.merging || this.raft.proposeConfiguration(next) === undefined) return false
     this.forgetLease()
     this.schedule()
     return true
@@ -371,17 +401,21 @@ export class PartitionReplica {
     for (;;) {
       const to = Math.min(this.raft.commit, this.#durable)
       if (this.applied >= to || this.#removed) break
-      if (engine.stalled || count++ >= applySlice) {
+      const entry = this.window.entry(this.applied + 1)
+      assert(entry !== undefined, 'what is to be applied is in memory')
+      let rest: Promise<void> | undefined
+      if (engine.stalled) rest = engine.unstalled()
+      else if (count++ >= applySlice) rest = io.tasks.yield()
+      else if (entry.kind === entryData && entry.payload[0] === kindMerge)
+        rest = awaitRightSide(this.#host, this, entry.payload)
+      if (rest !== undefined) {
         this.#applying = true
-        const rest = engine.stalled ? engine.unstalled() : io.tasks.yield()
         rest.then(() => {
           this.#applying = false
           if (!io.dead) this.#apply()
         })
         return
       }
-      const entry = this.window.entry(this.applied + 1)
-      assert(entry !== undefined, 'what is to be applied is in memory')
       if (this.#applyEntry(entry)) {
         if (count > 1) this.#noteApplied()
         return
@@ -406,6 +440,7 @@ export class PartitionReplica {
     if (entry.kind === entryNoop) this.#host.applyNothing(this, index)
     else if (entry.kind === entryConfiguration) this.#host.applyConfiguration(this, payload, index)
     else if (payload[0] === kindSplit) result = this.#host.applySplit(this, payload, index)
+    else if (payload[0] === kindMerge) applyMerge(this.#host, this, payload, index)
     else {
       const slices = machine.applySlices(this, payload, transactionId, index)
       if (slices !== undefined) {
@@ -465,6 +500,7 @@ export class PartitionReplica {
   #noteServing(): void {
     if (this.serving || this.raft.role !== 'leader' || this.window.term(this.applied) !== this.raft.term) return
     this.serving = true
+    this.load = new LoadSampler()
     this.forgetLease()
     this.#host.leaseAcquired(this)
   }
@@ -473,7 +509,7 @@ export class PartitionReplica {
     this.forgetLease()
     for (const done of this.#reads.values()) done(undefined)
     this.#reads.clear()
-    this.frozen = false
+    this.frozen = this.#sealing = false
     if (!this.serving) return
     this.serving = false
     this.#host.leaseLost(this)

@@ -28,6 +28,7 @@ export interface Route {
 
 export class Router {
   #routes: Route[] = []
+  readonly #byId = new Map<number, Route>()
   /** Whether one node leads all partitions, as far as is known. */
   oneLeader = true
 
@@ -35,46 +36,53 @@ export class Router {
     return this.#routes
   }
 
+  byId(partition: number): Route | undefined {
+    return this.#byId.get(partition)
+  }
+
   find(key: Uint8Array): Route | undefined {
-    const routes = this.#routes
-    let low = 0
-    let high = routes.length
-    while (low < high) {
-      const mid = (low + high) >> 1
-      if (Buffer.compare(routes[mid].partition.start, key) <= 0) low = mid + 1
-      else high = mid
-    }
-    const route = routes[low - 1]
+    const route = this.#routes[this.#count(key, 0) - 1]
     return route !== undefined && covers(route.partition, key) ? route : undefined
   }
 
   /** The partition of the keys just below one. */
   before(key: Uint8Array): Route | undefined {
-    let found: Route | undefined
-    for (const route of this.#routes) if (Buffer.compare(route.partition.start, key) < 0) found = route
-    return found
+    return this.#routes[this.#count(key, -1) - 1]
+  }
+
+  /** Counts the routes that start below the key, and with `limit` 0 also at it. */
+  #count(key: Uint8Array, limit: 0 | -1): number {
+    const routes = this.#routes
+    let low = 0
+    let high = routes.length
+    while (low < high) {
+      const mid = (low + high) >> 1
+      if (Buffer.compare(routes[mid].partition.start, key) <= limit) low = mid + 1
+      else high = mid
+    }
+    return low
   }
 
   /** Takes news in; false when what is known is newer. */
   learn(route: Route): boolean {
     const { partition } = route
-    const same = this.#routes.find((r) => r.partition.id === partition.id)
+    const same = this.#byId.get(partition.id)
     if (same !== undefined && !newer(route, same)) return false
-    const overlapping = this.#routes.filter((r) => r !== same && overlap(r.partition, partition))
-    if (overlapping.some((r) => r.partition.generation > partition.generation)) return false
-    this.#routes = this.#routes.filter((r) => r !== same && !overlapping.includes(r))
-    this.#routes.push(route)
-    this.#routes.sort((a, b) => Buffer.compare(a.partition.start, b.partition.start))
+    const from = this.#count(partition.start, 0) - (this.find(partition.start) === undefined ? 0 : 1)
+    const to = partition.end === undefined ? this.#routes.length : this.#count(partition.end, -1)
+    const replaced = this.#routes.slice(from, to)
+    if (replaced.some((r) => r.partition.generation > partition.generation)) return false
+    for (const old of replaced) this.#byId.delete(old.partition.id)
+    this.#byId.set(partition.id, route)
+    this.#routes = this.#routes.toSpliced(from, to - from, route)
     this.#compareLeaders()
     return true
   }
 
   /** Notes that a node leads, or that nobody knows who does. */
   setLeader(id: number, leader: number): void {
-    const at = this.#routes.findIndex((r) => r.partition.id === id)
-    if (at < 0 || this.#routes[at].leader === leader) return
-    this.#routes[at] = { ...this.#routes[at], leader }
-    this.#compareLeaders()
+    const known = this.#byId.get(id)
+    if (known !== undefined && known.leader !== leader) this.learn({ ...known, leader })
   }
 
   /** Every read asks; routes change seldom. */
@@ -127,4 +135,15 @@ export function decodeRoute(bytes: Uint8Array): Route {
   const nodes = readNodes(read)
   const learners = readNodes(read)
   return { partition, term, index, leader, nodes, learners, bytes: read.i64(), entries: read.i64() }
+}
+
+/** Decodes a gossiped route. Undefined if it is corrupt. */
+export function readRoute(base64: string): Route | undefined {
+  try {
+    const route = decodeRoute(Buffer.from(base64, 'base64'))
+    const { start, end } = route.partition
+    return start.length >= 4 && (end === undefined || Buffer.compare(start, end) < 0) ? route : undefined
+  } catch {
+    return undefined
+  }
 }

@@ -17,7 +17,7 @@
 import { assert, DbError, END, ROW, WAIT } from '../../base/index.ts'
 import { checksum, serviceSnapshot } from '../../cluster/index.ts'
 import { ByteReader, ByteWriter } from '../../encoding/index.ts'
-import type { EngineCursor } from '../../storage/index.ts'
+import type { EngineCursor, Span } from '../../storage/index.ts'
 import { ColdStoreError } from '../../storage/index.ts'
 import { decodeConfiguration, encodeConfiguration } from '../raft/index.ts'
 import {
@@ -27,10 +27,13 @@ import {
   encodeReplicaState,
   nodeOfReplica,
   type ReplicaState,
+  readMergeState,
   replicaStateKey,
   spanOf,
+  writeMergeState,
 } from './descriptor.ts'
 import type { Host } from './host.ts'
+import { absorbedBy } from './merges.ts'
 import type { PartitionReplica } from './partition-replica.ts'
 
 const openOperation = 1
@@ -89,6 +92,7 @@ export class SnapshotSender {
     encodeDescriptor(out, state.partition)
     out.block(encodeConfiguration(state.configuration))
     out.block(host.machine.exportState(replica))
+    writeMergeState(out, state.merge)
     host.io.log.info('snapshot-sending', { partition, to: from, index: applied })
     return out.copy()
   }
@@ -215,7 +219,7 @@ export class SnapshotReceiver {
     const configuration = decodeConfiguration(head.block())
     const machineState = head.block().slice()
     if (index <= replica.applied) return
-    if (host.overlaps(partition, replica)) {
+    if (host.overlaps(partition, replica, absorbedBy(host, replica, partition))) {
       throw new DbError('object_not_in_prerequisite_state', 'a local replica still overlaps the span')
     }
     const stream = host.newStream()
@@ -226,6 +230,7 @@ export class SnapshotReceiver {
       baseIndex: index,
       baseTerm: term,
       initialized: true,
+      merge: readMergeState(head),
     }
     const writer = engine.versionWriter()
     let installed = false
@@ -263,8 +268,9 @@ export class SnapshotReceiver {
     const { log, engine } = host
     await replica.wholeEntries()
     if (host.io.dead || replica.removed) return
-    if (!replica.raft.acceptsSnapshot(state.baseIndex, state.baseTerm) || host.overlaps(state.partition, replica))
-      return
+    const absorbed = absorbedBy(host, replica, state.partition)
+    if (!replica.raft.acceptsSnapshot(state.baseIndex, state.baseTerm)) return
+    if (host.overlaps(state.partition, replica, absorbed) || absorbed?.installing) return
     replica.installing = true
     // The vote goes with the replica into its new stream, before anything depends on it.
     const old = replica.stream
@@ -272,11 +278,17 @@ export class SnapshotReceiver {
     await new Promise<void>((done) => log.saveHardState(stream, { term, vote, commit: state.baseIndex }, done))
     if (host.io.dead || replica.removed) return
     log.release(stream, state.baseIndex)
-    const former = replicaStateKey(old)
-    const formerEnd = new Uint8Array(former.length + 1)
-    formerEnd.set(former)
-    const excised = [{ start: former, end: formerEnd }, addressedSpan(state.partition), spanOf(state.partition)]
-    await engine.ingest(tables, excised, { stream, index: state.baseIndex })
+    const excised = [recordSpan(old), addressedSpan(state.partition), spanOf(state.partition)]
+    if (absorbed !== undefined) {
+      // It goes in the same manifest edit: until then a restart may still apply the merge from the log.
+      host.detach(absorbed)
+      excised.push(recordSpan(absorbed.stream), addressedSpan(absorbed.partition), spanOf(absorbed.partition))
+    }
+    await engine.ingest(tables, excised, { stream, index: state.baseIndex }).catch((error: unknown) => {
+      if (absorbed !== undefined) host.io.fatal('a snapshot could not replace a merged replica', error)
+      throw error
+    })
+    if (absorbed !== undefined) host.forgetStream(absorbed.stream)
     if (host.io.dead || replica.removed) return
     // What came may have been written by clocks that are ahead of ours.
     host.clock.observe(engine.newestInTables)
@@ -290,6 +302,11 @@ export class SnapshotReceiver {
     host.learnOwn(replica)
     host.io.log.info('snapshot-installed', { partition: state.partition.id, index: state.baseIndex })
   }
+}
+
+function recordSpan(stream: number): Span {
+  const start = replicaStateKey(stream)
+  return { start, end: Uint8Array.of(...start, 0) }
 }
 
 function readEntries(

@@ -7,7 +7,7 @@ import { type TransactionStore, transact } from '../../transaction/index.ts'
 import { Catalog } from '../catalog/catalog.ts'
 import { readCatalogVersions } from '../catalog/catalog-store.ts'
 import type { RelationDescriptor } from '../catalog/descriptors.ts'
-import { sequenceKey } from '../execute/sequences.ts'
+import { highestIdBlock, sequenceKey } from '../execute/sequences.ts'
 import { storageSpan } from '../execute/tables.ts'
 import { firstUnusedOid } from '../session/database/database.ts'
 import { firstUserOid } from '../types/oids.ts'
@@ -44,6 +44,9 @@ async function lastRowId({ engine, visible }: TransactionStore, storage: number)
 export async function reserveRestoredIds(store: TransactionStore, highestStorage: number): Promise<void> {
   const stored = (await readCatalogVersions(store)).entries.map(({ change }) => change)
   let highest = Math.max(highestStorage, await firstUnusedOid(store))
+  await store.scan({ start: sequenceKey(highestIdBlock), end: sequenceKey(highestIdBlock + 1) }, (_key, value) => {
+    highest = Math.max(highest, Number.parseInt(Buffer.from(value).toString(), 10))
+  })
   JSON.stringify(stored, (key, value) => {
     if (/^(oid|storage|versionStorage)$/.test(key) && typeof value === 'number') highest = Math.max(highest, value)
     return value

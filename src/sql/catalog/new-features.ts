@@ -1,5 +1,14 @@
 /** Recognizes descriptors that the previous release would misread, for the version gate. */
-import { type Descriptor, systemSettingsOid } from './descriptors.ts'
+import { type Descriptor, type RelationDescriptor, systemSettingsOid } from './descriptors.ts'
+import { replicationOf } from './table-traits.ts'
+
+export const placementParameters: readonly string[] = ['replicas', 'regions', 'colocate_with', 'sharding']
+
+/** A quorum table's `replicas` belongs to its token ring. */
+export function hasPlacement(table: RelationDescriptor): boolean {
+  const isPlacement = (option: string): boolean => placementParameters.includes(option.split('=')[0])
+  return table.options?.some(isPlacement) === true && replicationOf(table) !== 'quorum'
+}
 
 /** Names the feature of this release that a descriptor uses, if any. */
 export function newFeatureOf(descriptor: Descriptor): string | undefined {
@@ -7,5 +16,6 @@ export function newFeatureOf(descriptor: Descriptor): string | undefined {
   if (descriptor.kind === 'setting' && descriptor.oid === systemSettingsOid) return 'ALTER SYSTEM'
   if (descriptor.kind !== 'relation') return undefined
   if (descriptor.options?.some((option) => option.startsWith('compression='))) return 'the compression parameter'
+  if (hasPlacement(descriptor)) return 'a placement parameter'
   return 'streamName' in descriptor ? 'a stream table' : undefined
 }

@@ -372,6 +372,10 @@ function foundBy({ found: { slab, valueStart, valueEnd } }: Transaction): Stored
   return { value: BigInt(value), called: called === 't' }
 }
 
+/** Counters of `lattice_id()`, kept among the sequences. */
+export const idSalt = 2
+export const highestIdBlock = 3
+
 export function sequenceKey(storage: number): Uint8Array {
   const out = new ByteWriter(8)
   out.u32(sequenceStorage)

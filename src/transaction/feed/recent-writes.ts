@@ -25,6 +25,8 @@ export interface Watcher {
 
 export class RecentWrites {
   maxBytes = 16 * 1024 * 1024
+  /** The newest commit timestamp that has been applied. */
+  newest: Timestamp = 0
   /** Woken by a write to their spans. */
   readonly watchers = new Set<Watcher>()
   /** Invariant: the buffer holds every applied write above this timestamp. */
@@ -56,6 +58,7 @@ export class RecentWrites {
 
   record(set: Uint8Array, timestamp: Timestamp): void {
     const entries = this.#entries
+    if (timestamp > this.newest) this.newest = timestamp
     if (entries === undefined) return this.missed(timestamp)
     const highest = Math.max(timestamp, entries.at(-1)?.highest ?? 0)
     entries.push({ set: copyOf(set, 0, set.length), timestamp, highest })

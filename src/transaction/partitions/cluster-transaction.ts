@@ -110,8 +110,11 @@ export class ClusterTransaction extends TransactionState<ClusterStore> implement
   boundStaleness(sinceMicros: number, floor: Timestamp, spans: readonly Span[]): void {
     const { store, current } = this
     if (current.chosenBy !== 0 || !this.overlay.empty || this.lockCount > 0) return
+    const { followers } = store.leaseholder
+    const routes = store.routesOver(spans)
+    if (!followers.knowsClocks(routes)) return
     current.stale = this.#hasReadStale = true
-    current.choose(store.leaseholder.followers.snapshotFor(store.routesOver(spans), sinceMicros, floor), store.nodeId)
+    current.choose(followers.snapshotFor(routes, sinceMicros, floor), store.nodeId)
   }
 
   require(key: Uint8Array, at: Timestamp): void {

@@ -14,8 +14,9 @@
  *
  * Not here: applying (machine.ts).
  */
-import type { Timestamp } from '../../base/index.ts'
-import { ByteReader, ByteWriter, stampSet } from '../../encoding/index.ts'
+import { assert, type Timestamp } from '../../base/index.ts'
+import { ByteReader, ByteWriter, stampSet, WriteSetReader } from '../../encoding/index.ts'
+import { keyText } from '../buffer/key-text.ts'
 
 export const kindWrite = 16
 export const kindPrepare = 17
@@ -151,4 +152,22 @@ export function decodeAnchor(payload: Uint8Array): AnchorEntry {
   const generation = read.u32()
   const transaction = read.i64()
   return { generation, transaction, anchor: read.block() }
+}
+
+/** The keys of the write set that starts at an offset. */
+export function keysOf(bytes: Uint8Array, at: number): { keys: string[]; first: Uint8Array; last: Uint8Array } {
+  const set = bytes.subarray(at)
+  const read = new WriteSetReader(set)
+  const keys: string[] = []
+  let first: Uint8Array | undefined
+  let lastStart = 0
+  let lastEnd = 0
+  while (read.next()) {
+    first ??= set.subarray(read.keyStart, read.keyEnd)
+    lastStart = read.keyStart
+    lastEnd = read.keyEnd
+    keys.push(keyText(set, read.keyStart, read.keyEnd))
+  }
+  assert(first !== undefined, 'a transaction that commits has written')
+  return { keys, first, last: set.subarray(lastStart, lastEnd) }
 }

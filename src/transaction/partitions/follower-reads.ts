@@ -62,6 +62,21 @@ export class FollowerReads {
     return Math.max(oldest, this.#host.io.clock.wallMicros() - fallbackMicros)
   }
 
+  /**
+   * Whether the clocks of the partitions' leaders are known, which the staleness bound needs. If not, they soon will be.
+   * A leader that is down acknowledges nothing.
+   */
+  knowsClocks(routes: Iterable<Route>): boolean {
+    const { liveness, heartbeats } = this.#host
+    let known = true
+    for (const { leader } of routes) {
+      if (leader === 0) continue
+      heartbeats.monitor(leader)
+      if (!liveness.responded(leader) && liveness.hears(leader)) known = false
+    }
+    return known
+  }
+
   #readableAt({ partition }: Route): Timestamp {
     const host = this.#host
     const here = host.closedHere(partition.id)
@@ -77,10 +92,11 @@ export class FollowerReads {
     const host = this.#host
     const route = host.router.find(key)
     if (route === undefined) return []
-    const { nodes, leader } = route
+    const { leader } = route
+    const nodes = [...route.nodes, ...route.learners]
     const all = nodes.includes(leader) || leader === 0 ? nodes : [...nodes, leader]
     const far = (node: number) =>
-      (host.liveness.supportedBy(node) ? 0 : 1e9) + (this.#distance(node) ?? (node === leader ? 0 : 1e6))
+      (host.liveness.hears(node) ? 0 : 1e9) + (this.#distance(node) ?? (node === leader ? 0 : 1e6))
     return all.filter((node) => node !== host.nodeId).sort((a, b) => far(a) - far(b))
   }
 

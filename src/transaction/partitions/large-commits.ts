@@ -99,7 +99,8 @@ export class LargeCommits {
       const replica = this.#at.serving(chunk.first, 0)
       // What has begun is let in: a cut waits for its end.
       if (replica.frozen && !machine.state(replica).chunks.has(chunk.transaction)) throw new Misrouted(undefined)
-      if (!covers(replica.partition, chunk.low) || !covers(replica.partition, chunk.high))
+      const isSecond = machine.state(replica).hasOtherShare(chunk.transaction, chunk.first)
+      if (isSecond || !covers(replica.partition, chunk.low) || !covers(replica.partition, chunk.high))
         throw new Regroup(host.routeOf(replica))
       if (engine.stalled) {
         await engine.unstalled()
@@ -116,6 +117,8 @@ export class LargeCommits {
       stampSet(new DataView(entry.buffer), entry.length - chunk.writes.length, timestamp)
       const applied = await this.#at.propose(replica, entry, chunk.transaction, timestamp, [])
       if (applied === 'stale') continue
+      if (applied === 0 && !replica.removed && machine.state(replica).hasOtherShare(chunk.transaction, chunk.first))
+        continue
       if (applied === 0) throw aborted('recovery intervened before its write set was fully staged')
       return applied
     }

@@ -10,7 +10,6 @@
  * Not here: gateways (cluster-transaction.ts), applying (machine.ts), remote owners' lives (cluster-store.ts).
  */
 import {
-  assert,
   DbError,
   END,
   type HybridClock,
@@ -20,7 +19,7 @@ import {
   type Timestamp,
   WAIT,
 } from '../../base/index.ts'
-import { copyOf, stampSet, WriteSetReader } from '../../encoding/index.ts'
+import { copyOf, stampSet } from '../../encoding/index.ts'
 import {
   covers,
   coversSpan,
@@ -42,6 +41,7 @@ import {
   encodePrepare,
   encodeRecord,
   encodeResolve,
+  keysOf,
   kindFence,
   kindForget,
   stampWrite,
@@ -90,6 +90,8 @@ export class Leaseholder implements MachineEvents {
   readonly followers: FollowerReads
   /** Leases that ended other than by a transfer. */
   leasesLost = 0
+  /** The gateway of the request that is starting in this step. */
+  origin: number
   readonly fences = new FenceCache()
   /** Writes that came in chunks, on their way to their commit. */
   readonly large: LargeCommits
@@ -114,6 +116,7 @@ export class Leaseholder implements MachineEvents {
     distance: (node: number) => number | undefined,
   ) {
     this.host = host
+    this.origin = host.nodeId
     this.engine = host.engine
     this.clock = host.clock
     this.machine = machine
@@ -250,7 +253,9 @@ export class Leaseholder implements MachineEvents {
 
   /** Returns undefined if this node does not hold the lease, or the read would have to wait. */
   readNow(request: ReadRequest): ReadAnswer | undefined {
-    if (this.serves(request.key, request.at) === undefined) return undefined
+    const replica = this.serves(request.key, request.at)
+    if (replica === undefined) return undefined
+    replica.load.note(this.origin, request.key)
     const result = this.#tryRead(request, this.#found)
     return 'ready' in result ? undefined : result
   }
@@ -287,6 +292,7 @@ export class Leaseholder implements MachineEvents {
       const replica = this.serving(edge, request.at)
       this.requireKept(request.at)
       const part = intersect(span, replica.partition)
+      replica.load.note(this.origin, part.start)
       const at = this.chosen(request.at)
       const to = this.#uncertainTo(request, at)
       const blocking = this.blockingSpan(part, at, 0)
@@ -318,6 +324,7 @@ export class Leaseholder implements MachineEvents {
     if (replica === undefined) return undefined
     this.requireKept(at)
     const part = intersect(span, replica.partition)
+    replica.load.note(this.origin, part.start)
     return { span: part, rest: rest(span, reverse, part, undefined) }
   }
 
@@ -407,7 +414,8 @@ export class Leaseholder implements MachineEvents {
   async commit(request: CommitRequest): Promise<Timestamp> {
     const { payload, transaction } = request
     if (isPointer(payload, writeHeader)) return await this.large.commit(request)
-    const { keys, first } = keysOf(payload, writeHeader)
+    const { keys, first, last } = keysOf(payload, writeHeader)
+    this.host.replicaFor(first)?.load.note(this.origin, first, last)
     const owner = this.locks.of(request.owner)
     for (;;) {
       const replica = this.#writable(first, keys)
@@ -479,11 +487,13 @@ export class Leaseholder implements MachineEvents {
   async #prepare(request: PrepareRequest, turn: { readonly givenUp: boolean }): Promise<Timestamp> {
     const { transaction, writes } = request
     if (isPointer(writes, 0)) return await this.large.prepare(request, turn)
-    const { keys, first } = keysOf(writes, 0)
+    const { keys, first, last } = keysOf(writes, 0)
+    this.host.replicaFor(first)?.load.note(this.origin, first, last)
     for (;;) {
       // Prepared now it would stand in the way of its own next attempt, until somebody asks what became of it.
       if (turn.givenUp) throw aborted('recovery intervened before it was prepared')
       const replica = this.#writable(first, keys)
+      if (this.machine.state(replica).hasOtherShare(transaction, first)) throw new Regroup(this.host.routeOf(replica))
       this.inside(replica, request.checks)
       if (this.engine.stalled) {
         await this.engine.unstalled()
@@ -507,6 +517,7 @@ export class Leaseholder implements MachineEvents {
       })
       const applied = await this.propose(replica, entry, transaction, timestamp, keys)
       if (applied === 'stale') continue
+      if (applied === 0 && !replica.removed && this.machine.state(replica).hasOtherShare(transaction, first)) continue
       if (applied === 0) throw aborted('recovery intervened before all partitions had prepared it')
       return timestamp
     }
@@ -613,7 +624,7 @@ export class Leaseholder implements MachineEvents {
       if (log.full) throw new Misrouted(undefined)
       return
     }
-    if (!log.full && !replica.hasMajority) return
+    if (!this.host.full && !replica.hasMajority) return
     if (!log.spent && !needsRoom(set)) return
     const full = replica.voterNodes().filter((node) => !liveness.hasRoom(node))
     throw new DbError('disk_full', 'too few replicas have free disk space to accept writes', {
@@ -740,19 +751,6 @@ export class Leaseholder implements MachineEvents {
     }
     return undefined
   }
-}
-
-function keysOf(bytes: Uint8Array, at: number): { keys: string[]; first: Uint8Array } {
-  const set = bytes.subarray(at)
-  const read = new WriteSetReader(set)
-  const keys: string[] = []
-  let first: Uint8Array | undefined
-  while (read.next()) {
-    first ??= set.subarray(read.keyStart, read.keyEnd)
-    keys.push(keyText(set, read.keyStart, read.keyEnd))
-  }
-  assert(first !== undefined, 'a transaction that commits has written')
-  return { keys, first }
 }
 
 function notGranted(node: number): LockAnswer {

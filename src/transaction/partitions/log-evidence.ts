@@ -1,7 +1,7 @@
 /** Reads from a replica's log and state which distributed transactions it took part in, for recovery after quorum loss. */
 import type { Timestamp } from '../../base/index.ts'
 import { WriteSetReader } from '../../encoding/index.ts'
-import type { PartitionReplica } from '../../replication/index.ts'
+import { mergeCommitOf, type PartitionReplica } from '../../replication/index.ts'
 import type { CommitLog } from '../../storage/index.ts'
 import {
   decodePrepare,
@@ -19,6 +19,8 @@ export interface LogEvidence {
   /** Of the first and last write or prepare in the log, which has them in timestamp order. 0 if it has none. */
   first: Timestamp
   last: Timestamp
+  /** The partition absorbed another, whose log is gone. `first` is then the time of the merge. */
+  merged: boolean
   /** The anchor key of each transaction that was prepared here. */
   readonly anchors: Map<number, Uint8Array>
   readonly commits: Map<number, Timestamp>
@@ -31,7 +33,14 @@ export async function readLogEvidence(
   { stream }: PartitionReplica,
   state: PartitionState,
 ): Promise<LogEvidence> {
-  const evidence: LogEvidence = { first: 0, last: 0, anchors: new Map(), commits: new Map(), records: new Map() }
+  const evidence: LogEvidence = {
+    first: 0,
+    last: 0,
+    merged: false,
+    anchors: new Map(),
+    commits: new Map(),
+    records: new Map(),
+  }
   const noteWrites = (set: Uint8Array): void => {
     const { timestamp } = new WriteSetReader(set)
     evidence.first ||= timestamp
@@ -46,7 +55,11 @@ export async function readLogEvidence(
   const [from, to] = [Math.max(1, log.firstIndex(stream)), log.lastIndex(stream)]
   if (from <= to)
     await log.read(stream, from, to, ({ payload }) => {
-      if (payload[0] === kindWrite) noteWrites(payload.subarray(writeHeader))
+      const merge = mergeCommitOf(payload)
+      if (merge !== undefined) {
+        evidence.merged = true
+        evidence.first = evidence.last = merge.timestamp
+      } else if (payload[0] === kindWrite) noteWrites(payload.subarray(writeHeader))
       else if (payload[0] === kindRecord) noteRecord(decodeRecord(new Uint8Array(payload)))
       else if (payload[0] === kindPrepare) {
         const { transaction, anchor, writes } = decodePrepare(payload)

@@ -25,8 +25,10 @@ import type { Io } from '../../io/index.ts'
 import {
   addressedSpan,
   covers,
+  entryData,
   firstMachineKind,
   kindSplit,
+  mergeCommitOf,
   type PartitionMachine,
   type PartitionReplica,
   type Parts,
@@ -58,6 +60,9 @@ import { PreparedKeys } from './prepared-keys.ts'
 const slicedBytes = 128 * 1024
 /** Uncommitted chunks that a node keeps in memory besides storing them. */
 const maxKeptBytes = 192 * 1024 * 1024
+
+/** The outcomes that a merge carries over. Gateways ask for an outcome within seconds. */
+const mergedOutcomes = 2_000
 
 /** What an entry came to. A timestamp, 0 for an aborted transaction, or that it was made for another generation. */
 export type Applied = Timestamp | 'stale'
@@ -162,6 +167,8 @@ export class TransactionMachine implements PartitionMachine {
     const prepared = new Set<number>()
     for (let index = first; index <= last; index++) {
       const entry = window.entry(index)
+      const merged = entry?.kind === entryData ? mergeCommitOf(entry.payload) : undefined
+      if (merged !== undefined) state.absorb(merged.outcomes, index)
       if (entry === undefined || entry.transactionId === 0 || entry.payload.length === 0) continue
       const { payload, transactionId } = entry
       if (payload[0] < firstMachineKind || generationOf(payload) !== generations[index - first]) continue
@@ -386,8 +393,9 @@ export class TransactionMachine implements PartitionMachine {
     const fields = payload.subarray(chunkHeader)
     const { transaction, number, first, writes } = readChunk(new ByteReader(fields))
     const timestamp = setTimestamp(writes)
-    const twice = state.chunks.get(transaction)?.parts.has(number) === true
-    if (twice || state.outcome(transaction) !== undefined) {
+    const foreign = state.hasOtherShare(transaction, first)
+    const twice = !foreign && state.chunks.get(transaction)?.parts.has(number) === true
+    if (foreign || twice || state.outcome(transaction) !== undefined) {
       this.#engine.apply(this.#empty, replica.stream, index)
       return twice ? timestamp : 0
     }
@@ -420,7 +428,7 @@ export class TransactionMachine implements PartitionMachine {
   #applyPrepare(replica: PartitionReplica, payload: Uint8Array, index: number): Applied {
     const state = this.state(replica)
     const e = decodePrepare(payload)
-    if (state.outcome(e.transaction) !== undefined) {
+    if (state.outcome(e.transaction) !== undefined || state.hasOtherShare(e.transaction, firstKeyOf(e.writes))) {
       this.#engine.apply(this.#empty, replica.stream, index)
       return 0
     }
@@ -551,6 +559,17 @@ export class TransactionMachine implements PartitionMachine {
     this.events.split(left, right)
   }
 
+  exportOutcomes(replica: PartitionReplica): Uint8Array {
+    return this.state(replica).exportRecent(mergedOutcomes)
+  }
+
+  merge(left: PartitionReplica, right: PartitionReplica, outcomes: Uint8Array): void {
+    const [into, from] = [this.state(left), this.state(right)]
+    assert(from.prepared.size + from.chunks.size === 0, 'a partition with unfinished transactions is not merged')
+    for (const [transaction, record] of from.records) into.records.set(transaction, record)
+    into.absorb(outcomes, left.applied + 1)
+  }
+
   exportState(replica: PartitionReplica): Uint8Array {
     const out = new ByteWriter()
     out.raw(this.state(replica).exportRecent())
@@ -582,13 +601,15 @@ export class TransactionMachine implements PartitionMachine {
   }
 }
 
-/** The partition's generation when each entry of its log was applied: cuts that took effect raise it by one. */
+/** The partition's generation when each entry of its log was applied: splits that took effect and merges raise it. */
 function generationsOf(replica: PartitionReplica, first: number, last: number): Uint32Array {
   const out = new Uint32Array(Math.max(0, last - first + 1))
   let { generation } = replica.partition
   for (let index = last; index >= first; index--) {
-    const payload = replica.window.entry(index)?.payload
-    if (payload !== undefined && payload[0] === kindSplit && generationOf(payload) === generation - 1) generation--
+    const entry = replica.window.entry(index)
+    const payload = entry?.kind === entryData ? entry.payload : undefined
+    if (payload?.[0] === kindSplit && generationOf(payload) === generation - 1) generation--
+    else if (payload !== undefined && mergeCommitOf(payload) !== undefined) generation = generationOf(payload)
     out[index - first] = generation
   }
   return out
@@ -608,6 +629,13 @@ function decisionOf(payload: Uint8Array, prepared: boolean): Timestamp | undefin
     default:
       return undefined
   }
+}
+
+function firstKeyOf(writes: Uint8Array): Uint8Array {
+  if (isPointer(writes, 0)) return decodePointer(writes).first
+  const read = new WriteSetReader(writes)
+  read.next()
+  return writes.subarray(read.keyStart, read.keyEnd)
 }
 
 function generationOf(payload: Uint8Array): number {

@@ -102,11 +102,12 @@ export class PartitionState {
     return this.records.get(transaction)?.timestamp ?? this.#recent.get(transaction)?.timestamp
   }
 
-  /** Outcomes and their indexes for a snapshot, or for the right side of a split. */
-  exportRecent(): Uint8Array {
-    const out = new ByteWriter(this.#recent.size * 24 + 4)
-    out.u32(this.#recent.size)
-    for (const [transaction, { timestamp, index }] of this.#recent) {
+  /** Outcomes and their indexes for a snapshot, or for the left side of a merge. */
+  exportRecent(limit: number = this.#recent.size): Uint8Array {
+    const newest = [...this.#recent].slice(-limit)
+    const out = new ByteWriter(newest.length * 24 + 4)
+    out.u32(newest.length)
+    for (const [transaction, { timestamp, index }] of newest) {
       out.i64(transaction)
       out.i64(timestamp)
       out.i64(index)
@@ -124,6 +125,20 @@ export class PartitionState {
       this.#recent.set(transaction, { timestamp, index: read.i64() })
     }
     return read
+  }
+
+  /** Adds the outcomes of a merged partition, as if the entry `index` of ours had decided them. */
+  absorb(outcomes: Uint8Array, index: number): void {
+    const other = new PartitionState()
+    other.importRecent(outcomes)
+    for (const [transaction, { timestamp }] of other.#recent)
+      if (!this.#recent.has(transaction)) this.note(transaction, timestamp, index)
+  }
+
+  /** Whether it holds another share of the transaction: a gateway that missed a merge sends one for each former side. */
+  hasOtherShare(transaction: number, first: Uint8Array): boolean {
+    const held = this.prepared.get(transaction)?.firstKey ?? this.chunks.get(transaction)?.first
+    return held !== undefined && Buffer.compare(held, first) !== 0
   }
 
   /** What another partition's state knows of outcomes, as if the entry `index` of ours had said so. */

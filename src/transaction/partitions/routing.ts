@@ -137,6 +137,8 @@ interface Wait {
   readonly node: number
   /** It was heard when it was asked. */
   readonly heard: boolean
+  /** When it was asked. Monotonic microseconds. */
+  readonly sinceMicros: number
   /** Who was known to lead when it was asked. */
   readonly leader: number
   /** Until when it is waited for if that one still leads. Monotonic microseconds. */
@@ -156,7 +158,7 @@ export class Routing {
     this.#host = host
     this.#transport = host.transport
     this.#leaseholder = leaseholder
-    host.transport.onRequest(serviceTransaction, (_from, body) => this.#answer(body))
+    host.transport.onRequest(serviceTransaction, (from, body) => this.#answer(from, body))
   }
 
   /**
@@ -205,7 +207,15 @@ export class Routing {
       // What must not be repeated is waited for as long as its answer may come.
       const guessUntil = repeatable ? this.#host.now() + guessMs * 1000 : Number.POSITIVE_INFINITY
       const heard = this.#host.liveness.hears(node)
-      const wait: Wait = { key, node, heard, leader: this.leaderOf(key), guessUntil, fail }
+      const wait: Wait = {
+        key,
+        node,
+        heard,
+        sinceMicros: this.#host.now(),
+        leader: this.leaderOf(key),
+        guessUntil,
+        fail,
+      }
       this.#waits.add(wait)
       this.#watch()
       answer.then(done, fail).finally(() => this.#waits.delete(wait))
@@ -219,7 +229,8 @@ export class Routing {
     io.tasks.after(watchMs, () => {
       this.#watching = false
       if (io.dead || this.#waits.size === 0) return
-      for (const { key, node, heard, leader, guessUntil, fail } of this.#waits) {
+      for (const { key, node, heard, sinceMicros, leader, guessUntil, fail } of this.#waits) {
+        if (this.#host.now() - sinceMicros >= watchMs * 1000) this.#host.heartbeats.monitor(node)
         if (heard && !this.#host.liveness.hears(node)) {
           fail(new RemoteFailure('connection_failure', `node ${node} is unreachable`, true))
           continue
@@ -325,13 +336,13 @@ export class Routing {
     throw new Misrouted(read.done ? undefined : decodeRoute(read.block()))
   }
 
-  async #answer(body: Uint8Array): Promise<Uint8Array> {
+  async #answer(from: number, body: Uint8Array): Promise<Uint8Array> {
     const read = new ByteReader(body)
     const op = operations.get(read.u8())
     if (op === undefined) throw new DbError('protocol_violation', 'unknown peer request')
     const out = new ByteWriter(128)
     try {
-      const answer = await op.run(this.#leaseholder, op.request.read(read))
+      const answer = await this.#runFor(from, op, op.request.read(read))
       out.u8(0)
       op.answer.write(out, answer)
     } catch (error) {
@@ -341,6 +352,15 @@ export class Routing {
       if (error.route !== undefined) out.block(encodeRoute(error.route))
     }
     return out.take()
+  }
+
+  #runFor<Q, A>(gateway: number, op: Operation<Q, A>, request: Q): A | Promise<A> {
+    this.#leaseholder.origin = gateway
+    try {
+      return op.run(this.#leaseholder, request)
+    } finally {
+      this.#leaseholder.origin = this.#host.nodeId
+    }
   }
 
   /** Tells nodes to release locks; nobody waits for it. */

@@ -99,6 +99,7 @@ export class Snapshot {
     const { leaseholder, engine } = transaction.store
     this.chooseHere()
     leaseholder.requireKept(this.at)
+    if (!this.stale) leaseholder.host.replicaFor(key)?.load.note(leaseholder.origin, key)
     const blocking = leaseholder.busy ? leaseholder.blocking(transaction.text(key), this.at, 0) : undefined
     if (blocking !== undefined) return transaction.waitFor(blocking)
     const step = engine.get(key, this.#localLimit(), transaction.found)

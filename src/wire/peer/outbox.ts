@@ -127,12 +127,17 @@ export class Outbox {
     return this.#queuedBytes > maxQueuedBytes
   }
 
+  /** Set by each message and request. The connection clears it when the peer shows a sign of life. */
+  unanswered = false
+
   message(channel: number, payload: Uint8Array): void {
+    this.unanswered = true
     this.#messageId = (this.#messageId + 1) >>> 0
     this.#add({ kind: kindMessage, service: channel, id: this.#messageId, payload, departure: undefined })
   }
 
   request(service: number, id: number, payload: Uint8Array, departure: Departure): void {
+    this.unanswered = true
     this.#add({ kind: kindRequest, service, id, payload, departure })
   }
 

@@ -91,9 +91,12 @@ export class PeerConnection implements FrameSink {
     if (!this.#closed) this.outbox.failure(id, encodeFailure(error))
   }
 
-  /** Called at even intervals; asks for a sign of life, and gives the connection up after some without any. */
-  probe(): void {
-    if (this.#heard) {
+  /**
+   * Called at even intervals; asks for a sign of life, and gives the connection up after some without any. An unused
+   * connection is left alone, or idle traffic would grow with the cluster.
+   */
+  probe(awaitsResponse: boolean): void {
+    if (this.#heard || !(awaitsResponse || this.outbox.unanswered)) {
       this.#heard = false
       this.#silent = 0
       return
@@ -112,6 +115,7 @@ export class PeerConnection implements FrameSink {
   #data(chunk: Uint8Array): void {
     if (this.#closed) return
     this.#heard = true
+    this.outbox.unanswered = false
     try {
       this.#reader.push(chunk)
     } catch (error) {

@@ -73,6 +73,10 @@ export class PeerLink {
     return this.#dialling !== 0
   }
 
+  probe(): void {
+    this.#connection?.probe(this.#pending.size > 0)
+  }
+
   setAddress(host: string, port: number): void {
     if (host === this.#host && port === this.#port) return
     this.#host = host

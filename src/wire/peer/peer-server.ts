@@ -236,7 +236,7 @@ export class PeerTransport implements Transport {
 
   #probeLater(): void {
     this.#probe = this.#io.tasks.after(probeMs, () => {
-      for (const link of this.#links.values()) link.connection?.probe()
+      for (const link of this.#links.values()) link.probe()
       this.#probeLater()
     })
   }

@@ -62,6 +62,7 @@ export function draw(random: SimRandom, wishes: Wishes): Plan {
     replicas: count === 5 && random.chance(0.4) ? 5 : 3,
     zones: random.pick([0, 0, 2, 3]),
     splitBytes,
+    meshNodes: random.fork('mesh').chance(0.4) && free(wishes) ? 0 : undefined,
     delayMicros: wishes.delayMicros ?? drawnDelay,
     ...sizes(random, wishes, bulkBytes),
   }
@@ -83,8 +84,10 @@ export function draw(random: SimRandom, wishes: Wishes): Plan {
   const some = workloadNames.filter((name) => (apart[name] ?? random).chance(0.6))
   const workloads = wishes.workloads ?? (some.length > 1 ? some : [...some, 'lists', 'bank'])
   const clocks = random.fork('clocks')
+  const pool = random.fork('pool faults')
+  const sources: Partial<Record<FaultName, SimRandom>> = { wrongClock: clocks, link: pool, merge: pool, reclaim: pool }
   const drawn = faultNames.filter((name) =>
-    isCompound(name) ? more.chance(0.2) : (name === 'wrongClock' ? clocks : random).chance(0.5),
+    isCompound(name) ? more.chance(0.2) : (sources[name] ?? random).chance(0.5),
   )
   const faults = wishes.faults ?? (drawn.length > 2 ? drawn : ([...drawn, 'crash', 'cut', 'pause'] as const))
   const clients = wishes.clients ?? 4 + random.below(8)

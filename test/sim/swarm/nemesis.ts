@@ -31,8 +31,9 @@ const machineFaults = [
   'failSync',
   'fillDisk',
   'wrongClock',
+  'link',
 ] as const
-const structuralFaults = ['transfer', 'split', 'move', 'replace'] as const
+const structuralFaults = ['transfer', 'split', 'move', 'replace', 'merge', 'reclaim'] as const
 /** Of the first lane, seldom: each makes a sequence that random ones hardly ever hit (compound-faults.ts). */
 const compoundFaults = ['coma', 'relapse', 'amnesia', 'handover', 'brownout', 'heir', 'exile'] as const
 
@@ -157,6 +158,20 @@ export class Nemesis {
     const heal = this.#nodes.world.internet.block(from.host, to.host)
     await this.#while(200, 3_000)
     heal()
+    return true
+  }
+
+  /** Two nodes lose their direct link, so their requests need a relay, which may lose its own in turn. */
+  async link(): Promise<boolean> {
+    const { internet } = this.#nodes.world
+    const [a, b, relay] = [this.#any(), this.#any(), this.#any()]
+    if (a === b) return false
+    internet.cut(a.host, b.host)
+    await this.#while(800, 2_000)
+    if (relay !== a && relay !== b) this.#nodes.crash(relay, false)
+    await this.#while(100, 1_000)
+    internet.heal()
+    await this.#nodes.restart(relay)
     return true
   }
 
@@ -306,6 +321,42 @@ export class Nemesis {
     return await this.#change(node, () => changesOf(node).run({ kind: 'split', partition: partition.id, key: text }))
   }
 
+  /** Two neighbours merge, after a lease transfer if that is all they need. Often a node fails in the middle. */
+  async merge(): Promise<boolean> {
+    const found = this.#leading(({ partition }) => partition.end !== undefined)
+    const end = found?.[1].partition.end
+    if (found === undefined || end === undefined) return false
+    const [node, { partition }] = found
+    const right = node.opened!.opened.host.replicaFor(end)
+    if (right === undefined) return false
+    const { id } = right.partition
+    const transfer = { kind: 'transfer', partition: id, to: node.id } as const
+    if (!right.serving && right.leaderNode !== 0)
+      await this.#change(node, () => changesOf(node).ask(right.leaderNode, transfer))
+    await this.#while(5, 60)
+    if (node.io.dead || node.io.paused) return false
+    const merged = this.#change(node, () => changesOf(node).run({ kind: 'merge', partition: partition.id, right: id }))
+    if (this.#faults.includes('crash') && this.#random.chance(0.3)) {
+      await this.#while(0, 40)
+      await this.crash()
+    }
+    return await merged
+  }
+
+  /** A node takes the reserve of another, which may be running, and some node moves identifiers between its own two. */
+  async reclaim(): Promise<boolean> {
+    const alive = this.#nodes.alive().filter(({ io }) => !io.paused)
+    if (alive.length < 2) return false
+    const [taker, giver] = [this.#random.pick(alive), this.#random.pick(alive)]
+    const { supply, identifiers } = taker.opened!.opened
+    const other = this.#any()
+    if (other !== taker) await this.#change(taker, () => supply.reclaim(other.id))
+    return await this.#change(taker, async () => {
+      const range = await Promise.race([giver.opened!.opened.supply.grant(), giver.died])
+      await identifiers.add(range)
+    })
+  }
+
   async move(): Promise<boolean> {
     const found = this.#leading()
     if (found === undefined) return false
@@ -359,11 +410,11 @@ export class Nemesis {
   }
 
   /** A replica that serves, of any node. */
-  #leading(): [SimNode, PartitionReplica] | undefined {
+  #leading(qualifies = (_: PartitionReplica) => true): [SimNode, PartitionReplica] | undefined {
     const all = this.#nodes
       .alive()
       .flatMap((node) => replicasOf(node).map((replica): [SimNode, PartitionReplica] => [node, replica]))
-      .filter(([node, replica]) => replica.serving && !node.io.paused)
+      .filter(([node, replica]) => replica.serving && !node.io.paused && qualifies(replica))
     return all.length === 0 ? undefined : this.#random.pick(all)
   }
 

@@ -54,6 +54,8 @@ export interface NodeOptions {
   /** Transactions that write more go in chunks. */
   readonly largeBytes?: number
   readonly replicas?: number
+  /** 0 makes even a small cluster send heartbeats only where needed. */
+  readonly meshNodes?: number
   /** Localities of nodes in turn. */
   readonly zones?: number
   readonly delayMicros?: readonly [low: number, high: number]
@@ -158,6 +160,7 @@ export class SimNodes {
         insecure: true,
         cacheBytes,
         replicas: this.options.replicas,
+        meshNodes: this.options.meshNodes,
         splitBytes: this.options.splitBytes,
         segmentBytes: this.options.segmentBytes,
         memtableBytes: this.options.memtableBytes,

@@ -6,16 +6,21 @@
  *   leader completeness   whoever holds a lease has applied all that earlier leaders have answered for
  *   votes                 a replica that has told others of its vote knows it, and its term, also in a later life, and gives
  *                         no other in that term
+ *   identifiers           no node owns or issues one that another owns, or that was ever issued
+ *   key ownership         no two partitions hold a lease on one key at one instant
+ *   relays                a request that must not be repeated is served at most once
  *   prepares              lie in the partition that keeps them: nobody would resolve them in another
  *   clocks                a wall clock beyond the bound advances no hybrid clock, and its node holds no lease
  *   state machine safety  whoever applies the entry at an index applies the same entry
  *
- * The first six are sampled between events, the last sees every entry.
+ * Most are sampled between events. Those on identifiers, relays and entries see every occurrence.
  *
  * Not here: what must hold once all is calm (audit.ts).
  */
 import { crc32 } from 'node:zlib'
+import { IdentifierAllocator, Identifiers, Relay, serviceTransaction } from '../../../src/cluster/index.ts'
 import { covers, Host, type PartitionReplica } from '../../../src/replication/index.ts'
+import { overlap } from '../../../src/replication/partitions/router.ts'
 import { messageVote, messageVoteReply } from '../../../src/replication/raft/index.ts'
 import { TransactionMachine } from '../../../src/transaction/index.ts'
 import type { Violation } from '../history.ts'
@@ -66,13 +71,76 @@ export class Watch {
       if (message.type === messageVoteReply && !message.pre && message.granted) voted(replica, message.term, message.to)
       sendRaft.call(this, replica, message)
     }
+    const restore = [this.#watchIdentifiers(), this.#watchRelays()]
     return {
       [Symbol.dispose]() {
+        for (const one of restore) one()
         Host.prototype.sendRaft = sendRaft
         TransactionMachine.prototype.apply = apply
         TransactionMachine.prototype.applySlices = applySlices
       },
     }
+  }
+
+  /** Sees each block that a node issues from. */
+  #watchIdentifiers(): () => void {
+    const { next } = IdentifierAllocator.prototype
+    const { add } = Identifiers.prototype
+    const issued = new Set<number>()
+    const say = (message: string) => this.#say('identifier-twice', message)
+    IdentifierAllocator.prototype.next = function (keep) {
+      const id = next.call(this, keep)
+      if (id !== undefined && issued.has(id)) say(`identifier ${id} was issued twice`)
+      if (id !== undefined) issued.add(id)
+      return id
+    }
+    const owners = () => this.#nodes.alive().flatMap(({ opened }) => opened!.opened.identifiers.ranges)
+    Identifiers.prototype.add = function (range) {
+      const ranges = [...this.ranges, range].sort((a, b) => a.first - b.first)
+      const working = owners().sort((a, b) => a.first - b.first)
+      for (const list of [ranges, working])
+        if (list.some(({ first }, i) => i > 0 && first < list[i - 1].end)) say('two ranges of identifiers overlap')
+      add.call(this, range)
+    }
+    return () => {
+      IdentifierAllocator.prototype.next = next
+      Identifiers.prototype.add = add
+    }
+  }
+
+  /** A relay may report a request as unseen only if its target never serves it. */
+  #watchRelays(): () => void {
+    const { request, onRequest } = Relay.prototype
+    const served = new Set<string>()
+    const unseen = new Set<string>()
+    // Commits and prepares carry their transaction id, so each one's bytes are unique.
+    const nameOf = (to: number, service: number, body: Uint8Array) =>
+      service === serviceTransaction && (body[0] === 4 || body[0] === 5)
+        ? `${to} ${crc32(body)} ${body.length}`
+        : undefined
+    const say = () => this.#say('relay-repeats', 'a request that its target served was reported as unseen')
+    Relay.prototype.onRequest = function (service, handler) {
+      onRequest.call(this, service, (from, body) => {
+        const name = nameOf(this.self, service, body)
+        if (name !== undefined && unseen.has(name)) say()
+        if (name !== undefined) served.add(name)
+        return handler(from, body)
+      })
+    }
+    Relay.prototype.request = function (to, service, body, timeoutMs) {
+      const name = nameOf(to, service, body)
+      const response = request.call(this, to, service, body, timeoutMs)
+      if (name === undefined) return response
+      served.delete(name)
+      unseen.delete(name)
+      response.catch((error) => {
+        if (error.sent !== false) return
+        if (served.has(name)) say()
+        unseen.add(name)
+      })
+      return response
+    }
+    return () => Object.assign(Relay.prototype, { request, onRequest })
   }
 
   #note(partition: number, index: number, checksum: number): void {
@@ -88,6 +156,7 @@ export class Watch {
   tick(): void {
     if (++this.#events % sampleEvery !== 0) return
     const holders = new Map<number, number>()
+    const leased: PartitionReplica[] = []
     for (const node of this.#nodes.nodes) {
       if (node.opened === undefined || node.io.dead) continue
       const { host, store } = node.opened.opened
@@ -117,6 +186,10 @@ export class Watch {
         if (other !== undefined)
           this.#say('two-leases', `nodes ${other} and ${node.id} hold the lease of partition ${id}`)
         holders.set(id, node.id)
+        const rival = leased.find(({ partition }) => partition.id !== id && overlap(partition, replica.partition))
+        if (rival !== undefined)
+          this.#say('two-owners', `partitions ${rival.partition.id} and ${id} hold leases on one key`)
+        leased.push(replica)
       }
     }
   }

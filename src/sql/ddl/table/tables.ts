@@ -29,6 +29,7 @@ import { checkParameters, optionsOf } from '../storage-parameters.ts'
 import { tableCreated, tableDefiners } from '../table-hooks.ts'
 import { bindGenerated, defineColumn, type Place, refuseNestedGeneration, refuseSystemName } from './columns.ts'
 import { addConstraint, ConstraintNames, saved, type WrittenConstraint } from './constraints.ts'
+import { expandShards } from './hash-shards.ts'
 import { joinParents, NewColumns, openParents, refuseTwice } from './inheritance.ts'
 import { type Like, likeChecks, likeColumns, likeIndexes } from './like.ts'
 import { createPartition, partitioningOf } from './partitions.ts'
@@ -56,6 +57,16 @@ function* create(session: DdlContext, node: any, text: string): Command {
   }
   if (node.inhRelations && node.partspec && !node.partbound)
     throw new DbError('invalid_object_definition', 'cannot create partitioned table as inheritance child')
+  for (const one of expandShards(node)) yield* createOne(session, one, schema, temporary)
+  return { tag: 'CREATE TABLE' }
+}
+
+function* createOne(
+  session: DdlContext,
+  node: any,
+  schema: SchemaDescriptor,
+  temporary: boolean,
+): Generator<Step, void, void> {
   if (node.partbound) {
     const partition = yield* createPartition(session, node, schema.oid, temporary)
     requireCapability(partition, 'partitioning', 'PARTITION OF', { relkind: 'r', options: partition.options })
@@ -65,7 +76,6 @@ function* create(session: DdlContext, node: any, text: string): Command {
     const table = yield* createTable(session, { ...node, tableElts }, schema.oid, temporary)
     saved(session, { ...table, ofType })
   } else yield* createTable(session, node, schema.oid, temporary)
-  return { tag: 'CREATE TABLE' }
 }
 
 function* createTable(

@@ -24,10 +24,16 @@ import {
 } from '../../catalog/catalog-store.ts'
 import type { RelationDescriptor } from '../../catalog/descriptors.ts'
 import type { SqlCluster } from '../../cluster-port.ts'
+import { storageSpan } from '../../execute/tables.ts'
 import type { Database } from './database.ts'
+import { within } from './within.ts'
 
 const topic = 'catalog'
 const renewMs = 1_000
+/** Asks a node whether it lacks the lease too, and has the same version of a table. */
+const outageTopic = 'catalog outage'
+/** A renewal that takes longer suggests that the catalog has no majority. */
+const outageMs = 1_000
 
 interface Message {
   readonly database: number
@@ -56,6 +62,8 @@ export class CatalogSync {
   /** How often the lease was given up: a renewal that began before does not count. */
   #doubts = 0
   #renewing: Promise<void> | undefined
+  /** When the first of the renewals that have not succeeded began. */
+  #failingSince: number | undefined
   #refreshing: Promise<void> | undefined
   /** Until the catalogs are built there is nothing to lay changes over, and no lease. */
   #loaded = false
@@ -68,6 +76,10 @@ export class CatalogSync {
     this.#database = database
     this.#cluster = cluster
     cluster.onBroadcast(topic, (message: Message) => this.#receive(message))
+    cluster.onBroadcast(
+      outageTopic,
+      ([table, at]: [number, Timestamp]) => !this.isCurrent() && this.#fences.get(table) === at,
+    )
   }
 
   /** The catalogs are built. Each renewal attempts `catchUp` first, until it has succeeded. */
@@ -105,7 +117,30 @@ export class CatalogSync {
     return this.#renewing
   }
 
+  /**
+   * Resolves to false after a renewal. If the catalog is unavailable, resolves to true once the table's own partition has
+   * confirmed its definition: all DDL on a table writes its fence there. Raises connection_failure if neither happens.
+   */
+  async renewOrConfirm({ oid, storage }: RelationDescriptor): Promise<boolean> {
+    const { io } = this.#database
+    const renewed = this.renew().then(() => false)
+    const waitMs = outageMs - (io.clock.monotonicMicros() - (this.#failingSince ?? 0)) / 1000
+    if (this.#catchUp !== undefined || (waitMs > 0 && (await within(io, waitMs, renewed)) !== undefined)) return renewed
+    const confirmed = this.#confirm(oid, storageSpan(storage).start).then((holds) => holds || renewed)
+    return Promise.any([renewed, confirmed]).catch(() => renewed)
+  }
+
+  async #confirm(table: number, fence: Uint8Array): Promise<boolean> {
+    const at = this.fenceOf(table)
+    if ((await (this.#database.store as ClusterStore).leaseholder.fences.read(fence)) > at) return false
+    // A leaseholder that has the catalog lease shows that only this node is cut off.
+    return (
+      this.#cluster.leads(fence) || (await this.#cluster.askLeader(fence, outageTopic, [table, at], outageMs)) === true
+    )
+  }
+
   async #renew(): Promise<void> {
+    this.#failingSince ??= this.#database.io.clock.monotonicMicros()
     if (this.#catchUp !== undefined) {
       await this.#catchUp()
       this.#catchUp = undefined
@@ -119,6 +154,7 @@ export class CatalogSync {
       await this.refresh()
     }
     if (doubts === this.#doubts) this.#leasedUntil = until
+    this.#failingSince = undefined
   }
 
   stop(): void {

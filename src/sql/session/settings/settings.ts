@@ -165,7 +165,11 @@ function load(): void {
   ofNode('lattice.maintenance_window', 'string', '', 'Sets when heavy background jobs may run. Empty means always.')
   ofNode('lattice.maintenance_timezone', 'string', 'UTC', 'Sets the time zone of the maintenance window.')
   ofNode('lattice.auto_split', 'bool', 'on', 'Splits partitions as they grow.')
-  ofNode('lattice.auto_rebalance', 'bool', 'on', 'Moves replicas to balance the nodes. Repairs always run.')
+  ofNode('lattice.auto_rebalance', 'bool', 'on', 'Moves replicas and leases to balance the nodes. Repairs always run.')
+  ofNode('lattice.auto_merge', 'bool', 'on', 'Merges small, idle neighbouring partitions.')
+  ofNode('lattice.fill_in_order', 'bool', 'off', 'Fills the nodes in the order of their ids instead of evenly.')
+  const splitLoad = 'Sets the requests per second in a region from which hot partitions split. 0 means never.'
+  ofNode('lattice.split_load', 'integer', '1000', splitLoad, '0', '2147483647')
   const splitSize = "Sets the size above which partitions split. 0 uses the node's splitBytes."
   ofNode('lattice.split_size', 'integer', '0', splitSize, '0', '2147483647', 'kB')
   const ofSuperuser = (...given: Parameters<typeof own>) => {

@@ -15,6 +15,9 @@ export const nodeParameters: ReadonlySet<string> = new Set([
   'lattice.maintenance_timezone',
   'lattice.auto_split',
   'lattice.auto_rebalance',
+  'lattice.auto_merge',
+  'lattice.fill_in_order',
+  'lattice.split_load',
   'lattice.split_size',
   'lattice.alert_rules',
   'lattice.adaptive_indexing',
@@ -71,6 +74,9 @@ export class SystemSettings implements DatabaseService {
     cluster?.setPlacementPolicy({
       splits: node.on('lattice.auto_split'),
       rebalances: node.on('lattice.auto_rebalance'),
+      merges: node.on('lattice.auto_merge'),
+      fillsInOrder: node.on('lattice.fill_in_order'),
+      splitLoad: node.number('lattice.split_load'),
       splitBytes: node.number('lattice.split_size') * 1024 || undefined,
     })
   }

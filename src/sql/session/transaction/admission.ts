@@ -1,6 +1,6 @@
 /**
  * Which statements wait while the node has no lease on its catalog: all that use a relation, but for those that are meant to
- * go on when it is cut off. They wait as for the relation's lock, and are planned anew as after that.
+ * go on when it is cut off, and for tables whose own partition confirms their definition. They wait as for the relation's lock, and are planned anew as after that.
  *
  * Not here: the lease (catalog-sync.ts).
  */
@@ -11,14 +11,21 @@ import { supports } from '../../catalog/table-traits.ts'
 import { lockList } from '../../plan/plan.ts'
 import type { Session } from '../session.ts'
 
+/** The tables that each transaction has had confirmed without a lease. */
+const confirmed = new WeakMap<object, Set<string>>()
+
 /** See LockOwner. */
 export function admission(session: Session, table: string, mode: number): Promise<void> | undefined {
   const sync = session.database.sync!
   if (sync.isCurrent(mode === accessShare ? session.maxStaleness : 0)) return undefined
   const { catalog } = session
-  if (worksOffline(catalog, Number(table))) return undefined
+  const { tx } = session
+  if (worksOffline(catalog, Number(table)) || (tx && confirmed.get(tx)?.has(table))) return undefined
   const begun = session.running !== undefined || session.procedures.running
-  return sync.renew().then(() => {
+  const relation = catalog.relation(Number(table))
+  const hasFence = relation !== undefined && ['r', 'm'].includes(relation.relkind) && relation.storage !== 0
+  return (hasFence && tx ? sync.renewOrConfirm(relation) : sync.renew()).then((isConfirmed) => {
+    if (isConfirmed) confirmed.set(tx!, (confirmed.get(tx!) ?? new Set<string>()).add(table))
     // A function that has begun cannot be exchanged for what it is now.
     if (begun && !catalog.sameRoutines(session.catalog))
       throw new DbError('serialization_failure', 'could not serialize access due to a change of functions or types', {

@@ -6,6 +6,7 @@ import { feedPlants } from './feed.ts'
 import { leasePlants } from './leases.ts'
 import { operationPlants } from './operations.ts'
 import { partitionPlants } from './partitions.ts'
+import { poolPlants } from './pool.ts'
 import { quorumPlants } from './quorum.ts'
 import { raftPlants } from './raft.ts'
 import { sqlPlants } from './sql.ts'
@@ -19,6 +20,7 @@ export const plants: readonly Plant[] = [
   ...leasePlants,
   ...transactionPlants,
   ...partitionPlants,
+  ...poolPlants,
   ...sqlPlants,
   ...quorumPlants,
   ...feedPlants,

@@ -18,7 +18,7 @@ export const partitionPlants: readonly Plant[] = [
       },
       {
         file: 'replication/partitions/changes.ts',
-        find: 'const quiet = await this.#until(replica, () => this.#host.machine.quiescent(replica), quiescenceMs)',
+        find: 'const quiet = await until(this.#host, replica, () => this.#host.machine.quiescent(replica), quiescenceMs)',
         replace: 'const quiet = quiescenceMs > 0',
       },
       {

@@ -1,0 +1,34 @@
+/**
+ * `npm run bench:scale`: the self-managing pool from 3 to 100 nodes. It exits with 1 if a correctness check fails.
+ *
+ *   node bench/run.ts scale [--only joins,idle,throughput,hot,disks,regions,failover,connections] [--seed 1]
+ */
+import { spawnSync } from 'node:child_process'
+import { join } from 'node:path'
+import { Options } from './report.ts'
+import { disks, hotTable, regions } from './scale/balancing.ts'
+import { idle, joins, throughput } from './scale/growth.ts'
+
+const options = new Options(process.argv.slice(2))
+const seed = options.number('seed', 1)
+
+function realNodes(program: string): void {
+  const { status } = spawnSync(process.execPath, [join(import.meta.dirname, program)], { stdio: 'inherit' })
+  if (status !== 0) throw new Error(`${program} failed`)
+}
+
+const rows: Record<string, () => unknown> = {
+  joins: () => joins(seed),
+  idle: () => idle(seed),
+  throughput: () => throughput(seed),
+  hot: () => hotTable(seed),
+  disks: () => disks(seed),
+  regions: () => regions(seed),
+  failover: () => realNodes('failover.ts'),
+}
+
+for (const name of options.text('only')?.split(',') ?? Object.keys(rows)) {
+  if (!Object.hasOwn(rows, name)) throw new Error(`unknown row '${name}': choose from ${Object.keys(rows).join(', ')}`)
+  console.log(`\n${name}`)
+  await rows[name]()
+}

@@ -1,0 +1,149 @@
+/** Joins, idle traffic and throughput as the simulated cluster grows. */
+import assert from 'node:assert/strict'
+import { storageKey } from '../../src/cluster/index.ts'
+import { ByteWriter } from '../../src/encoding/index.ts'
+import { type SimCluster, simCluster } from '../../src/testing/index.ts'
+import { SimSocket } from '../../src/testing/sim-network.ts'
+import { Outbox } from '../../src/wire/peer/outbox.ts'
+import { drive, eventually, imbalance, loadsOf } from '../../test/pool/scenario.ts'
+import { charge, costs, mixedOperation } from './cpu-model.ts'
+
+const partitionsPerNode = 4
+const rowsPerPartition = 500
+
+export async function joins(seed: number): Promise<void> {
+  await using cluster = await simCluster({ nodes: 100, seed, callTimeout: '600s' })
+  console.log(`  100 nodes joined through one seed in ${(cluster.now / 1000).toFixed(1)} simulated seconds`)
+  const ids = new Set<string>()
+  for (let replaced = 0; replaced < 500; replaced += 25) {
+    const oldest = cluster.alive.slice(0, 25)
+    const added = await Promise.all(oldest.map(() => cluster.add()))
+    for (const node of added)
+      ids.add((await cluster.connect(node).sql<{ id: string }>`select lattice_id() as id`)[0].id)
+    await cluster.advance('2s')
+    await Promise.all(oldest.map((node) => cluster.decommission(node)))
+    if (replaced % 100 === 75) console.log(`  ${replaced + 25} replaced`)
+  }
+  assert.equal(ids.size, 500)
+  const oids = new Set<number>()
+  for (const node of cluster.alive) {
+    const db = cluster.connect(node)
+    const names = Array.from({ length: 100 }, (_, i) => `t${i}`)
+    await db.script(names.map((name) => `create table ${name} (id int)`).join(';'))
+    for (const { oid } of await db.sql<{ oid: number }>`select oid from pg_class where relname = any(${names})`)
+      oids.add(oid)
+    // A hundred catalogs of 10,000 tables each would not fit in one process.
+    await db.query(`drop table ${names.join(', ')}`)
+  }
+  assert.equal(oids.size, 10_000)
+  console.log(`  each of ${cluster.alive.length} nodes created 100 tables, with distinct ids (target: all)`)
+}
+
+/** A cluster with one table in four partitions per node, after the pool has spread them. */
+async function spreadCluster(nodes: number, seed: number): Promise<SimCluster> {
+  const cluster = await simCluster({ nodes, seed, callTimeout: '600s' })
+  const db = cluster.connect(1)
+  const count = nodes * partitionsPerNode
+  await db.query('alter system set lattice.auto_merge = off')
+  await db.query('create table t (id int primary key, v int)')
+  const [{ storage }] = await db.sql<{
+    storage: number
+  }>`select relfilenode as storage from pg_class where relname = 't'`
+  await db.query(`insert into t select generate_series(0, ${count * rowsPerPartition - 1}), 0`)
+  const keyOf = (partition: number): Uint8Array => {
+    const key = new ByteWriter(8)
+    key.u8(1)
+    cluster
+      .opened(1)
+      .database.type(23)
+      .encodeKey(partition * rowsPerPartition, key)
+    return storageKey(storage, key.copy())
+  }
+  for (let partition = 1; partition < count; partition++) {
+    const key = keyOf(partition)
+    await cluster.until(async () => {
+      const { host, controller } = cluster.opened(1).opened
+      const {
+        leader,
+        partition: { id, start },
+      } = host.router.find(key)!
+      if (Buffer.compare(start, key) === 0) return true
+      void controller.changes
+        .ask(leader, { kind: 'split', partition: id, key: Buffer.from(key).toString('base64') })
+        .catch(() => {})
+      return false
+    })
+  }
+  const isSpread = async (): Promise<boolean> => {
+    const [{ replicas, leases }] = await db.sql<Record<string, number>>`
+      select max(replicas) - min(replicas) as replicas, max(leases) - min(leases) as leases from lattice_nodes`
+    return replicas <= 2 && leases <= 3
+  }
+  await eventually(cluster, 900, isSpread)
+  return cluster
+}
+
+export async function idle(seed: number): Promise<void> {
+  const means: number[] = []
+  for (const nodes of [10, 100]) {
+    await using cluster = await spreadCluster(nodes, seed)
+    await cluster.advance('25s')
+    let [messages, bytes] = [0, 0]
+    const { write } = SimSocket.prototype
+    const methods = ['message', 'request', 'answer', 'failure', 'signal'] as const
+    const originals = Object.fromEntries(methods.map((name) => [name, Outbox.prototype[name]]))
+    for (const name of methods)
+      Outbox.prototype[name] = function (this: Outbox, ...given: unknown[]): void {
+        messages++
+        Reflect.apply(originals[name], this, given)
+      }
+    const sent = new Map<string, number>()
+    SimSocket.prototype.write = function (chunk) {
+      bytes += chunk.length
+      sent.set(this.io.host, (sent.get(this.io.host) ?? 0) + 1)
+      return write.call(this, chunk)
+    }
+    await cluster.advance('10s')
+    Object.assign(Outbox.prototype, originals)
+    SimSocket.prototype.write = write
+    means.push(messages / 10 / nodes)
+    const traffic = `${means.at(-1)!.toFixed(0)} messages/s and ${(bytes / 10 / nodes / 1024).toFixed(1)} KiB/s per node`
+    console.log(
+      `  ${nodes} nodes, ${nodes * partitionsPerNode} partitions: ${traffic}; the busiest node writes ${Math.max(...sent.values()) / 10} times/s`,
+    )
+  }
+  console.log(`  100 nodes ÷ 10 nodes: ${(means[1] / means[0]).toFixed(2)}× (target: at most 2×)`)
+}
+
+export async function throughput(seed: number): Promise<void> {
+  const model = await costs()
+  const rates: number[] = []
+  for (const nodes of [3, 10, 30, 100]) {
+    await using cluster = await spreadCluster(nodes, seed)
+    const operation = mixedOperation(cluster, model, nodes * partitionsPerNode * rowsPerPartition)
+    const warmUp = drive(cluster, cluster.nodes, 80 * nodes, operation)
+    await cluster.advance('20s')
+    const spread = imbalance(loadsOf(cluster))
+    await warmUp.stop()
+    using _charged = charge(cluster, model)
+    let count = 0
+    let stopped = false
+    const clients = cluster.nodes.flatMap((node) =>
+      Array.from({ length: 96 }, async () => {
+        for (; !stopped; count++) await operation(node)
+      }),
+    )
+    await cluster.advance('100ms')
+    count = 0
+    await cluster.advance('400ms')
+    rates.push(count / 0.4 / nodes)
+    stopped = true
+    await Promise.all([...clients, cluster.advance('1s')])
+    console.log(
+      `  ${nodes} nodes: ${rates.at(-1)!.toFixed(0)} statements/s per node; busiest leaseholder ${spread.toFixed(2)}× the mean`,
+    )
+  }
+  console.log(
+    `  per node, from 3 to 100 nodes: ${((rates[3] / rates[0] - 1) * 100).toFixed(0)} % (target: falls at most 15 %)`,
+  )
+}

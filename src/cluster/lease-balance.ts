@@ -1,0 +1,211 @@
+/** Decides where leases go and which hot partitions split. Pure, like placement.ts. */
+import type { Move, PlacedPartition, Placement, PlacementNode } from './placement.ts'
+import type { NodeId } from './transport.ts'
+
+export interface LedPartition extends PlacedPartition {
+  readonly leader: NodeId
+  /** Requests per second, and the same by gateway node. */
+  readonly load: number
+  readonly origins: readonly (readonly [node: NodeId, load: number])[]
+  /** Seconds since its lease, span or replicas last changed. */
+  readonly age: number
+  /** Whether its leaseholder knows a key that halves the load, and whether commits straddle that key. */
+  readonly divisible?: 'clean' | 'straddled'
+  /** Its lease is not moved for balance. */
+  readonly fixed?: boolean
+}
+
+export type LeaseAction =
+  | { readonly kind: 'transfer'; readonly partition: number; readonly to: NodeId; readonly reason: string }
+  | { readonly kind: 'split'; readonly partition: number }
+  /** Makes room for a later transfer. */
+  | { readonly kind: 'move'; readonly move: Move }
+
+export interface BalanceRules {
+  /** Below this many requests per second in total, nothing splits by load. 0 turns such splits off. */
+  readonly splitLoad: number
+  readonly movesReplicas: boolean
+  /** Whether this planner may move a lease between two nodes. */
+  readonly allows: (from: PlacementNode, to: PlacementNode) => boolean
+}
+
+/** A node counts as overloaded above this multiple of the mean. */
+const overload = 1.12
+/** Lighter loads are noise. Requests per second. */
+export const idleLoad = 10
+/** Seconds for which a partition is left alone after a change, when it is busy and when it is idle. */
+const busyRest = 5
+const idleRest = 20
+/** A lease follows a region that sends this share of the requests. */
+const dominantShare = 0.6
+
+export function takesLeases(node: PlacementNode | undefined): node is PlacementNode {
+  return node?.state === 'alive' && node.full !== true && node.unsettled !== true && node.shuns === undefined
+}
+
+export class LeaseBalance {
+  readonly #placement: Placement
+  readonly #partitions: readonly LedPartition[]
+  readonly #nodes: readonly PlacementNode[]
+  readonly #loads = new Map<NodeId, number>()
+  readonly #counts = new Map<NodeId, number>()
+  readonly #taken = new Set<number>()
+
+  /** @param nodes those to balance. Leases on other nodes are ignored. */
+  constructor(placement: Placement, nodes: readonly PlacementNode[], partitions: readonly LedPartition[]) {
+    this.#placement = placement
+    this.#nodes = nodes
+    const ids = new Set(nodes.map(({ nodeId }) => nodeId))
+    this.#partitions = partitions.filter(({ leader }) => ids.has(leader))
+    for (const partition of this.#partitions) this.#account(partition.leader, partition, 1)
+  }
+
+  get meanLoad(): number {
+    return this.#mean(this.#loads)
+  }
+
+  /** Leases that are on unsuitable nodes, or far from most of their clients. */
+  misplaced(followsClients: boolean): LeaseAction[] {
+    return this.#partitions.flatMap((partition) => {
+      const leader = this.#placement.node(partition.leader)!
+      const evicted = leader.shuns !== undefined
+      const region = followsClients && partition.age >= busyRest ? this.#clientRegion(partition) : undefined
+      if (!evicted && (region === undefined || region === leader.locality.region)) return []
+      const targets = this.#followers(partition).filter((node) => evicted || node.locality.region === region)
+      const to = least(targets, ({ nodeId }) => this.#load(nodeId) + this.#count(nodeId))
+      if (to !== undefined) return this.#transfer(partition, to, evicted ? 'unsuitable node' : 'clients')
+      if (evicted) return []
+      return (
+        this.#makeWay(
+          partition,
+          this.#nodes.filter((node) => node.locality.region === region),
+        ) ?? []
+      )
+    })
+  }
+
+  /** At most one action for each overloaded node, and one for each node with too many idle leases. */
+  balance(rules: BalanceRules): LeaseAction[] {
+    const mean = this.meanLoad
+    const meanCount = this.#mean(this.#counts)
+    const actions: LeaseAction[] = []
+    const led = Map.groupBy(this.#partitions, ({ leader }) => leader)
+    const busiest = this.#nodes.toSorted((a, b) => this.#load(b.nodeId) - this.#load(a.nodeId))
+    for (const from of busiest) {
+      const own = (led.get(from.nodeId) ?? []).filter(({ id }) => !this.#taken.has(id))
+      const load = this.#load(from.nodeId)
+      // The square root allows for the noise in counting random arrivals.
+      if (load > mean * overload + Math.sqrt(mean) && load > 5 * idleLoad)
+        actions.push(...this.#relieve(from, own, mean, rules))
+      actions.push(...this.#evenOut(from, own, meanCount, rules))
+    }
+    return actions
+  }
+
+  #relieve(from: PlacementNode, own: readonly LedPartition[], mean: number, rules: BalanceRules): LeaseAction[] {
+    const rested = own.filter(({ age, load }) => age >= busyRest && load >= idleLoad).sort((a, b) => b.load - a.load)
+    const total = mean * this.#nodes.length
+    const splits = rested.filter(
+      ({ divisible, load, wanted }) =>
+        rules.splitLoad > 0 &&
+        total >= rules.splitLoad &&
+        load > mean / 6 &&
+        // Two-phase commit pays only where further nodes can take the writes.
+        (divisible === 'clean' || (divisible === 'straddled' && this.#nodes.length > wanted + 1)),
+    )
+    const actions: LeaseAction[] = []
+    for (const partition of rested) {
+      if (this.#load(from.nodeId) <= mean * overload) break
+      const isCoarse = partition.load > mean * 0.6 && splits.includes(partition)
+      const action = isCoarse ? this.#split(partition) : this.#shed(from, partition, mean, rules)
+      if (action !== undefined) actions.push(action)
+    }
+    return actions.length === 0 && splits.length > 0 ? [this.#split(splits[0])] : actions
+  }
+
+  #shed(from: PlacementNode, partition: LedPartition, mean: number, rules: BalanceRules): LeaseAction | undefined {
+    if (partition.fixed) return undefined
+    const region = this.#clientRegion(partition)
+    // The margin keeps noise from moving the lease back.
+    const helps = (to: PlacementNode): boolean =>
+      rules.allows(from, to) &&
+      (region === undefined || to.locality.region === region || to.locality.region === from.locality.region) &&
+      this.#load(to.nodeId) + partition.load < this.#load(from.nodeId) - mean / 10
+    const follower = least(this.#followers(partition).filter(helps), ({ nodeId }) => this.#load(nodeId))
+    const isLight = ({ nodeId }: PlacementNode): boolean => this.#load(nodeId) + partition.load <= mean * overload
+    if (follower !== undefined && isLight(follower)) return this.#transfer(partition, follower, 'load')
+    const others = rules.movesReplicas ? this.#nodes.filter((node) => helps(node) && isLight(node)) : []
+    return this.#makeWay(partition, others) ?? (follower && this.#transfer(partition, follower, 'load'))
+  }
+
+  #evenOut(from: PlacementNode, own: readonly LedPartition[], mean: number, rules: BalanceRules): LeaseAction[] {
+    const actions: LeaseAction[] = []
+    for (const partition of own) {
+      const count = this.#count(from.nodeId)
+      if (count <= mean * 1.05) break
+      if (partition.fixed || partition.age < idleRest || partition.load >= idleLoad) continue
+      const targets = this.#followers(partition).filter((to) => rules.allows(from, to))
+      const to = least(targets, ({ nodeId }) => this.#count(nodeId))
+      if (to !== undefined && this.#count(to.nodeId) <= count - 2) actions.push(this.#transfer(partition, to, 'count'))
+    }
+    return actions
+  }
+
+  /** Moves a follower to the least loaded of the nodes that can take it, and counts the load as moved. */
+  #makeWay(partition: LedPartition, nodes: readonly PlacementNode[]): LeaseAction | undefined {
+    for (const to of nodes.filter(takesLeases).sort((a, b) => this.#load(a.nodeId) - this.#load(b.nodeId))) {
+      const move = this.#placement.moveTo(partition, to.nodeId)
+      if (move === undefined) continue
+      this.#transfer(partition, to, '')
+      return { kind: 'move', move }
+    }
+    return undefined
+  }
+
+  #clientRegion({ load, origins }: LedPartition): string | undefined {
+    if (load < idleLoad) return undefined
+    for (const [region, sources] of Map.groupBy(origins, ([node]) => this.#placement.node(node)?.locality.region))
+      if (sources.reduce((sum, [, rate]) => sum + rate, 0) >= load * dominantShare) return region
+    return undefined
+  }
+
+  #followers({ replicas, leader }: LedPartition): PlacementNode[] {
+    return this.#nodes.filter((node) => node.nodeId !== leader && replicas.includes(node.nodeId) && takesLeases(node))
+  }
+
+  #split({ id }: LedPartition): LeaseAction {
+    this.#taken.add(id)
+    return { kind: 'split', partition: id }
+  }
+
+  #transfer(partition: LedPartition, { nodeId: to }: PlacementNode, reason: string): LeaseAction {
+    this.#taken.add(partition.id)
+    this.#account(partition.leader, partition, -1)
+    this.#account(to, partition, 1)
+    return { kind: 'transfer', partition: partition.id, to, reason }
+  }
+
+  #account(node: NodeId, { load }: LedPartition, sign: 1 | -1): void {
+    this.#loads.set(node, this.#load(node) + sign * load)
+    this.#counts.set(node, this.#count(node) + sign)
+  }
+
+  #load(node: NodeId): number {
+    return this.#loads.get(node) ?? 0
+  }
+
+  #count(node: NodeId): number {
+    return this.#counts.get(node) ?? 0
+  }
+
+  #mean(values: ReadonlyMap<NodeId, number>): number {
+    return [...values.values()].reduce((a, b) => a + b, 0) / Math.max(1, this.#nodes.filter(takesLeases).length)
+  }
+}
+
+function least<T>(items: readonly T[], score: (item: T) => number): T | undefined {
+  return items.reduce<T | undefined>(
+    (best, one) => (best === undefined || score(one) < score(best) ? one : best),
+    undefined,
+  )
+}

@@ -1,0 +1,84 @@
+/** The placement parameters of tables, as rules over the keyspace. SQL derives them from the catalog. */
+import { storageIds } from '../base/index.ts'
+
+/** Holds from the first key of a storage to the next storage that has a rule. */
+export interface SpanRule {
+  readonly storage: number
+  readonly replicas?: number
+  /** Replicas stay in these regions. */
+  readonly regions?: readonly string[]
+  /** Storages of different groups never share a partition. */
+  readonly group?: number
+  /** The storage whose replicas and leases these rows follow. */
+  readonly parent?: number
+  /** The keys begin with the parent's keys, so each row follows its own parent row. */
+  readonly aligned?: boolean
+  /** Why the table's parameters cannot apply. */
+  readonly problem?: string
+}
+
+export function storageKey(storage: number, rest: Uint8Array = new Uint8Array(0)): Uint8Array {
+  return Uint8Array.of(storage >>> 24, storage >>> 16, storage >>> 8, storage, ...rest)
+}
+
+export function storageOfKey(key: Uint8Array): number {
+  return ((key[0] << 24) | (key[1] << 16) | (key[2] << 8) | key[3]) >>> 0
+}
+
+/** Whether a partition that starts at the key holds the catalog or other system data. */
+export function isSystemKey(key: Uint8Array): boolean {
+  return storageOfKey(key) < storageIds.firstUser
+}
+
+export class SpanRules {
+  /** In the order of their storages. */
+  readonly rules: readonly SpanRule[]
+
+  /** @param all a rule for every live storage. Runs of storages without parameters collapse into one. */
+  constructor(all: readonly SpanRule[]) {
+    const sorted = [{ storage: 0 }, ...all.toSorted((a, b) => a.storage - b.storage)]
+    this.rules = sorted.filter((rule, i) => i === 0 || isPlaced(rule) || isPlaced(sorted[i - 1]))
+  }
+
+  at(key: Uint8Array): SpanRule {
+    const storage = storageOfKey(key)
+    let [low, high] = [0, this.rules.length]
+    while (high - low > 1) {
+      const middle = (low + high) >> 1
+      if (this.rules[middle].storage <= storage) low = middle
+      else high = middle
+    }
+    return this.rules[low]
+  }
+
+  /** The keys at which the placement changes. */
+  boundaries(): Uint8Array[] {
+    const differs = (rule: SpanRule, i: number): boolean => i > 0 && show(rule) !== show(this.rules[i - 1])
+    return this.rules.filter(differs).map(({ storage }) => storageKey(storage))
+  }
+
+  /** The key in the parent's rows that a partition follows. */
+  parentKey({
+    start,
+    end,
+  }: {
+    readonly start: Uint8Array
+    readonly end: Uint8Array | undefined
+  }): Uint8Array | undefined {
+    const { storage, parent, aligned } = this.at(start)
+    if (parent === undefined) return undefined
+    if (aligned && storageOfKey(start) === storage) return storageKey(parent, start.subarray(4))
+    const key = storageKey(parent)
+    // A partitioned table's fence precedes its first partition, which may have a parent of its own.
+    const holdsParent = Buffer.compare(start, key) < 0 && (end === undefined || Buffer.compare(key, end) < 0)
+    return holdsParent ? this.parentKey({ start: key, end }) : key
+  }
+}
+
+function show({ replicas, regions, group }: SpanRule): string {
+  return JSON.stringify([replicas, regions, group])
+}
+
+function isPlaced({ replicas, regions, group, problem }: SpanRule): boolean {
+  return (replicas ?? regions ?? group ?? problem) !== undefined
+}

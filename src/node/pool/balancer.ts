@@ -1,0 +1,44 @@
+/** Evens out load, leases and disks. A region leader does so within its region, and the controller between regions. */
+import { type LeaseAction, LeaseBalance, type PlacementNode } from '../../cluster/index.ts'
+import type { PlacementPolicy } from '../../sql/cluster-port.ts'
+import type { ChangeRunner } from './change-runner.ts'
+import type { PlannedPartition, PlanningView } from './planning-view.ts'
+
+export interface Scope {
+  readonly nodes: readonly PlacementNode[]
+  readonly allows: (from: PlacementNode, to: PlacementNode) => boolean
+  /** Partitions that must stay where they are. */
+  readonly reserved: ReadonlySet<number>
+  readonly splits: boolean
+}
+
+/** Seconds that a partition rests between two moves for the sake of the disks. */
+const diskRest = 3
+
+export function balance(view: PlanningView, scope: Scope, policy: PlacementPolicy, runner: ChangeRunner): void {
+  const { placement } = view
+  const isFree = ({ id }: PlannedPartition): boolean => !scope.reserved.has(id) && !runner.isBusy(id)
+  const anchors = view.partitions.filter(({ anchor, leader }) => anchor === undefined && leader !== 0)
+  // Partitions that are not free still count with their load.
+  const counted = anchors.map((partition) => (isFree(partition) ? partition : { ...partition, age: 0 }))
+  const actions = new LeaseBalance(placement, scope.nodes, counted).balance({
+    splitLoad: scope.splits && policy.splits ? policy.splitLoad : 0,
+    movesReplicas: !policy.fillsInOrder,
+    allows: (from, to) => policy.rebalances && scope.allows(from, to),
+  })
+  carryOut(view, actions, runner)
+  if (!policy.rebalances) return
+  const rested = anchors.filter((partition) => isFree(partition) && partition.age >= diskRest)
+  const limit = Math.max(1, Math.floor(scope.nodes.length / 2)) - runner.moves.length
+  for (const move of placement.rebalance(rested, limit, (from, to, required) => !required && scope.allows(from, to)))
+    runner.move(move)
+}
+
+export function carryOut({ partitions }: PlanningView, actions: readonly LeaseAction[], runner: ChangeRunner): void {
+  for (const action of actions) {
+    if (action.kind === 'transfer') runner.transfer(action.partition, action.to, action.reason)
+    else if (action.kind === 'move') runner.move(action.move, { lease: true })
+    else
+      runner.split(action.partition, partitions.find(({ id }) => id === action.partition)!.report!.split!.key, 'load')
+  }
+}

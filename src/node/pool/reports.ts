@@ -1,0 +1,141 @@
+/**
+ * The reporting hierarchy.
+ *
+ *   node ── load, sizes, observations ──► region leader ── all of its region ──► controller
+ *                                                       ◄── directive ──────────
+ *
+ * A region leader balances its own nodes only while it holds a recent directive.
+ */
+import type { Membership, NodeId } from '../../cluster/index.ts'
+import type { Host } from '../../replication/index.ts'
+import type { PartitionSizes } from './partition-sizes.ts'
+import type { PoolRpc } from './pool-rpc.ts'
+
+export interface PartitionReport {
+  readonly id: number
+  readonly generation: number
+  readonly liveBytes: number
+  readonly load: number
+  readonly origins: readonly (readonly [node: NodeId, load: number])[]
+  /** A key that halves the load, in base64. */
+  readonly split?: { readonly key: string; readonly straddled: boolean }
+}
+
+interface NodeReport {
+  readonly node: NodeId
+  readonly partitions: readonly PartitionReport[]
+  readonly scores: readonly (readonly [node: NodeId, score: number])[]
+}
+
+export interface Directive {
+  /** The partitions that the controller is changing or aligning. */
+  readonly reserved: readonly number[]
+}
+
+/** An unchanged report is repeated after the first time. Reports and directives expire after the second. */
+const repeatMicros = 5_000_000
+const expiryMicros = 12_000_000
+/** A log write that takes this long counts as a timeout of the node's own disk. */
+const slowSyncMicros = 500_000
+
+export class Reports {
+  /** On the controller: what region leaders are told. */
+  issued: Directive = { reserved: [] }
+  readonly #host: Host
+  readonly #membership: Membership
+  readonly #rpc: PoolRpc
+  readonly #sizes: PartitionSizes
+  readonly #received = new Map<NodeId, { readonly report: NodeReport; readonly micros: number }>()
+  /** The nodes that report here directly. */
+  readonly #followers = new Set<NodeId>()
+  #sent = { to: 0, text: '', micros: 0 }
+  #directive: { readonly value: Directive; readonly micros: number } | undefined
+  #syncs = 0
+
+  constructor(host: Host, membership: Membership, rpc: PoolRpc, sizes: PartitionSizes, isController: () => boolean) {
+    this.#host = host
+    this.#membership = membership
+    this.#rpc = rpc
+    this.#sizes = sizes
+    rpc.on('node report', (report: NodeReport) => {
+      this.#followers.add(report.node)
+      this.#keep(report)
+    })
+    rpc.on('region report', (reports: readonly NodeReport[]) => {
+      for (const report of reports) {
+        this.#followers.delete(report.node)
+        this.#keep(report)
+      }
+      return isController() ? this.issued : null
+    })
+  }
+
+  get directive(): Directive | undefined {
+    const last = this.#directive
+    return last && this.#host.now() - last.micros < repeatMicros ? last.value : undefined
+  }
+
+  /** The newest report of each partition, by partition. */
+  partitions(): Map<number, PartitionReport> {
+    return new Map(this.#current().flatMap(({ partitions }) => partitions.map((report) => [report.id, report])))
+  }
+
+  observations(): [observer: NodeId, subject: NodeId, score: number][] {
+    return this.#current().flatMap(({ node, scores }) =>
+      scores.map(([subject, score]): [NodeId, NodeId, number] => [node, subject, score]),
+    )
+  }
+
+  async reportTo(leader: NodeId): Promise<void> {
+    const report = this.#measure()
+    const sent = { to: leader, text: JSON.stringify(report), micros: this.#host.now() }
+    const last = this.#sent
+    if (leader === last.to && sent.text === last.text && sent.micros - last.micros < repeatMicros) return
+    this.#sent = sent
+    await this.#rpc.ask(leader, 'node report', report)
+  }
+
+  async reportRegionTo(controller: NodeId): Promise<void> {
+    const reports = this.#current().filter(({ node }) => this.#followers.has(node))
+    const value = await this.#rpc.ask<Directive>(controller, 'region report', reports)
+    if (value !== null) this.#directive = { value, micros: this.#host.now() }
+  }
+
+  #keep(report: NodeReport): void {
+    // The map stays in the order of arrival.
+    this.#received.delete(report.node)
+    this.#received.set(report.node, { report, micros: this.#host.now() })
+  }
+
+  #current(): NodeReport[] {
+    for (const [node, { micros }] of this.#received)
+      if (this.#host.now() - micros > expiryMicros) this.#received.delete(node)
+    return [...this.#received.values()].map(({ report }) => report)
+  }
+
+  #measure(): NodeReport {
+    const host = this.#host
+    const membership = this.#membership
+    const partitions: PartitionReport[] = []
+    for (const replica of host.replicas.values()) {
+      const { load, partition } = replica
+      if (!replica.serving) continue
+      load.measure(host.now())
+      if (load.rate === undefined) continue
+      partitions.push({
+        id: partition.id,
+        generation: partition.generation,
+        liveBytes: this.#sizes.liveBytes(replica),
+        load: Math.round(load.rate),
+        origins: [...load.origins].map(([node, rate]) => [node, Math.round(rate * 10) / 10]),
+        split: load.split && { ...load.split, key: Buffer.from(load.split.key).toString('base64') },
+      })
+    }
+    // The smoothed time says nothing about a disk that has had no write since.
+    membership.observe(host.nodeId, host.syncs === this.#syncs || host.syncMicros < slowSyncMicros)
+    this.#syncs = host.syncs
+    const observed = new Set([host.nodeId, ...host.heartbeats.monitored, ...membership.recentlyPinged])
+    const scores = [...observed].map((node) => [node, Math.round(membership.unreliability(node) * 100) / 100] as const)
+    return { node: host.nodeId, partitions, scores: scores.sort((a, b) => a[0] - b[0]) }
+  }
+}

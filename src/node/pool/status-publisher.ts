@@ -1,0 +1,150 @@
+/** Measures this node's disk, CPU, load and sync state, and gossips them as its host status. */
+import {
+  type HostRole,
+  type HostState,
+  type HostStatus,
+  hostKey,
+  type IdentifierAllocator,
+  type Json,
+  type Membership,
+  predictedMs,
+} from '../../cluster/index.ts'
+import type { Clock } from '../../io/index.ts'
+import type { Host, PartitionReplica } from '../../replication/index.ts'
+import type { Admission } from './admission.ts'
+import type { IdentifierSupply } from './identifier-supply.ts'
+
+export interface StatusOptions {
+  readonly host: Host
+  readonly membership: Membership
+  readonly directory: string
+  readonly role?: HostRole
+  readonly allocator: IdentifierAllocator
+  readonly supply: IdentifierSupply
+  readonly admission: Admission
+  readonly lastCommit: () => number
+}
+
+/** A node turns read-only below this share of free space, or below `maxHeadroom` if that is less. */
+const headroom = 0.05
+const maxHeadroom = 4 * 2 ** 30
+/** It takes writes again at this multiple of the headroom. */
+const recovery = 1.5
+/** Larger reports come from simulated or elastic file systems, and would dwarf real disks. */
+const maxFreeBytes = 2 ** 46
+/** A replica that stays behind its leader's gossiped index for this long is out of sync. */
+const lagMicros = 3_000_000
+const ratingRuns = 10
+const ratingSteps = 200_000
+const maxLoads = 64
+const maxRanges = 8
+
+export class StatusPublisher {
+  status: HostStatus
+  readonly #options: StatusOptions
+  readonly #lagging = new WeakMap<PartitionReplica, { readonly index: number; readonly since: number }>()
+  #published: HostStatus | undefined
+  #publishedMicros = 0
+  #freeBytes = 0
+  #cpuRating = 0
+  #ratings = 0
+
+  constructor(options: StatusOptions) {
+    this.#options = options
+    this.status = this.#measure()
+  }
+
+  async update(): Promise<void> {
+    const { host, membership, directory } = this.#options
+    this.#freeBytes = Math.min(maxFreeBytes, await host.io.disk.freeBytes(directory))
+    if (this.#ratings++ < ratingRuns) this.#cpuRating = Math.max(this.#cpuRating, rateCpu(host.io.clock))
+    const status = (this.status = this.#measure())
+    const last = this.#published
+    const key = hostKey(host.nodeId)
+    const value = status as unknown as Json
+    // Lazy news shares the pings, so each node publishes less often in a larger cluster.
+    const isDue = host.now() - this.#publishedMicros > Math.max(3, membership.present.length / 5) * 1e6
+    if (status.state !== last?.state) {
+      if (last !== undefined) host.io.log.info('host-state', { state: status.state })
+      if (status.state === 'inactive') membership.resync()
+      membership.publish(key, value)
+    } else if (isDue && differs(last, status)) membership.publishLazily(key, value)
+    else return
+    this.#published = status
+    this.#publishedMicros = host.now()
+  }
+
+  #measure(): HostStatus {
+    const { host, membership, role, allocator, supply, lastCommit } = this.#options
+    const { levels, backend } = host.engine.stats()
+    const usedBytes = levels.reduce((sum, { bytes }) => sum + bytes, host.log.stats().bytes + (backend?.bytes ?? 0))
+    const freeBytes = this.#freeBytes
+    const least = Math.min(maxHeadroom, headroom * (usedBytes + freeBytes))
+    if (this.#ratings > 0) host.nearlyFull = freeBytes < least * (host.nearlyFull ? recovery : 1)
+    const loads = [...host.replicas.values()]
+      .map(({ serving, partition, load }) => [partition.id, serving ? Math.round(load.rate ?? 0) : 0])
+      .filter(([, rate]) => rate > 0)
+      .sort((a, b) => b[1] - a[1])
+    const ranges = allocator.ranges.map(({ first, end }) => [first, end] as const)
+    return {
+      incarnation: membership.self.incarnation,
+      state: this.#state(),
+      role,
+      usedBytes,
+      freeBytes,
+      cpuRating: this.#cpuRating,
+      coordinate: membership.coordinate(host.nodeId),
+      loads: Object.fromEntries(loads.slice(0, maxLoads)),
+      load: loads.reduce((sum, [, rate]) => sum + rate, 0),
+      ranges: ranges.slice(0, maxRanges),
+      reserve: supply.reserve,
+      lastCommit: lastCommit(),
+    }
+  }
+
+  #state(): HostState {
+    const { host, admission } = this.#options
+    if (admission.state === 'proposal') return 'proposal'
+    const lagging = [...host.replicas.values()].filter((replica) => this.#lags(replica))
+    if (admission.state === 'unknown' || !host.clockGuard.trusted) return 'inactive'
+    if (host.full) return 'read'
+    return lagging.length > 0 ? 'inactive' : 'write'
+  }
+
+  #lags(replica: PartitionReplica): boolean {
+    const { host } = this.#options
+    const known = this.#lagging.get(replica)
+    if (known !== undefined && replica.applied < known.index) return host.now() - known.since > lagMicros
+    const route = host.router.byId(replica.partition.id)
+    if (route?.nodes.includes(host.nodeId)) this.#lagging.set(replica, { index: route.index, since: host.now() })
+    return false
+  }
+}
+
+function differs(a: HostStatus, b: HostStatus): boolean {
+  const changed = (x: number, y: number, least: number): boolean => Math.abs(x - y) > Math.max(least, x / 20)
+  const [from, to] = [a.coordinate, b.coordinate]
+  const moved = from && to ? predictedMs(from, to) - from.height - to.height + Math.abs(from.height - to.height) : 0
+  return (
+    (from === undefined) !== (to === undefined) ||
+    moved > 1 ||
+    a.lastCommit !== b.lastCommit ||
+    a.cpuRating !== b.cpuRating ||
+    a.reserve !== b.reserve ||
+    `${a.ranges}` !== `${b.ranges}` ||
+    changed(a.load, b.load, 0) ||
+    changed(a.usedBytes, b.usedBytes, 1 << 20) ||
+    changed(a.freeBytes, b.freeBytes, 1 << 20)
+  )
+}
+
+/** Millions of dependent multiplications per second. 0 on a simulated clock, which stands still meanwhile. */
+function rateCpu(clock: Clock): number {
+  const start = clock.monotonicMicros()
+  let hash = 1
+  for (let i = 0; i < ratingSteps; i++) {
+    hash = Math.imul(hash ^ i, 0x01000193)
+    if (i === 2_000 && clock.monotonicMicros() === start) return 0
+  }
+  return Math.round((ratingSteps + (hash & 1)) / Math.max(1, clock.monotonicMicros() - start))
+}

@@ -1,0 +1,167 @@
+/**
+ * Sends and receives node heartbeats, with the closed timestamps that ride on them.
+ *
+ * A small cluster is a full mesh. In a larger one a node exchanges heartbeats only with the leaders and followers of its
+ * replicas and with nodes that it is waiting for, and samples the clock of one random node at a time. Gossip vouches for
+ * all others.
+ */
+import type { Timestamp } from '../../base/index.ts'
+import { channelLiveness } from '../../cluster/index.ts'
+import type { Timer } from '../../io/index.ts'
+import type { Host } from './host.ts'
+import { clocksOf, heartbeatMs, isHeartbeat, leaseMicros, livenessBytes } from './liveness.ts'
+
+export interface HeartbeatOptions {
+  /** Returns whether every node gets heartbeats. */
+  readonly isMesh: () => boolean
+  /** Returns whether gossip considers the node to be up. */
+  readonly isAlive: (node: number) => boolean
+  /** Receives each verdict on whether a monitored node responds in time. */
+  readonly observe: (node: number, responsive: boolean) => void
+}
+
+/** How long a node stays monitored after it was last needed. */
+const lingerMicros = 2_000_000
+/** Rounds between two clock samples from random nodes, and between two verdicts. */
+const sampleRounds = 3
+const verdictRounds = 5
+
+export class Heartbeats {
+  readonly #host: Host
+  readonly #options: HeartbeatOptions
+  /** Monotonic microseconds. */
+  readonly #monitored = new Map<number, { readonly since: number; until: number }>()
+  readonly #disconnected = new Set<number>()
+  #mesh = true
+  #round = 0
+  #lastRoundMicros = 0
+  /** The end of this node's last stall, whose silence is not the fault of others. */
+  #stalledMicros = 0
+  #timer: Timer | undefined
+  #stopped = false
+
+  constructor(host: Host, options: HeartbeatOptions) {
+    this.#host = host
+    this.#options = options
+    host.transport.onMessage(channelLiveness, (from, bytes) => this.#receive(from, bytes))
+    host.transport.onPeer((node, event) => {
+      if (event === 'up') this.#disconnected.delete(node)
+      else this.#disconnected.add(node)
+    })
+  }
+
+  get monitored(): Iterable<number> {
+    return this.#monitored.keys()
+  }
+
+  /** Exchanges heartbeats with a node until it has responded and is no longer needed. */
+  monitor(node: number): void {
+    if (this.#mesh || this.#stopped || node === this.#host.nodeId) return
+    const now = this.#host.now()
+    if (this.#keep(node, now)) this.#send(node)
+  }
+
+  /** Whether a node counts as reachable although it has not responded within the time. */
+  presumes(node: number, withinMicros: number): boolean {
+    if (this.#mesh || this.#disconnected.has(node) || !this.#options.isAlive(node)) return false
+    const since = this.#monitored.get(node)?.since
+    return since === undefined || this.#host.now() - since < withinMicros
+  }
+
+  start(): void {
+    const host = this.#host
+    if (this.#stopped || host.io.dead) return
+    const { clockGuard, liveness, replicas } = host
+    clockGuard.evaluate()
+    host.closings.close((at) => this.#closable(at))
+    host.closed.note({ wall: clockGuard.wallMicros(), clock: host.clock.last })
+    for (const peer of this.#targets()) this.#send(peer)
+    this.#judge()
+    const lapsed = liveness.lapsed()
+    for (const replica of replicas.values()) {
+      const leaseless = replica.raft.role === 'leader' && !replica.raft.leaseHolds()
+      if (leaseless || lapsed.includes(replica.leaderNode)) host.activate(replica)
+    }
+    this.#timer = host.io.tasks.after(heartbeatMs, () => this.start())
+  }
+
+  stop(): void {
+    this.#stopped = true
+    this.#timer?.cancel()
+  }
+
+  /** Returns true if the node was not monitored before. */
+  #keep(node: number, now: number): boolean {
+    const known = this.#monitored.get(node)
+    if (known === undefined) this.#monitored.set(node, { since: now, until: now + lingerMicros })
+    else known.until = now + lingerMicros
+    return known === undefined
+  }
+
+  #targets(): readonly number[] {
+    const host = this.#host
+    const peers = host.peers()
+    const now = host.now()
+    this.#round++
+    this.#mesh = this.#options.isMesh()
+    for (const node of this.#mesh ? peers : this.#needed()) if (node !== host.nodeId) this.#keep(node, now)
+    for (const [node, { until }] of this.#monitored)
+      if (!peers.includes(node) || (now > until && host.liveness.responded(node))) this.#monitored.delete(node)
+    // An unverified clock needs samples from a majority.
+    if (this.#mesh || !host.clockGuard.trusted) return peers
+    const targets = [...this.#monitored.keys()]
+    const sample = this.#round % sampleRounds === 0 ? peers[host.io.random.below(peers.length || 1)] : undefined
+    return sample === undefined || targets.includes(sample) ? targets : [...targets, sample]
+  }
+
+  *#needed(): Iterable<number> {
+    for (const replica of this.#host.replicas.values()) {
+      if (replica.raft.role === 'leader') yield* replica.nodes()
+      else if (replica.leaderNode !== 0) yield replica.leaderNode
+    }
+  }
+
+  #judge(): void {
+    const { liveness, clockGuard } = this.#host
+    const now = this.#host.now()
+    if (now - this.#lastRoundMicros > 2 * heartbeatMs * 1000 || !clockGuard.trusted) this.#stalledMicros = now
+    this.#lastRoundMicros = now
+    if (this.#round % verdictRounds !== 0) return
+    for (const [node, { since }] of this.#monitored)
+      if (now - Math.max(since, this.#stalledMicros) > leaseMicros)
+        this.#options.observe(node, liveness.supportedBy(node))
+  }
+
+  /** Yields the last index of each partition whose lease covers the timestamp, proposals of this turn included. */
+  *#closable(at: Timestamp): Iterable<readonly [number, number]> {
+    for (const [id, replica] of this.#host.replicas) if (replica.holdsLease(at)) yield [id, replica.raft.lastIndex]
+  }
+
+  #send(node: number): void {
+    const { transport, liveness, closings } = this.#host
+    transport.send(node, channelLiveness, joined(liveness.heartbeat(node), closings.messageTo(node)))
+  }
+
+  #receive(from: number, bytes: Uint8Array): void {
+    const host = this.#host
+    if (this.#stopped || host.io.dead) return
+    const answer = host.liveness.receive(from, bytes, (node) => host.restarted(node))
+    const clocks = this.#mesh ? undefined : clocksOf(bytes)
+    if (clocks !== undefined) host.closed.noteResponse(from, clocks)
+    const news = bytes.subarray(livenessBytes(bytes))
+    let acknowledged: Uint8Array | undefined
+    if (news.length > 0 && isHeartbeat(bytes)) acknowledged = host.closed.receive(from, news)
+    else if (news.length > 0) host.closings.acknowledge(from, news)
+    // A clock sample needs no promise, so its response is not followed by a second heartbeat.
+    if (answer !== undefined && (isHeartbeat(bytes) || this.#monitored.has(from)))
+      host.transport.send(from, channelLiveness, joined(answer, acknowledged))
+  }
+}
+
+function joined(a: Uint8Array, b: Uint8Array | undefined): Uint8Array {
+  if (b === undefined) return a
+  const out = new Uint8Array(a.length + b.length)
+  out.set(a)
+  out.set(b, a.length)
+  return out
+}

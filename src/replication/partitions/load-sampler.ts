@@ -1,0 +1,79 @@
+/** Measures the requests that a leaseholder serves in one partition, and finds a key that would halve them. */
+import { compareKeys } from '../../storage/index.ts'
+
+interface Sample {
+  readonly low: Uint8Array
+  /** The last key of a commit. Undefined for a read or a lock. */
+  readonly high: Uint8Array | undefined
+}
+
+export interface SplitPoint {
+  readonly key: Uint8Array
+  /** Many commits write on both sides, and would need two-phase commit after the split. */
+  readonly straddled: boolean
+}
+
+const windowSamples = 32
+/** One request in this many is sampled, on average. */
+const sampleEvery = 8
+/** The weight of the newest interval in the moving average. */
+const smoothing = 0.2
+
+export class LoadSampler {
+  /** Requests per second. Undefined until a whole interval has been measured. */
+  rate: number | undefined
+  /** The same by gateway node. */
+  readonly origins = new Map<number, number>()
+  split: SplitPoint | undefined
+  readonly #counts = new Map<number, number>()
+  #samples: Sample[] = []
+  #candidate: Uint8Array | undefined
+  #divided = false
+  #sinceMicros: number | undefined
+  #intervals = 0
+  #random = 1
+
+  note(origin: number, low: Uint8Array, high?: Uint8Array): void {
+    this.#counts.set(origin, (this.#counts.get(origin) ?? 0) + 1)
+    if (this.#samples.length >= windowSamples) return
+    this.#random = (Math.imul(this.#random, 1_664_525) + 1_013_904_223) >>> 0
+    if ((this.#random >>> 16) % sampleEvery === 0)
+      this.#samples.push({ low: Uint8Array.from(low), high: high && Uint8Array.from(high) })
+  }
+
+  /** Ends an interval. */
+  measure(nowMicros: number): void {
+    const seconds = (nowMicros - (this.#sinceMicros ?? nowMicros)) / 1e6
+    this.#sinceMicros = nowMicros
+    if (seconds > 0) {
+      const weight = Math.max(smoothing, 1 / ++this.#intervals)
+      this.rate = 0
+      for (const node of new Set([...this.origins.keys(), ...this.#counts.keys()])) {
+        const rate = (this.origins.get(node) ?? 0) * (1 - weight) + ((this.#counts.get(node) ?? 0) / seconds) * weight
+        if (rate < 0.05) this.origins.delete(node)
+        else this.origins.set(node, rate)
+        this.rate += rate
+      }
+    }
+    this.#counts.clear()
+    if (this.#samples.length >= windowSamples) this.#chooseSplit()
+  }
+
+  /** The median of one window must also divide the next, twice in a row. That rules out a single hot key and ascending inserts. */
+  #chooseSplit(): void {
+    const samples = this.#samples.sort((a, b) => compareKeys(a.low, b.low))
+    const key = this.#candidate
+    this.#samples = []
+    this.#candidate = samples[samples.length >> 1].low
+    this.split = undefined
+    const divided = this.#divided
+    this.#divided = false
+    if (key === undefined) return
+    const left = samples.filter(({ low }) => compareKeys(low, key) < 0)
+    if (Math.min(left.length, samples.length - left.length) < samples.length / 4) return
+    this.#divided = true
+    if (!divided) return
+    const straddling = left.filter(({ high }) => high !== undefined && compareKeys(high, key) >= 0)
+    this.split = { key, straddled: straddling.length > 0 }
+  }
+}

@@ -1,0 +1,16 @@
+/** Polling for the steps of a change that a partition's leader carries out. */
+import type { Host } from './host.ts'
+import type { PartitionReplica } from './partition-replica.ts'
+
+const firstPollMs = 2
+const pollMs = 20
+
+/** Returns whether the condition held in time while the replica led. */
+export async function until(host: Host, replica: PartitionReplica, holds: () => boolean, ms: number): Promise<boolean> {
+  const end = host.now() + ms * 1000
+  for (let pauseMs = firstPollMs; ; pauseMs = Math.min(pollMs, 2 * pauseMs)) {
+    if (holds()) return true
+    if (host.now() > end || replica.removed || replica.raft.role !== 'leader') return holds()
+    await new Promise<void>((done) => host.io.tasks.after(pauseMs, done))
+  }
+}

@@ -1,0 +1,85 @@
+/** Merges survive a power cut at any moment, and replicas that miss them. */
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { type SimCluster, simCluster } from '../../src/testing/index.ts'
+import { eventually } from './scenario.ts'
+
+async function splitTable(seed: number) {
+  const cluster = await simCluster({ seed })
+  await cluster
+    .connect(1)
+    .script('create table t (id int primary key, v int); insert into t select generate_series(1, 20), 0')
+  await cluster.splitAt('t')
+  await cluster.splitAt('t', 11)
+  await cluster.connect(1).query('update t set v = 1')
+  await cluster.advance('200ms')
+  const [left, right] = await cluster.partitionsOf('t')
+  const { changes } = cluster.opened(1).opened.controller
+  return { cluster, merge: () => changes.run({ kind: 'merge', partition: left.id, right: right.id }) }
+}
+
+/** Writes both sides, and then reads them with each node as the leaseholder. */
+async function check(cluster: SimCluster): Promise<number> {
+  await cluster.connect(2).query('update t set v = v + 1')
+  await cluster.settle()
+  for (const node of cluster.nodes) {
+    await cluster.transferLeader('t', node)
+    assert.deepEqual(await cluster.connect(node).sql`select count(*)::int, min(v), max(v) from t`, [
+      { count: 20, min: 2, max: 2 },
+    ])
+  }
+  return (await cluster.partitionsOf('t')).length
+}
+
+for (const victims of [[1], [3], [1, 2, 3]])
+  test(`a power cut on nodes ${victims} at any moment of a merge`, async () => {
+    const outcomes = new Set<number>()
+    for (let micros = 0; micros <= 36_000; micros += 3_000) {
+      const made = await splitTable(micros)
+      await using cluster = made.cluster
+      made.merge().catch(() => {})
+      await cluster.advance(`${micros}us`)
+      for (const node of victims) await cluster.crash(node)
+      await cluster.advance('1500ms')
+      await Promise.all(victims.map((node) => cluster.restart(node)))
+      outcomes.add(await check(cluster))
+    }
+    assert.deepEqual([...outcomes].sort(), [1, 2])
+  })
+
+for (const splitsAgain of [undefined, 11, 5, 15])
+  test(`a replica that missed the commit gets a snapshot${splitsAgain ? `, after a split at ${splitsAgain}` : ''}`, async () => {
+    const made = await splitTable(1)
+    await using cluster = made.cluster
+    const { machine } = cluster.opened(1).opened.host
+    const { exportOutcomes } = machine
+    machine.exportOutcomes = (replica) => {
+      void cluster.kill(3)
+      return exportOutcomes.call(machine, replica)
+    }
+    await Promise.all([made.merge(), cluster.advance('1s')])
+    if (splitsAgain) await cluster.splitAt('t', splitsAgain)
+    // Enough entries and bytes that the log is truncated behind node 3.
+    for (const node of [1, 2]) Object.assign(cluster.opened(node).opened.host, { keptEntries: 5 })
+    for (let i = 0; i < 20; i++) await cluster.connect(1).query('update t set v = v')
+    for (const node of [1, 2]) await cluster.connect(node).query('checkpoint')
+    await cluster.advance('12s')
+    await cluster.restart(3)
+    await eventually(cluster, 30, () =>
+      cluster.log.some(({ node, event, at }) => node === 3 && event === 'snapshot-installed' && at > 12_000),
+    )
+    assert.equal(await check(cluster), splitsAgain ? 2 : 1)
+    await cluster.crash(3)
+    await cluster.restart(3)
+    await cluster.settle()
+  })
+
+test('row locks on the right side outlive the merge', async () => {
+  const made = await splitTable(1)
+  await using cluster = made.cluster
+  await using tx = await cluster.connect(2).begin()
+  await tx.query('update t set v = 7 where id = 15')
+  await Promise.all([made.merge(), cluster.advance('1s')])
+  await assert.rejects(cluster.connect(3).query('select from t where id = 15 for update nowait'), { sqlstate: '55P03' })
+  await tx.commit()
+})

@@ -151,7 +151,7 @@ export const partitionPlants: readonly Plant[] = [
     edits: [
       {
         file: 'replication/partitions/host.ts',
-        find: 'this.#tombstones.set(partition.id, replica.id)\n',
+        find: 'this.#tombstones.set(replica.partition.id, replica.id)\n',
         replace: '\n',
       },
       // Routes mostly know of the removal, but not always.

@@ -33,7 +33,7 @@ export interface Manifest {
   readonly [field: string]: unknown
 }
 
-/** Replaces `out` with ES modules, declarations, data files and the CommonJS build. */
+/** Replaces `out` with ES modules, declarations, data files, the web console and the CommonJS build. */
 export function buildLibrary(out: string): void {
   rmSync(out, { recursive: true, force: true })
   mkdirSync(out, { recursive: true })
@@ -43,6 +43,7 @@ export function buildLibrary(out: string): void {
     if (!entry.isFile() || name.endsWith('.ts') || name.split(/[\\/]/).includes('golden')) continue
     cpSync(join(source, name), join(out, name))
   }
+  execFileSync(process.execPath, [join(root, 'tools/console-bundle.ts'), join(out, 'console')], { stdio: 'inherit' })
   const modules = Object.values(entries).map((path) => `${path}.ts`)
   writeCommonJs(root, source, out, modules)
 }

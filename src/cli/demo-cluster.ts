@@ -15,6 +15,8 @@ import { join } from 'node:path'
 import { DbError } from '../base/index.ts'
 import type { Io } from '../io/index.ts'
 import { formatAddress, type ListenAddress } from '../node/index.ts'
+import type { DemoAction, DemoNodeStatus } from '../wire/index.ts'
+import { demoVariable, serveDemoControl } from './demo-control.ts'
 import { askJson } from './http-client.ts'
 
 export interface DemoAddresses {
@@ -109,7 +111,9 @@ export class DemoCluster {
     const child = spawn(process.execPath, [...process.execArgv, process.argv[1], ...words], {
       stdio: ['ignore', 'ignore', log, 'ipc'],
       detached: true,
+      env: { ...process.env, [demoVariable]: String(number) },
     })
+    serveDemoControl(child, (action, target) => this.#control(action, target))
     closeSync(log)
     child.channel?.unref()
     node.child = child
@@ -192,6 +196,13 @@ export class DemoCluster {
     })
     await Promise.all(running.map((node) => node.ended))
     late.cancel()
+  }
+
+  async #control(action: DemoAction, number: number): Promise<DemoNodeStatus[]> {
+    if (action === 'kill') await this.kill(number)
+    else if (action === 'start' && this.node(number).state === 'paused') this.resume(number)
+    else if (action === 'start') this.launch(number)
+    return this.nodes.map((node) => ({ node: node.number, state: node.state, http: formatAddress(node.http) }))
   }
 
   #running(number: number): DemoNode {

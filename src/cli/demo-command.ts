@@ -64,7 +64,8 @@ async function runOne(io: NodeIo, { data, pg, http, empty, shell }: DemoOptions)
   write(
     [
       `LatticeDB serves PostgreSQL clients at ${url}`,
-      `Health and metrics: http://127.0.0.1:${node.httpPort}/readyz and /metrics. Data: ${data}`,
+      `Web console: http://127.0.0.1:${node.httpPort}/`,
+      `Health and metrics: /readyz and /metrics on the same port. Data: ${data}`,
       `Try: psql ${url} -c 'select name, title from artist join album using (artist_id) limit 5'`,
       '',
     ].join('\n'),
@@ -131,7 +132,8 @@ function greeting(cluster: DemoCluster, data: string): string {
   return [
     `LatticeDB serves PostgreSQL clients at ${cluster.url}`,
     `Any node serves all data: psql -h ${pg.host} -p ${pg.port} -U lattice lattice`,
-    `Health, metrics and status of node 1: http://${formatAddress(http)}/readyz, /metrics, /status. Data: ${data}`,
+    `Web console: http://${formatAddress(http)}/`,
+    `Health, metrics and status of node 1: /readyz, /metrics and /status on the same port. Data: ${data}`,
     `Try: \\demo kill 1, then select name, title from artist join album using (artist_id) limit 5;`,
     '',
   ].join('\n')

@@ -8,6 +8,7 @@
  */
 import { nodeIo } from '../io/node/index.ts'
 import { checkConfig, type RunningNode, readConfigFile, readFailpoints, startNode } from '../node/index.ts'
+import { demoControl } from './demo-control.ts'
 import { collectWhenIdle } from './idle-collection.ts'
 import { initialization } from './initialization.ts'
 
@@ -63,7 +64,12 @@ export async function runStart(options: StartOptions): Promise<void> {
   // Whoever stops a node that is still starting does not wait for it: what it has begun, the next start goes on with.
   let serving = false
   void stop.then(() => serving || process.exit(0))
-  const node = await startNode(config, { io, failpoints, prepare: initialization(io, config.init) })
+  const node = await startNode(config, {
+    io,
+    failpoints,
+    demo: demoControl(),
+    prepare: initialization(io, config.init),
+  })
   serving = true
   // Without TLS, a hangup ends the process as usual.
   if (config.tls ?? config.httpTls ?? config.peerTls) process.on('SIGHUP', () => void node.reloadCertificates())

@@ -5,7 +5,7 @@
  * Not here: what the doors ask of each client (wire/pg/pg-server.ts).
  */
 import { DbError } from '../base/index.ts'
-import { isLoopback } from '../wire/index.ts'
+import { isLoopback, type LoginPolicy } from '../wire/index.ts'
 import { formatAddress } from './address.ts'
 import type { NodeConfig } from './config.ts'
 
@@ -30,6 +30,15 @@ export function checkExposure(config: NodeConfig): void {
 /** Whether the HTTP port faces an untrusted network. */
 export function isHttpPublic({ http, insecure }: NodeConfig): boolean {
   return !insecure && !isLoopback(http.host)
+}
+
+/**
+ * The web console trusts a client only if the SQL port would. With tokens it trusts nobody: the HTTP port may then
+ * be behind a proxy that makes every client look local.
+ */
+export function consoleLoginPolicy({ loopbackPasswords, tokens, insecure, pg }: NodeConfig): LoginPolicy {
+  const trustsLoopback = loopbackPasswords !== true && tokens.length === 0
+  return { trustsLoopback, trustsRemote: trustsLoopback && insecure === true && !isLoopback(pg.host) }
 }
 
 /** Host names that the HTTP port serves. A page that rebinds a name has no token, so tokens make the check optional. */

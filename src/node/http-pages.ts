@@ -5,6 +5,7 @@
  *   GET  /status         Node and cluster status, as JSON
  *   POST /decommission   Decommissions the node in the body, {"node": 3}; 202 once it has started
  *
+ *   /, /_console/…                                 the web console (wire/http/console)
  *   /db, /db/…, /{name}/{view}, /openapi.json      event databases (wire/http)
  *   /broker/v1/topics/…                            broker topics (wire/http)
  *
@@ -13,9 +14,14 @@
 
 import { type FastifyInstance, type FastifyReply, fastify, type RouteShorthandOptions } from 'fastify'
 import { DbError } from '../base/index.ts'
+import { consoleAssets } from '../io/node/console-assets.ts'
 import { TopicStore } from '../model/topics/topic-store.ts'
 import type { TransactionStore } from '../transaction/index.ts'
 import { checkToken, type Scope } from '../wire/http/access.ts'
+import { apiRoutes } from '../wire/http/console/api-routes.ts'
+import { pageRoutes } from '../wire/http/console/page-routes.ts'
+import type { ConsolePort } from '../wire/http/console/port.ts'
+import { BrowserSessions } from '../wire/http/console/sessions.ts'
 import { type EventPort, eventPort } from '../wire/http/index.ts'
 import { sendError } from '../wire/http/reply.ts'
 import { topicRoutes } from '../wire/http/topic-routes.ts'
@@ -32,6 +38,13 @@ export interface HttpPages {
   decommission(node: number): Promise<void>
   /** Throws cannot_connect_now while the node is starting or stopping. */
   store(): TransactionStore
+  readonly console: ConsolePort
+}
+
+declare module 'fastify' {
+  interface FastifyInstance {
+    readonly consoleSessions: BrowserSessions
+  }
 }
 
 /** No page has a JSON Schema: without these its compilers are loaded at every start for nothing. */
@@ -56,7 +69,7 @@ export async function openPages(pages: HttpPages, events: EventPort): Promise<Fa
     refuse(
       reply,
       new DbError('undefined_object', `no route for ${method} ${url.slice(0, 200)}`, {
-        hint: 'GET /openapi.json describes the event API. Other routes are /healthz, /readyz, /metrics and /status.',
+        hint: 'GET /openapi.json describes the event API. Other routes are /healthz, /readyz, /metrics and /status. Browsers get the console at /.',
       }),
     ),
   )
@@ -78,6 +91,10 @@ export async function openPages(pages: HttpPages, events: EventPort): Promise<Fa
     await pages.decommission(node as number)
     return reply.code(202).send({ node })
   })
+  const sessions = new BrowserSessions(pages.console.io)
+  app.decorate('consoleSessions', sessions)
+  await app.register(apiRoutes, { port: pages.console, sessions, events })
+  await app.register(pageRoutes, { io: pages.console.io, assets: consoleAssets })
   await app.register(eventPort, events)
   let topicStore: TopicStore | undefined
   const topics = () => {

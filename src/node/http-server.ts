@@ -123,6 +123,11 @@ export class HttpServer {
     return (this.#server.address() as { port: number }).port
   }
 
+  /** Rolls back the console's transactions. Call it before the database closes. */
+  async endConsoleSessions(): Promise<void> {
+    await (await this.#pages)?.consoleSessions.close()
+  }
+
   async close(): Promise<void> {
     const closed = new Promise((done) => this.#server.close(done))
     // It says goodbye to WebSockets.

@@ -14,7 +14,7 @@ import { DbError } from '../base/index.ts'
 import type { Io } from '../io/index.ts'
 import type { SqlDiagnostics } from '../sql/index.ts'
 import { readOnlyStandby } from '../transaction/store.ts'
-import { type EventPort, PgServer } from '../wire/index.ts'
+import { type DemoControl, type EventPort, PgServer } from '../wire/index.ts'
 import { formatAddress } from './address.ts'
 import { type AlertWebhook, openWebhooks, webhookBody } from './alert-webhooks.ts'
 import { startArchive } from './archive.ts'
@@ -29,7 +29,7 @@ import { Decommissioning } from './decommission.ts'
 import { clusterSample, registerDiagnosticsMetrics } from './diagnostics-metrics.ts'
 import { drain } from './drain.ts'
 import type { NodeEventDatabases } from './event-databases.ts'
-import { allowedHosts, allowedPeers, checkExposure, isHttpPublic } from './exposure.ts'
+import { allowedHosts, allowedPeers, checkExposure, consoleLoginPolicy, isHttpPublic } from './exposure.ts'
 import type { Failpoints } from './failpoints.ts'
 import { HttpServer } from './http-server.ts'
 import { clusterOptions, isMember } from './membership-mode.ts'
@@ -46,6 +46,8 @@ import { streamOptions } from './streams.ts'
 export interface NodeOptions {
   readonly io: Io
   readonly failpoints?: Failpoints
+  /** Lets the web console stop and start nodes. */
+  readonly demo?: DemoControl
   /** How the database is opened; tests put their own below the doors. */
   readonly open?: (options: StoreOptions & EventOptions) => Promise<OpenedDatabase>
   /** What is to be done with the database before clients are served. Skipped on a start without a majority. */
@@ -111,6 +113,13 @@ class StartingNode {
       status: () => this.#status(),
       decommission: (node: number) => this.#decommission(node),
       store: () => this.#serving(this.#opened).opened.store,
+      console: {
+        io,
+        policy: consoleLoginPolicy(config),
+        demo: this.#options.demo,
+        database: () => this.#serving(this.#unready === undefined ? this.#opened : undefined).database,
+        nodeId: () => this.#member?.opened.host.nodeId,
+      },
     }
     const httpTls = await this.#tls('httpTls')
     const listener = { ...config.http, hosts: allowedHosts(config), tls: httpTls?.current }
@@ -281,6 +290,7 @@ class StartingNode {
     for (const webhook of this.#webhooks) webhook.stop()
     if (this.#member !== undefined) await drain(this.#member.opened)
     await this.#pg?.stop(this.#config.graceSeconds * 1000)
+    await this.#http?.endConsoleSessions()
     await this.#opened?.close()
     await this.#http?.close()
     if (this.#opened !== undefined) io.log.info('stopped')

@@ -1,3 +1,6 @@
+export type { LoginPolicy } from './http/console/authentication.ts'
+export type * from './http/console/port.ts'
+export type * from './http/console/protocol.ts'
 export type * from './http/index.ts'
 export * from './peer/index.ts'
 export * from './pg/index.ts'

@@ -132,6 +132,7 @@ test('a public port needs TLS and tokens, hides its status, and syncs only with 
     metrics: async () => ({ text: '', contentType: 'text/plain' }),
     decommission: async () => {},
     store: () => assert.fail('no request reaches the store'),
+    console: { io } as never,
   }
   await using app = await openPages(pages, { ...io, tokens, origins: [] } as unknown as EventPort)
   for (const url of ['/status', '/metrics']) {

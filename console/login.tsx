@@ -1,0 +1,39 @@
+import { type SubmitEvent, useState } from 'react'
+import { logIn } from './data/api.ts'
+import { ErrorNotice } from './ui/panel.tsx'
+
+export function Login({ needsPassword, onLogin }: { needsPassword: boolean; onLogin(): void }) {
+  const [error, setError] = useState<Error>()
+  const submit = (event: SubmitEvent<HTMLFormElement>) => {
+    event.preventDefault()
+    const form = new FormData(event.currentTarget)
+    const field = (name: string) => String(form.get(name) ?? '')
+    logIn(field('user'), field('password'), field('database')).then(onLogin, setError)
+  }
+  return (
+    <main className="login">
+      <form className="panel" onSubmit={submit}>
+        <h1 className="brand">
+          <img src="_console/icon.svg" alt="" /> LatticeDB
+        </h1>
+        <label>
+          Role <input name="user" defaultValue="lattice" autoComplete="username" required />
+        </label>
+        {needsPassword ? (
+          <label>
+            Password <input name="password" type="password" autoComplete="current-password" required />
+          </label>
+        ) : (
+          <p className="muted">This node asks your address for no password, as on its SQL port.</p>
+        )}
+        <label>
+          Database <input name="database" defaultValue="lattice" required />
+        </label>
+        {error && <ErrorNotice error={error} />}
+        <button type="submit" className="primary">
+          Log in
+        </button>
+      </form>
+    </main>
+  )
+}

@@ -1,0 +1,53 @@
+import { useState } from 'react'
+import { ownStatement, useQuery } from '../data/query.ts'
+import { NodeChoice } from '../ui/choice.tsx'
+import { duration } from '../ui/format.ts'
+import { Bar } from '../ui/indicators.tsx'
+import { column, Table } from '../ui/table.tsx'
+
+interface Statement {
+  readonly query: string
+  readonly datname: string
+  readonly usename: string
+  readonly calls: number
+  readonly rows: number
+  readonly total_ms: number
+  readonly mean_ms: number
+  readonly max_ms: number
+  readonly nodes: number
+}
+
+const statementsSql = `select query, datname, usename, sum(calls) as calls, sum(rows) as rows, sum(total_ms) as total_ms,
+    sum(total_ms) / nullif(sum(calls), 0) as mean_ms, max(max_ms) as max_ms, count(distinct node_id) as nodes
+  from (select node_id, left(query, 1000) as query, datname, usename, calls, rows, total_ms, max_ms from lattice_cluster_statements) s
+  where ($1::int is null or node_id = $1) and not starts_with(query, $2)
+  group by 1, 2, 3 order by 6 desc limit 2000`
+
+export function StatementsPage() {
+  const [node, setNode] = useState('')
+  const statements = useQuery<Statement>(statementsSql, { values: [node || null, ownStatement], everyMs: 10_000 })
+  const totalMs = statements.data?.reduce((sum, { total_ms }) => sum + total_ms, 0) ?? 0
+  return (
+    <Table
+      title="Statements by total time"
+      source={statements}
+      actions={<NodeChoice all value={node} onChange={setNode} />}
+      empty="No statement has run yet."
+      columns={[
+        column('Statement', 'query', 'code'),
+        {
+          title: 'Total time',
+          field: 'total_ms',
+          render: ({ total_ms }) => <Bar share={total_ms / totalMs}>{duration(total_ms)}</Bar>,
+        },
+        column('Calls', 'calls', 'number'),
+        column('Mean', 'mean_ms', 'ms'),
+        column('Max', 'max_ms', 'ms'),
+        column('Rows', 'rows', 'number'),
+        column('Nodes', 'nodes', 'number'),
+        column('Role', 'usename'),
+        column('Database', 'datname'),
+      ]}
+    />
+  )
+}

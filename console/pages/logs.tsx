@@ -5,11 +5,11 @@ import { column, Table } from '../ui/table.tsx'
 
 const logsSql = `select at, node_id, level, event, left(fields::text, 2000) as fields from lattice_logs
   where ($1::int is null or node_id = $1) and level = any (string_to_array($2, ' '))
-    and strpos(lower(event || ' ' || coalesce(fields::text, '')), lower($3)) > 0
+    and strpos(lower(message), lower($3)) > 0
   order by at desc limit 1000`
 
 const levels = [
-  ['debug info warn error', 'All'],
+  ['info warn error', 'All'],
   ['warn error', 'Warnings and errors'],
   ['error', 'Errors'],
 ] as const
@@ -38,7 +38,7 @@ export function LogsPage() {
         title="Newest entries"
         pageRows={50}
         source={logs}
-        empty="No entry matches, or this role may not read the logs."
+        empty="No entry matches."
         columns={[
           column('Time', 'at', 'time'),
           column('Node', 'node_id', 'id'),

@@ -34,7 +34,7 @@ export function OverviewPage() {
                 'Under-replicated': number(degraded),
                 Unavailable: number(unavailable),
                 'Data on disk': bytes(all.reduce((sum, node) => sum + (node.used_bytes ?? 0), 0)),
-                'Alerts firing': <>{alerts.data && number(firingAlerts)}</>,
+                'Alerts firing': alerts.data && number(firingAlerts),
               }
               return (
                 <>
@@ -68,7 +68,7 @@ export function OverviewPage() {
       <ViewTable
         title="Capacity forecast"
         sql="select * from lattice_capacity_forecast order by days_until_full, node_id"
-        empty="There is no forecast that this role can see."
+        empty="There is no forecast yet."
         columns={[
           column('Node', 'node_id', 'id'),
           column('Forecast', 'summary'),

@@ -74,7 +74,7 @@ export function SlowQueriesPage() {
         title="Slow-query log"
         pageRows={10}
         source={useQuery<SlowQuery>(slowSql)}
-        empty="No statement has reached the slow-query threshold."
+        empty="No statement has taken as long as lattice.slow_query_threshold."
         columns={[
           column('Time', 'at', 'time'),
           {

@@ -15,17 +15,20 @@ interface SSTable {
   readonly bytes: number
   readonly entries: number
   readonly deletions: number
-  readonly start_key: string
-  readonly end_key: string
+  readonly start_key: string | null
+  readonly end_key: string | null
   readonly start_relation: string | null
   readonly end_relation: string | null
 }
 
-const none =
-  'No SSTables to show. The node has not flushed a memtable yet, uses another engine, or this role may not see them.'
+type Bounded = SSTable & { readonly start_key: string; readonly end_key: string }
+
+const hasKeys = (file: SSTable): file is Bounded => file.start_key !== null
+
+const none = 'No SSTables to show. The node has not flushed a memtable yet, or uses another engine.'
 
 /** The horizontal axis is the rank of a key among all files' bounds, so overlaps show whatever the keys' distribution. */
-function Levels({ files }: { files: readonly SSTable[] }) {
+function Levels({ files }: { files: readonly Bounded[] }) {
   const bounds = [...new Set(files.flatMap(({ start_key, end_key }) => [start_key, end_key]))].sort()
   const rank = new Map(bounds.map((key, i) => [key, (100 * i) / bounds.length]))
   const unit = 100 / bounds.length
@@ -81,7 +84,17 @@ export function StoragePage() {
   return (
     <>
       <Panel title="LSM levels by key range" actions={<NodeChoice value={node} onChange={setNode} />}>
-        <Await source={files}>{(all) => (all.length === 0 ? <Empty>{none}</Empty> : <Levels files={all} />)}</Await>
+        <Await source={files}>
+          {(all) =>
+            all.length === 0 ? (
+              <Empty>{none}</Empty>
+            ) : all.every(hasKeys) ? (
+              <Levels files={all} />
+            ) : (
+              <Empty>Only superusers see key ranges.</Empty>
+            )
+          }
+        </Await>
       </Panel>
       <Table
         title="SSTables"

@@ -18,7 +18,7 @@ export interface TableColumn<Row> {
   render?(row: Row): ReactNode
 }
 
-export const column = <Row,>(title: string, field: NoInfer<keyof Row>, kind?: Kind): TableColumn<Row> => ({
+export const column = <Row,>(title: string, field: keyof Row, kind?: Kind): TableColumn<Row> => ({
   title,
   field,
   kind,

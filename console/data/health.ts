@@ -7,9 +7,11 @@ export interface HealthFacts {
   readonly unavailable: number
   readonly degraded: number
   readonly firingAlerts: number
+  /** False if the role sees only its own tables' partitions. */
+  readonly seesAll: boolean
 }
 
-export function health({ nodes, down, unavailable, degraded, firingAlerts }: HealthFacts): {
+export function health({ nodes, down, unavailable, degraded, firingAlerts, seesAll }: HealthFacts): {
   tone: 'good' | 'warn' | 'bad'
   sentence: string
 } {
@@ -29,6 +31,7 @@ export function health({ nodes, down, unavailable, degraded, firingAlerts }: Hea
     const partitions = `${counted(degraded, 'partition')} ${are(degraded)} under-replicated`
     return { tone: 'warn', sentence: `${liveness}; ${partitions} but still available.` }
   }
+  if (!seesAll) return { tone: down.length > 0 ? 'warn' : 'good', sentence: `${liveness}.` }
   if (down.length > 0) return { tone: 'warn', sentence: `${liveness}, but no partition is affected.` }
   if (firingAlerts > 0) return { tone: 'warn', sentence: `${up}, but ${alerts}.` }
   return { tone: 'good', sentence: nodes === 1 ? `${up} and healthy.` : `${up} and all data is fully replicated.` }

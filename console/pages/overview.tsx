@@ -10,7 +10,9 @@ import { NodeTable } from './node-table.tsx'
 import { ViewTable } from './view-table.tsx'
 
 const partitionsSql = `select count(*) as total, count(*) filter (where problem like 'unavailable%') as unavailable,
-  count(*) filter (where problem like 'under-replicated%') as degraded from lattice_partitions`
+  count(*) filter (where problem like 'under-replicated%' or coalesce(problem, '') not like 'unavailable%'
+    and replicas && array(select node_id from lattice_nodes where liveness in ('suspect', 'dead'))) as degraded
+  from lattice_partitions`
 const alertsSql = 'select node_id, name, severity, state, since, summary from lattice_alerts order by severity, since'
 
 export function OverviewPage() {
@@ -27,13 +29,17 @@ export function OverviewPage() {
           <Await source={partitions}>
             {([{ total, unavailable, degraded }]) => {
               const down = all.filter(isDown).map(({ node_id }) => node_id)
-              const { tone, sentence } = health({ nodes: all.length, down, unavailable, degraded, firingAlerts })
+              // Only monitoring roles see the details of nodes, and all partitions.
+              const seesAll = all.some(({ replicas }) => replicas !== null)
+              const facts = { nodes: all.length, down, unavailable, degraded, firingAlerts, seesAll }
+              const { tone, sentence } = health(facts)
+              const usedBytes = all.reduce((sum, node) => sum + (node.used_bytes ?? 0), 0)
               const items = {
                 'Live nodes': `${all.length - down.length} of ${all.length}`,
                 Partitions: number(total),
                 'Under-replicated': number(degraded),
                 Unavailable: number(unavailable),
-                'Data on disk': bytes(all.reduce((sum, node) => sum + (node.used_bytes ?? 0), 0)),
+                'Data on disk': usedBytes > 0 ? bytes(usedBytes) : undefined,
                 'Alerts firing': alerts.data && number(firingAlerts),
               }
               return (

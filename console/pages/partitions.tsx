@@ -69,7 +69,7 @@ export function PartitionsPage() {
       <Table
         title="All partitions"
         source={partitions}
-        empty="There are no partitions. A standalone node keeps all data in one store."
+        empty="This role owns no table, so it sees no partitions."
         columns={[
           column('Partition', 'partition_id', 'id'),
           {

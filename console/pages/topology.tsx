@@ -100,7 +100,7 @@ export function TopologyPage() {
           {(all) => {
             const located = all.filter(({ coordinates }) => coordinates?.length)
             return located.length < 2 ? (
-              <Empty>The map appears once two nodes have measured their distance.</Empty>
+              <Empty>The map needs two nodes that have measured their distance, and a role with pg_monitor.</Empty>
             ) : (
               <NodeMap nodes={located} />
             )

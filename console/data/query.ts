@@ -1,6 +1,6 @@
 /** Runs a page's SQL as the logged-in role, and polls it. */
 import { createContext, useCallback, useContext, useEffect, useRef, useState } from 'react'
-import type { ResultPage } from '../../src/wire/http/console/protocol.ts'
+import type { ResultPage, TextRow } from '../../src/wire/http/console/protocol.ts'
 import { call } from './api.ts'
 import { useSession } from './session.ts'
 
@@ -10,6 +10,8 @@ export interface Loaded<T> {
   /** The last good result, kept while a refresh fails. */
   readonly data?: T
   readonly error?: Error
+  /** Such as the nodes that a cluster-wide view left out. */
+  readonly warnings?: readonly string[]
   reload(): void
 }
 
@@ -27,18 +29,21 @@ function decode(text: string | null, type: number): unknown {
   return text
 }
 
-/** Starts every statement of the console's own, so that the statement lists can leave them out. */
-export const ownStatement = '/* console */'
+interface Result<Row> {
+  readonly rows: Row[]
+  readonly warnings: readonly string[]
+}
 
 export async function query<Row>(
   database: string,
   sql: string,
   values: readonly Parameter[] = [],
   signal?: AbortSignal,
-): Promise<Row[]> {
-  const body = { database, sql: `${ownStatement} ${sql}`, values: values.map((value) => value?.toString() ?? null) }
-  const { columns, rows } = await call<ResultPage>('query', body, { signal })
-  return rows.map((row) => Object.fromEntries(columns.map(({ name, type }, i) => [name, decode(row[i], type)])) as Row)
+): Promise<Result<Row>> {
+  const body = { database, sql, values: values.map((value) => value?.toString() ?? null) }
+  const { columns, rows, notices } = await call<ResultPage>('query', body, { signal })
+  const decoded = (row: TextRow) => Object.fromEntries(columns.map(({ name, type }, i) => [name, decode(row[i], type)]))
+  return { rows: rows.map(decoded) as Row[], warnings: [...new Set(notices)] }
 }
 
 export const PausedContext = createContext(false)
@@ -92,13 +97,14 @@ interface QueryOptions {
 export function useQuery<Row>(sql: string, { values = [], everyMs = 5000, paused }: QueryOptions = {}): Loaded<Row[]> {
   const { database } = useSession()
   const load = (signal: AbortSignal) => query<Row>(database, sql, values, signal)
-  return usePolled(JSON.stringify([database, sql, values]), load, everyMs, paused)
+  const { data, ...state } = usePolled(JSON.stringify([database, sql, values]), load, everyMs, paused)
+  return { ...state, data: data?.rows, warnings: data?.warnings }
 }
 
 /** Returns a function that runs a statement in the selected database. */
 export function useRun(): <Row>(sql: string, ...values: Parameter[]) => Promise<Row[]> {
   const { database } = useSession()
-  return (sql, ...values) => query(database, sql, values)
+  return async <Row>(sql: string, ...values: Parameter[]) => (await query<Row>(database, sql, values)).rows
 }
 
 export const quoteName = (name: string): string => `"${name.replaceAll('"', '""')}"`

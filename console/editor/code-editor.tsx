@@ -17,6 +17,15 @@ const columnsSql = `select n.nspname as schema, c.relname as name, json_agg(a.at
 
 const language = new Compartment()
 
+/** When text is typed over a selection, Chromium adds an inline style, which the content security policy reports. */
+const typingOverSelection = EditorView.domEventHandlers({
+  beforeinput({ inputType, data }, view) {
+    if (inputType !== 'insertText' || data === null || view.state.selection.main.empty) return false
+    view.dispatch(view.state.replaceSelection(data), { userEvent: 'input.type', scrollIntoView: true })
+    return true
+  },
+})
+
 interface Props {
   readonly view: RefObject<EditorView | undefined>
   /** A new value reloads the completions. */
@@ -46,6 +55,7 @@ export function CodeEditor({ view, schemaVersion, onRun }: Props) {
         EditorView.cspNonce.of(document.querySelector('script')!.nonce!),
         EditorView.contentAttributes.of({ 'aria-label': 'SQL', tabindex: '0' }),
         EditorView.lineWrapping,
+        typingOverSelection,
         EditorView.updateListener.of(({ docChanged, state }) => {
           if (docChanged && state.doc.length < 1_000_000) sessionStorage.editorText = state.doc.toString()
         }),

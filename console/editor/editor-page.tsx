@@ -84,8 +84,7 @@ export function EditorPage({ visible }: { visible: boolean }) {
             {status === 'E' && <Badge state="transaction failed: run ROLLBACK" tone="bad" />}
           </span>
           <span className="muted spacer">
-            <kbd>Ctrl</kbd>+<kbd>Enter</kbd> runs the selection or everything. <kbd>Ctrl</kbd>+<kbd>Space</kbd>{' '}
-            completes.
+            <kbd>Ctrl</kbd>+<kbd>Enter</kbd> runs. <kbd>Ctrl</kbd>+<kbd>Space</kbd> completes.
           </span>
           {history.length > 0 && (
             <Choice

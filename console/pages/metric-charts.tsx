@@ -90,7 +90,16 @@ export function MetricCharts() {
                   label,
                   points: new Map(byName.get(name)?.map((sample) => [sample.step * stepSeconds, sample[across]])),
                 }))
-                return <Chart key={title} title={title} series={series} stepSeconds={stepSeconds} format={format} />
+                return (
+                  <Chart
+                    key={title}
+                    title={title}
+                    series={series}
+                    stepSeconds={stepSeconds}
+                    binary={format === bytes || format === bytesPerSecond}
+                    format={format}
+                  />
+                )
               })}
             </div>
           )

@@ -52,6 +52,22 @@ export function NodeTable({ pageRows }: { pageRows?: number }) {
     },
   ]
   if (session.demo) columns.push({ title: 'Demo', render: ({ node_id }) => <DemoButton node={node_id} demo={demo} /> })
+  if (nodes.error && demo.data?.length) {
+    // Without a majority SQL may fail, and the user still needs to start the nodes.
+    return (
+      <Table
+        title="Nodes"
+        source={demo}
+        rowKey={({ node }) => node}
+        empty=""
+        columns={[
+          column('Node', 'node', 'id'),
+          column('Process', 'state', 'badge'),
+          { title: 'Demo', render: ({ node }) => <DemoButton node={node} demo={demo} /> },
+        ]}
+      />
+    )
+  }
   // In a long list, the nodes in trouble belong on the first page.
   const long = (nodes.data?.length ?? 0) > (pageRows ?? 20)
   const data = long ? nodes.data!.toSorted((a, b) => Number(isDown(b)) - Number(isDown(a))) : nodes.data

@@ -1,6 +1,6 @@
 import { useState } from 'react'
-import { ownStatement, useQuery } from '../data/query.ts'
-import { NodeChoice } from '../ui/choice.tsx'
+import { useQuery } from '../data/query.ts'
+import { Choice, NodeChoice } from '../ui/choice.tsx'
 import { duration } from '../ui/format.ts'
 import { Bar } from '../ui/indicators.tsx'
 import { column, Table } from '../ui/table.tsx'
@@ -20,18 +20,34 @@ interface Statement {
 const statementsSql = `select query, datname, usename, sum(calls) as calls, sum(rows) as rows, sum(total_ms) as total_ms,
     sum(total_ms) / nullif(sum(calls), 0) as mean_ms, max(max_ms) as max_ms, count(distinct node_id) as nodes
   from (select node_id, left(query, 1000) as query, datname, usename, calls, rows, total_ms, max_ms from lattice_cluster_statements) s
-  where ($1::int is null or node_id = $1) and not starts_with(query, $2)
+  where ($1::int is null or node_id = $1) and ($2 = 'all' or query !~* $3)
   group by 1, 2, 3 order by 6 desc limit 2000`
 
+/** Matches monitoring and catalog queries, which include the console's own. */
+const systemPattern = '(from|join) (pg_|lattice_|information_schema)'
+const scopes = [
+  ['application', 'Application'],
+  ['all', 'Also catalog queries'],
+] as const
+
 export function StatementsPage() {
+  const [scope, setScope] = useState('application')
   const [node, setNode] = useState('')
-  const statements = useQuery<Statement>(statementsSql, { values: [node || null, ownStatement], everyMs: 10_000 })
+  const statements = useQuery<Statement>(statementsSql, {
+    values: [node || null, scope, systemPattern],
+    everyMs: 10_000,
+  })
   const totalMs = statements.data?.reduce((sum, { total_ms }) => sum + total_ms, 0) ?? 0
   return (
     <Table
       title="Statements by total time"
       source={statements}
-      actions={<NodeChoice all value={node} onChange={setNode} />}
+      actions={
+        <>
+          <Choice label="Show" value={scope} options={scopes} onChange={setScope} />
+          <NodeChoice all value={node} onChange={setNode} />
+        </>
+      }
       empty="No statement has run yet."
       columns={[
         column('Statement', 'query', 'code'),

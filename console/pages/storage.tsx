@@ -25,7 +25,8 @@ type Bounded = SSTable & { readonly start_key: string; readonly end_key: string 
 
 const hasKeys = (file: SSTable): file is Bounded => file.start_key !== null
 
-const none = 'No SSTables to show. The node has not flushed a memtable yet, or uses another engine.'
+const none =
+  'No SSTables. The data is still in the memtable, which CHECKPOINT flushes, or the node uses another engine.'
 
 /** The horizontal axis is the rank of a key among all files' bounds, so overlaps show whatever the keys' distribution. */
 function Levels({ files }: { files: readonly Bounded[] }) {

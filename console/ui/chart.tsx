@@ -13,12 +13,15 @@ interface Props {
   readonly title: string
   readonly series: readonly Series[]
   readonly stepSeconds: number
+  /** Puts the ticks at powers of two, for bytes. */
+  readonly binary?: boolean
   format(value: number): string
 }
 
 const height = 130
+const powersOfTwo = Array.from({ length: 52 }, (_, power) => 2 ** power)
 
-export function Chart({ title, series, stepSeconds, format }: Props) {
+export function Chart({ title, series, stepSeconds, binary, format }: Props) {
   const host = useRef<HTMLDivElement>(null)
   const plot = useRef<uPlot>(undefined)
   const theme = useTheme()
@@ -63,7 +66,14 @@ export function Chart({ title, series, stepSeconds, format }: Props) {
             grid: { show: false },
             values: (_, ticks, _axis, _space, step) => ticks.map((tick) => clock(tick, step)),
           },
-          { ...axis, size: 66, space: 26, grid, values: (_, ticks) => ticks.map(format) },
+          {
+            ...axis,
+            size: 66,
+            space: 26,
+            grid,
+            ...(binary && { incrs: powersOfTwo }),
+            values: (_, ticks) => ticks.map(format),
+          },
         ],
         series: [
           { class: 'time-label', label: 'Time', value: (_, value) => (value === null ? '' : clock(value, 1)) },
@@ -80,7 +90,7 @@ export function Chart({ title, series, stepSeconds, format }: Props) {
       resizing.disconnect()
       chart.destroy()
     }
-  }, [theme, labels, format])
+  }, [theme, labels, format, binary])
   useEffect(() => {
     // A point without values breaks the line where samples are missing.
     const xs = times.flatMap((at, i) => (at - times[i - 1] > 3 * stepSeconds ? [at - stepSeconds, at] : [at]))

@@ -30,12 +30,20 @@ export function ErrorNotice({ error }: { error: Error }) {
   )
 }
 
-/** Shows the last good data below an error. */
+/** Shows the last good data below an error. A missing privilege is a normal state, not an error. */
 export function Await<T>({ source, children }: { source: Loaded<T>; children(data: T): ReactNode }) {
-  const { data, error } = source
+  const { data, error, warnings = [] } = source
+  const denied = error instanceof ServerError && error.failure.sqlstate === '42501'
   return (
     <>
-      {error && <ErrorNotice error={error} />}
+      {error &&
+        (denied ? (
+          <Empty>
+            This role cannot see this: {error.message}. {error.failure.hint}
+          </Empty>
+        ) : (
+          <ErrorNotice error={error} />
+        ))}
       {data !== undefined
         ? children(data)
         : !error && (
@@ -43,6 +51,7 @@ export function Await<T>({ source, children }: { source: Loaded<T>; children(dat
               Loading…
             </p>
           )}
+      {warnings.length > 0 && <p className="muted">{warnings.slice(0, 3).join(' · ')}</p>}
     </>
   )
 }

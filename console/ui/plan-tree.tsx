@@ -41,7 +41,7 @@ function findings(node: PlanNode): string[] {
   if (actual === undefined) return []
   const found: string[] = []
   if (removed >= 1000 && removed > 10 * actual) {
-    const remedy = node['Node Type'] === 'Seq Scan' ? ' An index on the filter may avoid this.' : ''
+    const remedy = node['Node Type'].endsWith('Seq Scan') ? ' An index on the filter may avoid this.' : ''
     found.push(`Reads ${number(removed + actual)} rows to keep ${number(actual)}.${remedy}`)
   }
   if (actual >= 100 && actual > 10 * estimate)

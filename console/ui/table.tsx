@@ -42,7 +42,7 @@ function cell(value: unknown, kind: Kind = 'text'): ReactNode {
   if (typeof value === 'boolean') return value ? 'yes' : 'no'
   if (kind === 'time') return <time>{format.time(value as number)}</time>
   if (kind === 'badge') return <Badge state={textOf(value)} />
-  if (kind === 'code') return <code>{format.shortened(textOf(value), 400)}</code>
+  if (kind === 'code') return <code title={textOf(value).slice(0, 2000)}>{format.shortened(textOf(value), 200)}</code>
   return kind === 'text' ? format.shortened(textOf(value), 400) : numeric[kind](value as number)
 }
 

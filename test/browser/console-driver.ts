@@ -73,7 +73,7 @@ export class ConsoleTab {
   async visit(title: string): Promise<void> {
     await this.page.locator('nav').getByRole('link', { name: title, exact: true }).click()
     await this.page.getByRole('heading', { level: 1, name: title }).waitFor()
-    await this.page.waitForFunction('!document.querySelector("[aria-busy=true]")')
+    await this.page.locator('[aria-busy=true]').first().waitFor({ state: 'detached' })
   }
 
   async type(sql: string): Promise<void> {

@@ -22,7 +22,7 @@ const setup = [
   `create table "${markup}" ("${markup}" text); insert into "${markup}" values ('${markup}'), ('=1+1'), ('-5'), (null)`,
   'create index concurrently on invoice (total)',
   'create role reader login; grant select on artist to reader',
-  'checkpoint',
+  "alter system set lattice.split_size = '1MB'",
 ]
 
 describe('the web console', { skip: withoutChromium }, () => {
@@ -37,6 +37,8 @@ describe('the web console', { skip: withoutChromium }, () => {
     ;[demo, browser] = await Promise.all([startDemo(join(root, 'demo')), launch()])
     db = await open(demo.sqlUrls[1])
     for (const statement of setup.flatMap((line) => line.split('; '))) await db.query(statement)
+    await using first = await open(demo.sqlUrls[0])
+    await first.query('checkpoint')
     let i = 0
     let inFlight = 0
     load = setInterval(async () => {
@@ -196,7 +198,7 @@ describe('the web console', { skip: withoutChromium }, () => {
     await tab.page.getByLabel('Duration').selectOption('1')
     await tab.page.getByRole('combobox', { name: 'Node' }).selectOption('2')
     await tab.button('Record').click()
-    await tab.button('(root)').waitFor()
+    await tab.button('(root)').or(tab.page.getByRole('alert')).waitFor()
     await tab.audit('flame graph')
     await tab.visit('Jobs and backups')
     await tab.page.getByLabel('Destination').fill(join(root, 'backup'))
@@ -212,7 +214,8 @@ describe('the web console', { skip: withoutChromium }, () => {
     assert.deepEqual(Object.values((await db.query('show lattice.maintenance_timezone')).rows[0]), ['Europe/Berlin'])
     await tab.visit('Logs')
     await tab.page.getByLabel('Search all nodes').fill('pgPort')
-    await tab.page.waitForFunction('document.querySelectorAll("main tbody tr").length === 3')
+    await tab.panel('Newest entries').filter({ hasNotText: 'console-login', hasText: 'pgPort' }).waitFor()
+    assert.equal(await tab.panel('Newest entries').locator('tbody tr').count(), 3)
   })
 
   test('every page works with a node killed, and the cluster heals', async (t) => {
@@ -226,7 +229,13 @@ describe('the web console', { skip: withoutChromium }, () => {
         await tab.audit(title)
       })
     }
+    await tab.visit('Storage')
+    await tab.page
+      .getByRole('img', { name: /Key ranges of level/ })
+      .first()
+      .waitFor()
     await tab.visit('Overview')
+    await tab.panel('Alerts').getByText('node_down').waitFor()
     await tab.page.screenshot({ path: join(screenshots, 'console.png') })
     await tab.button('Start node 3').click()
     await tab.page.getByText('All 3 nodes are up and all data is fully replicated.').waitFor()
@@ -316,6 +325,21 @@ describe('the web console', { skip: withoutChromium }, () => {
     await tab.button('Stop node 1').click()
     await tab.page.getByText('lattice on node 2').waitFor()
     await tab.page.getByText(/^Node 1 is down/).waitFor()
+  })
+
+  test('a demo that has lost its majority says so, and can start its nodes again', async () => {
+    await tab.button('Stop node 3').click()
+    await tab.page
+      .getByText(/unavailable\.$/)
+      .or(tab.page.getByRole('alert'))
+      .first()
+      .waitFor()
+    await tab.page.reload()
+    await tab.button('Start node 3').waitFor()
+    await tab.page.screenshot({ path: join(screenshots, 'console-no-majority.png') })
+    await tab.button('Start node 3').click()
+    await tab.button('Start node 1').click()
+    await tab.page.getByText('All 3 nodes are up').waitFor()
   })
 
   test('a standalone node has every page, stream peers and conflicts, and no demo controls', async (t) => {

@@ -110,6 +110,8 @@ describe('the installed package', { concurrency: 2 }, () => {
       await using demo = await startDemo(here, 'npx lattice demo', node)
       const count = `npx lattice sql postgres://127.0.0.1:${demo.ports[2]} --format csv -c 'select count(*) from artist'`
       assert.deepEqual(await here.attempt(count, node), { status: 0, stdout: 'count\n275\n', stderr: '' })
+      const script = await fetch(`${/Web console: (\S+)/.exec(demo.greeting)![1]}_console/app.js`)
+      assert.match(await script.text(), /Slow-query log/)
     })
   }
 

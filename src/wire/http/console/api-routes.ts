@@ -78,7 +78,7 @@ export async function apiRoutes(app: FastifyInstance, { port, sessions, events }
     setCookie(request, reply, '; Max-Age=0')
     return sessions.end(session)
   })
-  guarded('query', (call) => api.query(call, call.body.text('sql'), call.body.values()))
+  guarded('query', (call) => api.query(call))
   guarded('connect', (call) => ({ connection: call.session.add(() => api.connect(call, editorSettings)) }))
   guarded('execute', ({ session, body }) =>
     session.use(body.text('connection'), (connection) => connection.execute(body.text('sql'), [], limit(body))),
@@ -88,7 +88,7 @@ export async function apiRoutes(app: FastifyInstance, { port, sessions, events }
   guarded('cancel', ({ session, body }) => session.find(body.text('connection'))?.cancel())
   guarded('close', ({ session, body }) => session.remove(body.text('connection')))
   guarded('event-stores', async (call) => {
-    await api.requireSuperuser(call, 'list event stores')
+    api.requireSuperuser(call, 'list event stores')
     return { stores: await describeEventStores(events.databases) }
   })
   if (port.demo !== undefined) guarded('demo', (call) => api.controlDemo(call))
@@ -144,12 +144,14 @@ class ConsoleApi {
     return new PagedConnection(this.#port.database().connect(options), this.#port.io.tasks)
   }
 
-  async query(call: Call, sql: string, values: readonly (string | null)[]): Promise<ResultPage> {
-    const { session } = call
+  async query(call: Call): Promise<ResultPage> {
+    const { session, body } = call
     const id = session.add(() => this.connect(call, pageSettings))
     call.reply.raw.once('close', () => void session.remove(id))
     try {
-      const page = await session.use(id, (connection) => connection.execute(sql, values, maxPageRows))
+      const page = await session.use(id, (connection) =>
+        connection.execute(body.text('sql'), body.values(), maxPageRows),
+      )
       if (page.tag !== undefined) return page
       throw new DbError('program_limit_exceeded', 'the result is too large for this page', {
         hint: 'Narrow it, or run the statement in the SQL editor, which pages results.',
@@ -159,9 +161,14 @@ class ConsoleApi {
     }
   }
 
-  async requireSuperuser(call: Call, action: string): Promise<void> {
-    const { rows } = await this.query(call, "select current_setting('is_superuser')", [])
-    if (rows[0][0] !== 'on') throw new DbError('insufficient_privilege', `must be superuser to ${action}`)
+  /** Runs no statement, so that a demo without a majority can still start its nodes. */
+  requireSuperuser({ session, request }: Call, action: string): void {
+    const sql = this.#port
+      .database()
+      .connect({ ...session.identity, parameters: pageSettings, client: clientOf(request) })
+    const superuser = new Map(sql.reported()).get('is_superuser') === 'on'
+    sql.close()
+    if (!superuser) throw new DbError('insufficient_privilege', `must be superuser to ${action}`)
   }
 
   async controlDemo(call: Call): Promise<unknown> {
@@ -169,7 +176,7 @@ class ConsoleApi {
     const action = call.body.oneOf('action', ['status', 'kill', 'start'] as const)
     if (action === 'status') return { nodes: await control(action, 0) }
     const node = call.body.integer('node', 1, 1000)
-    await this.requireSuperuser(call, 'stop or start nodes')
+    this.requireSuperuser(call, 'stop or start nodes')
     if (action !== 'kill' || node !== this.#port.nodeId()) return { nodes: await control(action, node) }
     // This node must respond before it dies.
     call.reply.raw.once('finish', () => void control(action, node).catch(() => {}))

@@ -85,9 +85,9 @@ export class PagedConnection {
   async close(reason = new DbError('connection_does_not_exist', 'the connection is closed')): Promise<void> {
     if (this.#ended !== undefined) return
     this.#ended = reason
-    this.cancel()
     // The session's own statement may be the caller.
     await this.#tasks.yield()
+    this.cancel()
     await this.#running?.catch(() => {})
     this.#closePortal()
     this.#session.close()

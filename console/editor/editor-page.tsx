@@ -1,3 +1,4 @@
+import { closeCompletion } from '@codemirror/autocomplete'
 import type { EditorView } from '@codemirror/view'
 import { useEffect, useMemo, useRef, useState, useSyncExternalStore } from 'react'
 import { useSession } from '../data/session.ts'
@@ -47,6 +48,7 @@ export function EditorPage({ visible }: { visible: boolean }) {
     const text = main.empty ? doc.toString() : doc.sliceString(main.from, main.to)
     if (text.trim() !== '') setHistory((old) => [text, ...old.filter((other) => other !== text)].slice(0, 50))
     setRefusal(undefined)
+    closeCompletion(view.current!)
     return splitStatements(text)
   }
   const run = () => void connection.run(statements())

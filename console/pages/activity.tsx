@@ -13,8 +13,6 @@ const activitySql = `select * from lattice_cluster_activity where application_na
   order by state is distinct from 'active', query_start`
 const waitsSql = `select *, 'node ' || blocking_node_id || ', process ' || blocking_pid as blocker from lattice_lock_waits order by query_start`
 
-const backendColumn = column<Backend>
-
 export function ActivityPage() {
   const run = useRun()
   const connections = useQuery<Backend>(activitySql, { everyMs: 2000 })
@@ -38,15 +36,15 @@ export function ActivityPage() {
         empty="No statement is waiting for a lock."
         rowKey={({ node_id, pid, blocker }) => `${node_id} ${pid} ${blocker}`}
         columns={[
-          backendColumn('Node', 'node_id', 'id'),
-          backendColumn('Process', 'pid', 'id'),
-          backendColumn('Waiting statement', 'query', 'code'),
-          backendColumn('Running for', 'query_start', 'since'),
-          backendColumn('Lock', 'locktype'),
-          backendColumn('Table', 'relation'),
-          backendColumn('Blocked by', 'blocker'),
-          backendColumn('Its state', 'blocking_state', 'badge'),
-          backendColumn('Its last statement', 'blocking_query', 'code'),
+          column('Node', 'node_id', 'id'),
+          column('Process', 'pid', 'id'),
+          column('Waiting statement', 'query', 'code'),
+          column('Running for', 'query_start', 'since'),
+          column('Lock', 'locktype'),
+          column('Table', 'relation'),
+          column('Blocked by', 'blocker'),
+          column('Its state', 'blocking_state', 'badge'),
+          column('Its last statement', 'blocking_query', 'code'),
           { title: 'Action', render: cancelButton },
         ]}
       />
@@ -56,16 +54,16 @@ export function ActivityPage() {
         empty="No client is connected."
         rowKey={({ node_id, pid }) => `${node_id} ${pid}`}
         columns={[
-          backendColumn('Node', 'node_id', 'id'),
-          backendColumn('Process', 'pid', 'id'),
-          backendColumn('State', 'state', 'badge'),
-          backendColumn('Statement', 'query', 'code'),
-          backendColumn('Statement age', 'query_start', 'since'),
-          backendColumn('Transaction age', 'xact_start', 'since'),
-          backendColumn('Role', 'usename'),
-          backendColumn('Database', 'datname'),
-          backendColumn('Application', 'application_name'),
-          backendColumn('Client', 'client'),
+          column('Node', 'node_id', 'id'),
+          column('Process', 'pid', 'id'),
+          column('State', 'state', 'badge'),
+          column('Statement', 'query', 'code'),
+          column('Statement age', 'query_start', 'since'),
+          column('Transaction age', 'xact_start', 'since'),
+          column('Role', 'usename'),
+          column('Database', 'datname'),
+          column('Application', 'application_name'),
+          column('Client', 'client'),
           { title: 'Action', render: (backend) => backend.state === 'active' && cancelButton(backend) },
         ]}
       />

@@ -18,11 +18,7 @@ export interface TableColumn<Row> {
   render?(row: Row): ReactNode
 }
 
-export const column = <Row,>(title: string, field: keyof Row, kind?: Kind): TableColumn<Row> => ({
-  title,
-  field,
-  kind,
-})
+export const column = <Field extends string>(title: string, field: Field, kind?: Kind) => ({ title, field, kind })
 
 interface Props<Row> {
   readonly title: string

@@ -77,7 +77,7 @@ export class ConsoleTab {
   }
 
   async type(sql: string): Promise<void> {
-    await this.page.getByRole('textbox', { name: 'SQL' }).click()
+    await this.page.getByRole('textbox', { name: 'SQL' }).focus()
     await this.page.keyboard.press('Control+A')
     await this.page.keyboard.insertText(sql)
   }

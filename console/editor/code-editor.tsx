@@ -61,7 +61,7 @@ export function CodeEditor({ view, schemaVersion, onRun }: Props) {
         }),
         keymap.of([runKey, ...defaultKeymap, ...historyKeymap]),
         language.of(sql({ dialect: PostgreSQL })),
-        [history(), lineNumbers(), autocompletion(), closeBrackets(), bracketMatching()],
+        [history(), lineNumbers(), autocompletion({ maxRenderedOptions: 10 }), closeBrackets(), bracketMatching()],
         syntaxHighlighting(classHighlighter),
         placeholder('select * from lattice_nodes'),
       ],

@@ -19,6 +19,16 @@ interface Partition {
 const partitionsSql = `select partition_id, start_key, end_key, to_json(tables) as tables, leaseholder, to_json(replicas) as replicas,
   to_json(learners) as learners, bytes, load, problem from lattice_partitions order by problem is null, partition_id`
 
+function Health({ problem }: Pick<Partition, 'problem'>) {
+  if (problem === null) return <Badge state="healthy" />
+  const [, state = 'attention', detail] = /^(?:([\w-]+): )?(.*)/s.exec(problem)!
+  return (
+    <>
+      <Badge state={state} tone={state === 'unavailable' ? 'bad' : 'warn'} /> <span className="muted">{detail}</span>
+    </>
+  )
+}
+
 export function PartitionsPage() {
   const partitions = useQuery<Partition>(partitionsSql, { everyMs: 3000 })
   const all = partitions.data
@@ -75,7 +85,7 @@ export function PartitionsPage() {
           {
             title: 'Health',
             field: 'problem',
-            render: ({ problem }) => <Badge state={problem ?? 'healthy'} tone={problem ? 'warn' : 'good'} />,
+            render: ({ problem }) => <Health problem={problem} />,
           },
           column('Tables', 'tables'),
           column('Start key', 'start_key', 'code'),

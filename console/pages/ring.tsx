@@ -49,7 +49,7 @@ function Ring({ members }: { members: readonly Member[] }) {
               strokeDashoffset={-start}
             />
             {share > 0.04 && (
-              <text x={112 * Math.sin(angle)} y={-108 * Math.cos(angle)}>
+              <text x={118 * Math.sin(angle)} y={-108 * Math.cos(angle)}>
                 {node}
                 {state === 'down' && ' down'}
               </text>
@@ -97,7 +97,7 @@ export function RingPage() {
             column('Replicas', 'replicas', 'number'),
             column('Capacity', 'capacity', 'number'),
             column('Ranges', 'ranges', 'number'),
-            column('After the move', 'next_ranges', 'number'),
+            column('Next', 'next_ranges', 'number'),
           ]}
         />
       </div>

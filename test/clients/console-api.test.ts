@@ -17,13 +17,15 @@ let node: RunningNode
 let origin: string
 let admin: Awaited<ReturnType<typeof logIn>>
 
+const request: (url: string, init?: RequestInit) => Promise<Omit<Response, 'json'> & { json(): Promise<any> }> = fetch
+
 function post(route: string, body: unknown, headers: Record<string, string> = {}) {
   const init = {
     method: 'POST',
     headers: { 'content-type': 'application/json', ...headers },
     body: JSON.stringify(body),
   }
-  return fetch(`${origin}/_console/${route}`, init)
+  return request(`${origin}/_console/${route}`, init)
 }
 
 async function logIn(user: string, password?: string, extra = {}) {
@@ -49,19 +51,19 @@ after(async () => {
 })
 
 test('browsers get the console under a strict policy, and API clients the 404 that they know', async () => {
-  const page = await fetch(origin, { headers: { accept: 'text/html' } })
+  const page = await request(origin, { headers: { accept: 'text/html' } })
   assert.match(await page.text(), /<title>LatticeDB/)
   const policy = page.headers.get('content-security-policy')!
   assert.match(policy, /default-src 'none'.*frame-ancestors 'none'/)
   assert.doesNotMatch(policy, /unsafe|\*/)
-  const root = await fetch(origin)
+  const root = await request(origin)
   assert.deepEqual([root.status, (await root.json()).code], [404, 'undefined_object'])
 })
 
 test('event databases and views may have the names of pages and assets', async () => {
   for (const name of ['assets', 'api', 'login', 'overview']) {
-    await fetch(`${origin}/db/${name}`, { method: 'PUT' })
-    const response = await fetch(`${origin}/${name}/query`, { headers: { accept: 'text/html, */*' } })
+    await request(`${origin}/db/${name}`, { method: 'PUT' })
+    const response = await request(`${origin}/${name}/query`, { headers: { accept: 'text/html, */*' } })
     assert.match((await response.json()).error, /view "query"/)
   }
 })

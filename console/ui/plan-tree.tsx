@@ -1,5 +1,5 @@
 /** Draws EXPLAIN's JSON as a tree, with each operator's own share of the time and its estimated and actual rows. */
-import { duration, number, percent } from './format.ts'
+import { counted, duration, number, percent } from './format.ts'
 import { Badge, Bar } from './indicators.tsx'
 import { Scrollable } from './table.tsx'
 
@@ -40,10 +40,13 @@ function findings(node: PlanNode): string[] {
   const { 'Plan Rows': estimate = 0, 'Actual Rows': actual, 'Rows Removed by Filter': removed = 0 } = node
   if (actual === undefined) return []
   const found: string[] = []
-  if (removed >= 1000 && removed > 10 * actual) {
-    const remedy = node['Node Type'].endsWith('Seq Scan') ? ' An index on the filter may avoid this.' : ''
-    found.push(`Reads ${number(removed + actual)} rows to keep ${number(actual)}.${remedy}`)
-  }
+  // A remote filter's rejected rows are not counted, so the cost stands in for the size of the table.
+  const selective =
+    (removed >= 1000 && removed > 10 * actual) ||
+    ('Remote Filter' in node && (node['Total Cost'] ?? 0) > Math.max(100, actual))
+  if (selective && node['Node Type'].endsWith('Seq Scan'))
+    found.push(`Scans the table to keep ${counted(actual, 'row')}. An index on the filter may avoid this.`)
+  else if (removed >= 1000 && selective) found.push(`The filter discards most rows, and keeps ${number(actual)}.`)
   if (actual >= 100 && actual > 10 * estimate)
     found.push(`${number(actual / Math.max(1, estimate))}× more rows than estimated. ANALYZE may help.`)
   if (node['Sort Space Type'] === 'Disk') found.push('The sort spilled to disk. Raise work_mem.')

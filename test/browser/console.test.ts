@@ -159,7 +159,7 @@ describe('the web console', { skip: withoutChromium }, () => {
     )
     await tab.page
       .locator('.operator', { hasText: 'Seq Scan on play' })
-      .getByText('Reads 60,000 rows to keep 7')
+      .getByText('Scans the table to keep 7 rows')
       .waitFor()
     await tab.audit('plan')
     await tab.visit('Slow queries')

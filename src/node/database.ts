@@ -92,7 +92,12 @@ export async function openDatabase(
 /** Starts SQL over a store and event databases that the caller closes afterwards. */
 export async function openStandaloneSql(
   options: StoreOptions &
-    ModeOptions & { readonly opened: OpenedStore; readonly events: NodeSqlEvents; readonly recovery?: Standby },
+    ModeOptions & {
+      readonly opened: OpenedStore
+      readonly events: NodeSqlEvents
+      readonly recovery?: Standby
+      readonly forkOf?: SqlDatabase
+    },
 ): Promise<Pick<OpenedDatabase, 'database' | 'diagnostics' | 'streams' | 'quorum' | 'close'>> {
   const { io, directory, opened, events } = options
   const temporaryDirectory = directory === undefined ? undefined : `${directory}/temporary`
@@ -107,6 +112,7 @@ export async function openStandaloneSql(
     quorum,
     streams: options.streams,
     standby: options.recovery,
+    forkOf: options.forkOf,
   })
   const close = async () => {
     await database.close()

@@ -11,7 +11,7 @@
 import { DbError, logStreams, nodeLocalSpaces } from '../base/index.ts'
 import type { Io, Timer } from '../io/index.ts'
 import { EngineMaps } from '../model/events/engine-map.ts'
-import { memoryMap, type OrderedMap, openEventStore, type SyncReport, type SyncStore } from '../model/events/index.ts'
+import { type OrderedMap, openEventStore, type SyncReport, type SyncStore } from '../model/events/index.ts'
 import { openViews } from '../model/events/views/index.ts'
 import type { CommitLog, Engine } from '../storage/index.ts'
 import type { DatabaseSettings, EventDatabase, EventDatabases } from '../wire/index.ts'
@@ -210,7 +210,7 @@ async function withSchema(
 /** Among the machinery's keys that are the node's own (replication/partitions/descriptor.ts). */
 const prefix = Uint8Array.of(0, 0, 0, 0, nodeLocalSpaces.events)
 
-export function openNodeMaps(io: Io, log: CommitLog, engine: Engine): Promise<EngineMaps> {
+export function openNodeMaps(io: Io, log: CommitLog | undefined, engine: Engine): Promise<EngineMaps> {
   return EngineMaps.open({ log, engine, stream: logStreams.events, prefix, tasks: io.tasks })
 }
 
@@ -221,14 +221,14 @@ export async function openEventDatabases(
   { syncPeers }: EventOptions = {},
 ): Promise<NodeEventDatabases> {
   const { nodeWeb: web } = await import('../io/node/node-web.ts')
-  const maps = log && (await openNodeMaps(io, log, engine))
-  const openMap = async (space: string) => maps?.map(space) ?? memoryMap()
+  const maps = await openNodeMaps(io, log, engine)
+  const openMap = (space: string) => maps.map(space)
   let housekeeping: Timer | undefined
   const keepHouse = () => {
-    maps!.reclaim()
+    maps.reclaim()
     housekeeping = io.tasks.after(housekeepingMs, keepHouse)
     housekeeping.unref?.()
   }
-  if (maps !== undefined) keepHouse()
+  if (log !== undefined) keepHouse()
   return NodeEventDatabases.open({ io, web, openMap, syncPeers, onClose: () => housekeeping?.cancel() })
 }

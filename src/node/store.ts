@@ -6,7 +6,7 @@
  * Not here: SQL on top (database.ts), doors (node.ts).
  */
 
-import { DbError, logStreams } from '../base/index.ts'
+import { DbError, logStreams, type Timestamp } from '../base/index.ts'
 import { readIdentity } from '../cluster/index.ts'
 import type { Io } from '../io/index.ts'
 import { SoloReplica } from '../replication/index.ts'
@@ -69,10 +69,12 @@ export async function openStore(options: StoreOptions): Promise<OpenedStore> {
   return options.directory === undefined ? openVolatile(options.io) : openDurable(options, options.directory)
 }
 
-async function openVolatile(io: Io): Promise<OpenedStore> {
-  const engine = new MemoryEngine()
+/** @param visible the timestamp of the last commit in `engine` */
+export function openVolatile(io: Io, engine = new MemoryEngine(), visible: Timestamp = 0): OpenedStore {
   const store = new TransactionStore(io, engine)
-  const replica = new VolatileReplica(stream, store)
+  store.clock.observe(visible)
+  store.visible = visible
+  const replica = new VolatileReplica(stream, store, engine.applied(stream))
   store.attach(replica)
   const stopHousekeeping = keepHouse(io, store, engine, undefined)
   const close = async () => {

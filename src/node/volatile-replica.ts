@@ -11,9 +11,10 @@ export class VolatileReplica implements Replica {
   readonly stream: number
   readonly full = false
   readonly #queue: ApplyQueue
-  #index = 0
+  #index: number
 
-  constructor(stream: number, machine: StateMachine) {
+  constructor(stream: number, machine: StateMachine, index = 0) {
+    this.#index = index
     this.stream = stream
     this.#queue = new ApplyQueue(machine, stream)
   }

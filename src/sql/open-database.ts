@@ -85,6 +85,7 @@ export async function openDatabase(
   })
   registerJobs(database)
   await database.load()
+  if (options.forkOf instanceof Database) database.sequences.inherit(options.forkOf.sequences)
   return Object.assign(database, {
     streams: database.service(StreamService),
     diagnostics: database.service(Diagnostics),

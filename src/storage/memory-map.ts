@@ -1,6 +1,8 @@
 /**
  * An ordered map of keys in memory, as plain as can be: sorted arrays of at most 512 keys in a sorted array.
  *
+ * A fork shares chunks and rows with its source. Each map copies them before its first change (copy-on-write).
+ *
  * Not here: versions' meaning (memory.ts), speed (lsm/memtable).
  */
 import type { Timestamp } from '../base/index.ts'
@@ -21,13 +23,28 @@ export interface Row {
   key: Uint8Array
   /** Newest first, never empty. */
   versions: Version[]
+  /** The generation of the only map that may change it in place. */
+  generation?: number
 }
 
 const chunkLimit = 512
+let generations = 0
 
 export class MemoryMap {
   #chunks: Row[][] = [[]]
+  /** Chunks that no other map has. */
+  #own = new WeakSet<Row[]>()
+  #generation = ++generations
   size = 0
+
+  fork(): MemoryMap {
+    const fork = new MemoryMap()
+    fork.#chunks = this.#chunks.slice()
+    fork.size = this.size
+    this.#own = new WeakSet()
+    this.#generation = ++generations
+    return fork
+  }
 
   get(key: Uint8Array): Row | undefined {
     const chunk = this.#chunks[this.#chunkOf(key)]
@@ -35,9 +52,28 @@ export class MemoryMap {
     return row !== undefined && compareKeys(row.key, key) === 0 ? row : undefined
   }
 
-  insert(row: Row): void {
-    const index = this.#chunkOf(row.key)
-    const chunk = this.#chunks[index]
+  /** As `get`, for a caller that changes the row. */
+  getForUpdate(key: Uint8Array): Row | undefined {
+    const row = this.get(key)
+    if (row === undefined || row.generation === this.#generation) return row
+    const chunk = this.#ownChunk(this.#chunkOf(key))
+    const copy = { key: row.key, versions: row.versions.slice(), generation: this.#generation }
+    chunk[lowerBound(chunk, key)] = copy
+    return copy
+  }
+
+  #ownChunk(index: number): Row[] {
+    if (!this.#own.has(this.#chunks[index])) {
+      this.#chunks[index] = this.#chunks[index].slice()
+      this.#own.add(this.#chunks[index])
+    }
+    return this.#chunks[index]
+  }
+
+  insert(key: Uint8Array, version: Version): void {
+    const row = { key, versions: [version], generation: this.#generation }
+    const index = this.#chunkOf(key)
+    const chunk = this.#ownChunk(index)
     chunk.splice(lowerBound(chunk, row.key), 0, row)
     this.size++
     if (chunk.length > chunkLimit) this.#chunks.splice(index + 1, 0, chunk.splice(chunkLimit / 2))
@@ -65,9 +101,11 @@ export class MemoryMap {
     }
   }
 
-  /** Keeps the rows for which the test holds. */
-  filter(keep: (row: Row) => boolean): void {
-    this.#chunks = this.#chunks.map((chunk) => chunk.filter(keep)).filter((chunk) => chunk.length > 0)
+  /** Replaces each row by the result, or removes it. `change` must not modify its argument. */
+  rewrite(change: (row: Row) => Row | undefined): void {
+    this.#chunks = this.#chunks
+      .map((chunk) => chunk.map(change).filter((row) => row !== undefined))
+      .filter((chunk) => chunk.length > 0)
     if (this.#chunks.length === 0) this.#chunks.push([])
     this.size = this.#chunks.reduce((sum, chunk) => sum + chunk.length, 0)
   }

@@ -34,7 +34,7 @@ const leastSuperseded = 10_000
 const resolved = Promise.resolve()
 
 export class MemoryEngine implements Engine {
-  readonly #rows = new MemoryMap()
+  #rows = new MemoryMap()
   readonly #applied = new Map<number, number>()
   readonly #flushed = new Map<number, number>()
   readonly #retention = new Retention()
@@ -57,6 +57,21 @@ export class MemoryEngine implements Engine {
   newestInTables: Timestamp = 0
 
   readonly stalled = false
+
+  /** Returns an independent engine with the same contents. No row is copied. */
+  fork(): MemoryEngine {
+    assert(this.#unfinished.size === 0, 'a fork is taken between write sets')
+    const fork = new MemoryEngine()
+    fork.#rows = this.#rows.fork()
+    for (const [stream, index] of this.#applied) fork.#applied.set(stream, index)
+    fork.#retention.collectBefore(this.collectedBefore)
+    fork.#bytes = this.#bytes
+    fork.#versions = this.#versions
+    fork.#deletions = this.#deletions
+    fork.#allocated += this.#allocated
+    fork.#newest = this.#newest
+    return fork
+  }
 
   damage(): undefined {}
 
@@ -212,13 +227,13 @@ export class MemoryEngine implements Engine {
   async compact(): Promise<void> {
     this.#tidied = this.#newest
     const before = this.collectedBefore
-    this.#rows.filter((row) => {
-      const oldest = row.versions.findIndex((version) => version.timestamp <= before)
-      if (oldest >= 0) this.#forget(row.versions.splice(oldest + 1))
-      const [newest] = row.versions
-      if (newest.valueStart >= 0 || newest.timestamp > before) return true
-      this.#forget(row.versions)
-      return false
+    this.#rows.rewrite((row) => {
+      const { key, versions } = row
+      const oldest = versions.findIndex((version) => version.timestamp <= before)
+      const kept = oldest === 0 && versions[0].valueStart < 0 ? 0 : oldest + 1
+      if (oldest < 0 || kept === versions.length) return row
+      this.#forget(versions.slice(kept))
+      return kept === 0 ? undefined : { key, versions: versions.slice(0, kept) }
     })
     if (this.#allocated > 2 * this.#bytes + 2 * slabBytes) this.#pack()
   }
@@ -228,14 +243,13 @@ export class MemoryEngine implements Engine {
     this.#slab = newSlab(slabBytes)
     this.#allocated = slabBytes
     this.#used = 0
-    this.#rows.filter((row) => {
-      row.versions = row.versions.map(({ slab: { bytes }, keyStart, keyEnd, valueStart, valueEnd, timestamp }) => {
+    this.#rows.rewrite((row) => {
+      const versions = row.versions.map(({ slab: { bytes }, keyStart, keyEnd, valueStart, valueEnd, timestamp }) => {
         const value = valueStart < 0 ? undefined : bytes.subarray(valueStart, valueEnd)
         return this.#store(bytes.subarray(keyStart, keyEnd), value, timestamp)
       })
-      const [{ slab, keyStart, keyEnd }] = row.versions
-      row.key = slab.bytes.subarray(keyStart, keyEnd)
-      return true
+      const [{ slab, keyStart, keyEnd }] = versions
+      return { key: slab.bytes.subarray(keyStart, keyEnd), versions }
     })
   }
 
@@ -300,13 +314,13 @@ export class MemoryEngine implements Engine {
 
   #put(version: Version): void {
     const key = version.slab.bytes.subarray(version.keyStart, version.keyEnd)
-    const row = this.#rows.get(key)
+    const row = this.#rows.getForUpdate(key)
     this.#bytes += version.valueEnd - version.keyStart
     this.#versions++
     if (version.valueStart < 0) this.#deletions++
     if (version.timestamp > this.#newest) this.#newest = version.timestamp
     if (row === undefined) {
-      this.#rows.insert({ key, versions: [version] })
+      this.#rows.insert(key, version)
       return
     }
     const [newest] = row.versions
@@ -316,10 +330,10 @@ export class MemoryEngine implements Engine {
   }
 
   #remove(span: Span): void {
-    this.#rows.filter((row) => {
-      if (!inSpan(span, row.key)) return true
+    this.#rows.rewrite((row) => {
+      if (!inSpan(span, row.key)) return row
       this.#forget(row.versions)
-      return false
+      return undefined
     })
   }
 

@@ -53,6 +53,8 @@ export class TransactionStore implements StateMachine {
   visible: Timestamp = 0
   /** While set, only `replay` commits. A local commit would move `visible` past the primary's next transactions. */
   standby = false
+  /** True while the engine holds only some of a large commit's writes. */
+  applyingParts = false
   readonly active = new ActiveTransactions<TransactionState>()
   retentionMs = defaultRetentionMs
   /** Transactions that write more go into the log in parts, which are smaller. Bytes. */
@@ -121,7 +123,10 @@ export class TransactionStore implements StateMachine {
     const { timestamp } = new WriteSetReader(payload)
     const { engine, io, history } = this
     const target = { engine, io, recent: history.recent, stream, index, timestamp, cancelled: () => io.dead }
-    if (!(await applyInSlices(target, parts))) return false
+    this.applyingParts = true
+    const applied = await applyInSlices(target, parts)
+    this.applyingParts = false
+    if (!applied) return false
     this.#show(timestamp)
     return true
   }

@@ -12,7 +12,7 @@
  *
  * Not here: what is in the maps, whose stream and prefix these are (the composition root).
  */
-import { DbError, END, maxTimestamp, ROW, WAIT } from '../../base/index.ts'
+import { DbError, END, maxTimestamp, microtask, ROW, WAIT } from '../../base/index.ts'
 import { WriteSetBuilder } from '../../encoding/index.ts'
 import type { Tasks } from '../../io/index.ts'
 import { getU32, putU32 } from '../../replication/sync/index.ts'
@@ -20,7 +20,8 @@ import { type CommitLog, diskFull, type Engine, type EntryBatch, maxKeyBytes } f
 import type { Change, Entry, OrderedMap, ScanOptions } from './ordered-map.ts'
 
 export interface EngineMapsOptions {
-  readonly log: CommitLog
+  /** undefined in memory. */
+  readonly log: CommitLog | undefined
   readonly engine: Engine
   /** Nobody else appends to it. */
   readonly stream: number
@@ -44,7 +45,7 @@ const lengthsBytes = 8
 const encoder = new TextEncoder()
 
 export class EngineMaps {
-  readonly #log: CommitLog
+  readonly #log: CommitLog | undefined
   readonly #engine: Engine
   readonly #stream: number
   readonly #prefix: Uint8Array
@@ -75,10 +76,10 @@ export class EngineMaps {
   static async open(options: EngineMapsOptions): Promise<EngineMaps> {
     const { log, engine, stream } = options
     const applied = engine.applied(stream)
-    const last = Math.max(log.lastIndex(stream), applied)
+    const last = Math.max(log?.lastIndex(stream) ?? 0, applied)
     for (let at = applied + 1; at <= last; at += replayedAtOnce) {
       const to = Math.min(last, at + replayedAtOnce - 1)
-      await log.read(stream, at, to, ({ payload, index }) => engine.apply(payload, stream, index))
+      await log!.read(stream, at, to, ({ payload, index }) => engine.apply(payload, stream, index))
       if (engine.stalled) await engine.unstalled()
     }
     return new EngineMaps(options, last)
@@ -100,7 +101,7 @@ export class EngineMaps {
     for (const { key, value } of changes) bytes += prefix.length + key.length + (value?.length ?? 0) + lengthsBytes
     const obstacle = this.#turn ?? this.#obstacle(bytes)
     if (obstacle !== undefined) await this.#wait(obstacle, bytes)
-    const refusal = this.#log.full ? diskFull() : this.#engine.damage()
+    const refusal = this.#log?.full ? diskFull() : this.#engine.damage()
     if (refusal !== undefined) throw refusal
     const builder = this.#builders.pop() ?? new WriteSetBuilder()
     builder.reset()
@@ -117,11 +118,13 @@ export class EngineMaps {
     const index = this.#index + 1
     const payload = builder.finish(index)
     return new Promise((resolve) => {
-      this.#log.append({ stream: this.#stream, index, term: 1, transactionId: 0, payload }, () => {
+      const apply = (): void => {
         this.#engine.apply(payload, this.#stream, index)
         if (payload.length <= keptBytes) this.#builders.push(builder)
         resolve()
-      })
+      }
+      if (this.#log === undefined) microtask(apply)
+      else this.#log.append({ stream: this.#stream, index, term: 1, transactionId: 0, payload }, apply)
       // A full disk throws before: the index is free.
       this.#index = index
       if (index % housekeepingEvery === 0) this.reclaim()
@@ -208,11 +211,12 @@ export class EngineMaps {
 
   /** What a write of so many bytes has to wait for. */
   #obstacle(bytes: number): Promise<void> | undefined {
-    return this.#engine.stalled ? this.#engine.unstalled() : this.#log.makeRoom(bytes)
+    return this.#engine.stalled ? this.#engine.unstalled() : this.#log?.makeRoom(bytes)
   }
 
   /** Lets the log drop what tables hold, and flushes when it has to wait for us. To be called now and then when nothing is written. */
   reclaim(): void {
+    if (this.#log === undefined) return
     const flushed = this.#engine.flushed(this.#stream)
     if (flushed > this.#released) this.#log.release(this.#stream, (this.#released = flushed))
     if (this.#flushing !== undefined) return

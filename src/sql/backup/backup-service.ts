@@ -11,6 +11,7 @@ import {
   startDueBackups,
   stateKey,
 } from '../../backup/index.ts'
+import { DbError } from '../../base/index.ts'
 import { Loop } from '../../replication/quorum/index.ts'
 import { type Database, type DatabaseOptions, superuser } from '../session/database/database.ts'
 import { within } from '../session/database/within.ts'
@@ -31,11 +32,11 @@ export class BackupService implements DatabaseService {
   /** False once a standalone node has found none. */
   mayHaveSchedules = true
 
-  constructor(database: Database, { quorum, events }: DatabaseOptions) {
+  constructor(database: Database, { quorum, events, forkOf }: DatabaseOptions) {
     this.#database = database
     this.stores = { store: database.store, quorum, events: events && (() => events.databases()) }
-    this.#scheduler = new Loop(database.io, schedulePollMs, () => this.#runSchedules())
-    database.jobs.register(backupKind, backupJob(this.stores, database.jobs))
+    this.#scheduler = new Loop(database.io, schedulePollMs, async () => (forkOf ? undefined : this.#runSchedules()))
+    database.jobs.register(backupKind, forkOf ? { run: refuseBackup } : backupJob(this.stores, database.jobs))
     database.jobs.register(restoreKind, restoreJob(database))
   }
 
@@ -72,6 +73,11 @@ export class BackupService implements DatabaseService {
     })
     this.mayHaveSchedules ||= count > 0
   }
+}
+
+/** A fork has its source's identity, so its backups would extend the source's chain with another history. */
+async function refuseBackup(): Promise<never> {
+  throw new DbError('feature_not_supported', 'a fork cannot be backed up', { hint: 'Back up its source.' })
 }
 
 export function backupServiceOf(database: SqlDatabase): BackupService {

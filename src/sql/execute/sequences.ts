@@ -61,6 +61,11 @@ export class Sequences {
     if (this.#states.get(storage)?.info === undefined) this.#states.delete(storage)
   }
 
+  /** Continues a fork's sequences where its source's stand, without the gap of a restart. */
+  inherit(source: Sequences): void {
+    for (const [storage, state] of source.#states) this.#states.set(storage, { ...state })
+  }
+
   next(x: Execution, sequence: number): number | bigint {
     const relation = descriptor(x.session.catalog, sequence)
     const info = relation.sequence!

@@ -68,6 +68,8 @@ export interface DatabaseOptions {
   readonly encryption?: KeyRotation
   readonly streams?: StreamOptions | undefined
   readonly standby?: SqlStandby
+  /** The database whose store this one's was forked from. */
+  readonly forkOf?: SqlDatabase
 }
 
 /** Object ids of users' objects start here, as in PostgreSQL. */

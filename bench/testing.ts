@@ -2,12 +2,15 @@
  * How long a test with a simulated cluster takes: the start of five nodes, and a failover test as the README shows it.
  * Real time; the first run of a process pays for compiling, the median of the others is what every further test costs.
  *
- *   npm run bench:testing [-- --json] [-- --runs N]
+ * Then what a test pays for a database of its own, beside PGlite (test-databases.ts).
+ *
+ *   npm run bench:testing [-- --json] [-- --runs N] [-- --rows N]
  *
  * Not here: how fast the database is.
  */
 import assert from 'node:assert/strict'
 import { Options, Report } from './report.ts'
+import { compareTestDatabases } from './test-databases.ts'
 
 const importing = performance.now()
 const { simCluster } = await import('../src/testing/index.ts')
@@ -69,3 +72,4 @@ bar('boot-5-first', started.first, 150)
 bar('boot-5', started.median, 150)
 bar('failover-first', failed.first, 1000)
 bar('failover', failed.median, 1000)
+await compareTestDatabases(report, Math.min(runs, 7), options.number('rows', 1_000_000))

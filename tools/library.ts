@@ -11,7 +11,7 @@ import { writeCommonJs } from './commonjs.ts'
 
 export const root = fileURLToPath(new URL('..', import.meta.url))
 const source = join(root, 'src')
-const entries = { client: 'client/index', testing: 'testing/index', events: 'client/events/index' }
+const entries = { client: 'client/index', testing: 'testing/index', events: 'client/events/index', pg: 'client/pg' }
 const testKinds = ['test', 'conformance', 'fixture', 'harness']
 /** The other fields serve development. `workspaces` would bring the pinned runtime along. */
 const publishedFields = [
@@ -79,6 +79,7 @@ export function publishedManifest(): Manifest {
     files: checkout.files,
     exports: {
       '.': dual(entries.client),
+      './pg': dual(entries.pg),
       './testing': dual(entries.testing),
       './events': { browser: esm('client/events/browser'), ...dual(entries.events) },
       // ES module only: every supported Node can require it.

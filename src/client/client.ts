@@ -137,7 +137,7 @@ export interface TransactionOptions {
 }
 
 export interface RetryOptions extends TransactionOptions {
-  /** How often the body runs again after serialization_failure or deadlock_detected. Default 5. */
+  /** How often the body runs again after serialization_failure or deadlock_detected. Default 5; 10 with `discovery`. */
   readonly retries?: number
   readonly signal?: AbortSignal
 }
@@ -198,6 +198,15 @@ export interface ChangeStream<Row = AnyRow> extends AsyncIterable<Change<Row>>, 
   close(): Promise<void>
 }
 
+export interface NodeStatus {
+  /** host:port */
+  readonly address: string
+  /** An open circuit breaker admits no new session, and a half-open one admits one. */
+  readonly breaker: 'closed' | 'open' | 'half-open'
+  /** Calls and transactions that the node has completed. */
+  readonly requests: number
+}
+
 /**
  * Sequential calls behave as on one connection: BEGIN, SET and temporary tables carry over. Concurrent calls run in
  * parallel on pooled sessions with the same settings, unless a transaction block is open. See docs/reference/client.md.
@@ -229,6 +238,16 @@ export interface Client extends Queryable, AsyncDisposable {
    *   const { time } = await db.backup('/backups/shop', { keep: 7 })
    */
   backup(destination: string, options?: BackupOptions): Promise<BackupResult>
+
+  /**
+   * Returns an isolated copy-on-write copy of an embedded database's committed state. It lives in memory until closed.
+   *
+   *   await using db = await template.fork()
+   */
+  fork(): Promise<Client>
+
+  /** The nodes that a client with the option `discovery` knows. Empty for other clients. */
+  nodes(): NodeStatus[]
 
   /** Ends what runs, closes all sessions, and an embedded database with them. */
   close(): Promise<void>

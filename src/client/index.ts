@@ -2,6 +2,7 @@
 import '../io/node/node-version.ts'
 
 export type { BackupOptions, BackupResult } from './backup.ts'
+export type { DiscoveryOptions } from './balancer.ts'
 export * from './client.ts'
 export { parseConnectionString } from './connection-string.ts'
 export { open } from './open.ts'

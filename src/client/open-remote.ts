@@ -5,6 +5,7 @@
  */
 
 import { nodeIo } from '../io/node/index.ts'
+import { Balancer, type DiscoveryOptions } from './balancer.ts'
 import type { Client } from './client.ts'
 import { parseConnectionString } from './connection-string.ts'
 import type { DirectoryOptions } from './directory-options.ts'
@@ -20,6 +21,12 @@ export interface OpenOptions extends DirectoryOptions {
   readonly applicationName?: string
   /** Sessions at once; calls beyond it wait for their turn. Default 10. */
   readonly maxSessions?: number
+  /**
+   * Spreads sessions over the cluster's nodes, and retries transactions when a node fails.
+   *
+   *   await open('postgres://db1,db2/shop', { discovery: true })
+   */
+  readonly discovery?: boolean | DiscoveryOptions
   /** The storage engine of a new data directory. Default 'lsm'. An existing directory keeps its own. */
   readonly engine?: 'lsm' | 'sqlite' | 'rocksdb' | 'lmdb'
   /** The compaction strategy of a data directory. Default 'leveled'. Other targets reject it. */
@@ -58,11 +65,18 @@ export async function openRemote(target: string, options: OpenOptions = {}): Pro
     database: options.database ?? parsed.database,
   }
   const io = nodeIo({ log: silent })
-  const connect = () => RemoteChannel.connect(io, address)
+  const { discovery } = options
+  const balancer = discovery ? new Balancer(io, address, discovery === true ? {} : discovery) : undefined
+  const connect = () => balancer?.connect() ?? RemoteChannel.connect(io, address)
+  const onClose = async (): Promise<void> => {
+    await balancer?.close()
+    await io.stop()
+  }
   const maxSessions = options.maxSessions ?? defaultSessions
-  const client = new SessionClient({ io, connect, maxSessions, onClose: () => io.stop() })
+  const client = new SessionClient({ io, connect, maxSessions, onClose, balancer })
   try {
     // Whatever is wrong with the address shows now and not at the first statement.
+    await balancer?.refresh()
     await client.query('')
   } catch (error) {
     await client.close()

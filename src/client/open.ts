@@ -12,9 +12,7 @@ import { DbError } from '../base/index.ts'
 import type { Client } from './client.ts'
 import { isConnectionString } from './connection-string.ts'
 import { directoryOptions } from './directory-options.ts'
-import { EmbeddedChannel } from './embedded-channel.ts'
-import { defaultSessions, type OpenOptions, openRemote } from './open-remote.ts'
-import { SessionClient } from './session-client.ts'
+import { type OpenOptions, openRemote } from './open-remote.ts'
 
 const streamSettings = ['broker', 'peerName', 'publishBytesPerSecond', 'publishLogBytes', 'checksumSeconds'] as const
 
@@ -33,28 +31,12 @@ export async function open(target: string, options: OpenOptions = {}): Promise<C
     throw new DbError('invalid_parameter_value', `the option "${embedded}" applies only to an embedded database`, {
       hint: "Set it in the server's configuration.",
     })
-  return isConnectionString(target) ? openRemote(target, options) : openEmbedded(target, options)
-}
-
-async function openEmbedded(directory: string, options: OpenOptions): Promise<Client> {
+  if (isConnectionString(target)) return openRemote(target, options)
+  if (options.discovery)
+    throw new DbError('invalid_parameter_value', 'the option "discovery" applies only to a connection string')
   // Loaded only here: a remote client has no use for a whole node.
-  const { openStandaloneSql } = await import('../node/database.ts')
+  const { openEmbedded } = await import('./open-embedded.ts')
   const { acquireDirectory } = await import('./shared-directory.ts')
-  const hasStreams = streamSettings.some((name) => options[name] !== undefined)
-  const streams = hasStreams ? await (await import('../node/streams.ts')).streamOptions(options) : undefined
-  const shared = await acquireDirectory(directory, 'sql', options)
-  const { io } = shared
-  const { database, close } = await openStandaloneSql({ ...shared, streams }).catch(async (error: unknown) => {
-    await shared.release()
-    throw error
-  })
-  const user = options.user ?? 'lattice'
-  const connect = async () =>
-    new EmbeddedChannel(io, database, user, options.database ?? 'lattice', options.applicationName ?? '')
-  const maxSessions = options.maxSessions ?? defaultSessions
-  const onClose = async () => {
-    await close()
-    await shared.release()
-  }
-  return new SessionClient({ io, connect, maxSessions, onClose })
+  const streams = embedded && (await (await import('../node/streams.ts')).streamOptions(options))
+  return openEmbedded(await acquireDirectory(target, 'sql', options), options, { streams })
 }

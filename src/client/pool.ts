@@ -1,10 +1,11 @@
 /**
  * A bounded pool of sessions, handed out first come, first served. An idle session is chosen in a fixed order, so that
- * sequential callers get the same one.
+ * sequential callers get the same one. With a balancer they take turns instead.
  *
  * Not here: what is done on them.
  */
 import { DbError } from '../base/index.ts'
+import type { Balancer } from './balancer.ts'
 import type { Channel } from './channel.ts'
 
 interface Waiter {
@@ -15,6 +16,7 @@ interface Waiter {
 export class Pool {
   readonly #connect: () => Promise<Channel>
   readonly #max: number
+  readonly #balancer: Balancer | undefined
   readonly #idle = new Set<Channel>()
   /** Oldest first. */
   readonly #all = new Set<Channel>()
@@ -23,7 +25,8 @@ export class Pool {
   #opening = 0
   #closed = false
 
-  constructor(connect: () => Promise<Channel>, max: number) {
+  constructor(connect: () => Promise<Channel>, max: number, balancer?: Balancer) {
+    this.#balancer = balancer
     this.#connect = connect
     this.#max = max
   }
@@ -33,7 +36,7 @@ export class Pool {
     if (this.#closed) throw closed()
     const preferred = this.#preferred
     if (preferred?.broken === false && this.#idle.delete(preferred)) return preferred
-    for (const channel of this.#all) {
+    for (const channel of this.#balancer === undefined ? this.#all : this.#idle) {
       if (!this.#idle.delete(channel)) continue
       if (!channel.broken) return channel
       this.#all.delete(channel)
@@ -67,9 +70,10 @@ export class Pool {
     return channel
   }
 
-  /** Gives a session back. One that is lost, or still in a transaction, is closed. */
+  /** Gives a session back. One that is lost, still in a transaction or on an overloaded node is closed. */
   release(channel: Channel): void {
-    if (channel.broken || channel.status !== 'I' || this.#closed) {
+    const usable = !channel.broken && channel.status === 'I' && !this.#closed
+    if (!usable || (this.#balancer?.completed(channel) && channel !== this.#preferred)) {
       this.#all.delete(channel)
       if (!channel.broken) void channel.close()
       this.#replace()

@@ -62,6 +62,8 @@ export class RemoteChannel implements Channel {
   broken = false
   onMessage: (message: Message) => void = () => {}
   onBroken: (error: Error) => void = () => {}
+  /** Called once when the connection ends. `lost` is false after `close`. */
+  onEnd: (lost: boolean) => void = () => {}
   onNotice: (severity: string, notice: DbError) => void = () => {}
   /** What the server reports of its settings. */
   readonly settings = new Map<string, string>()
@@ -209,6 +211,7 @@ export class RemoteChannel implements Channel {
   #lose(cause: Error | undefined): void {
     if (this.broken) return
     this.broken = true
+    this.#end(true)
     const error =
       cause instanceof DbError
         ? cause
@@ -218,6 +221,11 @@ export class RemoteChannel implements Channel {
     exchange?.lost(error)
     this.#drain()
     if (!this.#closing) this.onBroken(error)
+  }
+
+  #end(lost: boolean): void {
+    this.onEnd(lost)
+    this.onEnd = () => {}
   }
 
   #flush(): void {
@@ -474,6 +482,7 @@ export class RemoteChannel implements Channel {
   async close(): Promise<void> {
     if (this.broken) return
     this.#closing = true
+    this.#end(false)
     const closed = new Promise<void>((resolve) => this.#socket.onClose(() => resolve()))
     wire.writeBare(this.#out, frontend.terminate)
     this.#flush()

@@ -11,6 +11,7 @@
 import { DbError } from '../base/index.ts'
 import type { Io } from '../io/index.ts'
 import { type BackupOptions, type BackupResult, backUp } from './backup.ts'
+import type { Balancer } from './balancer.ts'
 import { ChannelChangeStream } from './changes.ts'
 import type { Channel } from './channel.ts'
 import type {
@@ -18,6 +19,7 @@ import type {
   ChangeOptions,
   ChangeStream,
   Client,
+  NodeStatus,
   RetryOptions,
   Subscription,
   Transaction,
@@ -31,6 +33,7 @@ import { ChannelSubscription } from './subscription.ts'
 import { beginStatement, ChannelTransaction } from './transaction.ts'
 
 const defaultRetries = 5
+const failoverRetries = 10
 const firstPauseMs = 4
 const longestPauseMs = 1000
 
@@ -41,6 +44,10 @@ export interface SessionClientOptions {
   readonly maxSessions: number
   /** Ends what the sessions were opened on. */
   readonly onClose: () => Promise<void>
+  /** Set with the option `discovery`. */
+  readonly balancer?: Balancer
+  /** Set for an embedded database. */
+  readonly fork?: () => Promise<Client>
 }
 
 export class SessionClient extends Statements implements Client {
@@ -52,10 +59,10 @@ export class SessionClient extends Statements implements Client {
   #closing: Promise<void> | undefined
 
   constructor(options: SessionClientOptions, sharedPool?: Pool) {
-    super()
+    super(options.balancer !== undefined)
     this.#options = options
     this.#ownsPool = sharedPool === undefined
-    this.#pool = sharedPool ?? new Pool(options.connect, options.maxSessions)
+    this.#pool = sharedPool ?? new Pool(options.connect, options.maxSessions, options.balancer)
     this.#session = new LogicalSession(this.#pool)
   }
 
@@ -72,7 +79,7 @@ export class SessionClient extends Statements implements Client {
     return this.#session.lendAgain(channel)
   }
 
-  async begin(options: TransactionOptions = {}): Promise<Transaction> {
+  async begin(options: TransactionOptions = {}): Promise<ChannelTransaction> {
     const { consistency } = options
     checkConsistency(consistency)
     if (this.#session.inBlock && this.#options.maxSessions === 1) {
@@ -90,26 +97,29 @@ export class SessionClient extends Statements implements Client {
       this.#pool.release(channel)
       throw error
     }
-    return new ChannelTransaction(channel, this.#session)
+    return new ChannelTransaction(channel, this.#session, this.reportsUnknownOutcome)
   }
 
   async transaction<T>(body: (tx: Transaction) => Promise<T>, options: RetryOptions = {}): Promise<T> {
-    const retries = options.retries ?? defaultRetries
+    const failsOver = this.#options.balancer !== undefined
+    const retries = options.retries ?? (failsOver ? failoverRetries : defaultRetries)
     for (let attempt = 0; ; attempt++) {
       if (options.signal?.aborted) {
         throw new DbError('query_canceled', 'the transaction was canceled before its next attempt', {
           cause: options.signal.reason,
         })
       }
-      const tx = await this.begin(options)
+      let tx: ChannelTransaction | undefined
       try {
+        tx = await this.begin(options)
         const result = await body(tx)
         if (tx.open) await tx.commit()
         return result
       } catch (error) {
         // The error that matters is the body's, even if the connection is gone and rollback fails too.
-        await tx.rollback().catch(() => {})
-        if (attempt >= retries || !isRepeatable(error)) throw error
+        await tx?.rollback().catch(() => {})
+        const repeatable = isRepeatable(error) || (failsOver && isOutage(error, options.readOnly === true))
+        if (attempt >= retries || !repeatable || tx?.committed) throw error
       }
       await this.#pause(attempt)
     }
@@ -132,6 +142,17 @@ export class SessionClient extends Statements implements Client {
 
   backup(destination: string, options: BackupOptions = {}): Promise<BackupResult> {
     return backUp(this, destination, options)
+  }
+
+  nodes(): NodeStatus[] {
+    return this.#options.balancer?.status() ?? []
+  }
+
+  async fork(): Promise<Client> {
+    if (this.#options.fork !== undefined) return this.#options.fork()
+    throw new DbError('feature_not_supported', 'only an embedded database can be forked', {
+      hint: "Open one with open(':memory:') or open(directory).",
+    })
   }
 
   changes<Row = AnyRow>(table: string, options: ChangeOptions = {}): ChangeStream<Row> {
@@ -160,6 +181,12 @@ export class SessionClient extends Statements implements Client {
   [Symbol.asyncDispose](): Promise<void> {
     return this.close()
   }
+}
+
+/** A node or partition was unavailable, and the transaction had no effect. */
+function isOutage(error: unknown, readOnly: boolean): boolean {
+  if (!(error instanceof DbError)) return false
+  return /^(08006|57P0[123])$/.test(error.sqlstate) || (readOnly && error.code === 'statement_completion_unknown')
 }
 
 function isRepeatable(error: unknown): boolean {

@@ -4,6 +4,7 @@ import { resolve } from 'node:path'
 import { DbError } from '../base/index.ts'
 import { type NodeIo, nodeIo } from '../io/node/index.ts'
 import { type AtRestSettings, atRestOptions, keySource } from '../node/at-rest.ts'
+import { forkStore } from '../node/fork.ts'
 import { NodeSqlEvents } from '../node/sql-events.ts'
 import { type OpenedStore, openStore } from '../node/store.ts'
 import {
@@ -92,6 +93,14 @@ export async function acquireDirectory(
       throw error
     })
   return { ...resources, release }
+}
+
+/** Returns a copy-on-write copy in memory, whose event databases sync with no peer. */
+export async function forkDirectory(source: DirectoryReference): Promise<DirectoryReference> {
+  const io = nodeIo({ log: source.io.log })
+  const opened = await forkStore(io, source.opened)
+  const resources = { io, directory: undefined, opened, events: new NodeSqlEvents(io, opened, { syncPeers: [] }) }
+  return { ...resources, release: () => closeResources(resources) }
 }
 
 async function checkShared(

@@ -19,12 +19,21 @@ import type {
 import { checkConsistency, useConsistency } from './consistency.ts'
 import { commandOf, rowCountOf } from './rows.ts'
 import { renderTemplate } from './sql-template.ts'
+import { endsBlock } from './statement-traits.ts'
 
 const defaultBatchRows = 1000
 
 function resultOf(result: StatementResult): QueryResult<any> {
   const { rows, fields, tag } = result
   return { rows, fields, rowCount: rowCountOf(tag), command: commandOf(tag) }
+}
+
+/** ORMs that take the client for node-postgres pass a configuration object, and would misread the result. */
+function checkText(text: unknown): void {
+  if (typeof text === 'string') return
+  throw new DbError('invalid_parameter_value', `the statement must be a string, not ${typeof text}`, {
+    hint: "For an ORM or a query object of node-postgres, use createPool(db) from 'latticedb/pg'.",
+  })
 }
 
 /** Cancels on the signal while the body runs. Raises the statement's query_canceled, or at once when already aborted. */
@@ -52,6 +61,26 @@ export interface Lease {
 }
 
 export abstract class Statements implements Queryable {
+  protected readonly reportsUnknownOutcome: boolean
+
+  /** @param reportsUnknownOutcome whether a lost connection that may have committed is statement_completion_unknown */
+  constructor(reportsUnknownOutcome: boolean) {
+    this.reportsUnknownOutcome = reportsUnknownOutcome
+  }
+
+  /** Runs `send`, which sends `text` on the channel. */
+  protected sending<T>(channel: Channel, text: string, send: () => Promise<T>): Promise<T> {
+    if (!this.reportsUnknownOutcome || channel.broken || (channel.status !== 'I' && !endsBlock.test(text)))
+      return send()
+    return send().catch((cause: unknown) => {
+      if (!channel.broken) throw cause
+      throw new DbError('statement_completion_unknown', 'the connection was lost, and the outcome is unknown', {
+        hint: 'Check whether a write committed before repeating it.',
+        cause,
+      })
+    })
+  }
+
   /** A channel for one call, which will run this text. */
   protected abstract lend(text: string, values: readonly unknown[]): Promise<Lease>
   /** The channel of an open cursor, between batches. Throws when the cursor's transaction has ended. */
@@ -63,12 +92,13 @@ export abstract class Statements implements Queryable {
     { signal, consistency }: QueryOptions,
     body: (channel: Channel) => Promise<T>,
   ): Promise<T> {
+    checkText(text)
     checkConsistency(consistency)
     const lease = await this.lend(text, values)
     try {
       const changing = useConsistency(lease.channel, text, consistency)
       if (changing !== undefined) await changing
-      return await withSignal(lease.channel, signal, () => body(lease.channel))
+      return await withSignal(lease.channel, signal, () => this.sending(lease.channel, text, () => body(lease.channel)))
     } finally {
       await lease.release()
     }

@@ -4,7 +4,7 @@
  * Not here: repeating it (session-client.ts).
  */
 import { DbError } from '../base/index.ts'
-import type { Channel } from './channel.ts'
+import type { Channel, StatementResult } from './channel.ts'
 import type { Transaction, TransactionOptions } from './client.ts'
 import { useConsistency } from './consistency.ts'
 import type { LogicalSession } from './logical-session.ts'
@@ -27,9 +27,10 @@ export class ChannelTransaction extends Statements implements Transaction {
   readonly #turns = new Turns()
   #savepoints = 0
   #open = true
+  committed = false
 
-  constructor(channel: Channel, session: LogicalSession) {
-    super()
+  constructor(channel: Channel, session: LogicalSession, reportsUnknownOutcome: boolean) {
+    super(reportsUnknownOutcome)
     this.#channel = channel
     this.#session = session
   }
@@ -71,7 +72,10 @@ export class ChannelTransaction extends Statements implements Transaction {
     this.#open = false
     try {
       await useConsistency(channel, statement, undefined)
-      return (await channel.query(statement, [], false)).tag
+      const send = (): Promise<StatementResult> => channel.query(statement, [], false)
+      const { tag } = await (statement === 'COMMIT' ? this.sending(channel, statement, send) : send())
+      this.committed = tag === 'COMMIT'
+      return tag
     } finally {
       release()
       await this.#session.checkIn(channel)

@@ -16,6 +16,7 @@
 import type { Duplex } from 'node:stream'
 import { AssertionError, DbError } from '../base/index.ts'
 import type { Client } from '../client/client.ts'
+import { withEndpoint } from '../client/pg-endpoint.ts'
 import { SessionClient } from '../client/session-client.ts'
 import { type HostRole, type Locality, parseLocality } from '../cluster/index.ts'
 import type { LogFields } from '../io/index.ts'
@@ -237,7 +238,8 @@ export class SimCluster implements AsyncDisposable {
       sessions = new SessionClient({ io: this.#clients, connect, maxSessions, onClose: async () => {} })
       this.#sessions.set(there, sessions)
     }
-    return new TrackedClient(sessions.sibling(), this.#pump, `on node ${node}`)
+    const client = new TrackedClient(sessions.sibling(), this.#pump, `on node ${node}`)
+    return withEndpoint(client, { user: 'lattice', database: 'lattice', connect: () => this.socket(node) })
   }
 
   /**

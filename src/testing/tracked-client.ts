@@ -15,6 +15,7 @@ import type {
   Client,
   CursorOptions,
   Message,
+  NodeStatus,
   Queryable,
   QueryOptions,
   QueryResult,
@@ -195,6 +196,14 @@ export class TrackedClient extends TrackedQueryable<Client> implements Client {
 
   backup(destination: string, options?: BackupOptions): Promise<BackupResult> {
     return this.track('backup', () => this.inner.backup(destination, options))
+  }
+
+  nodes(): NodeStatus[] {
+    return this.inner.nodes()
+  }
+
+  fork(): Promise<Client> {
+    return this.inner.fork()
   }
 
   changes<Row = AnyRow>(table: string, options?: ChangeOptions): ChangeStream<Row> {

@@ -70,7 +70,7 @@ export const packages: Record<string, readonly string[]> = {
   model: ['ajv', 'ajv-draft-04', 'ajv-formats'],
   wire: ['node:crypto', 'node:stream', 'fastify', '@fastify/compress', '@fastify/cors', '@fastify/websocket', 'ws'],
   node: ['fastify', 'node:http', 'pino', 'prom-client', 'valibot', 'node:path'],
-  client: ['node:crypto', 'node:path', 'node:url', 'react'],
+  client: ['node:crypto', 'node:path', 'node:stream', 'node:url', 'pg', 'react'],
   cli: ['commander', '@clack/prompts', 'listr2', 'string-width', 'node:*'],
   testing: ['node:path', 'node:crypto', 'node:stream', 'node:zlib'],
 }

@@ -8,6 +8,7 @@ import { Argument, Command, CommanderError, Option } from 'commander'
 import { version } from '../base/index.ts'
 import { addBackupCommands, append, defaultUrl } from './backup-commands.ts'
 import { addDiagnoseCommands } from './diagnose-commands.ts'
+import { addMigrateCommands } from './migrate-command.ts'
 import { explain } from './terminal.ts'
 
 const program = new Command('lattice')
@@ -109,6 +110,7 @@ program
   })
 
 addDiagnoseCommands(program)
+addMigrateCommands(program)
 addBackupCommands(program)
 
 program

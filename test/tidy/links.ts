@@ -9,11 +9,11 @@ export interface Tree {
   read(path: string): string
 }
 
-const folders = 'bench|bin|docs|examples|monitoring|src|test|tools'
+const folders = 'bench|bin|docs|examples|monitoring|sdk|src|test|tools'
 
 export function repository(): Tree {
   const patterns = ['*', '.ci/*', `{${folders.replaceAll('|', ',')}}/**`]
-  return { paths: new Set(globSync(patterns, { cwd: root, exclude: ['**/node_modules'] })), read }
+  return { paths: new Set(globSync(patterns, { cwd: root, exclude: ['**/node_modules', 'sdk/*/target'] })), read }
 }
 
 /** Blanks fenced code blocks, keeping line numbers. */

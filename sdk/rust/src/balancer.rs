@@ -1,0 +1,129 @@
+//! Least-requests load balancing, with a circuit breaker for each node.
+
+use std::collections::{BTreeMap, HashMap};
+use std::time::{Duration, Instant};
+
+use deadpool_postgres::Pool;
+
+const FAILURES_TO_OPEN: u32 = 3;
+const MAX_DOUBLINGS: u32 = 5;
+
+/// The state of a node's circuit breaker.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Breaker {
+    /// Admits every request.
+    Closed,
+    /// Admits none.
+    Open,
+    /// Admits one at a time.
+    HalfOpen,
+}
+
+/// A known node.
+#[derive(Clone, Debug)]
+pub struct NodeStatus {
+    /// `host:port`.
+    pub address: String,
+    /// Whether it gets requests.
+    pub breaker: Breaker,
+    /// Attempts that it has completed.
+    pub requests: u64,
+}
+
+#[derive(Default)]
+struct Node {
+    seed: bool,
+    serving: bool,
+    pool: Option<Pool>,
+    active: usize,
+    requests: u64,
+    last_pick: u64,
+    failures: u32,
+    open_until: Option<Instant>,
+}
+
+impl Node {
+    fn breaker(&self) -> Breaker {
+        match self.open_until {
+            None => Breaker::Closed,
+            Some(until) if Instant::now() < until => Breaker::Open,
+            Some(_) => Breaker::HalfOpen,
+        }
+    }
+
+    fn admits(&self) -> bool {
+        match self.breaker() {
+            Breaker::Closed => true,
+            Breaker::Open => false,
+            Breaker::HalfOpen => self.active == 0,
+        }
+    }
+}
+
+pub(crate) struct Balancer {
+    nodes: BTreeMap<String, Node>,
+    cooldown: Duration,
+    picks: u64,
+}
+
+impl Balancer {
+    pub fn new(seeds: Vec<String>, cooldown: Duration) -> Self {
+        let seed = || Node { seed: true, serving: true, ..Node::default() };
+        let nodes = seeds.into_iter().map(|address| (address, seed())).collect();
+        Self { nodes, cooldown, picks: 0 }
+    }
+
+    /// Reserves a serving node, or else a seed.
+    pub fn pick(&mut self, tried: &[String], open: impl Fn(&str) -> Pool) -> Option<(String, Pool)> {
+        let (address, node) = self
+            .nodes
+            .iter_mut()
+            .filter(|(address, n)| (n.serving || n.seed) && n.admits() && !tried.contains(address))
+            .min_by_key(|(_, n)| (!n.serving, n.active, n.last_pick))?;
+        self.picks += 1;
+        node.last_pick = self.picks;
+        node.active += 1;
+        Some((address.clone(), node.pool.get_or_insert_with(|| open(address)).clone()))
+    }
+
+    /// Ends a reservation. `failed` is `None` if the call was cancelled.
+    pub fn release(&mut self, address: &str, failed: Option<bool>) {
+        let Some(node) = self.nodes.get_mut(address) else { return };
+        node.active -= 1;
+        match failed {
+            Some(false) => {
+                node.failures = 0;
+                node.open_until = None;
+                node.requests += 1;
+            }
+            Some(true) if node.breaker() != Breaker::Open => {
+                node.pool = None;
+                node.failures += 1;
+                if let Some(doublings) = node.failures.checked_sub(FAILURES_TO_OPEN) {
+                    node.open_until = Some(Instant::now() + self.cooldown * (1 << doublings.min(MAX_DOUBLINGS)));
+                }
+            }
+            _ => {}
+        }
+    }
+
+    /// Adopts the cluster's addresses and whether each serves.
+    pub fn update(&mut self, members: HashMap<String, bool>) {
+        self.nodes.retain(|address, node| {
+            node.serving = false;
+            node.seed || node.active > 0 || members.contains_key(address)
+        });
+        for (address, serving) in members {
+            self.nodes.entry(address).or_default().serving = serving;
+        }
+    }
+
+    pub fn status(&self) -> Vec<NodeStatus> {
+        let status = |(address, node): (&String, &Node)| NodeStatus {
+            address: address.clone(),
+            breaker: node.breaker(),
+            requests: node.requests,
+        };
+        self.nodes.iter().map(status).collect()
+    }
+}

@@ -1,0 +1,38 @@
+/** A generated Prisma client on a fork of an embedded database. */
+import assert from 'node:assert/strict'
+import { createRequire } from 'node:module'
+import { join } from 'node:path'
+import { test } from 'node:test'
+import { PrismaPg } from '@prisma/adapter-pg'
+import { open } from 'latticedb'
+import { createPool } from 'latticedb/pg'
+import { dependenciesOf, ensureInstalled } from '../../tools/side-packages.ts'
+import { run } from './languages.ts'
+
+const directory = join(import.meta.dirname, 'prisma')
+
+test('Prisma writes relations, reports constraints and rolls back', async () => {
+  ensureInstalled(directory, dependenciesOf(directory), ['--ignore-scripts'])
+  // Generating needs no schema engine. These settings keep the CLI from downloading one and from checking for updates.
+  const env = { ...process.env, PRISMA_SCHEMA_ENGINE_BINARY: '/bin/true', CHECKPOINT_DISABLE: '1' }
+  await run([process.execPath, 'node_modules/prisma/build/index.js', 'generate'], directory, env)
+  const { PrismaClient } = createRequire(join(directory, 'package.json'))('@prisma/client')
+
+  await using template = await open(':memory:')
+  await template.script(`create table "Author" (id serial primary key, name text not null unique);
+    create table "Book" (title text primary key, "authorId" int not null references "Author")`)
+  await using db = await template.fork()
+  const prisma = new PrismaClient({ adapter: new PrismaPg(createPool(db)) })
+  await prisma.author.create({ data: { name: 'Ada', books: { create: [{ title: 'Notes' }] } } })
+  await assert.rejects(prisma.author.create({ data: { name: 'Ada' } }), { code: 'P2002' })
+  const failing = prisma.$transaction(async (tx: any) => {
+    await tx.author.create({ data: { name: 'Grace' } })
+    throw new Error('undo')
+  })
+  await assert.rejects(failing, /undo/)
+  assert.deepEqual(await prisma.author.findMany({ include: { books: true } }), [
+    { id: 1, name: 'Ada', books: [{ title: 'Notes', authorId: 1 }] },
+  ])
+  assert.deepEqual(await template.sql`select * from "Author"`, [])
+  await prisma.$disconnect()
+})

@@ -1,6 +1,5 @@
 /**
- * All versions of a span of the memory engine, collected when the cursor is made: versions are immutable, so the list is
- * the picture.
+ * All versions of a span of the memory engine, read from a fork of its map, which later writes do not change.
  *
  * Not here: reads at a timestamp (memory-cursor.ts).
  */
@@ -9,19 +8,21 @@ import type { EngineCursor, EntryBatch, Span } from './engine.ts'
 import { batchCapacity, returnBatch, type SlabBatch, takeBatch } from './entry-batch.ts'
 import { compareKeys, inSpan } from './key-order.ts'
 import { push } from './memory-cursor.ts'
-import type { MemoryMap, Version } from './memory-map.ts'
+import type { MemoryMap } from './memory-map.ts'
 
 export class MemoryVersionCursor implements EngineCursor {
-  readonly #versions: Version[] = []
-  #next = 0
+  readonly #rows: MemoryMap
+  readonly #span: Span
+  /** The next key, or a bound below it. */
+  #key: Uint8Array
+  /** How many of its versions have been returned. */
+  #returned = 0
   #batch: SlabBatch | undefined = takeBatch()
 
   constructor(rows: MemoryMap, span: Span) {
-    rows.ascend(span.start, false, (row) => {
-      if (!inSpan(span, row.key)) return false
-      for (const version of row.versions) this.#versions.push(version)
-      return true
-    })
+    this.#rows = rows.fork()
+    this.#span = span
+    this.#key = span.start
   }
 
   get batch(): EntryBatch {
@@ -33,16 +34,22 @@ export class MemoryVersionCursor implements EngineCursor {
     const batch = this.#batch
     assert(batch !== undefined, 'a closed cursor is not read')
     batch.clear()
-    const end = Math.min(this.#versions.length, this.#next + Math.min(limit, batchCapacity))
-    while (this.#next < end) push(batch, this.#versions[this.#next++])
+    const most = Math.min(limit, batchCapacity)
+    let from = this.#returned
+    this.#rows.ascend(this.#key, false, ({ key, versions }) => {
+      if (!inSpan(this.#span, key)) return false
+      while (from < versions.length && batch.count < most) push(batch, versions[from++])
+      this.#key = key
+      this.#returned = from
+      from = 0
+      return batch.count < most
+    })
     return batch.count > 0 ? ROW : END
   }
 
   seek(key: Uint8Array): void {
-    const first = this.#versions.findIndex(({ slab, keyStart, keyEnd }) => {
-      return compareKeys(slab.bytes.subarray(keyStart, keyEnd), key) >= 0
-    })
-    this.#next = first < 0 ? this.#versions.length : first
+    this.#key = compareKeys(key, this.#span.start) < 0 ? this.#span.start : Uint8Array.from(key)
+    this.#returned = 0
   }
 
   ready(): Promise<void> {

@@ -5,7 +5,6 @@ import { type ClusterNode, consoleUrl, isDown, useNodes } from '../data/nodes.ts
 import { type Loaded, usePolled } from '../data/query.ts'
 import { useSession } from '../data/session.ts'
 import { Action } from '../ui/action.tsx'
-import { since } from '../ui/format.ts'
 import { column, Table, type TableColumn } from '../ui/table.tsx'
 
 const control = async (action: string, node?: number) =>
@@ -46,31 +45,14 @@ export function NodeTable({ pageRows }: { pageRows?: number }) {
     column('Requests/s', 'load', 'number'),
     column('Used', 'used_bytes', 'bytes'),
     column('Free', 'free_bytes', 'bytes'),
-    {
-      ...column('Uptime', 'started_at', 'since'),
-      render: (node) => (isDown(node) || node.started_at === null ? '–' : since(node.started_at)),
-    },
+    column('Uptime', 'started_at', 'since'),
   ]
   if (session.demo) columns.push({ title: 'Demo', render: ({ node_id }) => <DemoButton node={node_id} demo={demo} /> })
-  if (nodes.error && demo.data?.length) {
-    // Without a majority SQL may fail, and the user still needs to start the nodes.
-    return (
-      <Table
-        title="Nodes"
-        source={demo}
-        rowKey={({ node }) => node}
-        empty=""
-        columns={[
-          column('Node', 'node', 'id'),
-          column('Process', 'state', 'badge'),
-          { title: 'Demo', render: ({ node }) => <DemoButton node={node} demo={demo} /> },
-        ]}
-      />
-    )
-  }
   // In a long list, the nodes in trouble belong on the first page.
   const long = (nodes.data?.length ?? 0) > (pageRows ?? 20)
-  const data = long ? nodes.data!.toSorted((a, b) => Number(isDown(b)) - Number(isDown(a))) : nodes.data
+  // A node that is down has only its last report.
+  const current = nodes.data?.map((node) => (isDown(node) ? { ...node, load: null, started_at: null } : node))
+  const data = long ? current!.sort((a, b) => Number(isDown(b)) - Number(isDown(a))) : current
   return (
     <Table
       title="Nodes"

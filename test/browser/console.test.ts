@@ -21,7 +21,7 @@ const setup = [
   "create table clicks (path text) with (replication = 'local'); insert into clicks values ('/')",
   `create table "${markup}" ("${markup}" text); insert into "${markup}" values ('${markup}'), ('=1+1'), ('-5'), (null)`,
   'create index concurrently on invoice (total)',
-  'create role reader login; grant select on artist to reader',
+  "create role reader login password 'secret'; grant select on artist to reader",
   "alter system set lattice.split_size = '1MB'",
 ]
 
@@ -261,7 +261,11 @@ describe('the web console', { skip: withoutChromium }, () => {
 
   test('a role sees only what SQL shows it', async () => {
     const reader = await ConsoleTab.open(browser, demo.consoleUrl)
+    await reader.titles()
+    // Through a proxy, the node asks for the password.
+    await reader.page.setExtraHTTPHeaders({ via: '1.1 proxy' })
     await reader.button('Log out').click()
+    await reader.page.getByLabel('Password').fill('secret')
     await reader.page.getByLabel('Role', { exact: true }).fill('reader')
     await reader.audit('login')
     await reader.button('Log in').click()
@@ -329,11 +333,7 @@ describe('the web console', { skip: withoutChromium }, () => {
 
   test('a demo that has lost its majority says so, and can start its nodes again', async () => {
     await tab.button('Stop node 3').click()
-    await tab.page
-      .getByText(/unavailable\.$/)
-      .or(tab.page.getByRole('alert'))
-      .first()
-      .waitFor()
+    await tab.page.getByText(/^Nodes 1 and 3 are down, and .* unavailable/).waitFor()
     await tab.page.reload()
     await tab.button('Start node 3').waitFor()
     await tab.page.screenshot({ path: join(screenshots, 'console-no-majority.png') })

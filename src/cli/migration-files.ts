@@ -81,7 +81,8 @@ export function statementsOf({ path, text }: Script): Statement[] {
   let offset = 0
   let line = 1
   for (let piece = splitter.take() ?? splitter.finish(); piece; piece = splitter.take() ?? splitter.finish()) {
-    const start = Math.max(offset, text.indexOf(piece.text, offset))
+    const sql = piece.text.replace(/^(\s*--[^\r\n]*)*\s*/, '')
+    const start = Math.max(offset, text.indexOf(piece.text, offset) + piece.text.length - sql.length)
     line += text.slice(offset, start).match(/\r\n?|\n/g)?.length ?? 0
     offset = start
     if (piece.kind === 'command') throw invalid(`${path}, line ${line}: a backslash command is not SQL`, 'Remove it.')
@@ -89,9 +90,9 @@ export function statementsOf({ path, text }: Script): Statement[] {
       const hint = 'Remove BEGIN, COMMIT and ROLLBACK. Each file runs in its own transaction.'
       throw invalid(`${path}, line ${line}: a migration cannot begin or end a transaction`, hint)
     }
-    statements.push({ text: piece.text, line })
-    line += piece.text.match(/\r\n?|\n/g)?.length ?? 0
-    offset += piece.text.length
+    statements.push({ text: sql, line })
+    line += sql.match(/\r\n?|\n/g)?.length ?? 0
+    offset += sql.length
   }
   if (statements.length === 0) throw invalid(`${path} has no statements`, 'Write its SQL. SELECT; does nothing.')
   return statements

@@ -62,7 +62,7 @@ test('a bad migration names its file and changes nothing', async () => {
   const change = 'create table u ();\nupdate t set n = 0;\n'
   const { '2_add.up.sql': _up, '2_add.down.sql': _down, ...fewer } = files
   const cases: [Record<string, string | Buffer>, RegExp][] = [
-    [{ ...files, '11_x.up.sql': `${change}select 1 / 0` }, /11_x.up.sql, line 3: failed/],
+    [{ ...files, '11_x.up.sql': `${change}-- Fails.\n\nselect 1 / 0` }, /11_x.up.sql, line 5: failed/],
     [{ ...files, '11_x.up.sql': `${change}/* now */ COMMIT; select 1 / 0` }, /11_x.up.sql, line 3: .* transaction/],
     [{ ...files, '11_x.up.sql': `${change}do $$ begin commit; end $$` }, /11_x.up.sql, line 3: failed/],
     [{ ...files, '11_x.up.sql': `${change}select 'open` }, /11_x.up.sql, line 3: failed/],

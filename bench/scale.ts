@@ -1,16 +1,22 @@
 /**
  * `npm run bench:scale`: the self-managing pool from 3 to 100 nodes. It exits with 1 if a correctness check fails.
  *
- *   node bench/run.ts scale [--only joins,idle,throughput,hot,disks,regions,failover,connections] [--seed 1]
+ *   node bench/run.ts scale [--only joins,growth,hot,disks,regions,failover,connections] [--seed 1]
+ *
+ * `--costs statement,request,write,entry,sync` repeats a run with the microseconds of an earlier calibration.
  */
 import { spawnSync } from 'node:child_process'
 import { join } from 'node:path'
 import { Options } from './report.ts'
 import { disks, hotTable, regions } from './scale/balancing.ts'
-import { idle, joins, throughput } from './scale/growth.ts'
+import { useCosts } from './scale/cpu-model.ts'
+import { growth, joins } from './scale/growth.ts'
 
 const options = new Options(process.argv.slice(2))
 const seed = options.number('seed', 1)
+const given = options.text('costs')?.split(',').map(Number)
+if (given !== undefined)
+  useCosts({ statement: given[0], request: given[1], write: given[2], entry: given[3], sync: given[4] })
 
 function realNodes(program: string): void {
   const { status } = spawnSync(process.execPath, [join(import.meta.dirname, program)], { stdio: 'inherit' })
@@ -19,8 +25,7 @@ function realNodes(program: string): void {
 
 const rows: Record<string, () => unknown> = {
   joins: () => joins(seed),
-  idle: () => idle(seed),
-  throughput: () => throughput(seed),
+  growth: () => growth(seed),
   hot: () => hotTable(seed),
   disks: () => disks(seed),
   regions: () => regions(seed),

@@ -31,6 +31,10 @@ const simulatedSyncMicros = 620
 
 let calibrated: Promise<Costs> | undefined
 
+export function useCosts(given: Costs): void {
+  calibrated = Promise.resolve(given)
+}
+
 export function costs(): Promise<Costs> {
   return (calibrated ??= calibrate())
 }

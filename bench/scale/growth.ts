@@ -6,7 +6,7 @@ import { type SimCluster, simCluster } from '../../src/testing/index.ts'
 import { SimSocket } from '../../src/testing/sim-network.ts'
 import { Outbox } from '../../src/wire/peer/outbox.ts'
 import { drive, eventually, imbalance, loadsOf } from '../../test/pool/scenario.ts'
-import { charge, costs, mixedOperation } from './cpu-model.ts'
+import { type Costs, charge, costs, mixedOperation } from './cpu-model.ts'
 
 const partitionsPerNode = 4
 const rowsPerPartition = 500
@@ -59,91 +59,100 @@ async function spreadCluster(nodes: number, seed: number): Promise<SimCluster> {
       .encodeKey(partition * rowsPerPartition, key)
     return storageKey(storage, key.copy())
   }
-  for (let partition = 1; partition < count; partition++) {
-    const key = keyOf(partition)
-    await cluster.until(async () => {
+  const splitAt = (key: Uint8Array): Promise<void> =>
+    cluster.until(() => {
       const { host, controller } = cluster.opened(1).opened
-      const {
-        leader,
-        partition: { id, start },
-      } = host.router.find(key)!
-      if (Buffer.compare(start, key) === 0) return true
-      void controller.changes
-        .ask(leader, { kind: 'split', partition: id, key: Buffer.from(key).toString('base64') })
-        .catch(() => {})
+      const { leader, partition } = host.router.find(key)!
+      if (Buffer.compare(partition.start, key) === 0) return true
+      const change = { kind: 'split', partition: partition.id, key: Buffer.from(key).toString('base64') } as const
+      controller.changes.ask(leader, change).catch(() => {})
       return false
-    })
-  }
+    }, '120s')
   const isSpread = async (): Promise<boolean> => {
     const [{ replicas, leases }] = await db.sql<Record<string, number>>`
       select max(replicas) - min(replicas) as replicas, max(leases) - min(leases) as leases from lattice_nodes`
-    return replicas <= 2 && leases <= 3
+    return replicas <= 3 && leases <= 3
   }
-  await eventually(cluster, 900, isSpread)
+  // As in a table that grows, the first splits are spread before the later ones happen.
+  const firsts = Array.from({ length: nodes }, (_, i) => i * partitionsPerNode)
+  for (const first of firsts.slice(1)) await splitAt(keyOf(first))
+  await eventually(cluster, 300, isSpread)
+  for (let i = 1; i < partitionsPerNode; i++) await Promise.all(firsts.map((first) => splitAt(keyOf(first + i))))
+  await eventually(cluster, 300, isSpread)
   return cluster
 }
 
-export async function idle(seed: number): Promise<void> {
-  const means: number[] = []
-  for (const nodes of [10, 100]) {
-    await using cluster = await spreadCluster(nodes, seed)
-    await cluster.advance('25s')
-    let [messages, bytes] = [0, 0]
-    const { write } = SimSocket.prototype
-    const methods = ['message', 'request', 'answer', 'failure', 'signal'] as const
-    const originals = Object.fromEntries(methods.map((name) => [name, Outbox.prototype[name]]))
-    for (const name of methods)
-      Outbox.prototype[name] = function (this: Outbox, ...given: unknown[]): void {
-        messages++
-        Reflect.apply(originals[name], this, given)
-      }
-    const sent = new Map<string, number>()
-    SimSocket.prototype.write = function (chunk) {
-      bytes += chunk.length
-      sent.set(this.io.host, (sent.get(this.io.host) ?? 0) + 1)
-      return write.call(this, chunk)
+/** Returns the messages that a node sends per second, on average. */
+async function idleTraffic(cluster: SimCluster): Promise<number> {
+  const seconds = 5
+  const nodes = cluster.nodes.length
+  let [messages, bytes] = [0, 0]
+  const { write } = SimSocket.prototype
+  const methods = ['message', 'request', 'answer', 'failure', 'signal'] as const
+  const originals = Object.fromEntries(methods.map((name) => [name, Outbox.prototype[name]]))
+  for (const name of methods)
+    Outbox.prototype[name] = function (this: Outbox, ...given: unknown[]): void {
+      messages++
+      Reflect.apply(originals[name], this, given)
     }
-    await cluster.advance('10s')
-    Object.assign(Outbox.prototype, originals)
-    SimSocket.prototype.write = write
-    means.push(messages / 10 / nodes)
-    const traffic = `${means.at(-1)!.toFixed(0)} messages/s and ${(bytes / 10 / nodes / 1024).toFixed(1)} KiB/s per node`
-    console.log(
-      `  ${nodes} nodes, ${nodes * partitionsPerNode} partitions: ${traffic}; the busiest node writes ${Math.max(...sent.values()) / 10} times/s`,
-    )
+  const sent = new Map<string, number>()
+  SimSocket.prototype.write = function (chunk) {
+    bytes += chunk.length
+    sent.set(this.io.host, (sent.get(this.io.host) ?? 0) + 1)
+    return write.call(this, chunk)
   }
-  console.log(`  100 nodes ÷ 10 nodes: ${(means[1] / means[0]).toFixed(2)}× (target: at most 2×)`)
+  await cluster.advance(`${seconds}s`)
+  Object.assign(Outbox.prototype, originals)
+  SimSocket.prototype.write = write
+  const mean = messages / seconds / nodes
+  const traffic = `${mean.toFixed(0)} messages/s and ${(bytes / seconds / nodes / 1024).toFixed(1)} KiB/s per node`
+  console.log(
+    `  ${nodes} nodes, idle: ${traffic}; the busiest node writes ${Math.max(...sent.values()) / seconds} times/s`,
+  )
+  return mean
 }
 
-export async function throughput(seed: number): Promise<void> {
+/** Returns the statements per second and node with 96 clients at each node. */
+async function saturate(cluster: SimCluster, model: Costs): Promise<number> {
+  const nodes = cluster.nodes.length
+  const operation = mixedOperation(cluster, model, nodes * partitionsPerNode * rowsPerPartition)
+  // A light load first lets the pool even out the leases, which would take too long to simulate at full load.
+  const warmUp = drive(cluster, cluster.nodes, 80 * nodes, operation)
+  await cluster.advance('20s')
+  const spread = imbalance(loadsOf(cluster))
+  await warmUp.stop()
+  using _charged = charge(cluster, model)
+  let count = 0
+  let stopped = false
+  const clients = cluster.nodes.flatMap((node) =>
+    Array.from({ length: 96 }, async () => {
+      for (; !stopped; count++) await operation(node)
+    }),
+  )
+  await cluster.advance('100ms')
+  count = 0
+  await cluster.advance('300ms')
+  const rate = count / 0.3 / nodes
+  stopped = true
+  await Promise.all([...clients, cluster.advance('1s')])
+  console.log(
+    `  ${nodes} nodes, saturated: ${rate.toFixed(0)} statements/s per node; busiest leaseholder ${spread.toFixed(2)}× the mean`,
+  )
+  return rate
+}
+
+export async function growth(seed: number): Promise<void> {
   const model = await costs()
-  const rates: number[] = []
+  const [messages, rates] = [new Map<number, number>(), new Map<number, number>()]
   for (const nodes of [3, 10, 30, 100]) {
     await using cluster = await spreadCluster(nodes, seed)
-    const operation = mixedOperation(cluster, model, nodes * partitionsPerNode * rowsPerPartition)
-    const warmUp = drive(cluster, cluster.nodes, 80 * nodes, operation)
-    await cluster.advance('20s')
-    const spread = imbalance(loadsOf(cluster))
-    await warmUp.stop()
-    using _charged = charge(cluster, model)
-    let count = 0
-    let stopped = false
-    const clients = cluster.nodes.flatMap((node) =>
-      Array.from({ length: 96 }, async () => {
-        for (; !stopped; count++) await operation(node)
-      }),
-    )
-    await cluster.advance('100ms')
-    count = 0
-    await cluster.advance('400ms')
-    rates.push(count / 0.4 / nodes)
-    stopped = true
-    await Promise.all([...clients, cluster.advance('1s')])
-    console.log(
-      `  ${nodes} nodes: ${rates.at(-1)!.toFixed(0)} statements/s per node; busiest leaseholder ${spread.toFixed(2)}× the mean`,
-    )
+    await cluster.advance('12s')
+    messages.set(nodes, await idleTraffic(cluster))
+    rates.set(nodes, await saturate(cluster, model))
   }
   console.log(
-    `  per node, from 3 to 100 nodes: ${((rates[3] / rates[0] - 1) * 100).toFixed(0)} % (target: falls at most 15 %)`,
+    `  idle messages per node, 100 nodes ÷ 10: ${(messages.get(100)! / messages.get(10)!).toFixed(2)}× (target: at most 2×)`,
   )
+  const change = (rates.get(100)! / rates.get(3)! - 1) * 100
+  console.log(`  throughput per node, from 3 to 100 nodes: ${change.toFixed(0)} % (target: falls at most 15 %)`)
 }

@@ -7,12 +7,11 @@ export interface LedPartition extends PlacedPartition {
   /** Requests per second, and the same by gateway node. */
   readonly load: number
   readonly origins: readonly (readonly [node: NodeId, load: number])[]
-  /** Seconds since its lease, span or replicas last changed. */
+  /** Seconds since its lease or span last changed, and since it last split. */
   readonly age: number
+  readonly spanAge: number
   /** Whether its leaseholder knows a key that halves the load, and whether commits straddle that key. */
   readonly divisible?: 'clean' | 'straddled'
-  /** Its lease is not moved for balance. */
-  readonly fixed?: boolean
 }
 
 export type LeaseAction =
@@ -33,7 +32,7 @@ export interface BalanceRules {
 const overload = 1.12
 /** Lighter loads are noise. Requests per second. */
 export const idleLoad = 10
-/** Seconds for which a partition is left alone after a change, when it is busy and when it is idle. */
+/** Seconds for which a lease stays after any change, and an idle lease after a split. */
 const busyRest = 5
 const idleRest = 20
 /** A lease follows a region that sends this share of the requests. */
@@ -142,11 +141,12 @@ export class LeaseBalance {
     const actions: LeaseAction[] = []
     for (const partition of own) {
       const count = this.#count(from.nodeId)
-      if (count <= mean * 1.05) break
-      if (partition.fixed || partition.age < idleRest || partition.load >= idleLoad) continue
+      if (partition.fixed || partition.age < busyRest || partition.spanAge < idleRest || partition.load >= idleLoad)
+        continue
       const targets = this.#followers(partition).filter((to) => rules.allows(from, to))
       const to = least(targets, ({ nodeId }) => this.#count(nodeId))
-      if (to !== undefined && this.#count(to.nodeId) <= count - 2) actions.push(this.#transfer(partition, to, 'count'))
+      if (to !== undefined && this.#count(to.nodeId) <= count - Math.max(2, mean / 10))
+        actions.push(this.#transfer(partition, to, 'count'))
     }
     return actions
   }

@@ -486,20 +486,30 @@ export class Members {
 
   /** The news that has been sent least; a node that we think badly of hears that first of all, so that it can refute. */
   #compose(to: NodeId): News {
-    const limit = Math.ceil(3 * Math.log2(this.#present() + 1))
-    const chosen = [...this.#news].sort((a, b) => a[1].sends - b[1].sends).slice(0, maxNews)
+    const rounds = Math.log2(this.#present() + 1)
     const members: Member[] = []
     const info: InfoEntry[] = []
-    for (const [key, news] of chosen) {
+    for (const [key, news] of this.#leastSent()) {
       if (news.member !== undefined) members.push(news.member)
       if (news.entry !== undefined) info.push(news.entry)
-      if (++news.sends >= limit) this.#news.delete(key)
+      // A missed member record can cause a false death. A missed entry is only a stale hint until the next comparison.
+      if (++news.sends >= (news.entry === undefined ? 3 * rounds : rounds + 3)) this.#news.delete(key)
     }
     const theirs = this.#members.get(to)
     if (theirs !== undefined && !members.includes(theirs) && (theirs.state === 'suspect' || !isPresent(theirs))) {
       members.push(theirs)
     }
     return { members, info }
+  }
+
+  #leastSent(): [string, Spreading][] {
+    if (this.#news.size <= maxNews) return [...this.#news]
+    const bySends: [string, Spreading][][] = []
+    for (const item of this.#news) {
+      const equal = (bySends[item[1].sends] ??= [])
+      if (equal.length < maxNews) equal.push(item)
+    }
+    return bySends.flat().slice(0, maxNews)
   }
 
   #sync(to: NodeId): void {

@@ -46,6 +46,8 @@ export interface PlacedPartition {
   readonly leader?: NodeId
   /** Requests per second. Balancing the disks never moves a busy leaseholder. */
   readonly load?: number
+  /** Its lease is not moved for balance. */
+  readonly fixed?: boolean
   readonly regions?: readonly string[]
 }
 
@@ -295,7 +297,7 @@ export class Placement {
   }
 
   #improve(partition: PlacedPartition, mean: number, allows: MoveFilter): Move | undefined {
-    const { id, replicas, regions, leader, load = 0 } = partition
+    const { id, replicas, regions, leader, load = 0, fixed } = partition
     const nodes = replicas.map((node) => this.#nodes.get(node)!)
     const now = this.#spread(nodes)
     const misplaced = nodes.filter((node) => this.#isMisplaced(node, replicas, regions))
@@ -312,7 +314,7 @@ export class Placement {
       const uneven = this.#rules.fillsInOrder
         ? this.#diskShare(from) > fillLimit && this.#diskShare(to) < fillTarget
         : relief > 0 && Math.max(this.#fill(from) - mean, mean - this.#fill(to)) > mean * tolerance
-      const wanted = gain > 1e-9 || (gain > -1e-9 && uneven && !(from.nodeId === leader && load >= busyLoad))
+      const wanted = gain > 1e-9 || (gain > -1e-9 && uneven && !(from.nodeId === leader && (fixed || load >= busyLoad)))
       if (!(wanted || misplaced.length > 0) || !allows(from, to, misplaced.length > 0)) continue
       if (best === undefined || gain > best.gain + 1e-9 || (gain > best.gain - 1e-9 && relief > best.relief)) {
         best = { move: { partition: id, add, remove: from.nodeId }, gain, relief }

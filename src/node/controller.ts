@@ -12,7 +12,7 @@ import { LeaseBalance, type PlacedPartition, type PlacementNode } from '../clust
 import type { Io } from '../io/index.ts'
 import { Changes, firstKey, readRoute } from '../replication/index.ts'
 import { balance, carryOut } from './pool/balancer.ts'
-import { ChangeRunner } from './pool/change-runner.ts'
+import { ChangeRunner, movesPerNode } from './pool/change-runner.ts'
 import { HealthScores } from './pool/health-scores.ts'
 import { align, MergePlanner, requiredBoundaries, splitAtBoundaries } from './pool/layout.ts'
 import { PartitionSizes } from './pool/partition-sizes.ts'
@@ -110,6 +110,7 @@ export class Controller {
     // Without the tables' parameters, a planner would undo them.
     if (this.map.rules === undefined || !(this.leads || (leadsRegion && ticks % balanceTicks === 0))) return
     this.#remindLeaders()
+    if (ticks % balanceTicks === 0) this.#runner.dropQueued()
     const view = this.#views.next(this.#reports.partitions(), this.#runner)
     if (this.leads) this.#control(view, ticks % balanceTicks === 0)
     const directive = this.leads ? this.#reports.issued : this.#reports.directive
@@ -217,7 +218,7 @@ export class Controller {
     const { policy, splitBytes } = this.map
     const runner = this.#runner
     const isFree = ({ id, leader }: PlannedPartition): boolean => leader !== 0 && !runner.isBusy(id)
-    const limit = (): number => Math.max(2, nodes.length >> 1) - runner.moves.length
+    const limit = (): number => movesPerNode * nodes.length - runner.moves.length
     const boundaries = requiredBoundaries(view.rules, host.router.routes, this.map.keepsCatalogApart(nodes))
     const mixed = splitAtBoundaries(host.router, boundaries, runner)
     const byId = new Map(partitions.map((partition) => [partition.id, partition]))

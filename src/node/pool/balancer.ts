@@ -1,7 +1,7 @@
 /** Evens out load, leases and disks. A region leader does so within its region, and the controller between regions. */
 import { type LeaseAction, LeaseBalance, type PlacementNode } from '../../cluster/index.ts'
 import type { PlacementPolicy } from '../../sql/cluster-port.ts'
-import type { ChangeRunner } from './change-runner.ts'
+import { type ChangeRunner, movesPerNode } from './change-runner.ts'
 import type { PlannedPartition, PlanningView } from './planning-view.ts'
 
 export interface Scope {
@@ -12,7 +12,7 @@ export interface Scope {
   readonly splits: boolean
 }
 
-/** Seconds that a partition rests between two moves for the sake of the disks. */
+/** Seconds after a change of its lease or span before a partition moves for the sake of the disks. */
 const diskRest = 3
 
 export function balance(view: PlanningView, scope: Scope, policy: PlacementPolicy, runner: ChangeRunner): void {
@@ -29,7 +29,7 @@ export function balance(view: PlanningView, scope: Scope, policy: PlacementPolic
   carryOut(view, actions, runner)
   if (!policy.rebalances) return
   const rested = anchors.filter((partition) => isFree(partition) && partition.age >= diskRest)
-  const limit = Math.max(1, Math.floor(scope.nodes.length / 2)) - runner.moves.length
+  const limit = movesPerNode * scope.nodes.length - runner.moves.length
   for (const move of placement.rebalance(rested, limit, (from, to, required) => !required && scope.allows(from, to)))
     runner.move(move)
 }

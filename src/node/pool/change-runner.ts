@@ -3,6 +3,8 @@ import { DbError } from '../../base/index.ts'
 import type { Move, NodeId } from '../../cluster/index.ts'
 import type { Change, Changes, Host } from '../../replication/index.ts'
 
+/** A planning round plans at most this many moves for each node. */
+export const movesPerNode = 2
 /** Replica moves in flight to one node, and from one leader. */
 const movesPerTarget = 2
 const movesPerLeader = 4
@@ -15,6 +17,8 @@ export class ChangeRunner {
   readonly #changes: Changes
   readonly #running = new Map<number, { readonly change: Change; readonly leader: NodeId }>()
   readonly #restUntil = new Map<number, number>()
+  /** By partition: moves that wait for a free slot, until the next round plans again. */
+  #queued = new Map<number, () => void>()
 
   constructor(host: Host, changes: Changes) {
     this.#host = host
@@ -31,20 +35,30 @@ export class ChangeRunner {
     )
   }
 
+  dropQueued(): void {
+    this.#queued.clear()
+  }
+
   isBusy(partition: number): boolean {
     if (this.#host.now() >= (this.#restUntil.get(partition) ?? 0)) this.#restUntil.delete(partition)
-    return this.#running.has(partition) || this.#restUntil.has(partition)
+    return this.#running.has(partition) || this.#queued.has(partition) || this.#restUntil.has(partition)
   }
 
   /** @param lease the added node then takes the lease */
   move({ partition, add, remove }: Move, { learner, lease }: { learner?: boolean; lease?: boolean } = {}): void {
     const route = this.#host.router.byId(partition)
-    const inFlight = [...this.#running.values()].filter(({ change }) => change.kind === 'replicas')
-    const incoming = this.moves.filter((move) => add !== undefined && move.add === add)
-    if (route === undefined || incoming.length >= movesPerTarget) return
-    if (inFlight.filter(({ leader }) => leader === route.leader).length >= movesPerLeader) return
+    if (route === undefined || this.isBusy(partition)) return
     const change: Change = { kind: 'replicas', partition, add, remove, learner, expected: route.nodes }
-    this.#start('replica-move', change, { add, remove }, lease ? { kind: 'transfer', partition, to: add! } : undefined)
+    const next: Change | undefined =
+      lease && remove !== route.leader ? { kind: 'transfer', partition, to: add! } : undefined
+    const start = (): void => {
+      const inFlight = [...this.#running.values()].filter((one) => one.change.kind === 'replicas')
+      const incoming = this.moves.filter((move) => add !== undefined && move.add === add).length
+      const outgoing = inFlight.filter(({ leader }) => leader === route.leader).length
+      if (incoming >= movesPerTarget || outgoing >= movesPerLeader) this.#queued.set(partition, start)
+      else this.#start('replica-move', change, { add, remove }, next)
+    }
+    start()
   }
 
   transfer(partition: number, to: NodeId, reason: string): void {
@@ -73,7 +87,7 @@ export class ChangeRunner {
         await this.#changes.ask(leader, change)
         if (next !== undefined) await this.#changes.ask(leader, next)
         // A leader's own routes are current at once.
-        return leader === host.nodeId ? 0 : settleMicros
+        return host.replicas.get(partition)?.serving ? 0 : settleMicros
       } catch (error) {
         if (!(error instanceof DbError)) throw error
         io.log.info(`${event}-failed`, { partition, error: error.message })
@@ -84,6 +98,9 @@ export class ChangeRunner {
       (restMicros) => {
         this.#running.delete(partition)
         this.#restUntil.set(partition, host.now() + restMicros)
+        const queued = this.#queued
+        this.#queued = new Map()
+        for (const start of queued.values()) start()
       },
       (error: unknown) => io.fatal('partition change failed', error),
     )

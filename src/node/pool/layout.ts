@@ -13,7 +13,7 @@ import type { ChangeRunner } from './change-runner.ts'
 import { type PlannedPartition, type PlanningView, pinnedSplitKey } from './planning-view.ts'
 import { firstUserKey } from './pool-map.ts'
 
-/** Seconds that both sides must have kept their spans before they merge. */
+/** Seconds since either side last split before they merge. */
 const mergeRest = 60
 const maxMerges = 4
 

@@ -9,8 +9,6 @@ export interface PlannedPartition extends LedPartition {
   readonly route: Route
   /** Undefined until its leaseholder has measured the current span. */
   readonly report: PartitionReport | undefined
-  /** Seconds since its span last changed. */
-  readonly spanAge: number
   /** The partition that it is co-located with. Its load and bytes count there. */
   readonly anchor: number | undefined
 }
@@ -29,7 +27,7 @@ export const pinnedLeaseKey = (partition: number): string => `pinned lease ${par
 
 interface Seen {
   readonly place: string
-  readonly generation: number
+  readonly end: Uint8Array | undefined
   readonly placeMicros: number
   readonly spanMicros: number
   readonly load: number
@@ -87,13 +85,15 @@ export class PlanningViews {
   }
 
   #note(route: Route, last: Seen | undefined, report: PartitionReport | undefined, now: number): Seen {
-    const { id, generation } = route.partition
-    const place = `${generation} ${route.leader} ${route.nodes}`
+    const { id, generation, end } = route.partition
+    const hasSplit =
+      last === undefined || (end !== undefined && (last.end === undefined || Buffer.compare(end, last.end) < 0))
+    const place = `${generation} ${route.leader}`
     const seen = {
       place,
-      generation,
+      end,
       placeMicros: last?.place === place ? last.placeMicros : now,
-      spanMicros: last?.generation === generation ? last.spanMicros : now,
+      spanMicros: hasSplit ? now : last.spanMicros,
       // A new leaseholder needs two seconds to measure.
       load: report?.load ?? last?.load ?? 0,
     }

@@ -132,6 +132,14 @@ export class Changes {
   ): Promise<void> {
     const { raft } = replica
     const gone = remove === undefined ? [] : members(raft.configuration).filter((r) => nodeOfReplica(r) === remove)
+    if (remove === this.#host.nodeId && add !== undefined) {
+      // The new replica takes the lease along with the data, and then removes this one.
+      await this.#changeReplicas(replica, add, undefined, false)
+      const expected = replica.voterNodes()
+      await this.#transfer(replica, add)
+      await this.#askWhenLeading(add, { kind: 'replicas', partition: replica.partition.id, remove, expected })
+      return
+    }
     if (remove === this.#host.nodeId) {
       const heir = raft.configuration.voters.find((r) => nodeOfReplica(r) !== remove)
       if (heir !== undefined) await this.#transfer(replica, nodeOfReplica(heir))
@@ -165,6 +173,19 @@ export class Changes {
     const rest = learners.filter((r) => r !== fresh && !gone.includes(r))
     await this.#configure(replica, { voters: next, learners: rest })
     this.#host.learnOwn(replica)
+  }
+
+  /** A node that was just handed the leadership needs a Raft round before it serves. */
+  async #askWhenLeading(node: number, change: Change): Promise<void> {
+    for (let pauseMs = 5; ; pauseMs *= 2) {
+      await new Promise<void>((done) => this.#host.io.tasks.after(pauseMs, done))
+      try {
+        await this.ask(node, change)
+        return
+      } catch (error) {
+        if (!(error instanceof DbError) || pauseMs > transferMs / 4) throw error
+      }
+    }
   }
 
   /** Proposes a configuration until it is taken, and waits until it holds by itself. */

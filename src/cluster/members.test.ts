@@ -13,9 +13,9 @@ import { defaultGossip, type Effects, type MemberEvent, Members } from './member
 const count = Number(process.env.SEEDS ?? 12)
 const seeds = process.env.SEED ? [process.env.SEED] : Array.from({ length: count }, (_, i) => String(i + 1))
 
-function record(nodeId: number, incarnation = 1): Member {
+function record(nodeId: number, incarnation = 1, protocol = 1): Member {
   const address = { host: `h${nodeId}`, peerPort: 7400, pgHost: `h${nodeId}`, pgPort: 7432, httpPort: 7480 }
-  return { nodeId, incarnation, version: 1, state: 'alive', ...address, locality: {}, protocol: 1, startedMicros: 0 }
+  return { nodeId, incarnation, version: 1, state: 'alive', ...address, locality: {}, protocol, startedMicros: 0 }
 }
 
 class Net {
@@ -30,14 +30,17 @@ class Net {
   /** Groups that do not hear each other; nodes in none hear all. */
   sides: Set<number>[] = []
 
-  constructor(seed: string) {
+  readonly protocolOf: (node: number) => number
+
+  constructor(seed: string, protocolOf: (node: number) => number = () => 1) {
+    this.protocolOf = protocolOf
     this.world = new SimWorld(seed)
     this.random = this.world.random.fork('net')
   }
 
   start(nodeId: number, incarnation = 1): Members {
     const random = this.world.random.fork(`node ${nodeId} ${incarnation}`)
-    const core = new Members(record(nodeId, incarnation), defaultGossip, random)
+    const core = new Members(record(nodeId, incarnation, this.protocolOf(nodeId)), defaultGossip, random)
     this.nodes.set(nodeId, core)
     const tick = () => {
       if (this.nodes.get(nodeId) !== core) return
@@ -119,7 +122,9 @@ function forSeeds(name: string, body: (net: Net) => Promise<void>): void {
   test(name, async (t) => {
     for (const seed of seeds) {
       t.diagnostic(`SEED=${seed}`)
-      await body(new Net(seed))
+      // The previous release, this one, and a rolling upgrade between them.
+      for (const protocolOf of [() => 1, () => 3, (node: number) => (node % 2 === 0 ? 1 : 3)])
+        await body(new Net(seed, protocolOf))
     }
   })
 }
@@ -282,6 +287,28 @@ test('news is sent a bounded number of times', async () => {
   await net.pass(60)
   const limit = Math.ceil(3 * Math.log2(6)) * 5
   assert.ok(carried > 4 && carried <= limit + 5, `${carried} copies, at most ${limit}`)
+})
+
+test('nodes that agree exchange no records, and a difference sends only its bucket', async () => {
+  const net = new Net('delta', () => 3)
+  await cluster(net, 2)
+  const publish = (key: string) => net.nodes.get(1)!.publish({ key, value: 1, version: 1, node: 1 })
+  for (let i = 0; i < 640; i++) net.act(1, publish(`k${i}`))
+  await net.pass(60)
+  const deltas: number[] = []
+  const deliver = net.deliver.bind(net)
+  net.deliver = (from, to, bytes) => {
+    const message = decodeGossip(bytes)!
+    if (message.kind === 'delta') deltas.push(message.info.length)
+    // Without news, only a comparison can carry the new entry.
+    if (message.kind === 'delta' || message.info.length === 0) deliver(from, to, bytes)
+  }
+  await net.pass(60)
+  assert.deepEqual(deltas, [])
+  net.act(1, publish('late'))
+  await net.pass(60)
+  assert.equal(net.nodes.get(2)!.info.get('late')?.value, 1)
+  assert.ok(deltas.length > 0 && Math.max(...deltas) < 30, `${deltas}`)
 })
 
 test('what is no message is no message', () => {

@@ -3,6 +3,7 @@
  *
  *   node bench/run.ts scale [--only joins,growth,hot,disks,regions,failover,connections] [--seed 1]
  *
+ * `--nodes 3,10` limits the cluster sizes of the growth row.
  * `--costs statement,request,write,entry,sync` repeats a run with the microseconds of an earlier calibration.
  */
 import { spawnSync } from 'node:child_process'
@@ -25,7 +26,7 @@ function realNodes(program: string): void {
 
 const rows: Record<string, () => unknown> = {
   joins: () => joins(seed),
-  growth: () => growth(seed),
+  growth: () => growth(seed, (options.text('nodes') ?? '3,10,30,100').split(',').map(Number)),
   hot: () => hotTable(seed),
   disks: () => disks(seed),
   regions: () => regions(seed),

@@ -119,24 +119,34 @@ async function calibrate(): Promise<Costs> {
 
 export const ioOf = (cluster: SimCluster, node: number): SimIo => cluster.opened(node).opened.host.io as SimIo
 
+export interface Charges extends Disposable {
+  /** How often each cost was charged. */
+  readonly counts: Record<'request' | 'write' | 'entry', number>
+}
+
 /** Charges the nodes for everything but statements, until disposed. Sender and receiver each pay half. */
-export function charge(cluster: SimCluster, { request, write, entry, sync }: Costs): Disposable {
+export function charge(cluster: SimCluster, { request, write, entry, sync }: Costs): Charges {
+  const counts = { request: 0, write: 0, entry: 0 }
   const ios = new Map(cluster.alive.map((node) => [node, ioOf(cluster, node)]))
   for (const node of cluster.alive) cluster.disk(node).slow(`${Math.round(Math.max(0, sync - simulatedSyncMicros))}us`)
   const originals = [SimSocket.prototype.write, Relay.prototype.request, TransactionMachine.prototype.apply] as const
   SimSocket.prototype.write = function (bytes) {
+    counts.write++
     for (const io of [this.io, this.peer?.io]) io?.charge(write / 2)
     return originals[0].call(this, bytes)
   }
   Relay.prototype.request = function (to, ...rest) {
+    counts.request++
     for (const node of [this.self, to]) ios.get(node)?.charge(request / 2)
     return originals[1].call(this, to, ...rest)
   }
   TransactionMachine.prototype.apply = function (replica, ...rest) {
+    counts.entry++
     ios.get(Math.floor(replica.id / 2 ** 32))?.charge(entry)
     return originals[2].call(this, replica, ...rest)
   }
   return {
+    counts,
     [Symbol.dispose](): void {
       ;[SimSocket.prototype.write, Relay.prototype.request, TransactionMachine.prototype.apply] = originals
     },

@@ -121,7 +121,7 @@ async function saturate(cluster: SimCluster, model: Costs): Promise<number> {
   await cluster.advance('20s')
   const spread = imbalance(loadsOf(cluster))
   await warmUp.stop()
-  using _charged = charge(cluster, model)
+  using charged = charge(cluster, model)
   let count = 0
   let stopped = false
   const clients = cluster.nodes.flatMap((node) =>
@@ -131,28 +131,31 @@ async function saturate(cluster: SimCluster, model: Costs): Promise<number> {
   )
   await cluster.advance('100ms')
   count = 0
+  Object.assign(charged.counts, { request: 0, write: 0, entry: 0 })
   await cluster.advance('300ms')
+  const [requests, writes, entries] = Object.values(charged.counts).map((charges) => (charges / count).toFixed(2))
   const rate = count / 0.3 / nodes
   stopped = true
   await Promise.all([...clients, cluster.advance('1s')])
   console.log(
     `  ${nodes} nodes, saturated: ${rate.toFixed(0)} statements/s per node; busiest leaseholder ${spread.toFixed(2)}× the mean`,
   )
+  console.log(`    per statement: ${requests} peer requests, ${writes} socket writes, ${entries} applied entries`)
   return rate
 }
 
-export async function growth(seed: number): Promise<void> {
+export async function growth(seed: number, sizes: readonly number[]): Promise<void> {
   const model = await costs()
   const [messages, rates] = [new Map<number, number>(), new Map<number, number>()]
-  for (const nodes of [3, 10, 30, 100]) {
+  for (const nodes of sizes) {
     await using cluster = await spreadCluster(nodes, seed)
     await cluster.advance('12s')
     messages.set(nodes, await idleTraffic(cluster))
     rates.set(nodes, await saturate(cluster, model))
   }
-  console.log(
-    `  idle messages per node, 100 nodes ÷ 10: ${(messages.get(100)! / messages.get(10)!).toFixed(2)}× (target: at most 2×)`,
-  )
+  if (![3, 10, 100].every((nodes) => sizes.includes(nodes))) return
+  const ratio = messages.get(100)! / messages.get(10)!
+  console.log(`  idle messages per node, 100 nodes ÷ 10: ${ratio.toFixed(2)}× (target: at most 2×)`)
   const change = (rates.get(100)! / rates.get(3)! - 1) * 100
   console.log(`  throughput per node, from 3 to 100 nodes: ${change.toFixed(0)} % (target: falls at most 15 %)`)
 }

@@ -157,14 +157,15 @@ export class PoolMap {
 
   /** One for each route, in the order of keys. */
   partitions(nodes: readonly PoolNode[] = this.nodes()): PlacedPartition[] {
-    const storageNodes = nodes.filter(({ role }) => role === 'storage').length
+    const storage = nodes.filter(({ role }) => role === 'storage')
+    const hosts = this.#options.allowSameHost ? storage.length : new Set(storage.map(({ machine }) => machine)).size
     const rules = this.spanRules
     const apart = this.keepsCatalogApart(nodes)
     return this.#options.host.router.routes.map((route) => {
       const { partition, nodes: replicas, bytes, leader } = route
-      const possible = Math.max(1, Math.min(this.configuredReplicas(route, rules, apart), storageNodes))
+      const possible = Math.max(1, Math.min(this.configuredReplicas(route, rules, apart), storage.length))
       // An even number of copies survives no more failures than one less.
-      const wanted = possible % 2 === 0 ? possible - 1 : possible
+      const wanted = Math.min(possible % 2 === 0 ? possible - 1 : possible, Math.max(1, hosts))
       return { id: partition.id, replicas, wanted, bytes, leader, regions: rules.at(partition.start).regions }
     })
   }

@@ -11,9 +11,10 @@ import type { FrameReader } from './frames.ts'
 /** Longer names are not kept. */
 const keptNameBytes = 64
 
+/** Names that came before on any connection, by a hash of their bytes. */
+const names: string[] = new Array(64).fill('')
+
 export class BodyReader {
-  /** Names that came before, by a hash of their bytes. */
-  readonly #names: string[] = new Array(64).fill('')
   buffer: Buffer = Buffer.alloc(0)
   at = 0
   end = 0
@@ -87,7 +88,7 @@ export class BodyReader {
     for (; at < near && b[at] !== 0; at++) hash = (Math.imul(hash, 31) + b[at]) | 0
     if (at === near) return this.cstring()
     const slot = (hash ^ (hash >>> 6)) & 63
-    const known = this.#names[slot]
+    const known = names[slot]
     if (known.length === at - from) {
       let i = 0
       while (i < known.length && known.charCodeAt(i) === b[from + i]) i++
@@ -98,7 +99,7 @@ export class BodyReader {
       }
     }
     const name = this.cstring()
-    if (name.length === at - from) this.#names[slot] = name
+    if (name.length === at - from) names[slot] = name
     return name
   }
 

@@ -16,7 +16,10 @@ import type { Socket } from '../../io/index.ts'
 
 /** Output above this is flushed without waiting for the chunk's end; bytes. */
 export const flushBytes = 64 * 1024
-const startBytes = 16 * 1024
+/** Fits the greeting and short results, which is all that most connections send. */
+const startBytes = 1024
+/** The buffer that follows long output. */
+const nextBytes = 16 * 1024
 const copiedBytes = 8 * 1024
 
 export class Outbox {
@@ -81,7 +84,7 @@ export class Outbox {
     } else {
       bytes = writer.buffer.subarray(0, length)
       const held = writer.buffer.subarray(length, end)
-      writer.buffer = Buffer.allocUnsafeSlow(Math.max(startBytes, held.length))
+      writer.buffer = Buffer.allocUnsafeSlow(Math.max(nextBytes, held.length))
       held.copy(writer.buffer)
     }
     writer.length = end - length

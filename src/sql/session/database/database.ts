@@ -553,8 +553,8 @@ export class Database implements SqlDatabase {
       throw new DbError('insufficient_privilege', 'must be superuser or replication role to start walsender', {
         hint: 'Grant it with ALTER ROLE … REPLICATION.',
       })
-    const own = [...this.sessions.values()].filter((s) => s.authenticated === role.oid)
-    if (role.connectionLimit >= 0 && !role.superuser && own.length >= role.connectionLimit)
+    const own = () => [...this.sessions.values()].filter((s) => s.authenticated === role.oid)
+    if (role.connectionLimit >= 0 && !role.superuser && own().length >= role.connectionLimit)
       throw new DbError('too_many_connections', `too many connections for role "${role.name}"`)
     const database = any.databaseNamed(options.database)
     if (database === undefined)
@@ -568,7 +568,8 @@ export class Database implements SqlDatabase {
       throw new DbError('insufficient_privilege', `permission denied for database "${options.database}"`, {
         detail: 'User does not have CONNECT privilege.',
       })
-    if (!role.superuser && this.#sessionsIn(database.oid).length >= (database.connectionLimit ?? Infinity))
+    const { connectionLimit } = database
+    if (!role.superuser && connectionLimit !== undefined && this.#sessionsIn(database.oid).length >= connectionLimit)
       throw new DbError('too_many_connections', `too many connections for database "${database.name}"`)
     const session = new Session(this, this.#nextProcess++, database.oid, role.oid, options)
     this.sessions.set(session.processId, session)

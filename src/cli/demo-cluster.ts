@@ -10,13 +10,13 @@
  */
 import { type ChildProcess, spawn } from 'node:child_process'
 import { closeSync, existsSync, mkdirSync, openSync, readdirSync, readFileSync } from 'node:fs'
-import { createServer } from 'node:net'
 import { join } from 'node:path'
 import { DbError } from '../base/index.ts'
 import type { Io } from '../io/index.ts'
 import { formatAddress, type ListenAddress } from '../node/index.ts'
 import type { DemoAction, DemoNodeStatus } from '../wire/index.ts'
 import { demoVariable, serveDemoControl } from './demo-control.ts'
+import { freePort } from './free-port.ts'
 import { askJson } from './http-client.ts'
 
 export interface DemoAddresses {
@@ -218,20 +218,4 @@ export class DemoCluster {
 
 function isMember({ directory }: DemoNode): boolean {
   return existsSync(join(directory, 'NODE'))
-}
-
-/** A port that stays free until a node takes it: below those that systems give to outgoing connections. */
-async function freePort(io: Io, host: string): Promise<number> {
-  for (;;) {
-    const port = 20_000 + io.random.below(12_000)
-    if (await isFree(host, port)) return port
-  }
-}
-
-function isFree(host: string, port: number): Promise<boolean> {
-  return new Promise((done) => {
-    const server = createServer()
-    server.once('error', () => done(false))
-    server.listen(port, host, () => server.close(() => done(true)))
-  })
 }

@@ -21,6 +21,7 @@ program
   .command('start')
   .description('run a node in the foreground')
   .option('--data <directory>', 'data directory')
+  .option('--processes <number|auto>', 'run several stores behind the PostgreSQL port; auto is one per core')
   .option('--pg <host:port>', 'PostgreSQL listen address (default 127.0.0.1:7432)')
   .option('--socket <directory>', 'directory for an additional Unix domain socket')
   .option('--http <host:port>', 'HTTP listen address (default 127.0.0.1:7480)')
@@ -58,6 +59,12 @@ program
     const { runStart } = await import('./start-command.ts')
     await runStart(options)
   })
+
+// The supervisor of `start --processes` runs this. The argument identifies the process in `ps`.
+program.command('store <directory>', { hidden: true }).action(async () => {
+  const { runStore } = await import('./supervisor/store.ts')
+  await runStore()
+})
 
 program
   .command('demo')

@@ -1,5 +1,5 @@
 /**
- * `lattice start`: one node in the foreground, until a signal.
+ * `lattice start`: one node in the foreground, or several under a supervisor (supervisor/), until a signal.
  *
  *   SIGTERM, SIGINT   drains, exits 0; a second SIGINT does not wait
  *   a parent process that holds a channel to it (a demo) goes away: the same
@@ -7,13 +7,14 @@
  * Not here: what a node is (node/).
  */
 import { nodeIo } from '../io/node/index.ts'
-import { checkConfig, type RunningNode, readConfigFile, readFailpoints, startNode } from '../node/index.ts'
+import { checkConfig, type RunningNode, readConfigFile } from '../node/index.ts'
 import { demoControl } from './demo-control.ts'
-import { collectWhenIdle } from './idle-collection.ts'
-import { initialization } from './initialization.ts'
+import { serveNode } from './serve-node.ts'
+import { refuseStores } from './supervisor/store-plan.ts'
 
 export interface StartOptions {
   readonly data?: string
+  readonly processes?: string
   readonly pg?: string
   readonly socket?: string
   readonly http?: string
@@ -57,26 +58,12 @@ export async function runStart(options: StartOptions): Promise<void> {
   const certificates = nested('peerTls', { certificate: peerCert, key: peerKey, authority: peerCa })
   const tiers = nested('cold', { location: cold, afterSeconds: coldAfter, cacheBytes: coldCache })
   const config = checkConfig({ ...settings, ...flags, ...certificates, ...tiers }, path ?? 'the command line')
-  const io = nodeIo({ logLevel: config.log })
-  const failpoints = readFailpoints(process.env.LATTICE_FAILPOINTS)
-  if (failpoints !== undefined) io.log.warn('failpoints', { ...failpoints })
-  const stop = stopSignal()
-  // Whoever stops a node that is still starting does not wait for it: what it has begun, the next start goes on with.
-  let serving = false
-  void stop.then(() => serving || process.exit(0))
-  const node = await startNode(config, {
-    io,
-    failpoints,
-    demo: demoControl(),
-    prepare: initialization(io, config.init),
-  })
-  serving = true
-  // Without TLS, a hangup ends the process as usual.
-  if (config.tls ?? config.httpTls ?? config.peerTls) process.on('SIGHUP', () => void node.reloadCertificates())
-  collectWhenIdle()
-  await stop
-  await node.stop()
-  await io.stop()
+  if (config.processes !== undefined) {
+    const { supervise } = await import('./supervisor/supervisor.ts')
+    return supervise(config, stopSignal())
+  }
+  refuseStores(config.data)
+  await serveNode(config, { io: nodeIo({ logLevel: config.log }), stop: stopSignal(), demo: demoControl() })
 }
 
 /** Resolves at the first signal to stop. The second one ends the process at once. */

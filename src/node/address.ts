@@ -26,3 +26,12 @@ export function parseAddress(text: string, option: string, defaultHost = '127.0.
 export function formatAddress(address: ListenAddress): string {
   return address.host.includes(':') ? `[${address.host}]:${address.port}` : `${address.host}:${address.port}`
 }
+
+/** Adds the remedy to a failure to listen on the PostgreSQL port. */
+export function explainTakenPort(error: unknown, pg: ListenAddress): unknown {
+  if (!(error instanceof DbError) || error.code !== 'object_in_use') return error
+  return new DbError('object_in_use', `could not listen on ${formatAddress(pg)}: the port is taken`, {
+    cause: error,
+    hint: 'Another node may be running here. Choose another port with --pg HOST:PORT.',
+  })
+}

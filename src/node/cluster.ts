@@ -105,6 +105,8 @@ export interface ClusterOptions extends AtRestOptions {
   readonly replicas?: number
   /** Overrides the role that follows from the node's disk and CPU. */
   readonly role?: HostRole
+  /** The number of nodes that share the directory's file system. Default 1. */
+  readonly storesOnDisk?: number
   /** Up to this many nodes all exchange heartbeats. Default 7. */
   readonly meshNodes?: number
   /** Several nodes of one host count as independent: for demos and tests. */

@@ -52,6 +52,14 @@ const tlsPolicy = { minVersion: tlsVersion, maxVersion: tlsVersion, ciphers: v.o
 const schema = v.strictObject({
   /** The data directory. One process holds it at a time. */
   data: filled,
+  /** The number of [stores](../../docs/operating/running.md#using-every-core) to run behind the PostgreSQL port, or `auto` for one per core. */
+  processes: v.optional(
+    v.pipe(
+      v.union([v.number(), v.string()]),
+      v.check((count) => /^(auto|[1-9]\d?|1\d\d|200)$/.test(`${count}`), 'must be "auto" or a number from 1 to 200'),
+      v.transform((count) => (count === 'auto' ? count : Number(count))),
+    ),
+  ),
   /** Listen address for PostgreSQL clients. */
   pg: v.optional(v.string(), '127.0.0.1:7432'),
   /** Listen address for HTTP. */

@@ -15,7 +15,7 @@ import type { ClusterOptions } from './cluster.ts'
 import type { NodeConfig } from './config.ts'
 import type { QuorumConfig } from './quorum.ts'
 
-const defaultPeer: ListenAddress = { host: '127.0.0.1', port: 7400 }
+export const defaultPeer: ListenAddress = { host: '127.0.0.1', port: 7400 }
 
 /** Raises data_corrupted when the directory's identity cannot be read. */
 export async function isMember(io: Io, { data, peer, join }: NodeConfig): Promise<boolean> {

@@ -14,8 +14,8 @@ import { DbError } from '../base/index.ts'
 import type { Io } from '../io/index.ts'
 import type { SqlDiagnostics } from '../sql/index.ts'
 import { readOnlyStandby } from '../transaction/store.ts'
-import { type DemoControl, type EventPort, PgServer } from '../wire/index.ts'
-import { formatAddress } from './address.ts'
+import { type DemoControl, type EventPort, PgServer, type SharedPort } from '../wire/index.ts'
+import { explainTakenPort } from './address.ts'
 import { type AlertWebhook, openWebhooks, webhookBody } from './alert-webhooks.ts'
 import { startArchive } from './archive.ts'
 import { atRestOptions } from './at-rest.ts'
@@ -43,8 +43,17 @@ import type { StoreOptions } from './store.ts'
 import { registerStreamMetrics } from './stream-metrics.ts'
 import { streamOptions } from './streams.ts'
 
+/** A node's link to the process that supervises the stores of its host. */
+export interface Supervision extends SharedPort {
+  /** The number of stores that share the file system. */
+  readonly stores: number
+  /** Reports that this store has no clients left. Resolves when no other store's clients need its partitions. */
+  drained(): Promise<void>
+}
+
 export interface NodeOptions {
   readonly io: Io
+  readonly supervision?: Supervision
   readonly failpoints?: Failpoints
   /** Lets the web console stop and start nodes. */
   readonly demo?: DemoControl
@@ -165,6 +174,7 @@ class StartingNode {
         ...(await clusterOptions(io, this.#config, ports, await this.#tls('peerTls'))),
         syncPeers,
         streams,
+        storesOnDisk: this.#options.supervision?.stores,
       })
       this.#decommissioning = new Decommissioning(this.#member)
       return this.#member
@@ -231,6 +241,7 @@ class StartingNode {
         host: pg.host,
         port: pg.port,
         socket,
+        sharedPort: this.#options.supervision,
         maxConnections: limits.connections,
         messageBytes: limits.messageBytes,
         authenticationTimeoutMs: limits.authenticationSeconds * 1000,
@@ -239,11 +250,7 @@ class StartingNode {
         loopbackPasswords,
       })
     } catch (error) {
-      if (!(error instanceof DbError) || error.code !== 'object_in_use') throw error
-      throw new DbError('object_in_use', `could not listen on ${formatAddress(pg)}: the port is taken`, {
-        cause: error,
-        hint: 'Another node may be running here. Choose another port with --pg HOST:PORT.',
-      })
+      throw explainTakenPort(error, pg)
     }
   }
 
@@ -291,6 +298,7 @@ class StartingNode {
     if (this.#member !== undefined) await drain(this.#member.opened)
     await this.#pg?.stop(this.#config.graceSeconds * 1000)
     await this.#http?.endConsoleSessions()
+    await this.#options.supervision?.drained()
     await this.#opened?.close()
     await this.#http?.close()
     if (this.#opened !== undefined) io.log.info('stopped')

@@ -24,10 +24,18 @@ const keepAliveMs = 60_000
 const longestPath = 103
 
 export class NodeNetwork implements Network {
+  readonly #pauseOnConnect: boolean
+
+  /** @param options `pauseOnConnect` leaves accepted sockets unread, so that another process can take them over. */
+  constructor(options: { readonly pauseOnConnect?: boolean } = {}) {
+    this.#pauseOnConnect = options.pauseOnConnect === true
+  }
+
   listen(host: string, port: number, accept: (socket: Socket) => void): Promise<Listener> {
-    if (host.startsWith('/')) return listenLocally(host, accept)
+    const pauseOnConnect = this.#pauseOnConnect
+    if (host.startsWith('/')) return listenLocally(host, pauseOnConnect, accept)
     return new Promise((done, fail) => {
-      const options = { noDelay: true, keepAlive: true, keepAliveInitialDelay: keepAliveMs }
+      const options = { noDelay: true, keepAlive: true, keepAliveInitialDelay: keepAliveMs, pauseOnConnect }
       const server = createServer(options, (socket) => accept(new TcpSocket(socket)))
       const failed = (error: Error) => fail(systemError(error, `listen on ${host}:${port}`))
       server.once('error', failed)
@@ -75,14 +83,18 @@ export class NodeNetwork implements Network {
   }
 }
 
-async function listenLocally(path: string, accept: (socket: Socket) => void): Promise<Listener> {
+async function listenLocally(
+  path: string,
+  pauseOnConnect: boolean,
+  accept: (socket: Socket) => void,
+): Promise<Listener> {
   if (process.platform === 'win32')
     throw new DbError('feature_not_supported', 'Unix domain sockets are not available on this system')
   if (Buffer.byteLength(path) > longestPath)
     throw new DbError('invalid_parameter_value', `the path of a Unix domain socket is too long: ${path}`, {
       hint: `It may have ${longestPath} bytes. Choose a directory with a shorter path.`,
     })
-  const server = createServer((socket) => accept(new TcpSocket(socket, true)))
+  const server = createServer({ pauseOnConnect }, (socket) => accept(new TcpSocket(socket, true)))
   const taken = () =>
     new DbError('lock_file_exists', `could not listen on ${path}: another process listens there`, {
       hint: 'Stop that process, or choose another directory or another port.',

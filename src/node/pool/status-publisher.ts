@@ -18,6 +18,7 @@ export interface StatusOptions {
   readonly host: Host
   readonly membership: Membership
   readonly directory: string
+  readonly storesOnDisk?: number
   readonly role?: HostRole
   readonly allocator: IdentifierAllocator
   readonly supply: IdentifierSupply
@@ -55,8 +56,8 @@ export class StatusPublisher {
   }
 
   async update(): Promise<void> {
-    const { host, membership, directory } = this.#options
-    this.#freeBytes = Math.min(maxFreeBytes, await host.io.disk.freeBytes(directory))
+    const { host, membership, directory, storesOnDisk = 1 } = this.#options
+    this.#freeBytes = Math.min(maxFreeBytes, Math.floor((await host.io.disk.freeBytes(directory)) / storesOnDisk))
     if (this.#ratings++ < ratingRuns) this.#cpuRating = Math.max(this.#cpuRating, rateCpu(host.io.clock))
     const status = (this.status = this.#measure())
     const last = this.#published
@@ -75,11 +76,11 @@ export class StatusPublisher {
   }
 
   #measure(): HostStatus {
-    const { host, membership, role, allocator, supply, lastCommit } = this.#options
+    const { host, membership, role, allocator, supply, lastCommit, storesOnDisk = 1 } = this.#options
     const { levels, backend } = host.engine.stats()
     const usedBytes = levels.reduce((sum, { bytes }) => sum + bytes, host.log.stats().bytes + (backend?.bytes ?? 0))
     const freeBytes = this.#freeBytes
-    const least = Math.min(maxHeadroom, headroom * (usedBytes + freeBytes))
+    const least = Math.min(maxHeadroom / storesOnDisk, headroom * (usedBytes + freeBytes))
     if (this.#ratings > 0) host.nearlyFull = freeBytes < least * (host.nearlyFull ? recovery : 1)
     const loads = [...host.replicas.values()]
       .map(({ serving, partition, load }) => [partition.id, serving ? Math.round(load.rate ?? 0) : 0])

@@ -18,6 +18,7 @@ import { SaslExchange } from './authentication.ts'
 import { Conversation } from './conversation.ts'
 import { FrameReader } from './frames.ts'
 import { flushBytes, Outbox } from './outbox.ts'
+import type { SharedPort } from './pg-server.ts'
 import { applicationProtocol, localAddress } from './protocol.ts'
 import type { Rounds } from './rounds.ts'
 import * as messages from './server-messages.ts'
@@ -34,6 +35,7 @@ export interface ConnectionContext {
   /** Whether this peer must show a password, and whether it must use TLS. */
   needsPassword(address: string): boolean
   needsTls(address: string): boolean
+  readonly sharedPort: SharedPort | undefined
   readonly mockSecret: Uint8Array
   /** True when a client that has authenticated is one too many. */
   full(): boolean
@@ -42,7 +44,7 @@ export interface ConnectionContext {
   left(connection: Connection): void
 }
 
-type Phase = 'first' | 'upgrading' | 'authenticating' | 'session' | 'closed'
+type Phase = 'first' | 'upgrading' | 'cancelling' | 'authenticating' | 'session' | 'closed'
 
 /** Input kept while a statement runs before the socket is paused; bytes. */
 const keptBytes = 1024 * 1024
@@ -174,7 +176,8 @@ export class Connection {
           return END
         }
         // In this order: an ended or upgrading connection takes no more messages.
-        if (this.#phase === 'closed' || this.#phase === 'upgrading' || !this.#frames.next()) break
+        if (this.#phase === 'closed' || this.#phase === 'upgrading' || this.#phase === 'cancelling') break
+        if (!this.#frames.next()) break
         if (conversation === undefined) this.#handshake()
         else {
           step = conversation.handle(this.#frames)
@@ -239,8 +242,7 @@ export class Connection {
         else out.u8(0x4e)
         return
       case 'cancel':
-        this.#context.database.cancel(first.processId, first.secretKey)
-        this.#finish()
+        this.#cancelSession(first.processId, first.secretKey)
         return
       case 'startup':
         this.#frames.typed()
@@ -248,6 +250,23 @@ export class Connection {
         if (first.negotiation) messages.writeNegotiation(out, first.negotiation.version, first.negotiation.options)
         this.#authenticate(first)
     }
+  }
+
+  /** Clients take the close as confirmation, and only then send their next statement. */
+  #cancelSession(processId: number, secretKey: number): void {
+    const { sharedPort } = this.#context
+    if (sharedPort === undefined) {
+      this.#context.database.cancel(processId, secretKey)
+      this.#finish()
+      return
+    }
+    this.#phase = 'cancelling'
+    this.#socket.pause()
+    void sharedPort.cancel(processId, secretKey).then(() => {
+      if (this.#phase === 'closed') return
+      this.#finish()
+      this.#socket.resume()
+    })
   }
 
   /** Nobody listens in on a Unix domain socket: PostgreSQL offers no TLS there. */

@@ -10,11 +10,18 @@
  * Not here: the protocol (connection.ts, conversation.ts), SQL (sql/).
  */
 import { DbError } from '../../base/index.ts'
-import type { Io, Listener, Socket, TlsServerOptions } from '../../io/index.ts'
+import type { Io, Listener, Network, Socket, TlsServerOptions } from '../../io/index.ts'
 import type { SqlDatabase } from '../../sql/session-api.ts'
 import { Connection, type ConnectionContext } from './connection.ts'
 import { applicationProtocol, defaultMessageBytes, localAddress } from './protocol.ts'
 import { Rounds } from './rounds.ts'
+
+/** A port on which another process accepts connections for several servers. */
+export interface SharedPort {
+  listen(accept: (socket: Socket) => void): Listener
+  /** Passes a cancel request to all the servers. Resolves when they have acted on it, and never rejects. */
+  cancel(processId: number, secretKey: number): Promise<void>
+}
 
 export interface PgServerOptions {
   readonly io: Io
@@ -25,6 +32,8 @@ export interface PgServerOptions {
   readonly port: number
   /** A directory: the server also listens at DIRECTORY/.s.PGSQL.PORT in it, where libpq looks. Absolute. */
   readonly socket?: string
+  /** Replaces `host`, `port` and `socket`. */
+  readonly sharedPort?: SharedPort
   /** Clients at once; one more gets too_many_connections. Default 500. */
   readonly maxConnections?: number
   /** From accept to the end of authentication. Default 60,000. */
@@ -48,6 +57,22 @@ export interface PgServerStats {
 /** Where libpq looks for the socket of a server in a directory. */
 export function socketPath(directory: string, port: number): string {
   return `${directory.replace(/\/+$/, '')}/.s.PGSQL.${port}`
+}
+
+/** Listens on the TCP port, and then on the Unix domain socket if there is one. */
+export async function listenForClients(
+  network: Network,
+  { host, port, socket }: Pick<PgServerOptions, 'host' | 'port' | 'socket'>,
+  accept: (socket: Socket) => void,
+): Promise<Listener[]> {
+  const listeners = [await network.listen(host, port, accept)]
+  try {
+    if (socket !== undefined) listeners.push(await network.listen(socketPath(socket, listeners[0].port), 0, accept))
+  } catch (error) {
+    await listeners[0].close()
+    throw error
+  }
+  return listeners
 }
 
 /** Whether an address (with or without port) is of this host. */
@@ -99,6 +124,7 @@ export class PgServer {
       needsPassword: (address) =>
         options.loopbackPasswords === true || (options.insecure !== true && !isLoopback(address)),
       needsTls: (address) => options.insecure !== true && !isLoopback(address),
+      sharedPort: options.sharedPort,
       mockSecret: options.io.random.bytes(32),
       full: () => server!.#connections.size > maxConnections,
       closed: (connection) => server!.#closed(connection),
@@ -114,15 +140,8 @@ export class PgServer {
       server.#accepted++
       server.#connections.add(new Connection(context, socket))
     }
-    const { network } = options.io
-    const listeners = [await network.listen(options.host, options.port, accept)]
-    try {
-      const path = options.socket && socketPath(options.socket, listeners[0].port)
-      if (path !== undefined) listeners.push(await network.listen(path, 0, accept))
-    } catch (error) {
-      await listeners[0].close()
-      throw error
-    }
+    const { sharedPort, io } = options
+    const listeners = sharedPort ? [sharedPort.listen(accept)] : await listenForClients(io.network, options, accept)
     server = new PgServer(options, listeners)
     return server
   }

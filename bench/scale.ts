@@ -31,6 +31,7 @@ const rows: Record<string, () => unknown> = {
   disks: () => disks(seed),
   regions: () => regions(seed),
   failover: () => realNodes('failover.ts'),
+  connections: () => realNodes('scale/connections.ts'),
 }
 
 for (const name of options.text('only')?.split(',') ?? Object.keys(rows)) {

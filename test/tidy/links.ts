@@ -9,7 +9,7 @@ export interface Tree {
   read(path: string): string
 }
 
-const folders = 'bench|bin|docs|examples|monitoring|sdk|src|test|tools'
+const folders = 'bench|bin|deploy|docs|examples|monitoring|sdk|src|test|tools'
 
 export function repository(): Tree {
   const patterns = ['*', '.ci/*', `{${folders.replaceAll('|', ',')}}/**`]

@@ -252,6 +252,8 @@ export interface EngineStats {
   readonly memtableBytes: number
   readonly memtableEntries: number
   readonly levels: readonly LevelStats[]
+  /** The size of the SSTable files on the local disk. Several tables of the levels can be parts of one file. */
+  readonly fileBytes?: number
   readonly blockCacheBytes: number
   readonly blockCacheHits: number
   readonly blockCacheMisses: number

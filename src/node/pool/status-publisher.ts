@@ -77,8 +77,8 @@ export class StatusPublisher {
 
   #measure(): HostStatus {
     const { host, membership, role, allocator, supply, lastCommit, storesOnDisk = 1 } = this.#options
-    const { levels, backend } = host.engine.stats()
-    const usedBytes = levels.reduce((sum, { bytes }) => sum + bytes, host.log.stats().bytes + (backend?.bytes ?? 0))
+    const { fileBytes = 0, backend } = host.engine.stats()
+    const usedBytes = host.log.stats().bytes + (backend?.bytes ?? fileBytes)
     const freeBytes = this.#freeBytes
     const least = Math.min(maxHeadroom / storesOnDisk, headroom * (usedBytes + freeBytes))
     if (this.#ratings > 0) host.nearlyFull = freeBytes < least * (host.nearlyFull ? recovery : 1)

@@ -430,6 +430,7 @@ export class LsmEngine implements Engine {
       memtableBytes,
       memtableEntries,
       levels,
+      fileBytes: tiers?.warmBytes ?? this.#set.liveFiles().reduce((sum, { bytes }) => sum + bytes, 0),
       blockCacheBytes: this.#cache.bytes,
       blockCacheHits: this.#cache.hits,
       blockCacheMisses: this.#cache.misses,

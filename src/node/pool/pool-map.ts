@@ -165,7 +165,9 @@ export class PoolMap {
       const { partition, nodes: replicas, bytes, leader } = route
       const possible = Math.max(1, Math.min(this.configuredReplicas(route, rules, apart), storage.length))
       // An even number of copies survives no more failures than one less.
-      const wanted = Math.min(possible % 2 === 0 ? possible - 1 : possible, Math.max(1, hosts))
+      const odd = possible % 2 === 0 ? possible - 1 : possible
+      // Too few hosts limit new copies, and never remove existing ones.
+      const wanted = replicas.length >= odd ? odd : Math.min(odd, Math.max(1, hosts))
       return { id: partition.id, replicas, wanted, bytes, leader, regions: rules.at(partition.start).regions }
     })
   }

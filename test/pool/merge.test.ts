@@ -83,3 +83,22 @@ test('row locks on the right side outlive the merge', async () => {
   await assert.rejects(cluster.connect(3).query('select from t where id = 15 for update nowait'), { sqlstate: '55P03' })
   await tx.commit()
 })
+
+test('partitions of large rows merge back after most rows are deleted, and disks keep their size', async () => {
+  const MiB = 2 ** 20
+  await using cluster = await simCluster({ nodes: 4, splitBytes: MiB, diskBytes: Array(4).fill(100 * MiB) })
+  const db = cluster.connect(1)
+  await db.query("create table t (id int primary key, v text) with (compression = 'none')")
+  for (let id = 0; id < 200; id += 10) {
+    await db.query("insert into t select generate_series($1::int, $1 + 9), repeat('x', 40000)", [id])
+    await cluster.advance('1s')
+  }
+  await cluster.advance('40s')
+  const before = (await cluster.partitionsOf('t')).length
+  assert.ok(before >= 8, `${before} partitions`)
+  // A moved replica leaves several tables that share one file, which must count once.
+  assert.deepEqual(await db.sql`select node_id from lattice_nodes where capacity_bytes > ${101 * MiB}`, [])
+  await db.query('delete from t where id % 10 > 0')
+  await eventually(cluster, 400, async () => (await cluster.partitionsOf('t')).length <= before / 2)
+  assert.deepEqual(await db.sql`select count(*)::int from t`, [{ count: 20 }])
+})

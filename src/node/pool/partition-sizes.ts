@@ -38,9 +38,9 @@ export class PartitionSizes {
     for (const replica of host.replicas.values()) {
       if (this.#surveying) return
       if (!replica.serving || replica.frozen || replica.merging || host.machine.isLoading(replica)) continue
-      const { bytes } = host.engine.estimate(spanOf(replica.partition))
+      const { bytes, entries } = host.engine.estimate(spanOf(replica.partition))
       const isLarge = splits && bytes > splitBytes && this.liveBytes(replica) > splitBytes * 0.75
-      if (isLarge || (bytes > splitBytes / 16 && this.#mayHaveShrunk(replica, bytes)))
+      if (isLarge || (bytes > splitBytes / 16 && this.#mayHaveShrunk(replica, entries)))
         this.#start(replica, isLarge ? splitBytes / 2 : Number.POSITIVE_INFINITY)
     }
   }
@@ -50,12 +50,12 @@ export class PartitionSizes {
     return survey?.generation === replica.partition.generation ? survey : undefined
   }
 
-  /** A deletion is far smaller than its row, so little written may have removed much. Busy partitions never merge. */
-  #mayHaveShrunk(replica: PartitionReplica, bytes: number): boolean {
+  /** A deletion writes only its key, so a few bytes per entry may have removed much. Busy partitions never merge. */
+  #mayHaveShrunk(replica: PartitionReplica, entries: number): boolean {
     const last = this.#surveys.get(replica)
     if ((replica.load.rate ?? 1) >= 1 || (last && this.#host.now() - last.micros < resurveyMicros)) return false
     if (last !== undefined && this.#survey(replica) === undefined) return true
-    return replica.writtenBytes - (last?.writtenBytes ?? 0) > bytes / 256
+    return replica.writtenBytes - (last?.writtenBytes ?? 0) > 2 * entries
   }
 
   #start(replica: PartitionReplica, splitAbove: number): void {

@@ -1,7 +1,7 @@
 /**
  * `npm run bench:scale`: the self-managing pool from 3 to 100 nodes. It exits with 1 if a correctness check fails.
  *
- *   node bench/run.ts scale [--only joins,growth,hot,disks,regions,failover,connections] [--seed 1]
+ *   node bench/run.ts scale [--only joins,growth,overhead,hot,disks,regions,failover,connections] [--seed 1]
  *
  * `--nodes 3,10` limits the cluster sizes of the growth row.
  * `--costs statement,request,write,entry,sync` repeats a run with the microseconds of an earlier calibration.
@@ -12,6 +12,7 @@ import { Options } from './report.ts'
 import { disks, hotTable, regions } from './scale/balancing.ts'
 import { useCosts } from './scale/cpu-model.ts'
 import { growth, joins } from './scale/growth.ts'
+import { overhead } from './scale/overhead.ts'
 
 const options = new Options(process.argv.slice(2))
 const seed = options.number('seed', 1)
@@ -27,6 +28,7 @@ function realNodes(program: string): void {
 const rows: Record<string, () => unknown> = {
   joins: () => joins(seed),
   growth: () => growth(seed, (options.text('nodes') ?? '3,10,30,100').split(',').map(Number)),
+  overhead: () => overhead(seed),
   hot: () => hotTable(seed),
   disks: () => disks(seed),
   regions: () => regions(seed),

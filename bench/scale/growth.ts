@@ -8,7 +8,7 @@ import { Outbox } from '../../src/wire/peer/outbox.ts'
 import { drive, eventually, imbalance, loadsOf } from '../../test/pool/scenario.ts'
 import { type Costs, charge, costs, mixedOperation } from './cpu-model.ts'
 
-const partitionsPerNode = 4
+const usualPartitionsPerNode = 4
 const rowsPerPartition = 500
 
 export async function joins(seed: number): Promise<void> {
@@ -39,8 +39,12 @@ export async function joins(seed: number): Promise<void> {
   console.log(`  each of ${cluster.alive.length} nodes created 100 tables, with distinct ids (target: all)`)
 }
 
-/** A cluster with one table in four partitions per node, after the pool has spread them. */
-async function spreadCluster(nodes: number, seed: number): Promise<SimCluster> {
+/** A cluster with one table in many partitions, after the pool has spread them. */
+export async function spreadCluster(
+  nodes: number,
+  seed: number,
+  partitionsPerNode: number = usualPartitionsPerNode,
+): Promise<SimCluster> {
   const cluster = await simCluster({ nodes, seed, callTimeout: '600s' })
   const db = cluster.connect(1)
   const count = nodes * partitionsPerNode
@@ -115,7 +119,7 @@ async function idleTraffic(cluster: SimCluster): Promise<number> {
 /** Returns the statements per second and node with 96 clients at each node. */
 async function saturate(cluster: SimCluster, model: Costs): Promise<number> {
   const nodes = cluster.nodes.length
-  const operation = mixedOperation(cluster, model, nodes * partitionsPerNode * rowsPerPartition)
+  const operation = mixedOperation(cluster, model, nodes * usualPartitionsPerNode * rowsPerPartition)
   // A light load first lets the pool even out the leases, which would take too long to simulate at full load.
   const warmUp = drive(cluster, cluster.nodes, 80 * nodes, operation)
   await cluster.advance('20s')

@@ -1,0 +1,50 @@
+/** What one more partition and one more node cost an idle cluster, from differences between simulated clusters. */
+import { setFlagsFromString } from 'node:v8'
+import { runInNewContext } from 'node:vm'
+import { spreadCluster } from './growth.ts'
+
+/** The whole cluster's heap in KiB, and its CPU time in microseconds per idle second. */
+type Usage = readonly [heap: number, cpu: number]
+
+const idleSeconds = 20
+
+function liveKiB(): number {
+  setFlagsFromString('--expose-gc')
+  runInNewContext('gc')()
+  return process.memoryUsage().heapUsed / 1024
+}
+
+async function usage(nodes: number, partitionsPerNode: number, seed: number): Promise<Usage> {
+  await using cluster = await spreadCluster(nodes, seed, partitionsPerNode)
+  await cluster.advance('20s')
+  const before = process.threadCpuUsage()
+  await cluster.advance(`${idleSeconds}s`)
+  const { user, system } = process.threadCpuUsage(before)
+  return [liveKiB(), (user + system) / idleSeconds]
+}
+
+function show(what: string, [heap, cpu]: readonly number[]): void {
+  console.log(`  ${what}: ${heap.toFixed(1)} KiB of heap and ${cpu.toFixed(1)} µs of CPU per idle second`)
+}
+
+export async function overhead(seed: number): Promise<void> {
+  // The first cluster compiles the code.
+  await usage(3, 4, seed)
+  const [three, threeFull] = [await usage(3, 1, seed), await usage(3, 101, seed)]
+  const [twelve, twelveFull] = [await usage(12, 1, seed), await usage(12, 26, seed)]
+  const thirty = await usage(30, 1, seed)
+  // Both clusters gain 300 partitions: 900 replicas, and a route at every node.
+  const gain = (full: Usage, empty: Usage): number[] => full.map((value, i) => (value - empty[i]) / 300)
+  const [atThree, atTwelve] = [gain(threeFull, three), gain(twelveFull, twelve)]
+  const route = atTwelve.map((value, i) => (value - atThree[i]) / 9)
+  show('the route to a partition, at every node', route)
+  show(
+    'a replica',
+    atThree.map((value, i) => value / 3 - route[i]),
+  )
+  // The total is a + b × nodes + c × nodes², and c is the second divided difference.
+  show(
+    'a peer, at every node',
+    three.map((value, i) => ((thirty[i] - twelve[i]) / 18 - (twelve[i] - value) / 9) / 27),
+  )
+}

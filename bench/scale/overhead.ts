@@ -33,18 +33,14 @@ export async function overhead(seed: number): Promise<void> {
   const [three, threeFull] = [await usage(3, 1, seed), await usage(3, 101, seed)]
   const [twelve, twelveFull] = [await usage(12, 1, seed), await usage(12, 26, seed)]
   const thirty = await usage(30, 1, seed)
-  // Both clusters gain 300 partitions: 900 replicas, and a route at every node.
-  const gain = (full: Usage, empty: Usage): number[] => full.map((value, i) => (value - empty[i]) / 300)
-  const [atThree, atTwelve] = [gain(threeFull, three), gain(twelveFull, twelve)]
-  const route = atTwelve.map((value, i) => (value - atThree[i]) / 9)
-  show('the route to a partition, at every node', route)
-  show(
-    'a replica',
-    atThree.map((value, i) => value / 3 - route[i]),
-  )
+  // Both clusters gain 300 partitions.
+  const gain = (full: Usage, empty: Usage, nodes: number): number[] =>
+    full.map((value, i) => (value - empty[i]) / 300 / nodes)
+  show('a partition, at each of 3 nodes', gain(threeFull, three, 3))
+  show('a partition, at each of 12 nodes', gain(twelveFull, twelve, 12))
   // The total is a + b × nodes + c × nodes², and c is the second divided difference.
   show(
-    'a peer, at every node',
+    'a peer, at each node',
     three.map((value, i) => ((thirty[i] - twelve[i]) / 18 - (twelve[i] - value) / 9) / 27),
   )
 }

@@ -323,13 +323,21 @@ async function open(io: ReturnType<typeof nodeIo>, database: SqlDatabase): Promi
 
 test(`mutated statements have proper errors (SEED=${seed} STATEMENTS=${statements})`, {
   timeout: 60_000 + statements * 50,
-}, async () => {
+}, async (t) => {
   const io = nodeIo({ logLevel: 'silent' })
   const opened = await openDatabase({ io, directory: undefined })
   const { schema, corpus } = loadStatements(root)
   let session = await open(io, opened.database)
+  t.after(async () => {
+    session.close()
+    await opened.close()
+    await io.stop()
+  })
+  // The time limit is for the mutated statements. A slow machine needs longer for the setup.
+  await run(io, session, 'set statement_timeout = 0')
   for (const text of schema) assert.equal(await run(io, session, text), undefined, text)
   const functions = await functionsOf(io, session)
+  await run(io, session, 'set statement_timeout = 300')
   assert.ok(functions.length > 500, `${functions.length} functions`)
   const mutator = new Mutator(
     generator(seed),
@@ -354,9 +362,6 @@ test(`mutated statements have proper errors (SEED=${seed} STATEMENTS=${statement
     if (session.status !== 'I' && i % 7 === 0) await run(io, session, 'rollback')
   }
   if (process.env.SHOW !== undefined) console.log([...outcomes].sort((a, b) => b[1] - a[1]).slice(0, 25))
-  session.close()
-  await opened.close()
-  await io.stop()
   assert.equal(
     found.length,
     0,

@@ -62,6 +62,8 @@ test('round trips with one partition and with eight', async () => {
   for (const places of [[], splits]) {
     await using cluster = await simCluster({ nodes: 3, seed: 1, callTimeout: '10m' })
     const db = cluster.connect(gateway)
+    // Otherwise busy partitions would split, and their leases would follow the only client.
+    for (const name of ['auto_split', 'auto_rebalance']) await db.query(`alter system set lattice.${name} = off`)
     await prepare(db)
     await splitAround(cluster, places)
     for (const [i, one] of cases.entries()) {

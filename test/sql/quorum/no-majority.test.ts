@@ -10,7 +10,7 @@ import { simCluster } from '../../../src/testing/index.ts'
 import type { SimCluster } from '../../../src/testing/sim-cluster.ts'
 import type { SimDisk } from '../../../src/testing/sim-disk.ts'
 
-const schema = `create table q (id int primary key, v text, at timestamptz default now()) with (replication = quorum, replicas = 5);
+const schema = `create table q (id int primary key, v text, at timestamptz default now()) with (replication = quorum, replicas = 6);
   create index on q (v); create table c (id serial primary key); insert into c default values;
   create role app login; grant all on q to app; create role guest login`
 
@@ -107,7 +107,7 @@ for (const elapsed of ['0s', '5s'] as const)
 
 for (const holdsCatalog of [true, false])
   test(`a node ${holdsCatalog ? 'with' : 'without'} a catalog replica restarts alone, serves and catches up`, async () => {
-    await using cluster = await prepared(holdsCatalog ? 3 : 5)
+    await using cluster = await prepared(holdsCatalog ? 3 : 6)
     const replicas = await cluster.replicasOf()
     const node = cluster.nodes.find((n) => replicas.includes(n) === holdsCatalog)!
     await crashAll(cluster)

@@ -51,7 +51,10 @@ export class Decommissioning {
     if (member === undefined) throw new DbError('undefined_object', `the cluster has no node ${node}`)
     if (member.state === 'left') return
     if (this.#underWay.has(node) && isPresent(member)) return
-    const problems = controller.map.placement().decommissionProblems(node, controller.partitions())
+    const { map } = controller
+    // The catalog goes back to fewer replicas when the fifth host leaves.
+    const after = map.nodes().map((one) => (one.nodeId === node ? { ...one, state: 'draining' as const } : one))
+    const problems = map.placement().decommissionProblems(node, map.partitions(after))
     if (problems.length > 0) {
       throw new DbError('object_not_in_prerequisite_state', `node ${node} cannot be decommissioned`, {
         detail: problems.join('\n'),

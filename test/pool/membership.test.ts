@@ -172,3 +172,13 @@ test('lattice_id() of two databases does not collide, so a dump can be restored'
   }
   assert.notEqual(firsts[0], firsts[1])
 })
+
+test('five nodes shrink to three, although the catalog had five replicas', async () => {
+  await using cluster = await simCluster({ nodes: 5 })
+  assert.equal((await cluster.replicasOf()).length, 5)
+  await cluster.decommission(5)
+  await cluster.decommission(4)
+  assert.deepEqual((await cluster.replicasOf()).toSorted(), [1, 2, 3])
+  await assert.rejects(cluster.decommission(3), { sqlstate: '55000' })
+  await cluster.connect(2).query('create table t (id int primary key)')
+})

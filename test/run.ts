@@ -14,7 +14,12 @@ import { progress } from './progress.ts'
 const root = resolve(import.meta.dirname, '..')
 
 /** Files that would take `npm test` close to ten minutes. CI runs them as a group of their own. */
-const slow = ['test/torture/storage.test.ts', 'test/sql/scripts/gateway.test.ts']
+const slow = [
+  'test/torture/storage.test.ts',
+  'test/sql/scripts/gateway.test.ts',
+  'test/bad-input/disk.test.ts',
+  'test/clients/migrate.test.ts',
+]
 
 /** In starting order: long files first, so that no core is idle at the end. */
 const groups: Record<string, readonly string[]> = {

@@ -7,6 +7,8 @@ test('restarts, splits and snapshots survive an outage of the cold store', async
   await using cluster = await simCluster({ nodes: 3, encrypted: true, coldAfterSeconds: 1, callTimeout: '120s' })
   await cluster.connect(1).script(`create table t (k int primary key, v text) with (compression = none);
     insert into t select i, repeat('x', 500) from generate_series(1, 6000) i`)
+  // A new leaseholder is a new sender, whose snapshots start their backoff anew.
+  await cluster.connect(1).query('alter system set lattice.auto_rebalance = off')
   await cluster.splitAt('t', 3000)
   const engines = () => cluster.nodes.map((node) => cluster.opened(node).opened.engine)
   await cluster.advance('2s')

@@ -32,6 +32,7 @@ const groups: Record<string, readonly string[]> = {
   engines: ['test/engines/*.test.ts'],
   brokers: ['test/brokers/*.test.ts'],
   recovery: ['test/recovery/*.test.ts'],
+  models: ['test/models/*.test.ts'],
   pack: ['test/pack/pack.test.ts'],
   runners: ['test/pack/runners.test.ts'],
 }

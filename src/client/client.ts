@@ -16,6 +16,9 @@
  * Not here: how a statement gets to the database (remote-channel.ts, embedded-channel.ts).
  */
 import type { BackupOptions, BackupResult } from './backup.ts'
+import type { Collection } from './collection.ts'
+import type { CollectionOptions, Document } from './collection-types.ts'
+import type { KeyValue, KeyValueOptions } from './key-value.ts'
 
 export type { ErrorCode } from '../base/index.ts'
 export { DbError } from '../base/index.ts'
@@ -116,6 +119,20 @@ export interface Queryable {
     rows: Iterable<BulkRow> | AsyncIterable<BulkRow>,
     options?: BulkInsertOptions,
   ): Promise<number>
+
+  /**
+   * Returns a collection of JSON documents. Its table is created on first use.
+   *
+   *   await db.collection<Person>('people').insertOne({ name: 'Ada' })
+   */
+  collection<T extends object = Document>(name: string, options?: CollectionOptions): Collection<T>
+
+  /**
+   * Returns a key-value namespace. Its table is created on first use.
+   *
+   *   await db.kv<string>('sessions', { ttl: '1 hour' }).put('token', 'ada')
+   */
+  kv<V = unknown>(namespace: string, options?: KeyValueOptions): KeyValue<V>
 
   /** COPY … FROM STDIN with the bytes of `source`. Answers the number of rows. */
   copyIn(text: string, source: Iterable<Uint8Array> | AsyncIterable<Uint8Array>): Promise<number>

@@ -16,7 +16,10 @@ import type {
   QueryOptions,
   QueryResult,
 } from './client.ts'
+import { Collection } from './collection.ts'
+import type { CollectionOptions, Document } from './collection-types.ts'
 import { checkConsistency, useConsistency } from './consistency.ts'
+import { KeyValue, type KeyValueOptions } from './key-value.ts'
 import { commandOf, rowCountOf } from './rows.ts'
 import { renderTemplate } from './sql-template.ts'
 import { endsBlock } from './statement-traits.ts'
@@ -179,6 +182,14 @@ export abstract class Statements implements Queryable {
     options: BulkInsertOptions = {},
   ): Promise<number> {
     return this.#with('', [], options, (channel) => copyRows(channel, namesOf(table), rows, options))
+  }
+
+  collection<T extends object = Document>(name: string, options?: CollectionOptions): Collection<T> {
+    return new Collection(this, name, options)
+  }
+
+  kv<V = unknown>(namespace: string, options?: KeyValueOptions): KeyValue<V> {
+    return new KeyValue(this, namespace, options)
   }
 
   copyIn(text: string, source: Iterable<Uint8Array> | AsyncIterable<Uint8Array>): Promise<number> {

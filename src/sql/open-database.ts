@@ -10,9 +10,11 @@ import { utilityFields, utilityPortal } from './commands/dispatch.ts'
 import { endTemporaryTables } from './commands/on-commit.ts'
 import { endWithin } from './commands/transaction-commands.ts'
 import { consensusMethod } from './consensus/consensus-method.ts'
+import { sharedTableHooks } from './ddl/table-hooks.ts'
 import { Diagnostics } from './diagnostics/diagnostics.ts'
 import { registerDiagnostics } from './diagnostics/views/index.ts'
 import type { SqlDiagnostics } from './diagnostics-port.ts'
+import { registerDocumentFunctions } from './documents/document-functions.ts'
 import { btreeMethod } from './indexes/btree/btree-method.ts'
 import { invertedMethod } from './indexes/inverted/inverted-method.ts'
 import { vectorMethod } from './indexes/vector/vector-method.ts'
@@ -40,6 +42,8 @@ import { registerSessionFunctions } from './system/functions/session-functions.t
 import { registerTypeFacts } from './system/functions/type-facts.ts'
 import { registerUpgradeFunctions } from './system/functions/upgrade-functions.ts'
 import { registerSystemCatalogs } from './system/views/index.ts'
+import { Reclaimer } from './ttl/reclaimer.ts'
+import { ttlHooks } from './ttl/ttl-hooks.ts'
 
 /** `close` ends background work; the store is the caller's to close after it. */
 export async function openDatabase(
@@ -55,6 +59,8 @@ export async function openDatabase(
   registerEncryptionFunctions()
   registerTypeFacts()
   registerUpgradeFunctions()
+  registerDocumentFunctions()
+  sharedTableHooks.add(ttlHooks)
   registerPlacement()
   registerSystemCatalogs()
   registerChangeDataCapture()
@@ -68,6 +74,7 @@ export async function openDatabase(
       (opened, given) => new BackupService(opened, given),
       (opened) => new SystemSettings(opened),
       (opened) => new AutoAnalyze(opened),
+      (opened) => new Reclaimer(opened),
       tableCompression,
       (opened) => new IndexUse(opened.io.clock),
       (opened, given) => new Diagnostics(opened, given.directory),

@@ -24,7 +24,10 @@ import type {
   Transaction,
   TransactionOptions,
 } from '../client/client.ts'
+import { Collection } from '../client/collection.ts'
+import type { CollectionOptions, Document } from '../client/collection-types.ts'
 import type { BackupOptions, BackupResult } from '../client/index.ts'
+import { KeyValue, type KeyValueOptions } from '../client/key-value.ts'
 import type { Outside, Pump } from './pump.ts'
 
 /** Statement text in errors; characters. */
@@ -75,6 +78,14 @@ class TrackedQueryable<Q extends Queryable> implements Queryable {
     return this.track(`bulk insert into ${table}`, (outside) =>
       this.inner.bulkInsert(table, fromOutside(rows, outside), options),
     )
+  }
+
+  collection<T extends object = Document>(name: string, options?: CollectionOptions): Collection<T> {
+    return new Collection(this, name, options)
+  }
+
+  kv<V = unknown>(namespace: string, options?: KeyValueOptions): KeyValue<V> {
+    return new KeyValue(this, namespace, options)
   }
 
   copyIn(text: string, source: Iterable<Uint8Array> | AsyncIterable<Uint8Array>): Promise<number> {

@@ -1,5 +1,6 @@
 /** Recognizes descriptors that the previous release would misread, for the version gate. */
 import { type Descriptor, type RelationDescriptor, systemSettingsOid } from './descriptors.ts'
+import { hasRowTtl } from './expiry.ts'
 import { replicationOf } from './table-traits.ts'
 
 export const placementParameters: readonly string[] = ['replicas', 'regions', 'colocate_with', 'sharding']
@@ -10,12 +11,18 @@ export function hasPlacement(table: RelationDescriptor): boolean {
   return table.options?.some(isPlacement) === true && replicationOf(table) !== 'quorum'
 }
 
+/** The OIDs of `lattice_document_*`. */
+const callsDocumentFunction = /"func":1518\d\b/
+
 /** Names the feature of this release that a descriptor uses, if any. */
 export function newFeatureOf(descriptor: Descriptor): string | undefined {
   if (descriptor.kind === 'publication') return 'a publication'
   if (descriptor.kind === 'setting' && descriptor.oid === systemSettingsOid) return 'ALTER SYSTEM'
   if (descriptor.kind !== 'relation') return undefined
   if (descriptor.options?.some((option) => option.startsWith('compression='))) return 'the compression parameter'
+  if (hasRowTtl(descriptor)) return 'a ttl on a consensus table'
+  if (callsDocumentFunction.test(JSON.stringify([descriptor.index, descriptor.constraints])))
+    return "a collection's index or schema"
   if (hasPlacement(descriptor)) return 'a placement parameter'
   return 'streamName' in descriptor ? 'a stream table' : undefined
 }

@@ -1,9 +1,11 @@
 /** The default table method: rows and indexes are in the transactional store, which Raft replicates. */
 
+import { expiryColumn } from '../catalog/expiry.ts'
 import { replicationOf, tableCapabilities } from '../catalog/table-traits.ts'
 import { RowWriter } from '../execute/modify/row-writer.ts'
 import type { TableMethod } from '../methods/table-method.ts'
 import { relationPaths } from '../plan/paths/access-path.ts'
+import { ExpiringWriter } from '../ttl/expiring-writer.ts'
 import { consensusReport } from './consensus-report.ts'
 
 export const consensusMethod: TableMethod = {
@@ -15,5 +17,5 @@ export const consensusMethod: TableMethod = {
   paths: ({ rel, table, conditions, available, order, nearest }) =>
     relationPaths(rel, conditions, available, rel.scope.builder.tableAccess(table.oid), order, nearest),
   consistency: consensusReport,
-  writer: (options) => new RowWriter(options),
+  writer: (options) => (expiryColumn(options.access.descriptor) ? new ExpiringWriter(options) : new RowWriter(options)),
 }

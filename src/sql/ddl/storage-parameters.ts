@@ -63,7 +63,7 @@ const names: Record<Kind, ReadonlySet<string>> = {
 }
 const ours: Partial<Record<Kind, string>> = {
   table:
-    'LatticeDB adds the parameters compression, replication, replicas, regions, colocate_with, sharding, shards, "merge.COLUMN", "publish.to" and "apply.from", and for quorum tables partition_key, clustering_order and ttl.',
+    'LatticeDB adds the parameters compression, replication, replicas, regions, colocate_with, sharding, shards, ttl, "merge.COLUMN", "publish.to" and "apply.from", and for quorum tables partition_key and clustering_order.',
   'materialized view': 'LatticeDB adds the parameter continuous.',
 }
 

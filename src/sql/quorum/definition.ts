@@ -3,6 +3,7 @@ import type { AlterTableCmd } from '@pgsql/types'
 import { DbError } from '../../base/index.ts'
 import type { IndexInfo, RelationDescriptor } from '../catalog/descriptors.ts'
 import { optionOf } from '../catalog/table-traits.ts'
+import { ttlMicros } from '../catalog/time-to-live.ts'
 import { saved } from '../ddl/table/constraints.ts'
 import {
   declaresKey,
@@ -19,7 +20,6 @@ import { firstExtensionOid, int8Oid } from '../types/oids.ts'
 import { quorumSession } from './quorum-session.ts'
 import { invalidOption, quorumTable, replicasOfTable } from './quorum-table.ts'
 import { unsupported } from './statement-rules.ts'
-import { ttlMicros } from './time-to-live.ts'
 
 const alterations = new Set([
   'AT_AddColumn',

@@ -1,11 +1,11 @@
 /** Turns the rows of INSERT, COPY, UPDATE and DELETE into mutations. It takes no locks and checks no keys. */
 import { assignment, deletion, increment, insertion, update } from '../../replication/quorum/index.ts'
+import { ttlMicros } from '../catalog/time-to-live.ts'
 import type { Execution } from '../execute/execution.ts'
 import { RowWriter, type WriterOptions, type Writing } from '../execute/modify/row-writer.ts'
 import type { Value } from '../types/type.ts'
 import { quorumSession } from './quorum-session.ts'
 import { RowCodec } from './row-codec.ts'
-import { ttlMicros } from './time-to-live.ts'
 
 export class QuorumWriter extends RowWriter {
   readonly #codec: RowCodec

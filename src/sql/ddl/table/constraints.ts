@@ -7,6 +7,7 @@ import { type BindContext, errorAt } from '../../bind/context.ts'
 import { columnsOf } from '../../bind/scope.ts'
 import { formatType, nameParts } from '../../bind/type-name.ts'
 import type { Column, Constraint, ForeignAction, RelationDescriptor } from '../../catalog/descriptors.ts'
+import { hasRowTtl, refuseWithTtl } from '../../catalog/expiry.ts'
 import { isValidIndex } from '../../catalog/partitions.ts'
 import { requireCapability } from '../../catalog/table-traits.ts'
 import { operatorsByName } from '../../functions/registry.ts'
@@ -291,6 +292,7 @@ function* addForeignKey(
   if (parent.persistence === 't' && relation.persistence !== 't')
     throw new DbError('invalid_table_definition', 'constraints on permanent tables may reference only permanent tables')
   requireCapability(parent, 'foreignKeys', 'a foreign key')
+  if (hasRowTtl(parent)) refuseWithTtl(parent, 'a foreign key that references it')
   const { referenced, index } = referencedKey(session, parent, node)
   if (!self && !referenced.every((c) => session.rights.mayWithColumn(parent, c, 'x'))) throw denied(parent)
   if (referenced.length !== columns.length)

@@ -39,6 +39,7 @@ import { checkingDomains } from '../expressions/compile-call.ts'
 import { setRoutine } from '../expressions/routine.ts'
 import { acts, hasVolatile } from '../expressions/volatility.ts'
 import type { NearestFirst } from '../index-planner.ts'
+import { liveRowCondition } from '../live-rows.ts'
 import { withLocks } from '../modify/row-locks.ts'
 import { withValues } from '../parameter-values.ts'
 import { built, cheapest, compileAll, type Path, rowCost } from '../paths/access-path.ts'
@@ -164,7 +165,10 @@ function addEntry(problem: Problem, scope: PlanScope, index: number, nullable: b
         `materialized view "${table.name}" has not been populated`,
         { hint: 'Use the REFRESH MATERIALIZED VIEW command.' },
       )
-    return addTable(problem, scope, index, table, hidingConditions(scope, index, table), nearest)
+    addTable(problem, scope, index, table, hidingConditions(scope, index, table), nearest)
+    const live = liveRowCondition(table, index)
+    if (live !== undefined) scope.policies.push(live)
+    return addWhere(problem, scope, live)
   }
   const common = entry.kind === 'cte' ? commonTable(scope, entry.name, entry.up) : undefined
   if (common?.inline !== undefined && opens(common.inline) && !keepsOrder(scope, index, common.inline)) {

@@ -1,10 +1,10 @@
-/** The `ttl` option of quorum tables. */
-import type { RelationDescriptor } from '../catalog/descriptors.ts'
-import { optionOf } from '../catalog/table-traits.ts'
+/** The `ttl` option of quorum and consensus tables. */
+import { DbError } from '../../base/index.ts'
 import { intervalOid } from '../types/oids.ts'
 import { builtinType } from '../types/registry.ts'
 import { plainContext, type TypeContext } from '../types/type.ts'
-import { invalidOption } from './quorum-table.ts'
+import type { RelationDescriptor } from './descriptors.ts'
+import { optionOf } from './table-traits.ts'
 
 const dayMicros = 86_400_000_000
 const maxDays = 36_500
@@ -16,5 +16,7 @@ export function ttlMicros(table: RelationDescriptor, context: TypeContext): numb
   const { months, days, micros } = builtinType(intervalOid).parse(text, -1, plainContext(context))
   const total = (30 * months + days) * dayMicros + Number(micros)
   if (total > 0 && total <= maxDays * dayMicros) return total
-  throw invalidOption(`ttl "${text}" is out of range`, 'Use a positive interval of at most 100 years.')
+  throw new DbError('invalid_parameter_value', `ttl "${text}" is out of range`, {
+    hint: 'Use a positive interval of at most 100 years.',
+  })
 }

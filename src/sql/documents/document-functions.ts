@@ -1,0 +1,92 @@
+/** The `lattice_document_*` functions. Collections are ordinary tables whose queries, indexes and checks call them. */
+import { DbError } from '../../base/index.ts'
+import { compileValidator, type JsonSchema, type Validator } from '../../model/events/json-schema.ts'
+import { suspendFor } from '../execute/awaited.ts'
+import { registerCode } from '../functions/registry.ts'
+import { limited } from '../regexp/time-limit.ts'
+import { sessionOf } from '../session/session-lookup.ts'
+import { formatJsonb, type Jsonb, jsonNull } from '../types/json/jsonb.ts'
+import type { TypeContext, Value } from '../types/type.ts'
+import { compileFilter } from './filter.ts'
+import { fieldOrArray, fieldsAt, type Path, parsePath, sortKey } from './paths.ts'
+import { compileProjection } from './projection.ts'
+import { compileUpdate, upserted } from './update.ts'
+
+/** Registers a function of a document and an argument that each call site compiles once per value. */
+function register<A, C, E>(
+  name: string,
+  compile: (argument: A) => C,
+  run: (document: Jsonb, compiled: C, extra: E) => Value,
+) {
+  registerCode(`document_${name}`, () => {
+    let last: { readonly argument: A; readonly compiled: C } | undefined
+    return (document: Jsonb, argument: A, extra: E) => {
+      if (last === undefined || last.argument !== argument) last = { argument, compiled: compile(argument) }
+      return run(document, last.compiled, extra)
+    }
+  })
+}
+
+/** The B-tree key of all documents that have an array on the path. */
+const arrayMarker: Jsonb = []
+
+function elementsAt(document: Jsonb, path: Path): Jsonb[] {
+  return fieldsAt(document, path).flatMap((field = jsonNull) => field)
+}
+
+const maxCachedSchemas = 64
+const validators = new Map<string, Validator>()
+
+async function loadValidator(text: string): Promise<Validator> {
+  const validate = await compileValidator(JSON.parse(text) as JsonSchema, limited)
+  // Patterns and references can take exponential time.
+  const guarded: Validator = /"(pattern\w*|\$\w*[rR]ef)":/.test(text)
+    ? (value) => limited(() => validate(value))
+    : validate
+  if (validators.size >= maxCachedSchemas) validators.clear()
+  validators.set(text, guarded)
+  return guarded
+}
+
+function checkSchema(document: Jsonb | null, schema: string, types: TypeContext, site: object): true {
+  const x = sessionOf(types).running!
+  const cached = x?.shared.has(site) ? undefined : validators.get(schema)
+  const validate = cached ?? suspendFor(x, site, () => loadValidator(schema))
+  const problems = document === null ? [] : validate(JSON.parse(formatJsonb(document)))
+  if (problems.length === 0) return true
+  throw new DbError('check_violation', `document violates the JSON Schema: ${problems.join('; ')}`, {
+    detail: `The document's _id is ${formatJsonb(fieldOrArray(document!, ['_id']) ?? jsonNull)}.`,
+  })
+}
+
+export function registerDocumentFunctions(): void {
+  register('matches', compileFilter, (document, test) => test(document))
+  register('update', compileUpdate, (document, update) => update(document, false))
+  register('project', compileProjection, (document, project) => project(document))
+  register('sort_key', parsePath, sortKey)
+  register('key', parsePath, (document, path) => {
+    const field = fieldOrArray(document, path) ?? jsonNull
+    return Array.isArray(field) ? arrayMarker : field
+  })
+  register('elements', parsePath, (document, path) =>
+    Array.isArray(fieldOrArray(document, path)) ? elementsAt(document, path) : null,
+  )
+  register('single', parsePath, (document, path) => {
+    if (!Array.isArray(fieldOrArray(document, path))) return true
+    throw new DbError('feature_not_supported', `a unique index cannot hold the array on the path "${path.join('.')}"`, {
+      hint: 'Store the elements as documents of another collection.',
+    })
+  })
+  register('text', parsePath, (document, path) =>
+    elementsAt(document, path)
+      .filter((item) => typeof item === 'string')
+      .join(' '),
+  )
+  registerCode('document_upsert', () => upserted)
+  // Only a prosrc that starts with lattice_ may suspend.
+  registerCode('lattice_document_valid', () => {
+    const site = {}
+    return (document: Jsonb | null, schema: string | null, types: TypeContext) =>
+      schema === null ? null : checkSchema(document, schema, types, site)
+  })
+}

@@ -4,8 +4,8 @@
  *   would anything be lost? ─► refused, with reasons
  *   the node drains ─► the controller moves its replicas away ─► it has none ─► removed, by name and for ever
  *
- * Whoever is asked sees it through while it lives; asked again, another node goes on where it was. A node cannot see to
- * its own removal: it passes the request on.
+ * The node that was asked completes the removal. So does the controller, in case that node crashes or leaves first. A node
+ * cannot remove itself: it passes the request on.
  *
  * Not here: where replicas go (cluster/placement.ts), who carries them there (controller.ts).
  */
@@ -21,6 +21,7 @@ import { lostKey } from './ring-controller.ts'
 
 const requestMs = 10_000
 const pollMs = 250
+const adoptMs = 2_000
 
 type Request = { readonly act: 'drain' } | { readonly act: 'decommission'; readonly node: number }
 
@@ -39,6 +40,25 @@ export class Decommissioning {
       else await this.start(request.node)
       return new Uint8Array(0)
     })
+    this.#adoptRemovals()
+  }
+
+  #adoptRemovals(): void {
+    const { store, membership, controller, host } = this.#opened
+    store.io.tasks.after(adoptMs, () => {
+      if (this.#stopped || store.io.dead) return
+      for (const { nodeId, state, incarnation } of controller.leads ? membership.members : []) {
+        const leaves = (state === 'draining' || state === 'dead') && membership.info(leavingKey(nodeId)) === incarnation
+        if (leaves && nodeId !== host.nodeId) this.#begin(nodeId)
+      }
+      this.#adoptRemovals()
+    })
+  }
+
+  #begin(node: number): void {
+    if (this.#underWay.has(node)) return
+    this.#underWay.add(node)
+    this.#watch(node)
   }
 
   /**
@@ -67,9 +87,7 @@ export class Decommissioning {
       await transport.request(node, serviceDecommission, encode({ act: 'drain' }), requestMs)
       await this.#heardOf(node)
     } else membership.publish(lostKey(node), member.incarnation)
-    if (this.#underWay.has(node)) return
-    this.#underWay.add(node)
-    this.#watch(node)
+    this.#begin(node)
   }
 
   /** The node drains; word of it travels by gossip. */
@@ -98,6 +116,7 @@ export class Decommissioning {
     const { io } = store
     io.tasks.after(pollMs, () => {
       if (this.#stopped || io.dead || !this.#underWay.has(node)) return
+      if (membership.get(node)?.state === 'left') return void this.#underWay.delete(node)
       // Started again meanwhile: whoever wants it to go asks again.
       if (membership.get(node)?.state === 'alive') {
         this.#underWay.delete(node)

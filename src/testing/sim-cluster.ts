@@ -354,9 +354,10 @@ export class SimCluster implements AsyncDisposable {
   decommission(node: number): Promise<void> {
     const leaving = this.#node(node)
     return this.#pump.track(`decommission(${node})`, async () => {
-      const asked = this.#nodes.find((n) => n.up && !n.paused && n !== leaving) ?? this.#anyNode()
-      await asked.decommissioning!.start(node)
-      while (asked.opened.opened.membership.get(node)?.state !== 'left') await this.#pause(10 * pollMicros)
+      // The node that was asked first may leave or crash meanwhile.
+      const another = () => this.#nodes.find((n) => n.up && !n.paused && n !== leaving) ?? this.#anyNode()
+      await another().decommissioning!.start(node)
+      while (another().opened.opened.membership.get(node)?.state !== 'left') await this.#pause(10 * pollMicros)
       if (leaving.up) leaving.kill()
     })
   }

@@ -182,3 +182,22 @@ test('five nodes shrink to three, although the catalog had five replicas', async
   await assert.rejects(cluster.decommission(3), { sqlstate: '55000' })
   await cluster.connect(2).query('create table t (id int primary key)')
 })
+
+test('a removal completes although the node that was asked leaves first', async () => {
+  await using cluster = await simCluster({ nodes: 7 })
+  await cluster.connect(7).script('create table t (id int primary key); insert into t values (1)')
+  await Promise.all([1, 2, 3].map((node) => cluster.decommission(node)))
+  assert.deepEqual(cluster.alive, [4, 5, 6, 7])
+  assert.deepEqual(await cluster.connect(7).sql`select id from t`, [{ id: 1 }])
+})
+
+test('a removal completes although the node that was asked crashes', async () => {
+  await using cluster = await simCluster({ nodes: 7 })
+  const removal = cluster.decommission(2)
+  await cluster.until(() => cluster.opened(1).opened.membership.get(2)?.state === 'draining')
+  await cluster.advance('100ms')
+  assert.equal(cluster.opened(1).opened.membership.get(2)?.state, 'draining')
+  await cluster.crash(1)
+  await removal
+  assert.deepEqual(cluster.alive, [3, 4, 5, 6, 7])
+})

@@ -77,6 +77,19 @@ for (const kind of ['memory', 'directory']) {
   })
 }
 
+test("a later fork follows its source's DDL, and not that of an earlier fork", async () => {
+  await using source = await open(':memory:')
+  await source.script('create table t (a int); insert into t values (1)')
+  await using first = await source.fork()
+  await first.query('alter table t add column b int default 2')
+  await using second = await source.fork()
+  await source.query('alter table t add column c int default 3')
+  await using third = await source.fork()
+  assert.deepEqual(await column(first, 'select * from t'), [1, 2])
+  assert.deepEqual(await column(second, 'select * from t'), [1])
+  assert.deepEqual(await column(third, 'select * from t'), [1, 3])
+})
+
 test('a fork adds no backup to a destination', async () => {
   await using source = await open(':memory:')
   await using fork = await source.fork()

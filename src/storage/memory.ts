@@ -29,6 +29,7 @@ import { Retention } from './retention.ts'
 import { SingleTimestampWriter } from './single-timestamp-writer.ts'
 
 const slabBytes = 1 << 20
+const firstSlabBytes = 1 << 14
 /** Fewer versions may stay although nobody can read them any more. */
 const leastSuperseded = 10_000
 const resolved = Promise.resolve()
@@ -43,7 +44,8 @@ export class MemoryEngine implements Engine {
   readonly #unfinished = new Map<number, ApplyTask>()
   readonly #forgotten = new Set<number>()
   #nextFile = 1
-  #slab: Slab = newSlab(slabBytes)
+  /** Small at first, since most forks write little. */
+  #slab: Slab = newSlab(firstSlabBytes)
   #used = 0
   #bytes = 0
   #versions = 0
@@ -52,7 +54,7 @@ export class MemoryEngine implements Engine {
   /** The newest version at the last `compact`. */
   #tidied: Timestamp = 0
   /** Bytes of all slabs that are in use. */
-  #allocated = slabBytes
+  #allocated = firstSlabBytes
   #newest: Timestamp = 0
   newestInTables: Timestamp = 0
 

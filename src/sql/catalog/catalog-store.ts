@@ -4,7 +4,7 @@
  */
 import { DbError, storageIds, type Timestamp } from '../../base/index.ts'
 import { ByteWriter } from '../../encoding/index.ts'
-import type { TransactionStore } from '../../transaction/index.ts'
+import { keyText, type TransactionStore } from '../../transaction/index.ts'
 import type { Change } from './catalog.ts'
 import { type Descriptor, type Kind, kinds } from './descriptors.ts'
 
@@ -78,11 +78,18 @@ export interface CatalogVersions {
   readonly entries: readonly CatalogEntry[]
 }
 
+/** Entries by key, which the forks of one database share so that each decodes only what has changed. */
+export type DecodedEntries = Map<string, CatalogEntry>
+
 /** Every stored object with the commit that wrote it. */
-export async function readCatalogVersions(store: TransactionStore): Promise<CatalogVersions> {
+export async function readCatalogVersions(store: TransactionStore, decoded?: DecodedEntries): Promise<CatalogVersions> {
   const entries: CatalogEntry[] = []
   const at = await readAll(store, catalogStorage, (key, value, timestamp) => {
-    entries.push({ change: decodeStoredChange(key, value), timestamp })
+    const text = keyText(key, 0, key.length)
+    let entry = decoded?.get(text)
+    if (entry?.timestamp !== timestamp) entry = { change: decodeStoredChange(key, value), timestamp }
+    decoded?.set(text, entry)
+    entries.push(entry)
   })
   return { at, entries }
 }

@@ -11,6 +11,7 @@ import { Catalog, type Change } from '../../catalog/catalog.ts'
 import {
   type CatalogEntry,
   type CatalogVersions,
+  type DecodedEntries,
   descriptorKey,
   encodeDescriptor,
   isShared,
@@ -152,7 +153,12 @@ export class Database implements SqlDatabase {
   #closed = false
   #reclaiming: { cancel(): void } | undefined
 
+  readonly #decodedForForks: DecodedEntries = new Map()
+  /** In a fork: the entries that its source keeps, until they are read. */
+  #inherited: DecodedEntries | undefined
+
   constructor(options: DatabaseOptions, modules: SqlModules) {
+    if (options.forkOf instanceof Database) this.#inherited = options.forkOf.#decodedForForks
     this.modules = modules
     this.io = options.io
     this.store = options.store
@@ -221,7 +227,8 @@ export class Database implements SqlDatabase {
   async #readStored(): Promise<CatalogVersions> {
     await this.#loadSequences()
     for (;;) {
-      const read = await readCatalogVersions(this.store)
+      const read = await readCatalogVersions(this.store, this.#inherited)
+      this.#inherited = undefined
       if (read.entries.length > 0) return read
       await this.#bootstrap()
     }

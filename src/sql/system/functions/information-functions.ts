@@ -312,10 +312,13 @@ function transactions(): void {
   sessionFunction('pg_reload_conf', () => true)
 }
 
+let statisticsFunctions: ReturnType<typeof factsWith> | undefined
+
 /** Counters that are not kept answer zero, times that never were NULL. */
 function counters(): void {
   const prefix = 'pg_stat_get_'
-  for (const f of factsWith('pg_proc', prefix)) {
+  statisticsFunctions ??= factsWith('pg_proc', prefix)
+  for (const f of statisticsFunctions) {
     const source = f.prosrc!
     if (!source.startsWith(prefix) || f.proretset === 't' || f.proargtypes !== '26') continue
     const zero = ['20', '701', '23'].includes(f.prorettype!)

@@ -118,8 +118,8 @@ async function hunt(plant: Plant, sound: Subject): Promise<Verdict> {
   }
 }
 
-function* seedsOf({ script }: Plant): Iterable<number> {
-  // A script is the same for every seed.
-  if (script !== undefined) return yield 1
+function* seedsOf({ script, test }: Plant): Iterable<number> {
+  // Scripts and test files are the same for every seed.
+  if (script !== undefined || test !== undefined) return yield 1
   for (let seed = 1; ; seed++) yield seed
 }

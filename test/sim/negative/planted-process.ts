@@ -8,6 +8,7 @@
  */
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { run as runTests } from 'node:test'
 import type { Violation } from '../history.ts'
 import { plant } from './plant.ts'
 import { plants } from './plants/index.ts'
@@ -35,12 +36,27 @@ function cpuSeconds(): number {
 }
 
 async function run({ wishing, seed }: Order): Promise<readonly Violation[]> {
-  const { wishes, seconds = 30, script, quorum, feed, simulation } = plants.find(({ name }) => name === wishing)!
+  const chosen = plants.find(({ name }) => name === wishing)!
+  const { wishes, seconds = 30, script, quorum, feed, simulation, test, guards } = chosen
+  if (test !== undefined) return failedTests(test, guards)
   if (script !== undefined) return playAll(script)
   if (simulation !== undefined) return (await simulations[simulation]({ seed, seconds })).violations
   if (feed) return (await runFeedSeed(seed, seconds)).violations
   if (quorum !== undefined) return (await runQuorumSeed({ seed, seconds, plan: quorum })).violations
   return (await runSeed({ seed, seconds, wishes, hasty: true, leastCommitted: 0, leastFaults: 0 })).violations
+}
+
+async function failedTests(file: string, names: RegExp): Promise<readonly Violation[]> {
+  process.env.PLANT = bug?.name ?? ''
+  const events = runTests({
+    files: [join(import.meta.dirname, '../../..', file)],
+    execArgv: ['--import', import.meta.resolve('./planted-import.ts')],
+    testNamePatterns: names,
+  })
+  const failed: Violation[] = []
+  for await (const { type, data } of events)
+    if (type === 'test:fail') failed.push({ kind: 'test', message: data.name, operations: [] })
+  return failed
 }
 
 function playAll(script: string): readonly Violation[] {

@@ -12,6 +12,7 @@ import { raftPlants } from './raft.ts'
 import { sqlPlants } from './sql.ts'
 import { storagePlants } from './storage.ts'
 import { streamPlants } from './stream.ts'
+import { toolPlants } from './tools.ts'
 import { transactionPlants } from './transactions.ts'
 
 export const plants: readonly Plant[] = [
@@ -26,4 +27,5 @@ export const plants: readonly Plant[] = [
   ...feedPlants,
   ...streamPlants,
   ...operationPlants,
+  ...toolPlants,
 ]

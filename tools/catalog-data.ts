@@ -135,6 +135,9 @@ const own: Readonly<Record<string, readonly string[]>> = {
     '15187\tlattice_document_single\t11\t12\t1\t0\t0\t-\tf\tf\tf\tt\tf\ti\ts\t2\t0\t16\t3802 25\t\\N\t\\N\t\\N\t\\N\tdocument_single',
     '15188\tlattice_document_text\t11\t12\t1\t0\t0\t-\tf\tf\tf\tt\tf\ti\ts\t2\t0\t25\t3802 25\t\\N\t\\N\t\\N\t\\N\tdocument_text',
     '15189\tlattice_document_valid\t11\t12\t1\t0\t0\t-\tf\tf\tf\tf\tf\ts\tu\t2\t0\t16\t3802 25\t\\N\t\\N\t\\N\t\\N\tlattice_document_valid',
+    '15450\tlattice_create_graph\t11\t12\t1\t0\t0\t-\tf\tf\tf\tf\tf\tv\tu\t2\t0\t2278\t25 3802\t\\N\t\\N\tname definition\t\\N\tlattice_create_graph',
+    '15451\tlattice_graph_labels\t11\t12\t1\t10\t0\t-\tf\tf\tf\tt\tt\ts\tu\t1\t0\t2249\t2205\t2205 25 25 25 25 25 25 25 25 25\ti o o o o o o o o o\tgraph label kind table_schema table_name key_column source_label source_column target_label target_column\t\\N\tlattice_graph_labels',
+    "15452\tgraph_shortest_path\t11\t12\t1\t10\t0\t-\tf\tf\tf\tf\tt\ts\tu\t9\t4\t2249\t2205 25 25 25 25 1009 25 25 23\t2205 25 25 25 25 1009 25 25 23 23 25 25 25 25 701\ti i i i i i i i i o o o o o o\tgraph source_label source_key target_label target_key edge_labels direction weight max_hops step label key edge_label edge_key cost\t'{}'::text[], 'out'::text, ''::text, 2147483647\tgraph_shortest_path",
   ],
   pg_class: [
     '15004\tlattice_jobs\t11\t0\t0\tf\tv\t13\tn',

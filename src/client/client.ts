@@ -19,6 +19,7 @@ import type { BackupOptions, BackupResult } from './backup.ts'
 import type { Collection } from './collection.ts'
 import type { CollectionOptions, Document } from './collection-types.ts'
 import type { KeyValue, KeyValueOptions } from './key-value.ts'
+import type { Graph } from './graph/graph.ts'
 
 export type { ErrorCode } from '../base/index.ts'
 export { DbError } from '../base/index.ts'
@@ -133,6 +134,9 @@ export interface Queryable {
    *   await db.kv<string>('sessions', { ttl: '1 hour' }).put('token', 'ada')
    */
   kv<V = unknown>(namespace: string, options?: KeyValueOptions): KeyValue<V>
+
+  /** Returns a property graph: `await db.graph('social').query('MATCH (a:Person) RETURN a.name')`. */
+  graph(name: string): Graph
 
   /** COPY … FROM STDIN with the bytes of `source`. Answers the number of rows. */
   copyIn(text: string, source: Iterable<Uint8Array> | AsyncIterable<Uint8Array>): Promise<number>

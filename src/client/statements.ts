@@ -20,6 +20,7 @@ import { Collection } from './collection.ts'
 import type { CollectionOptions, Document } from './collection-types.ts'
 import { checkConsistency, useConsistency } from './consistency.ts'
 import { KeyValue, type KeyValueOptions } from './key-value.ts'
+import { Graph } from './graph/graph.ts'
 import { commandOf, rowCountOf } from './rows.ts'
 import { renderTemplate } from './sql-template.ts'
 import { endsBlock } from './statement-traits.ts'
@@ -190,6 +191,10 @@ export abstract class Statements implements Queryable {
 
   kv<V = unknown>(namespace: string, options?: KeyValueOptions): KeyValue<V> {
     return new KeyValue(this, namespace, options)
+  }
+
+  graph(name: string): Graph {
+    return new Graph(this, name)
   }
 
   copyIn(text: string, source: Iterable<Uint8Array> | AsyncIterable<Uint8Array>): Promise<number> {

@@ -15,6 +15,7 @@ import { Diagnostics } from './diagnostics/diagnostics.ts'
 import { registerDiagnostics } from './diagnostics/views/index.ts'
 import type { SqlDiagnostics } from './diagnostics-port.ts'
 import { registerDocumentFunctions } from './documents/document-functions.ts'
+import { registerGraphs } from './graph/index.ts'
 import { btreeMethod } from './indexes/btree/btree-method.ts'
 import { invertedMethod } from './indexes/inverted/inverted-method.ts'
 import { vectorMethod } from './indexes/vector/vector-method.ts'
@@ -67,6 +68,7 @@ export async function openDatabase(
   registerBackupFunctions()
   registerStandbyFunctions()
   registerDiagnostics()
+  registerGraphs()
   registerBuiltinMethods()
   if (options.temporaryDirectory !== undefined) await clearTemporaryFiles(options.io, options.temporaryDirectory)
   const database = new Database(options, {

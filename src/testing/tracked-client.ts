@@ -26,6 +26,7 @@ import type {
 } from '../client/client.ts'
 import { Collection } from '../client/collection.ts'
 import type { CollectionOptions, Document } from '../client/collection-types.ts'
+import { Graph } from '../client/graph/graph.ts'
 import type { BackupOptions, BackupResult } from '../client/index.ts'
 import { KeyValue, type KeyValueOptions } from '../client/key-value.ts'
 import type { Outside, Pump } from './pump.ts'
@@ -86,6 +87,10 @@ class TrackedQueryable<Q extends Queryable> implements Queryable {
 
   kv<V = unknown>(namespace: string, options?: KeyValueOptions): KeyValue<V> {
     return new KeyValue(this, namespace, options)
+  }
+
+  graph(name: string): Graph {
+    return new Graph(this, name)
   }
 
   copyIn(text: string, source: Iterable<Uint8Array> | AsyncIterable<Uint8Array>): Promise<number> {

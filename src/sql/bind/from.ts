@@ -21,6 +21,7 @@ import { contains } from './function-call.ts'
 import { sampled } from './sample.ts'
 import { columnVar, forEachChild, type NamespaceItem, type QueryScope } from './scope.ts'
 import { bindSubselect } from './select.ts'
+import { expandTableMacro } from './table-macro.ts'
 import { figureName } from './target.ts'
 import { resolveTypeName } from './type-name.ts'
 
@@ -274,6 +275,13 @@ function lateralScope(scope: QueryScope, lateral: boolean): QueryScope {
 
 function bindRangeFunction(scope: QueryScope, node: RangeFunction): Entry {
   const inner = lateralScope(scope, true)
+  const macro = expandTableMacro(inner, node)
+  if (macro !== undefined) {
+    const written = aliasNames(node.alias)
+    const colnames = [...written, ...macro.columns.slice(written.length)].map((sval) => ({ String: { sval } }))
+    const alias = { aliasname: node.alias?.aliasname ?? macro.name, colnames }
+    return bindRangeSubselect(scope, { subquery: macro.select, lateral: true, alias })
+  }
   const clause = inner.clause
   inner.clause = 'from function'
   const functions: FromFunction[] = []

@@ -19,7 +19,7 @@ import type { BackupOptions, BackupResult } from './backup.ts'
 import type { Collection } from './collection.ts'
 import type { CollectionOptions, Document } from './collection-types.ts'
 import type { KeyValue, KeyValueOptions } from './key-value.ts'
-import type { Graph } from './graph/graph.ts'
+import type { Graph } from './graph.ts'
 
 export type { ErrorCode } from '../base/index.ts'
 export { DbError } from '../base/index.ts'

@@ -26,7 +26,7 @@ import type {
 } from '../client/client.ts'
 import { Collection } from '../client/collection.ts'
 import type { CollectionOptions, Document } from '../client/collection-types.ts'
-import { Graph } from '../client/graph/graph.ts'
+import { Graph } from '../client/graph.ts'
 import type { BackupOptions, BackupResult } from '../client/index.ts'
 import { KeyValue, type KeyValueOptions } from '../client/key-value.ts'
 import type { Outside, Pump } from './pump.ts'

@@ -18,8 +18,11 @@ export function registerTableMacro(name: string, macro: TableMacro): void {
 
 /** Returns undefined for an ordinary function. A user's function of the same name hides a macro, except in pg_catalog. */
 export function expandTableMacro(scope: QueryScope, node: RangeFunction): (Expansion & { name: string }) | undefined {
-  const call: FuncCall | undefined = (node.functions?.[0] as any)?.List.items[0].FuncCall
-  const [name, schema] = (call?.funcname ?? []).map((part: any): string => part.String.sval).reverse()
+  const [first] = node.functions as { List: { items: { FuncCall?: FuncCall }[] } }[]
+  const call = first.List.items[0].FuncCall
+  const [name, schema] = (call?.funcname ?? [])
+    .map((part) => (part as { String: { sval: string } }).String.sval)
+    .reverse()
   const macro = macros.get(name)
   if (macro === undefined) return undefined
   if (schema === undefined ? scope.context.names.catalog.functionsNamed(name).length > 0 : schema !== 'pg_catalog')

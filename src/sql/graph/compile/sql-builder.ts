@@ -68,14 +68,15 @@ export class SqlBuilder {
     return this.#substitute(parse(limited(sql))[0].node) as Node
   }
 
-  #substitute(tree: any): unknown {
-    if (typeof tree !== 'object' || tree === null) return tree
+  #substitute(node: unknown): unknown {
+    if (typeof node !== 'object' || node === null) return node
+    const tree = node as Record<string, unknown> & { ParamRef?: { number: number }; RangeVar?: { relname: string } }
     if (tree.ParamRef) return this.#values[tree.ParamRef.number - 1]
     // Offsets into the generated text mean nothing in the user's statement.
     for (const key of Object.keys(tree)) tree[key] = key === 'location' ? -1 : this.#substitute(tree[key])
-    const table = this.#tables.get(tree.RangeVar?.relname)
+    const table = this.#tables.get(tree.RangeVar?.relname ?? '')
     if (table !== undefined)
-      Object.assign(tree.RangeVar, { schemaname: schemaName(this.context.names, table.schema), relname: table.name })
+      Object.assign(tree.RangeVar!, { schemaname: schemaName(this.context.names, table.schema), relname: table.name })
     return tree
   }
 }

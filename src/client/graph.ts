@@ -1,7 +1,7 @@
 /** `db.graph(name)`: a property graph over ordinary tables. Each change is one statement. See docs/reference/graphs.md. */
-import { DbError } from '../../base/index.ts'
-import type { AnyRow, Queryable, QueryOptions } from '../client.ts'
-import { quoteIdentifier } from '../values.ts'
+import { DbError } from '../base/index.ts'
+import type { AnyRow, Queryable, QueryOptions } from './client.ts'
+import { quoteIdentifier } from './values.ts'
 
 export type VertexKey = string | number | bigint
 export type VertexId = readonly [label: string, key: VertexKey]

@@ -3,7 +3,7 @@
  * security apply.
  */
 import { DbError, YIELD } from '../../base/index.ts'
-import { ParameterTypes } from '../bind/context.ts'
+import { ParameterTypes, type PlanWay } from '../bind/context.ts'
 import { bindSelectNode } from '../bind/select.ts'
 import { Account } from '../execute/execution.ts'
 import { fieldsOf, makePlan, type Plan } from '../plan/plan.ts'
@@ -41,6 +41,9 @@ export interface SearchOptions {
 /** Estimates of what the search keeps, beside the keys. */
 const vertexBytes = 200
 const edgeBytes = 100
+
+/** The planner does not know a frontier's size, and a scan for each batch would dwarf the index lookups. */
+const fullScans: ReadonlySet<PlanWay> = new Set(['seqscan', 'hashjoin', 'mergejoin'])
 
 function invalid(message: string): DbError {
   return new DbError('invalid_parameter_value', message)
@@ -149,7 +152,8 @@ export class PathFinder {
   ): Steps<readonly (readonly Value[])[]> {
     const session = this.#session
     const make = (): Plan => {
-      const context = session.bindContext('', new ParameterTypes([textArrayOid]))
+      const given = session.bindContext('', new ParameterTypes([textArrayOid]))
+      const context = { ...given, planning: { ...given.planning!, disabled: fullScans } }
       const builder = new SqlBuilder(context)
       const select = new Select(builder)
       const parameter = builder.value({ ParamRef: { number: 1 } })

@@ -100,6 +100,12 @@ const queries: Record<string, string> = {
 /** LatticeDB's own functions and views, as lines of COPY. */
 const own: Readonly<Record<string, readonly string[]>> = {
   pg_proc: [
+    '14500\tlattice_create_graph\t11\t12\t1\t0\t0\t-\tf\tf\tf\tf\tf\tv\tu\t2\t0\t2278\t25 3802\t\\N\t\\N\tname definition\t\\N\tlattice_create_graph',
+    '14501\tlattice_graph_labels\t11\t12\t1\t10\t0\t-\tf\tf\tf\tt\tt\ts\tu\t1\t0\t2249\t2205\t2205 25 25 25 25 25 25 25 25 25 25\ti o o o o o o o o o o\tgraph label kind table_schema table_name key_column key_type source_label source_column target_label target_column\t\\N\tlattice_graph_labels',
+    "14502\tgraph_shortest_path\t11\t12\t1\t10\t0\t-\tf\tf\tf\tf\tt\ts\tu\t9\t4\t2249\t2205 25 25 25 25 1009 25 25 23\t2205 25 25 25 25 1009 25 25 23 23 25 25 25 25 701\ti i i i i i i i i o o o o o o\tgraph source_label source_key target_label target_key edge_labels direction weight max_hops step label key edge_label edge_key cost\t'{}'::text[], 'out'::text, ''::text, 2147483647\tlattice_graph_shortest_path",
+    "14503\tgraph_reachable\t11\t12\t1\t100\t0\t-\tf\tf\tf\tf\tt\ts\tu\t7\t4\t2249\t2205 25 25 1009 25 23 23\t2205 25 25 1009 25 23 23 25 25 23\ti i i i i i i o o o\tgraph source_label source_key edge_labels direction min_hops max_hops label key hops\t'{}'::text[], 'out'::text, 1, 2147483647\tlattice_graph_reachable",
+    '14504\tlattice_graph_compare\t11\t12\t1\t0\t0\t-\tf\tf\tf\tt\tf\ti\ts\t3\t0\t16\t3802 25 3802\t\\N\t\\N\t\\N\t\\N\tgraph_compare',
+    '14505\tlattice_graph_sort_key\t11\t12\t1\t0\t0\t-\tf\tf\tf\tt\tf\ti\ts\t1\t0\t3807\t3802\t\\N\t\\N\t\\N\t\\N\tgraph_sort_key',
     '15001\tulid\t11\t12\t1\t0\t0\t-\tf\tf\tt\tt\tf\tv\ts\t0\t0\t25\t\t\\N\t\\N\t\\N\t\\N\tulid',
     '15002\trow_ctid\t11\t12\t1\t0\t0\t-\tf\tf\tt\tt\tf\ti\ts\t1\t0\t27\t17\t\\N\t\\N\t\\N\t\\N\trow_ctid',
     '15003\tlattice_cancel_job\t11\t12\t1\t0\t0\t-\tf\tf\tf\tt\tf\tv\tu\t1\t0\t16\t20\t\\N\t\\N\t\\N\t\\N\tlattice_cancel_job',
@@ -135,9 +141,6 @@ const own: Readonly<Record<string, readonly string[]>> = {
     '15187\tlattice_document_single\t11\t12\t1\t0\t0\t-\tf\tf\tf\tt\tf\ti\ts\t2\t0\t16\t3802 25\t\\N\t\\N\t\\N\t\\N\tdocument_single',
     '15188\tlattice_document_text\t11\t12\t1\t0\t0\t-\tf\tf\tf\tt\tf\ti\ts\t2\t0\t25\t3802 25\t\\N\t\\N\t\\N\t\\N\tdocument_text',
     '15189\tlattice_document_valid\t11\t12\t1\t0\t0\t-\tf\tf\tf\tf\tf\ts\tu\t2\t0\t16\t3802 25\t\\N\t\\N\t\\N\t\\N\tlattice_document_valid',
-    '15450\tlattice_create_graph\t11\t12\t1\t0\t0\t-\tf\tf\tf\tf\tf\tv\tu\t2\t0\t2278\t25 3802\t\\N\t\\N\tname definition\t\\N\tlattice_create_graph',
-    '15451\tlattice_graph_labels\t11\t12\t1\t10\t0\t-\tf\tf\tf\tt\tt\ts\tu\t1\t0\t2249\t2205\t2205 25 25 25 25 25 25 25 25 25\ti o o o o o o o o o\tgraph label kind table_schema table_name key_column source_label source_column target_label target_column\t\\N\tlattice_graph_labels',
-    "15452\tgraph_shortest_path\t11\t12\t1\t10\t0\t-\tf\tf\tf\tf\tt\ts\tu\t9\t4\t2249\t2205 25 25 25 25 1009 25 25 23\t2205 25 25 25 25 1009 25 25 23 23 25 25 25 25 701\ti i i i i i i i i o o o o o o\tgraph source_label source_key target_label target_key edge_labels direction weight max_hops step label key edge_label edge_key cost\t'{}'::text[], 'out'::text, ''::text, 2147483647\tgraph_shortest_path",
   ],
   pg_class: [
     '15004\tlattice_jobs\t11\t0\t0\tf\tv\t13\tn',

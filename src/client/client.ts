@@ -18,8 +18,8 @@
 import type { BackupOptions, BackupResult } from './backup.ts'
 import type { Collection } from './collection.ts'
 import type { CollectionOptions, Document } from './collection-types.ts'
-import type { KeyValue, KeyValueOptions } from './key-value.ts'
 import type { Graph } from './graph.ts'
+import type { KeyValue, KeyValueOptions } from './key-value.ts'
 
 export type { ErrorCode } from '../base/index.ts'
 export { DbError } from '../base/index.ts'

@@ -1,6 +1,7 @@
 /** `db.graph(name)`: a property graph over ordinary tables. Each change is one statement. See docs/reference/graphs.md. */
 import { DbError } from '../base/index.ts'
 import type { AnyRow, Queryable, QueryOptions } from './client.ts'
+import { checkOptions, isPlainObject, quoteLiteral } from './model-table.ts'
 import { quoteIdentifier } from './values.ts'
 
 export type VertexKey = string | number | bigint
@@ -45,18 +46,26 @@ export interface GraphPath {
 
 /** A row of lattice_graph_labels(). */
 type LabelRow = Record<
-  'label' | 'kind' | 'table_schema' | 'table_name' | 'key_column' | `${'source' | 'target'}_${'label' | 'column'}`,
+  | 'label'
+  | 'kind'
+  | 'table_schema'
+  | 'table_name'
+  | 'key_column'
+  | 'key_type'
+  | `${'source' | 'target'}_${'label' | 'column'}`,
   string
 >
 
-const arrows = { out: ['-', '->'], in: ['<-', '-'], both: ['-', '-'] } as const
-
-const literal = (text: string): string => `E'${text.replace(/['\\]/g, '$&$&')}'`
-const patternName = (name: string): string => `\`${name.replaceAll('`', '``')}\``
 const tableOf = (row: LabelRow): string => `${quoteIdentifier(row.table_schema)}.${quoteIdentifier(row.table_name)}`
 
-/** Numbers and booleans keep their type. Other values take the type that their use implies. */
+/** Numbers, booleans, their arrays and objects keep their type. Other values take the type that their use implies. */
 function castOf(value: unknown): string {
+  if (Array.isArray(value)) {
+    const casts = value.filter((item) => item !== null).map(castOf)
+    const cast = casts.includes('::float8') ? '::float8' : casts[0]
+    return cast?.endsWith('8') || cast === '::bool' ? `${cast}[]` : ''
+  }
+  if (isPlainObject(value)) return '::jsonb'
   if (typeof value === 'bigint' || Number.isSafeInteger(value)) return '::int8'
   if (typeof value === 'number') return '::float8'
   return typeof value === 'boolean' ? '::bool' : ''
@@ -100,7 +109,7 @@ export class Graph {
   }
 
   /**
-   * Inserts an edge between two vertex keys and returns its row.
+   * Inserts an edge between two existing vertices and returns its row.
    *
    *   await graph.addEdge('KNOWS', 1, 2, { since: 2020 })
    */
@@ -110,7 +119,20 @@ export class Graph {
     target: VertexKey,
     properties: Partial<Row> = {},
   ): Promise<Row> {
-    const edge = find(await this.#labels(), 'edge', label)
+    const labels = await this.#labels()
+    const edge = find(labels, 'edge', label)
+    const ends = [edge.source_label, edge.target_label].map((name) => find(labels, 'vertex', name))
+    const tests = ends.map(
+      (end, i) => `exists (select from ${tableOf(end)} where ${quoteIdentifier(end.key_column)} = $${i + 1})`,
+    )
+    const { rows } = await this.#db.query<boolean[]>(`select ${tests.join(', ')}`, [source, target], { arrays: true })
+    const missing = rows[0].indexOf(false)
+    if (missing >= 0)
+      throw new DbError(
+        'foreign_key_violation',
+        `there is no "${ends[missing].label}" vertex with the key ${[source, target][missing]}`,
+        { hint: 'Add the vertex first.' },
+      )
     return this.#insert(edge, [
       [edge.source_column, source],
       [edge.target_column, target],
@@ -167,7 +189,7 @@ export class Graph {
   ): Promise<Row[]> {
     const entries = Object.entries(parameters)
     const named = entries.map(([name, value], i) => `${quoteIdentifier(name)} => $${i + 1}${castOf(value)}`)
-    const sql = `select * from pg_catalog.graph_query(${[literal(this.#name), literal(text), ...named].join(', ')})`
+    const sql = `select * from pg_catalog.graph_query(${[quoteLiteral(this.#name), quoteLiteral(text), ...named].join(', ')})`
     return (
       await this.#db.query<Row>(
         sql,
@@ -186,14 +208,19 @@ export class Graph {
     [label, key]: VertexId,
     options: TraversalOptions = {},
   ): Promise<ReachedVertex<Properties>[]> {
-    const { edges = [], direction = 'out', maxHops = 1, signal } = options
-    if (!Object.hasOwn(arrows, direction) || !Number.isInteger(maxHops) || maxHops < 0)
-      throw new DbError('invalid_parameter_value', 'direction must be out, in or both, and maxHops a whole number')
-    const [tail, head] = arrows[direction]
-    const edge = `${tail}[${edges.length > 0 ? ':' : ''}${edges.map(patternName).join('|')}*1..${maxHops}]${head}`
-    const text = `MATCH p = (a:${patternName(label)})${edge}(b) WHERE id(a) = $key AND a <> b
-      WITH b, min(length(p)) AS hops RETURN labels(b)[0] AS label, b AS properties, hops ORDER BY hops`
-    return this.query(text, { key: String(key) }, { signal })
+    checkOptions(options, ['edges', 'direction', 'maxHops', 'signal'], 'traversal')
+    const { edges, direction, maxHops = 1, signal } = options
+    const vertices = (await this.#labels()).filter(({ kind }) => kind === 'vertex')
+    const branches = vertices.map((row, i) => {
+      const found = `(case when r.label = $${i + 7} then r.key end)::${row.key_type}`
+      return `select r.label, to_jsonb(v.*) as properties, r.hops
+        from reached r join ${tableOf(row)} v on v.${quoteIdentifier(row.key_column)} = ${found}`
+    })
+    const text = `with reached as materialized (
+      select * from pg_catalog.graph_reachable($1::text::regclass, $2, $3, $4, $5, 0, $6) where hops > 0)
+      ${branches.join(' union all ')} order by hops`
+    const values = [this.#relation, label, String(key), edges, direction, maxHops, ...vertices.map((row) => row.label)]
+    return (await this.#db.query<ReachedVertex<Properties>>(text, values, { signal })).rows
   }
 
   /**
@@ -206,6 +233,7 @@ export class Graph {
     target: VertexId,
     options: TraversalOptions & { readonly weight?: string } = {},
   ): Promise<GraphPath | undefined> {
+    checkOptions(options, ['edges', 'direction', 'maxHops', 'weight', 'signal'], 'path')
     const { edges, direction, weight, maxHops, signal } = options
     const { rows } = await this.#db.query(
       'select * from pg_catalog.graph_shortest_path($1::text::regclass, $2, $3, $4, $5, $6, $7, $8, $9)',

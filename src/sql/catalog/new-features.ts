@@ -13,6 +13,8 @@ export function hasPlacement(table: RelationDescriptor): boolean {
 
 /** The OIDs of `lattice_document_*`. */
 const callsDocumentFunction = /"func":1518\d\b/
+/** The OIDs of the graph functions. */
+const callsGraphFunction = /"func":145\d\d\b/
 
 /** Names the feature of this release that a descriptor uses, if any. */
 export function newFeatureOf(descriptor: Descriptor): string | undefined {
@@ -21,8 +23,9 @@ export function newFeatureOf(descriptor: Descriptor): string | undefined {
   if (descriptor.kind !== 'relation') return undefined
   if (descriptor.options?.some((option) => option.startsWith('compression='))) return 'the compression parameter'
   if (hasRowTtl(descriptor)) return 'a ttl on a consensus table'
-  if (callsDocumentFunction.test(JSON.stringify([descriptor.index, descriptor.constraints])))
+  if (callsDocumentFunction.test(JSON.stringify([descriptor.index, descriptor.constraints, descriptor.view])))
     return "a collection's index or schema"
+  if (callsGraphFunction.test(JSON.stringify(descriptor.view ?? null))) return 'a view that traverses a graph'
   if (hasPlacement(descriptor)) return 'a placement parameter'
   return 'streamName' in descriptor ? 'a stream table' : undefined
 }

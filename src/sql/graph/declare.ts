@@ -42,14 +42,15 @@ function sqlName(session: Session, { schema, name }: RelationDescriptor): string
   return `${quoteIdentifier(schemaName(session.names, schema))}.${quoteIdentifier(name)}`
 }
 
-/** Returns the query of the graph's view. */
-function viewQuery(session: Session, definition: unknown): string {
+/** Returns the FROM list of the graph's view, and its select list by label. */
+function viewParts(session: Session, definition: unknown): { from: string[]; list: Map<string, string> } {
   const { vertices, edges = {} } = fieldsOf(definition, 'the graph definition', ['vertices', 'edges'])
   const from: string[] = []
-  const list: string[] = []
+  const list = new Map<string, string>()
   const keys = new Map<unknown, string>()
   const addTable = (label: string, name: unknown, path: string): [RelationDescriptor, (column: Column) => string] => {
     if (label === '' || Buffer.byteLength(label) > 63) throw invalidGraph(`${path}: a label must have 1 to 63 bytes`)
+    if (list.has(label)) throw invalidGraph(`${path}: a vertex label has the same name`)
     if (from.length === maxLabels)
       throw new DbError('program_limit_exceeded', `a graph has at most ${maxLabels} labels`)
     const { schemaname, relname } = splitQualifiedName(textOf(name, `${path}.table`))
@@ -66,7 +67,7 @@ function viewQuery(session: Session, definition: unknown): string {
     if (key.length !== 1)
       throw invalidGraph(`${path} needs a key`, 'Name a unique column, or add a primary key of one column.')
     keys.set(label, sqlOf(key[0]))
-    list.push(`${sqlOf(key[0])} as ${quoteIdentifier(label)}`)
+    list.set(label, sqlOf(key[0]))
   }
   if (keys.size === 0) throw invalidGraph('a graph needs at least one vertex label')
   for (const [label, value] of Object.entries(fieldsOf(edges, 'edges'))) {
@@ -78,9 +79,9 @@ function viewQuery(session: Session, definition: unknown): string {
       if (!keys.has(vertex)) throw invalidGraph(`${path}.label must be one of the vertex labels`)
       return `${sqlOf(columnOf(table, column, `${path}.column`))} = ${keys.get(vertex)}`
     })
-    list.push(`${ends.join(' and ')} as ${quoteIdentifier(label)}`)
+    list.set(label, ends.join(' and '))
   }
-  return `select ${list.join(', ')} from ${from.join(', ')} where false`
+  return { from, list }
 }
 
 function isIndexed(session: Session, table: RelationDescriptor, { number }: Column): boolean {
@@ -94,14 +95,16 @@ function isIndexed(session: Session, table: RelationDescriptor, { number }: Colu
 export function* createGraph(session: Session, name: string, definition: unknown): Generator<Step, null, void> {
   const run = (sql: string): Generator<Step, void, void> => session.procedures.block(`begin ${sql}; end`)
   const { schemaname = creationSchema(session.names).name, relname } = splitQualifiedName(name)
-  const query = viewQuery(session, definition)
+  const { from, list } = viewParts(session, definition)
   const view = `${quoteIdentifier(schemaname)}.${quoteIdentifier(relname)}`
   const existing = findRelation(session.names, schemaname, relname)
-  if (existing !== undefined) {
-    readGraph(session.catalog, existing)
-    yield* run(`drop view ${view}`)
-  }
-  yield* run(`create view ${view} as ${query}`)
+  if (existing !== undefined) readGraph(session.catalog, existing)
+  // A view that only gains columns keeps its OID, and with it the views that traverse the graph.
+  const kept = existing?.columns.map((column) => column.name) ?? []
+  if (!kept.every((label) => list.has(label))) yield* run(`drop view ${view}`)
+  const labels = [...new Set([...kept, ...list.keys()])].filter((label) => list.has(label))
+  const targets = labels.map((label) => `${list.get(label)} as ${quoteIdentifier(label)}`)
+  yield* run(`create or replace view ${view} as select ${targets.join(', ')} from ${from.join(', ')} where false`)
   const { edges } = readGraph(session.catalog, requireRelation(session.names, schemaname, relname))
   for (const { table, source, target } of edges)
     for (const [near, far] of [

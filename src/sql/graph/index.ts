@@ -1,29 +1,34 @@
 /** Property graphs over ordinary tables: registers `graph_query` and the graph functions. */
 import { DbError } from '../../base/index.ts'
 import { registerTableMacro } from '../bind/table-macro.ts'
+import { formatType } from '../bind/type-name.ts'
+import { ParameterTypes } from '../bind/context.ts'
 import { schemaName } from '../catalog/names.ts'
-import { requireFinalRun, requireRealRun } from '../execute/speculation.ts'
+import { requireFinalRun } from '../execute/speculation.ts'
 import { complete } from '../execute/user-calls.ts'
 import type { FunctionMaker } from '../functions/function.ts'
 import { registerCode, registerSetCode } from '../functions/registry.ts'
 import type { Session } from '../session/session.ts'
 import { sessionOf } from '../session/session-lookup.ts'
-import type { SqlArray } from '../types/container/array.ts'
+import { arrayOf, type SqlArray } from '../types/container/array.ts'
 import { SqlRecord } from '../types/container/record.ts'
 import { formatJsonb, type Jsonb } from '../types/json/jsonb.ts'
-import { float8Oid, int4Oid, textOid } from '../types/oids.ts'
+import { float8Oid, int4Oid, jsonbOid, textOid } from '../types/oids.ts'
 import type { TypeContext, Value } from '../types/type.ts'
 import { createGraph } from './declare.ts'
 import { type Graph, readGraph } from './definition.ts'
 import { expandGraphQuery } from './graph-query.ts'
 import type { Steps } from './path-search.ts'
-import { PathFinder, type SearchOptions } from './shortest-path.ts'
+import { Traversal } from './traversal.ts'
+import { compareValues, sortKeyOf } from './json-order.ts'
 
 /** The default of `max_hops`. */
 const unlimitedHops = 2 ** 31 - 1
 
 function graphOf({ catalog }: Session, view: number): Graph {
-  return readGraph(catalog, catalog.relationOf(view))
+  const relation = catalog.relation(view)
+  if (relation === undefined) throw new DbError('undefined_table', `graph with OID ${view} does not exist`)
+  return readGraph(catalog, relation)
 }
 
 function records(context: TypeContext, oids: readonly number[], rows: readonly Value[][]): Value {
@@ -42,55 +47,71 @@ const create: FunctionMaker = (site, context) => (name: string | null, definitio
 const listLabels: FunctionMaker = (_, context) => (view: number) => {
   const session = sessionOf(context)
   const { vertices, edges } = graphOf(session, view)
+  const names = session.bindContext('', new ParameterTypes([]))
   const rows = [...vertices, ...edges].map((label) => [
     label.name,
     label.kind,
     schemaName(session.names, label.table.schema),
     label.table.name,
     ...(label.kind === 'vertex'
-      ? [label.key.name, null, null, null, null]
-      : [null, label.source.label.name, label.source.column.name, label.target.label.name, label.target.column.name]),
+      ? [label.key.name, formatType(names, label.key.type, -1), null, null, null, null]
+      : [
+          null,
+          null,
+          label.source.label.name,
+          label.source.column.name,
+          label.target.label.name,
+          label.target.column.name,
+        ]),
   ])
-  return records(context, Array(9).fill(textOid), rows)
+  return records(context, Array(10).fill(textOid), rows)
 }
 
-const shortestPath: FunctionMaker = (site, context) => {
-  const cache = {}
-  function* search(session: Session, args: readonly Value[]): Steps<Value> {
-    const [view, ...ends] = args.slice(0, 5) as [number, string, string, string, string]
-    if (view === null || ends.some((end) => end === null)) return records(context, [], [])
-    const [labels, direction, weight, maxHops] = args.slice(5) as [SqlArray?, string?, string?, number?]
-    const options: SearchOptions = {
-      edgeLabels: labels?.items.map(String) ?? [],
-      direction: direction ?? 'out',
-      weight: weight || undefined,
-      maxHops: maxHops === unlimitedHops ? undefined : (maxHops ?? undefined),
+/** Makes a set-returning function whose first `required` arguments return no rows if they are NULL. */
+function searching(required: number, search: (session: Session, args: Value[]) => Steps<Value>): FunctionMaker {
+  return (site, context) =>
+    (...args: Value[]) => {
+      if (args.slice(0, required).includes(null)) return []
+      const session = sessionOf(context)
+      return complete(session.running!, site, () => search(session, args.slice(0, site.argTypes.length)))
     }
-    const { shared } = session.running!
-    const key = JSON.stringify([view, options])
-    if (shared.get(cache)?.key !== key)
-      shared.set(cache, { key, finder: new PathFinder(session, graphOf(session, view), options) })
-    const steps = yield* (shared.get(cache).finder as PathFinder).find(...ends)
-    const rows = steps.map(({ vertex, edge, cost }, i) => [
-      i,
-      vertex.label.name,
-      vertex.key,
-      edge?.label.name ?? null,
-      edge?.key ?? null,
-      cost,
-    ])
-    return records(context, [int4Oid, textOid, textOid, textOid, textOid, float8Oid], rows)
-  }
-  return (...args: Value[]) => {
-    const session = sessionOf(context)
-    requireRealRun(session.running!)
-    return complete(session.running!, site, () => search(session, args.slice(0, site.argTypes.length)))
-  }
 }
+
+function traversalOf(session: Session, view: number, labels?: SqlArray, direction?: string, hops?: number): Traversal {
+  return new Traversal(session, graphOf(session, view), {
+    edgeLabels: labels?.items.map(String) ?? [],
+    direction: direction ?? 'out',
+    maxHops: (hops ?? unlimitedHops) === unlimitedHops ? Number.POSITIVE_INFINITY : hops!,
+  })
+}
+
+const shortestPath = searching(5, function* (session, args) {
+  const [view, sourceLabel, sourceKey, targetLabel, targetKey, labels, direction, weight, maxHops] = args
+  const traversal = traversalOf(session, view, labels, direction, maxHops)
+  const steps = yield* traversal.shortestPath([sourceLabel, sourceKey], [targetLabel, targetKey], weight || undefined)
+  const rows = steps.map(({ vertex, edge, cost }, i) => [
+    i,
+    vertex.label.name,
+    vertex.key,
+    edge?.label.name ?? null,
+    edge?.key ?? null,
+    cost,
+  ])
+  return records(session.types, [int4Oid, textOid, textOid, textOid, textOid, float8Oid], rows)
+})
+
+const reachable = searching(3, function* (session, [view, label, key, labels, direction, minHops, maxHops]) {
+  const found = yield* traversalOf(session, view, labels, direction, maxHops).reachable([label, key], minHops ?? 1)
+  const rows = found.map((vertex) => [vertex.label.name, vertex.key, vertex.hops])
+  return records(session.types, [textOid, textOid, int4Oid], rows)
+})
 
 export function registerGraphs(): void {
   registerTableMacro('graph_query', expandGraphQuery)
   registerCode('lattice_create_graph', create)
   registerSetCode('lattice_graph_labels', listLabels)
-  registerSetCode('graph_shortest_path', shortestPath)
+  registerSetCode('lattice_graph_shortest_path', shortestPath)
+  registerSetCode('lattice_graph_reachable', reachable)
+  registerCode('graph_compare', () => compareValues)
+  registerCode('graph_sort_key', () => (value: Jsonb) => arrayOf(jsonbOid, sortKeyOf(value)))
 }

@@ -1,16 +1,21 @@
-/** Shortest paths: bidirectional breadth-first search, and Dijkstra's algorithm. Both fetch edges a batch of vertices at a time. */
+/** Breadth-first search, its bidirectional form, and Dijkstra's algorithm. All fetch edges a batch of vertices at a time. */
 import { type Step, YIELD } from '../../base/index.ts'
 
 export type Steps<T> = Generator<Step, T, void>
 
-export interface Neighbor<V, E> {
-  readonly vertex: V
-  readonly edge: E
-  readonly weight: number
-}
+/** Visits the edges that leave the vertices. Equal vertices are the same object. */
+export type Expand<V, E> = (
+  vertices: readonly V[],
+  visit: (near: V, far: V, edge: E | undefined, weight: number) => void,
+) => Steps<void>
 
-/** Returns the neighbors of each vertex. Equal vertices are the same object. */
-export type Expand<V, E> = (vertices: readonly V[]) => Steps<Neighbor<V, E>[][]>
+/** The state that `reach` keeps in a vertex. */
+export interface Reached {
+  /** The distance from the source, or -1 before the vertex is reached. */
+  hops: number
+  /** Numbers the first edge of the path to the vertex. */
+  branch: number
+}
 
 export interface PathStep<V, E> {
   readonly vertex: V
@@ -35,6 +40,33 @@ function stepsTo<V, E>(last: Visit<V, E>): PathStep<V, E>[] {
   return steps.reverse()
 }
 
+/**
+ * Returns the other vertices within `maxHops`, nearest first, and the length of the shortest cycle through the source.
+ * @param undirected each edge is visited from both ends, and going back over the same edge is no cycle
+ */
+export function* reach<V extends Reached>(
+  source: V,
+  expand: Expand<V, unknown>,
+  maxHops: number,
+  undirected: boolean,
+): Steps<{ others: V[]; cycleHops: number | undefined }> {
+  const found = [source]
+  let cycle = Number.POSITIVE_INFINITY
+  source.hops = 0
+  const visit = (near: V, far: V): void => {
+    if (far.hops < 0) {
+      far.hops = near.hops + 1
+      far.branch = near === source ? found.length : near.branch
+      found.push(far)
+    } else if (far === source ? !undirected || near === source : undirected && near.branch !== far.branch)
+      cycle = Math.min(cycle, near.hops + 1 + far.hops)
+  }
+  for (let start = 0, hops = 0; hops < maxHops && start < found.length; hops++)
+    for (const end = found.length; start < end; start = Math.min(end, start + batchVertices))
+      yield* expand(found.slice(start, Math.min(end, start + batchVertices)), visit)
+  return { others: found.slice(1), cycleHops: Number.isFinite(cycle) && cycle <= maxHops ? cycle : undefined }
+}
+
 /** Returns a path with the fewest edges, or no steps if there is none. */
 export function* fewestHops<V, E>(
   source: V,
@@ -46,27 +78,30 @@ export function* fewestHops<V, E>(
   if (source === target) return [origin(source)]
   const [ahead, behind] = [source, target].map((vertex, i) => {
     const start = origin<V, E>(vertex)
-    return { expand: i === 0 ? forward : backward, frontier: [start], visits: new Map([[vertex, start]]) }
+    return { expand: i === 0 ? forward : backward, frontier: [vertex], visits: new Map([[vertex, start]]) }
   })
   for (let hops = 0; hops < maxHops && ahead.frontier.length > 0 && behind.frontier.length > 0; hops++) {
     const [side, other] = ahead.frontier.length <= behind.frontier.length ? [ahead, behind] : [behind, ahead]
     const { frontier } = side
     side.frontier = []
     for (let start = 0; start < frontier.length; start += batchVertices) {
-      const batch = frontier.slice(start, start + batchVertices)
-      const neighbors = yield* side.expand(batch.map(({ vertex }) => vertex))
-      for (const [i, previous] of batch.entries())
-        for (const { vertex, edge } of neighbors[i]) {
-          if (side.visits.has(vertex)) continue
-          const visit = { vertex, edge, cost: previous.cost + 1, previous }
-          side.visits.set(vertex, visit)
-          side.frontier.push(visit)
-          if (!other.visits.has(vertex)) continue
-          const steps = stepsTo(ahead.visits.get(vertex)!)
-          for (let rest = behind.visits.get(vertex)!; rest.previous !== undefined; rest = rest.previous)
-            steps.push({ vertex: rest.previous.vertex, edge: rest.edge, cost: steps.length })
-          return steps
-        }
+      let meeting: V | undefined
+      yield* side.expand(frontier.slice(start, start + batchVertices), (near, vertex, edge) => {
+        if (side.visits.has(vertex)) return
+        side.visits.set(vertex, {
+          vertex,
+          edge,
+          cost: side.visits.get(near)!.cost + 1,
+          previous: side.visits.get(near),
+        })
+        side.frontier.push(vertex)
+        if (other.visits.has(vertex)) meeting ??= vertex
+      })
+      if (meeting === undefined) continue
+      const steps = stepsTo(ahead.visits.get(meeting)!)
+      for (let rest = behind.visits.get(meeting)!; rest.previous !== undefined; rest = rest.previous)
+        steps.push({ vertex: rest.previous.vertex, edge: rest.edge, cost: steps.length })
+      return steps
     }
   }
   return []
@@ -76,7 +111,7 @@ export function* fewestHops<V, E>(
 export function* leastWeight<V, E>(source: V, target: V, expand: Expand<V, E>): Steps<PathStep<V, E>[]> {
   const heap = [origin<V, E>(source)]
   const costs = new Map([[source, 0]])
-  const fetched = new Map<V, Neighbor<V, E>[]>()
+  const fetched = new Map<V, { vertex: V; edge: E | undefined; weight: number }[]>()
   for (let popped = 1; heap.length > 0; popped++) {
     if (popped % batchVertices === 0) yield YIELD
     if (heap[0].vertex === target) return stepsTo(heap[0])
@@ -84,7 +119,8 @@ export function* leastWeight<V, E>(source: V, target: V, expand: Expand<V, E>): 
       // The top of the heap holds the vertices that are likely to be settled next.
       const top = new Set(heap.slice(0, batchVertices).map(({ vertex }) => vertex))
       const batch = [...top].filter((vertex) => !fetched.has(vertex))
-      for (const [i, neighbors] of (yield* expand(batch)).entries()) fetched.set(batch[i], neighbors)
+      for (const vertex of batch) fetched.set(vertex, [])
+      yield* expand(batch, (near, vertex, edge, weight) => fetched.get(near)!.push({ vertex, edge, weight }))
     }
     const previous = pop(heap)
     if (previous.cost > costs.get(previous.vertex)!) continue

@@ -2,9 +2,22 @@
 import { DbError } from '../../../base/index.ts'
 import type { Clause, Expression, GraphQuery, Match, Projection } from '../pattern/syntax.ts'
 import { type ExpressionCompiler, itemsOf } from './expressions.ts'
+import { ignoresDuplicates } from './duplicates.ts'
 import { compileMatch } from './match.ts'
 import { Select } from './sql-builder.ts'
-import { identifiers, isElement, mapValue, mismatch, scalar, toScalar, typedSql, type Variables } from './values.ts'
+import {
+  jsonSql,
+  requireDistinguishable,
+  type Value,
+  identifiers,
+  isElement,
+  mapValue,
+  mismatch,
+  scalar,
+  toScalar,
+  typedSql,
+  type Variables,
+} from './values.ts'
 
 export interface CompiledQuery {
   readonly sql: string
@@ -16,6 +29,8 @@ export function compileQuery(compiler: ExpressionCompiler, { parts, all }: Graph
   const [{ columns }] = compiled
   if (compiled.some((part) => JSON.stringify(part.columns) !== JSON.stringify(columns)))
     throw new DbError('syntax_error', 'each operand of UNION must return the same column names')
+  if (!all && parts.length > 1)
+    for (const i of columns.keys()) requireDistinguishable(compiled.map(({ values }) => values[i]))
   return { sql: compiled.map(({ sql }) => `(${sql})`).join(all ? ' union all ' : ' union '), columns }
 }
 
@@ -29,21 +44,23 @@ class Pipeline {
     this.#select = new Select(compiler.builder)
   }
 
-  compile(clauses: readonly Clause[]): CompiledQuery {
-    for (const clause of clauses) {
+  compile(clauses: readonly Clause[]): CompiledQuery & { readonly values: readonly Value[] } {
+    for (const [i, clause] of clauses.entries()) {
+      const distinct = ignoresDuplicates(clauses.slice(i + 1))
       if (clause.kind === 'unwind') this.#unwind(clause.list, clause.name)
       else if (clause.kind !== 'match') this.#project(clause)
-      else if (clause.optional) this.#optionalMatch(clause)
-      else compileMatch(this.#compiler, this.#select, this.#variables, clause)
+      else if (clause.optional) this.#optionalMatch(clause, distinct)
+      else compileMatch(this.#compiler, this.#select, this.#variables, clause, distinct)
     }
-    const list = [...this.#variables.values()].map((value) => toScalar(this.#compiler.builder, value).sql)
-    return { sql: this.#select.render(list), columns: [...this.#variables.keys()] }
+    const values = [...this.#variables.values()]
+    const list = values.map((value) => toScalar(this.#compiler.builder, value).sql)
+    return { sql: this.#select.render(list), columns: [...this.#variables.keys()], values }
   }
 
-  #optionalMatch(match: Match): void {
+  #optionalMatch(match: Match, distinct: boolean): void {
     const inner = new Select(this.#compiler.builder)
     const variables = new Map(this.#variables)
-    compileMatch(this.#compiler, inner, variables, match)
+    compileMatch(this.#compiler, inner, variables, match, distinct)
     this.#select.join(() => `lateral (${inner.render()}) as ${inner.alias}`, true)
     for (const [name, value] of variables)
       if (!this.#variables.has(name))
@@ -60,7 +77,8 @@ class Pipeline {
     const alias = this.#compiler.builder.alias()
     this.#select.join(() => `${itemsOf(list)} as ${alias}(_item)`)
     const type = list.type === 'list' || list.type === 'other' ? (list.item ?? 'other') : 'json'
-    this.#variables.set(name, scalar(type === 'json' ? `nullif(${alias}._item, 'null')` : `${alias}._item`, type))
+    const sql = type === 'json' ? `nullif(${alias}._item, 'null')` : `${alias}._item`
+    this.#variables.set(name, { ...scalar(sql, type), labels: list.labels })
   }
 
   #project({ distinct, star, items, order, skip, limit, where }: Projection): void {
@@ -92,9 +110,16 @@ class Pipeline {
     }
     const keys = order.map(({ value, descending }) => {
       const key = compiler.scalar(value, sortable)
-      const sql = key.type === 'null' ? 'null::text' : typedSql(key)
+      let sql = key.type === 'null' ? 'null::text' : typedSql(key)
+      if (key.type === 'json' || key.item === 'json') {
+        // DISTINCT and GROUP BY need the sort key among the outputs, where the value itself already is.
+        const aggregate = select.isAggregate(sql)
+        sql = `pg_catalog.lattice_graph_sort_key(${jsonSql(key)})`
+        if (aggregate !== undefined) select.output(sql, aggregate)
+      }
       return descending ? `${sql} desc` : sql
     })
+    if (distinct) for (const value of projected.values()) if (!isElement(value)) requireDistinguishable([value])
     select.distinct = distinct
     select.suffix = [
       keys.length > 0 ? `order by ${keys.join()}` : '',

@@ -73,6 +73,30 @@ export function joinVertex(
   return { kind: 'vertex', labels, read: joinBranches(builder, select, labels, (label) => label, located) }
 }
 
+/** Like joinVertex, for a vertex that is known to exist. Its table is joined only if more than its key is read. */
+export function foundVertex(
+  builder: SqlBuilder,
+  select: Select,
+  labels: readonly VertexLabel[],
+  at?: Position,
+): Element {
+  if (labels.length > 1) return joinVertex(builder, select, labels, at)
+  const [label] = labels
+  const key = at!(label)
+  const table = select.reserve()
+  let columns: Columns | undefined
+  select.where.push(`${key} is not null`)
+  const read: Columns = (column) => {
+    if (column === label.key) return key
+    if (columns === undefined) {
+      columns = builder.scan(table, label.table)
+      select.where.push(`${columns(label.key)} = ${key}`)
+    }
+    return columns(column)
+  }
+  return { kind: 'vertex', labels, read: (field) => field(label, read) }
+}
+
 /** Joins the edges that leave a position. */
 export function joinEdge(
   builder: SqlBuilder,

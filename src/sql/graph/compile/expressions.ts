@@ -9,6 +9,7 @@ import {
   compileFunction,
   numericSql,
   requireArguments,
+  stringSql,
   subscript,
   unify,
   unwrapped,
@@ -21,10 +22,13 @@ import {
   isElement,
   jsonObject,
   jsonSql,
+  labelsWithin,
   mismatch,
+  requireDistinguishable,
   property,
   requireElement,
   type Scalar,
+  type ScalarType,
   sameElement,
   scalar,
   toScalar,
@@ -42,19 +46,30 @@ function truth(value: Scalar): string {
   throw mismatch(`a condition must be boolean, not ${value.type},`)
 }
 
+/** SQL would read the literal '1' as the other operand's type. */
+function requireComparable(...types: (ScalarType | undefined)[]): void {
+  const other = types.find((type) => type === 'integer' || type === 'float' || type === 'boolean')
+  if (other !== undefined && types.includes('string')) throw mismatch(`cannot compare string and ${other}`)
+}
+
 function compare(operator: string, a: Scalar, b: Scalar): Scalar {
   if (a.type === 'null' || b.type === 'null') return boolean('null::bool')
+  requireComparable(a.type, b.type)
   if (a.type !== 'json' && b.type !== 'json' && (a.type !== 'list' || b.type !== 'list'))
     return boolean(`${a.sql} ${operator} ${b.sql}`)
-  const [x, y] = [jsonSql(a), jsonSql(b)]
-  if (operator === '=' || operator === '<>') return boolean(`${x} ${operator} ${y}`)
-  return boolean(`case when jsonb_typeof(${x}) = jsonb_typeof(${y}) then ${x} ${operator} ${y} end`)
+  // A vertex equals itself even if a property is null.
+  if (a.labels !== undefined && b.labels !== undefined && (operator === '=' || operator === '<>')) {
+    requireDistinguishable([a, b])
+    return boolean(`${jsonSql(a)} ${operator} ${jsonSql(b)}`)
+  }
+  return boolean(`pg_catalog.lattice_graph_compare(${jsonSql(a)}, '${operator}', ${jsonSql(b)})`)
 }
 
 function arithmetic(operator: string, a: Scalar, b: Scalar): Scalar {
   if (a.type === 'null' || b.type === 'null') return scalar('null', 'null')
   const types = [a.type, b.type]
   if (operator === '+' || operator === '||') {
+    if (types.includes('list') && types.includes('json')) return scalar(`(${jsonSql(a)} || ${jsonSql(b)})`, 'json')
     if (types.includes('list')) return scalar(`(${typedSql(a)} || ${typedSql(b)})`, 'list', a.item ?? b.item)
     if (types.includes('string') || operator === '||') return scalar(`(${unwrapped(a)} || ${unwrapped(b)})`, 'string')
   }
@@ -67,7 +82,9 @@ function arithmetic(operator: string, a: Scalar, b: Scalar): Scalar {
 
 /** Returns the SQL that yields a list's items as rows. */
 export function itemsOf(list: Scalar): string {
-  return list.type === 'json' || list.type === 'null' ? `jsonb_array_elements(${jsonSql(list)})` : `unnest(${list.sql})`
+  if (list.type === 'json' || list.type === 'null') return `jsonb_array_elements(${jsonSql(list)})`
+  // A parameter without a type is a list of strings.
+  return `unnest(${list.sql}${list.type === 'other' ? '::text[]' : ''})`
 }
 
 export class ExpressionCompiler implements MatchContext {
@@ -75,6 +92,8 @@ export class ExpressionCompiler implements MatchContext {
   readonly graph: Graph
   /** The number of aggregate calls compiled so far. */
   aggregateCalls = 0
+  /** The operands of the expression that is being compiled. */
+  #operands: Value[] | undefined
   readonly #parameters: ReadonlyMap<string, Scalar>
 
   constructor(builder: SqlBuilder, graph: Graph, parameters: ReadonlyMap<string, Scalar>) {
@@ -98,8 +117,16 @@ export class ExpressionCompiler implements MatchContext {
   }
 
   value(expression: Expression, variables: Variables): Value {
-    const value = this.#compile(expression, variables)
-    if (value.kind === 'scalar') limited(value.sql)
+    const outer = this.#operands
+    const operands: Value[] = (this.#operands = [])
+    let value = this.#compile(expression, variables)
+    if (value.kind === 'scalar') {
+      limited(value.sql)
+      if (expression.kind !== 'property' && (value.type === 'json' || value.item === 'json'))
+        value = { ...value, labels: labelsWithin([value, ...operands]) }
+    }
+    this.#operands = outer
+    outer?.push(value)
     return value
   }
 
@@ -145,7 +172,7 @@ export class ExpressionCompiler implements MatchContext {
         return scalar('count(*)', 'integer')
       case 'exists': {
         const select = new Select(builder)
-        compileMatch(this, select, new Map(variables), e.match)
+        compileMatch(this, select, new Map(variables), e.match, true)
         return boolean(`exists (${select.render()})`)
       }
       case 'case':
@@ -199,14 +226,14 @@ export class ExpressionCompiler implements MatchContext {
       case 'XOR':
         return boolean(`${truth(a)} ${operator === 'XOR' ? '<>' : operator} ${truth(b)}`)
       case 'STARTS WITH':
-        return boolean(`starts_with(${unwrapped(a)}, ${unwrapped(b)})`)
+        return boolean(`starts_with(${stringSql(a)}, ${stringSql(b)})`)
       case 'ENDS WITH':
-        return boolean(`starts_with(reverse(${unwrapped(a)}), reverse(${unwrapped(b)}))`)
+        return boolean(`starts_with(reverse(${stringSql(a)}), reverse(${stringSql(b)}))`)
       case 'CONTAINS':
-        return boolean(`strpos(${unwrapped(a)}, ${unwrapped(b)}) > 0`)
+        return boolean(`strpos(${stringSql(a)}, ${stringSql(b)}) > 0`)
       case '=~':
         return boolean(
-          `${unwrapped(a)} ~ regexp_replace(${unwrapped(b)}, '^([(][?][a-z]+[)])?(.*)$', E'\\\\1^(?:\\\\2)$')`,
+          `${stringSql(a)} ~ regexp_replace(${stringSql(b)}, '^([(][?][a-z]+[)])?(.*)$', E'\\\\1^(?:\\\\2)$')`,
         )
       case '[]':
         return subscript(a, b)
@@ -218,11 +245,12 @@ export class ExpressionCompiler implements MatchContext {
   #in(value: Scalar, right: Expression, variables: Variables): Scalar {
     const list = this.scalar(right, variables)
     if (list.type === 'null') return boolean('null::bool')
-    if (list.type === 'json')
-      return boolean(`${jsonSql(value)} in (select nullif(_item, 'null') from ${itemsOf(list)} as _item)`)
-    if (list.item === 'json') return boolean(`${jsonSql(value)} = any(${list.sql})`)
-    if (value.type === 'json' && list.type === 'list')
-      return boolean(`${value.sql} in (select to_jsonb(_item) from ${itemsOf(list)} as _item)`)
+    requireComparable(value.type, list.item)
+    if (list.type === 'json' || list.item === 'json' || (value.type === 'json' && list.type === 'list')) {
+      const item = { ...scalar(`nullif(to_jsonb(_item), 'null')`, 'json'), labels: list.labels }
+      const tests = `select ${compare('=', value, item).sql} from ${itemsOf(list)} as _item`
+      return boolean(`case when ${list.sql} is not null then true in (${tests}) end`)
+    }
     // SQL's IN gives untyped strings the type of the left side.
     if (right.kind === 'list') return boolean(`${value.sql} in (${list.sql.slice('array['.length, -1)})`)
     return boolean(`${value.sql} = any(${list.sql})`)

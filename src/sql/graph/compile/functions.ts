@@ -9,6 +9,7 @@ import {
   jsonSql,
   mismatch,
   type PathField,
+  requireDistinguishable,
   requireElement,
   type Scalar,
   type ScalarType,
@@ -34,6 +35,13 @@ export function unwrapped(value: Scalar): string {
   return value.type === 'json' ? `(${value.sql} #>> '{}')` : value.sql
 }
 
+/** Returns the operand of a string predicate. A jsonb value that is no string becomes NULL. */
+export function stringSql(value: Scalar): string {
+  return value.type === 'json'
+    ? `(case when jsonb_typeof(${value.sql}) = 'string' then ${unwrapped(value)} end)`
+    : value.sql
+}
+
 export function numericSql(value: Scalar): string {
   if (value.type === 'null') return 'null::int8'
   return value.type === 'json' ? `${value.sql}::numeric` : typedSql(value)
@@ -52,8 +60,9 @@ function toNumber(value: Scalar): string {
 }
 
 function size(value: Scalar): Scalar {
-  const name = value.type === 'list' ? 'cardinality' : value.type === 'json' ? 'jsonb_array_length' : 'length'
-  return scalar(`${name}(${value.sql})`, 'integer')
+  if (value.type !== 'json')
+    return scalar(`${value.type === 'list' ? 'cardinality' : 'length'}(${value.sql})`, 'integer')
+  return scalar(`coalesce(length(${stringSql(value)}), jsonb_array_length(${value.sql}))`, 'integer')
 }
 
 export function subscript(list: Scalar, index: Scalar): Scalar {
@@ -62,10 +71,8 @@ export function subscript(list: Scalar, index: Scalar): Scalar {
     return scalar(`nullif(${list.sql} -> ${index.type === 'string' ? typedSql(index) : int4(index)}, 'null')`, 'json')
   if (index.type === 'float' || index.type === 'boolean') throw mismatch('a list index must be an integer')
   const at = int4(index)
-  return scalar(
-    `(${list.sql})[${at} + 1 + case when ${at} < 0 then cardinality(${list.sql}) else 0 end]`,
-    list.item ?? 'other',
-  )
+  const sql = `(${list.sql})[${at} + 1 + case when ${at} < 0 then cardinality(${list.sql}) else 0 end]`
+  return list.item === 'json' ? scalar(`nullif(${sql}, 'null')`, 'json') : scalar(sql, list.item ?? 'other')
 }
 
 const functions = new Map<string, Definition>([
@@ -173,8 +180,10 @@ export function compileAggregate(builder: SqlBuilder, name: string, distinct: bo
   const call = (sqlName: string, sql: string): string => `${sqlName}(${distinct ? 'distinct ' : ''}${sql})`
   if (name === 'count' && isElement(argument)) {
     const key = identifiers(builder, argument)
-    return scalar(`${call('count', `(${key.join()})`)} filter (where ${key[0]} is not null)`, 'integer')
+    const filter = key.length > 1 ? ` filter (where ${key[0]} is not null)` : ''
+    return scalar(`${call('count', `(${key.join()})`)}${filter}`, 'integer')
   }
+  if (distinct) requireDistinguishable([argument])
   const value = toScalar(builder, argument)
   const sql = value.type === 'null' ? 'null::int8' : typedSql(value)
   if (name === 'count') return scalar(call(name, sql), 'integer')
@@ -188,7 +197,7 @@ export function compileAggregate(builder: SqlBuilder, name: string, distinct: bo
     const items = `${call('array_agg', nested ? jsonSql(value) : sql)} filter (where ${sql} is not null)`
     return scalar(`coalesce(${items}, '{}')`, 'list', nested ? 'json' : value.type)
   }
-  if (value.type === 'json')
+  if (value.type === 'json' || value.item === 'json')
     throw unsupported(`${name}() of jsonb values`, 'Convert them with toFloat() or toString().')
   const extreme = value.type === 'boolean' ? (name === 'min' ? 'bool_and' : 'bool_or') : name
   return scalar(call(extreme, sql), value.type, value.item)

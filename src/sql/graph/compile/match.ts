@@ -1,12 +1,14 @@
 /**
  * Compiles MATCH to joins. A variable-length edge is a recursive CTE, which expands one frontier per round.
+ * Where only its ends matter, it is a breadth-first search, which visits each vertex once.
  * A match never uses an edge twice (trail semantics), so every traversal ends.
  */
 import { DbError } from '../../../base/index.ts'
-import { type Graph, labelsNamed, type VertexLabel } from '../definition.ts'
-import type { EdgePattern, ElementPattern, Expression, Match, PathPattern } from '../pattern/syntax.ts'
+import { type Graph, type Label, labelsNamed, type VertexLabel } from '../definition.ts'
+import type { Direction, EdgePattern, ElementPattern, Expression, Match, PathPattern } from '../pattern/syntax.ts'
 import { unsupported } from '../pattern/tokens.ts'
-import { type Arc, arcsOf, joinEdge, joinVertex, type Position, pruned, reversed } from './expansion.ts'
+import { type Arc, arcsOf, foundVertex, joinEdge, joinVertex, type Position, pruned, reversed } from './expansion.ts'
+import { searchableEdges } from './duplicates.ts'
 import { Select, type SqlBuilder } from './sql-builder.ts'
 import {
   type Element,
@@ -49,9 +51,18 @@ function pins(where: Expression | undefined, variable: string | undefined): bool
   return (where.operator === '=' || where.operator === 'IN') && (reads(where.left) || reads(where.right))
 }
 
-/** Adds a MATCH clause's joins and conditions to `select`, and its variables to `variables`. */
-export function compileMatch(context: MatchContext, select: Select, variables: Variables, match: Match): void {
-  new Matcher(context, select, variables).match(match)
+/**
+ * Adds a MATCH clause's joins and conditions to `select`, and its variables to `variables`.
+ * @param distinct the query's result does not depend on how often a row occurs
+ */
+export function compileMatch(
+  context: MatchContext,
+  select: Select,
+  variables: Variables,
+  match: Match,
+  distinct: boolean,
+): void {
+  new Matcher(context, select, variables, distinct ? searchableEdges(context.graph, match) : []).match(match)
 }
 
 class Matcher {
@@ -59,6 +70,7 @@ class Matcher {
   readonly #builder: SqlBuilder
   readonly #select: Select
   readonly #variables: Variables
+  readonly #searchable: readonly EdgePattern[]
   /** The edges matched so far: single ones, and SQL arrays of identities. */
   readonly #edges: Element[] = []
   readonly #trails: string[] = []
@@ -66,7 +78,8 @@ class Matcher {
   /** Property maps are compiled last, since they may name any variable of the clause. */
   readonly #constrained: [Element, ElementPattern][] = []
 
-  constructor(context: MatchContext, select: Select, variables: Variables) {
+  constructor(context: MatchContext, select: Select, variables: Variables, searchable: readonly EdgePattern[]) {
+    this.#searchable = searchable
     this.#context = context
     this.#builder = context.builder
     this.#select = select
@@ -76,10 +89,16 @@ class Matcher {
   match({ paths, where }: Match): void {
     for (const path of paths) {
       const read = path.shortest ? this.#shortest(path) : this.#path(path, where)
-      this.#declare(path.variable, { kind: 'path', read })
+      this.#declare(path.variable, { kind: 'path', labels: this.#labelsOn(path), read })
     }
     for (const [element, pattern] of this.#constrained) this.#constrain(this.#select, element, pattern)
     if (where !== undefined) this.#select.where.push(this.#context.condition(where, this.#variables))
+  }
+
+  #labelsOn({ edges }: PathPattern): Label[] {
+    const arcs = edges.flatMap((edge) => this.#arcs(edge, false))
+    const labels = arcs.flatMap(({ label, near, far }) => [label, near.label, far.label])
+    return edges.length === 0 ? [...this.#context.graph.vertices] : labels
   }
 
   #constrain(select: Select, element: Element, pattern: ElementPattern): void {
@@ -115,11 +134,16 @@ class Matcher {
   }
 
   /** @param possible the labels that the adjacent edge allows */
-  #vertex(pattern: ElementPattern, possible: (label: VertexLabel) => boolean, at?: Position): Element {
+  #vertex(
+    pattern: ElementPattern,
+    possible: (label: VertexLabel) => boolean,
+    at?: Position,
+    join = joinVertex,
+  ): Element {
     const labels = pruned(this.#labels(pattern), possible)
     let vertex = this.#bound(pattern, 'vertex')
     if (vertex === undefined) {
-      vertex = joinVertex(this.#builder, this.#select, labels, at)
+      vertex = join(this.#builder, this.#select, labels, at)
       this.#declare(pattern.variable, vertex)
     } else {
       const { where } = this.#select
@@ -148,6 +172,10 @@ class Matcher {
     )
     const expand = (from: number, to: number): void => {
       const i = Math.min(from, to)
+      if (this.#searchable.includes(edges[i])) {
+        vertices[to] = this.#search(vertices[from], edges[i], patterns[to], to < from)
+        return
+      }
       const expansion = edges[i].hops === undefined ? this.#hop : this.#walk
       ;[vertices[to], segments[i]] = expansion.call(this, vertices[from], edges[i], patterns[to], to < from)
     }
@@ -240,8 +268,37 @@ class Matcher {
       if (field === 'edges') return list(field, edge, noElements)
       return `(${list(field, vertex, `array[${properties(builder, from)}]`)})[2:]`
     }
-    this.#declare(pattern.variable, { kind: 'edges', read: segment })
+    this.#declare(pattern.variable, { kind: 'edges', labels: edge.labels, read: segment })
     return [this.#vertex(next, (l) => reached.includes(l) || (min === 0 && from.labels.includes(l)), at), segment]
+  }
+
+  #searchArguments(ends: readonly Element[], { labels, hops }: EdgePattern, direction: Direction): string {
+    const builder = this.#builder
+    const max = hops?.max ?? 1
+    return [
+      `${builder.literal(String(this.#context.graph.view.oid))}::regclass`,
+      ...ends.flatMap((end) => [end.read((label) => builder.text(label.name)), end.read(keyText)]),
+      `array[${labels.map((name) => builder.text(name)).join()}]::text[]`,
+      builder.text(direction),
+      ...(Number.isFinite(max) ? [`max_hops => ${max}`] : []),
+    ].join()
+  }
+
+  /** The position in a row of a search function. */
+  #foundAt(alias: string): Position {
+    const builder = this.#builder
+    return (label) =>
+      `(case when ${alias}._label = ${builder.text(label.name)} then ${alias}._key end)::${builder.typeOf(label.key)}`
+  }
+
+  /** Calls graph_reachable() for each start vertex. */
+  #search(from: Element, pattern: EdgePattern, next: ElementPattern, backward: boolean): Element {
+    const { min } = pattern.hops!
+    const alias = this.#builder.alias()
+    const args = this.#searchArguments([from], pattern, backward ? reversed(pattern.direction) : pattern.direction)
+    this.#select.join(() => `pg_catalog.graph_reachable(${args}, min_hops => ${min}) as ${alias}(_label, _key)`)
+    const reached = [...this.#arcs(pattern, backward).map(({ far }) => far.label), ...(min === 0 ? from.labels : [])]
+    return this.#vertex(next, (label) => reached.includes(label), this.#foundAt(alias), foundVertex)
   }
 
   /** Calls graph_shortest_path() for each pair of end vertices. */
@@ -255,19 +312,12 @@ class Matcher {
     if (pattern.properties.length > 0) throw unsupported('a shortest path with edge properties')
     const arcs = this.#arcs(pattern, true)
     const ends = vertices.map((vertex) => this.#vertex(vertex, () => true))
-    const args = [
-      `${builder.literal(String(graph.view.oid))}::regclass`,
-      ...ends.flatMap((end) => [end.read((label) => builder.text(label.name)), end.read(keyText)]),
-      `array[${pattern.labels.map((name) => builder.text(name)).join()}]::text[]`,
-      `direction => ${builder.text(pattern.direction)}`,
-      ...(Number.isFinite(max) ? [`max_hops => ${max}`] : []),
-    ]
+    const args = this.#searchArguments(ends, pattern, pattern.direction)
     const path = new Select(builder)
     const steps = builder.alias()
-    path.join(() => `pg_catalog.graph_shortest_path(${args.join()}) as ${steps}(_step, _label, _key, _edge, _id)`)
+    path.join(() => `pg_catalog.graph_shortest_path(${args}) as ${steps}(_step, _label, _key, _edge, _id)`)
     this.#select.join(() => `lateral (${path.render()}) as ${path.alias}`)
-    const at: Position = (label) =>
-      `(case when ${steps}._label = ${builder.text(label.name)} then ${steps}._key end)::${builder.typeOf(label.key)}`
+    const at = this.#foundAt(steps)
     const read: Path['read'] = (field) => {
       if (field === 'length') return path.output(`max(${steps}._step)`)
       const lookup = new Select(builder)
@@ -278,7 +328,7 @@ class Matcher {
       return path.output(`array_remove(${items}, null)`)
     }
     this.#select.where.push(`${read('length')} >= ${min}`)
-    this.#declare(pattern.variable, { kind: 'edges', read })
+    this.#declare(pattern.variable, { kind: 'edges', labels: arcs.map((arc) => arc.label), read })
     return read
   }
 }

@@ -56,7 +56,7 @@ export class SqlBuilder {
   }
 
   /** Adds a table to a FROM list. Its columns are renamed, so that they cannot capture a name in a parameter. */
-  scan(select: Select, table: RelationDescriptor): Columns {
+  scan(select: Pick<Select, 'join'>, table: RelationDescriptor): Columns {
     const alias = this.alias()
     this.#tables.set(alias, table)
     const names = table.columns.filter((column) => !column.dropped).map((column) => `_c${column.number}`)
@@ -89,7 +89,7 @@ export class Select {
   grouped = false
   /** ORDER BY, OFFSET and LIMIT. */
   suffix = ''
-  readonly #from: { readonly item: () => string; readonly optional: boolean }[] = []
+  readonly #from: { item?: () => string; readonly optional: boolean }[] = []
   readonly #outputs: { readonly sql: string; readonly aggregate: boolean }[] = []
 
   constructor(builder: SqlBuilder) {
@@ -101,15 +101,31 @@ export class Select {
     this.#from.push({ item, optional })
   }
 
+  /** Keeps the next place in the FROM list for an item that may be joined later. */
+  reserve(): Pick<Select, 'join'> {
+    const place = this.#from[this.#from.push({ optional: false }) - 1]
+    return {
+      join(item) {
+        place.item = item
+      },
+    }
+  }
+
   /** Adds an output unless it exists, and returns the reference to it from outside. */
   output(sql: string, aggregate = false): string {
     const found = this.#outputs.findIndex((output) => output.sql === sql)
     return `${this.alias}._o${found >= 0 ? found : this.#outputs.push({ sql, aggregate }) - 1}`
   }
 
+  /** Returns undefined if the SQL is no output. */
+  isAggregate(sql: string): boolean | undefined {
+    return this.#outputs.find((output) => output.sql === sql)?.aggregate
+  }
+
   /** @param list replaces the select list */
   render(list: readonly string[] = this.#outputs.map(({ sql }, i) => `${sql} as _o${i}`)): string {
     const from = this.#from.map(({ item, optional }, i) => {
+      if (item === undefined) return ''
       if (i === 0) return `from ${item()}`
       return optional ? `left join ${item()} on true` : `cross join ${item()}`
     })

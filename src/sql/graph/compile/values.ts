@@ -19,6 +19,8 @@ export interface Scalar {
   readonly item?: ScalarType
   /** A string literal, which SQL may also read as a date, a UUID and so on. */
   readonly untyped?: boolean
+  /** Set if the value consists of vertices or edges as jsonb: the labels that they may have. */
+  readonly labels?: readonly Label[]
 }
 
 /** A vertex or an edge: a row of one of several tables. */
@@ -34,6 +36,7 @@ export type PathField = 'length' | 'vertices' | 'edges'
 /** A path, or the edge list that the variable of a variable-length edge names. */
 export interface Path {
   readonly kind: 'path' | 'edges'
+  readonly labels: readonly Label[]
   /** `vertices` and `edges` are arrays of jsonb. */
   read(field: PathField): string
 }
@@ -65,9 +68,9 @@ export function jsonSql(value: Scalar): string {
 /** Returns the value with each of its fields passed through `map`, such as a subquery's select list. */
 export function mapValue(value: Value, map: (sql: string) => string): Value {
   if (value.kind === 'scalar')
-    return value.type === 'null' ? value : scalar(map(typedSql(value)), value.type, value.item)
+    return value.type === 'null' ? value : { ...value, sql: map(typedSql(value)), untyped: false }
   if (isElement(value)) return { ...value, read: (field: Parameters<Element['read']>[0]) => map(value.read(field)) }
-  return { kind: value.kind, read: (field: PathField) => map(value.read(field)) }
+  return { ...value, read: (field: PathField) => map(value.read(field)) }
 }
 
 export function scalarType(builder: SqlBuilder, type: number): ScalarType {
@@ -154,10 +157,32 @@ export function property(builder: SqlBuilder, element: Element, name: string, kn
 /** Returns elements and paths as jsonb. */
 export function toScalar(builder: SqlBuilder, value: Value): Scalar {
   if (value.kind === 'scalar') return value
-  if (isElement(value)) return scalar(properties(builder, value), 'json')
-  if (value.kind === 'edges') return scalar(value.read('edges'), 'list', 'json')
+  const { labels } = value
+  if (isElement(value)) return { ...scalar(properties(builder, value), 'json'), labels }
+  if (value.kind === 'edges') return { ...scalar(value.read('edges'), 'list', 'json'), labels }
   const object = `jsonb_build_object('vertices', ${value.read('vertices')}, 'edges', ${value.read('edges')})`
-  return scalar(`case when ${value.read('length')} is not null then ${object} end`, 'json')
+  return { ...scalar(`case when ${value.read('length')} is not null then ${object} end`, 'json'), labels }
+}
+
+/** Returns the labels of the elements within any of the values, if there are some. */
+export function labelsWithin(values: readonly Value[]): Label[] | undefined {
+  const labels = values.flatMap((value) => value.labels ?? [])
+  return labels.length === 0 ? undefined : [...new Set(labels)]
+}
+
+/** As jsonb an element has no label, so the elements of two tables with the same columns could be taken for equal. */
+export function requireDistinguishable(values: readonly Value[]): void {
+  const shapes = new Map<string, Label>()
+  for (const label of labelsWithin(values) ?? []) {
+    const shape = JSON.stringify(label.table.columns.flatMap(({ name, dropped }) => (dropped ? [] : name)).sort())
+    const twin = shapes.get(shape)
+    if (twin !== undefined)
+      throw unsupported(
+        `comparing collected or returned elements of "${twin.name}" and "${label.name}", which have the same properties,`,
+        'Give the variables one label, or compare their keys.',
+      )
+    shapes.set(shape, label)
+  }
 }
 
 export function requireElement(value: Value, use: string): Element {

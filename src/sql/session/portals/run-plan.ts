@@ -30,6 +30,8 @@ export class PlanRun {
   readonly #plan: Plan
   readonly #values: readonly Value[]
   x: Execution
+  /** False for a part of the running statement: only that statement as a whole may start over. */
+  isStatement = true
   /** The loop has had its turn since the last step. */
   #rested = true
 
@@ -71,7 +73,7 @@ export class PlanRun {
     // Others may have run while something was waited for.
     session.running = x
     this.#plan.builder.running = x
-    tx.rerunnable = tx.isolation === 'read committed'
+    if (this.isStatement) tx.rerunnable = tx.isolation === 'read committed'
     let step: Step
     try {
       step = this.#plan.operator.next(x)

@@ -1,0 +1,154 @@
+/**
+ * Reads a graph's vertices and edges for a batch of keys. It runs ordinary plans in the caller's snapshot, so privileges
+ * and row security apply, and a batch shares its requests to other nodes.
+ */
+import { END, ROW, type Step, YIELD } from '../../base/index.ts'
+import { ParameterTypes, type PlanWay } from '../bind/context.ts'
+import { bindSelectNode } from '../bind/select.ts'
+import type { RelationDescriptor } from '../catalog/descriptors.ts'
+import { replicationOf } from '../catalog/table-traits.ts'
+import { makePlan, type Plan } from '../plan/plan.ts'
+import { lockedPlan } from '../session/portals/plan-locks.ts'
+import { PlanRun } from '../session/portals/run-plan.ts'
+import type { Session } from '../session/session.ts'
+import { arrayOf } from '../types/container/array.ts'
+import { int2Oid, int4Oid, int8Oid, textArrayOid, textOid, uuidOid, varcharOid } from '../types/oids.ts'
+import type { Value } from '../types/type.ts'
+import { type Arc, joinEdge, joinVertex, type Position } from './compile/expansion.ts'
+import { Select, SqlBuilder } from './compile/sql-builder.ts'
+import { keyText, property } from './compile/values.ts'
+import type { Graph, VertexLabel } from './definition.ts'
+import type { Steps } from './path-search.ts'
+
+/** Receives an edge that leaves the batch's key at `index`. The last two are set if they were asked for. */
+export type EdgeVisitor = (index: number, farKey: string, edgeKey: string, weight: number | null) => void
+
+export interface EdgeFields {
+  readonly key: boolean
+  /** The name of a property. */
+  readonly weight: string | undefined
+}
+
+/** Adds tables to a FROM list that starts with the batch's keys, and returns the select list. */
+type Build = (builder: SqlBuilder, select: Select, at: Position) => string[]
+
+/** The planner does not know a frontier's size, and a scan for each batch would dwarf the index lookups. */
+const fullScans: ReadonlySet<PlanWay> = new Set(['seqscan', 'hashjoin', 'mergejoin'])
+/** Equal values of these types have equal text. */
+const canonicalTypes: readonly number[] = [int2Oid, int4Oid, int8Oid, textOid, varcharOid, uuidOid]
+const maxPlans = 100
+const plansBySession = new WeakMap<Session, Map<string, { readonly plan: Plan; readonly settings: number }>>()
+
+function enforcesForeignKeys(table: RelationDescriptor): boolean {
+  return !table.foreignKeysDisabled && !table.heirs?.length && replicationOf(table) === 'consensus'
+}
+
+/** Tests whether a foreign key proves that every edge ends at a visible vertex, which then need not be read. */
+function endsExist({ label: { table }, far }: Arc): boolean {
+  const { table: vertices, key } = far.label
+  if (vertices.rowSecurity || far.column.type !== key.type || !canonicalTypes.includes(key.type)) return false
+  if (!enforcesForeignKeys(table) || !enforcesForeignKeys(vertices)) return false
+  return table.constraints.some(
+    ({ foreign, columns, validated, deferrable }) =>
+      validated &&
+      !deferrable &&
+      foreign?.table === vertices.oid &&
+      `${columns} ${foreign.columns}` === `${far.column.number} ${key.number}`,
+  )
+}
+
+export class Adjacency {
+  readonly #session: Session
+  readonly #graph: Graph
+
+  constructor(session: Session, graph: Graph) {
+    this.#session = session
+    this.#graph = graph
+  }
+
+  /** Returns the key in its canonical text, or undefined if the caller sees no such vertex. */
+  *vertexKey(label: VertexLabel, key: string): Steps<string | undefined> {
+    let found: string | undefined
+    yield* this.#run(yield* this.#vertexPlan(label), [key], (row, [, text]) => {
+      found = row[text] as string
+    })
+    return found
+  }
+
+  /** Visits the edges that lead from the keys to visible vertices. */
+  *edges(arc: Arc, keys: readonly string[], fields: EdgeFields, visit: EdgeVisitor): Steps<void> {
+    const { label, near, far, skipsLoops } = arc
+    const trusted = endsExist(arc)
+    // The privilege to read the far vertices is needed all the same.
+    if (trusted) yield* this.#vertexPlan(far.label)
+    const name = [label.name, near === label.source, skipsLoops, fields.key, fields.weight]
+    const plan = yield* this.#plan(name, (builder, select, at) => {
+      const { edge, far: end } = joinEdge(builder, select, [arc], at)
+      return [
+        trusted ? `${end(far.label)}::text` : joinVertex(builder, select, [far.label], end).read(keyText),
+        ...(fields.key ? [edge.read(keyText)] : []),
+        ...(fields.weight ? [`${property(builder, edge, fields.weight, this.#graph.edges).sql}::float8`] : []),
+      ]
+    })
+    const [ordinal, farKey, edgeKey = farKey, weight = ordinal] = plan.outputs
+    yield* this.#run(plan, keys, (row) => {
+      if (row[farKey] !== null) visit(row[ordinal] - 1, row[farKey], row[edgeKey], row[weight])
+    })
+  }
+
+  #vertexPlan(label: VertexLabel): Steps<Plan> {
+    return this.#plan([label.name], (builder, select, at) => [joinVertex(builder, select, [label], at).read(keyText)])
+  }
+
+  /** Returns a plan whose rows start with their key's ordinal. The session keeps it until the catalog changes. */
+  #plan(name: readonly unknown[], build: Build): Steps<Plan> {
+    const session = this.#session
+    const key = JSON.stringify([this.#graph.view.oid, name])
+    const plans = plansBySession.get(session) ?? new Map()
+    plansBySession.set(session, plans)
+    return lockedPlan(session, () => {
+      const settings = session.statementCache.settingsVersion
+      const known = plans.get(key)
+      if (known?.settings === settings && isReusable(session, known.plan)) return known.plan
+      const plan = planBatch(session, build)
+      if (plans.size >= maxPlans) plans.clear()
+      plans.set(key, { plan, settings })
+      return plan
+    })
+  }
+
+  *#run(plan: Plan, keys: readonly string[], take: (row: Value[], outputs: readonly number[]) => void): Steps<void> {
+    const run = new PlanRun(this.#session, plan, [arrayOf(textOid, keys)], Number.POSITIVE_INFINITY)
+    run.isStatement = false
+    try {
+      for (let step = drain(run, plan, take); step !== END; step = drain(run, plan, take)) yield step
+    } finally {
+      run.close()
+    }
+    yield YIELD
+  }
+}
+
+function drain(run: PlanRun, { outputs }: Plan, take: (row: Value[], outputs: readonly number[]) => void): Step {
+  for (;;) {
+    const step = run.next()
+    if (step !== ROW) return step
+    take(run.x.r, outputs)
+  }
+}
+
+function isReusable(session: Session, plan: Plan): boolean {
+  return !plan.busy && plan.builder.reuse !== 'never' && plan.catalog === session.catalog && plan.role === session.role
+}
+
+function planBatch(session: Session, build: Build): Plan {
+  const given = session.bindContext('', new ParameterTypes([textArrayOid]))
+  const context = { ...given, planning: { ...given.planning!, disabled: fullScans } }
+  const builder = new SqlBuilder(context)
+  const select = new Select(builder)
+  const parameter = builder.value({ ParamRef: { number: 1 } })
+  select.join(() => `pg_catalog.unnest(${parameter}) with ordinality as frontier(key, ordinal)`)
+  const list = build(builder, select, (label) => `frontier.key::${builder.typeOf(label.key)}`)
+  const node = builder.parse(select.render(['frontier.ordinal', ...list]))
+  return makePlan(context, bindSelectNode(context, undefined, node, true), session.tables, session.tableRows)
+}

@@ -7,6 +7,7 @@
 import { assert, END, ROW, type Step } from '../../base/index.ts'
 import type { Feed } from './feed.ts'
 import { fanout, lengthMask, type Memtable, slotsAt, wordsAt } from './memtable.ts'
+import { smallArray } from './order.ts'
 import { deletionBit, Run, sameKeyBit } from './run.ts'
 
 const resolved = Promise.resolve()
@@ -31,12 +32,12 @@ export class MemtableFeed implements Feed {
       memtable.bytes,
       memtable.view,
       0,
-      new Int32Array(fanout),
-      new Int32Array(fanout),
-      new Uint16Array(fanout),
-      new Float64Array(fanout),
+      smallArray(Int32Array, fanout),
+      smallArray(Int32Array, fanout),
+      smallArray(Uint16Array, fanout),
+      smallArray(Float64Array, fanout),
     )
-    this.run.words = new Uint32Array(fanout)
+    this.run.words = smallArray(Uint32Array, fanout)
   }
 
   seek(key: DataView, keyStart: number, keyLength: number, at: number): Step {

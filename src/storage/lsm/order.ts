@@ -52,10 +52,28 @@ export function keyWord(view: DataView, start: number, length: number, prefix: n
   return word >>> 0
 }
 
+const chunkBytes = 16_384
+let chunk = new ArrayBuffer(0)
+let chunkUsed = 0
+
+/** Returns a zeroed array within a shared buffer. A buffer of its own would cost more than a short scan. */
+export function smallArray<T>(
+  kind: { new (buffer: ArrayBuffer, offset: number, length: number): T; readonly BYTES_PER_ELEMENT: number },
+  length: number,
+): T {
+  const bytes = (length * kind.BYTES_PER_ELEMENT + 7) & ~7
+  if (chunkUsed + bytes > chunk.byteLength) {
+    chunk = new ArrayBuffer(Math.max(bytes, chunkBytes))
+    chunkUsed = 0
+  }
+  chunkUsed += bytes
+  return new kind(chunk, chunkUsed - bytes, length)
+}
+
 /** A key to look for, copied once to where it can be compared quickly; one instance serves many searches. */
 export class SearchKey {
-  bytes = new Uint8Array(64)
-  view: DataView = new DataView(this.bytes.buffer)
+  bytes: Uint8Array = smallArray(Uint8Array, 64)
+  view: DataView = new DataView(this.bytes.buffer, this.bytes.byteOffset, 64)
   length = 0
 
   set(key: Uint8Array): void {
@@ -83,6 +101,7 @@ export interface BoundView {
 }
 
 export function boundView(key: Uint8Array): BoundView {
-  const own = new Uint8Array(key)
-  return { bytes: own, view: new DataView(own.buffer), length: own.length }
+  const own = smallArray(Uint8Array, key.length)
+  own.set(key)
+  return { bytes: own, view: new DataView(own.buffer, own.byteOffset, own.length), length: own.length }
 }

@@ -415,14 +415,15 @@ export class Aggregation extends Operator {
     const values = call.args.map((a) => a(x))
     if (call.strict && values.includes(null)) return
     if (call.distinct) {
-      const key = values.map((v, k) => keyPart(v, call.argTypes[k])).join('')
+      const only = values.length === 1 && values[0] !== null ? call.argTypes[0].key(values[0]) : undefined
+      const key = Number.isInteger(only) ? only : values.map((v, k) => keyPart(v, call.argTypes[k])).join('')
       if (call.presorted) {
         if (group.last[i] === key) return
         group.last[i] = key
       } else {
         if (group.seen[i]!.has(key)) return
         group.seen[i]!.add(key)
-        this.#count(x, 48 + key.length)
+        this.#count(x, typeof key === 'string' ? 48 + key.length : 48)
       }
     }
     const kept = group.kept[i]

@@ -3,15 +3,10 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { open } from '../../src/client/index.ts'
 import { driver, findProgram, startPeer } from './peers.ts'
+import { seed, seededRandom } from './random.ts'
 
-const seed = Number(process.env.SEED ?? 1)
 const steps = Number(process.env.STEPS ?? 450)
-let state = seed
-function below(n: number): number {
-  state = (Math.imul(state, 1664525) + 1013904223) >>> 0
-  return Math.floor((state / 2 ** 32) * n)
-}
-const pick = <T>(...items: T[]): T => items[below(items.length)]
+let { below, pick } = seededRandom()
 const list = (make: () => any, most = 4) => Array.from({ length: below(most) }, make)
 const scalar = () => pick<any>(0, 1, 2, 2.5, -1, 'x', 'xy', 'Y', true, false, null)
 // Objects have one field, because jsonb does not keep the order of fields.
@@ -55,7 +50,7 @@ function update(): any {
 }
 
 async function compare(theirs: any, ours: any): Promise<void> {
-  state = seed
+  ;({ below, pick } = seededRandom())
   const all = (c: any) => c.find({}, { sort: { _id: 1 } }).toArray()
   for (let step = 0; step < steps; step++) {
     const both = async (input: unknown, run: (c: any) => Promise<unknown>) => {

@@ -16,7 +16,8 @@ const mapOf = (entries: any[]) => Object.fromEntries(entries.map(([name, value])
 function constant(e: any): unknown {
   if (e.kind === 'list') return e.items.map(constant)
   if (e.kind === 'map') return mapOf(e.entries)
-  if (e.kind === 'integer' || e.kind === 'float') return e.text.startsWith('-') ? -Number(e.text.slice(1)) : Number(e.text)
+  if (e.kind === 'integer' || e.kind === 'float')
+    return e.text.startsWith('-') ? -Number(e.text.slice(1)) : Number(e.text)
   return e.kind === 'string' ? e.text : JSON.parse(e.text.toLowerCase())
 }
 
@@ -94,7 +95,9 @@ const cellsOf = (table: string): string[][] =>
 
 function* scenarios(): Generator<string> {
   for (const file of globSync(`${directory}/features/**/*.feature`).sort())
-    for (const text of readFileSync(file, 'utf8').split(/^ *(?=Scenario)/m).slice(1)) {
+    for (const text of readFileSync(file, 'utf8')
+      .split(/^ *(?=Scenario)/m)
+      .slice(1)) {
       const [body, examples] = text.split('Examples:')
       if (examples === undefined) yield body
       const [names, ...rows] = cellsOf(examples ?? '')
@@ -113,7 +116,9 @@ async function outcomeOf(tx: Queryable, scenario: string, query: string, [, orde
     const setups = [...scenario.matchAll(/having executed:\s*"""([\s\S]*?)"""/g)].map((match) => match[1])
     if (named) setups.push(readFileSync(`${directory}/graphs/${named}/${named}.cypher`, 'utf8').replace(';', ''))
     await load(tx, setups.join(' '))
-    expected = cellsOf(table).slice(1).map((row) => canonical(sorted(row.map(expectedCell))))
+    expected = cellsOf(table)
+      .slice(1)
+      .map((row) => canonical(sorted(row.map(expectedCell))))
     const given = cellsOf(/parameters are:\s*\n((?: *\|.*\n)+)/.exec(scenario)?.[1] ?? '')
     parameters = Object.fromEntries(given.map(([name, cell]) => [name, expectedCell(cell)]))
   } catch {
@@ -125,10 +130,11 @@ async function outcomeOf(tx: Queryable, scenario: string, query: string, [, orde
     const own = /properties\(/.test(query) ? /"_label":"\w+",/g : /(?<=\[)"_"(?=\])/g
     const actual = rows.map((row) => canonical(sorted(row)).replace(own, ''))
     if (!order.includes('in order')) for (const list of [expected, actual]) list.sort()
-    return actual.join() === expected.join() ? 'passed' : `${query.replace(/\s+/g, ' ')} gave ${actual}, not ${expected}`
+    return actual.join() === expected.join()
+      ? 'passed'
+      : `${query.replace(/\s+/g, ' ')} gave ${actual}, not ${expected}`
   } catch (error) {
     if (!(error instanceof DbError) || error.sqlstate === 'XX000') return `${query} raised ${error}`
-    if (process.env.VERBOSE) console.log(error.sqlstate, error.message, '|', query.replace(/\s+/g, ' '))
     return 'rejected'
   }
 }
@@ -148,5 +154,5 @@ test('read scenarios of the TCK', { skip: !existsSync(directory) && 'tck' }, asy
   }
   t.diagnostic(JSON.stringify(counts))
   assert.equal(wrong.join('\n'), '')
-  assert.ok(counts.passed >= 485)
+  assert.ok(counts.passed >= 796)
 })

@@ -23,11 +23,16 @@ const peers = {
   'valkey-server': { flags: '--bind 127.0.0.1 --appendonly yes --appendfsync always', ready: 'Ready to accept' },
 }
 
-export async function startPeer(name: keyof typeof peers): Promise<{ port: number } & AsyncDisposable> {
+export async function freePort(): Promise<number> {
   const probe = createServer().listen(0, '127.0.0.1')
   await once(probe, 'listening')
   const { port } = probe.address() as AddressInfo
   await once(probe.close(), 'close')
+  return port
+}
+
+export async function startPeer(name: keyof typeof peers): Promise<{ port: number } & AsyncDisposable> {
+  const port = await freePort()
   const cwd = mkdtempSync(join(tmpdir(), 'lattice-peer-'))
   const child = spawn(findProgram(name)!, ['--port', String(port), ...peers[name].flags.split(' ')], { cwd })
   process.once('exit', () => child.kill('SIGKILL'))

@@ -16,12 +16,15 @@ import { int2Oid, int4Oid, int8Oid, textArrayOid, textOid, uuidOid, varcharOid }
 import type { Value } from '../types/type.ts'
 import { type Arc, joinEdge, joinVertex, type Position } from './compile/expansion.ts'
 import { Select, SqlBuilder } from './compile/sql-builder.ts'
-import { keyText, property } from './compile/values.ts'
+import { keyAs, keyText, property } from './compile/values.ts'
 import type { Graph, VertexLabel } from './definition.ts'
 import type { Steps } from './path-search.ts'
 
+/** The value of an int2 or int4 key, and the text of any other. */
+export type Key = string | number
+
 /** Receives an edge that leaves the batch's key at `index`. The last two are set if they were asked for. */
-export type EdgeVisitor = (index: number, farKey: string, edgeKey: string, weight: number | null) => void
+export type EdgeVisitor = (index: number, farKey: Key, edgeKey: string, weight: number | null) => void
 
 export interface EdgeFields {
   readonly key: boolean
@@ -38,6 +41,10 @@ const fullScans: ReadonlySet<PlanWay> = new Set(['seqscan', 'hashjoin', 'mergejo
 const canonicalTypes: readonly number[] = [int2Oid, int4Oid, int8Oid, textOid, varcharOid, uuidOid]
 const maxPlans = 100
 const plansBySession = new WeakMap<Session, Map<string, { readonly plan: Plan; readonly settings: number }>>()
+
+function keySql({ key }: VertexLabel, column: string): string {
+  return key.type === int4Oid || key.type === int2Oid ? column : `${column}::text`
+}
 
 function enforcesForeignKeys(table: RelationDescriptor): boolean {
   return !table.foreignKeysDisabled && !table.heirs?.length && replicationOf(table) === 'consensus'
@@ -66,17 +73,18 @@ export class Adjacency {
     this.#graph = graph
   }
 
-  /** Returns the key in its canonical text, or undefined if the caller sees no such vertex. */
-  *vertexKey(label: VertexLabel, key: string): Steps<string | undefined> {
-    let found: string | undefined
-    yield* this.#run(yield* this.#vertexPlan(label), [key], (row, [, text]) => {
-      found = row[text] as string
+  /** Returns undefined if the caller sees no vertex whose key has that text. */
+  *vertexKey(label: VertexLabel, text: string): Steps<Key | undefined> {
+    let found: Key | undefined
+    const plan = yield* this.#vertexPlan(label)
+    yield* this.#run(plan, [text], (row) => {
+      found = row[plan.outputs[1]]
     })
     return found
   }
 
   /** Visits the edges that lead from the keys to visible vertices. */
-  *edges(arc: Arc, keys: readonly string[], fields: EdgeFields, visit: EdgeVisitor): Steps<void> {
+  *edges(arc: Arc, keys: readonly Key[], fields: EdgeFields, visit: EdgeVisitor): Steps<void> {
     const { label, near, far, skipsLoops } = arc
     const trusted = endsExist(arc)
     // The privilege to read the far vertices is needed all the same.
@@ -85,19 +93,24 @@ export class Adjacency {
     const plan = yield* this.#plan(name, (builder, select, at) => {
       const { edge, far: end } = joinEdge(builder, select, [arc], at)
       return [
-        trusted ? `${end(far.label)}::text` : joinVertex(builder, select, [far.label], end).read(keyText),
+        keySql(
+          far.label,
+          trusted ? end(far.label) : keyAs(builder, joinVertex(builder, select, [far.label], end), far.label),
+        ),
         ...(fields.key ? [edge.read(keyText)] : []),
         ...(fields.weight ? [`${property(builder, edge, fields.weight, this.#graph.edges).sql}::float8`] : []),
       ]
     })
     const [ordinal, farKey, edgeKey = farKey, weight = ordinal] = plan.outputs
-    yield* this.#run(plan, keys, (row) => {
+    yield* this.#run(plan, keys.map(String), (row) => {
       if (row[farKey] !== null) visit(row[ordinal] - 1, row[farKey], row[edgeKey], row[weight])
     })
   }
 
   #vertexPlan(label: VertexLabel): Steps<Plan> {
-    return this.#plan([label.name], (builder, select, at) => [joinVertex(builder, select, [label], at).read(keyText)])
+    return this.#plan([label.name], (builder, select, at) => [
+      keySql(label, keyAs(builder, joinVertex(builder, select, [label], at), label)),
+    ])
   }
 
   /** Returns a plan whose rows start with their key's ordinal. The session keeps it until the catalog changes. */
@@ -117,11 +130,11 @@ export class Adjacency {
     })
   }
 
-  *#run(plan: Plan, keys: readonly string[], take: (row: Value[], outputs: readonly number[]) => void): Steps<void> {
+  *#run(plan: Plan, keys: readonly string[], take: (row: Value[]) => void): Steps<void> {
     const run = new PlanRun(this.#session, plan, [arrayOf(textOid, keys)], Number.POSITIVE_INFINITY)
     run.isStatement = false
     try {
-      for (let step = drain(run, plan, take); step !== END; step = drain(run, plan, take)) yield step
+      for (let step = drain(run, take); step !== END; step = drain(run, take)) yield step
     } finally {
       run.close()
     }
@@ -129,11 +142,11 @@ export class Adjacency {
   }
 }
 
-function drain(run: PlanRun, { outputs }: Plan, take: (row: Value[], outputs: readonly number[]) => void): Step {
+function drain(run: PlanRun, take: (row: Value[]) => void): Step {
   for (;;) {
     const step = run.next()
     if (step !== ROW) return step
-    take(run.x.r, outputs)
+    take(run.x.r)
   }
 }
 

@@ -1,8 +1,8 @@
 /** Property graphs over ordinary tables: registers `graph_query` and the graph functions. */
 import { DbError } from '../../base/index.ts'
+import { ParameterTypes } from '../bind/context.ts'
 import { registerTableMacro } from '../bind/table-macro.ts'
 import { formatType } from '../bind/type-name.ts'
-import { ParameterTypes } from '../bind/context.ts'
 import { schemaName } from '../catalog/names.ts'
 import { requireFinalRun } from '../execute/speculation.ts'
 import { complete } from '../execute/user-calls.ts'
@@ -18,9 +18,9 @@ import type { TypeContext, Value } from '../types/type.ts'
 import { createGraph } from './declare.ts'
 import { type Graph, readGraph } from './definition.ts'
 import { expandGraphQuery } from './graph-query.ts'
+import { compareValues, sortKeyOf } from './json-order.ts'
 import type { Steps } from './path-search.ts'
 import { Traversal } from './traversal.ts'
-import { compareValues, sortKeyOf } from './json-order.ts'
 
 /** The default of `max_hops`. */
 const unlimitedHops = 2 ** 31 - 1
@@ -92,7 +92,7 @@ const shortestPath = searching(5, function* (session, args) {
   const rows = steps.map(({ vertex, edge, cost }, i) => [
     i,
     vertex.label.name,
-    vertex.key,
+    String(vertex.key),
     edge?.label.name ?? null,
     edge?.key ?? null,
     cost,
@@ -102,7 +102,7 @@ const shortestPath = searching(5, function* (session, args) {
 
 const reachable = searching(3, function* (session, [view, label, key, labels, direction, minHops, maxHops]) {
   const found = yield* traversalOf(session, view, labels, direction, maxHops).reachable([label, key], minHops ?? 1)
-  const rows = found.map((vertex) => [vertex.label.name, vertex.key, vertex.hops])
+  const rows = found.map((vertex) => [vertex.label.name, String(vertex.key), vertex.hops])
   return records(session.types, [textOid, textOid, int4Oid], rows)
 })
 

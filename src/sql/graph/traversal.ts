@@ -2,7 +2,7 @@
 import { DbError } from '../../base/index.ts'
 import { Account } from '../execute/execution.ts'
 import type { Session } from '../session/session.ts'
-import { Adjacency } from './adjacency.ts'
+import { Adjacency, type Key } from './adjacency.ts'
 import { type Arc, arcsOf, reversed } from './compile/expansion.ts'
 import { type EdgeLabel, type Graph, labelsNamed, type VertexLabel } from './definition.ts'
 import { type Expand, fewestHops, leastWeight, type PathStep, type Reached, reach, type Steps } from './path-search.ts'
@@ -10,7 +10,7 @@ import type { Direction } from './pattern/syntax.ts'
 
 interface Vertex extends Reached {
   readonly label: VertexLabel
-  readonly key: string
+  readonly key: Key
 }
 
 interface Edge {
@@ -41,7 +41,7 @@ export class Traversal {
   readonly #labels: readonly EdgeLabel[]
   readonly #direction: Direction
   readonly #maxHops: number
-  readonly #vertices: Map<VertexLabel, Map<string, Vertex>>
+  readonly #vertices: Map<VertexLabel, Map<Key, Vertex>>
   readonly #memory: Account
 
   constructor(session: Session, graph: Graph, { edgeLabels, direction, maxHops }: TraversalOptions) {
@@ -84,12 +84,12 @@ export class Traversal {
     return key === undefined ? undefined : this.#vertex(this.#vertices.get(label)!, label, key)
   }
 
-  #vertex(known: Map<string, Vertex>, label: VertexLabel, key: string): Vertex {
+  #vertex(known: Map<Key, Vertex>, label: VertexLabel, key: Key): Vertex {
     let vertex = known.get(key)
     if (vertex === undefined) {
       vertex = { label, key, hops: -1, branch: 0 }
       known.set(key, vertex)
-      this.#memory.grow(vertexBytes + key.length)
+      this.#memory.grow(vertexBytes + (typeof key === 'string' ? key.length : 0))
     }
     return vertex
   }

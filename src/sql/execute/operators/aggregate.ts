@@ -100,7 +100,7 @@ class Group {
   readonly kept: (Value[][] | undefined)[]
   readonly seen: (Set<any> | undefined)[]
   /** Of presorted DISTINCT: the last value. */
-  readonly last: (string | undefined)[]
+  readonly last: (string | number | undefined)[]
   /** Direct arguments of ordered-set aggregates, from the first row. */
   readonly direct: (Value[] | undefined)[]
   readonly carried: Value[]
@@ -416,7 +416,9 @@ export class Aggregation extends Operator {
     if (call.strict && values.includes(null)) return
     if (call.distinct) {
       const only = values.length === 1 && values[0] !== null ? call.argTypes[0].key(values[0]) : undefined
-      const key = Number.isInteger(only) ? only : values.map((v, k) => keyPart(v, call.argTypes[k])).join('')
+      const key = Number.isInteger(only)
+        ? (only as number)
+        : values.map((v, k) => keyPart(v, call.argTypes[k])).join('')
       if (call.presorted) {
         if (group.last[i] === key) return
         group.last[i] = key

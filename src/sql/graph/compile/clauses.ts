@@ -1,21 +1,21 @@
 /** Compiles a sequence of clauses to nested SELECTs: WITH and RETURN each close one and open the next. */
 import { DbError } from '../../../base/index.ts'
 import type { Clause, Expression, GraphQuery, Match, Projection } from '../pattern/syntax.ts'
-import { type ExpressionCompiler, itemsOf } from './expressions.ts'
 import { ignoresDuplicates } from './duplicates.ts'
+import { type ExpressionCompiler, itemsOf } from './expressions.ts'
 import { compileMatch } from './match.ts'
 import { Select } from './sql-builder.ts'
 import {
-  jsonSql,
-  requireDistinguishable,
-  type Value,
   identifiers,
   isElement,
+  jsonSql,
   mapValue,
   mismatch,
+  requireDistinguishable,
   scalar,
   toScalar,
   typedSql,
+  type Value,
   type Variables,
 } from './values.ts'
 

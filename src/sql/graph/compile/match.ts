@@ -7,8 +7,8 @@ import { DbError } from '../../../base/index.ts'
 import { type Graph, type Label, labelsNamed, type VertexLabel } from '../definition.ts'
 import type { Direction, EdgePattern, ElementPattern, Expression, Match, PathPattern } from '../pattern/syntax.ts'
 import { unsupported } from '../pattern/tokens.ts'
-import { type Arc, arcsOf, foundVertex, joinEdge, joinVertex, type Position, pruned, reversed } from './expansion.ts'
 import { searchableEdges } from './duplicates.ts'
+import { type Arc, arcsOf, foundVertex, joinEdge, joinVertex, type Position, pruned, reversed } from './expansion.ts'
 import { Select, type SqlBuilder } from './sql-builder.ts'
 import {
   type Element,
@@ -296,9 +296,14 @@ class Matcher {
     const { min } = pattern.hops!
     const alias = this.#builder.alias()
     const args = this.#searchArguments([from], pattern, backward ? reversed(pattern.direction) : pattern.direction)
-    this.#select.join(() => `pg_catalog.graph_reachable(${args}, min_hops => ${min}) as ${alias}(_label, _key)`)
     const reached = [...this.#arcs(pattern, backward).map(({ far }) => far.label), ...(min === 0 ? from.labels : [])]
-    return this.#vertex(next, (label) => reached.includes(label), this.#foundAt(alias), foundVertex)
+    const keys = new Select(this.#builder)
+    keys.join(() => `pg_catalog.graph_reachable(${args}, min_hops => ${min}) as ${alias}(_label, _key)`)
+    // The fence converts each key once.
+    keys.suffix = 'offset 0'
+    this.#select.join(() => `lateral (${keys.render()}) as ${keys.alias}`)
+    const at: Position = (label) => keys.output(this.#foundAt(alias)(label))
+    return this.#vertex(next, (label) => reached.includes(label), at, foundVertex)
   }
 
   /** Calls graph_shortest_path() for each pair of end vertices. */
@@ -307,7 +312,7 @@ class Matcher {
     const { graph } = this.#context
     if (edges.length !== 1) throw unsupported('a shortest path with other than one edge pattern')
     const [pattern] = edges
-    const { min, max } = pattern.hops ?? { min: 1, max: 1 }
+    const min = pattern.hops?.min ?? 1
     if (min > 1) throw unsupported('a shortest path with a minimum length above 1')
     if (pattern.properties.length > 0) throw unsupported('a shortest path with edge properties')
     const arcs = this.#arcs(pattern, true)

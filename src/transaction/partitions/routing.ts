@@ -41,6 +41,8 @@ import { serveBatch } from './serve-batch.ts'
 
 /** How long a statement waits for a partition to have a leaseholder. */
 const patienceMs = 5_000
+/** A refusal that takes this long follows a wait at the leaseholder, such as a write stall. */
+const waitedMs = 1_000
 /** The timeout of a request to a node that is not answering heartbeats. */
 const attemptMs = 2_000
 /** How long a node that is one of several is waited for. */
@@ -173,6 +175,7 @@ export class Routing {
       const node = this.#target(key, turn, failed)
       failed = node
       const began = this.#host.now()
+      let responded = false
       try {
         if (node === this.#host.nodeId) return await op.run(this.#leaseholder, request)
         const sent = this.#askNode(op, node, request, liveness.hears(node) ? liveAttemptMs : attemptMs, traffic)
@@ -181,6 +184,7 @@ export class Routing {
         return answer
       } catch (error) {
         if (io.dead) throw error
+        responded = error instanceof Misrouted
         if (error instanceof Misrouted) this.#learn(error, key, node)
         else if (error instanceof Regroup) {
           this.#host.learn(error.route)
@@ -190,8 +194,9 @@ export class Routing {
           this.#forgetLeader(key, node)
         } else throw error
       }
-      // A long wait at a live leaseholder is not time spent looking for one.
-      if (this.#host.now() - began > patienceMs * 1000) deadline = this.#host.now() + patienceMs * 1000
+      // A wait at a leaseholder is not time spent looking for one.
+      if (this.#host.now() - began > (responded ? waitedMs : patienceMs) * 1000)
+        deadline = this.#host.now() + patienceMs * 1000
       if (this.#host.now() > deadline) throw unavailable(this.#host, key)
       // The first failure is mostly a stale route; afterwards an election is under way.
       if (turn > 0) await this.#pause()

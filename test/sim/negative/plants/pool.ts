@@ -91,4 +91,14 @@ export const poolPlants: readonly Plant[] = [
     wishes: { nodes: 3, faults: ['transfer', 'oneWay', 'slow'], workloads: ['registers'], delayMicros: [50, 20_000] },
     guards: /^(two-leases|not-linearizable)/,
   },
+  {
+    name: 'stalls-count-as-outage',
+    breaks: 'A gateway counts its waits at a live leaseholder as time without one, and fails the commit.',
+    edits: [
+      { file: 'transaction/partitions/routing.ts', find: 'responded ? waitedMs : patienceMs', replace: 'patienceMs' },
+    ],
+    wishes: {},
+    test: 'src/testing/write-stall.test.ts',
+    guards: /outlasts write stalls/,
+  },
 ]

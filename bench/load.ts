@@ -20,7 +20,7 @@ import { startNode, statusOf } from '../test/cluster/node-process.ts'
 import { ProcessCluster } from '../test/cluster/process-cluster.ts'
 import { bin, postgresPort, startPostgres } from './postgres.ts'
 import { Options, Report } from './report.ts'
-import { generateTpch } from './tpch.ts'
+import { generateTpch } from './tpch-data.ts'
 
 type Target = 'postgresql-15' | 'standalone' | 'leaseholder' | 'non-leaseholder'
 

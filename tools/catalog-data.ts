@@ -170,6 +170,7 @@ const own: Readonly<Record<string, readonly string[]>> = {
     '15087\tlattice_standby\t11\t0\t0\tf\tv\t5\tn',
     '15096\tlattice_nodes\t11\t0\t0\tf\tv\t25\tn',
     '15097\tlattice_partitions\t11\t0\t0\tf\tv\t12\tn',
+    '15098\tlattice_estimate_errors\t11\t0\t0\tf\tv\t7\tn',
   ],
   pg_attribute: [
     '15004\tid\t20\t8\t1\t0\t-1\tt\td\tp\tf\t0',
@@ -406,6 +407,13 @@ const own: Readonly<Record<string, readonly string[]>> = {
     '15097\tbytes\t20\t8\t10\t0\t-1\tt\td\tp\tf\t0',
     '15097\tload\t701\t8\t11\t0\t-1\tt\td\tp\tf\t0',
     '15097\tproblem\t25\t-1\t12\t0\t-1\tf\ti\tx\tf\t100',
+    '15098\tnode_id\t23\t4\t1\t0\t-1\tt\ti\tp\tf\t0',
+    '15098\toperator\t25\t-1\t2\t0\t-1\tf\ti\tx\tf\t100',
+    '15098\tobservations\t20\t8\t3\t0\t-1\tt\td\tp\tf\t0',
+    '15098\tmean_error\t701\t8\t4\t0\t-1\tt\td\tp\tf\t0',
+    '15098\tworst_error\t701\t8\t5\t0\t-1\tt\td\tp\tf\t0',
+    '15098\tunderestimates\t20\t8\t6\t0\t-1\tt\td\tp\tf\t0',
+    '15098\toverestimates\t20\t8\t7\t0\t-1\tt\td\tp\tf\t0',
   ],
 }
 

@@ -89,6 +89,8 @@ export type PlanWay = (typeof planWays)[number]
 export interface PlanSettings {
   /** lattice.batch_rows. */
   readonly batchRows: number
+  /** lattice.adaptive_join_rows. */
+  readonly adaptiveJoinRows: number
   /** work_mem, in bytes. */
   readonly workMemory: number
   readonly disabled: ReadonlySet<PlanWay>

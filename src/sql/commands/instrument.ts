@@ -59,7 +59,7 @@ export function instrument(roots: readonly Operator[], clock: Clock): Measured {
     }
     countRejected(operator instanceof LateRegisters ? operator.source : operator, c)
     if (operator instanceof Sort) operator.reports = true
-    for (const input of operator.inputs()) wrap(input)
+    for (const input of operator.possibleInputs()) wrap(input)
   }
   for (const root of roots) wrap(root)
   return { of: (operator) => counts.get(operator) }

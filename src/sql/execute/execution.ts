@@ -218,6 +218,10 @@ export abstract class Operator {
   inputs(): readonly Operator[] {
     return []
   }
+  /** `inputs`, and those that only a run may add to them. */
+  possibleInputs(): readonly Operator[] {
+    return this.inputs()
+  }
   /** In a cluster: the rows after which the consumer may stop. It bounds how far the operator reads and locks ahead. */
   rowGoal = Number.POSITIVE_INFINITY
   expect(rows: number): void {

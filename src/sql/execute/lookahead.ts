@@ -44,6 +44,7 @@ export class Lookahead extends Operator {
   /** The execution's counters when the window began to fill. */
   #callsBefore: Pick<Execution, 'volatileCalls' | 'tableCalls'> | undefined
   #ended = false
+  #stopped = false
   /** The input's error, raised after the rows before it. */
   #failure: DbError | undefined
 
@@ -73,11 +74,31 @@ export class Lookahead extends Operator {
     if (kind === 'write') this.#draws[0] = x.draws
     this.#windows = 0
     this.#ended = false
+    this.#stopped = false
     this.#failure = undefined
     this.#input.open(x)
   }
 
+  /** The work is no longer wanted: the rows of the window, and then the input's, pass straight through. */
+  stop(): void {
+    this.#stopped = true
+  }
+
+  #passThrough(x: Execution): Step {
+    if (this.#at >= 0 && this.#at < this.#rows.length) {
+      this.#load(x, this.#at++)
+      return ROW
+    }
+    if (this.#at > 0) {
+      this.#load(x, this.#at - 1)
+      this.#clear()
+    }
+    if (this.#failure !== undefined) throw this.#failure
+    return this.#ended ? END : this.#input.next(x)
+  }
+
   next(x: Execution): Step {
+    if (this.#stopped) return this.#passThrough(x)
     const { work, kind } = this.#options
     // Even the leader of all partitions makes requests when it reads a leaderless table.
     if (

@@ -75,6 +75,8 @@ export interface ExecutionSession extends SystemSession, Participating {
   relyOn(table: number): void
   /** Raises serialization_failure for a table or an index that was built after the transaction's snapshot. */
   requireFilled(relation: RelationDescriptor): void
+  /** Records how many rows a kind of operator returned, beside the planner's estimate. */
+  noteEstimate(operator: string, estimated: number, actual: number): void
   notice(message: string, severity?: string): void
   /** Resolves when what the transaction has done to sequences is durable: it is not acknowledged before. */
   sequenceRecord: Promise<void> | undefined

@@ -12,6 +12,7 @@ import type { Execution, Operator } from '../execute/execution.ts'
 import type { Tables } from '../execute/tables.ts'
 import type { Entry, Expr, Query } from '../query.ts'
 import type { Field } from '../session-api.ts'
+import { ObservedRows } from './cost/observed-rows.ts'
 import { planQuery } from './plan-query.ts'
 import { checkRights } from './query-privileges.ts'
 import { PlanBuilder } from './scope.ts'
@@ -50,6 +51,7 @@ export function makePlan(
   const { locks, guarded } = lockList(query, catalog)
   if (guarded || !rights.superuser) checkRights(rights, query)
   const builder = new PlanBuilder(context, tables, rows, explained)
+  builder.observed = new ObservedRows(query)
   const planned = planQuery(builder, query, undefined)
   builder.complete(planned.operator, planned.outputs)
   return {

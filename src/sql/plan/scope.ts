@@ -15,6 +15,7 @@ import type { Entry, Expr, Query } from '../query.ts'
 import { isReadable } from '../types/container/record.ts'
 import { boolOid, byteaOid, oidOid, xidOid } from '../types/oids.ts'
 import type { Type } from '../types/type.ts'
+import { ObservedRows } from './cost/observed-rows.ts'
 import { RowWidths } from './cost/row-widths.ts'
 
 /**
@@ -63,6 +64,8 @@ export class PlanBuilder {
   readonly batchRows: number
   /** What a sort or a hash table holds before it goes to disk. Bytes. */
   readonly workMemory: number
+
+  observed = new ObservedRows(undefined)
 
   readonly tables: Tables
   readonly rows: (oid: number) => number | undefined

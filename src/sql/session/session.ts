@@ -600,6 +600,10 @@ export class Session implements SqlSession, ExecutionSession {
     this.#own.noteSnapshot(catalog)
   }
 
+  noteEstimate(operator: string, estimated: number, actual: number): void {
+    this.database.monitor.estimates.note(operator, estimated, actual)
+  }
+
   requireFilled(relation: RelationDescriptor): void {
     this.#own.requireFilled(relation)
   }

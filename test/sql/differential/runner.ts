@@ -94,6 +94,7 @@ export class Comparison {
     const [ours, theirs] = [await lattice(), await postgres()]
     const others = [
       { name: 'in batches', side: await lattice(['set lattice.batch_rows = 0']) },
+      { name: 'switching joins', side: await lattice(['set lattice.adaptive_join_rows = 1']) },
       { name: 'sorting', side: await lattice(['set enable_hashjoin = off', 'set enable_hashagg = off']) },
     ]
     for (const sql of [...schema(new Draw(seed)), ...indexedSetup]) {

@@ -1,4 +1,4 @@
-/** The views of metrics, latency histograms, alerts and the capacity forecast. */
+/** The views of metrics, latency histograms, estimate errors, alerts and the capacity forecast. */
 import type { ColumnBound } from '../../catalog/system-schema.ts'
 import { alertSummary } from '../../monitoring/alert-state.ts'
 import { nodesToAdd, summarize } from '../../monitoring/capacity.ts'
@@ -25,6 +25,8 @@ const histograms = probe('latency', ({ monitor }) => ({
   statement: [...monitor.statementLatency.counts],
   commit: [...monitor.commitLatency.counts],
 }))
+
+const estimates = probe('estimates', ({ monitor }) => [...monitor.estimates.byOperator])
 
 const alerts = probe('alerts', (database) => database.service(Diagnostics).alerts.active)
 
@@ -53,6 +55,12 @@ function* histogramRows(session: Session, bounds: readonly ColumnBound[]): Itera
     for (const [name, counts] of Object.entries(byName))
       for (const [bucket, count] of counts.entries())
         if (count > 0) yield { node_id, name, upper_ms: upperMicros(bucket) / 1000, count }
+}
+
+function* estimateRows(session: Session, bounds: readonly ColumnBound[]): Iterable<Cells> {
+  for (const [node_id, operators] of collect(session, estimates, null, bounds))
+    for (const [operator, { logSum, worst, ...counts }] of operators)
+      yield { node_id, operator, ...counts, mean_error: Math.exp(logSum / counts.observations), worst_error: worst }
 }
 
 function* alertRows(session: Session, bounds: readonly ColumnBound[]): Iterable<Cells> {
@@ -103,6 +111,7 @@ export function defineMetricViews(): void {
   view('lattice_metrics', latestRows, 'node_id')
   view('lattice_metrics_history', historyRows, 'node_id', 'at', 'name')
   view('lattice_latency_histogram', histogramRows, 'node_id')
+  view('lattice_estimate_errors', estimateRows, 'node_id')
   view('lattice_alerts', alertRows, 'node_id')
   view('lattice_alert_rules', ruleRows)
   view('lattice_capacity_forecast', forecastRows)

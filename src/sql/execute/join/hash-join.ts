@@ -18,6 +18,7 @@ export class HashJoin extends Join {
   readonly typeOfRegister: (register: number) => Type | undefined
   /** Left rows keep their order only as long as nothing goes to disk. */
   spills: boolean
+  expectedRight = Number.POSITIVE_INFINITY
   /** How often the rows have been divided already. */
   readonly level: number
   #needed: ReadonlySet<number> = new Set()
@@ -72,6 +73,7 @@ export class HashJoin extends Join {
     this.#probing = false
     this.#held = false
     this.#tail = -1
+    this.leftRows = 0
     // Without keys all rows are equal: nothing would divide them.
     this.#limit = this.spills ? x.session.workMemory : Number.POSITIVE_INFINITY
     this.right.open(x)
@@ -92,6 +94,8 @@ export class HashJoin extends Join {
       this.#bytes += bytes
       x.grow(bytes)
       if (this.#bytes > this.#limit) {
+        // A lower bound, which is reason enough to plan again if the estimate was far below it.
+        if (table.rows > this.expectedRight) this.observeRight?.(x, this.right, table.rows)
         this.#batches = this.#divide(x)
         if (this.#batches !== undefined) return END
         this.#limit = Number.POSITIVE_INFINITY
@@ -136,11 +140,13 @@ export class HashJoin extends Join {
       if (!this.#probing) {
         const step = this.left.next(x)
         if (step === END) {
+          this.observeLeft?.(x, this.left, this.leftRows)
           if (!this.#outer) return END
           this.#tail = 0
           continue
         }
         if (step !== ROW) return step
+        this.leftRows++
         const key = keyValue(x, this.#leftKey)
         this.#chain = key === undefined ? -1 : table.find(key)
         this.#probing = true
@@ -186,6 +192,7 @@ export class HashJoin extends Join {
     }
   }
   #endBuild(x: Execution): void {
+    this.observeRight?.(x, this.right, this.#table!.rows)
     this.#table!.index('newest')
     this.right.close(x)
     this.left.open(x)

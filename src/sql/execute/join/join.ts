@@ -13,6 +13,11 @@ const none: ReadonlySet<number> = new Set()
 
 export type JoinType = 'inner' | 'left' | 'right' | 'full' | 'semi' | 'anti'
 
+export type LoopType = 'inner' | 'left' | 'semi' | 'anti'
+
+/** Receives the row count of an input that was read to its end. */
+export type RowObserver = (x: Execution, input: Operator, rows: number) => void
+
 export const typeNames: Record<JoinType, string> = {
   inner: '',
   left: ' Left',
@@ -30,6 +35,10 @@ export abstract class Join extends Operator {
   protected rightRegisters: readonly number[] = []
   /** These, and then those that only the keys read. */
   protected rightKept: readonly number[] = []
+  observeLeft: RowObserver | undefined = undefined
+  observeRight: RowObserver | undefined = undefined
+  /** Left rows since `open`. */
+  protected leftRows = 0
   #ofLeft: ReadonlySet<number> = none
   #leftKept: readonly number[] | undefined
 
@@ -133,10 +142,12 @@ export class NestedLoop extends Join {
   #matched = false
   #held = false
   readonly #keepsRight: boolean
+  /** After so many left rows, `beyondLimit` may take over. */
+  protected leftLimit = Number.POSITIVE_INFINITY
 
   /** @param rightUses registers that the right side reads, those of the left one among them. */
   constructor(
-    type: 'inner' | 'left' | 'semi' | 'anti',
+    type: LoopType,
     left: Operator,
     right: Operator,
     condition: Condition | undefined,
@@ -157,6 +168,7 @@ export class NestedLoop extends Join {
   open(x: Execution): void {
     this.#inRight = false
     this.#held = false
+    this.leftRows = 0
     if (x.tx.batch !== undefined) this.right.expect(this.type === 'semi' || this.type === 'anti' ? 1 : this.rowGoal)
     this.left.open(x)
   }
@@ -164,8 +176,12 @@ export class NestedLoop extends Join {
     const { type, condition } = this
     for (;;) {
       if (!this.#inRight) {
+        const taken = this.leftRows >= this.leftLimit ? this.beyondLimit(x) : undefined
+        if (taken !== undefined) return taken
         const step = this.left.next(x)
+        if (step === END) this.observeLeft?.(x, this.left, this.leftRows)
         if (step !== ROW) return step
+        this.leftRows++
         this.right.open(x)
         this.#inRight = true
         this.#matched = false
@@ -196,6 +212,9 @@ export class NestedLoop extends Join {
       this.#endRight(x)
       if (type === 'semi') return ROW
     }
+  }
+  protected beyondLimit(_x: Execution): Step | undefined {
+    return undefined
   }
   #endRight(x: Execution): void {
     this.#inRight = false

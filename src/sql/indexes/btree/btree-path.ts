@@ -98,6 +98,11 @@ export function btreePath(
     ? lookups
     : Math.max(1, total * combinedSelectivity([...new Set([...tests.map(conditionOf), ...narrowing])]))
   const { batchRows } = rel.scope.builder
+  // A range between parameters may be far longer than its estimate.
+  const mayRead = Math.max(
+    selected,
+    tests.map(conditionOf).reduce((n, c) => n * selectivity(c), total),
+  )
   const penalty = rel.scope.builder.penalty('indexscan')
   const perRow = way === undefined ? rowCost * 1.2 : rowCost + fetchCost
   const reads = {
@@ -126,7 +131,7 @@ export function btreePath(
             index: way,
             unique,
             // A key range of the table itself brings rows in batches.
-            batch: way === undefined && !unique && selected >= batchRows ? batchFilter(rel, access, own) : undefined,
+            batch: way === undefined && !unique && mayRead >= batchRows ? batchFilter(rel, access, own) : undefined,
             reverse: ordered === 'reverse',
             range: makeRange(search),
           }),

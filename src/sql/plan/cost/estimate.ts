@@ -4,23 +4,28 @@
  */
 
 import { DbError } from '../../../base/index.ts'
-import { forEachChild } from '../../bind/scope.ts'
+import { contains } from '../../bind/function-call.ts'
+import { exprKey, forEachChild, mapVars } from '../../bind/scope.ts'
 import type { ColumnStatistics } from '../../catalog/descriptors.ts'
 import { indexTraits } from '../../catalog/index-traits.ts'
 import { sampledValue } from '../../catalog/sampled-value.ts'
 import { systemRelation } from '../../catalog/system-schema.ts'
 import type { Execution } from '../../execute/execution.ts'
 import { operatorByOid } from '../../functions/registry.ts'
-import type { Expr } from '../../query.ts'
+import type { Expr, Func, Var } from '../../query.ts'
 import { firstUserOid } from '../../types/oids.ts'
 import type { Value } from '../../types/type.ts'
 import { compile, constantValue, typeOf } from '../expressions/compile.ts'
-import type { Condition } from '../joins/rel.ts'
+import { isFixed } from '../expressions/constant-folding.ts'
+import { type Condition, condition } from '../joins/rel.ts'
+import { isInteger } from '../paths/key-values.ts'
 import type { PlanScope } from '../scope.ts'
+import { withSample } from './column-sample.ts'
 import { querySize } from './query-size.ts'
+import { conjunctionSelectivity } from './related-conditions.ts'
 
 const equalGuess = 0.005
-const rangeGuess = 1 / 3
+export const rangeGuess = 1 / 3
 const matchGuess = 0.005
 const distinctGuess = 200
 /** Different values of an expression: mostly a part of a date, or a range. */
@@ -39,7 +44,7 @@ export function relationRows(scope: PlanScope, oid: number): number {
   return Math.max(young ? youngRows : 1, known)
 }
 
-interface ColumnRef {
+export interface ColumnRef {
   readonly relation: number
   readonly column: number
   readonly statistics: ColumnStatistics | undefined
@@ -81,7 +86,7 @@ export function valueCount(scope: PlanScope, exprs: readonly Expr[]): number {
   const byRelation = new Map<number, number>()
   for (const e of exprs) {
     const column = columnOf(scope, e)
-    if (column === undefined) computed *= isFixed(e) ? 1 : computedGuess
+    if (column === undefined) computed *= isUniform(e) ? 1 : computedGuess
     else {
       const others = byRelation.get(column.relation) ?? 1
       byRelation.set(column.relation, Math.min(Math.max(1, column.rows), others * distinctCount(scope, e)))
@@ -91,10 +96,10 @@ export function valueCount(scope: PlanScope, exprs: readonly Expr[]): number {
 }
 
 /** The same in all rows, by its form. */
-function isFixed(expr: Expr): boolean {
+function isUniform(expr: Expr): boolean {
   let fixed = expr.kind !== 'var' && expr.kind !== 'sublink'
   forEachChild(expr, (e) => {
-    fixed &&= isFixed(e)
+    fixed &&= isUniform(e)
   })
   return fixed
 }
@@ -135,7 +140,7 @@ const selectivities = new WeakMap<Condition, number>()
 
 /** The share of rows that a condition keeps; asked again and again while joins are ordered. */
 export function selectivity(c: Condition): number {
-  let share = selectivities.get(c)
+  let share = c.selectivity ?? selectivities.get(c)
   if (share === undefined) {
     share = Math.min(1, Math.max(1e-9, of(c.scope, c.expr)))
     selectivities.set(c, share)
@@ -146,7 +151,7 @@ export function selectivity(c: Condition): number {
 function of(scope: PlanScope, e: Expr): number {
   switch (e.kind) {
     case 'and':
-      return e.args.reduce((s, a) => s * of(scope, a), 1)
+      return conjunctionSelectivity(e.args.map((a) => condition(scope, a)))
     case 'or':
       return 1 - e.args.reduce((s, a) => s * (1 - of(scope, a)), 1)
     case 'not':
@@ -160,9 +165,9 @@ function of(scope: PlanScope, e: Expr): number {
     case 'func':
       return ofCall(scope, e)
     case 'anyall':
-      return ofList(scope, e)
+      return (columnOf(scope, e.left) === undefined ? sampled(scope, e, 0.5) : undefined) ?? ofList(scope, e)
     case 'rowcompare':
-      return range(scope, e.left[0], e.right[0], e.test.startsWith('<'))
+      return range(scope, { ...e, kind: 'func', func: e.funcs[0], args: [e.left[0], e.right[0]] }, e.test[0] === '<')
     case 'booltest':
       return e.negated === (e.test === 'false') ? of(scope, e.arg) : 1 - of(scope, e.arg)
     case 'var':
@@ -193,25 +198,29 @@ function ofList(scope: PlanScope, { left, right, any }: Expr & { kind: 'anyall' 
   return any ? Math.min(1, among) : Math.max(equalGuess, 1 - among)
 }
 
-function ofCall(scope: PlanScope, e: Expr & { kind: 'func' }): number {
+function ofCall(scope: PlanScope, e: Func): number {
   const operator = e.operator === undefined ? undefined : operatorByOid(e.operator)
-  if (operator === undefined || e.args.length !== 2) return rangeGuess
+  if (operator === undefined || e.args.length !== 2) return sampled(scope, e, rangeGuess) ?? rangeGuess
   const [left, right] = e.args
+  const hasColumn = e.args.some((side) => columnOf(scope, side) !== undefined)
   switch (operator.restrict) {
     case 'eqsel':
-      return columnOf(scope, left) === undefined && columnOf(scope, right) !== undefined
-        ? equality(scope, right, left)
-        : equality(scope, left, right)
+      if (!hasColumn) return sampled(scope, e, equalGuess) ?? equalGuess
+      return columnOf(scope, left) === undefined ? equality(scope, right, left) : equality(scope, left, right)
     case 'neqsel':
       return 1 - equality(scope, left, right)
     case 'scalarltsel':
     case 'scalarlesel':
-      return range(scope, left, right, true)
+      return hasColumn ? range(scope, e, true) : (sampled(scope, e, rangeGuess) ?? rangeGuess)
     case 'scalargtsel':
     case 'scalargesel':
-      return range(scope, left, right, false)
+      return hasColumn ? range(scope, e, false) : (sampled(scope, e, rangeGuess) ?? rangeGuess)
     case 'likesel':
     case 'iclikesel':
+      return sampled(scope, e, matchGuess) ?? matchGuess
+    case 'nlikesel':
+    case 'icnlikesel':
+      return sampled(scope, e, 1 - matchGuess) ?? 1 - matchGuess
     case 'regexeqsel':
     case 'contsel':
     case 'arraycontsel':
@@ -221,6 +230,34 @@ function ofCall(scope: PlanScope, e: Expr & { kind: 'func' }): number {
     default:
       return rangeGuess
   }
+}
+
+/** In a smaller table, evaluating a condition on the sample costs about as much as a poor plan. */
+const minSampledRows = 1000
+
+/** Evaluates a condition over one column on that column's statistics. */
+function sampled(scope: PlanScope, e: Expr, guess: number): number | undefined {
+  const columns = new Map<string, Var>()
+  const overParameter = mapVars(e, (v) => {
+    columns.set(exprKey(v), v)
+    return { kind: 'param', number: 1, type: v.type, typmod: v.typmod }
+  })
+  const [only] = columns.values()
+  const column = columns.size === 1 ? columnOf(scope, only) : undefined
+  if (column?.statistics === undefined || column.rows < minSampledRows) return undefined
+  // An estimate must not reveal what an arbitrary function returns for hidden rows.
+  if (scope.builder.context.names.catalog.relation(column.relation)?.rowSecurity === true) return undefined
+  if (contains(e, 'param') || !isFixed(scope, overParameter)) return undefined
+  const test = testOf(scope, overParameter)
+  const { types } = scope.builder.context
+  return withSample(column.statistics, typeOf(scope, only.type), types, (sample) => sample.fraction(test, guess))
+}
+
+/** Compiles a condition whose `$1` is the sampled value, and whose `$2` is `second`. */
+function testOf(scope: PlanScope, e: Expr, second?: Value): (value: Value) => boolean {
+  const compiled = compile(scope, e).eval
+  const { types } = scope.builder.context
+  return (value) => compiled({ types, p: [value, second] } as unknown as Execution) === true
 }
 
 function equality(scope: PlanScope, left: Expr, right: Expr | undefined): number {
@@ -271,23 +308,22 @@ function sameText(scope: PlanScope, type: ReturnType<typeof typeOf>, text: strin
   return sampled !== null && type.key(sampled) === type.key(value)
 }
 
-function range(scope: PlanScope, left: Expr, right: Expr, less: boolean): number {
-  const column = columnOf(scope, left)
-  if (column === undefined) return columnOf(scope, right) === undefined ? rangeGuess : range(scope, right, left, !less)
-  const s = column.statistics
-  if (s === undefined || s.histogram.length < 2) return rangeGuess
-  const type = typeOf(scope, right.type)
-  const value = knownValue(scope, right) ?? presentTime(scope, right)
-  if (value === undefined) return rangeGuess
-  const bounds = s.histogram
-  let below = 0
-  try {
-    while (below < bounds.length && type.compare(type.parse(bounds[below], -1, scope.builder.context.types), value) < 0)
-      below++
-  } catch {
-    return rangeGuess
-  }
-  const fraction = Math.min(1, Math.max(0, (below - 0.5) / (bounds.length - 1)))
-  const rest = 1 - s.nullFraction
-  return Math.max(0.0001, (less ? fraction : 1 - fraction) * rest)
+/** @param less the comparison holds if its left side is the smaller one */
+function range(scope: PlanScope, comparison: Func, less: boolean): number {
+  const side = comparison.args.findIndex((e) => columnOf(scope, e) !== undefined)
+  const statistics = side < 0 ? undefined : columnOf(scope, comparison.args[side])!.statistics
+  if (statistics === undefined || comparison.func >= firstUserOid) return rangeGuess
+  const [column, other] = [comparison.args[side], comparison.args[1 - side]]
+  const limit = knownValue(scope, other) ?? presentTime(scope, other)
+  if (limit === undefined || limit === null) return rangeGuess
+  const args = comparison.args.map(
+    ({ type }, i): Expr => ({ kind: 'param', number: i === side ? 1 : 2, type, typmod: -1 }),
+  )
+  const test = testOf(scope, { kind: 'func', func: comparison.func, args, type: comparison.type, typmod: -1 }, limit)
+  const type = typeOf(scope, column.type)
+  const isComparable = other.type === column.type || (isInteger(other.type) && isInteger(column.type))
+  const fraction = withSample(statistics, type, scope.builder.context.types, (sample) =>
+    sample.range(test, less === (side === 0), isComparable ? limit : undefined, rangeGuess),
+  )
+  return fraction === undefined ? rangeGuess : Math.max(0.0001, fraction)
 }

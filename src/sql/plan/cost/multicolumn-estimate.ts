@@ -20,6 +20,7 @@ import { constantValue, typeOf } from '../expressions/compile.ts'
 import type { Condition } from '../joins/rel.ts'
 import type { PlanScope } from '../scope.ts'
 import { columnOf, selectivity, valueCount } from './estimate.ts'
+import { conjunctionSelectivity } from './related-conditions.ts'
 
 /** A condition on one column that compares it with what other relations have no part in. */
 interface ColumnTest {
@@ -51,7 +52,7 @@ export function combinedSelectivity(conditions: readonly Condition[]): number {
       const done = new Set(tests.filter((t) => !left.includes(t)).map((t) => t.condition))
       rest = rest.filter((c) => !done.has(c))
     }
-  return rest.reduce((n, c) => n * selectivity(c), share)
+  return share * conjunctionSelectivity(rest)
 }
 
 const testsOf = new WeakMap<Condition, { readonly relation: number; readonly test: ColumnTest } | null>()

@@ -10,7 +10,8 @@ import type { Entry, FromNode, Query } from '../../query.ts'
 import { functionRows } from '../joins/from-problem.ts'
 import { condition } from '../joins/rel.ts'
 import { PlanScope } from '../scope.ts'
-import { relationRows, rowsAsked, selectivity, valueCount } from './estimate.ts'
+import { relationRows, rowsAsked, valueCount } from './estimate.ts'
+import { conjunctionSelectivity } from './related-conditions.ts'
 
 export interface QuerySize {
   readonly rows: number
@@ -51,7 +52,7 @@ function sum(sizes: readonly QuerySize[]): QuerySize {
 }
 
 function kept(scope: PlanScope, where: Query['where'], rows: number): number {
-  return conjuncts(where).reduce((n, e) => n * selectivity(condition(scope, e)), rows)
+  return rows * conjunctionSelectivity(conjuncts(where).map((e) => condition(scope, e)))
 }
 
 function sizeOfNode(scope: PlanScope, node: FromNode, levels: number): QuerySize {

@@ -24,7 +24,7 @@ export class RowWidths {
       this.#asked.set(operator, needed)
       require(needed)
     }
-    operator.inputs().forEach((input) => {
+    operator.possibleInputs().forEach((input) => {
       this.watch(input)
     })
   }

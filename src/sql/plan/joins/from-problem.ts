@@ -32,6 +32,7 @@ import { boolOid } from '../../types/oids.ts'
 import type { Value } from '../../types/type.ts'
 import { volatileCall } from '../cluster-planning.ts'
 import { relationRows, selectivity } from '../cost/estimate.ts'
+import { combinedSelectivity } from '../cost/multicolumn-estimate.ts'
 import { commonSize, type QuerySize, querySize } from '../cost/query-size.ts'
 import { withInputCollation } from '../expressions/collation.ts'
 import { compile, typeOf } from '../expressions/compile.ts'
@@ -56,7 +57,9 @@ import { tablePlanners } from '../table-planner.ts'
 import { withoutUnread } from '../unread-columns.ts'
 import { viewQuery } from '../view.ts'
 import { addBarrier, isDiscreet } from './barrier.ts'
-import { type Item, joinAll, joinInOrder, joinWays, nestedLoop } from './join-order.ts'
+import { hashKeys, joinWays, lookupJoin } from './join-methods.ts'
+import { type Item, isOneTable, joinAll, joinInOrder } from './join-order.ts'
+import { factoredConjuncts } from './or-conditions.ts'
 import { pushDown } from './push-down.ts'
 import {
   type Condition,
@@ -93,7 +96,7 @@ export function emptyProblem(semi?: SemiJoin[]): Problem {
 
 /** Adds a query's WHERE clause to the problem. */
 export function addWhere(problem: Problem, scope: PlanScope, where: Expr | undefined): void {
-  for (const c of conjuncts(where).flatMap((e) => conjuncts(withValues(scope, e)))) {
+  for (const c of conjuncts(where).flatMap((e) => factoredConjuncts(scope, withValues(scope, e)))) {
     const lookup = problem.semi && listLookup(scope, c)
     const join = problem.semi && extractSemiJoins(scope, c)
     if (join !== undefined) problem.semi!.push({ ...join, lookup })
@@ -118,7 +121,7 @@ export function addFrom(
   if (node.join === 'inner' || isInnerInEffect(scope, node, above)) {
     const all = [...above, ...conjuncts(node.on)]
     for (const side of [node.left, node.right]) addFrom(problem, scope, side, nullable, undefined, all)
-    for (const c of conjuncts(node.on)) problem.conditions.push(condition(scope, c))
+    for (const c of factoredConjuncts(scope, node.on)) problem.conditions.push(condition(scope, c))
     return
   }
   problem.items.push(outerJoin(scope, node, nullable))
@@ -201,13 +204,12 @@ function addTable(
       .of(table)
       .paths({ rel, table, conditions, available, order, nearest: counts ? nearest : undefined })
   }
-  problem.items.push(
-    leaf(scope, index, (rel) => {
-      const paths = make(rel)
-      if (sample === undefined) return withAutomaticIndex(rel, paths, true)
-      return (available, conditions) => paths(available, conditions).map((p) => samplePath(rel, sample, p))
-    }),
-  )
+  const item = leaf(scope, index, (rel) => {
+    const paths = make(rel)
+    if (sample === undefined) return withAutomaticIndex(rel, paths, true)
+    return (available, conditions) => paths(available, conditions).map((p) => samplePath(rel, sample, p))
+  })
+  problem.items.push({ ...item, isTable: sample === undefined && members === undefined })
 }
 
 /** What is chosen of a table's rows does not depend on conditions: they may be tested first. */
@@ -243,6 +245,7 @@ function leaf(scope: PlanScope, index: number, make: MakePaths): Item {
   const rel = new Rel(scope, index, nextRel++)
   setRel(scope, index, rel)
   const entry = scope.entry(index)
+  rel.signature = scope.builder.observed.identify(entry)
   const lateral = entryRels(scope, entry)
   for (const r of lateral) if (r !== rel) rel.needs.add(r)
   return { rels: new Set([rel]), needs: rel.needs, paths: make(rel), builder: scope.builder }
@@ -688,7 +691,7 @@ function outerJoin(scope: PlanScope, node: FromNode & { kind: 'join' }, nullable
   const leftRels = new Set(leftProblem.items.flatMap((i) => [...i.rels]))
   const rightRels = new Set(rightProblem.items.flatMap((i) => [...i.rels]))
   const rels = new Set([...leftRels, ...rightRels])
-  const on = conjuncts(node.on).map((c) => condition(scope, c))
+  const on = factoredConjuncts(scope, node.on).map((c) => condition(scope, c))
   const inside = [...leftProblem.conditions, ...rightProblem.conditions, ...on]
   const referred = [...leftProblem.items, ...rightProblem.items].flatMap((i) => [...i.needs])
   const needs = new Set([...referred, ...inside.flatMap((c) => [...c.rels])].filter((r) => !rels.has(r)))
@@ -720,9 +723,9 @@ function outerJoin(scope: PlanScope, node: FromNode & { kind: 'join' }, nullable
     const rightConditions = type === 'full' ? rightOwn : [...rightOwn, ...rightOnly]
     const needsLeft = rightProblem.items.some((i) => [...i.needs].some((r) => leftRels.has(r)))
     const ways: Path[] = []
-    if (!needsLeft && order === undefined) {
-      const right = joinAll(rightProblem.items, rightConditions, available)
-      const matched = joining.reduce((n, c) => n * selectivity(c), left.rows * right.rows)
+    const right = needsLeft || order !== undefined ? undefined : joinAll(rightProblem.items, rightConditions, available)
+    if (right !== undefined) {
+      const matched = left.rows * right.rows * combinedSelectivity(joining)
       const rows = Math.max(left.rows, type === 'full' ? Math.max(matched, right.rows) : matched)
       ways.push(...joinWays(type, left, right, leftRels, rightRels, joining, rows))
     }
@@ -734,7 +737,11 @@ function outerJoin(scope: PlanScope, node: FromNode & { kind: 'join' }, nullable
         startup: left.startup,
         ordered: left.ordered,
         cost: scope.builder.penalty('nestloop') + left.cost + left.rows * inner.cost + rows * rowCost,
-        build: () => nestedLoop('left', built(left), () => built(inner), [], scope.builder),
+        build: () => {
+          const keys = hashKeys(joining, leftRels, rightRels)
+          const whole = isOneTable(rightProblem.items) ? right : undefined
+          return lookupJoin('left', built(left), { left, inner, whole, keys, builder: scope.builder })
+        },
       })
     }
     const best = cheapest(ways)

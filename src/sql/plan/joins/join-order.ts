@@ -5,22 +5,13 @@
  */
 
 import { spend } from '../../bind/effort.ts'
-import type { Operator } from '../../execute/execution.ts'
-import { HashJoin } from '../../execute/join/hash-join.ts'
-import { type JoinType, type KeyPart, NestedLoop } from '../../execute/join/join.ts'
-import { MergeJoin } from '../../execute/join/merge-join.ts'
-import { Lookahead } from '../../execute/lookahead.ts'
-import { type Computation, Materialize, Project } from '../../execute/operators/basic.ts'
-import { Sort } from '../../execute/operators/sort.ts'
-import { drain } from '../../execute/prefetch.ts'
-import type { Type } from '../../types/type.ts'
-import { unbatchedCost } from '../cluster-planning.ts'
-import { selectivity } from '../cost/estimate.ts'
-import { compile, computeBelow, typeOf } from '../expressions/compile.ts'
-import { conjunctionText, exprText } from '../expressions/expr-text.ts'
-import { built, cheapest, compileAll, type Order, type Path, rowCost, withReadsAbove } from '../paths/access-path.ts'
+import { combinedSelectivity } from '../cost/multicolumn-estimate.ts'
+import { signatureOf } from '../cost/observed-rows.ts'
+import { built, cheapest, type Order, type Path, rowCost } from '../paths/access-path.ts'
 import type { PlanBuilder } from '../scope.ts'
-import { type Condition, type EquiKey, equiKey, type Rel, relsOf, subset } from './rel.ts'
+import { onePerClass } from './equivalence.ts'
+import { builderOf, hashKeys, joinWays, lookupJoin } from './join-methods.ts'
+import { type Condition, type Rel, relsOf, subset } from './rel.ts'
 
 const exhaustiveUpTo = 9
 
@@ -32,6 +23,12 @@ export interface Item {
   /** Relations that must be to its left. */
   readonly needs: ReadonlySet<Rel>
   readonly builder: PlanBuilder
+  /** One table, whose scans are cheap to build. */
+  readonly isTable?: boolean
+}
+
+export function isOneTable(items: readonly Item[]): boolean {
+  return items.length === 1 && items[0].isTable === true
 }
 
 interface Joined extends Path {
@@ -145,7 +142,12 @@ function edgesBetween(items: readonly Item[], conditions: readonly Condition[]):
 }
 
 function single(item: Item, own: readonly Condition[], outer: ReadonlySet<Rel>): Joined {
-  return { ...cheapest(item.paths(outer, own)), rels: item.rels }
+  const path = cheapest(item.paths(outer, own))
+  const rels = [...item.rels]
+  // A path that runs again for each outer row has no single row count.
+  const isRepeated = outer.size > 0 || rels.length === 0 || rels.some((rel) => rel.scope.correlated)
+  const signature = isRepeated ? undefined : rels.reduce((sum, rel) => sum + signatureOf(rel.signature, own.length), 0)
+  return { ...path, rows: item.builder.observed.rows(signature, path.rows), signature, rels: item.rels }
 }
 
 /** For each item the conditions on its relations alone, and on what is known from outside. */
@@ -195,7 +197,9 @@ function exhaustive(
         const only = (right & (right - 1)) === 0 ? 31 - Math.clz32(right) : -1
         const item = only < 0 ? undefined : items[only]
         if (l === undefined || (item === undefined && best[right] === undefined)) continue
-        const between = inside.filter((e) => (e.mask & left) !== 0 && (e.mask & right) !== 0).map((e) => e.condition)
+        const between = onePerClass(
+          inside.filter((e) => (e.mask & left) !== 0 && (e.mask & right) !== 0).map((e) => e.condition),
+        )
         // A lateral item must have what it refers to on its left.
         const available = item === undefined ? noRels : new Set([...rels[left], ...outer])
         if (item !== undefined && !subset(item.needs, available)) continue
@@ -258,9 +262,10 @@ function greedy(
       for (const i of connectedOnly ? reachable.keys() : left) {
         const item = items[i]
         if (!subset(item.needs, available)) continue
-        const between = reachable.get(i) ?? []
-        if (lookups[i]?.by !== between.length)
-          lookups[i] = { by: between.length, path: cheapest(item.paths(available, [...own[i], ...between])) }
+        const connecting = reachable.get(i) ?? []
+        const between = onePerClass(connecting)
+        if (lookups[i]?.by !== connecting.length)
+          lookups[i] = { by: connecting.length, path: cheapest(item.paths(available, [...own[i], ...between])) }
         const joined = joinPair(current, alone[i], { item, path: lookups[i].path }, rels, item.rels, between)
         if (joined === undefined) continue
         if (next === undefined || joined.cost + joined.rows * rowCost < next.joined.cost + next.joined.rows * rowCost)
@@ -315,211 +320,23 @@ function joinPair(
   between: readonly Condition[],
 ): Path | undefined {
   spend(10 + between.length)
-  const ways: Path[] = []
-  if (rightAlone !== undefined) {
-    const rows = Math.max(
-      1e-6,
-      between.reduce((n, c) => n * selectivity(c), left.rows * rightAlone.rows),
-    )
-    ways.push(...joinWays('inner', left, rightAlone, leftRels, rightRels, between, rows))
-  }
+  if (rightAlone === undefined && lookup === undefined) return undefined
+  const builder = lookup?.item.builder ?? builderOf(leftRels)
+  const signature = left.signature && rightAlone?.signature && left.signature + rightAlone.signature
+  const perLeftRow = rightAlone === undefined ? lookup!.path.rows : rightAlone.rows * combinedSelectivity(between)
+  const rows = builder.observed.rows(signature, Math.max(1e-6, left.rows * perLeftRow))
+  const ways = rightAlone === undefined ? [] : joinWays('inner', left, rightAlone, leftRels, rightRels, between, rows)
   if (lookup !== undefined) {
     const inner = lookup.path
-    const { builder } = lookup.item
-    const rows = Math.max(1e-6, left.rows * inner.rows)
+    const whole = lookup.item.isTable ? rightAlone : undefined
+    const keys = whole && hashKeys(between, leftRels, rightRels)
     ways.push({
       rows,
       startup: left.startup,
       ordered: left.ordered,
       cost: builder.penalty('nestloop') + left.cost + left.rows * inner.cost + rows * rowCost,
-      build: () => nestedLoop('inner', built(left), () => built(inner), [], builder),
+      build: () => lookupJoin('inner', built(left), { left, inner, whole, keys, builder }),
     })
   }
-  if (ways.length === 0) return undefined
-  return cheapest(ways)
-}
-
-/** A join of two finished sides by hash or by comparing all pairs. */
-export function joinWays(
-  type: JoinType,
-  left: Path,
-  right: Path,
-  leftRels: ReadonlySet<Rel>,
-  rightRels: ReadonlySet<Rel>,
-  conditions: readonly Condition[],
-  rows: number,
-): Path[] {
-  const out: Path[] = []
-  const builder = builderOf(leftRels)
-  const keys = conditions.map((c) => equiKey(c, leftRels, rightRels)).filter((k): k is EquiKey => k !== undefined)
-  const rest = conditions.filter((c) => !keys.some((k) => k.condition === c))
-  if (keys.length > 0) {
-    out.push({
-      rows,
-      startup: left.startup + right.cost,
-      ordered: false,
-      cost:
-        builder.penalty('hashjoin') +
-        (type === 'inner' ? 0 : unbatchedCost(rest, rows)) +
-        left.cost +
-        right.cost +
-        right.rows * rowCost * 1.8 +
-        left.rows * rowCost +
-        rows * rowCost,
-      build: () => {
-        const join = (own: readonly Condition[]) => hashJoin(type, built(left), built(right), keys, own, builder)
-        return type === 'inner' ? withReadsAbove(rest, join) : join(rest)
-      },
-    })
-  }
-  if (keys.length > 0 && (type === 'inner' || type === 'left') && builder.disabled('hashjoin')) {
-    const merged = mergeWay(type, left, right, keys, rest, rows)
-    if (merged !== undefined) out.push(merged)
-  }
-  if (type === 'inner' || type === 'left' || type === 'semi' || type === 'anti') {
-    out.push({
-      rows,
-      startup: left.startup + right.cost,
-      ordered: left.ordered,
-      cost:
-        builder.penalty('nestloop') +
-        left.cost +
-        right.cost +
-        unbatchedCost(conditions, rows) +
-        left.rows * right.rows * rowCost * (0.3 + 0.25 * conditions.length) +
-        rows * rowCost,
-      build: () => nestedLoop(type, built(left), () => kept(built(right), builder), conditions, undefined),
-    })
-  } else if (keys.length === 0) {
-    out.push({
-      rows,
-      startup: left.startup + right.cost,
-      ordered: false,
-      cost: left.cost + right.cost + left.rows * right.rows * rowCost,
-      build: () => hashJoin(type, built(left), built(right), [], rest, builder),
-    })
-  }
-  return out
-}
-
-function builderOf(rels: ReadonlySet<Rel>): PlanBuilder {
-  for (const rel of rels) return rel.scope.builder
-  throw new Error('a side of a join has no relation')
-}
-
-/** The rows of a side that does not depend on the other one, to be read again and again. */
-export function kept(input: Operator, builder: PlanBuilder): Operator {
-  return new Materialize(input, (r) => builder.typeOfRegister(r))
-}
-
-/** @param builder set when the right side reads registers of the left one: which ones is found while it is built. */
-export function nestedLoop(
-  type: 'inner' | 'left' | 'semi' | 'anti',
-  left: Operator,
-  right: () => Operator,
-  conditions: readonly Condition[],
-  builder: PlanBuilder | undefined,
-): Operator {
-  const uses = new Set<number>()
-  const inner = builder === undefined ? right() : builder.recording(uses, right)
-  const condition = conditions.length === 0 ? undefined : compileAll(conditions)
-  const outer = builder?.clustered ? new Lookahead(left, { kind: 'read', work: [(x) => drain(x, inner)] }) : left
-  return new NestedLoop(type, outer, inner, condition, uses)
-}
-
-function mergeWay(
-  type: 'inner' | 'left',
-  left: Path,
-  right: Path,
-  keys: readonly EquiKey[],
-  rest: readonly Condition[],
-  rows: number,
-): Path | undefined {
-  // Merging needs one order for both sides.
-  if (keys.some((k) => k.left.type !== k.right.type)) return undefined
-  const { builder } = keys[0].condition.scope
-  const sort = (p: Path) => builder.penalty('sort') + p.cost + p.rows * Math.log2(Math.max(2, p.rows)) * rowCost
-  return {
-    rows,
-    startup: left.cost + right.cost,
-    ordered: false,
-    cost: builder.penalty('mergejoin') + sort(left) + sort(right) + (left.rows + right.rows + rows) * rowCost,
-    build: () => {
-      const parts = keys.map((k) => {
-        const { scope } = k.condition
-        return {
-          scope,
-          left: compile(scope, k.left),
-          right: compile(scope, k.right),
-          type: typeOf(scope, k.left.type),
-          text: exprText(scope, k.left),
-        }
-      })
-      const sorted = (input: Operator, side: 'left' | 'right'): { operator: Operator; registers: number[] } => {
-        const registers = parts.map((p) => p[side].register ?? builder.allocate())
-        const computed = parts.flatMap((p, i) =>
-          p[side].register === undefined
-            ? [{ eval: p[side].eval, register: registers[i], uses: p[side].uses, suspends: p[side].suspends }]
-            : [],
-        )
-        for (let i = 0; i < parts.length; i++) builder.noteType(registers[i], parts[i].type)
-        const below = computed.length === 0 ? input : new Project(input, computed)
-        const sortKeys = parts.map((p, i) => ({
-          register: registers[i],
-          type: p.type,
-          descending: false,
-          nullsFirst: false,
-          text: p.text,
-        }))
-        return { operator: new Sort(below, sortKeys, (r) => builder.typeOfRegister(r)), registers }
-      }
-      const l = sorted(built(left), 'left')
-      const r = sorted(built(right), 'right')
-      const keyPart = (register: number, type: Type): KeyPart => ({
-        eval: (x) => x.r[register],
-        register,
-        type,
-        uses: new Set([register]),
-      })
-      const joinKeys = parts.map((p, i) => ({
-        left: keyPart(l.registers[i], p.type),
-        right: keyPart(r.registers[i], p.type),
-      }))
-      const text = conjunctionText(keys.map((k) => exprText(k.condition.scope, k.condition.expr)))
-      return new MergeJoin(
-        type,
-        l.operator,
-        r.operator,
-        joinKeys,
-        rest.length === 0 ? undefined : compileAll(rest),
-        text,
-        (r) => builder.typeOfRegister(r),
-      )
-    },
-  }
-}
-
-export function hashJoin(
-  type: JoinType,
-  left: Operator,
-  right: Operator,
-  keys: readonly EquiKey[],
-  rest: readonly Condition[],
-  builder: PlanBuilder,
-): HashJoin {
-  const leftBelow: Computation[] = []
-  const rightBelow: Computation[] = []
-  const joinKeys = keys.map((k) => {
-    const { scope } = k.condition
-    return {
-      left: { ...computeBelow(scope, k.left, leftBelow), type: typeOf(scope, k.left.type) },
-      right: { ...computeBelow(scope, k.right, rightBelow), type: typeOf(scope, k.right.type) },
-    }
-  })
-  const text = conjunctionText(keys.map((k) => exprText(k.condition.scope, k.condition.expr)))
-  const condition = rest.length === 0 ? undefined : compileAll(rest)
-  const below = (input: Operator, computed: Computation[]) =>
-    computed.length === 0 ? input : new Project(input, computed)
-  const inputs = [below(left, leftBelow), below(right, rightBelow)] as const
-  return new HashJoin(type, ...inputs, joinKeys, condition, text, (r) => builder.typeOfRegister(r))
+  return { ...cheapest(ways), signature }
 }

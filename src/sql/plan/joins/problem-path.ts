@@ -6,14 +6,19 @@
  * Not here: the order of the joins (join-order.ts).
  */
 
+import { queryUsesLevel } from '../../bind/scope.ts'
 import type { Operator } from '../../execute/execution.ts'
 import { NoRows, OneRow, OneTimeFilter } from '../../execute/operators/basic.ts'
 import { familiesOf } from '../../functions/registry.ts'
 import { filtered } from '../cost/plan-estimates.ts'
 import { compile } from '../expressions/compile.ts'
+import { acts } from '../expressions/volatility.ts'
 import { built, compileAll, type Order, type Path } from '../paths/access-path.ts'
+import { refersOut } from '../scope.ts'
+import { withImpliedEqualities } from './equivalence.ts'
 import type { Problem } from './from-problem.ts'
 import { joinAll, joinInOrder } from './join-order.ts'
+import { withDerivedFilters } from './or-conditions.ts'
 import { type Condition, containsSublink, type Rel, relsOf } from './rel.ts'
 import { joinedBy } from './semi-join.ts'
 
@@ -42,6 +47,9 @@ export function problemPath(
   return best
 }
 
+/** Paths are cached by the identity of their conditions, so those of one problem are derived once. */
+const derived = new WeakMap<readonly Condition[], readonly Condition[]>()
+
 function joinedPath(
   problem: Problem,
   asked: readonly Condition[],
@@ -51,8 +59,13 @@ function joinedPath(
   const isConstant = (c: Condition) => c.rels.size === 0 && !c.volatile
   const once = problem.conditions.filter(isConstant)
   // Sub-plans are costly and volatile conditions run once a row: both after the joins.
-  const late = problem.conditions.filter((c) => !isConstant(c) && (c.volatile || (c.hasSublink && !isLookup(c))))
-  const early = problem.conditions.filter((c) => !isConstant(c) && !late.includes(c))
+  const late = problem.conditions.filter((c) => !isConstant(c) && (c.volatile || (c.hasSublink && !isCheap(c))))
+  let early = derived.get(problem.conditions)
+  if (early === undefined) {
+    const written = problem.conditions.filter((c) => !isConstant(c) && !late.includes(c))
+    early = withImpliedEqualities(written.flatMap(withDerivedFilters))
+    derived.set(problem.conditions, early)
+  }
   problem.testsLater ||= late.length + (problem.semi?.length ?? 0) > 0
   const { items } = problem
   const conditions = [...early, ...asked]
@@ -76,6 +89,15 @@ function joinedPath(
     return once.length === 0 ? operator : constantFilter(operator, once)
   }
   return { rows, cost, startup, ordered, build }
+}
+
+/** Whether the condition's subquery runs once, so that it can be tested before the joins. */
+function isCheap(c: Condition): boolean {
+  const { scope, expr, rels } = c
+  const link = expr.kind === 'not' ? expr.arg : expr
+  if (link.kind !== 'sublink') return isLookup(c)
+  if (rels.size !== 1 || link.link !== 'any' || link.test !== '=' || link.left!.some(containsSublink)) return false
+  return !acts(scope, link) && !refersOut(scope, (level) => queryUsesLevel(link.query, level))
 }
 
 /** A column compared with a sub-query's one value, or list: it is computed once, and an index may serve. */

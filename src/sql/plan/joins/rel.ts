@@ -16,6 +16,8 @@ export class Rel {
   readonly id: number
   /** Relations of the same problem that must be to its left (LATERAL). */
   readonly needs = new Set<Rel>()
+  /** The same in each plan of the statement (cost/observed-rows.ts). */
+  signature = 0
 
   constructor(scope: PlanScope, entry: number, id: number) {
     this.scope = scope
@@ -30,6 +32,10 @@ export interface Condition {
   readonly rels: ReadonlySet<Rel>
   readonly hasSublink: boolean
   readonly volatile: boolean
+  /** Replaces the estimate, for a condition that others partly imply. */
+  readonly selectivity?: number
+  /** Shared by the equalities of one class (equivalence.ts). */
+  readonly equivalence?: object
 }
 
 const relOf = new WeakMap<PlanScope, Map<number, Rel>>()

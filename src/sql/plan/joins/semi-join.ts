@@ -13,8 +13,9 @@ import { acts } from '../expressions/volatility.ts'
 import { built, compileAll, type Path, rowCost } from '../paths/access-path.ts'
 import { PlanScope, refersOut } from '../scope.ts'
 import { addFrom, emptyProblem } from './from-problem.ts'
-import { hashJoin, joinAll, kept, nestedLoop } from './join-order.ts'
-import { type Condition, condition, containsSublink, type EquiKey, equiKey, type Rel, relsOf, subset } from './rel.ts'
+import { buildCost, hashJoin, hashKeys, lookupJoin, pairLoop } from './join-methods.ts'
+import { isOneTable, joinAll } from './join-order.ts'
+import { type Condition, condition, containsSublink, type EquiKey, type Rel, relsOf, subset } from './rel.ts'
 
 export interface SemiJoin {
   /** How to join so many rows. @param ordered they have an order that is worth keeping */
@@ -122,8 +123,7 @@ function prepare(scope: PlanScope, link: SubLink, query: Query, type: 'semi' | '
   const outerRels = new Set<Rel>()
   const read = [...joining.map((c) => c.rels), ...problem.items.map((i) => i.needs)]
   for (const rels of read) for (const r of rels) if (!innerRels.has(r)) outerRels.add(r)
-  const keys = joining.map((c) => equiKey(c, outerRels, innerRels)).filter((k): k is EquiKey => k !== undefined)
-  const rest = joining.filter((c) => !keys.some((k) => k.condition === c))
+  const { keys, rest } = hashKeys(joining, outerRels, innerRels)
   const parameterized = narrowed(inner, within, joinAll(problem.items, [...own, ...joining], outerRels))
   const alone = problem.items.every((i) => [...i.needs].every((r) => innerRels.has(r)))
     ? narrowed(inner, within, joinAll(problem.items, own, new Set()))
@@ -136,7 +136,7 @@ function prepare(scope: PlanScope, link: SubLink, query: Query, type: 'semi' | '
         ? Number.POSITIVE_INFINITY
         : builder.penalty('hashjoin') +
           alone.cost +
-          alone.rows * rowCost * 1.8 +
+          alone.rows * buildCost +
           leftRows * rowCost +
           unbatchedCost(rest, leftRows)
     const loopCost = builder.penalty('nestloop') + leftRows * (parameterized.cost + rowCost)
@@ -152,10 +152,12 @@ function prepare(scope: PlanScope, link: SubLink, query: Query, type: 'semi' | '
       return { rows, ordered: inMemory, startup: alone.cost, cost: hashCost, build }
     }
     if (alone !== undefined && joining.length === 0) {
-      const build = (left: Operator) => nestedLoop(type, left, () => kept(built(alone), builder), [], undefined)
+      const build = (left: Operator) => pairLoop(type, left, built(alone), [], builder)
       return { rows, ordered, startup: alone.startup, cost: alone.cost + leftRows * rowCost, build }
     }
-    const build = (left: Operator) => nestedLoop(type, left, () => built(parameterized), [], builder)
+    const whole = isOneTable(problem.items) && nested.length === 0 ? alone : undefined
+    const lookup = { builder, left: { rows: leftRows, ordered }, inner: parameterized, whole, keys: { keys, rest } }
+    const build = (left: Operator) => lookupJoin(type, left, lookup)
     return { rows, ordered, startup: parameterized.startup, cost: loopCost, build }
   }
   return { plan, wholeCost: () => alone?.cost ?? Number.POSITIVE_INFINITY }

@@ -44,6 +44,8 @@ export interface Path {
   readonly startup: number
   /** Delivers rows in the wanted order. */
   readonly ordered: boolean
+  /** Set if a count of its rows can correct the statement's next plan (cost/observed-rows.ts). */
+  readonly signature?: number
   build(): Operator
 }
 

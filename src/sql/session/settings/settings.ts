@@ -118,6 +118,14 @@ function load(): void {
   )
   own('lattice.as_of', 'string', '', 'Sets the past time that transactions read at. Empty reads the present.')
   own(
+    'lattice.adaptive_join_rows',
+    'integer',
+    '-1',
+    'Sets the outer rows after which a nested loop switches to a hash join. -1 chooses by cost.',
+    '-1',
+    '2147483647',
+  )
+  own(
     'lattice.batch_rows',
     'integer',
     '20000',
@@ -325,6 +333,7 @@ export class Settings {
   get planning(): PlanSettings {
     this.#planning ??= {
       batchRows: this.number('lattice.batch_rows'),
+      adaptiveJoinRows: this.number('lattice.adaptive_join_rows'),
       workMemory: this.number('work_mem') * 1024,
       disabled: new Set(planWays.filter((way) => !this.on(`enable_${way}`))),
       replica: this.get('session_replication_role') === 'replica',

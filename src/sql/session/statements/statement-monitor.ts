@@ -2,6 +2,7 @@
 import { DbError, END, type Step, TextCache } from '../../../base/index.ts'
 import type { DiagnosticCounters } from '../../diagnostics-port.ts'
 import { hashCode } from '../../functions/hash.ts'
+import { EstimateErrors } from '../../monitoring/estimate-errors.ts'
 import { Histogram } from '../../monitoring/histogram.ts'
 import { fingerprint } from '../../monitoring/statement-masking.ts'
 import type { Plan } from '../../plan/plan.ts'
@@ -33,6 +34,7 @@ export class StatementMonitor implements DiagnosticCounters {
   readonly statementLatency = new Histogram()
   readonly commitLatency = new Histogram()
   readonly statistics = new StatementStatistics(0)
+  readonly estimates = new EstimateErrors()
   failures = 0
   slowStatements = 0
   slowQueries: SlowQuerySink | undefined

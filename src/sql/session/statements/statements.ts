@@ -89,6 +89,7 @@ const planSettings = new Set([
   'bytea_output',
   'lattice.plan_cache',
   'lattice.batch_rows',
+  'lattice.adaptive_join_rows',
   'work_mem',
   'session_replication_role',
   ...planWays.map((way) => `enable_${way}`),
@@ -402,7 +403,7 @@ export class StatementCache {
     const session = this.#session
     let known = statement.plan
     if (known?.builder.reuse === 'same-catalog' && known.catalog !== session.catalog) known = undefined
-    if (known?.role !== session.role) known = undefined
+    if (known?.role !== session.role || known.builder.observed.outdated) known = undefined
     if (known !== undefined && !known.busy && !own) return known
     const parameters = new ParameterTypes(statement.parameterTypes.map((t) => t.oid))
     parameters.values = values

@@ -1,0 +1,86 @@
+/**
+ * Cardinality feedback (Stillger et al., "LEO", 2001). Joins count the rows of their inputs. A count far from its estimate
+ * invalidates the cached plan, and replaces the estimate when the statement is planned again.
+ *
+ * After the first correction a count can only rise, so parameters that alternate between few and many rows settle on the
+ * plan for many.
+ */
+
+import type { RowObserver } from '../../execute/join/join.ts'
+import { isDry } from '../../execute/speculation.ts'
+import type { Entry, Query } from '../../query.ts'
+
+const errorFactor = 10
+/** Below this, a wrong estimate costs less than planning again. */
+const minRows = 1000
+/** Bounds the planning work that feedback causes for one statement. */
+const maxCorrections = 8
+
+/** What the executions of one statement have seen. A signature identifies a set of relations with their conditions. */
+interface History {
+  readonly entries: Map<Entry, number>
+  readonly rows: Map<number, number>
+  corrections: number
+}
+
+const histories = new WeakMap<Query, History>()
+
+export class ObservedRows {
+  /** Set when an execution has corrected an estimate of this plan. */
+  outdated = false
+  readonly #statement: Query | undefined
+  #known: History | undefined
+  #uses: Map<Entry, number> | undefined
+
+  constructor(statement: Query | undefined) {
+    this.#statement = statement
+  }
+
+  get #history(): History {
+    this.#known ??= (this.#statement && histories.get(this.#statement)) ?? {
+      entries: new Map(),
+      rows: new Map(),
+      corrections: 0,
+    }
+    if (this.#statement !== undefined) histories.set(this.#statement, this.#known)
+    return this.#known
+  }
+
+  /** Returns a number for the next use of an entry, the same in each plan of the statement. */
+  identify(entry: Entry): number {
+    const { entries } = this.#history
+    this.#uses ??= new Map()
+    const use = this.#uses.get(entry) ?? 0
+    this.#uses.set(entry, use + 1)
+    // Entries that the planner derives are new each time.
+    if (!entries.has(entry) && entries.size < 1000) entries.set(entry, entries.size + 1)
+    return signatureOf(entries.get(entry) ?? 0, use)
+  }
+
+  rows(signature: number | undefined, estimate: number): number {
+    return (signature === undefined ? undefined : this.#known?.rows.get(signature)) ?? estimate
+  }
+
+  observer(signature: number | undefined, estimate: number): RowObserver | undefined {
+    if (signature === undefined) return undefined
+    let kind: string | undefined
+    return (x, input, actual) => {
+      if (isDry(x)) return
+      kind ??= input.describe().name
+      x.session.noteEstimate(kind, estimate, actual)
+      const [low, high] = estimate < actual ? [estimate, actual] : [actual, estimate]
+      if (high < minRows || high < errorFactor * Math.max(1, low)) return
+      const history = this.#history
+      if (history.corrections >= maxCorrections || actual <= (history.rows.get(signature) ?? -1)) return
+      history.rows.set(signature, Math.max(1, actual))
+      if (!this.outdated) history.corrections++
+      this.outdated = true
+    }
+  }
+}
+
+/** Mixes two numbers into a positive 31-bit one. The signature of a join is the sum of those of its inputs. */
+export function signatureOf(a: number, b: number): number {
+  const h = Math.imul(a ^ Math.imul(b + 1, 0x85eb_ca6b), 0x9e37_79b1)
+  return Math.imul(h ^ (h >>> 15), 0xc2b2_ae35) >>> 1
+}

@@ -1,0 +1,98 @@
+/**
+ * Conditions that are not independent, whatever the data:
+ *
+ *   x >= a AND x < b                 the two ends of one range
+ *   t.a = u.a AND t.b = u.b          a join on all columns of a unique key of t, which matches one row of t
+ */
+import { operatorByOid } from '../../functions/registry.ts'
+import type { Expr } from '../../query.ts'
+import { type Condition, type Rel, relsOf } from '../joins/rel.ts'
+import { type ColumnRef, columnOf, rangeGuess, selectivity } from './estimate.ts'
+
+/** PostgreSQL's guess for a range whose ends are unknown. */
+const boundedGuess = 0.005
+
+/** A column, and how a condition compares it with something outside its relation. */
+interface Comparison {
+  readonly condition: Condition
+  readonly rel: Rel | undefined
+  readonly column: ColumnRef
+  readonly kind: 'lower' | 'upper' | 'equal'
+}
+
+const kinds: Readonly<Record<string, readonly Comparison['kind'][]>> = {
+  '=': ['equal', 'equal'],
+  '<': ['upper', 'lower'],
+  '<=': ['upper', 'lower'],
+  '>': ['lower', 'upper'],
+  '>=': ['lower', 'upper'],
+}
+
+const known = new WeakMap<Condition, readonly Comparison[]>()
+
+function comparisonsOf(condition: Condition): readonly Comparison[] {
+  const { scope, expr } = condition
+  if (expr.kind !== 'func' || expr.operator === undefined || condition.selectivity !== undefined) return []
+  let found = known.get(condition)
+  if (found === undefined) {
+    const sides = expr.args.length === 2 ? kinds[operatorByOid(expr.operator)?.name ?? ''] : undefined
+    found = (sides ?? []).flatMap((kind, i) => {
+      const column = columnOf(scope, expr.args[i])
+      const [rel] = relsOf(scope, expr.args[i])
+      const other: Expr = expr.args[1 - i]
+      const isOwn = rel === undefined ? columnOf(scope, other) !== undefined : relsOf(scope, other).has(rel)
+      return column === undefined || isOwn ? [] : [{ condition, rel, column, kind }]
+    })
+    known.set(condition, found)
+  }
+  return found
+}
+
+/** The fraction of rows that pass all conditions. Unrelated conditions count as independent. */
+export function conjunctionSelectivity(conditions: readonly Condition[]): number {
+  if (conditions.length < 2) return conditions.length === 0 ? 1 : selectivity(conditions[0])
+  const left = new Set(conditions)
+  const comparisons = conditions.flatMap(comparisonsOf)
+  const open = (): Comparison[] => comparisons.filter((c) => left.has(c.condition))
+  let fraction = 1
+  for (const first of comparisons) {
+    if (!left.has(first.condition)) continue
+    const same = open().filter((c) => c.rel === first.rel && c.column.relation === first.column.relation)
+    const group = first.kind === 'equal' ? keyJoin(first, same) : range(first, same)
+    if (group === undefined) continue
+    fraction *= group.fraction
+    for (const { condition } of group.members) left.delete(condition)
+  }
+  for (const c of left) fraction *= selectivity(c)
+  return fraction
+}
+
+interface Group {
+  readonly members: readonly Comparison[]
+  readonly fraction: number
+}
+
+function range({ column }: Comparison, same: readonly Comparison[]): Group | undefined {
+  const members = same.filter((c) => c.kind !== 'equal' && c.column.column === column.column)
+  if (members.length < 2) return undefined
+  const [lower, upper] = ['lower', 'upper'].map((kind) =>
+    Math.min(...members.filter((c) => c.kind === kind).map((c) => selectivity(c.condition))),
+  )
+  if (!Number.isFinite(lower + upper)) return { members, fraction: Math.min(lower, upper) }
+  if (lower === rangeGuess || upper === rangeGuess) return { members, fraction: boundedGuess }
+  const between = lower + upper - (1 - (column.statistics?.nullFraction ?? 0))
+  return { members, fraction: Math.max(between, 1 / Math.max(1, column.rows)) }
+}
+
+function keyJoin({ condition, column }: Comparison, same: readonly Comparison[]): Group | undefined {
+  const joins = same.filter((c) => c.kind === 'equal' && comparisonsOf(c.condition).length === 2)
+  if (joins.length < 2) return undefined
+  const { catalog } = condition.scope.builder.context.names
+  for (const oid of catalog.relation(column.relation)?.indexes ?? []) {
+    const { unique, columns, predicate } = catalog.relationOf(oid).index!
+    if (!unique || predicate !== undefined || columns.length < 2) continue
+    const members = columns.flatMap((key) => joins.find((c) => c.column.column === key.column) ?? [])
+    if (members.length === columns.length) return { members, fraction: 1 / Math.max(1, column.rows) }
+  }
+  return undefined
+}

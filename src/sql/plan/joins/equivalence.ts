@@ -1,0 +1,147 @@
+/**
+ * Equivalence classes of columns. From `a = b AND b = c` follows `a = c`, which allows more join orders. From
+ * `a = b AND a = 5` follows `b = 5`, which an index can serve.
+ *
+ * Every pair of a class has a condition. A join tests one per class, because its inputs have equated their own members.
+ */
+import { mapChildren } from '../../bind/scope.ts'
+import { familiesOf, operatorByOid } from '../../functions/registry.ts'
+import type { Entry, Expr, Func } from '../../query.ts'
+import { icuCollationOf } from '../expressions/collation.ts'
+import { isFixed } from '../expressions/constant-folding.ts'
+import { bare, equal } from '../paths/key-bounds.ts'
+import { PlanScope } from '../scope.ts'
+import { type Condition, condition, getRel, type Rel, subset } from './rel.ts'
+
+/** A class of n members has n² pairs. Larger classes keep only the conditions that were written. */
+const maxMembers = 8
+
+interface Member {
+  /** Identifies the column, whichever scope names it. */
+  readonly id: string
+  readonly rel: Rel
+  readonly scope: PlanScope
+  readonly expr: Expr
+}
+
+interface Equality {
+  readonly condition: Condition
+  readonly sides: readonly [Member, Member]
+}
+
+/** Returns the conditions and the equalities that they imply. */
+export function withImpliedEqualities(conditions: readonly Condition[]): readonly Condition[] {
+  if (conditions.length < 2) return conditions
+  const equalities = conditions.flatMap((c) => equalityOf(c) ?? [])
+  const replaced = new Map<Condition, Condition>()
+  const [filters, joins]: Condition[][] = [[], []]
+  for (const written of classesOf(equalities)) {
+    const members = [...new Map(written.flatMap((e) => e.sides).map((m) => [m.id, m])).values()]
+    // Two columns of one relation keep their own conditions: an index may need both.
+    if (members.length > maxMembers || new Set(members.map((m) => m.rel)).size < members.length) continue
+    const constants = constantFilters(members, conditions)
+    filters.push(...(constants ?? []))
+    // With a constant on every member, the join removes no further rows.
+    const marks = { equivalence: members, ...(constants === undefined ? {} : { selectivity: 1 }) }
+    for (const e of written) replaced.set(e.condition, { ...e.condition, ...marks })
+    for (const [i, a] of members.entries())
+      for (const b of members.slice(i + 1)) {
+        const isWritten = written.some(({ sides }) => sides.every((m) => m.id === a.id || m.id === b.id))
+        if (!isWritten) joins.push({ ...equate(written[0].condition.expr as Func, a, b), ...marks })
+      }
+  }
+  return [...filters, ...conditions.map((c) => replaced.get(c) ?? c), ...joins]
+}
+
+/**
+ * Of the conditions between two inputs, keeps one per class. It prefers relations that other conditions join too, so that
+ * a composite key stays recognizable.
+ */
+export function onePerClass(between: readonly Condition[]): readonly Condition[] {
+  if (between.length < 2) return between
+  const weight = (c: Condition): number => between.filter((d) => subset(d.rels, c.rels)).length
+  return between.filter((c) => {
+    const rivals = c.equivalence === undefined ? [] : between.filter((d) => d.equivalence === c.equivalence)
+    return rivals.length < 2 || c === rivals.reduce((best, d) => (weight(d) > weight(best) ? d : best))
+  })
+}
+
+function isEquality({ expr, scope, volatile, hasSublink }: Condition): boolean {
+  if (volatile || hasSublink || expr.kind !== 'func' || expr.operator === undefined) return false
+  const inBtree = familiesOf(expr.operator).some((f) => f.method === 403 && f.strategy === equal)
+  return inBtree && operatorByOid(expr.operator)!.canHash && icuCollationOf(scope, expr.args) === undefined
+}
+
+function equalityOf(c: Condition): Equality | undefined {
+  if (c.rels.size !== 2 || !isEquality(c)) return undefined
+  const [a, b] = (c.expr as Func).args.map((e) => memberOf(c.scope, e))
+  return a !== undefined && b !== undefined && a.expr.type === b.expr.type ? { condition: c, sides: [a, b] } : undefined
+}
+
+function memberOf(scope: PlanScope, expr: Expr): Member | undefined {
+  let [at, column] = [scope, bare(expr)]
+  while (column.kind === 'var' && column.column > 0) {
+    const owner: PlanScope = at.outer(column.up)
+    const source = owner.sources[column.entry]
+    if (source?.kind === 'inlined') {
+      ;[at, column] = [source.scope, bare(source.exprs[column.column - 1])]
+      continue
+    }
+    const rel = getRel(owner, column.entry)
+    if (rel === undefined || rel.scope.problem !== scope.problem) return undefined
+    return { id: `${rel.id}.${column.column} as ${expr.type}`, rel, scope, expr }
+  }
+  return undefined
+}
+
+/** Groups equalities that share a column. */
+function classesOf(equalities: readonly Equality[]): Set<Equality[]> {
+  const byMember = new Map<string, Equality[]>()
+  for (const equality of equalities) {
+    const [a, b] = equality.sides.map((m) => byMember.get(m.id) ?? [])
+    const [larger, smaller] = a.length < b.length ? [b, a] : [a, b]
+    const added = a === b ? [equality] : [...smaller, equality]
+    for (const e of added) for (const m of e.sides) byMember.set(m.id, larger)
+    larger.push(...added)
+  }
+  return new Set(byMember.values())
+}
+
+/** If a member equals a constant or a parameter, returns the same condition for the members that lack one. */
+function constantFilters(members: readonly Member[], conditions: readonly Condition[]): Condition[] | undefined {
+  const fixed = conditions.flatMap((c) => {
+    if (c.rels.size !== 1 || !isEquality(c)) return []
+    const { args } = c.expr as Func
+    const side = args[1 - args.findIndex((e) => isFixed(c.scope, e))]
+    const id = side && memberOf(c.scope, side)?.id
+    return members.some((m) => m.id === id) ? [{ id, side, expr: c.expr }] : []
+  })
+  if (fixed.length === 0) return undefined
+  const [{ side, expr }] = fixed
+  return members
+    .filter((m) => !fixed.some(({ id }) => id === m.id))
+    .map((m) =>
+      condition(
+        m.scope,
+        mapChildren(expr, (e) => (e === side ? m.expr : e)),
+      ),
+    )
+}
+
+function equate(template: Func, a: Member, b: Member): Condition {
+  if (a.scope === b.scope) return condition(a.scope, { ...template, args: [a.expr, b.expr] })
+  // The members come from different flattened subqueries. A scope of two such subqueries can name both.
+  const members = [a, b]
+  const entries = members.map(({ scope, expr }): Entry => {
+    const target = { expr, name: 'member', junk: false }
+    const query = { ...scope.query, targets: [target] }
+    const columns = [{ name: target.name, type: expr.type, typmod: expr.typmod }]
+    return { kind: 'subquery', query, lateral: false, alias: 'member', explicitAlias: false, columns }
+  })
+  const scope = new PlanScope(a.scope.builder, { ...a.scope.query, entries }, a.scope, a.scope.problem)
+  const args = members.map((m, entry): Expr => {
+    scope.sources[entry] = { kind: 'inlined', scope: m.scope, exprs: [m.expr] }
+    return { kind: 'var', up: 0, entry, column: 1, type: m.expr.type, typmod: m.expr.typmod }
+  })
+  return condition(scope, { ...template, args })
+}

@@ -18,3 +18,11 @@ test('EXPLAIN EXECUTE', async () => {
   await assert.rejects(db.query('explain execute other (1)'), { sqlstate: '26000' })
   await assert.rejects(db.query('explain execute one'), { sqlstate: '42601' })
 })
+
+test('EXPLAIN takes bind parameters', async () => {
+  await using db = await open(':memory:')
+  await db.script('create table t (id int primary key); insert into t select generate_series(1, 500)')
+  const first = async (id: number) => (await db.sql`explain analyze select from t where id = ${id}`)[0]['QUERY PLAN']
+  assert.match(await first(5), /^Index Scan .*actual .*rows=1 /)
+  assert.match(await first(501), /actual .*rows=0 /)
+})

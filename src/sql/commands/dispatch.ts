@@ -12,6 +12,7 @@ import { withClaims } from '../ddl/object-locks.ts'
 import { refuseLaterGrammar } from '../ddl/unsupported-syntax.ts'
 import type { Node } from '../parse/parser.ts'
 import { describe } from '../parse/statement-names.ts'
+import type { Variables } from '../session/modules.ts'
 import { UtilityPortal } from '../session/portals/utility-portal.ts'
 import type { Session } from '../session/session.ts'
 import type { Field, Portal } from '../session-api.ts'
@@ -37,7 +38,14 @@ const commands: CommandTable = {
 /** Allowed in a read-only transaction, but not on a standby. */
 const primaryOnly: ReadonlySet<string> = new Set(['VacuumStmt', 'ReindexStmt', 'NotifyStmt', 'ListenStmt'])
 
-export function utilityPortal(session: Session, node: Node, text: string, last: boolean, whole: string): Portal {
+export function utilityPortal(
+  session: Session,
+  node: Node,
+  text: string,
+  last: boolean,
+  whole: string,
+  bound?: Variables,
+): Portal {
   const kind = Object.keys(node)[0]
   const inner = (node as any)[kind]
   if (kind === 'ExecuteStmt') return executePortal(session, inner, text, last)
@@ -54,7 +62,7 @@ export function utilityPortal(session: Session, node: Node, text: string, last: 
     const alone = !session.inBlock && session.tx?.statement === 1
     const special = alone ? session.database.autocommitCommands.get(kind)?.(session, inner) : undefined
     if (special !== undefined) return special
-    const run = () => entry.run(session, inner, whole)
+    const run = () => entry.run(session, inner, whole, bound)
     return entry.writes ? withClaims(session, run) : run()
   })
 }

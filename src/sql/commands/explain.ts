@@ -2,6 +2,7 @@
 import { DbError } from '../../base/index.ts'
 import { ParameterTypes, planWays } from '../bind/context.ts'
 import { makePlan } from '../plan/plan.ts'
+import type { Variables } from '../session/modules.ts'
 import { lockedPlan } from '../session/portals/plan-locks.ts'
 import { runPlan } from '../session/portals/run-plan.ts'
 import type { Command } from '../session/portals/utility-portal.ts'
@@ -82,10 +83,10 @@ export function explainFields(_session: Session, node: any): readonly Field[] {
   return [optionsOf(node).format === 'json' ? { ...field, type: builtinType(jsonOid) } : field]
 }
 
-export function* explainCommand(session: Session, node: any, text: string): Command {
+export function* explainCommand(session: Session, node: any, text: string, given?: Variables): Command {
   const options = optionsOf(node)
   const execute = node.query.ExecuteStmt
-  const { variables } = session.procedures
+  const variables = given ?? session.procedures.variables
   const { statement, values } =
     execute === undefined
       ? { statement: undefined, values: variables?.values ?? [] }
@@ -105,7 +106,7 @@ export function* explainCommand(session: Session, node: any, text: string): Comm
     const context = session.bindContext(statement?.text ?? text, parameters)
     const bound = bindQueryNode(context, query)
     const general = makePlan(context, bound, session.tables, session.tableRows, true)
-    if (statement === undefined || !general.builder.wantsValues) return general
+    if ((statement ?? given) === undefined || !general.builder.wantsValues) return general
     parameters.values = values
     return makePlan(context, bound, session.tables, session.tableRows, true)
   }

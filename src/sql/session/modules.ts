@@ -55,7 +55,7 @@ export interface RoutineRuntime extends RoutineCalls {
 export interface SqlModules {
   readonly services: readonly ServiceFactory[]
   routines(session: Session): RoutineRuntime
-  utilityPortal(session: Session, node: Node, text: string, last: boolean, whole: string): Portal
+  utilityPortal(session: Session, node: Node, text: string, last: boolean, whole: string, bound?: Variables): Portal
   /** Returns the portal of a replication command, or undefined for SQL. */
   replicationPortal(session: Session, text: string): Portal | undefined
   utilityFields(session: Session, node: Node): readonly Field[] | undefined
@@ -71,7 +71,7 @@ export interface ProcedureResult {
   readonly names: readonly string[]
 }
 
-/** What the SQL in a routine may name besides columns. */
+/** The variables of a routine, or the parameters that a client has bound to a command. */
 export interface Variables {
   readonly parameters: ParameterTypes
   readonly values: readonly Value[]

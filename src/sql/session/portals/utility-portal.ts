@@ -9,6 +9,7 @@ import type { Field, Portal, RowSink } from '../../session-api.ts'
 import { textOid } from '../../types/oids.ts'
 import { builtinType } from '../../types/registry.ts'
 import type { Value } from '../../types/type.ts'
+import type { Variables } from '../modules.ts'
 import type { Session } from '../session.ts'
 import { StatementTiming } from '../statements/statement-monitor.ts'
 import { QueryPortal } from './query-portal.ts'
@@ -205,7 +206,7 @@ export interface CommandEntry {
   readonly transactional: Transactional
   /** Whether it changes data or objects: refused in a read-only transaction, and may be taken back and run again. */
   readonly writes: boolean
-  run(session: Session, node: any, text: string): Command
+  run(session: Session, node: any, text: string, bound?: Variables): Command
   fields?(session: Session, node: any): readonly Field[] | undefined
 }
 

@@ -261,6 +261,10 @@ export class StatementCache {
     const session = this.#session
     const parameters = new ParameterTypes(given)
     const call = node !== undefined && 'CallStmt' in node ? new BoundCall(session, node, text, parameters) : undefined
+    // Binding the explained query gives its parameters their types.
+    const explained = node !== undefined && 'ExplainStmt' in node ? node.ExplainStmt.query! : undefined
+    if (explained !== undefined && isQuery(Object.keys(explained)[0]))
+      bindQueryNode(session.bindContext(text, parameters), explained)
     const fields =
       call?.fields ?? (node === undefined ? undefined : session.database.modules.utilityFields(session, node))
     const types = parameters.oids.map((oid) => session.types.types.type(oid === unknownOid ? textOid : oid))
@@ -284,9 +288,10 @@ export class StatementCache {
     if (session.failed && Object.keys(statement.node)[0] !== 'TransactionStmt') session.requireLive()
     if (statement.query === undefined) {
       const { node, text } = statement
-      if (!('CallStmt' in node)) return session.utilityPortal(node, text, last, text)
       const types = statement.parameterTypes.map((t) => t.oid)
-      return callPortal(session, node, text, last, types, values)
+      if ('CallStmt' in node) return callPortal(session, node, text, last, types, values)
+      const bound = types.length === 0 ? undefined : { parameters: new ParameterTypes(types), values }
+      return session.database.modules.utilityPortal(session, node, text, last, text, bound)
     }
     if (!this.#valid(statement)) this.#rebind(statement)
     return this.#portal(statement, values, last)

@@ -6,7 +6,7 @@
  * Not here: when that is done (session/portals/query-portal.ts).
  */
 import { contains } from '../bind/function-call.ts'
-import { columnsOf, mapChildren } from '../bind/scope.ts'
+import { columnsOf, forEachChild, mapChildren } from '../bind/scope.ts'
 import type { TableAccess } from '../execute/tables.ts'
 import type { Expr } from '../query.ts'
 import { plainContext } from '../types/type.ts'
@@ -24,9 +24,20 @@ export function wantsValues(rel: Rel, access: TableAccess, { expr, scope }: Cond
   const read = columnsOf(asStored(rel, scope, expr))
   const reads = (e: Expr | undefined) => e !== undefined && columnsOf(e).some((c) => read.includes(c))
   const like = expr.kind === 'func' && expr.operator === likeOperator
+  const mayMatch = (e: Expr | undefined) => reads(e) && (like || e!.kind !== 'func' || passesParameter(expr, e!.func))
   return access.searchable.some(
-    ({ info }) => reads(info.predicate) || info.columns.some((c) => reads(c.expr) || (like && read.includes(c.column))),
+    ({ info }) =>
+      reads(info.predicate) || info.columns.some((c) => mayMatch(c.expr) || (like && read.includes(c.column))),
   )
+}
+
+/** Whether a call of the function within the expression depends on a parameter. */
+function passesParameter(expr: Expr, func: number): boolean {
+  let found = expr.kind === 'func' && expr.func === func && contains(expr, 'param')
+  forEachChild(expr, (child) => {
+    found ||= passesParameter(child, func)
+  })
+  return found
 }
 
 /** The condition with the values that are known, and without the alternatives that they rule out. */

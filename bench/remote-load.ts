@@ -16,16 +16,22 @@ export async function withNode(
   peerName: string,
   body: (db: Client, compare: Compare) => Promise<void>,
 ): Promise<void> {
-  const count = options.number('operations', 50_000)
-  const rate = async (operation: Operation): Promise<number> => {
-    const began = performance.now()
-    let next = 0
+  const count = options.number('operations', 150_000)
+  const drive = async (operation: Operation, from: number, to: number): Promise<void> => {
+    let next = from
     await Promise.all(
       Array.from({ length: clients }, async (_, client) => {
-        while (next < count) await operation(next++, client)
+        while (next < to) await operation(next++, client)
       }),
     )
-    return (1000 * count) / (performance.now() - began)
+  }
+  /** The first third opens the connections and warms both sides up. */
+  const rate = async (operation: Operation): Promise<number> => {
+    const warmUp = Math.floor(count / 3)
+    await drive(operation, 0, warmUp)
+    const began = performance.now()
+    await drive(operation, warmUp, count)
+    return (1000 * (count - warmUp)) / (performance.now() - began)
   }
   const data = mkdtempSync(join(tmpdir(), 'lattice-models-'))
   const node = await startNode(data)

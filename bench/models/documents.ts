@@ -14,7 +14,7 @@ export async function run(options: Options, report: Report): Promise<void> {
     const insert = (people: typeof ours) => (i: number) =>
       people.insertOne({ email: `${i}@example.com`, age: i % 90, tags: ['a', 'b'], address: { city: 'Oslo' } })
     const find = (people: typeof ours) => async (i: number) =>
-      assert(await people.findOne({ email: `${i}@example.com` }))
+      assert.equal((await people.findOne({ email: `${i}@example.com` }))?.age, i % 90)
     await compare('document insert', insert(ours), insert(theirs))
     await compare('document indexed find', find(ours), find(theirs))
   })

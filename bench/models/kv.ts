@@ -9,20 +9,20 @@ export async function run(options: Options, report: Report): Promise<void> {
   await using peer = await startPeer('valkey-server')
   const Valkey = driver('iovalkey')
   const theirs = Array.from({ length: clients }, () => new Valkey(peer.port, '127.0.0.1'))
-  const value = 'v'.repeat(100)
+  const value = (i: number): string => String(i).padEnd(100, 'v')
   try {
     await withNode(options, report, 'Valkey', async (db, compare) => {
       const kv = db.kv('pairs')
       await kv.ready()
       await compare(
         'key-value put',
-        (i) => kv.put(`k${i}`, value),
-        (i, c) => theirs[c].set(`k${i}`, value),
+        (i) => kv.put(`k${i}`, value(i)),
+        (i, c) => theirs[c].set(`k${i}`, value(i)),
       )
       await compare(
         'key-value get',
-        async (i) => assert(await kv.get(`k${i}`)),
-        async (i, c) => assert(await theirs[c].get(`k${i}`)),
+        async (i) => assert.equal(await kv.get(`k${i}`), value(i)),
+        async (i, c) => assert.equal(await theirs[c].get(`k${i}`), value(i)),
       )
     })
   } finally {

@@ -81,8 +81,8 @@ export class Exchange {
         this.#row(body)
         return
       case backend.rowDescription:
-        this.fields = readFields(body)
-        this.#maker = new RowMaker(this.fields, this.#manner)
+        this.#maker = makerOf(body, this.#manner)
+        this.fields = this.#maker.fields.map((field) => ({ ...field }))
         return
       case backend.noData:
         this.fields = noFields
@@ -123,6 +123,16 @@ export class Exchange {
     }
     this.rows.push(maker.make(values))
   }
+}
+
+/** A repeated statement repeats its description. */
+let last: { readonly bytes: Buffer; readonly manner: RowManner; readonly maker: RowMaker } | undefined
+
+function makerOf(body: BodyReader, manner: RowManner): RowMaker {
+  const { buffer, at, end } = body
+  if (last?.manner !== manner || last.bytes.compare(buffer, at, end) !== 0)
+    last = { bytes: Buffer.from(buffer.subarray(at, end)), manner, maker: new RowMaker(readFields(body), manner) }
+  return last.maker
 }
 
 function readFields(body: BodyReader): FieldInfo[] {

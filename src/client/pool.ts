@@ -36,7 +36,7 @@ export class Pool {
     if (this.#closed) throw closed()
     const preferred = this.#preferred
     if (preferred?.broken === false && this.#idle.delete(preferred)) return preferred
-    for (const channel of this.#balancer === undefined ? this.#all : this.#idle) {
+    for (const channel of this.#balancer === undefined && this.#idle.size > 1 ? this.#all : this.#idle) {
       if (!this.#idle.delete(channel)) continue
       if (!channel.broken) return channel
       this.#all.delete(channel)

@@ -10,7 +10,7 @@
  * Not here: connecting (remote-socket.ts), reading results (exchange.ts).
  */
 import { DbError, TextCache } from '../base/index.ts'
-import { ByteWriter } from '../encoding/index.ts'
+import { ByteWriter, copyBytes } from '../encoding/index.ts'
 import type { Io, Socket, Timer } from '../io/index.ts'
 import * as wire from '../wire/index.ts'
 import { type Channel, type ChannelCopyIn, type ChannelCursor, isStale, type StatementResult } from './channel.ts'
@@ -231,7 +231,9 @@ export class RemoteChannel implements Channel {
   #flush(): void {
     const out = this.#out
     if (out.length === 0) return
-    const bytes = out.copy()
+    // Pooled, and already of the type that the socket would convert it to.
+    const bytes = Buffer.allocUnsafe(out.length)
+    copyBytes(out.bytes, 0, out.length, bytes, 0)
     out.reset()
     if (!this.#socket.write(bytes)) this.#blocked = true
   }

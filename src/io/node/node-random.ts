@@ -28,6 +28,9 @@ export class NodeRandom implements Random {
   }
 
   bytes(length: number): Uint8Array {
-    return randomBytes(length)
+    if (length > 16) return randomBytes(length)
+    const bytes = Buffer.alloc(length)
+    for (let i = 0; i < length; i++) bytes[i] = this.below(256)
+    return bytes
   }
 }

@@ -12,7 +12,7 @@ export function hasPlacement(table: RelationDescriptor): boolean {
 }
 
 /** The OIDs of `lattice_document_*`. */
-const callsDocumentFunction = /"func":1518\d\b/
+const callsDocumentFunction = /"func":1460\d\b/
 /** The OIDs of the graph functions. */
 const callsGraphFunction = /"func":145\d\d\b/
 

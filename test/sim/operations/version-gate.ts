@@ -11,6 +11,10 @@ const statements = [
   'create table streamed (id int primary key) with (replication = stream)',
   "create table packed (id int) with (compression = 'snappy')",
   "alter system set work_mem = '8MB'",
+  "create table expiring (id int primary key) with (ttl = '1 day')",
+  "create index on plain (lattice_document_key(id::text::jsonb, 'a'))",
+  "create table checked (doc jsonb check (lattice_document_valid(doc, '{}')))",
+  "create view reached as select * from graph_reachable('plain', 'V', '1')",
 ]
 const finalize = 'select lattice_finalize_upgrade()'
 

@@ -80,6 +80,7 @@ export function draw(random: SimRandom, wishes: Wishes): Plan {
     past: random.fork('past'),
     definitions: random.fork('definitions'),
     renames: random.fork('renames'),
+    models: random.fork('models'),
   }
   const some = workloadNames.filter((name) => (apart[name] ?? random).chance(0.6))
   const workloads = wishes.workloads ?? (some.length > 1 ? some : [...some, 'lists', 'bank'])

@@ -6,6 +6,7 @@ import { Bank } from './bank.ts'
 import { Definitions } from './definitions.ts'
 import { Large } from './large.ts'
 import { Lists } from './lists.ts'
+import { Models } from './models.ts'
 import { Notify } from './notify.ts'
 import { Orders } from './orders.ts'
 import { Past } from './past.ts'
@@ -34,6 +35,7 @@ const classes = {
   past: Past,
   definitions: Definitions,
   renames: Renames,
+  models: Models,
 } as const
 
 export type WorkloadName = keyof typeof classes

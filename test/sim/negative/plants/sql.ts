@@ -145,4 +145,18 @@ export const sqlPlants: readonly Plant[] = [
     wishes: { nodes: 3, isolation: 'read committed', faults: ['split', 'slow'], workloads: ['orders'], pauseMs: 20 },
     guards: /^(duplicate-key|index-differs)/,
   },
+  {
+    name: 'traversal-own-snapshot',
+    breaks: 'a graph search reads from a newer snapshot than the rest of its statement',
+    edits: [
+      {
+        file: 'sql/graph/adjacency.ts',
+        find: '    const run = new PlanRun(',
+        replace: '    this.#session.transaction().startStatement()\n    const run = new PlanRun(',
+      },
+    ],
+    wishes: { nodes: 3, isolation: 'read committed', faults: ['split', 'slow'], workloads: ['models'], pauseMs: 40 },
+    seconds: 10,
+    guards: /^models-differ/,
+  },
 ]

@@ -11,6 +11,11 @@ import type { IndexKeys, IndexOptions } from './collection-types.ts'
 import { checkName, checkOptions, type ModelTable, maxNameBytes, quoteLiteral } from './model-table.ts'
 import { quoteIdentifier } from './values.ts'
 
+const maxAttempts = 5
+const usesPerRead = 100
+/** An invalid index without a job for so many polls will stay invalid. */
+const maxIdlePolls = 50
+
 export function digest(text: string): string {
   return createHash('sha256').update(text).digest('hex').slice(0, 12)
 }
@@ -21,26 +26,61 @@ function fitted(name: string): string {
 }
 
 const indexesOf = `select c.relname::text as name, pg_catalog.pg_get_indexdef(c.oid, 1, false) as expression,
-  pg_catalog.obj_description(c.oid, 'pg_class') as definition
+  pg_catalog.pg_get_indexdef(c.oid) as definition, i.indisunique as unique, i.indisvalid as valid
   from pg_catalog.pg_index i join pg_catalog.pg_class c on c.oid = i.indexrelid where i.indrelid = pg_catalog.to_regclass($1)`
 
 interface StoredIndex {
   readonly name: string
+  /** Its first key. */
   readonly expression: string
-  /** The arguments of `createIndex`, kept as the index's comment. */
-  readonly definition: string | null
+  readonly definition: string
+  readonly unique: boolean
+  readonly valid: boolean
+}
+
+/** Returns the functions and string literals of an index's keys, in order. */
+function termsOf(sql: string): string[] {
+  return Array.from(sql.matchAll(/"[^"]*"|(lattice_document_\w+)\(|(E?)'((?:[^']|'')*)'/g)).flatMap(
+    ([, call, escaped, text]) => call ?? (escaped ? text.replaceAll('\\\\', '\\') : text) ?? [],
+  )
 }
 
 async function readIndexes(table: ModelTable): Promise<StoredIndex[]> {
   return (await table.query<StoredIndex>(indexesOf, [table.name])).rows
 }
 
-export async function readTextIndex(table: ModelTable): Promise<{ vector: string; language: string } | undefined> {
-  for (const { expression } of await readIndexes(table)) {
-    const language = /^to_tsvector\('([^']+)'::regconfig, .*lattice_document_text\(/s.exec(expression)?.[1]
-    if (language !== undefined) return { vector: expression, language }
+/** Knows which paths lead a B-tree index. It is a hint for choosing among equivalent statements, so it may be stale. */
+export class IndexedPaths {
+  readonly #table: ModelTable
+  #paths: readonly string[] = ['_id']
+  #usesLeft = 0
+
+  constructor(table: ModelTable) {
+    this.#table = table
   }
-  return undefined
+
+  async list(): Promise<readonly string[]> {
+    if (this.#usesLeft-- > 0) return this.#paths
+    this.#usesLeft = usesPerRead
+    const paths = (await readIndexes(this.#table)).flatMap(({ expression, valid }) => {
+      const [call, path] = termsOf(expression)
+      return valid && call === 'lattice_document_key' ? path.replaceAll("''", "'") : []
+    })
+    return (this.#paths = ['_id', ...paths])
+  }
+
+  forget(): void {
+    this.#usesLeft = 0
+  }
+}
+
+export async function readTextIndex(table: ModelTable): Promise<{ vector: string; language: string } | undefined> {
+  const vector = (await readIndexes(table)).find(isText)?.expression
+  return vector === undefined ? undefined : { vector, language: termsOf(vector)[0] }
+}
+
+function isText({ expression }: StoredIndex): boolean {
+  return /^to_tsvector\('[^']+'::regconfig, .*lattice_document_text\(/s.test(expression)
 }
 
 const elementsName = (name: string): string => fitted(`${name}_elements`)
@@ -78,25 +118,40 @@ export async function createIndex(
   const name = options.name ?? fitted([collection, ...Object.entries(keys).flat()].join('_'))
   checkName(name, 'an index name')
   const definitions = definitionsOf(name, keys, options)
-  const definition = JSON.stringify([keys, options.unique === true, options.default_language])
-  const existing = (await readIndexes(table)).find((index) => index.name === name)
-  if (existing?.definition === definition) return name
-  if (Object.values(keys).includes('text') && (await readTextIndex(table)) !== undefined)
+  const isOtherText = (index: StoredIndex): boolean => index.name !== name && isText(index)
+  if (Object.values(keys).includes('text') && (await readIndexes(table)).some(isOtherText))
     throw new DbError('duplicate_object', `${table.name} already has a text index`, { hint: 'Drop it first.' })
-  const statements = definitions.map(
-    ([index, body], i) =>
-      `create ${options.unique && i === 0 ? 'unique ' : ''}index ${quoteIdentifier(index)} on ${table.name} ${body}`,
-  )
-  statements.push(`comment on index ${quoteIdentifier(name)} is ${quoteLiteral(definition)}`)
-  try {
-    await table.script(statements.join('; '))
-  } catch (error) {
-    // Another client may have created the same index meanwhile.
-    const isTaken = error instanceof DbError && error.code === 'duplicate_table'
-    const now = isTaken ? await readIndexes(table).catch(() => []) : []
-    if (!now.some((index) => index.name === name && index.definition === definition)) throw error
-  }
+  for (const [i, [index, body]] of definitions.entries())
+    await ensureIndex(table, index, body, options.unique === true && i === 0)
   return name
+}
+
+/** Builds online, except in a transaction. If another client is building the same index, waits for it. */
+async function ensureIndex(table: ModelTable, name: string, body: string, unique: boolean): Promise<void> {
+  const kind = `${unique ? 'unique ' : ''}index${table.inTransaction ? '' : ' concurrently'}`
+  for (let idlePolls = 0, attempts = 0; ; ) {
+    const found = (await readIndexes(table)).find((index) => index.name === name)
+    if (found === undefined) {
+      try {
+        await table.query(`create ${kind} ${quoteIdentifier(name)} on ${table.name} ${body}`)
+        return
+      } catch (error) {
+        const isRace = error instanceof DbError && ['duplicate_table', 'deadlock_detected'].includes(error.code)
+        if (!isRace || table.inTransaction || ++attempts === maxAttempts) throw error
+        continue
+      }
+    }
+    if (found.unique !== unique || JSON.stringify(termsOf(found.definition)) !== JSON.stringify(termsOf(body)))
+      throw new DbError('duplicate_table', `index "${name}" exists with other keys or options`, {
+        hint: 'Drop it first, or choose another name.',
+      })
+    if (found.valid || table.inTransaction) return
+    const poll = `select pg_catalog.pg_sleep(0.1), exists (select from pg_catalog.lattice_jobs
+      where kind = 'create index' and state in ('running', 'reverting')) as building`
+    idlePolls = (await table.query(poll)).rows[0].building ? 0 : idlePolls + 1
+    if (idlePolls > maxIdlePolls)
+      throw new DbError('object_not_in_prerequisite_state', `index "${name}" is invalid`, { hint: 'Drop it first.' })
+  }
 }
 
 export async function dropIndex(table: ModelTable, name: string): Promise<void> {

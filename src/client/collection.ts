@@ -4,7 +4,7 @@ import { compileUpdate } from '../sql/documents/update.ts'
 import { parseJson } from '../sql/types/json/json-parser.ts'
 import type { Queryable } from './client.ts'
 import { findQuery, operandsOf, select } from './collection-find-query.ts'
-import { createIndex, dropIndex } from './collection-indexes.ts'
+import { createIndex, dropIndex, IndexedPaths } from './collection-indexes.ts'
 import { applySchema } from './collection-schema.ts'
 import type {
   CollectionOptions,
@@ -36,6 +36,7 @@ function documentJson(document: unknown): string {
 export class Collection<T extends object = Document> {
   readonly name: string
   readonly #table: ModelTable
+  readonly #indexed: IndexedPaths
 
   constructor(db: Queryable, name: string, options: CollectionOptions = {}) {
     checkOptions(options, ['schema'], 'collection')
@@ -44,6 +45,7 @@ export class Collection<T extends object = Document> {
     }
     this.name = name
     this.#table = new ModelTable(db, name, { body, column: 'doc', configure })
+    this.#indexed = new IndexedPaths(this.#table)
   }
 
   /** Creates the table and applies the schema. Every other method does so on first use. */
@@ -75,7 +77,7 @@ export class Collection<T extends object = Document> {
    *   const adults = await people.find({ age: { $gte: 18 } }, { sort: { age: -1 }, limit: 10 }).toArray()
    */
   find<Result = WithId<T>>(filter: Filter<T> = {}, options: FindOptions = {}): Results<Result> {
-    const plan = () => findQuery(this.#table, filter, options)
+    const plan = () => findQuery(this.#table, this.#indexed, filter, options)
     return resultsOf(this.#table, plan, (row) => row.document)
   }
 
@@ -132,16 +134,16 @@ export class Collection<T extends object = Document> {
   }
 
   /**
-   * Creates an index unless it exists, and returns its name.
+   * Builds an index unless it exists, and returns its name. Outside a transaction, writers are not blocked.
    *
    *   await people.createIndex({ email: 1 }, { unique: true })
    */
   createIndex(keys: IndexKeys, options: IndexOptions = {}): Promise<string> {
-    return createIndex(this.#table, this.name, keys, options)
+    return createIndex(this.#table, this.name, keys, options).finally(() => this.#indexed.forget())
   }
 
   dropIndex(name: string): Promise<void> {
-    return dropIndex(this.#table, name)
+    return dropIndex(this.#table, name).finally(() => this.#indexed.forget())
   }
 
   async #delete(filter: Filter<T>, narrow: (where: string) => string): Promise<{ deletedCount: number }> {

@@ -83,6 +83,10 @@ export class ModelTable {
     this.#definition = definition
   }
 
+  get inTransaction(): boolean {
+    return !('begin' in this.#db)
+  }
+
   ready(): Promise<void> {
     this.#ready ??= this.#open().catch((error) => {
       this.#ready = undefined
@@ -113,11 +117,6 @@ export class ModelTable {
     } catch (error) {
       throw this.#noted(error)
     }
-  }
-
-  async script(text: string): Promise<void> {
-    await this.ready()
-    await this.#db.script(text)
   }
 
   async *cursor<Row = AnyRow>(text: string, values: readonly unknown[]): AsyncIterableIterator<Row> {

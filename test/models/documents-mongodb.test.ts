@@ -73,7 +73,12 @@ async function compare(theirs: any, ours: any): Promise<void> {
     const [where, change, _id] = [filter(), update(), below(9)]
     const projection = pick<any>({}, { [path()]: 1 }, { [path()]: 0 })
     // Updates of b.0 can give b a second field, and MongoDB would sort by the fields' order.
-    const options = { sort: { [pick('a', 'c')]: pick(1, -1), _id: 1 }, projection }
+    const options = {
+      sort: { [pick('a', 'c', 'a.p')]: pick(1, -1), _id: 1 },
+      projection,
+      limit: pick(0, 1, 3),
+      skip: pick(0, 0, 1),
+    }
     await both([where, options, await all(theirs)], (c) => c.find(where, options).toArray())
     await both([change, await theirs.findOne({ _id })], async (c) => {
       const { matchedCount, modifiedCount, upsertedId } = await c.updateOne({ _id }, change, { upsert: true })

@@ -5,7 +5,7 @@ import { suspendFor } from '../execute/awaited.ts'
 import { registerCode } from '../functions/registry.ts'
 import { limited } from '../regexp/time-limit.ts'
 import { sessionOf } from '../session/session-lookup.ts'
-import { formatJsonb, type Jsonb, jsonNull } from '../types/json/jsonb.ts'
+import { formatJsonb, type Jsonb, JsonObject, jsonNull } from '../types/json/jsonb.ts'
 import type { TypeContext, Value } from '../types/type.ts'
 import { compileFilter } from './filter.ts'
 import { fieldOrArray, fieldsAt, type Path, parsePath, sortKey } from './paths.ts'
@@ -66,7 +66,8 @@ export function registerDocumentFunctions(): void {
   register('sort_key', parsePath, sortKey)
   register('key', parsePath, (document, path) => {
     const field = fieldOrArray(document, path) ?? jsonNull
-    return Array.isArray(field) ? arrayMarker : field
+    // An object is wrapped, so that all of them lie in one bounded range.
+    return Array.isArray(field) ? arrayMarker : field instanceof JsonObject ? [field] : field
   })
   register('elements', parsePath, (document, path) =>
     Array.isArray(fieldOrArray(document, path)) ? elementsAt(document, path) : null,

@@ -125,9 +125,18 @@ export function equalValues(a: Jsonb, b: Jsonb): boolean {
   return compareJsonb(a, b) === 0
 }
 
+/** Unlike a filter, a sort counts an array's other elements as missing the field. */
+function sortFields(value: Field, path: Path, at: number): Field[] {
+  if (at === path.length) return [value]
+  if (value instanceof JsonObject) return sortFields(value.get(path[at]), path, at + 1)
+  if (!Array.isArray(value)) return [undefined]
+  if (arrayIndex(path[at]) >= 0) return fieldsAt(value, path.slice(at))
+  return value.flatMap((item) => (item instanceof JsonObject ? sortFields(item, path, at) : [undefined]))
+}
+
 /** An array sorts by its least element, or its greatest if descending. An empty one sorts before null. */
 export function sortKey(document: Jsonb, path: Path, descending: boolean): Uint8Array {
-  const keys = fieldsAt(document, path).flatMap((field = jsonNull) => {
+  const keys = sortFields(document, path, 0).flatMap((field = jsonNull) => {
     if (!Array.isArray(field)) return [orderedBytes(field)]
     return field.length === 0 ? [Uint8Array.of(0)] : field.map(orderedBytes)
   })

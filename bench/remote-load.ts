@@ -14,7 +14,7 @@ export async function withNode(
   options: Options,
   report: Report,
   peerName: string,
-  body: (db: Client, compare: Compare) => Promise<void>,
+  body: (db: Client, compare: Compare, url: string) => Promise<void>,
 ): Promise<void> {
   const count = options.number('operations', 150_000)
   const drive = async (operation: Operation, from: number, to: number): Promise<void> => {
@@ -37,16 +37,19 @@ export async function withNode(
   const node = await startNode(data)
   try {
     await using db = await open(node.url, { maxSessions: clients })
-    await body(db, async (row, ours, peer) =>
-      report.row({
-        bench: 'models',
-        row,
-        ours: await rate(ours),
-        peer: await rate(peer),
-        peerName,
-        unit: 'op/s',
-        higherIsBetter: true,
-      }),
+    await body(
+      db,
+      async (row, ours, peer) =>
+        report.row({
+          bench: 'models',
+          row,
+          ours: await rate(ours),
+          peer: await rate(peer),
+          peerName,
+          unit: 'op/s',
+          higherIsBetter: true,
+        }),
+      node.url,
     )
   } finally {
     await node.end()

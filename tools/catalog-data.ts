@@ -16,10 +16,12 @@
  *
  * Not here: how the rows are used (src/sql/functions/registry.ts, src/sql/types/registry.ts, src/sql/catalog).
  */
+
 import { execFileSync } from 'node:child_process'
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { extensionOf, extensions } from '../src/sql/catalog/extensions.ts'
+import { postgisRows } from './postgis-rows.ts'
 
 const builtin = 'oid < 16384'
 
@@ -486,9 +488,9 @@ function extensionRows(name: string, first: number): Dump {
 
 const available = run(url, 'copy (select name from pg_available_extensions) to stdout').split('\n')
 const facts = dump(url, queries)
-for (const [name, rows] of Object.entries(own)) facts[name].rows.push(...rows)
+for (const [name, rows] of [...Object.entries(postgisRows), ...Object.entries(own)]) facts[name].rows.push(...rows)
 for (const [name, { first }] of extensions) {
-  if (first === undefined) continue
+  if (first === undefined || name === 'postgis') continue
   const added = available.includes(name) ? extensionRows(name, first) : keptRows(name)
   for (const [file, { rows }] of Object.entries(added)) if (file !== 'pg_namespace') facts[file].rows.push(...rows)
 }

@@ -15,9 +15,11 @@
  *
  * Not here: how a statement gets to the database (remote-channel.ts, embedded-channel.ts).
  */
+
 import type { BackupOptions, BackupResult } from './backup.ts'
 import type { Collection } from './collection.ts'
 import type { CollectionOptions, Document } from './collection-types.ts'
+import type { GeoCollection } from './geo-collection.ts'
 import type { Graph } from './graph.ts'
 import type { KeyValue, KeyValueOptions } from './key-value.ts'
 
@@ -137,6 +139,13 @@ export interface Queryable {
 
   /** Returns a property graph: `await db.graph('social').query('MATCH (a:Person) RETURN a.name')`. */
   graph(name: string): Graph
+
+  /**
+   * Returns a collection of GeoJSON features with a spatial index. Its table is created on first use.
+   *
+   *   await db.geo<{ name: string }>('cafes').near([2.35, 48.85], { limit: 10 }).toArray()
+   */
+  geo<P extends object = Record<string, unknown>>(name: string): GeoCollection<P>
 
   /** COPY … FROM STDIN with the bytes of `source`. Answers the number of rows. */
   copyIn(text: string, source: Iterable<Uint8Array> | AsyncIterable<Uint8Array>): Promise<number>

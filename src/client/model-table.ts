@@ -56,6 +56,8 @@ export interface TableDefinition {
   readonly body: string
   /** A column that the table must have, which tells it from an unrelated table. */
   readonly column: string
+  /** Surrounds CREATE TABLE with statements that must commit together with it. */
+  script?(create: string): string
   /** Applies the handle's options to the table, given its storage parameters. */
   configure(parameters: readonly string[]): Promise<void>
 }
@@ -96,12 +98,16 @@ export class ModelTable {
   }
 
   async #open(): Promise<void> {
-    const { body, column } = this.#definition
+    const { body, column, script } = this.#definition
     const read = async (): Promise<AnyRow | undefined> => (await this.#db.query(inspect, [this.name, column])).rows[0]
     let found = await read()
     if (found === undefined) {
-      await this.#db.query(`create table if not exists ${this.name} ${body}`)
-      found = await read()
+      let failure: unknown
+      if (script === undefined) await this.#db.query(`create table if not exists ${this.name} ${body}`)
+      else await this.#db.script(script(`create table ${this.name} ${body}`)).catch((error) => (failure = error))
+      // Another client may have created the table meanwhile.
+      found = await read().catch((error) => Promise.reject(failure ?? error))
+      if (found === undefined && failure !== undefined) throw failure
     }
     if (!found?.fits)
       throw new DbError('wrong_object_type', `relation ${this.name} exists and has no column "${column}"`, {

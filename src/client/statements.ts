@@ -4,6 +4,7 @@
  *
  * Not here: transactions' beginning and end (transaction.ts), the pool (pool.ts).
  */
+
 import { DbError } from '../base/index.ts'
 import { copyRows, namesOf } from './bulk-insert.ts'
 import type { Channel, ChannelCursor, StatementResult } from './channel.ts'
@@ -19,6 +20,7 @@ import type {
 import { Collection } from './collection.ts'
 import type { CollectionOptions, Document } from './collection-types.ts'
 import { checkConsistency, useConsistency } from './consistency.ts'
+import { GeoCollection } from './geo-collection.ts'
 import { Graph } from './graph.ts'
 import { KeyValue, type KeyValueOptions } from './key-value.ts'
 import { commandOf, rowCountOf } from './rows.ts'
@@ -187,6 +189,10 @@ export abstract class Statements implements Queryable {
 
   collection<T extends object = Document>(name: string, options?: CollectionOptions): Collection<T> {
     return new Collection(this, name, options)
+  }
+
+  geo<P extends object = Record<string, unknown>>(name: string): GeoCollection<P> {
+    return new GeoCollection(this, name)
   }
 
   kv<V = unknown>(namespace: string, options?: KeyValueOptions): KeyValue<V> {

@@ -17,7 +17,9 @@ import type { SqlDiagnostics } from './diagnostics-port.ts'
 import { registerDocumentFunctions } from './documents/document-functions.ts'
 import { registerGraphs } from './graph/index.ts'
 import { btreeMethod } from './indexes/btree/btree-method.ts'
+import { hashMethod } from './indexes/hash/hash-method.ts'
 import { invertedMethod } from './indexes/inverted/inverted-method.ts'
+import { spatialMethod } from './indexes/spatial/spatial-method.ts'
 import { vectorMethod } from './indexes/vector/vector-method.ts'
 import { registerJobs } from './jobs/index.ts'
 import { registerLocalTables } from './local/local-method.ts'
@@ -102,7 +104,8 @@ export async function openDatabase(
 }
 
 export function registerBuiltinMethods(): void {
-  for (const method of [btreeMethod, invertedMethod, vectorMethod]) registerIndexMethod(method)
+  for (const method of [btreeMethod, hashMethod, invertedMethod, spatialMethod, vectorMethod])
+    registerIndexMethod(method)
   registerTableMethod(consensusMethod)
   registerQuorumTables()
   registerLocalTables()

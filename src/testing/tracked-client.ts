@@ -26,6 +26,7 @@ import type {
 } from '../client/client.ts'
 import { Collection } from '../client/collection.ts'
 import type { CollectionOptions, Document } from '../client/collection-types.ts'
+import { GeoCollection } from '../client/geo-collection.ts'
 import { Graph } from '../client/graph.ts'
 import type { BackupOptions, BackupResult } from '../client/index.ts'
 import { KeyValue, type KeyValueOptions } from '../client/key-value.ts'
@@ -83,6 +84,10 @@ class TrackedQueryable<Q extends Queryable> implements Queryable {
 
   collection<T extends object = Document>(name: string, options?: CollectionOptions): Collection<T> {
     return new Collection(this, name, options)
+  }
+
+  geo<P extends object = Record<string, unknown>>(name: string): GeoCollection<P> {
+    return new GeoCollection(this, name)
   }
 
   kv<V = unknown>(namespace: string, options?: KeyValueOptions): KeyValue<V> {

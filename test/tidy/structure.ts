@@ -8,9 +8,17 @@ export type Import = readonly [from: string, to: string]
 const groupedByTopic = ['ddl', 'execute', 'plan', 'session', 'types'].map((name) => `src/sql/${name}`)
 
 const compositionRoot = 'src/sql/open-database.ts'
-const modes = ['consensus', 'local', 'quorum', 'stream', 'indexes/btree', 'indexes/inverted', 'indexes/vector'].map(
-  (name) => `src/sql/${name}/`,
-)
+const modes = [
+  'consensus',
+  'local',
+  'quorum',
+  'stream',
+  'indexes/btree',
+  'indexes/hash',
+  'indexes/inverted',
+  'indexes/spatial',
+  'indexes/vector',
+].map((name) => `src/sql/${name}/`)
 
 /** Data files import nothing, so they are left out. */
 export function fileImports(file: string, text: string): Import[] {

@@ -295,6 +295,8 @@ const withModifier = new Set([
   oid.timestamptzOid,
   oid.intervalOid,
   oid.vectorOid,
+  oid.geometryOid,
+  oid.geographyOid,
   1560,
   1562,
 ])

@@ -1,7 +1,7 @@
 /** Finds the objects that a stored expression or query depends on. */
 
 import type { Modify, Query } from '../query.ts'
-import { firstExtensionOid } from '../types/oids.ts'
+import { isCoreOid } from '../types/oids.ts'
 import { forEachUngrouped } from './grouping.ts'
 
 export interface Uses {
@@ -59,9 +59,9 @@ export function usesOf(tree: unknown, self: number | undefined): Uses {
       for (const c of written?.columns ?? []) relation(value.modify!.relation, c)
     if (value.kind === 'nextval') relation(value.sequence, 0)
     if (value.kind === 'const' && value.type === 2205 && /^\d+$/.test(value.text ?? '')) relation(Number(value.text), 0)
-    if (value.operator >= firstExtensionOid) uses.operators.add(value.operator)
-    else if (value.func >= firstExtensionOid) uses.functions.add(value.func)
-    if (value.type >= firstExtensionOid) uses.types.add(value.type)
+    if (!isCoreOid(value.operator ?? 0)) uses.operators.add(value.operator)
+    else if (!isCoreOid(value.func ?? 0)) uses.functions.add(value.func)
+    if (!isCoreOid(value.type ?? 0)) uses.types.add(value.type)
     for (const part of Object.values(value)) visit(part, inner)
   }
   visit(tree, [])

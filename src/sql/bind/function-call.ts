@@ -3,8 +3,10 @@
  *
  * An aggregate belongs to the innermost level of the variables in it; where it may stand is checked here.
  */
+
 import type { FuncCall, GroupingFunc, Node } from '@pgsql/types'
 import { DbError } from '../../base/index.ts'
+import { missingHint } from '../catalog/extensions.ts'
 import type { FunctionRow } from '../functions/function.ts'
 import { aggregateRow } from '../functions/registry.ts'
 import type { Aggregate, Expr, Query, SortItem, WindowCall } from '../query.ts'
@@ -124,7 +126,9 @@ function namedArguments(scope: QueryScope, raw: readonly Node[], parts: readonly
   const call = `${parts.join('.')}(${shown.join(', ')})`
   if (chosen === 'ambiguous') throw notUnique(call)
   throw new DbError('undefined_function', `function ${call} does not exist`, {
-    hint: 'No function matches the given name and argument types. You might need to add explicit type casts.',
+    hint:
+      missingHint(parts.at(-1)!) ??
+      'No function matches the given name and argument types. You might need to add explicit type casts.',
   })
 }
 
@@ -167,7 +171,9 @@ function castLike(
 
 function undefinedFunction(c: BindContext, parts: readonly string[], types: readonly number[]): DbError {
   return new DbError('undefined_function', `function ${signature(c, parts, types)} does not exist`, {
-    hint: 'No function matches the given name and argument types. You might need to add explicit type casts.',
+    hint:
+      missingHint(parts.at(-1)!) ??
+      'No function matches the given name and argument types. You might need to add explicit type casts.',
   })
 }
 

@@ -46,6 +46,10 @@ export function subscript(scope: QueryScope, arg: Expr, steps: readonly any[], a
         `cannot subscript type ${formatType(c, arg.type, -1)} because it does not support subscripting`,
       ),
     )
+  if ((container === oid.pointOid || container === oid.boxOid) && (assign || steps.length > 1 || steps[0].is_slice))
+    throw new DbError('feature_not_supported', `a ${t.name} takes one subscript, for reading`, {
+      hint: 'To change it, assign a whole value: point(1, p[1]).',
+    })
   requireDimensions(steps.length)
   const slice = steps.some((s) => s.is_slice)
   const index = (n: Node | undefined) =>

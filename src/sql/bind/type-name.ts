@@ -3,6 +3,7 @@
  *
  * Not here: what a type does (types/).
  */
+
 import type { TypeName } from '@pgsql/types'
 import { DbError } from '../../base/index.ts'
 import type { Catalog } from '../catalog/catalog.ts'
@@ -17,6 +18,7 @@ import {
 } from '../catalog/names.ts'
 import { maxDimensions } from '../types/extensions/float-vector.ts'
 import * as oid from '../types/oids.ts'
+import { formatGeometryTypmod, geometryTypmod } from '../types/spatial/geometry-type.ts'
 import { type BindContext, errorAt, typeOf } from './context.ts'
 import { lookUpRelation } from './from.ts'
 
@@ -108,6 +110,7 @@ function typmodOf(context: BindContext, type: number, name: TypeName): number {
     if (name.typemod !== undefined && name.typemod >= 0) return name.typemod
     return -1
   }
+  if (isSpatial(type)) return geometryTypmod(type, mods.map(modifierWord))
   const numbers = mods.map((m: any) => {
     const value = m.A_Const
     if (value?.ival !== undefined) return value.ival.ival ?? 0
@@ -120,6 +123,13 @@ function typmodOf(context: BindContext, type: number, name: TypeName): number {
     )
   })
   return makeTypmod(context, type, numbers, name.location)
+}
+
+const isSpatial = (type: number): boolean => type === oid.geometryOid || type === oid.geographyOid
+
+function modifierWord({ ColumnRef: name, A_Const: constant }: any): string {
+  if (name !== undefined) return dotted(name.fields)
+  return constant?.ival === undefined ? (constant?.sval?.sval ?? '?') : String(constant.ival.ival ?? 0)
 }
 
 const varlenaHeader = 4
@@ -232,7 +242,8 @@ export function formatType(context: Pick<BindContext, 'names' | 'types'>, type: 
   }
   const sql = sqlNames.get(type)
   if (sql !== undefined) return sql
-  const name = `${quoteIdentifier(t.name)}${type === oid.vectorOid && typmod >= 0 ? `(${typmod})` : ''}`
+  const dimensions = type === oid.vectorOid && typmod >= 0 ? `(${typmod})` : ''
+  const name = quoteIdentifier(t.name) + (isSpatial(type) ? formatGeometryTypmod(typmod) : dimensions)
   return typeVisible(context.names, type, t.name)
     ? name
     : `${quoteIdentifier(schemaName(context.names, schemaOfType(context.names.catalog, type)))}.${name}`

@@ -179,6 +179,8 @@ export interface IndexInfo {
   readonly primary: boolean
   readonly predicate?: Expr
   readonly method: string
+  /** Set on hash indexes that store hashes, and on spatial indexes. Without it both are B-trees. */
+  readonly version?: 2
   readonly constraint?: number
   /** CLUSTER ON and REPLICA IDENTITY USING INDEX have named it. */
   readonly clustered?: boolean

@@ -10,7 +10,7 @@
  * Not here: the rows (data/, written by tools/catalog-data.ts), the code (functions/, types/), the commands
  * (ddl/database/extensions.ts).
  */
-import { firstExtensionOid, firstUserOid } from '../types/oids.ts'
+import { firstExtensionOid, firstPostgisOid, firstUserOid, isCoreOid } from '../types/oids.ts'
 import type { Catalog } from './catalog.ts'
 
 export interface Extension {
@@ -24,6 +24,7 @@ export const extensions: ReadonlyMap<string, Extension> = new Map([
   ['plpgsql', { version: '1.0', comment: 'PL/pgSQL procedural language' }],
   // GiST indexes are kept ordered: they take the types of btrees as they are.
   ['btree_gist', { version: '1.7', comment: 'support for indexing common datatypes in GiST' }],
+  ['postgis', { version: '3.3', comment: 'a subset of PostGIS: geometry and geography', first: firstPostgisOid }],
   ['pgcrypto', { version: '1.3', comment: 'cryptographic functions', first: firstExtensionOid }],
   ['uuid-ossp', { version: '1.1', comment: 'generate universally unique identifiers (UUIDs)', first: 15_200 }],
   ['citext', { version: '1.6', comment: 'data type for case-insensitive character strings', first: 15_300 }],
@@ -47,7 +48,7 @@ export const extensions: ReadonlyMap<string, Extension> = new Map([
 
 /** The name of the extension that an object of the data files belongs to. */
 export function extensionOf(oid: number): string | undefined {
-  if (oid < firstExtensionOid || oid >= firstUserOid) return undefined
+  if (isCoreOid(oid) || oid >= firstUserOid) return undefined
   let name: string | undefined
   for (const [key, { first }] of extensions) if (first !== undefined && first <= oid) name = key
   return name
@@ -74,6 +75,8 @@ const missing = /^(pgp_|(de)?armor$)/
 
 /** Why a function that a user may expect is not there. */
 export function missingHint(name: string): string | undefined {
+  if (name.startsWith('st_'))
+    return 'ST_ functions need CREATE EXTENSION postgis, a subset of PostGIS. \\df st_* lists its functions and their argument types.'
   return missing.test(name)
     ? 'The PGP functions of pgcrypto are not supported; encrypt() and decrypt() with "aes" are.'
     : undefined

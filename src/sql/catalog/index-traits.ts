@@ -6,7 +6,7 @@
 import type { IndexInfo } from './descriptors.ts'
 
 /** The fields that select a method. They are stored, so a method must own the same indexes in every later release. */
-export type IndexKind = Pick<IndexInfo, 'method' | 'columns' | 'exclusion'>
+export type IndexKind = Pick<IndexInfo, 'method' | 'version' | 'columns' | 'exclusion'>
 
 export interface IndexTraits {
   readonly name: string

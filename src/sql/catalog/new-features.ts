@@ -20,7 +20,9 @@ const callsGraphFunction = /"func":145\d\d\b/
 export function newFeatureOf(descriptor: Descriptor): string | undefined {
   if (descriptor.kind === 'publication') return 'a publication'
   if (descriptor.kind === 'setting' && descriptor.oid === systemSettingsOid) return 'ALTER SYSTEM'
+  if (descriptor.kind === 'extension' && descriptor.name === 'postgis') return 'the postgis extension'
   if (descriptor.kind !== 'relation') return undefined
+  if (descriptor.index?.version !== undefined) return `this ${descriptor.index.method} index`
   if (descriptor.options?.some((option) => option.startsWith('compression='))) return 'the compression parameter'
   if (hasRowTtl(descriptor)) return 'a ttl on a consensus table'
   if (callsDocumentFunction.test(JSON.stringify([descriptor.index, descriptor.constraints, descriptor.view])))

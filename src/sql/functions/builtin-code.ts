@@ -3,6 +3,7 @@
  *
  * Not here: looking it up (registry.ts).
  */
+
 import { aggregateCode } from './aggregate/aggregates.ts'
 import { jsonAggregateCode } from './aggregate/aggregates-json.ts'
 import { orderedSetCode } from './aggregate/aggregates-ordered.ts'
@@ -42,6 +43,8 @@ import { integerCode } from './number/integer.ts'
 import { numericCode } from './number/numeric.ts'
 import { rangeCode, rangeMakers } from './ranges.ts'
 import { setMakers } from './sets.ts'
+import { pointBoxCode } from './spatial/point-box.ts'
+import { postgisAggregates, postgisMakers } from './spatial/postgis.ts'
 import { byteaCode } from './string/bytea.ts'
 import { encodingCode } from './string/encoding.ts'
 import { likeCode, likeMakers } from './string/like.ts'
@@ -76,6 +79,7 @@ export const builtinCode: Record<string, FunctionCode> = {
   ...networkCode,
   ...numericCode,
   ...pgcryptoCode,
+  ...pointBoxCode,
   ...multirangeCode,
   ...rangeCode,
   ...regexpCode,
@@ -103,6 +107,7 @@ export const builtinMakers: Record<string, FunctionMaker> = {
   ...jsonbChangeMakers,
   ...likeMakers,
   ...multirangeMakers,
+  ...postgisMakers,
   ...rangeMakers,
   ...regexpMakers,
   ...textSearchMakers,
@@ -127,6 +132,7 @@ export const builtinAggregates: Record<string, AggregateCode> = {
   ...floatVectorAggregates,
   ...jsonAggregateCode,
   ...orderedSetCode,
+  ...postgisAggregates,
   ...rangeAggregates,
   ...statisticsCode,
 }

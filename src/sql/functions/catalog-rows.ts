@@ -12,7 +12,7 @@ import pgOpclass from '../catalog/data/pg_opclass.json' with { type: 'json' }
 import pgOperator from '../catalog/data/pg_operator.json' with { type: 'json' }
 import pgProc from '../catalog/data/pg_proc.json' with { type: 'json' }
 import { type CatalogFile, catalogCells, columnPositions, oidList } from '../types/catalog-table.ts'
-import { firstExtensionOid } from '../types/oids.ts'
+import { isCoreOid } from '../types/oids.ts'
 import { builtinTypes } from '../types/registry.ts'
 import type { FunctionRow } from './function.ts'
 
@@ -96,7 +96,7 @@ interface Index<R> {
 
 /** What an extension adds is looked for in its schema, the rest by its name alone. */
 function nameIn(namespace: number, name: string): string {
-  return namespace < firstExtensionOid ? name : `${namespace}.${name}`
+  return isCoreOid(namespace) ? name : `${namespace}.${name}`
 }
 
 /** Indexes lines by their first three cells: oid, name, namespace. */

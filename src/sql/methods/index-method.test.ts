@@ -1,7 +1,8 @@
-/** An index method defined wholly in this file: `USING hash` stores hashes, so values of any length fit. */
+/** An index method defined wholly in this file: it takes over `USING brin`, and files each row under a bucket. */
 import assert from 'node:assert/strict'
 import { after, test } from 'node:test'
 import { crc32 } from 'node:zlib'
+import '../open-database.ts'
 import { open } from '../../client/index.ts'
 import { TermWriter } from '../execute/modify/index-writer.ts'
 import { IndexScan } from '../execute/scan/index-scan.ts'
@@ -17,7 +18,7 @@ const maintained: string[] = []
 registerIndexMethod({
   name: 'buckets',
   keyTypes: [textOid],
-  owns: ({ method, exclusion }) => method === 'hash' && exclusion === undefined,
+  owns: ({ method, exclusion }) => method === 'brin' && exclusion === undefined,
   writer: (index) => new TermWriter(index, (value) => [bucket(value)]),
   paths: (index, { rel, access, conditions, rows }) =>
     conditions
@@ -65,7 +66,7 @@ for (const [table, how] of [
     const find = (value: string) => column(`select id from ${table} where body = $1 order by id + 0`, value)
     await db.query(`create table ${table} (id int primary key, body text)`)
     await db.query(`insert into ${table} select n, 'v' || n % 10 from generate_series(1, 30) n`)
-    await db.query(`create index ${how} ${table}_body on ${table} using hash (body)`)
+    await db.query(`create index ${how} ${table}_body on ${table} using brin (body)`)
     assert.match(
       (await column(`explain select id from ${table} where body = 'v3'`)).join(),
       /Index Scan using \w+_body.*bucket/,

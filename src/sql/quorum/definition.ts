@@ -16,7 +16,7 @@ import {
 import type { TableDefiner } from '../ddl/table-hooks.ts'
 import { awaited } from '../execute/awaited.ts'
 import type { DdlContext } from '../session/contexts.ts'
-import { firstExtensionOid, int8Oid } from '../types/oids.ts'
+import { int8Oid, isCoreOid } from '../types/oids.ts'
 import { quorumSession } from './quorum-session.ts'
 import { invalidOption, quorumTable, replicasOfTable } from './quorum-table.ts'
 import { unsupported } from './statement-rules.ts'
@@ -138,7 +138,7 @@ function checkIndex(table: RelationDescriptor, { unique, method, predicate, colu
     (method === 'btree' || method === 'hash') &&
     predicate === undefined &&
     column > 0 &&
-    type < firstExtensionOid &&
+    isCoreOid(type) &&
     !quorumTable(table).counters.has(column)
   )
     return

@@ -24,7 +24,7 @@ import type { RelationDescriptor } from '../catalog/descriptors.ts'
 import { optionOf } from '../catalog/table-traits.ts'
 import type { TableAccess } from '../execute/tables.ts'
 import type { Session } from '../session/session.ts'
-import { firstExtensionOid } from '../types/oids.ts'
+import { isCoreOid } from '../types/oids.ts'
 import { plainContext, type TypeContext, type Value } from '../types/type.ts'
 
 export const versionSpaces = { states: 1, conflicts: 2, tombstones: 3 } as const
@@ -93,7 +93,7 @@ export class StreamTable {
       columns: columns.map(({ name }) => name),
       // The names of other types depend on the search path.
       types: columns.map(({ type, typmod, number }) =>
-        type < firstExtensionOid
+        isCoreOid(type)
           ? formatType(session, type, typmod)
           : `${access.types[number - 1].name}${typmod < 0 ? '' : `(${typmod})`}`,
       ),

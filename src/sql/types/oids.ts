@@ -55,6 +55,10 @@ export const anycompatiblearrayOid = 5078
 export const anycompatiblenonarrayOid = 5079
 export const anycompatiblerangeOid = 5080
 export const textArrayOid = 1009
+export const pointOid = 600
+export const boxOid = 603
+export const geometryOid = 14_001
+export const geographyOid = 14_002
 export const citextOid = 15_301
 export const vectorOid = 15_501
 export const hstoreOid = 15_831
@@ -63,3 +67,15 @@ export const hstoreOid = 15_831
 export const firstExtensionOid = 15_100
 /** Smaller ids are the system's own objects and those of extensions. */
 export const firstUserOid = 16_384
+
+/** The postgis extension has a range of its own. */
+export const firstPostgisOid = 14_000
+
+export function isPostgisOid(oid: number): boolean {
+  return oid >= firstPostgisOid && oid < 14_400
+}
+
+/** Whether an object exists in every database: it belongs neither to an extension nor to a user. */
+export function isCoreOid(oid: number): boolean {
+  return oid < firstExtensionOid && !isPostgisOid(oid)
+}

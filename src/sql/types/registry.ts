@@ -3,6 +3,7 @@
  *
  * Not here: names in a search path, and types made by users (the catalog keeps those).
  */
+
 import pgRange from '../catalog/data/pg_range.json' with { type: 'json' }
 import pgType from '../catalog/data/pg_type.json' with { type: 'json' }
 import type { TypeFacts } from './base-type.ts'
@@ -32,6 +33,8 @@ import { InetType, MacType } from './network.ts'
 import { FloatType } from './number/floats.ts'
 import { Int8Type, SmallIntegerType, UnsignedType } from './number/integers.ts'
 import { NumericType } from './number/numeric-type.ts'
+import { GeometryType } from './spatial/geometry-type.ts'
+import { PointOrBoxType } from './spatial/point-box.ts'
 import { BitType } from './string/bit.ts'
 import { ByteaType, UuidType } from './string/bytea.ts'
 import { ByteCharType, CharType, NameType, TextType, VarcharType } from './string/text.ts'
@@ -87,6 +90,10 @@ const makers: Record<string, (facts: TypeFacts) => Type> = {
   pg_mcv_list: (f) => new McvListType(f),
   citext: (f) => new CitextType(f),
   vector: (f) => new FloatVectorType(f),
+  point: (f) => new PointOrBoxType(f),
+  box: (f) => new PointOrBoxType(f),
+  geometry: (f) => new GeometryType(f),
+  geography: (f) => new GeometryType(f),
   hstore: (f) => new HstoreType(f),
 }
 

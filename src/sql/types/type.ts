@@ -20,6 +20,8 @@
  *   enums                         string: the label
  *   tsvector tsquery              TsVector (tsvector.ts), TsQuery (tsquery.ts)
  *   vector (pgvector)             Float32Array
+ *   point box                     Box (spatial/geometry.ts)
+ *   geometry geography            Geometry (spatial/geometry.ts)
  *   hstore                        Hstore { keys, values }
  *   arrays                        SqlArray { elementOid, dimensions, lowerBounds, items (flat) }
  *   composite, record             SqlRecord { types, values }

@@ -47,9 +47,11 @@ export interface IndexDefiner extends IndexTraits {
   readonly accessMethods?: readonly AccessMethod[]
   /** Set if the index degrades with use, so that REINDEX rebuilds it. */
   readonly degrades?: true
+  /** Set if an index has one column, even where its access method allows several. */
+  readonly singleColumn?: true
   /** Returns the options that a column's operator class accepts. */
   classParameters?(accessMethod: string): IndexParameters | undefined
-  /** Fills a new, empty index. Ordered indexes and those with a TermWriter need none: their entries are sorted and loaded. */
+  /** Fills a new, empty index. Ordered indexes and those with an EntryWriter need none: their entries are sorted and loaded. */
   build?(build: IndexBuild): Generator<Step, void, void>
   /** Runs periodically, during online builds and at ANALYZE. VACUUM passes `thorough`. */
   maintain?(

@@ -8,7 +8,7 @@ import { formatType, nameParts } from '../../bind/type-name.ts'
 import { collationNamed } from '../../catalog/collations.ts'
 import type { IndexColumn, IndexInfo, RelationDescriptor } from '../../catalog/descriptors.ts'
 import { schemaOfFact } from '../../catalog/extensions.ts'
-import { requireCapability } from '../../catalog/table-traits.ts'
+import { replicationOf, requireCapability } from '../../catalog/table-traits.ts'
 import { classInput } from '../../catalog/type-lookup.ts'
 import { runChecks } from '../../execute/constraints/checks.ts'
 import {
@@ -18,7 +18,7 @@ import {
   putExcluded,
 } from '../../execute/constraints/exclusion.ts'
 import { Execution, patiently, suspended } from '../../execute/execution.ts'
-import { TermWriter } from '../../execute/modify/index-writer.ts'
+import { EntryWriter } from '../../execute/modify/index-writer.ts'
 import type { RowWriter } from '../../execute/modify/row-writer.ts'
 import { type IndexAccess, storageSpan, type TableAccess } from '../../execute/tables.ts'
 import { castBetween, defaultOperatorClass, operatorClassByOid, operatorClassNamed } from '../../functions/registry.ts'
@@ -300,7 +300,7 @@ function* fillEntries(
   const exclusion = writer.options.exclusions.find((e) => e.access.descriptor.oid === oid)
   if (exclusion !== undefined) return yield* fillExclusion(session, access, writer, x, exclusion)
   const unordered = writer.indexWriter(oid)
-  if (unordered !== undefined && !(unordered instanceof TermWriter)) {
+  if (unordered !== undefined && !(unordered instanceof EntryWriter)) {
     const { index } = unordered
     return yield* indexDefiners.of(index.access.info).build!({ session, source: access, writer, x, index })
   }
@@ -520,12 +520,14 @@ export function* defineIndex(
     throw new DbError('too_many_columns', `cannot use more than ${maxKeyColumns} columns in an index`)
   const columns = parts.map((p) => writtenColumn(session, table, p, method))
   am.checkParameters?.(options)
-  if (new Set(columns.map((column) => indexDefiners.of({ method, columns: [column] }))).size > 1)
+  const version = versionOf(session, table, method, columns)
+  const definers = new Set(columns.map((column) => indexDefiners.of({ method, version, columns: [column] })))
+  if (definers.size > 1 || (columns.length > 1 && [...definers][0].singleColumn))
     throw new DbError(
       'feature_not_supported',
       `these columns need different structures and cannot share one ${method} index`,
       {
-        hint: 'Create an index for each column.',
+        hint: 'Create an index for each column. The planner intersects them.',
       },
     )
   const include = ((node.indexIncludingParams ?? []) as any[]).map((p) => columnNamed(table, p.IndexElem.name).number)
@@ -550,6 +552,7 @@ export function* defineIndex(
     primary: false,
     predicate,
     method,
+    version,
   }
   if (table.partitioning !== undefined) {
     if (node.concurrent)
@@ -561,6 +564,21 @@ export function* defineIndex(
   }
   tableDefiners.of(table).checkIndex?.(table, info)
   return { table, name, info, options }
+}
+
+/** Returns 2 if that version selects another index method than the first release's. */
+function versionOf(
+  session: DdlContext,
+  table: RelationDescriptor,
+  method: string,
+  columns: readonly IndexColumn[],
+): 2 | undefined {
+  // Hash indexes remain B-trees on quorum tables, and while the previous release may have to maintain them.
+  if (method === 'hash' && (replicationOf(table) === 'quorum' || !session.database.store.versionGate.finalized))
+    return undefined
+  const changes = (column: IndexColumn): boolean =>
+    indexDefiners.of({ method, version: 2, columns: [column] }) !== indexDefiners.of({ method, columns: [column] })
+  return columns.some(changes) ? 2 : undefined
 }
 
 function checkClassOptions(method: string, column: IndexColumn, options: readonly string[]): void {

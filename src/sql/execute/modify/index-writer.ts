@@ -23,40 +23,26 @@ export interface IndexWriter {
   delete(x: Execution, table: RowWriter, row: readonly Value[], key: Uint8Array): void
 }
 
-/** Returns the distinct terms that a non-NULL value of an index column is filed under. */
-export type Terms = (value: Value, column: number) => Iterable<Value>
-
-/**
- * Maintains an index with one entry per term and row. A term has the first of the method's `keyTypes`.
- *
- *   storage id │ term │ row key suffix  →  row key suffix
- */
-export class TermWriter implements IndexWriter {
+/** Maintains an index whose entries follow from the row alone. The value of each entry is the row key suffix. */
+export abstract class EntryWriter implements IndexWriter {
   readonly index: CompiledIndex
-  readonly #terms: Terms
-  readonly #key = new ByteWriter(64)
 
-  constructor(index: CompiledIndex, terms: Terms) {
+  constructor(index: CompiledIndex) {
     this.index = index
-    this.#terms = terms
+  }
+
+  /** Returns the keys of a row that satisfies the index's predicate. */
+  protected abstract entriesOf(x: Execution, row: readonly Value[], key: Uint8Array): Uint8Array[]
+
+  protected columnValue(x: Execution, row: readonly Value[], i: number): Value {
+    const { access, exprs } = this.index
+    return (exprs[i] === undefined ? row[access.info.columns[i].column - 1] : exprs[i](x, row)) ?? null
   }
 
   entries(x: Execution, table: RowWriter, row: readonly Value[], key: Uint8Array): Uint8Array[] {
-    const { access, exprs, predicate, needsRegisters } = this.index
+    const { predicate, needsRegisters } = this.index
     if (needsRegisters) table.load(x, row)
-    if (predicate !== undefined && predicate(x, row) !== true) return []
-    const entries: Uint8Array[] = []
-    access.info.columns.forEach(({ column }, i) => {
-      const value = exprs[i] === undefined ? row[column - 1] : exprs[i](x, row)
-      if (value === null || value === undefined) return
-      for (const term of this.#terms(value, i)) {
-        access.codec.start(this.#key)
-        access.codec.write(0, term, this.#key)
-        this.#key.range(key, 4, key.length)
-        entries.push(this.#key.copy())
-      }
-    })
-    return entries
+    return predicate === undefined || predicate(x, row) === true ? this.entriesOf(x, row, key) : []
   }
 
   insert(x: Execution, table: RowWriter, row: readonly Value[], key: Uint8Array): void {
@@ -75,5 +61,39 @@ export class TermWriter implements IndexWriter {
 
   delete(x: Execution, table: RowWriter, row: readonly Value[], key: Uint8Array): void {
     for (const entry of this.entries(x, table, row, key)) x.tx.delete(entry)
+  }
+}
+
+/** Returns the distinct terms that a non-NULL value of an index column is filed under. */
+export type Terms = (value: Value, column: number) => Iterable<Value>
+
+/**
+ * Maintains an index with one entry per term and row. A term has the first of the method's `keyTypes`.
+ *
+ *   storage id │ term │ row key suffix  →  row key suffix
+ */
+export class TermWriter extends EntryWriter {
+  readonly #terms: Terms
+  readonly #key = new ByteWriter(64)
+
+  constructor(index: CompiledIndex, terms: Terms) {
+    super(index)
+    this.#terms = terms
+  }
+
+  protected entriesOf(x: Execution, row: readonly Value[], key: Uint8Array): Uint8Array[] {
+    const { info, codec } = this.index.access
+    const entries: Uint8Array[] = []
+    for (let i = 0; i < info.columns.length; i++) {
+      const value = this.columnValue(x, row, i)
+      if (value === null) continue
+      for (const term of this.#terms(value, i)) {
+        codec.start(this.#key)
+        codec.write(0, term, this.#key)
+        this.#key.range(key, 4, key.length)
+        entries.push(this.#key.copy())
+      }
+    }
+    return entries
   }
 }

@@ -5,6 +5,7 @@
  * arrays and rows become arrays and objects, json is put in as it is, everything else is its text.
  * Not here: aggregates (aggregates-json.ts).
  */
+
 import { DbError } from '../../../base/index.ts'
 import { isTrueArray, type SqlArray } from '../../types/container/array.ts'
 import { type CompositeField, CompositeType, type SqlRecord } from '../../types/container/record.ts'
@@ -15,10 +16,11 @@ import { parseJson } from '../../types/json/json-parser.ts'
 import { formatJsonb, type Jsonb, jsonNull, objectOf, quoteJson } from '../../types/json/jsonb.ts'
 import { formatFloat4, formatFloat8 } from '../../types/number/floats.ts'
 import { fromInteger, isFiniteNumeric, type Numeric, parseNumeric } from '../../types/number/numeric.ts'
-import { hstoreOid } from '../../types/oids.ts'
+import { geometryOid, hstoreOid } from '../../types/oids.ts'
 import type { Type, TypeContext, Value } from '../../types/type.ts'
 import { DomainType } from '../../types/user-types.ts'
 import type { CallSite, FunctionCode, FunctionMaker } from '../function.ts'
+import { geometryJson } from '../spatial/postgis.ts'
 import { hstoreJson, hstoreJsonb } from './hstore-json.ts'
 
 /** How values of one type become JSON, both ways. */
@@ -100,6 +102,8 @@ export function jsonForm(oid: number, context: TypeContext): JsonForm {
       return { scalar: false, structured: false, text: (value) => value, tree: parseJson }
     case jsonbOid:
       return { scalar: false, structured: false, text: formatJsonb, tree: (value) => value }
+    case geometryOid:
+      return { scalar: false, structured: false, text: geometryJson, tree: (value) => parseJson(geometryJson(value)) }
     case hstoreOid:
       return {
         scalar: false,

@@ -1,9 +1,9 @@
-/** The default index method: entries in key order. It also stores hash, BRIN, SP-GiST and most GiST indexes. */
+/** The default index method: entries in key order. It also stores BRIN, GiST over ranges and scalars, and old hash indexes. */
 
 import { extensionOf } from '../../catalog/extensions.ts'
 import type { IndexMethod } from '../../methods/index-method.ts'
 import type { DdlContext } from '../../session/contexts.ts'
-import { hstoreOid } from '../../types/oids.ts'
+import { boxOid, geographyOid, geometryOid, hstoreOid, pointOid } from '../../types/oids.ts'
 import type { Type } from '../../types/type.ts'
 import { btreePath } from './btree-path.ts'
 
@@ -13,9 +13,12 @@ function baseOf(type: Type, session: DdlContext): Type {
   return type.kind === 'd' ? baseOf(session.types.types.type(type.base), session) : type
 }
 
+const geometric = [pointOid, boxOid]
+
 function hasGistClass(declared: Type, session: DdlContext): boolean {
   const type = baseOf(declared, session)
   if (type.oid === hstoreOid || type.kind === 'r' || type.kind === 'm' || type.name === 'tsvector') return true
+  if ([...geometric, geometryOid, geographyOid].includes(type.oid)) return true
   const scalar = type.ordered && type.category !== 'A' && type.kind !== 'c' && type.name !== 'jsonb'
   return scalar && extensionOf(type.oid) === undefined && session.catalog.extensionNamed('btree_gist') !== undefined
 }
@@ -41,7 +44,8 @@ export const btreeMethod: IndexMethod = {
       oid: 4000,
       includes: true,
       exclusion: 'overlap',
-      hasDefaultClass: (type, session) => baseOf(type, session).kind === 'r',
+      hasDefaultClass: (type, session) =>
+        baseOf(type, session).kind === 'r' || geometric.includes(baseOf(type, session).oid),
     },
   ],
   paths(index, request) {

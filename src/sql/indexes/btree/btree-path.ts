@@ -3,6 +3,7 @@
 import { conjuncts } from '../../bind/scope.ts'
 import type { Eval } from '../../execute/execution.ts'
 import { type IndexRange, IndexScan, nullKey } from '../../execute/scan/index-scan.ts'
+import type { KeyScan } from '../../execute/scan/key-scan.ts'
 import type { IndexAccess, TableAccess } from '../../execute/tables.ts'
 import { IndexUse, isAdaptiveIndexName } from '../../monitoring/index-use.ts'
 import { batchFilter } from '../../plan/clauses/batch-plan.ts'
@@ -21,6 +22,7 @@ import {
   scanOptions,
   withReadsAbove,
 } from '../../plan/paths/access-path.ts'
+import { rangeKeyScan } from '../../plan/paths/intersection-path.ts'
 import {
   atLeast,
   atMost,
@@ -94,9 +96,8 @@ export function btreePath(
   const lookups = list === undefined ? 1 : listLength(list.condition.scope, list.value)
   // A partial index has no other rows than those of its predicate.
   const narrowing = conditions.filter((c) => conjuncts(predicate).some((p) => implied(rel, p, [c])))
-  const selected = unique
-    ? lookups
-    : Math.max(1, total * combinedSelectivity([...new Set([...tests.map(conditionOf), ...narrowing])]))
+  const served = [...new Set([...tests.map(conditionOf), ...narrowing])]
+  const selected = unique ? lookups : Math.max(1, total * combinedSelectivity(served))
   const { batchRows } = rel.scope.builder
   // A range between parameters may be far longer than its estimate.
   const mayRead = Math.max(
@@ -111,6 +112,14 @@ export function btreePath(
     spans: unique ? 0 : lookups,
     rows: unique ? 0 : selected,
   }
+  const noteUse = (): void => {
+    const { name, oid } = index.descriptor
+    if (isAdaptiveIndexName(name)) rel.scope.builder.resets.push((x) => x.session.service(IndexUse).note(oid))
+  }
+  const buildKeys = (): KeyScan => {
+    noteUse()
+    return rangeKeyScan({ rel, access }, index, [makeRange(search)], false)
+  }
   return {
     rows: Math.min(rows, selected),
     cost:
@@ -120,9 +129,9 @@ export function btreePath(
       remoteCost(rel.scope.builder, reads, isRepeated(rel, conditions)),
     startup: penalty,
     ordered: ordered !== undefined,
+    keys: way === undefined || tests.length === 0 ? undefined : { served, count: selected, build: buildKeys },
     build: () => {
-      const { name, oid } = index.descriptor
-      if (isAdaptiveIndexName(name)) rel.scope.builder.resets.push((x) => x.session.service(IndexUse).note(oid))
+      noteUse()
       return withReadsAbove(
         rest,
         (own) =>

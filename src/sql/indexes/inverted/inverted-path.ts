@@ -4,17 +4,20 @@
  *
  * Not here: searches by trigrams (trigram-path.ts).
  */
+
 import { rowKey } from '../../bind/scope.ts'
-import type { Eval, Execution, Operator } from '../../execute/execution.ts'
+import type { Eval, Execution } from '../../execute/execution.ts'
 import { type IndexRange, IndexScan } from '../../execute/scan/index-scan.ts'
 import { IndexUnion } from '../../execute/scan/index-union.ts'
 import type { IndexAccess, TableAccess } from '../../execute/tables.ts'
+import { remoteCost } from '../../plan/cluster-planning.ts'
 import { selectivity } from '../../plan/cost/estimate.ts'
 import { compile, typeOf } from '../../plan/expressions/compile.ts'
 import { exprText } from '../../plan/expressions/expr-text.ts'
 import type { IndexRequest } from '../../plan/index-planner.ts'
 import { type Condition, type Rel, relsOf } from '../../plan/joins/rel.ts'
-import { type Path, rowCost, scanOptions } from '../../plan/paths/access-path.ts'
+import { isRepeated, type Path, rowCost, scanOptions } from '../../plan/paths/access-path.ts'
+import { keyedRowCost, rangeKeyScan } from '../../plan/paths/intersection-path.ts'
 import { matchesKey } from '../../plan/paths/key-bounds.ts'
 import type { Expr } from '../../query.ts'
 import type { TsQuery } from '../../types/string/tsquery.ts'
@@ -93,29 +96,29 @@ function searchPath(
   const value = expr.args[1 - search.column]
   if (relsOf(c.scope, value).has(rel)) return undefined
   const found = Math.max(1, total * selectivity(c))
+  const ranges = (): IndexRange[] =>
+    search.text ? textRanges(column, c, value) : [searchRange(index, column, c, value, search)]
   return {
     rows: Math.min(rows, found),
-    cost: rel.scope.builder.penalty('indexscan') + rowCost * 6 + found * rowCost * 4,
+    cost: rel.scope.builder.penalty('indexscan') + rowCost * 6 + fetchCost(rel, conditions, found),
     startup: 0,
     ordered: false,
-    build: () =>
-      search.text
-        ? buildText(rel, access, index, column, c, value, conditions)
-        : build(rel, access, index, column, c, value, search, conditions),
+    keys: { served: [c], count: found, build: () => rangeKeyScan({ rel, access }, index, ranges(), !search.all) },
+    build: () => {
+      const { scope, entry } = rel
+      const scans = ranges().map(
+        (range) =>
+          new IndexScan({ ...scanOptions(rel, access, conditions), index, unique: false, reverse: false, range }),
+      )
+      if (search.all) return scans[0]
+      // A row may have several of the tokens.
+      return new IndexUnion(scans, scope.register(entry, rowKey), scope.entry(entry).alias, exprText(c.scope, expr))
+    },
   }
 }
 
-function build(
-  rel: Rel,
-  access: TableAccess,
-  index: IndexAccess,
-  column: number,
-  c: Condition,
-  value: Expr,
-  search: Search,
-  conditions: readonly Condition[],
-): Operator {
-  const { scope, entry } = rel
+function searchRange(index: IndexAccess, column: number, c: Condition, value: Expr, search: Search): IndexRange {
+  const { scope } = c
   const { eval: read, uses } = compile(c.scope, value)
   const type = typeOf(scope, value.type)
   const element = type.element === 0 ? undefined : typeOf(scope, type.element)
@@ -136,17 +139,13 @@ function build(
     if (search.all) return [own.length === 0 ? [every] : rarest(own)]
     return own.map((token) => [token])
   }
-  const key = search.all ? -1 : scope.register(entry, rowKey)
-  const text = exprText(c.scope, c.expr)
-  const scan = new IndexScan({
-    ...scanOptions(rel, access, conditions),
-    index,
-    unique: false,
-    reverse: false,
-    range: tokenRange(wanted, text, uses),
-  })
-  // A row may have several of the tokens.
-  return search.all ? scan : new IndexUnion([scan], key, scope.entry(entry).alias, text)
+  return tokenRange(wanted, exprText(scope, c.expr), uses)
+}
+
+/** The cost of reading entries and their rows. */
+export function fetchCost(rel: Rel, conditions: readonly Condition[], found: number): number {
+  const reads = { rounds: 2, spans: 1, rows: found, keys: found }
+  return found * keyedRowCost + remoteCost(rel.scope.builder, reads, isRepeated(rel, conditions))
 }
 
 export function tokenRange(tokens: IndexRange['tokens'], text: string, uses: ReadonlySet<number>): IndexRange {
@@ -163,31 +162,15 @@ function lookUpsFor({ root }: TsQuery): LookUps {
   return found.prefixes.length > 1 ? everything : found
 }
 
-function buildText(
-  rel: Rel,
-  access: TableAccess,
-  index: IndexAccess,
-  column: number,
-  c: Condition,
-  value: Expr,
-  conditions: readonly Condition[],
-): Operator {
-  const { scope, entry } = rel
+function textRanges(column: number, c: Condition, value: Expr): IndexRange[] {
   const { eval: read, uses, constant } = compile(c.scope, value)
   const text = exprText(c.scope, c.expr)
-  const scan = (range: Pick<IndexRange, 'equals' | 'list' | 'lower' | 'upper'>) =>
-    new IndexScan({
-      ...scanOptions(rel, access, conditions),
-      index,
-      unique: false,
-      reverse: false,
-      range: { ...range, notNull: false, text, uses },
-    })
+  const shared = { notNull: false, text, uses }
   const words: Eval = (x) => {
     const query = read(x)
     return query === null ? null : { items: lookUpsFor(query).words.map((w) => entryToken(w, column)) }
   }
-  const scans = [scan({ equals: [words], list: 0, lower: undefined, upper: undefined })]
+  const ranges: IndexRange[] = [{ ...shared, equals: [words], list: 0, lower: undefined, upper: undefined }]
   const bound =
     (end: string): Eval =>
     (x) => {
@@ -198,7 +181,7 @@ function buildText(
   if (constant === undefined || (constant.value !== null && lookUpsFor(constant.value).prefixes.length > 0)) {
     const lower = { value: bound(''), inclusive: true }
     const upper = { value: bound('\u{10ffff}'), inclusive: true }
-    scans.push(scan({ equals: [], list: -1, lower, upper }))
+    ranges.push({ ...shared, equals: [], list: -1, lower, upper })
   }
-  return new IndexUnion(scans, scope.register(entry, rowKey), scope.entry(entry).alias, text)
+  return ranges
 }

@@ -4,10 +4,12 @@
  *
  *   name ILIKE '%middle%'     rows under each of mid, idd and ddl, tested again
  */
+
 import { rowKey } from '../../bind/scope.ts'
 import type { Execution } from '../../execute/execution.ts'
 import { IndexScan } from '../../execute/scan/index-scan.ts'
 import { IndexUnion } from '../../execute/scan/index-union.ts'
+import type { KeyScan } from '../../execute/scan/key-scan.ts'
 import type { IndexAccess, TableAccess } from '../../execute/tables.ts'
 import {
   rarestOf,
@@ -22,9 +24,10 @@ import { compile, constantValue } from '../../plan/expressions/compile.ts'
 import { exprText } from '../../plan/expressions/expr-text.ts'
 import { type Condition, type Rel, relsOf } from '../../plan/joins/rel.ts'
 import { type Path, rowCost, scanOptions, wholeScan } from '../../plan/paths/access-path.ts'
+import { rangeKeyScan } from '../../plan/paths/intersection-path.ts'
 import { matchesKey } from '../../plan/paths/key-bounds.ts'
 import type { TypeContext } from '../../types/type.ts'
-import { tokenRange } from './inverted-path.ts'
+import { fetchCost, tokenRange } from './inverted-path.ts'
 import { SearchOrScan } from './search-or-scan.ts'
 import { entryToken, mostTokens, trigramToken } from './tokens.ts'
 
@@ -73,11 +76,25 @@ export function trigramPath(
     if (known !== null && search.wanted(known, rel.scope.builder.context.types) === undefined) return undefined
   }
   const found = Math.max(1, total * selectivity(c))
+  const tokensOf = (wanted: Wanted): string[][] =>
+    // Every row has the empty token.
+    wanted?.map((trigrams) => rarestOf(trigrams, mostTokens).map((t) => entryToken(trigramToken(t), column))) ?? [
+      [entryToken('', column)],
+    ]
+  const buildKeys = (): KeyScan => {
+    const { eval: read, uses } = compile(c.scope, value)
+    const tokens = (x: Execution): string[][] => {
+      const v = read(x)
+      return v === null ? [] : tokensOf(search.wanted(v, x.types))
+    }
+    return rangeKeyScan({ rel, access }, index, [tokenRange(tokens, exprText(c.scope, expr), uses)], !search.single)
+  }
   return {
     rows: Math.min(rows, found),
-    cost: rel.scope.builder.penalty('indexscan') + rowCost * 6 * mostTokens + found * rowCost * 4,
+    cost: rel.scope.builder.penalty('indexscan') + rowCost * 6 * mostTokens + fetchCost(rel, conditions, found),
     startup: 0,
     ordered: false,
+    keys: { served: [c], count: found, build: buildKeys },
     build: () => {
       const { eval: read, uses } = compile(c.scope, value)
       let wanted: Wanted
@@ -86,8 +103,7 @@ export function trigramPath(
         wanted = v === null ? [] : search.wanted(v, x.types)
         return wanted !== undefined
       }
-      const tokens = () =>
-        wanted!.map((trigrams) => rarestOf(trigrams, mostTokens).map((t) => entryToken(trigramToken(t), column)))
+      const tokens = () => tokensOf(wanted)
       const { scope, entry } = rel
       const text = exprText(c.scope, expr)
       const key = search.single ? -1 : scope.register(entry, rowKey)

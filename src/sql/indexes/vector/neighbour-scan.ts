@@ -16,7 +16,8 @@ import { keyText } from '../../../transaction/index.ts'
 import type { Eval, Execution, NodeDescription, Operator } from '../../execute/execution.ts'
 import { limitOf } from '../../execute/operators/basic.ts'
 import { windowRows } from '../../execute/prefetch.ts'
-import { type ScanOptions, TableScan } from '../../execute/scan/scan.ts'
+import { FetchingScan } from '../../execute/scan/keyed-scan.ts'
+import type { ScanOptions } from '../../execute/scan/scan.ts'
 import { type IndexAccess, prefixSpan } from '../../execute/tables.ts'
 import {
   childrenMark,
@@ -64,7 +65,7 @@ interface FoundRow {
   readonly distance: number
 }
 
-export class NeighbourScan extends TableScan {
+export class NeighbourScan extends FetchingScan {
   declare readonly options: NeighbourScanOptions
   #exact = false
   #query: Vector | undefined
@@ -260,7 +261,7 @@ export class NeighbourScan extends TableScan {
       const key = this.#keyOf(access.descriptor.storage, entry)
       if (!this.held) {
         this.#wantRows(x, key)
-        const step = this.#fetch(x, key)
+        const step = this.fetchRow(x, key)
         if (step === WAIT) return WAIT
         if (step === END || !Object.is(distance(x), this.#distances[entry])) {
           this.#wear(x, this.#cells[entry])
@@ -285,19 +286,9 @@ export class NeighbourScan extends TableScan {
 
   #give(x: Execution): Step {
     if (this.#given === this.#rows.length) return END
-    const step = this.#fetch(x, this.#rows[this.#given].key)
+    const step = this.fetchRow(x, this.#rows[this.#given].key)
     if (step !== WAIT) this.#given++
     return step
-  }
-
-  #fetch(x: Execution, key: Uint8Array): Step {
-    const step = x.tx.get(key)
-    if (step === WAIT) x.blocker = x.tx.blocker
-    if (step !== ROW) return step
-    const { found } = x.tx
-    this.decoder!.decode(x.r, found.slab.bytes, found.slab.view, found.valueStart)
-    if (this.wantsPseudo) this.pseudo(x, () => key, found.timestamp)
-    return ROW
   }
 
   #keyOf(storage: number, entry: number): Uint8Array {

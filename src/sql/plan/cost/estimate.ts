@@ -12,6 +12,7 @@ import { sampledValue } from '../../catalog/sampled-value.ts'
 import { systemRelation } from '../../catalog/system-schema.ts'
 import type { Execution } from '../../execute/execution.ts'
 import { operatorByOid } from '../../functions/registry.ts'
+import { spatialPredicateOf } from '../../functions/spatial/predicates.ts'
 import type { Expr, Func, Var } from '../../query.ts'
 import { firstUserOid } from '../../types/oids.ts'
 import type { Value } from '../../types/type.ts'
@@ -27,6 +28,7 @@ import { conjunctionSelectivity } from './related-conditions.ts'
 const equalGuess = 0.005
 export const rangeGuess = 1 / 3
 const matchGuess = 0.005
+const spatialGuess = 0.001
 const distinctGuess = 200
 /** Different values of an expression: mostly a part of a date, or a range. */
 const computedGuess = 20
@@ -199,6 +201,7 @@ function ofList(scope: PlanScope, { left, right, any }: Expr & { kind: 'anyall' 
 }
 
 function ofCall(scope: PlanScope, e: Func): number {
+  if (spatialPredicateOf(e.func) !== undefined) return sampled(scope, e, spatialGuess) ?? spatialGuess
   const operator = e.operator === undefined ? undefined : operatorByOid(e.operator)
   if (operator === undefined || e.args.length !== 2) return sampled(scope, e, rangeGuess) ?? rangeGuess
   const [left, right] = e.args

@@ -1,4 +1,5 @@
 /** Closures for arrays, rows, fields and subscripts. */
+
 import { DbError } from '../../../base/index.ts'
 import { baseType } from '../../bind/coerce.ts'
 import type { Eval } from '../../execute/execution.ts'
@@ -9,7 +10,8 @@ import { arrayOf, filledItems, requireDimensions, SqlArray } from '../../types/c
 import { type CompositeType, SqlRecord } from '../../types/container/record.ts'
 import { Hstore } from '../../types/extensions/hstore.ts'
 import { JsonObject } from '../../types/json/jsonb.ts'
-import { hstoreOid, jsonbOid } from '../../types/oids.ts'
+import { boxOid, hstoreOid, jsonbOid, pointOid } from '../../types/oids.ts'
+import { componentOf } from '../../types/spatial/point-box.ts'
 import type { Type, TypeContext, Value } from '../../types/type.ts'
 import type { PlanScope } from '../scope.ts'
 import { type Build, type Node, typeOf } from './compile.ts'
@@ -95,6 +97,8 @@ export function compileSubscript(scope: PlanScope, expr: Expr & { kind: 'subscri
   const container = baseType(scope.builder.context, expr.arg.type)
   if (container === jsonbOid) return jsonbSubscript(expr, arg, upper as Eval[], sub)
   if (container === hstoreOid) return hstoreSubscript(expr, arg, upper[0]!, sub)
+  if (container === pointOid || container === boxOid)
+    return { eval: (x) => componentOf(arg(x), container === boxOid, upper[0]!(x)) }
   const element = typeOf(scope, container).element
   if (expr.assign !== undefined) {
     const value = sub(expr.assign).eval

@@ -25,6 +25,7 @@ import type { Condition, Rel } from '../joins/rel.ts'
 import { wantsValues } from '../parameter-values.ts'
 import { remoteWork } from '../remote-program.ts'
 import type { PlanScope } from '../scope.ts'
+import { intersectionPath, type KeyPath } from './intersection-path.ts'
 import { boundsOf, compileBound, implied } from './key-bounds.ts'
 import { unionPath } from './union-path.ts'
 
@@ -46,6 +47,8 @@ export interface Path {
   readonly ordered: boolean
   /** Set if a count of its rows can correct the statement's next plan (cost/observed-rows.ts). */
   readonly signature?: number
+  /** Set if the path can take part in an index intersection. */
+  readonly keys?: KeyPath | undefined
   build(): Operator
 }
 
@@ -110,6 +113,8 @@ export function relationPaths(
   const request = { rel, access, conditions: usable, total, rows, order, nearest }
   scanObservers.get(scope.builder.context)?.(request)
   out.push(...indexPaths(request))
+  const intersection = intersectionPath(request, out)
+  if (intersection !== undefined) out.push(intersection)
   for (const c of usable) {
     const path = unionPath(rel, c, usable, rows, (chosen) => {
       const ways = indexPaths({ rel, access, conditions: chosen, total, rows: total })

@@ -14,7 +14,7 @@ import { isConstructor, type RelationDescriptor, type TypeDescriptor } from '../
 import { extensionOfFact, factsOf } from '../../catalog/facts.ts'
 import { readByKey } from '../../execute/modify/partition-router.ts'
 import type { Session } from '../../session/session.ts'
-import { firstExtensionOid, firstUserOid } from '../../types/oids.ts'
+import { firstUserOid, isCoreOid } from '../../types/oids.ts'
 import { type Cells, define } from './relation.ts'
 import { derivedOid } from './relations.ts'
 
@@ -71,8 +71,7 @@ function* ofRelation(s: Session, r: RelationDescriptor): Iterable<Cells> {
       : row(['type', r.rowType], ['relation', r.oid], 'i')
   for (const c of r.relkind === 'i' ? [] : r.columns) {
     if (c.dropped) continue
-    if (c.type >= firstExtensionOid && r.view === undefined)
-      yield row(['relation', r.oid, c.number], ['type', c.type], 'n')
+    if (!isCoreOid(c.type) && r.view === undefined) yield row(['relation', r.oid, c.number], ['type', c.type], 'n')
     const value = c.generated ?? c.default
     if (value === undefined) continue
     const own: [Class, number] = ['attrdef', derivedOid(r.oid, c.number)]
@@ -145,7 +144,7 @@ function* ofType(s: Session, t: TypeDescriptor): Iterable<Cells> {
   if (t.relation === undefined || s.catalog.relation(t.relation)?.relkind === 'c')
     yield row(['type', t.oid], ['namespace', t.schema], 'n')
   const inner = t.base ?? t.subtype ?? t.range ?? 0
-  if (inner >= firstExtensionOid) yield row(['type', t.oid], ['type', inner], t.form === 'multirange' ? 'i' : 'n')
+  if (!isCoreOid(inner)) yield row(['type', t.oid], ['type', inner], t.form === 'multirange' ? 'i' : 'n')
   if (t.default !== undefined) yield* ofTree(s, ['type', t.oid], t.default, undefined, 'n')
   for (const c of t.checks ?? []) {
     yield row(['constraint', c.oid], ['type', t.oid], 'a')
@@ -183,7 +182,7 @@ export function defineDependencies(): void {
       yield row(['proc', f.oid], ['namespace', f.schema], 'n')
       if (isConstructor(f)) yield row(['proc', f.oid], ['type', f.result], 'i')
       for (const type of new Set([f.result, ...f.args.map((a) => a.type)]))
-        if (type >= firstExtensionOid) yield row(['proc', f.oid], ['type', type], 'n')
+        if (!isCoreOid(type)) yield row(['proc', f.oid], ['type', type], 'n')
       yield* ofTree(
         s,
         ['proc', f.oid],
@@ -192,7 +191,7 @@ export function defineDependencies(): void {
         'n',
       )
       for (const part of [f.aggregate?.step ?? 0, f.aggregate?.final ?? 0])
-        if (part >= firstExtensionOid) yield row(['proc', f.oid], ['proc', part], 'n')
+        if (!isCoreOid(part)) yield row(['proc', f.oid], ['proc', part], 'n')
       if (f.sqlBody !== undefined) yield* ofTree(s, ['proc', f.oid], f.sqlBody.statements, undefined, 'n')
     }
     for (const t of s.catalog.triggers()) {

@@ -1,0 +1,36 @@
+/** The geometry libraries, each loaded on first use, and the time limit of calls into them. */
+
+import { createRequire } from 'node:module'
+import type * as GeographicLib from 'geographiclib-geodesic'
+import type * as S2 from 's2js'
+import { loadUmdBundle } from '../../../io/node/umd-bundle.ts'
+import { limited } from '../../regexp/time-limit.ts'
+import type { Jsts } from './jsts-types.ts'
+
+let planar: Jsts | undefined
+let spherical: typeof S2.s2 | undefined
+let ellipsoidal: typeof GeographicLib.Geodesic | undefined
+
+export function jsts(): Jsts {
+  planar ??= loadUmdBundle(createRequire(import.meta.url).resolve('jsts/dist/jsts.min.js')) as Jsts
+  return planar
+}
+
+export function s2(): typeof S2.s2 {
+  spherical ??= (createRequire(import.meta.url)('s2js') as typeof S2).s2
+  return spherical
+}
+
+export function geodesic(): typeof GeographicLib.Geodesic {
+  ellipsoidal ??= (createRequire(import.meta.url)('geographiclib-geodesic') as typeof GeographicLib).Geodesic
+  return ellipsoidal
+}
+
+/** Below this many points even quadratic work is short, and the watchdog thread would cost more than the call. */
+const fewPoints = 500
+const limitMs = 10_000
+
+/** The libraries block the event loop and count no steps, so calls on large geometries get a time limit. */
+export function timeLimited<T>(points: number, run: () => T): T {
+  return points < fewPoints ? run() : limited(run, limitMs)
+}

@@ -1,0 +1,267 @@
+/**
+ * The code of the postgis extension. tools/postgis-rows.ts declares the signatures. A function's prosrc is
+ * `geometry_NAME` or `geography_NAME`, by the table below that holds it.
+ */
+import type { SqlArray } from '../../types/container/array.ts'
+import { parseJson } from '../../types/json/json-parser.ts'
+import { formatJsonb, type Jsonb } from '../../types/json/jsonb.ts'
+import { formatCoordinate } from '../../types/spatial/coordinate-text.ts'
+import { formatGeoJson, parseGeoJson } from '../../types/spatial/geojson.ts'
+import {
+  type Box,
+  checkedSrid,
+  fromCoordinates,
+  fromParts,
+  type Geometry,
+  Kind,
+  kindNames,
+  requireSameSrid,
+  wgs84,
+} from '../../types/spatial/geometry.ts'
+import { parseGeometry, toGeography } from '../../types/spatial/geometry-type.ts'
+import { pointAt } from '../../types/spatial/point-box.ts'
+import { readWkb, wkbOf } from '../../types/spatial/wkb.ts'
+import { formatWkt, parseWkt } from '../../types/spatial/wkt.ts'
+import type { Value } from '../../types/type.ts'
+import type { AggregateCode, FunctionCode, FunctionMaker } from '../function.ts'
+import * as edit from './editors.ts'
+import { jsts } from './libraries.ts'
+import * as plane from './planar.ts'
+import { encloses, expanded, overlaps } from './point-box.ts'
+import * as sphere from './spherical.ts'
+
+type G = Geometry
+
+const wktDigits = 15
+const geoJsonDigits = 9
+
+const labelled = (g: G, srid: number | undefined): G => (srid === undefined ? g : g.withSrid(checkedSrid(srid)))
+const compare = (a: G, b: G): number => wkbOf(a).compare(wkbOf(b))
+export const geometryJson = (g: G): string => formatGeoJson(g, wktDigits, g.srid)
+
+/** The box operators accept an operand without an SRID, as in `geom && ST_MakeEnvelope(0, 0, 1, 1)`. */
+function boxTest(test: (a: Box, b: Box) => boolean): FunctionCode {
+  return (a: G, b: G) => {
+    if (a.srid !== 0 && b.srid !== 0) requireSameSrid(a.srid, b.srid)
+    return !a.isEmpty && !b.isEmpty && test(a.box, b.box)
+  }
+}
+
+function ofArray(combine: (members: G[]) => G): FunctionCode {
+  return ({ items }: SqlArray) => {
+    const members = items.filter((item) => item !== null)
+    return members.length === 0 ? null : combine(members)
+  }
+}
+
+/** ST_Collect of two geometries skips a NULL. */
+const collectPair = (a: G | null, b: G | null): G | null => (a && b ? edit.collect([a, b]) : (a ?? b))
+
+function unionAll(members: G[]): G {
+  const all = edit.collect(members)
+  for (const member of members) plane.requireValid(member)
+  return all.isEmpty ? members[0] : plane.construct([all], (shape) => shape.union())
+}
+
+/** Returns the clockwise angle from north in [0, 2π), or null if the points coincide. */
+function azimuth(a: G, b: G, angle: (from: readonly number[], to: readonly number[]) => number): number | null {
+  requireSameSrid(a.srid, b.srid)
+  const [from, to] = [a, b].map((g) => edit.positionOf(g, 'ST_Azimuth'))
+  if (a.isEmpty || b.isEmpty || (from[0] === to[0] && from[1] === to[1])) return null
+  return (angle(from, to) + 2 * Math.PI) % (2 * Math.PI)
+}
+
+function closestPoint(a: G, b: G): G | null {
+  requireSameSrid(a.srid, b.srid)
+  if (a.isEmpty || b.isEmpty) return null
+  return plane.construct([a, b], (left, right) =>
+    left.getFactory().createPoint(jsts().operation.distance.DistanceOp.nearestPoints(left, right)[0]),
+  )
+}
+
+function simplify(g: G, tolerance: number): G {
+  plane.checkedRadius(tolerance)
+  return g.isEmpty
+    ? g
+    : plane.construct([g], (shape) => jsts().simplify.TopologyPreservingSimplifier.simplify(shape, tolerance))
+}
+
+function validityReason(g: G): string {
+  const problem = plane.invalidityOf(g)
+  if (problem === undefined) return 'Valid Geometry'
+  return `${problem.reason}[${formatCoordinate(problem.x, wktDigits)} ${formatCoordinate(problem.y, wktDigits)}]`
+}
+
+/** Serves both types. */
+const shared: Record<string, FunctionCode> = {
+  astext: (g: G, digits = wktDigits) => formatWkt(g, digits, false),
+  asewkt: (g: G, digits = wktDigits) => formatWkt(g, digits, true),
+  asbinary: (g: G) => wkbOf(g, 0),
+  asewkb: (g: G) => wkbOf(g),
+  asgeojson: (g: G, digits = geoJsonDigits) => formatGeoJson(g, digits, g.srid === wgs84 ? 0 : g.srid),
+  srid: (g: G) => g.srid,
+  geometrytype: (g: G) => kindNames[g.kind].toUpperCase(),
+  eq: (a: G, b: G) => compare(a, b) === 0,
+  ne: (a: G, b: G) => compare(a, b) !== 0,
+  lt: (a: G, b: G) => compare(a, b) < 0,
+  le: (a: G, b: G) => compare(a, b) <= 0,
+  gt: (a: G, b: G) => compare(a, b) > 0,
+  ge: (a: G, b: G) => compare(a, b) >= 0,
+}
+
+const geometry: Record<string, FunctionCode> = {
+  ...shared,
+  version: () => '3.3 LatticeDB subset',
+  makepoint: (x: number, y: number, srid = 0) => fromCoordinates(Kind.point, [x, y], checkedSrid(srid)),
+  makeenvelope: (minX: number, minY: number, maxX: number, maxY: number, srid = 0) =>
+    edit.rectangle({ minX, minY, maxX, maxY }, checkedSrid(srid)),
+  makeline: (a: G, b: G) => edit.makeLine([a, b]),
+  makeline_array: ofArray(edit.makeLine),
+  makepolygon: (shell: G) => fromParts(Kind.polygon, [shell], shell.srid),
+  collect: collectPair,
+  collect_array: ofArray(edit.collect),
+  multi: edit.toMulti,
+  parse: parseGeometry,
+  fromtext: (text: string, srid?: number) => labelled(parseWkt(text), srid),
+  fromwkb: (bytes: Uint8Array, srid?: number) => labelled(readWkb(bytes), srid),
+  fromgeojson: parseGeoJson,
+  fromjsonb: (value: Jsonb) => parseGeoJson(formatJsonb(value)),
+  frompoint: ({ minX, minY }: Box) => fromCoordinates(Kind.point, [minX, minY]),
+  fromgeography: (g: G) => g,
+  tohex: (g: G) => wkbOf(g).toString('hex').toUpperCase(),
+  tojson: geometryJson,
+  tojsonb: (g: G) => parseJson(geometryJson(g)),
+  topoint: (g: G) => (edit.positionOf(g, 'a cast to point').length === 0 ? null : pointAt(g.xy[0], g.xy[1])),
+
+  x: (g: G) => edit.positionOf(g, 'ST_X')[0] ?? null,
+  y: (g: G) => edit.positionOf(g, 'ST_Y')[1] ?? null,
+  xmin: (g: G) => (g.isEmpty ? null : g.box.minX),
+  ymin: (g: G) => (g.isEmpty ? null : g.box.minY),
+  xmax: (g: G) => (g.isEmpty ? null : g.box.maxX),
+  ymax: (g: G) => (g.isEmpty ? null : g.box.maxY),
+  setsrid: labelled,
+  transform: edit.transform,
+  typename: (g: G) => `ST_${kindNames[g.kind]}`,
+  dimension: edit.dimensionOf,
+  npoints: (g: G) => g.pointCount,
+  numgeometries: (g: G) => edit.membersOf(g).length,
+  geometryn: (g: G, n: number) => edit.membersOf(g)[n - 1]?.withSrid(g.srid) ?? null,
+  pointn: edit.pointN,
+  startpoint: (g: G) => (g.isEmpty ? null : fromCoordinates(Kind.point, g.paths()[0].xy.slice(0, 2), g.srid)),
+  endpoint: (g: G) => edit.pointN(g, -1),
+  exteriorring: (g: G) =>
+    g.kind === Kind.polygon ? fromCoordinates(Kind.lineString, g.parts[0]?.xy ?? [], g.srid) : null,
+  isempty: (g: G) => g.isEmpty,
+  isvalid: (g: G) => plane.invalidityOf(g) === undefined,
+  isvalidreason: validityReason,
+
+  distance: plane.planarDistance,
+  distancesphere: (a: G, b: G) => {
+    requireSameSrid(a.srid, b.srid)
+    return sphere.sphericalDistance(toGeography(a), toGeography(b), false)
+  },
+  area: (g: G) => plane.planarMeasure(g, 'getArea', Kind.polygon),
+  length: (g: G) => plane.planarMeasure(g, 'getLength', Kind.lineString),
+  perimeter: (g: G) => plane.planarMeasure(g, 'getLength', Kind.polygon),
+  azimuth: (a: G, b: G) => azimuth(a, b, (from, to) => Math.atan2(to[0] - from[0], to[1] - from[1])),
+
+  box_overlaps: boxTest(overlaps),
+  box_contains: boxTest(encloses),
+  box_within: boxTest((a, b) => encloses(b, a)),
+  box_same: boxTest((a, b) => encloses(a, b) && encloses(b, a)),
+  dwithin: plane.planarWithin,
+  intersects: (a: G, b: G) => plane.relates('intersects', a, b),
+  disjoint: (a: G, b: G) => !plane.relates('intersects', a, b),
+  contains: (a: G, b: G) => plane.relates('contains', a, b),
+  within: (a: G, b: G) => plane.relates('contains', b, a),
+  covers: (a: G, b: G) => plane.relates('covers', a, b),
+  coveredby: (a: G, b: G) => plane.relates('covers', b, a),
+  touches: (a: G, b: G) => plane.relates('touches', a, b),
+  crosses: (a: G, b: G) => plane.relates('crosses', a, b),
+  overlaps: (a: G, b: G) => plane.relates('overlaps', a, b),
+  equals: (a: G, b: G) => plane.relates('equalsTopo', a, b),
+
+  buffer: plane.planarBuffer,
+  centroid: (g: G) => plane.construct([g], (shape) => shape.getCentroid()),
+  convexhull: (g: G) => (g.isEmpty ? g : plane.construct([g], (shape) => shape.convexHull())),
+  envelope: edit.envelope,
+  expand: (g: G, by: number) => (g.isEmpty ? g : edit.rectangle(expanded(g.box, by), g.srid)),
+  intersection: (a: G, b: G) => plane.overlay('intersection', a, b),
+  difference: (a: G, b: G) => plane.overlay('difference', a, b),
+  union: (a: G, b: G) => plane.overlay('union', a, b),
+  union_array: ofArray(unionAll),
+  closestpoint: closestPoint,
+  simplifypreservetopology: simplify,
+}
+
+const geography: Record<string, FunctionCode> = {
+  ...shared,
+  fromgeometry: toGeography,
+  fromtext: (text: string) => toGeography(parseWkt(text)),
+  fromwkb: (bytes: Uint8Array) => toGeography(readWkb(bytes)),
+  isvalid: (g: G) => sphere.geographyInvalidity(g) === undefined,
+  distance: (a: G, b: G, spheroid = true) => sphere.sphericalDistance(a, b, spheroid),
+  distancesphere: (a: G, b: G) => sphere.sphericalDistance(a, b, false),
+  area: sphere.sphericalArea,
+  length: (g: G, spheroid?: boolean) => sphere.sphericalLength(g, Kind.lineString, spheroid),
+  perimeter: (g: G, spheroid?: boolean) => sphere.sphericalLength(g, Kind.polygon, spheroid),
+  azimuth: (a: G, b: G) => azimuth(a, b, sphere.sphericalAzimuth),
+  project: (g: G, distance: number, angle: number) =>
+    edit.positionOf(g, 'ST_Project').length === 0 ? null : sphere.sphericalProject(g.xy, distance, angle),
+  box_overlaps: sphere.sphericalBoxesOverlap,
+  dwithin: sphere.sphericalWithin,
+  intersects: sphere.sphericalIntersects,
+  covers: sphere.sphericalCovers,
+  coveredby: (a: G, b: G) => sphere.sphericalCovers(b, a),
+  buffer: sphere.sphericalBuffer,
+}
+
+/**
+ * Passes the SQL arguments alone, so that omitted ones take their defaults. A call site keeps its last result: the
+ * parameters in `ST_Buffer(ST_GeomFromText($1), $2)` are the same for every row.
+ */
+function makerOf(code: FunctionCode): FunctionMaker {
+  return ({ argTypes }, { types }) => {
+    const { length } = argTypes
+    // An array variable may change in place.
+    const keeps = argTypes.every((type) => types.type(type).category !== 'A')
+    const last: Value[] = new Array(length)
+    let result: Value
+    return (...args: Value[]) => {
+      let same = keeps && result !== undefined
+      for (let i = 0; i < length; i++) {
+        same &&= Object.is(args[i], last[i])
+        last[i] = args[i]
+      }
+      if (same) return result
+      result = undefined
+      result = code(last[0], last[1], last[2], last[3], last[4])
+      return result
+    }
+  }
+}
+
+export const postgisMakers: Record<string, FunctionMaker> = Object.fromEntries(
+  Object.entries({ geometry, geography }).flatMap(([type, table]) =>
+    Object.entries(table).map(([name, code]) => [`${type}_${name}`, makerOf(code)]),
+  ),
+)
+
+function collecting(combine: (members: G[]) => G): AggregateCode<G[]> {
+  return {
+    strict: true,
+    collects: true,
+    init: () => [],
+    step(members, member: G) {
+      members.push(member)
+      return members
+    },
+    finish: (members) => (members.length === 0 ? null : combine([...members])),
+  }
+}
+
+export const postgisAggregates: Record<string, AggregateCode> = {
+  st_collect: collecting(edit.collect),
+  st_makeline: collecting(edit.makeLine),
+  st_union: collecting(unionAll),
+}

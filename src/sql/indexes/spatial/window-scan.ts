@@ -1,0 +1,71 @@
+/** The row keys whose bounding boxes overlap a search window: overlap, containment and radius queries. */
+import { END, ROW, type Step, YIELD } from '../../../base/index.ts'
+import type { Execution, NodeDescription } from '../../execute/execution.ts'
+import { windowRows } from '../../execute/prefetch.ts'
+import { KeyScan, keyScanDescription } from '../../execute/scan/key-scan.ts'
+import type { IndexAccess } from '../../execute/tables.ts'
+import type { Box } from '../../types/spatial/geometry.ts'
+import { type CellIndex, CellReader, type Region } from './cell-reader.ts'
+
+export interface SearchWindow {
+  /** Returns no boxes if no row can match. It may suspend. */
+  boxes(x: Execution): readonly Box[]
+  readonly text: string
+}
+
+const localEntries = 256
+const regionsPerRequest = 32
+
+export class WindowScan extends KeyScan {
+  readonly #index: IndexAccess
+  readonly #window: SearchWindow
+  readonly #reader: CellReader
+  /** First in, first out, so that one request serves a whole level of splits. */
+  #regions: Region[] = []
+  #started = false
+  #at = 0
+
+  constructor(index: IndexAccess, cells: CellIndex, window: SearchWindow) {
+    super()
+    this.#index = index
+    this.#window = window
+    this.#reader = new CellReader(cells, { region: (region) => this.#regions.push(region) })
+  }
+
+  open(x: Execution): void {
+    x.session.requireFilled(this.#index.descriptor)
+    this.close()
+    this.#reader.keys.clear()
+    this.#at = 0
+    this.#started = false
+  }
+
+  next(x: Execution): Step {
+    const reader = this.#reader
+    if (!this.#started) reader.start(this.#window.boxes(x))
+    this.#started = true
+    while (this.#at === reader.keys.count) {
+      if (this.#regions.length === 0) return END
+      if (x.spent) return YIELD
+      reader.keys.clear()
+      this.#at = 0
+      const limit = x.tx.batch?.remote ? windowRows : localEntries
+      const [region] = this.#regions
+      if (reader.want(x, region, limit))
+        for (const later of this.#regions.slice(1, regionsPerRequest)) reader.want(x, later, limit)
+      const step = reader.read(x, region, limit)
+      if (step !== ROW) return step
+      this.#regions.shift()
+    }
+    return this.select(reader.keys, this.#at++)
+  }
+
+  close(): void {
+    this.#reader.close()
+    this.#regions = []
+  }
+
+  describe(): NodeDescription {
+    return keyScanDescription(this.#index.descriptor.name, this.#window.text)
+  }
+}

@@ -1,0 +1,36 @@
+/** Coordinates as WKT and GeoJSON write them. */
+
+/** Rounds the shortest decimal form to `digits` places, half to even. Very small and large values get an exponent. */
+export function formatCoordinate(value: number, digits: number): string {
+  if (value === 0) return '0'
+  const size = Math.abs(value)
+  const [mantissa, exponent] = size.toExponential().split('e')
+  const plain = size > 1e-8 && size < 1e15
+  const rounded = shifted(mantissa.replace('.', ''), plain ? Number(exponent) : 0, Math.max(0, digits))
+  if (rounded === '0') return rounded
+  return `${value < 0 ? '-' : ''}${rounded}${plain ? '' : `e${exponent}`}`
+}
+
+/** Lays out `d.ddd` × 10^exponent with at most `places` decimal places. */
+function shifted(significand: string, exponent: number, places: number): string {
+  let decimals = significand.length - 1 - exponent
+  if (decimals <= 0) return significand + '0'.repeat(-decimals)
+  let kept = significand
+  if (decimals > places) {
+    const unit = 10n ** BigInt(decimals - places)
+    const whole = BigInt(significand) / unit
+    const twice = 2n * (BigInt(significand) % unit)
+    kept = String(twice > unit || (twice === unit && whole % 2n === 1n) ? whole + 1n : whole)
+    decimals = places
+  }
+  kept = kept.padStart(decimals + 1, '0')
+  const point = kept.length - decimals
+  return `${kept.slice(0, point)}.${kept.slice(point)}`.replace(/\.?0*$/, '')
+}
+
+export function formatPositions(xy: readonly number[], digits: number, separator: string): string[] {
+  const positions: string[] = []
+  for (let i = 0; i < xy.length; i += 2)
+    positions.push(formatCoordinate(xy[i], digits) + separator + formatCoordinate(xy[i + 1], digits))
+  return positions
+}

@@ -47,15 +47,22 @@ export function generateTpch(scale: number): Tpch {
   }
 }
 
-function generate(directory: string, scale: number): void {
-  const packages = join(cache, 'python')
-  const extension = (): string | undefined => globSync(join(packages, '**/tpch.duckdb_extension'))[0]
-  console.error(`generating TPC-H at scale ${scale}`)
-  mkdirSync(directory, { recursive: true })
+const packages = join(cache, 'python')
+const extension = (): string | undefined => globSync(join(packages, '**/tpch.duckdb_extension'))[0]
+
+/** Returns an environment in which python3 can import duckdb. */
+export function duckdbEnvironment(): NodeJS.ProcessEnv {
   if (extension() === undefined) {
     const wanted = [`duckdb==${version}`, `duckdb-extension-tpch==${version}`]
     execFileSync('python3', ['-m', 'pip', 'install', '-q', '--target', packages, ...wanted], { stdio: 'inherit' })
   }
+  return { ...process.env, PYTHONPATH: packages }
+}
+
+function generate(directory: string, scale: number): void {
+  console.error(`generating TPC-H at scale ${scale}`)
+  mkdirSync(directory, { recursive: true })
+  const env = duckdbEnvironment()
   const statements = [`load '${extension()}'`, `call dbgen(sf = ${scale})`]
   for (const [table, key] of Object.entries(primaryKeys))
     statements.push(
@@ -65,8 +72,5 @@ function generate(directory: string, scale: number): void {
     )
   statements.push("copy (select query as text from tpch_queries() order by query_nr) to 'queries.json' (array)")
   const program = 'import duckdb, sys\nfor statement in sys.argv[1:]: duckdb.execute(statement)'
-  execFileSync('python3', ['-c', program, ...statements], {
-    cwd: directory,
-    env: { ...process.env, PYTHONPATH: packages },
-  })
+  execFileSync('python3', ['-c', program, ...statements], { cwd: directory, env })
 }

@@ -27,7 +27,8 @@ export const formats = {
   /** The set of files in a directory. storage/data-directory.ts migrates it. */
   directory: { title: 'data directory', current: 4, oldest: 3, media: ['disk'] },
   commitLog: { title: 'commit log', current: 3, oldest: 3, media: ['disk'] },
-  sstable: { title: 'SSTable', current: 4, oldest: 3, media: ['disk'] },
+  /** Version 5 adds columnar blocks. An SSTable without them is written as version 4. */
+  sstable: { title: 'SSTable', current: 5, oldest: 3, media: ['disk'] },
   manifest: { title: 'manifest', current: 3, oldest: 3, media: ['disk'] },
   /** Versions, counts and state in a key-value store. A directory records at most one of these, which selects its engine. */
   sqliteStore: { title: 'SQLite store', current: 1, oldest: 1, media: ['engine'] },

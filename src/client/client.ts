@@ -22,6 +22,8 @@ import type { CollectionOptions, Document } from './collection-types.ts'
 import type { GeoCollection } from './geo-collection.ts'
 import type { Graph } from './graph.ts'
 import type { KeyValue, KeyValueOptions } from './key-value.ts'
+import type { TimeSeries } from './time-series.ts'
+import type { Columns, TimeSeriesOptions } from './time-series-types.ts'
 
 export type { ErrorCode } from '../base/index.ts'
 export { DbError } from '../base/index.ts'
@@ -146,6 +148,16 @@ export interface Queryable {
    *   await db.geo<{ name: string }>('cafes').near([2.35, 48.85], { limit: 10 }).toArray()
    */
   geo<P extends object = Record<string, unknown>>(name: string): GeoCollection<P>
+
+  /**
+   * Returns a time series. Its table is created on first use.
+   *
+   *   await db.timeSeries('readings', { columns: { celsius: 'float8' } }).insert([{ time: new Date(), celsius: 21.5 }])
+   */
+  timeSeries<const C extends Columns, T extends string = 'time'>(
+    name: string,
+    options: TimeSeriesOptions<C, T>,
+  ): TimeSeries<C, T>
 
   /** COPY … FROM STDIN with the bytes of `source`. Answers the number of rows. */
   copyIn(text: string, source: Iterable<Uint8Array> | AsyncIterable<Uint8Array>): Promise<number>

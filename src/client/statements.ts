@@ -26,6 +26,8 @@ import { KeyValue, type KeyValueOptions } from './key-value.ts'
 import { commandOf, rowCountOf } from './rows.ts'
 import { renderTemplate } from './sql-template.ts'
 import { endsBlock } from './statement-traits.ts'
+import { TimeSeries } from './time-series.ts'
+import type { Columns, TimeSeriesOptions } from './time-series-types.ts'
 
 const defaultBatchRows = 1000
 
@@ -201,6 +203,13 @@ export abstract class Statements implements Queryable {
 
   graph(name: string): Graph {
     return new Graph(this, name)
+  }
+
+  timeSeries<const C extends Columns, T extends string = 'time'>(
+    name: string,
+    options: TimeSeriesOptions<C, T>,
+  ): TimeSeries<C, T> {
+    return new TimeSeries(this, name, options)
   }
 
   copyIn(text: string, source: Iterable<Uint8Array> | AsyncIterable<Uint8Array>): Promise<number> {

@@ -18,7 +18,7 @@ import type { ByteWriter } from './byte-writer.ts'
 /** 'date' and 'timestamp' are i32 and i64 whose extremes stand for ∓Infinity. */
 export type ColumnKind = 'bool' | 'i16' | 'i32' | 'u32' | 'i64' | 'f32' | 'f64' | 'date' | 'timestamp' | 'bytes'
 
-const widths: Record<ColumnKind, number> = {
+export const columnWidths: Record<ColumnKind, number> = {
   bool: 1,
   i16: 2,
   i32: 4,
@@ -60,7 +60,7 @@ export class RowLayout {
       if (kinds[i] === 'bytes') this.offsets[i] = variable++
       else {
         this.offsets[i] = at
-        at += widths[kinds[i]]
+        at += columnWidths[kinds[i]]
       }
     }
     this.endsStart = at

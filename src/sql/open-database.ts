@@ -45,6 +45,7 @@ import { registerSessionFunctions } from './system/functions/session-functions.t
 import { registerTypeFacts } from './system/functions/type-facts.ts'
 import { registerUpgradeFunctions } from './system/functions/upgrade-functions.ts'
 import { registerSystemCatalogs } from './system/views/index.ts'
+import { registerTimeSeries, TimeSeriesService } from './time-series/index.ts'
 import { Reclaimer } from './ttl/reclaimer.ts'
 import { ttlHooks } from './ttl/ttl-hooks.ts'
 
@@ -79,6 +80,7 @@ export async function openDatabase(
       (opened) => new SystemSettings(opened),
       (opened) => new AutoAnalyze(opened),
       (opened) => new Reclaimer(opened),
+      (opened) => new TimeSeriesService(opened),
       tableCompression,
       (opened) => new IndexUse(opened.io.clock),
       (opened, given) => new Diagnostics(opened, given.directory),
@@ -107,6 +109,7 @@ export function registerBuiltinMethods(): void {
   for (const method of [btreeMethod, hashMethod, invertedMethod, spatialMethod, vectorMethod])
     registerIndexMethod(method)
   registerTableMethod(consensusMethod)
+  registerTimeSeries(consensusMethod)
   registerQuorumTables()
   registerLocalTables()
   registerStreamTables()

@@ -13,6 +13,7 @@
  */
 
 import type { DbError, Step, Timestamp } from '../base/index.ts'
+import type { ColumnKind } from '../encoding/index.ts'
 import type { Codec } from './codec-names.ts'
 import type { Resealable } from './resealable.ts'
 
@@ -50,12 +51,42 @@ export interface EntryBatch {
   readonly valueStart: Int32Array
   readonly valueEnd: Int32Array
   readonly timestamps: Float64Array
+  /** Visible entries that follow the others. Only set for a caller that accepts columns; `count` may then be 0. */
+  readonly columns?: ColumnBlock | undefined
+}
+
+/** The column kinds of a time-series table, by row layout id. */
+export type ColumnarShape = readonly (readonly ColumnKind[])[]
+
+/** One column of a `ColumnBlock`. The arrays hold `maxColumnarEntries`, and `bounds` one more. */
+export interface ColumnVector {
+  /** Fixed-width values, with NaN for one that a double does not hold; or dictionary codes. Arbitrary for NULL. */
+  readonly values: Float64Array
+  /** 1 for NULL. Only filled if `hasNulls`. */
+  readonly nulls: Float64Array
+  hasNulls: boolean
+  /** Of a variable-width column: code c of the `size` codes is the block's bytes [bounds[c], bounds[c + 1]). */
+  readonly bounds: Int32Array
+  size: number
+}
+
+/** Row tuples of one layout, stored by column. */
+export interface ColumnBlock extends Slab {
+  readonly count: number
+  readonly layout: number
+  /** Decodes the column at a position of the layout. */
+  read(position: number, into: ColumnVector): void
+  /** Rebuilds the tuples. Entry i's key begins at `start[i]`, and its tuple follows the key. */
+  rows(): Slab & { readonly start: Int32Array; keyLength(i: number): number }
 }
 
 export interface EngineCursor {
   readonly batch: EntryBatch
-  /** Fills `batch` with the next up to `limit` (default 1,024) entries: ROW (count > 0), END or WAIT. */
-  next(limit?: number): Step
+  /**
+   * Fills `batch` with the next up to `limit` (default 1,024) entries: ROW (count > 0), END or WAIT.
+   * @param acceptsColumns the cursor may add a whole columnar block as `batch.columns`
+   */
+  next(limit?: number, acceptsColumns?: boolean): Step
   /** Continues at the first entry ≥ key (reverse: < key), inside the span. */
   seek(key: Uint8Array): void
   ready(): Promise<void>
@@ -167,6 +198,8 @@ export interface Engine extends Resealable {
   liveKeys(span: Span): number
   /** Sets the source of codecs by storage id, which new SSTables use. Absent in engines without SSTables. */
   compressWith?(codecs: () => ReadonlyMap<number, Codec>): void
+  /** Sets the source of the storage ids whose rows new SSTables store by column. Absent in engines without SSTables. */
+  storeColumnsOf?(shapes: () => ReadonlyMap<number, ColumnarShape>): void
   stats(): EngineStats
   /** Lists the SSTables by level. Absent in engines without SSTables. */
   sstables?(): SSTableInfo[]

@@ -9,7 +9,7 @@
  *
  * Not here: who fills it.
  */
-import type { EntryBatch, Slab } from './engine.ts'
+import type { ColumnBlock, EntryBatch, Slab } from './engine.ts'
 
 export const batchCapacity = 1024
 
@@ -22,8 +22,11 @@ export class SlabBatch implements EntryBatch {
   readonly valueStart = new Int32Array(batchCapacity)
   readonly valueEnd = new Int32Array(batchCapacity)
   readonly timestamps = new Float64Array(batchCapacity)
+  acceptsColumns = false
+  columns: ColumnBlock | undefined = undefined
 
   clear(): void {
+    this.columns = undefined
     this.count = 0
     this.slabs.length = 0
   }

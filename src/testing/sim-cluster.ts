@@ -459,6 +459,7 @@ export class SimCluster implements AsyncDisposable {
 
   /**
    * Cuts the partition where a table begins or, with values, at the row with that primary key (or its first columns).
+   * The key of a time-series table begins with its time.
    * Raises undefined_table; invalid_parameter_value when a partition begins there already; object_in_use while
    * transactions hold the partition. The two sides never merge again.
    */

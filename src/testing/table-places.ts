@@ -40,10 +40,14 @@ export async function keyInTable(
   const out = new ByteWriter(64)
   out.u32(await storageOf(channel, table))
   if (values.length === 0) return out.copy()
-  const columns = `select a.atttypid::int8 from pg_index i, unnest(i.indkey) with ordinality k (n, place)
+  const columns = `select a.atttypid::int8, a.attnum from pg_index i, unnest(i.indkey) with ordinality k (n, place)
     join pg_attribute a on a.attnum = k.n where i.indrelid = $1::regclass and i.indisprimary and a.attrelid = $1::regclass
     order by k.place`
-  const { rows } = await channel.query(columns, [table], true)
+  const timeColumn = `select a.atttypid::int8, a.attnum from pg_class c join pg_attribute a on a.attrelid = c.oid
+    where c.oid = $1::regclass and 'time_column=' || a.attname = any (c.reloptions)`
+  const { rows: key } = await channel.query(columns, [table], true)
+  const { rows: time } = await channel.query(timeColumn, [table], true)
+  const rows = [...time, ...key.filter(([, number]) => number !== time[0]?.[1])]
   if (rows.length < values.length) {
     throw new DbError('invalid_parameter_value', `the primary key of ${table} has ${rows.length} columns`)
   }

@@ -30,6 +30,8 @@ import { GeoCollection } from '../client/geo-collection.ts'
 import { Graph } from '../client/graph.ts'
 import type { BackupOptions, BackupResult } from '../client/index.ts'
 import { KeyValue, type KeyValueOptions } from '../client/key-value.ts'
+import { TimeSeries } from '../client/time-series.ts'
+import type { Columns, TimeSeriesOptions } from '../client/time-series-types.ts'
 import type { Outside, Pump } from './pump.ts'
 
 /** Statement text in errors; characters. */
@@ -96,6 +98,13 @@ class TrackedQueryable<Q extends Queryable> implements Queryable {
 
   graph(name: string): Graph {
     return new Graph(this, name)
+  }
+
+  timeSeries<const C extends Columns, T extends string = 'time'>(
+    name: string,
+    options: TimeSeriesOptions<C, T>,
+  ): TimeSeries<C, T> {
+    return new TimeSeries(this, name, options)
   }
 
   copyIn(text: string, source: Iterable<Uint8Array> | AsyncIterable<Uint8Array>): Promise<number> {

@@ -3,6 +3,7 @@ import { mkdirSync, readdirSync, readFileSync, statSync, writeFileSync } from 'n
 import { dirname, join } from 'node:path'
 import { brotliCompressSync, brotliDecompressSync, constants } from 'node:zlib'
 import type { SimDisk } from '../../src/testing/sim-disk.ts'
+import type { SimWorld } from '../../src/testing/sim-world.ts'
 
 /** By relative path. */
 export type Files = Record<string, { readonly length: number; readonly latin1: string }>
@@ -71,5 +72,28 @@ export function writeSimDisk(disk: SimDisk, files: Files): void {
     file.truncate(length)
     file.sync()
     disk.syncDirectory(dirname(path))
+  }
+}
+
+/** Collects the disks of a simulated cluster that starts with this `onWorld`. */
+export function recordDisks(): { disks: SimDisk[]; onWorld: (world: SimWorld) => void } {
+  const disks: SimDisk[] = []
+  const onWorld = (world: SimWorld): void => {
+    const create = world.disk.bind(world)
+    world.disk = (host) => disks[disks.push(create(host)) - 1]
+  }
+  return { disks, onWorld }
+}
+
+/** Returns an `onWorld` that starts a simulated cluster from stored disks, an hour later. */
+export function restoreDisks(disks: Record<string, Files>): (world: SimWorld) => void {
+  return (world) => {
+    world.nowMicros = 3_600_000_000
+    const create = world.disk.bind(world)
+    world.disk = (host) => {
+      const disk = create(host)
+      writeSimDisk(disk, disks[disk.name])
+      return disk
+    }
   }
 }

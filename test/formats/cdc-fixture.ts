@@ -1,20 +1,12 @@
 /** Writes the fixture of change data capture: `node test/formats/cdc-fixture.ts NAME`. */
 import assert from 'node:assert/strict'
 import { simCluster } from '../../src/testing/index.ts'
-import type { SimDisk } from '../../src/testing/sim-disk.ts'
-import { readSimDisk, saveFixture } from './archive.ts'
+import { readSimDisk, recordDisks, saveFixture } from './archive.ts'
 
 const [name] = process.argv.slice(2)
 assert.ok(name, 'usage: node test/formats/cdc-fixture.ts NAME')
-const disks: SimDisk[] = []
-await using cluster = await simCluster({
-  nodes: 1,
-  seed: 1,
-  onWorld: (world) => {
-    const create = world.disk.bind(world)
-    world.disk = (host) => disks[disks.push(create(host)) - 1]
-  },
-})
+const { disks, onWorld } = recordDisks()
+await using cluster = await simCluster({ nodes: 1, seed: 1, onWorld })
 for (const statement of [
   'create table t (id int primary key, v int, hidden text)',
   'create publication p for table t (id, v) where (id > 0)',

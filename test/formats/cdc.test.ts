@@ -2,23 +2,11 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { SimCluster } from '../../src/testing/sim-cluster.ts'
-import { type Files, fixtureNames, loadFixture, writeSimDisk } from './archive.ts'
+import { fixtureNames, loadFixture, restoreDisks } from './archive.ts'
 
 for (const name of fixtureNames().filter((release) => release !== '0.0.1'))
   test(`${name}: change data capture`, async () => {
-    const disks = loadFixture<Record<string, Files>>(name, 'cdc')
-    await using cluster = new SimCluster({
-      nodes: 1,
-      onWorld: (world) => {
-        world.nowMicros = 3_600_000_000
-        const create = world.disk.bind(world)
-        world.disk = (host) => {
-          const disk = create(host)
-          writeSimDisk(disk, disks[disk.name])
-          return disk
-        }
-      },
-    })
+    await using cluster = new SimCluster({ nodes: 1, onWorld: restoreDisks(loadFixture(name, 'cdc')) })
     await cluster.restart(1)
     await cluster.advance('20s')
     const db = cluster.connect(1)

@@ -23,18 +23,27 @@ export function hasRowIds(catalog: Catalog, { relkind, storage, indexes }: Relat
   return (relkind === 'r' || relkind === 'm') && storage !== 0 && !isKeyed
 }
 
-export function rowIdOf(bytes: Uint8Array, keyStart = 0): number {
+export function rowIdOf(bytes: Uint8Array, keyEnd = bytes.length): number {
   let id = 0
-  for (let at = keyStart + 4; at < keyStart + 12; at++) id = id * 256 + bytes[at]
+  for (let at = keyEnd - 8; at < keyEnd; at++) id = id * 256 + bytes[at]
   return id
 }
 
-async function lastRowId({ engine, visible }: TransactionStore, storage: number): Promise<number> {
+async function lastRowId(store: TransactionStore, { storage, timeSeries }: RelationDescriptor): Promise<number> {
+  const { engine, visible } = store
+  if (timeSeries !== undefined) {
+    // Its rows are ordered by time, so any of them may have the last id.
+    let last = 0
+    await store.scan(storageSpan(storage), (key) => {
+      last = Math.max(last, rowIdOf(key))
+    })
+    return last
+  }
   const cursor = engine.cursor(storageSpan(storage), visible, { reverse: true })
   try {
     let step = cursor.next(1)
     for (; step === WAIT; step = cursor.next(1)) await cursor.ready()
-    return step === END ? 0 : rowIdOf(cursor.batch.slabs[cursor.batch.slab[0]].bytes, cursor.batch.keyStart[0])
+    return step === END ? 0 : rowIdOf(cursor.batch.slabs[cursor.batch.slab[0]].bytes, cursor.batch.keyEnd[0])
   } finally {
     cursor.close()
   }
@@ -56,8 +65,7 @@ export async function reserveRestoredIds(store: TransactionStore, highestStorage
     const catalog = Catalog.empty(database).with(changes)
     for (const relation of catalog.relations()) {
       const isKeyless = hasRowIds(catalog, relation)
-      if (isKeyless)
-        highest = Math.max(highest, Math.ceil((await lastRowId(store, relation.storage)) / rowsPerIdentifier))
+      if (isKeyless) highest = Math.max(highest, Math.ceil((await lastRowId(store, relation)) / rowsPerIdentifier))
       // Vector indexes number their cells with row ids.
       if (isKeyless || (relation.index !== undefined && relation.index.method !== 'btree'))
         numbered.push(relation.storage)

@@ -263,6 +263,18 @@ export type PartitionBound =
 /** MINVALUE is -1, MAXVALUE 1. */
 export type RangeEnd = string | -1 | 1
 
+/** The rows are ordered by time. The times here are microseconds since 2000, and only rise until TRUNCATE. */
+export interface TimeSeries {
+  /** The attribute number of the time column. */
+  readonly column: number
+  /** Earlier rows are in dropped chunks: they are invisible, and cannot be written. */
+  readonly droppedBefore?: number
+  /** Earlier rows have no index entries either, so nodes may discard them. At most `droppedBefore`. */
+  readonly unindexedBefore?: number
+  /** Of a continuous view: buckets that start earlier have lost their source rows, and are never recomputed. */
+  readonly finalBefore?: number
+}
+
 export interface RelationDescriptor extends Named {
   readonly kind: 'relation'
   readonly schema: number
@@ -300,6 +312,7 @@ export interface RelationDescriptor extends Named {
   readonly streamName?: string
   /** The storage id of a stream table's row versions. */
   readonly versionStorage?: number
+  readonly timeSeries?: TimeSeries
   readonly options?: readonly string[]
   /** Replication mode and its parameters, from WITH (…). */
   readonly acl?: readonly string[]

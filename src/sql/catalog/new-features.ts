@@ -16,6 +16,8 @@ const callsDocumentFunction = /"func":1460\d\b/
 /** The OIDs of the graph functions. */
 const callsGraphFunction = /"func":145\d\d\b/
 
+const callsTimeSeriesFunction = /"func":144\d\d\b/
+
 /** Names the feature of this release that a descriptor uses, if any. */
 export function newFeatureOf(descriptor: Descriptor): string | undefined {
   if (descriptor.kind === 'publication') return 'a publication'
@@ -28,6 +30,8 @@ export function newFeatureOf(descriptor: Descriptor): string | undefined {
   if (callsDocumentFunction.test(JSON.stringify([descriptor.index, descriptor.constraints, descriptor.view])))
     return "a collection's index or schema"
   if (callsGraphFunction.test(JSON.stringify(descriptor.view ?? null))) return 'a view that traverses a graph'
+  if (descriptor.options?.some((option) => option.startsWith('time_column='))) return 'a time-series table'
+  if (callsTimeSeriesFunction.test(JSON.stringify(descriptor))) return 'a time-series function in a definition'
   if (hasPlacement(descriptor)) return 'a placement parameter'
   return 'streamName' in descriptor ? 'a stream table' : undefined
 }

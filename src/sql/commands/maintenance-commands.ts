@@ -19,7 +19,7 @@ import { withClaims } from '../ddl/object-locks.ts'
 import { awaited } from '../execute/awaited.ts'
 import { GradualSort } from '../execute/operators/incremental-sort.ts'
 import { valueBytes } from '../execute/row-bytes.ts'
-import { storageSpan } from '../execute/tables.ts'
+import { rowSpan } from '../execute/tables.ts'
 import type { Command, CommandTable } from '../session/portals/utility-portal.ts'
 import type { Session } from '../session/session.ts'
 import { plainContext, type Type, type Value } from '../types/type.ts'
@@ -134,7 +134,7 @@ function sampled(value: Value): Value {
 export function* analyzeTable(session: Session, relation: RelationDescriptor): Generator<Step, void, void> {
   const tx = session.transaction()
   const access = session.tables.access(session.catalog, relation)
-  const cursor = tx.cursor(storageSpan(relation.storage))
+  const cursor = tx.cursor(rowSpan(relation))
   const live = relation.columns.filter((c) => !c.dropped)
   const sample: Value[][] = []
   let rows = 0

@@ -11,6 +11,7 @@ import {
 import { columnParents, constraintParents, inheritableCheck, liveColumn, withHeirs } from '../catalog/inheritance.ts'
 import { requireSchema } from '../catalog/names.ts'
 import { withParts } from '../catalog/partitions.ts'
+import { withTimeColumnOption } from '../catalog/time-series.ts'
 import { ownedBy } from './access/grants.ts'
 import { giveRelation } from './access/ownership.ts'
 import { renamePolicy } from './access/policies.ts'
@@ -286,7 +287,8 @@ function* renameColumn(
   column: number,
   to: string,
 ): Generator<Step, void, void> {
-  saved(session, { ...table, columns: table.columns.map((c) => (c.number === column ? { ...c, name: to } : c)) })
+  const columns = table.columns.map((c) => (c.number === column ? { ...c, name: to } : c))
+  saved(session, withTimeColumnOption({ ...table, columns }))
   renameIndexColumns(session, table, column, to)
   for (const part of table.partitioning?.parts ?? []) {
     yield* lockRelation(session, part)

@@ -10,6 +10,7 @@
 import { DbError } from '../../base/index.ts'
 import { codecs } from '../../storage/index.ts'
 import type { RelationDescriptor } from '../catalog/descriptors.ts'
+import { durationOptions } from '../catalog/time-series.ts'
 import { parseBool } from '../types/bool.ts'
 import { findAccessMethod, type IndexParameters } from './index/index-definer.ts'
 import { hooksOf } from './table-hooks.ts'
@@ -49,7 +50,7 @@ const heap = [
 ]
 const names: Record<Kind, ReadonlySet<string>> = {
   table: new Set([...heap, 'oids', 'replication']),
-  'materialized view': new Set([...heap, 'continuous', 'replication']),
+  'materialized view': new Set([...heap, 'continuous', 'replication', 'time_column', ...durationOptions]),
   view: new Set(['check_option', 'security_barrier', 'security_invoker']),
   index: new Set([
     'fillfactor',
@@ -63,8 +64,8 @@ const names: Record<Kind, ReadonlySet<string>> = {
 }
 const ours: Partial<Record<Kind, string>> = {
   table:
-    'LatticeDB adds the parameters compression, replication, replicas, regions, colocate_with, sharding, shards, ttl, "merge.COLUMN", "publish.to" and "apply.from", and for quorum tables partition_key and clustering_order.',
-  'materialized view': 'LatticeDB adds the parameter continuous.',
+    'LatticeDB adds the parameters compression, replication, replicas, regions, colocate_with, sharding, shards, ttl, time_column, retention, chunk_interval, "merge.COLUMN", "publish.to" and "apply.from", and for quorum tables partition_key and clustering_order.',
+  'materialized view': 'LatticeDB adds the parameters continuous, retention, chunk_interval and refresh_interval.',
 }
 
 /** What stands behind the `=` of an option. */
@@ -127,6 +128,7 @@ function checkCompression(value: string, options: readonly string[]): void {
     throw new DbError('invalid_parameter_value', `invalid value for enum option "compression": ${value}`, {
       detail: 'Valid values are "lz4", "snappy", "zstd", and "none".',
     })
+  if (options.some((option) => option.startsWith('time_column='))) return
   if (options.some((option) => /^(replication=local|continuous=(?!false|off).*)$/i.test(option)))
     throw new DbError('feature_not_supported', 'compression cannot be set on a local table or a continuous view', {
       detail: 'Their rows are in an event store, which uses the default codecs.',

@@ -5,6 +5,7 @@ import type { Catalog } from '../catalog/catalog.ts'
 import type { IndexInfo, RelationDescriptor } from '../catalog/descriptors.ts'
 import { requireCapability, supports, type TableKind, TableMethods, type TableTraits } from '../catalog/table-traits.ts'
 import type { Writing } from '../execute/modify/row-writer.ts'
+import type { Query } from '../query.ts'
 import type { DdlContext } from '../session/contexts.ts'
 
 /** Hooks run inside the command's transaction and reject the command by throwing. */
@@ -19,6 +20,16 @@ export interface TableHooks {
   alter?(session: DdlContext, table: RelationDescriptor, action: AlterTableCmd): boolean
   checkChange?(before: RelationDescriptor, after: RelationDescriptor): void
   optionsSet?(session: DdlContext, table: RelationDescriptor, before: RelationDescriptor): Writing
+  optionsReset?(session: DdlContext, table: RelationDescriptor, before: RelationDescriptor): Writing
+  /** Validates CREATE INDEX. */
+  checkIndex?(table: RelationDescriptor, index: IndexInfo): void
+  /** Completes the options of a new materialized view, which select its method. `names` are those of its columns. */
+  viewOptions?(
+    session: DdlContext,
+    query: Query,
+    names: readonly string[],
+    options: readonly string[],
+  ): readonly string[]
   ownerChanged?(session: DdlContext, table: RelationDescriptor, owner: number): void
   dropping?(session: DdlContext, table: RelationDescriptor): void
   /** Runs before CREATE DATABASE copies the table from a template. */
@@ -35,14 +46,12 @@ export interface TableDraft {
 export interface TableDefiner extends TableTraits, TableHooks {
   /** Validates CREATE TABLE, and may add elements and options. */
   draft?(session: DdlContext, draft: TableDraft): TableDraft
-  /** Validates CREATE INDEX. */
-  checkIndex?(table: RelationDescriptor, index: IndexInfo): void
   /** Completes a new descriptor before it is first saved. */
   define?(session: DdlContext, table: RelationDescriptor): Writing<RelationDescriptor>
   /** Validates TRUNCATE. Returns true to accept it without the capability; the method then keeps its rows. */
   truncating?(session: DdlContext, table: RelationDescriptor): boolean
   /** Replaces REFRESH for a materialized view that the method maintains. CREATE does not fill such a view. */
-  refresh?(session: DdlContext, view: RelationDescriptor, skipData: boolean): void
+  refresh?(session: DdlContext, view: RelationDescriptor, skipData: boolean): Writing
 }
 
 export const tableDefiners = new TableMethods<TableDefiner>()

@@ -39,7 +39,7 @@ import { checkParameters, optionsOf } from './storage-parameters.ts'
 import { columnType, stripped, withObjectIds } from './table/columns.ts'
 import { saved } from './table/constraints.ts'
 import { emptyTable, newTable } from './table/tables.ts'
-import { tableCreated, tableDefiners } from './table-hooks.ts'
+import { sharedTableHooks, tableCreated, tableDefiners } from './table-hooks.ts'
 
 export const viewCommands: CommandTable = {
   ViewStmt: { transactional: 'inside', writes: true, run: createView },
@@ -216,12 +216,6 @@ function* createTableAs(session: DdlContext, node: any, text: string): Command {
     return { tag: what }
   }
   requireFree(session, schema.oid, name)
-  checkParameters(optionsOf(into), materialized ? 'materialized view' : 'table')
-  const method = tableDefiners.forNew({ relkind: materialized ? 'm' : 'r', options: optionsOf(into) })
-  if (!method.capabilities.has('createAs'))
-    throw new DbError('feature_not_supported', `CREATE TABLE AS makes no table WITH (replication = ${method.name})`, {
-      hint: 'CREATE TABLE first, then INSERT … SELECT.',
-    })
   const { ExecuteStmt: execute } = node.query
   const source =
     execute === undefined
@@ -234,24 +228,35 @@ function* createTableAs(session: DdlContext, node: any, text: string): Command {
     ((into.colNames ?? []) as any[]).map((c) => c.String.sval),
     'too many column names were specified',
   )
+  let options: readonly string[] = optionsOf(into)
+  const names = columns.map((column) => column.name)
+  if (materialized)
+    for (const hooks of sharedTableHooks) options = hooks.viewOptions?.(session, query, names, options) ?? options
+  checkParameters(options, materialized ? 'materialized view' : 'table')
+  const method = tableDefiners.forNew({ relkind: materialized ? 'm' : 'r', options })
+  if (!method.capabilities.has('createAs'))
+    throw new DbError('feature_not_supported', `CREATE TABLE AS makes no table WITH (replication = ${method.name})`, {
+      hint: 'CREATE TABLE first, then INSERT … SELECT.',
+    })
   if (materialized && readsTemporary(session, query))
     throw new DbError('feature_not_supported', 'materialized views must not use temporary tables or views')
   const oid = session.newOid()
   let table = newTable(session, oid, name, schema.oid, columns, temporary, { ...into, relation: into.rel })
   if (materialized) table = { ...table, relkind: 'm', view: query, unpopulated: into.skipData === true }
+  if (options.length > 0) table = { ...table, options }
   if (method.define) table = yield* method.define(session, table)
-  yield* tableCreated(session, saved(session, table))
+  table = yield* tableCreated(session, saved(session, table))
   if (materialized && method.refresh) return { tag: what }
   const rows = into.skipData ? 0 : yield* fill(session, table, query, source)
   return { tag: into.skipData ? what : `SELECT ${rows}` }
 }
 
 /** Runs the query and writes its rows to the table. */
-function* fill(
+export function* fill(
   session: DdlContext,
   table: RelationDescriptor,
   query: Query,
-  { text, parameters, values }: Source,
+  { text, parameters, values }: Omit<Source, 'node'>,
 ): Generator<Step, number, void> {
   // REFRESH reads and computes the keys of indexes with the owner's rights, whoever asks for it.
   const terms = { role: table.owner, restricted: table.relkind === 'm' }
@@ -309,7 +314,7 @@ function* refresh(session: DdlContext, node: any, text: string): Command {
   if (view.relkind !== 'm') throw new DbError('wrong_object_type', `"${view.name}" is not a materialized view`)
   const method = tableDefiners.of(view)
   if (method.refresh) {
-    method.refresh(session, view, node.skipData === true)
+    yield* method.refresh(session, view, node.skipData === true)
     return { tag: 'REFRESH MATERIALIZED VIEW' }
   }
   emptyTable(session, { ...view, unpopulated: node.skipData === true }, false)

@@ -1,19 +1,21 @@
 /**
  * Tables as the executor uses them: row layouts, key codecs and index codecs, made once per descriptor.
  *
- * Row keys are `storage id │ primary key columns`, or `storage id │ row id` for a table without a primary key. Index
- * keys are `storage id │ index columns │ row key's tail (unless unique and without nulls)`, their value is that tail.
+ * Row keys are `storage id │ primary key columns`, or `storage id │ row id` for a table without a primary key. In a
+ * time-series table the time comes first. Index keys are `storage id │ index columns │ row key's tail (unless unique and without nulls)`, their value is that tail.
  * docs/formats/rows.md has the picture.
  */
 
 import { assert, DbError } from '../../base/index.ts'
 import { ByteWriter, RowLayout } from '../../encoding/index.ts'
-import type { Found } from '../../storage/index.ts'
+import type { Found, Span } from '../../storage/index.ts'
 import type { Catalog } from '../catalog/catalog.ts'
 import type { IndexColumn, IndexInfo, RelationDescriptor } from '../catalog/descriptors.ts'
 import { indexTraits } from '../catalog/index-traits.ts'
 import { renumberedIndex, seenFromAbove } from '../catalog/inheritance.ts'
-import { firstUserOid, textOid } from '../types/oids.ts'
+import type { Micros } from '../types/datetime/calendar.ts'
+import { firstUserOid, textOid, timestampOid } from '../types/oids.ts'
+import { builtinType } from '../types/registry.ts'
 import type { Type, TypeLookup, Value } from '../types/type.ts'
 
 /** Markers before each key column; NULL sorts after values, or before them when the index says so. */
@@ -83,6 +85,8 @@ export class TableAccess {
   readonly key: KeyCodec
   readonly keyColumns: readonly number[]
   readonly primary: IndexAccess | undefined
+  /** Of a time-series table without a primary key: the order of its rows, as an index that is not unique. */
+  readonly timeIndex: IndexAccess | undefined
   /** The ordered secondary indexes, in creation order. */
   readonly indexes: readonly IndexAccess[]
   /** The indexes whose methods supply their own writers. */
@@ -124,12 +128,15 @@ export class TableAccess {
     const all = descriptor.indexes.map((oid) => indexAccess(catalog.relationOf(oid), lookup))
     this.exclusions = all.filter((i) => i.info.exclusion !== undefined)
     const indexes = all.filter((i) => i.info.exclusion === undefined)
-    this.primary = indexes.find((i) => i.info.primary && i.descriptor.storage === descriptor.storage)
-    this.indexes = indexes.filter((i) => i !== this.primary && i.ordered)
+    const primary = indexes.find((i) => i.info.primary && i.descriptor.storage === descriptor.storage)
+    const byTime = descriptor.timeSeries && timeOrder(descriptor, primary, lookup)
+    this.primary = primary && (byTime ?? primary)
+    this.timeIndex = primary ? undefined : byTime
+    this.indexes = indexes.filter((i) => i !== primary && i.ordered)
     this.unordered = indexes.filter((i) => !i.ordered)
     this.searchable = [...(this.primary ? [this.primary] : []), ...this.indexes, ...this.unordered]
     this.keyColumns = this.primary?.info.columns.map((c) => c.column) ?? []
-    this.key = this.primary?.codec ?? new KeyCodec(descriptor.storage, [])
+    this.key = (byTime ?? primary)?.codec ?? new KeyCodec(descriptor.storage, [])
   }
 
   /** Decodes all columns of the row that a point read found. */
@@ -165,6 +172,31 @@ function indexAccess(descriptor: RelationDescriptor, lookup: TypeLookup): IndexA
     keyTypes?.map((type) => ({ type: lookup.type(type), descending: false, nullsFirst: false })) ??
     info.columns.map((c) => keyColumn(c, lookup))
   return { descriptor, info, codec: new KeyCodec(descriptor.storage, columns), ordered }
+}
+
+/** The key of a time-series table: the time, then the other columns of its primary key. */
+function timeOrder(table: RelationDescriptor, primary: IndexAccess | undefined, lookup: TypeLookup): IndexAccess {
+  const { number: column, type, typmod } = table.columns[table.timeSeries!.column - 1]
+  const time: IndexColumn = { column, type, typmod, descending: false, nullsFirst: false, opclass: 0, collation: 0 }
+  const columns = [time, ...(primary?.info.columns.filter((other) => other.column !== column) ?? [])]
+  const plain = {
+    table: table.oid,
+    include: [],
+    unique: false,
+    nullsNotDistinct: false,
+    primary: false,
+    method: 'btree',
+  }
+  const codec = new KeyCodec(
+    table.storage,
+    columns.map((one) => keyColumn(one, lookup)),
+  )
+  return {
+    descriptor: primary?.descriptor ?? table,
+    info: { ...(primary?.info ?? plain), columns },
+    codec,
+    ordered: true,
+  }
 }
 
 export function keyColumn(column: IndexColumn, lookup: TypeLookup): KeyColumn {
@@ -246,6 +278,23 @@ export function storageSpan(storage: number): { start: Uint8Array; end: Uint8Arr
   const end = after(out.copy())
   out.u8(0)
   return { start: out.copy(), end }
+}
+
+/** The first key of a time-series table's rows at or after a time. */
+export function timeKey(storage: number, time: Micros): Uint8Array {
+  const out = new ByteWriter(16)
+  out.u32(storage)
+  out.u8(present)
+  builtinType(timestampOid).encodeKey(time, out)
+  return out.copy()
+}
+
+/** The span of a table's rows, without the dropped chunks of a time-series table. */
+export function rowSpan({ storage, timeSeries }: RelationDescriptor): Span {
+  const span = storageSpan(storage)
+  return timeSeries?.droppedBefore === undefined
+    ? span
+    : { start: timeKey(storage, timeSeries.droppedBefore), end: span.end }
 }
 
 export { nullFirst, nullLast, present }

@@ -16,6 +16,7 @@ import { datetimeCode } from './datetime/datetime.ts'
 import { datetimeCompareCode } from './datetime/datetime-compare.ts'
 import { datetimePartCode } from './datetime/datetime-part.ts'
 import { intervalCode } from './datetime/interval.ts'
+import { bookendAggregates, timeBucketCode } from './datetime/time-bucket.ts'
 import { citextCode, citextSetMakers } from './extensions/citext.ts'
 import { floatVectorAggregates, floatVectorCode, floatVectorMakers } from './extensions/float-vector.ts'
 import { fuzzyCode } from './extensions/fuzzystrmatch.ts'
@@ -85,6 +86,7 @@ export const builtinCode: Record<string, FunctionCode> = {
   ...regexpCode,
   ...textCode,
   ...textSearchCode,
+  ...timeBucketCode,
   ...toCharCode,
   ...toCharNumberCode,
   ...toNumberCode,
@@ -129,6 +131,7 @@ export const builtinSetMakers: Record<string, FunctionMaker> = {
 
 export const builtinAggregates: Record<string, AggregateCode> = {
   ...aggregateCode,
+  ...bookendAggregates,
   ...floatVectorAggregates,
   ...jsonAggregateCode,
   ...orderedSetCode,

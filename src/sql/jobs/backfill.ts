@@ -12,7 +12,7 @@ import { lock } from '../execute/modify/row-locks.ts'
 import type { RowWriter } from '../execute/modify/row-writer.ts'
 import { forEachPrefetched } from '../execute/prefetch.ts'
 import { isDry } from '../execute/speculation.ts'
-import { storageSpan } from '../execute/tables.ts'
+import { rowSpan } from '../execute/tables.ts'
 import type { Session } from '../session/session.ts'
 import { lockTable } from '../session/transaction/table-locks.ts'
 import { backfillRow } from './backfill-row.ts'
@@ -78,14 +78,14 @@ function* firstCheckpoint(
   table: RelationDescriptor,
   index: RelationDescriptor,
 ): Steps<BackfillCheckpoint> {
-  const span = storageSpan(table.storage)
+  const span = rowSpan(table)
   const [last] = yield* readKeys(x, span, true)
   const range =
     last === undefined ? { next: undefined, end: '' } : { next: text(span.start), end: text(successor(last)) }
   return { ...range, storages: [table.storage, index.storage], skipped: [], rows: 0 }
 }
 
-function* readKeys(x: Execution, span: ReturnType<typeof storageSpan>, reverse: boolean): Steps<Uint8Array[]> {
+function* readKeys(x: Execution, span: ReturnType<typeof rowSpan>, reverse: boolean): Steps<Uint8Array[]> {
   const cursor = x.tx.cursor(span, reverse)
   const keys: Uint8Array[] = []
   try {

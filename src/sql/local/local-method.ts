@@ -127,7 +127,7 @@ const continuousMethod: TableMethod = {
     checkLocalAlteration(view, action)
     return false
   },
-  refresh(session, view, skipData) {
+  *refresh(session, view, skipData) {
     if (view.unpopulated && !skipData) saved(session, { ...view, unpopulated: false })
     else session.notice(`"${view.name}" is a continuous view and needs no refresh`)
   },

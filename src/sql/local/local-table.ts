@@ -24,7 +24,7 @@ export function isContinuous(options: readonly string[] | undefined): boolean {
 }
 
 export function isContinuousView(relation: TableKind | undefined): boolean {
-  return relation?.relkind === 'm' && isContinuous(relation.options)
+  return relation?.relkind === 'm' && isContinuous(relation.options) && optionOf(relation, 'time_column') === undefined
 }
 
 /** Rows of it are not in the transactional store. */

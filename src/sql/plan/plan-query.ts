@@ -27,6 +27,7 @@ import type { Expr, Query, SortItem, Target } from '../query.ts'
 import type { Type } from '../types/type.ts'
 import { planAggregation } from './clauses/aggregate-plan.ts'
 import { distinctRows } from './clauses/distinct.ts'
+import { planGapFill } from './clauses/gapfill-plan.ts'
 import { extremeQuery } from './clauses/min-max.ts'
 import { planSetOperation } from './clauses/set-operation-plan.ts'
 import { planWindows } from './clauses/window-plan.ts'
@@ -127,7 +128,7 @@ function planSelect(scope: PlanScope): Planned {
   let { operator, ordered: sorted } = from
   if (grouped) {
     if (query.hasSrf) operator = planSets(scope, operator, query.groupBy)
-    operator = planAggregation(scope, operator, from.rows, sorted)
+    operator = planGapFill(scope, planAggregation(scope, operator, from.rows, sorted))
     if (query.having !== undefined) operator = filtered(operator, [havingCondition(scope)])
   }
   if (query.windows.length > 0) {

@@ -110,6 +110,14 @@ export class BlockBuilder {
 
 /** Opens a raw block whose checksum has held; it must begin at a multiple of 8 of its buffer. */
 export function openBlock(raw: Uint8Array): Run {
+  const run = blockEntries(raw)
+  run.setWords()
+  run.setNewest()
+  return run
+}
+
+/** As `openBlock`, for a caller that does not search. */
+export function blockEntries(raw: Uint8Array): Run {
   const view = new DataView(raw.buffer, raw.byteOffset, raw.byteLength)
   const count = view.getUint32(0, true)
   const directory = raw.byteOffset + view.getUint32(4, true)
@@ -122,7 +130,5 @@ export function openBlock(raw: Uint8Array): Run {
   const info = new Uint16Array(raw.buffer, starts + 4 * (count + 1), count)
   const run = new Run(raw, view, count, start, valueEnd, info, timestamp)
   run.directory = directory - raw.byteOffset
-  run.setWords()
-  run.setNewest()
   return run
 }

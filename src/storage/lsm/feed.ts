@@ -22,6 +22,8 @@ export interface Feed {
   previous(): Step
   /** Repeats what answered WAIT. */
   again(): Step
+  /** Returns all entries of the current run, which is an outline. Absent in feeds that have none. */
+  expand?(): Run
   /** Loads what the last call waits for. */
   ready(): Promise<void>
 }

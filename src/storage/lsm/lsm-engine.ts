@@ -18,6 +18,7 @@ import { whenDescriptor } from '../descriptors.ts'
 import type {
   ApplyTask,
   BuiltTable,
+  ColumnarShape,
   CursorOptions,
   Engine,
   EngineCursor,
@@ -227,12 +228,12 @@ export class LsmEngine implements Engine {
     }
     for (const table of version.levels[0]) {
       if (table.meta.oldest > at || !table.overlaps(own)) continue
-      add(new TableFeed([table], end, fillCache))
+      add(new TableFeed([table], end, fillCache, !reverse))
     }
     for (let level = 1; level < version.levels.length; level++) {
       const tables = version.levels[level]
       if (tables.length === 0) continue
-      add(new TableFeed(tables, end, fillCache))
+      add(new TableFeed(tables, end, fillCache, !reverse))
     }
     return new MergeCursor(version, memtables, sources, own, reverse, start, end)
   }
@@ -375,6 +376,10 @@ export class LsmEngine implements Engine {
 
   compressWith(codecs: () => ReadonlyMap<number, Codec>): void {
     this.#set.codecs = codecs
+  }
+
+  storeColumnsOf(shapes: () => ReadonlyMap<number, ColumnarShape>): void {
+    this.#set.shapes = shapes
   }
 
   estimate(span: Span): { bytes: number; entries: number } {

@@ -48,9 +48,10 @@ export class LsmFound implements Found {
   /** A block, if it is in memory; else notes that it is wanted. */
   block(file: TableFile, block: number): Run | undefined {
     const run = file.block(block)
-    if (run !== undefined) return run
+    if (run !== undefined) return run.columnar === undefined ? run : file.expanded(block, run)
     if (this.loaded !== undefined) {
-      for (const held of this.loaded) if (held.file === file && held.block === block) return held.run
+      for (const held of this.loaded)
+        if (held.file === file && held.block === block) return file.expanded(block, held.run)
     }
     this.wantedFile = file
     this.wantedBlock = block

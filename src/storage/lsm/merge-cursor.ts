@@ -62,18 +62,19 @@ export class MergeCursor implements EngineCursor {
     return this.#batch
   }
 
-  next(limit: number = batchCapacity): Step {
+  next(limit: number = batchCapacity, acceptsColumns = false): Step {
     const out = this.#batch
     assert(out !== undefined, 'a closed cursor is not read')
     out.clear()
+    out.acceptsColumns = acceptsColumns
     const most = limit < batchCapacity ? limit : batchCapacity
     if (!this.#opened) this.#open()
     else if (this.#waiting.length > 0) this.#resume()
-    while (this.#waiting.length === 0 && this.#count > 0 && out.count < most) {
+    while (this.#waiting.length === 0 && this.#count > 0 && out.count < most && out.columns === undefined) {
       if (this.#reverse) this.#advanceReverse(out, most)
       else this.#advance(out, most)
     }
-    if (out.count > 0) return ROW
+    if (out.count > 0 || out.columns !== undefined) return ROW
     return this.#waiting.length > 0 ? WAIT : END
   }
 
@@ -179,7 +180,7 @@ export class MergeCursor implements EngineCursor {
       if (order > 0 || (order === 0 && b.priority < a.priority)) [a, b] = [b, a]
       else if (order < 0) {
         stepA = a.drain(out, limit, b)
-        if (stepA !== ROW) break
+        if (stepA !== ROW || out.columns !== undefined) break
         a.noteKey(this.#prefix)
       } else {
         stepA = a.takeKey(out)

@@ -8,12 +8,16 @@
  *
  * Not here: where runs come from (block.ts, memtable-feed.ts).
  */
-import type { Slab } from '../engine.ts'
+import type { ColumnBlock, Slab } from '../engine.ts'
 import { commonPrefix, compareAt, keyWord } from './order.ts'
 
 export const keyLengthMask = 0x3fff
 export const sameKeyBit = 0x4000
 export const deletionBit = 0x8000
+
+export interface ExpandableBlock extends ColumnBlock {
+  rows(): Run
+}
 
 export class Run implements Slab {
   // What a point read looks at comes first: V8 lays fields out in this order, and a block's run is mostly in no cache.
@@ -39,6 +43,8 @@ export class Run implements Slab {
   timestamp: Float64Array
   /** The newest timestamp of a run that has one version of every key and no deletions; else infinite. */
   newestOfPlain = Number.POSITIVE_INFINITY
+  /** Set in an outline: a run that stands for a columnar block, and has only its first and last key. */
+  columnar: ExpandableBlock | undefined = undefined
 
   constructor(
     bytes: Uint8Array,

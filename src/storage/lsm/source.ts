@@ -106,6 +106,14 @@ export class Source {
    */
   drain(out: SlabBatch, limit: number, stop: Source | undefined): Step {
     for (;;) {
+      if (this.run.columnar !== undefined) {
+        if (this.#passesWhole(out, stop)) {
+          out.columns = this.run.columnar
+          this.#taken = true
+          return this.#adoptForward(this.#next())
+        }
+        this.#expand()
+      }
       const { run } = this
       let end = this.#high
       if (stop !== undefined) end = this.#key.gallop(run, this.i, end, stop.#key)
@@ -117,6 +125,19 @@ export class Source {
       // The next run may begin at or beyond the bound.
       if (stop !== undefined && this.compareKey(stop.view, stop.keyStart, stop.keyLength) >= 0) return ROW
     }
+  }
+
+  /** Whether the outline's block can be handed out by column: all of it is visible, and no other source has a key in it. */
+  #passesWhole(out: SlabBatch, stop: Source | undefined): boolean {
+    const { run } = this
+    if (!out.acceptsColumns || run.newestOfPlain > this.#at) return false
+    return stop === undefined || run.compareKey(run.count - 1, stop.view, stop.keyStart, stop.keyLength) < 0
+  }
+
+  /** Replaces the outline, at whose first key the source stands, with the block's entries. */
+  #expand(): void {
+    this.run = this.feed.expand!()
+    this.#high = this.run.count
   }
 
   /** Moves past versions of the key that is settled. */
@@ -155,6 +176,7 @@ export class Source {
 
   /** ROW when a version of the current key is visible (handed out, unless it is a hidden deletion); END; WAIT. */
   takeKey(out: SlabBatch): Step {
+    if (this.run.columnar !== undefined) this.#expand()
     let first = true
     this.#taken = false
     for (;;) {
@@ -175,6 +197,7 @@ export class Source {
 
   /** The current key was settled by another source. */
   skipKey(): Step {
+    if (this.run.columnar !== undefined) this.#expand()
     this.#taken = true
     this.i++
     return this.settle()

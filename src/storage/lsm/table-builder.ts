@@ -9,20 +9,29 @@
 import { crc32 } from 'node:zlib'
 import { formats, nodeLocalSpaces, storageIds, type Timestamp } from '../../base/index.ts'
 import { putSafe } from '../../encoding/index.ts'
-import { BlockBuilder } from './block.ts'
+import type { ColumnarShape } from '../engine.ts'
+import { BlockBuilder, blockEntries } from './block.ts'
 import { type Codec, codecs, encodeStored, sectionChecksum, sectionHeader } from './codec.ts'
+import { encodeColumnar } from './columnar/columnar-encoder.ts'
+import { maxColumnarEntries } from './columnar/number-codec.ts'
 import { addToFilter, filterBytes, hashKey } from './hash.ts'
-import { KeyCounts } from './key-counts.ts'
+import { KeyCounts, storageIdBytes } from './key-counts.ts'
 import { deletionBit, keyLengthMask, sameKeyBit } from './run.ts'
 import type { TableProperties } from './table-meta.ts'
 
 export const footerBytes = 64
 export const tableMagic = Buffer.from('LATTTBL1', 'latin1')
 
+const rowBlockVersion = 4
+/** A block that will be stored by column is closed at this many times the size of a row block. */
+const columnarBlockFactor = 32
+
 export interface TableFormat {
   readonly codec: Codec
   /** Codecs by storage id, which take precedence over `codec`. */
   readonly overrides?: ReadonlyMap<number, Codec>
+  /** The storage ids that are stored by column. Only read if `overrides` is set. */
+  readonly shapes?: ReadonlyMap<number, ColumnarShape>
   /** A block is closed once it has this size. Bytes. */
   readonly blockBytes: number
 }
@@ -51,6 +60,9 @@ export class TableBuilder {
   /** The codec of the open block, and the storage id of its last key. */
   #codec: Codec
   #storage = -1
+  /** Set while the open block holds rows of a time-series table. */
+  #shape: ColumnarShape | undefined
+  #version: number = rowBlockVersion
   #length = 0
   #hashes = new Uint32Array(4096)
   #keys = 0
@@ -88,7 +100,7 @@ export class TableBuilder {
   add(from: Uint8Array, view: DataView, start: number, end: number, info: number, timestamp: number): void {
     this.#note(view, start, end - start, info, timestamp)
     this.#block.add(from, start, end, info, timestamp)
-    if (this.#block.size >= this.#format.blockBytes) this.#endBlock()
+    if (this.#blockIsFull()) this.#endBlock()
   }
 
   /** Adds a version whose key and value lie apart; info as in `add`. */
@@ -96,7 +108,7 @@ export class TableBuilder {
     const view = new DataView(key.buffer, key.byteOffset, key.byteLength)
     this.#note(view, 0, key.length + value.length, info, timestamp)
     this.#block.addApart(key, value, info, timestamp)
-    if (this.#block.size >= this.#format.blockBytes) this.#endBlock()
+    if (this.#blockIsFull()) this.#endBlock()
   }
 
   finish(): TableImage {
@@ -120,7 +132,7 @@ export class TableBuilder {
     this.#reserve(footerBytes)
     const footer = this.#out.subarray(this.#length, this.#length + footerBytes).fill(0)
     footer.set(tableMagic, 0)
-    footer.writeUInt32LE(formats.sstable.current, 8)
+    footer.writeUInt32LE(this.#version, 8)
     const view = new DataView(footer.buffer, footer.byteOffset, footerBytes)
     putSafe(view, 16, this.#file)
     putSafe(view, 24, filterAt)
@@ -132,7 +144,8 @@ export class TableBuilder {
   }
 
   #note(view: DataView, start: number, length: number, info: number, timestamp: number): void {
-    if (this.#format.overrides !== undefined) this.#enter(storageOf(view, start, info & keyLengthMask))
+    if (this.#format.overrides !== undefined)
+      this.#enter(storageOf(view, start, info & keyLengthMask), info & keyLengthMask)
     this.#entries++
     this.#rawBytes += length
     if (timestamp < this.#oldest) this.#oldest = timestamp
@@ -156,12 +169,22 @@ export class TableBuilder {
     this.#lastTimestamp = timestamp
   }
 
-  /** A block has one codec, so it ends where the codec changes. */
-  #enter(storage: number): void {
+  #blockIsFull(): boolean {
+    const { size, count } = this.#block
+    const { blockBytes } = this.#format
+    if (this.#shape === undefined) return size >= blockBytes
+    return count === maxColumnarEntries || size >= columnarBlockFactor * blockBytes
+  }
+
+  /** A block has one codec and one shape, so it ends where either changes. A schema fence, the bare storage id, is no row. */
+  #enter(storage: number, keyLength: number): void {
     if (storage === this.#storage) return
-    this.#storage = storage
+    const isFence = keyLength === storageIdBytes
+    this.#storage = isFence ? -1 : storage
+    const shape = isFence ? undefined : this.#format.shapes?.get(storage)
     const codec = this.#format.overrides!.get(storage) ?? this.#format.codec
-    if (codec !== this.#codec && this.#block.count > 0) this.#endBlock()
+    if ((codec !== this.#codec || shape !== this.#shape) && this.#block.count > 0) this.#endBlock()
+    this.#shape = shape
     this.#codec = codec
   }
 
@@ -170,7 +193,9 @@ export class TableBuilder {
     const raw = block.finish()
     const key = block.firstKey()
     this.#lastKey = block.lastKey()
-    const offset = this.#section(raw, this.#codec)
+    const columnar = this.#shape && encodeColumnar(blockEntries(raw), this.#shape)
+    if (columnar !== undefined) this.#version = formats.sstable.current
+    const offset = this.#section(columnar ?? raw, this.#codec)
     this.#index.push({
       key,
       first: block.firstTimestamp,

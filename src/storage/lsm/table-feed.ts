@@ -48,10 +48,13 @@ export class TableFeed implements Feed {
   #backwards = false
   #loaded: Run | undefined
   readonly #fillCache: boolean
+  /** Whether a columnar block that is read whole, and has one live version of each key, comes as its outline. */
+  readonly #outlines: boolean
   /** The last blocks read, when they bypass the cache. */
   #uncached: { readonly table: LevelTable; readonly first: number; readonly runs: readonly Run[] } | undefined
 
-  constructor(tables: readonly LevelTable[], until: BoundView | undefined, fillCache = true) {
+  constructor(tables: readonly LevelTable[], until: BoundView | undefined, fillCache = true, outlines = false) {
+    this.#outlines = outlines
     this.#fillCache = fillCache
     this.#tables = tables
     this.#until = until
@@ -138,6 +141,23 @@ export class TableFeed implements Feed {
     const run = table.file.block(this.#block) ?? this.#loaded ?? this.#uncachedBlock(table)
     this.#loaded = undefined
     if (run === undefined) return WAIT
+    this.#take(table, run)
+    if (run.columnar !== undefined && !this.#keepsOutline(run)) this.#take(table, this.expand())
+    if (this.low < this.high) return ROW
+    return this.#backwards ? this.previous() : this.next()
+  }
+
+  expand(): Run {
+    return this.#tables[this.#table].file.expanded(this.#block, this.run, this.#fillCache)
+  }
+
+  #keepsOutline(run: Run): boolean {
+    const until = this.#until
+    if (!this.#outlines || this.high - this.low < run.count || !Number.isFinite(run.newestOfPlain)) return false
+    return until === undefined || run.compareKey(run.count - 1, until.view, 0, until.length) < 0
+  }
+
+  #take(table: LevelTable, run: Run): void {
     this.run = run
     this.low = 0
     this.high = run.count
@@ -147,8 +167,6 @@ export class TableFeed implements Feed {
     // The index of blocks tells mostly: what a block itself would be asked comes from far, block by block.
     this.inside = this.#until === undefined || this.#endsBefore(table, this.#until)
     if (this.#beginsBefore(table) || !this.#endsBefore(table, table.end)) this.#narrow(table, run)
-    if (this.low < this.high) return ROW
-    return this.#backwards ? this.previous() : this.next()
   }
 
   async ready(): Promise<void> {

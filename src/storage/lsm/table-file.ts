@@ -14,6 +14,7 @@ import { ColdFile } from '../cold/cold-file.ts'
 import { openBlock } from './block.ts'
 import type { BlockCache } from './block-cache.ts'
 import { decodeSection, tableCorrupted } from './codec.ts'
+import { openOutline } from './columnar/columnar-block.ts'
 import { KeyCounts, storageIdBytes } from './key-counts.ts'
 import { commonPrefix, compareAt, keyWord } from './order.ts'
 import { keyLengthMask, type Run } from './run.ts'
@@ -50,7 +51,10 @@ export class TableFile {
   readonly lastKey: Uint8Array
   /** Undefined only if a file of format 3 could not be counted. */
   keyCounts: KeyCounts | undefined
+  /** The cached blocks. A columnar block is there as its outline. */
   readonly slots: (Run | undefined)[]
+  /** The cached rows of columnar blocks. */
+  #expanded: (Run | undefined)[] | undefined
   /** Versions and cursors that use the file. */
   references = 0
   /** No version names it any more: it goes with its last reference. */
@@ -175,6 +179,19 @@ export class TableFile {
     return run
   }
 
+  /** Returns all entries of a block that `block` or a load has returned. */
+  expanded(index: number, run: Run, fillCache = true): Run {
+    if (run.columnar === undefined) return run
+    this.#expanded ??= new Array(this.index.count).fill(undefined)
+    let rows = this.#expanded[index]
+    if (rows !== undefined) rows.used = true
+    else {
+      rows = run.columnar.rows()
+      if (fillCache) this.#cache.add(rows, this.#expanded, index)
+    }
+    return rows
+  }
+
   /**
    * Brings `count` blocks into memory with one read and answers with one of them, which may have left the cache again
    * when the promise is settled. Throws data_corrupted.
@@ -228,6 +245,7 @@ export class TableFile {
 
   async close(): Promise<void> {
     this.#cache.drop(this.slots)
+    if (this.#expanded !== undefined) this.#cache.drop(this.#expanded)
     await this.#file.close()
   }
 
@@ -260,7 +278,7 @@ export class TableFile {
   }
 
   #decode(index: number, own: Uint8Array): Run {
-    return openBlock(decodeSection(own, 0, this.path, this.number, this.index.offset[index]))
+    return openOutline(decodeSection(own, 0, this.path, this.number, this.index.offset[index]))
   }
 }
 

@@ -10,6 +10,7 @@ import { dirname } from 'node:path'
 import { DbError, type Timestamp } from '../../base/index.ts'
 import type { Io } from '../../io/index.ts'
 import { recordFeature } from '../data-directory.ts'
+import type { ColumnarShape } from '../engine.ts'
 import { draftSuffix } from '../replace-file.ts'
 import type { BlockCache } from './block-cache.ts'
 import type { Codec } from './codec.ts'
@@ -45,6 +46,8 @@ export class TableSet {
   readonly storage: TableStorage
   /** Codecs by storage id. */
   codecs: () => ReadonlyMap<number, Codec> = () => new Map()
+  /** The storage ids that are stored by column. */
+  shapes: () => ReadonlyMap<number, ColumnarShape> = () => new Map()
   #usesSnappy = false
   #snappyRecorded: Promise<void> | undefined
   /** Tables that no version names, but that cursors may still read. */
@@ -102,7 +105,8 @@ export class TableSet {
   format(codec: Codec, blockBytes: number): TableFormat {
     const overrides = this.codecs()
     this.#usesSnappy ||= [codec, ...overrides.values()].includes('snappy')
-    return { codec, blockBytes, overrides: overrides.size === 0 ? undefined : overrides }
+    const shapes = this.shapes()
+    return overrides.size + shapes.size === 0 ? { codec, blockBytes } : { codec, blockBytes, overrides, shapes }
   }
 
   liveFiles(): TableFile[] {

@@ -75,10 +75,10 @@ export class ClusterCursor implements EngineCursor {
     return this.#local?.batch ?? (this.#remote ??= new MergedBatch())
   }
 
-  next(limit = batchCapacity): Step {
+  next(limit = batchCapacity, acceptsColumns = false): Step {
     for (;;) {
       if (this.#local !== undefined) {
-        const step = this.#local.next(limit)
+        const step = this.#local.next(limit, acceptsColumns)
         if (step !== END) return step === WAIT ? this.#transaction.waitFor(this.#local) : step
         this.#closePart()
       }

@@ -20,7 +20,7 @@ import {
 import { Execution, patiently, suspended } from '../../execute/execution.ts'
 import { EntryWriter } from '../../execute/modify/index-writer.ts'
 import type { RowWriter } from '../../execute/modify/row-writer.ts'
-import { type IndexAccess, storageSpan, type TableAccess } from '../../execute/tables.ts'
+import { type IndexAccess, rowSpan, storageSpan, type TableAccess } from '../../execute/tables.ts'
 import { castBetween, defaultOperatorClass, operatorClassByOid, operatorClassNamed } from '../../functions/registry.ts'
 import { standaloneWriter } from '../../plan/modify/plan-modify.ts'
 import type { Expr } from '../../query.ts'
@@ -46,7 +46,7 @@ import { checkParameters, optionsOf } from '../storage-parameters.ts'
 import { stripped } from '../table/columns.ts'
 import { saved } from '../table/constraints.ts'
 import { alignParts, requireKeyColumns } from '../table/partitions.ts'
-import { tableDefiners } from '../table-hooks.ts'
+import { hooksOf } from '../table-hooks.ts'
 import { accessMethod, indexDefiners } from './index-definer.ts'
 import { EntryBytes, IndexEntries } from './index-entries.ts'
 
@@ -218,11 +218,13 @@ export function* forEachRow(
   session: DdlContext,
   access: TableAccess,
   each: (key: Uint8Array, values: Value[]) => Generator<Step, void, void> | undefined,
-  cursor = session.transaction().cursorRelied(storageSpan(access.descriptor.storage)),
+  cursor = session.transaction().cursorRelied(rowSpan(access.descriptor)),
+  /** Stops after the batch that reaches this many rows. */
+  enough = Number.POSITIVE_INFINITY,
 ): Generator<Step, void, void> {
   const { columns } = access.descriptor
   try {
-    for (;;) {
+    for (let seen = 0; seen < enough; ) {
       const step = cursor.next()
       if (step === WAIT) {
         session.blocker = cursor
@@ -231,6 +233,7 @@ export function* forEachRow(
       }
       if (step !== ROW) return
       const b = cursor.batch
+      seen += b.count
       // The batch is only good until the next call: waiting inside `each` must not depend on it.
       const rows: { key: Uint8Array; values: Value[] }[] = []
       for (let i = 0; i < b.count; i++) {
@@ -562,7 +565,7 @@ export function* defineIndex(
       )
     if (info.unique) requireKeyColumns(table, info, 'UNIQUE')
   }
-  tableDefiners.of(table).checkIndex?.(table, info)
+  for (const hooks of hooksOf(table)) hooks.checkIndex?.(table, info)
   return { table, name, info, options }
 }
 

@@ -675,8 +675,8 @@ function dropIdentity(session: DdlContext, table: RelationDescriptor, cmd: any):
 
 function* setOptions(session: DdlContext, table: RelationDescriptor, cmd: any): Generator<Step, void, void> {
   const next = saved(session, { ...table, options: changedOptions(table.options, cmd, kindOf(table)) })
-  if (cmd.subtype === 'AT_SetRelOptions')
-    for (const hooks of hooksOf(next)) if (hooks.optionsSet) yield* hooks.optionsSet(session, next, table)
+  const event = cmd.subtype === 'AT_SetRelOptions' ? 'optionsSet' : 'optionsReset'
+  for (const hooks of hooksOf(next)) if (hooks[event]) yield* hooks[event](session, next, table)
 }
 
 // ---- constraints

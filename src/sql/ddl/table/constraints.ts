@@ -10,6 +10,7 @@ import type { Column, Constraint, ForeignAction, RelationDescriptor } from '../.
 import { hasRowTtl, refuseWithTtl } from '../../catalog/expiry.ts'
 import { isValidIndex } from '../../catalog/partitions.ts'
 import { requireCapability } from '../../catalog/table-traits.ts'
+import { refuseWithTimeColumn } from '../../catalog/time-series.ts'
 import { operatorsByName } from '../../functions/registry.ts'
 import { denied } from '../../plan/query-privileges.ts'
 import {
@@ -293,6 +294,7 @@ function* addForeignKey(
     throw new DbError('invalid_table_definition', 'constraints on permanent tables may reference only permanent tables')
   requireCapability(parent, 'foreignKeys', 'a foreign key')
   if (hasRowTtl(parent)) refuseWithTtl(parent, 'a foreign key that references it')
+  if (parent.timeSeries) refuseWithTimeColumn(parent, 'a foreign key that references it')
   const { referenced, index } = referencedKey(session, parent, node)
   if (!self && !referenced.every((c) => session.rights.mayWithColumn(parent, c, 'x'))) throw denied(parent)
   if (referenced.length !== columns.length)

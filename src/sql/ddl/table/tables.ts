@@ -284,7 +284,7 @@ export function emptyTable(session: DdlContext, table: RelationDescriptor, resta
     if (!own) session.dropStorage(index.storage)
     session.change('relation', oid, { ...index, storage: own ? storage : session.newOid() })
   }
-  saved(session, { ...table, storage })
+  saved(session, { ...table, storage, timeSeries: table.timeSeries && { column: table.timeSeries.column } })
   if (!restart) return
   for (const r of session.catalog.relations()) {
     if (r.sequence?.ownedTable === table.oid) saved(session, restarted(session, r, r.sequence.start))

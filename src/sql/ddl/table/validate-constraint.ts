@@ -18,7 +18,7 @@ import { Execution } from '../../execute/execution.ts'
 import { latest } from '../../execute/modify/row-locks.ts'
 import { forEachPrefetched, windowRows } from '../../execute/prefetch.ts'
 import { isDry } from '../../execute/speculation.ts'
-import { storageSpan } from '../../execute/tables.ts'
+import { rowSpan } from '../../execute/tables.ts'
 import type { DdlContext } from '../../session/contexts.ts'
 import { lockTable } from '../../session/transaction/table-locks.ts'
 import type { Value } from '../../types/type.ts'
@@ -81,7 +81,7 @@ function* scanSnapshot(
   const flush = (): Steps => relay(session, x, forEachPrefetched(x, rows.splice(0), check))
   const visit = (key: Uint8Array, values: Value[]): Steps | undefined =>
     (test && test(values) !== false) || rows.push({ key, values }) < windowRows ? undefined : flush()
-  yield* forEachRow(session, access, visit, tx.cursor(storageSpan(table.storage)))
+  yield* forEachRow(session, access, visit, tx.cursor(rowSpan(table)))
   yield* flush()
   return clean
 }

@@ -11,6 +11,7 @@
  * Not here: the loop (batch-kernel.ts), the groups (batch-groups.ts), the row tier (aggregate.ts).
  */
 import { DbError, END, ROW, type Step } from '../../../base/index.ts'
+import type { ColumnBlock } from '../../../storage/index.ts'
 import type { Value } from '../../types/type.ts'
 import { type Execution, type NodeDescription, Operator } from '../execution.ts'
 import type { Aggregation } from '../operators/aggregate.ts'
@@ -18,7 +19,14 @@ import type { BatchedScan } from '../scan/scan.ts'
 import type { Form } from './batch-expression.ts'
 import { layoutOf } from './batch-filter.ts'
 import { BatchGroups } from './batch-groups.ts'
-import { type AggregateKernel, type AggregateProgram, aggregateKernel } from './batch-kernel.ts'
+import {
+  type AggregateKernel,
+  type AggregateProgram,
+  aggregateKernel,
+  type ColumnarKernel,
+  columnarAggregateKernel,
+} from './batch-kernel.ts'
+import { type DecodedBlock, decodeColumns } from './column-vectors.ts'
 
 export class BatchAggregation extends Operator {
   readonly scan: BatchedScan
@@ -27,6 +35,7 @@ export class BatchAggregation extends Operator {
   readonly program: AggregateProgram
   readonly #forms: readonly Form[]
   readonly #kernels: (AggregateKernel | undefined)[] = []
+  readonly #columnarKernels: (ColumnarKernel<AggregateKernel<DecodedBlock>> | undefined)[] = []
   #groups: BatchGroups | undefined
   #batchAt = 0
   #count = 0
@@ -96,13 +105,14 @@ export class BatchAggregation extends Operator {
     const spills = this.#forms.length > 0 && this.rowTier.options.gathering === undefined
     for (;;) {
       if (this.#batchAt === this.#count) {
-        const step = this.scan.fill(x)
+        const step = this.scan.fill(x, true)
         if (step === END) break
         if (step !== ROW) return step
         this.#batchAt = 0
         this.#count = this.scan.batch.count
       }
       while (this.#batchAt < this.#count) this.#advance(x, groups)
+      if (this.scan.batch.columns !== undefined) this.#takeColumns(x, groups, this.scan.batch.columns)
       const { bytes } = groups
       x.grow(bytes - this.#bytes)
       this.#bytes = bytes
@@ -126,17 +136,41 @@ export class BatchAggregation extends Operator {
     const layout = layoutOf(batch, this.#batchAt)
     const kernel = this.#kernel(layout)
     if (kernel !== undefined) {
-      this.#batchAt = this.#run(kernel, x, groups)
+      this.#batchAt = this.#run(kernel, batch, this.#batchAt, this.#count, x, groups)
       if (this.#batchAt === this.#count || layoutOf(batch, this.#batchAt) !== layout) return
     }
-    this.#takeRow(x, groups, this.#batchAt++)
+    this.scan.load(x, this.#batchAt++)
+    if (this.scan.gathered === undefined) this.#takeRow(x, groups)
+    else this.rowTier.takeGathered(x, this.scan.gathered)
+  }
+
+  /** Aggregates a columnar block from its vectors. Its rows are rebuilt only if the loop leaves one. */
+  #takeColumns(x: Execution, groups: BatchGroups, block: ColumnBlock): void {
+    const { run, positions } = (this.#columnarKernels[block.layout] ??= columnarAggregateKernel(
+      this.program,
+      block.layout,
+    ))
+    const decoded = decodeColumns(block, positions)
+    let rows: ReturnType<ColumnBlock['rows']> | undefined
+    for (let at = 0; (at = this.#run(run, decoded, at, block.count, x, groups)) < block.count; at++) {
+      rows ??= block.rows()
+      this.scan.decoder!.decode(x.r, rows.bytes, rows.view, rows.start[at] + rows.keyLength(at))
+      this.#takeRow(x, groups)
+    }
   }
 
   /** A row that a function raises an error for is left to the row tier, which raises what comes first. */
-  #run(kernel: AggregateKernel, x: Execution, groups: BatchGroups): number {
+  #run<Rows>(
+    kernel: AggregateKernel<Rows>,
+    rows: Rows,
+    from: number,
+    to: number,
+    x: Execution,
+    groups: BatchGroups,
+  ): number {
     groups.at = -1
     try {
-      return kernel(this.scan.batch, this.#batchAt, this.#count, groups, x.types)
+      return kernel(rows, from, to, groups, x.types)
     } catch (error) {
       if (!(error instanceof DbError) || groups.at < 0) throw error
       return groups.at
@@ -150,15 +184,10 @@ export class BatchAggregation extends Operator {
     return this.#kernels[layout]
   }
 
-  /** One row by way of registers, as the row tier does it. */
-  #takeRow(x: Execution, groups: BatchGroups, i: number): void {
+  /** The row in the registers, as the row tier does it. */
+  #takeRow(x: Execution, groups: BatchGroups): void {
     const { scan, program } = this
     const { keys, calls } = this.rowTier.options
-    scan.load(x, i)
-    if (scan.gathered !== undefined) {
-      this.rowTier.takeGathered(x, scan.gathered)
-      return
-    }
     const { filter } = scan.options
     if (filter !== undefined && filter(x) !== true) return
     for (let k = 0; k < keys.length; k++) groups.key[k] = groups.codeOf(k, keys[k].input(x))

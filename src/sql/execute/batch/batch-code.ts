@@ -28,6 +28,8 @@ export interface Piece {
   /** Where a text lies in b; else `bytes` are its bytes, or it is only a string. */
   readonly range?: readonly [from: string, to: string]
   readonly bytes?: string
+  /** Of a text in a columnar block: the place that remembers its number among the group keys. */
+  readonly groupKey?: string
 }
 
 const zero: Record<Form, string> = { number: '0', boolean: 'false', text: 'null', value: 'null' }
@@ -66,8 +68,11 @@ export class BatchCode {
   readonly #leave: string
   readonly #columns = new Map<number, Piece>()
   #names = 0
+  /** For a loop over a columnar block: the positions in the layout that it reads, as the vectors u0, u1, … */
+  readonly positions: number[] | undefined
 
-  constructor(access: TableAccess, layout: RowLayout, inputs: BatchInputs, leave: string) {
+  constructor(access: TableAccess, layout: RowLayout, inputs: BatchInputs, leave: string, columnar = false) {
+    this.positions = columnar ? [] : undefined
     this.#access = access
     this.#layout = layout
     this.#inputs = inputs
@@ -271,6 +276,7 @@ export class BatchCode {
     const layout = this.#layout
     const position = access.positionsOf[layout.id][column - 1]
     if (position < 0) return this.#missing(column, access.missing[column - 1])
+    if (this.positions !== undefined) return this.#vector(column, position, this.positions.push(position) - 1)
     const n = `n${column}`
     const c = `c${column}`
     const offset = layout.offsets[position]
@@ -296,11 +302,25 @@ export class BatchCode {
       }
       case 'date':
         this.add(`let ${c} = v.getInt32(${at})`)
-        this.add(`if (${c} === 2147483647) ${c} = Infinity; else if (${c} === -2147483648) ${c} = -Infinity`)
+        this.add(farDate(c))
         return { form: 'number', code: c, isNull: n }
       default:
         return this.#variableColumn(column, position, n)
     }
+  }
+
+  #vector(column: number, position: number, k: number): Piece {
+    const [n, c] = [`n${column}`, `c${column}`]
+    const kind = this.#layout.kinds[position]
+    this.add(`const ${n} = hasNulls${k} && nulls${k}[i] !== 0`)
+    if (kind === 'bytes') {
+      this.add(`const ${c} = u${k}[i] | 0`)
+      return { ...this.#bytes(column, n, `bounds${k}[${c}]`, `bounds${k}[${c} + 1]`), groupKey: `groupKeys${k}[${c}]` }
+    }
+    this.add(`let ${c} = u${k}[i]${kind === 'bool' ? ' !== 0' : ''}`)
+    if (kind === 'date') this.add(farDate(c))
+    else if (kind !== 'bool') this.add(`if (${c} !== ${c}) ${this.#leave}`)
+    return { form: kind === 'bool' ? 'boolean' : 'number', code: c, isNull: n }
   }
 
   #variableColumn(column: number, position: number, n: string): Piece {
@@ -311,6 +331,10 @@ export class BatchCode {
     const [from, to] = [`f${column}`, `e${column}`]
     this.add(`const ${from} = s + ${base}${index === 0 ? '' : ` + v.getUint32(s + ${ends - 4})`}`)
     this.add(`const ${to} = s + ${base} + v.getUint32(s + ${ends})`)
+    return this.#bytes(column, n, from, to)
+  }
+
+  #bytes(column: number, n: string, from: string, to: string): Piece {
     if (formOf(this.#access.types[column - 1].oid) === 'text')
       return { form: 'text', code: 'null', isNull: n, range: [from, to] }
     const d = `d${column}`
@@ -335,6 +359,10 @@ const simpleReads: Record<string, (at: string) => string> = {
   bool: (at) => `b[${at}] !== 0`,
   f64: (at) => `v.getFloat64(${at})`,
   f32: (at) => `v.getFloat32(${at})`,
+}
+
+function farDate(c: string): string {
+  return `if (${c} === 2147483647) ${c} = Infinity; else if (${c} === -2147483648) ${c} = -Infinity`
 }
 
 /** The ends of the range are infinities; what else is beyond 2^53 is left. */

@@ -6,6 +6,7 @@
  *
  * Not here: the functions as the row tier runs them (functions/number/integer.ts, float.ts), which these must agree with.
  */
+import { bucketOrigin } from '../../functions/datetime/time-bucket.ts'
 import type { Form } from './batch-expression.ts'
 
 export interface Inline {
@@ -79,6 +80,13 @@ number('int82', (a) => a, int2)
 number('i4toi2', (a) => a, int2)
 boolean('int4_bool', (a) => `${a} !== 0`)
 number('bool_int4', (a) => `(${a} ? 1 : 0)`)
+
+// Within 2^52 of the origin, the quotient is not rounded up to the next integer.
+number(
+  'time_bucket',
+  (width, time) => `Math.floor((${time} - ${bucketOrigin}) / ${width}) * ${width} + ${bucketOrigin}`,
+  (_t, width, time) => `!(Math.abs(${time}) + ${width} < ${2 ** 52 - bucketOrigin})`,
+)
 
 const comparisons = { eq: '===', ne: '!==', lt: '<', le: '<=', gt: '>', ge: '>=' }
 const compared = [

@@ -18,6 +18,7 @@ import type { TableAccess } from '../tables.ts'
 import { BatchCode, isTrue, nullable, type Piece } from './batch-code.ts'
 import type { BatchExpr, BatchInputs } from './batch-expression.ts'
 import { type BatchGroups, mixSource, nullKey } from './batch-groups.ts'
+import type { DecodedBlock } from './column-vectors.ts'
 
 /** How far a filter has come: entries in `out`, and the row that a function may raise an error for. */
 export interface FilterState {
@@ -42,13 +43,19 @@ export type FilterKernel = (
  * Handles rows from `from` until `to` or one that it cannot, which it returns. An error of a function is thrown, with
  * `groups.at` the row when nothing has been taken of it, else −1.
  */
-export type AggregateKernel = (
-  batch: EntryBatch,
+export type AggregateKernel<Rows = EntryBatch> = (
+  batch: Rows,
   from: number,
   to: number,
   groups: BatchGroups,
   types: TypeContext,
 ) => number
+
+/** A loop over a columnar block, and the positions of the columns that it needs decoded. */
+export interface ColumnarKernel<Kernel> {
+  readonly run: Kernel
+  readonly positions: readonly number[]
+}
 
 export interface BatchCall {
   readonly args: readonly BatchExpr[]
@@ -97,7 +104,7 @@ function sameRange(b: Uint8Array, from: number, to: number, other: number, other
 }
 
 /** What every loop begins with. Rows of which nothing is read need not be looked at, unless some may be none. */
-function opening(inputs: BatchInputs, layout: number, reads: boolean): string {
+function opening(inputs: BatchInputs, layout: number, reads: boolean, positions?: readonly number[]): string {
   const hoisted = inputs.inputs.flatMap(({ form, present }, i) => {
     if (form !== 'number' && form !== 'boolean') return []
     const zero = form === 'number' ? '0' : 'false'
@@ -105,6 +112,12 @@ function opening(inputs: BatchInputs, layout: number, reads: boolean): string {
   })
   const constants = `const { values: p, bytes: pb, members: sets } = inputs
   ${hoisted.join('\n')}`
+  if (positions !== undefined) {
+    const fields = (k: number) =>
+      `values: u${k}, nulls: nulls${k}, hasNulls: hasNulls${k}, bounds: bounds${k}, groupKeys: groupKeys${k}`
+    const vectors = positions.map((_, k) => `const { ${fields(k)} } = batch.columns[${k}]`)
+    return [constants, 'const b = batch.block.bytes', ...vectors, 'for (let i = from; i < to; i++) {'].join('\n  ')
+  }
   if (!reads) return `${constants}\n  for (let i = from; i < to; i++) {`
   return `const { slabs, slab, valueStart } = batch
   ${constants}
@@ -146,13 +159,26 @@ export function filterKernel(
 }
 
 export function aggregateKernel(program: AggregateProgram, layout: number): AggregateKernel {
+  const { access, inputs } = program
+  return aggregateLoop(program, layout, new BatchCode(access, access.layout(layout), inputs, 'return i'))
+}
+
+export function columnarAggregateKernel(
+  program: AggregateProgram,
+  layout: number,
+): ColumnarKernel<AggregateKernel<DecodedBlock>> {
+  const { access, inputs } = program
+  const code = new BatchCode(access, access.layout(layout), inputs, 'return i', true)
+  return { run: aggregateLoop(program, layout, code), positions: code.positions! }
+}
+
+function aggregateLoop(program: AggregateProgram, layout: number, code: BatchCode): AggregateKernel<unknown> {
   const { access, inputs, tests, keys, calls } = program
   if (tests.length + keys.length === 0 && !program.gathers && calls.every(countsRows)) return countKernel
-  const code = new BatchCode(access, access.layout(layout), inputs, 'return i')
   if (inputs.calls.length > 0) code.add('groups.at = i')
   emitTests(code, tests)
   code.load([...keys, ...calls.flatMap((c) => (c.filter === undefined ? c.args : [...c.args, c.filter]))])
-  const names = keys.map((key, k) => emitKey(code, key, k))
+  const names = keys.map((key, k) => emitKey(code, key, k, keys.filter((other) => sameColumn(key, other)).length === 1))
   const taken = calls.map((call) => emitCall(code, call))
   emitFind(
     code,
@@ -168,7 +194,7 @@ export function aggregateKernel(program: AggregateProgram, layout: number): Aggr
   let { keys, acc, slots, mask } = groups
   const { wide, texts, objects } = groups
   let g = 0${names.map((_, k) => `, last${k} = NaN`).join('')}
-  ${opening(inputs, layout, code.readsRows || program.gathers).replace('LEAVE', 'return i')}
+  ${opening(inputs, layout, code.readsRows || program.gathers, code.positions).replace('LEAVE', 'return i')}
     ${code.lines.join('\n    ')}
   }
   return to
@@ -177,23 +203,28 @@ export function aggregateKernel(program: AggregateProgram, layout: number): Aggr
   return make(access, inputs, steps, source)
 }
 
+function sameColumn(a: BatchExpr, b: BatchExpr): boolean {
+  return a.kind === 'column' && b.kind === 'column' && a.column === b.column
+}
+
 function countsRows({ args, filter, accumulator }: BatchCall): boolean {
   return args.length === 0 && filter === undefined && accumulator?.initial.length === 1
 }
 
 /** count(*) and nothing else. */
-const countKernel: AggregateKernel = (_batch, from, to, groups) => {
+const countKernel: AggregateKernel<unknown> = (_batch, from, to, groups) => {
   for (let i = 0; i < groups.stride; i++) groups.acc[i] += to - from
   return to
 }
 
-/** The double that stands for a key, as BatchGroups has it. */
-function emitKey(code: BatchCode, key: BatchExpr, k: number): string {
+/** The double that stands for a key, as BatchGroups has it. `isOnly`: no other key is the same column. */
+function emitKey(code: BatchCode, key: BatchExpr, k: number, isOnly: boolean): string {
   const p = code.emit(key)
   let own = p.code
   if (p.form === 'boolean') own = `(${p.code} ? 1 : 0)`
   else if (p.form === 'text')
     own = p.range === undefined ? `texts[${k}].numberOf(${p.code})` : `texts[${k}].number(b, ${p.range.join(', ')})`
+  if (p.groupKey !== undefined && isOnly) own = `(${p.groupKey} >= 0 ? ${p.groupKey} : (${p.groupKey} = ${own}))`
   code.add(`const k${k} = ${p.isNull === 'false' ? own : `${p.isNull} ? ${nullKey} : ${own}`}`)
   return `k${k}`
 }

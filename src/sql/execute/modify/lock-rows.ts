@@ -54,7 +54,7 @@ export function* lockFound(
       'serialization_failure',
       'tuple to be locked was already moved to another partition due to concurrent update',
     )
-  if (table.primary !== undefined && (yield* movedAt(x, key, 'key')) > x.tx.snapshot) {
+  if (table.key.columns.length > 0 && (yield* movedAt(x, key, 'key')) > x.tx.snapshot) {
     if (x.tx.isolation !== 'read committed') throw concurrent('update')
     x.tx.unlockSince(locks)
     throw rerunStatement

@@ -187,14 +187,39 @@ export class RowWriter {
 
   /** The row's key; a table without a primary key gives it a new id. */
   keyOf(x: Execution, values: readonly Value[]): Uint8Array {
+    return this.#writeKey(x, values).copy()
+  }
+
+  #writeKey(x: Execution, values: readonly Value[]): ByteWriter {
     const { access } = this.options
+    const { timeSeries } = access.descriptor
     const key = this.#key
     access.key.start(key)
+    if (timeSeries !== undefined) {
+      const time = values[timeSeries.column - 1] ?? null
+      const isLive = time !== null && time >= (timeSeries.droppedBefore ?? -Number.MAX_VALUE) && time < Number.MAX_VALUE
+      if (!isLive && !isDry(x)) throw this.#outsideChunks(x, values)
+      if (access.primary === undefined) access.key.write(0, time, key)
+    }
     const columns = access.keyColumns
     if (columns.length === 0) key.i64(x.session.sequences.nextRowId(access.descriptor.storage))
     else for (let i = 0; i < columns.length; i++) access.key.write(i, values[columns[i] - 1], key)
     if (key.length > maxKeyBytes) throw this.#tooLong(key.length, access.primary!)
-    return key.copy()
+    return key
+  }
+
+  #outsideChunks(x: Execution, values: readonly Value[]): DbError {
+    const { descriptor, types } = this.options.access
+    const { column, droppedBefore } = descriptor.timeSeries!
+    const time = values[column - 1] ?? null
+    if (time === null) return this.#nullValue(x, values, descriptor.columns[column - 1].name)
+    const isInfinite = typeof time === 'number' && !Number.isFinite(time)
+    const problem = isInfinite ? 'has an infinite time' : 'belongs to a dropped chunk'
+    return new DbError('check_violation', `new row for relation "${descriptor.name}" ${problem}`, {
+      detail: `Failing row contains ${this.describe(x, values)}.`,
+      hint: `Use a finite time${isInfinite ? '' : ` from ${types[column - 1].format(droppedBefore, x.types)} on`}.`,
+      ...this.#where(x),
+    })
   }
 
   /**
@@ -366,14 +391,7 @@ export class RowWriter {
 
   /** The row's key as a view that the next call overwrites. */
   keyView(x: Execution, values: readonly Value[]): Uint8Array {
-    const { access } = this.options
-    const key = this.#key
-    access.key.start(key)
-    const columns = access.keyColumns
-    if (columns.length === 0) key.i64(x.session.sequences.nextRowId(access.descriptor.storage))
-    else for (let i = 0; i < columns.length; i++) access.key.write(i, values[columns[i] - 1], key)
-    if (key.length > maxKeyBytes) throw this.#tooLong(key.length, access.primary!)
-    return key.bytes
+    return this.#writeKey(x, values).bytes
   }
 
   /** Writes the row and its index entries, unchecked: after `findConflict`, unless the table is `appendable`. */
@@ -411,9 +429,10 @@ export class RowWriter {
   ): Writing {
     const { access, indexes } = this.options
     if (this.#suspending.length > 0) for (const row of [oldValues, values]) yield* this.#indexing(x, row)
-    const keyChanged = access.keyColumns.some(
-      (c) => access.types[c - 1].key(oldValues[c - 1]) !== access.types[c - 1].key(values[c - 1]),
-    )
+    const differs = (c: number) => access.types[c - 1].key(oldValues[c - 1]) !== access.types[c - 1].key(values[c - 1])
+    const keyChanged = access.timeIndex
+      ? differs(access.timeIndex.info.columns[0].column)
+      : access.keyColumns.some(differs)
     const key = keyChanged ? this.keyOf(x, values) : oldKey
     if (keyChanged) {
       // Who refers to the row, or is about to, does so by its key.
@@ -457,6 +476,12 @@ export class RowWriter {
   }
 
   *delete(x: Execution, key: Uint8Array, values: readonly Value[]): Writing {
+    const { indexes, unordered, exclusions } = this.options
+    if (indexes.length + unordered.length + exclusions.length > 0) yield* this.deleteEntries(x, key, values)
+    if (!isDry(x)) x.tx.delete(key)
+  }
+
+  *deleteEntries(x: Execution, key: Uint8Array, values: readonly Value[]): Writing {
     if (isDry(x) && !this.options.indexes.some((i) => i.access.info.build)) return
     if (this.#suspending.length > 0) yield* this.#indexing(x, values)
     for (const index of this.options.indexes) {
@@ -467,7 +492,6 @@ export class RowWriter {
     if (isDry(x)) return
     for (const index of this.options.unordered) index.delete(x, this, values, key)
     for (const e of this.options.exclusions) deleteExcluded(x, this, e, values, key)
-    x.tx.delete(key)
   }
 
   #putRow(x: Execution, values: readonly Value[], key: Uint8Array): void {

@@ -11,7 +11,7 @@ import type { Value } from '../../types/type.ts'
 import type { Execution } from '../execution.ts'
 import { latest } from '../modify/row-locks.ts'
 import type { Writing } from '../modify/row-writer.ts'
-import { after, type IndexAccess, storageSpan, type TableAccess } from '../tables.ts'
+import { after, type IndexAccess, rowSpan, type TableAccess } from '../tables.ts'
 
 /** Where keys are put together, each within one step. */
 const out = new ByteWriter(64)
@@ -38,7 +38,7 @@ export class ChildScan {
 
   #span(): { start: Uint8Array; end: Uint8Array | undefined } {
     const index = this.#index
-    if (index === undefined) return storageSpan(this.#table.descriptor.storage)
+    if (index === undefined) return rowSpan(this.#table.descriptor)
     index.codec.start(out)
     for (let i = 0; i < this.#columns.length; i++)
       index.codec.write(i, this.#key[this.#columns.indexOf(index.info.columns[i].column)], out)
@@ -90,6 +90,8 @@ export class ChildScan {
 
   /** Whether the newest version of a row has the values; it is the transaction's `found` then. */
   *stillHas(key: Uint8Array): Writing<boolean> {
+    const { descriptor } = this.#table
+    if (descriptor.timeSeries !== undefined && Buffer.compare(key, rowSpan(descriptor).start) < 0) return false
     if ((yield* latest(this.#x, key)) !== ROW) return false
     const { slab, valueStart } = this.#x.tx.found
     return this.#matches(slab.bytes, slab.view, valueStart)

@@ -9,7 +9,7 @@ import type { BatchedAccess } from '../../../transaction/index.ts'
 import type { Value } from '../../types/type.ts'
 import type { Eval, Execution, NodeDescription } from '../execution.ts'
 import { fetchWanted, windowRows } from '../prefetch.ts'
-import { after, type IndexAccess, type KeyCodec, storageSpan } from '../tables.ts'
+import { after, type IndexAccess, type KeyCodec, rowSpan, storageSpan } from '../tables.ts'
 import { EntryReader } from './entry-reader.ts'
 import { BatchedScan, type ScanOptions } from './scan.ts'
 import { SharedEntries } from './shared-entries.ts'
@@ -111,7 +111,18 @@ export class IndexScan extends BatchedScan {
       this.#spans = this.#makeSpans(x)
       this.#pending = undefined
     }
+    if (this.options.access.descriptor.timeSeries?.droppedBefore !== undefined) this.#skipDroppedChunks()
     this.#bound = true
+  }
+
+  #skipDroppedChunks(): void {
+    if (this.options.index !== undefined) return
+    const { start } = rowSpan(this.options.access.descriptor)
+    if (this.#pending !== undefined && compareBytes(this.#pending, start) < 0) this.#pending = undefined
+    this.#spans = this.#spans.flatMap((span) => {
+      if (compareBytes(span.start, start) >= 0) return span
+      return span.end === undefined || compareBytes(span.end, start) <= 0 ? [] : { start, end: span.end }
+    })
   }
 
   next(x: Execution): Step {
@@ -250,7 +261,7 @@ export class IndexScan extends BatchedScan {
   }
 
   /** The next entries of the index, or rows when it is the table's own order. */
-  fill(x: Execution): Step {
+  fill(x: Execution, acceptsColumns = false): Step {
     if (!this.#bound) this.#bind(x)
     for (;;) {
       if (this.#cursor === undefined) {
@@ -262,7 +273,7 @@ export class IndexScan extends BatchedScan {
       }
       if (x.spent) return YIELD
       // Few rows are asked for at first: most index scans are short.
-      const step = this.#cursor.next(this.#limit)
+      const step = this.#cursor.next(this.#limit, acceptsColumns)
       if (step === WAIT) {
         x.blocker = this.#cursor
         return WAIT
@@ -271,7 +282,7 @@ export class IndexScan extends BatchedScan {
       this.#limit = Math.min(1024, this.#limit * 4)
       this.at = 0
       this.count = step === ROW ? this.batch.count : 0
-      if (this.count > 0) return ROW
+      if (this.count > 0 || (step === ROW && this.batch.columns !== undefined)) return ROW
       if (step === END) this.close()
     }
   }

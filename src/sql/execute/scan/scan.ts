@@ -13,7 +13,7 @@ import { batchCapacity, gathered } from '../../../transaction/index.ts'
 import type { RelationDescriptor } from '../../catalog/descriptors.ts'
 import type { BatchFilter } from '../batch/batch-filter.ts'
 import { type Eval, type Execution, type NodeDescription, Operator } from '../execution.ts'
-import { storageSpan, type TableAccess } from '../tables.ts'
+import { rowSpan, type TableAccess } from '../tables.ts'
 import { RowDecoder } from './decoder.ts'
 
 export interface ScanOptions {
@@ -118,8 +118,8 @@ export abstract class BatchedScan extends TableScan {
   /** Rows of the batch after `count`, for `refill`. */
   #rest = 0
 
-  /** Brings the next batch. */
-  abstract fill(x: Execution): Step
+  /** Brings the next batch. See `EngineCursor.next` for `acceptsColumns`. */
+  abstract fill(x: Execution, acceptsColumns?: boolean): Step
   /** What `fill` has brought. */
   batch!: EntryBatch
   /** Puts row `i` of the batch into the registers. */
@@ -204,7 +204,7 @@ export class SeqScan extends BatchedScan {
     this.#gathers = remote?.gathers === true
     this.gathered = undefined
     const program = remote === undefined || remote.empty ? undefined : () => remote.program(x)
-    this.#cursor = x.tx.cursor(storageSpan(access.descriptor.storage), false, program)
+    this.#cursor = x.tx.cursor(rowSpan(access.descriptor), false, program)
     this.#limit = this.firstBatch
     this.#ended = false
     this.startBatches(x)
@@ -242,11 +242,11 @@ export class SeqScan extends BatchedScan {
     if (this.#pseudo) this.pseudo(x, () => copyOf(slab.bytes, batch.keyStart[i], batch.keyEnd[i]), batch.timestamps[i])
   }
 
-  fill(x: Execution): Step {
+  fill(x: Execution, acceptsColumns = false): Step {
     if (this.#ended) return END
     if (x.spent) return YIELD
     const cursor = this.#cursor!
-    const step = cursor.next(this.#limit)
+    const step = cursor.next(this.#limit, acceptsColumns)
     if (step === WAIT) {
       x.blocker = cursor
       return WAIT

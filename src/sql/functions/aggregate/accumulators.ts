@@ -3,6 +3,8 @@
  *
  *   sum, avg of integers   [ sum │ count ]      what a double cannot hold is carried to a bigint beside the array
  *   sum of floats          [ sum │ count ]
+ *   avg of floats          [ count │ sum │ squares ]
+ *   min, max of floats     [ value │ seen ]
  *   count                  [ count ]
  *   min, max               [ value ]            NaN: none yet; bigints beside the array
  *
@@ -134,6 +136,47 @@ function extreme(largest: boolean): Accumulator {
   }
 }
 
+/** NaN is the largest float. Of equal values, such as the two zeros, the last one counts. */
+function floatExtreme(largest: boolean): Accumulator {
+  return {
+    initial: [0, 0],
+    source: (at, value) =>
+      `if (${largest ? `${value} >= acc[${at}]` : `!(${value} > acc[${at}])`} || acc[${at} + 1] === 0) {
+         acc[${at}] = ${value}
+         acc[${at} + 1] = 1
+       }`,
+    take(acc, at, _wide, value: number) {
+      const replaces = Number.isNaN(value) ? largest : largest ? value >= acc[at] : !(value > acc[at])
+      if (replaces || acc[at + 1] === 0) acc[at] = value
+      acc[at + 1] = 1
+    },
+    save(acc, at, _wide, state) {
+      if (acc[at + 1] !== 0) state.value = acc[at]
+    },
+  }
+}
+
+/** The Youngs-Cramer sums of aggregates-statistics.ts. */
+const floatMoments: Accumulator = {
+  initial: [0, 0, 0],
+  source: (at, value) =>
+    `const before = acc[${at}], n = before + 1, sx = acc[${at} + 1] + ${value}, gap = ${value} * n - sx
+     let sxx = before > 0 ? acc[${at} + 2] + (gap * gap) / (n * before) : 0
+     if (sx - sx + sxx - sxx !== 0) { overflowed(acc[${at} + 1], ${value}); sxx = NaN }
+     acc[${at}] = n; acc[${at} + 1] = sx; acc[${at} + 2] = sxx`,
+  take(acc, at, _wide, value: number) {
+    const [before, n, sx] = [acc[at], acc[at] + 1, acc[at + 1] + value]
+    const gap = value * n - sx
+    const sxx = before > 0 ? acc[at + 2] + (gap * gap) / (n * before) : 0
+    const fits = Number.isFinite(sx) && Number.isFinite(sxx)
+    if (!fits) overflowed(acc[at + 1], value)
+    acc.set([n, sx, fits ? sxx : Number.NaN], at)
+  },
+  save(acc, at, _wide, state) {
+    Object.assign(state, { n: acc[at], sx: acc[at + 1], sxx: acc[at + 2] })
+  },
+}
+
 const ordered = new Set(['int2', 'int4', 'int8', 'oid', 'date', 'time', 'timestamp', 'timestamptz'])
 
 const byKey: Record<string, Accumulator> = {
@@ -145,6 +188,11 @@ const byKey: Record<string, Accumulator> = {
   'avg(int8)': exactSum,
   'sum(float4)': floatSum(true),
   'sum(float8)': floatSum(false),
+}
+for (const type of ['float4', 'float8']) {
+  byKey[`avg(${type})`] = floatMoments
+  byKey[`min(${type})`] = floatExtreme(false)
+  byKey[`max(${type})`] = floatExtreme(true)
 }
 const largest = extreme(true)
 const smallest = extreme(false)

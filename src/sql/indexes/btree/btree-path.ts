@@ -81,7 +81,7 @@ export function btreePath(
   index: IndexAccess,
   { rel, access, conditions, total, rows, order }: IndexRequest,
 ): Path | undefined {
-  const way = index === access.primary ? undefined : index
+  const way = index.codec === access.key ? undefined : index
   const { columns, predicate } = index.info
   const search = searchOf(rel, index, conditions)
   const { equals } = search

@@ -26,6 +26,7 @@ import { RemoteWork } from '../remote-program.ts'
 import type { PlanScope } from '../scope.ts'
 import { aggregateProgram } from './batch-plan.ts'
 import { sortsGroups } from './distinct.ts'
+import { groupingKey } from './gapfill-plan.ts'
 
 /** @param inOrder rows come sorted by the keys, and so shall the groups */
 export function planAggregation(scope: PlanScope, rowsIn: Operator, rows: number, inOrder: boolean): Operator {
@@ -38,7 +39,7 @@ export function planAggregation(scope: PlanScope, rowsIn: Operator, rows: number
   const sorted = sorting && !inOrder ? sortedByKeys(scope, rowsIn, order ?? []) : rowsIn
   const waiting: Computation[] = []
   const keys = query.groupBy.map((e): GroupKey => {
-    const c = computeBelow(scope, e, waiting)
+    const c = computeBelow(scope, groupingKey(e), waiting)
     return {
       input: c.eval,
       output: scope.builder.allocate(typeOf(scope, e.type)),
@@ -70,7 +71,9 @@ export function planAggregation(scope: PlanScope, rowsIn: Operator, rows: number
   const few = keys.length === 0 || groupCount(scope) < rows / 4
   const gathering = simple && combinable && few && input instanceof SeqScan ? input : undefined
   const remote = gathering?.options.remote
-  const gathers = remote instanceof RemoteWork && remote.gather(scope, { keys: query.groupBy, calls: found.aggregates })
+  const gathers =
+    remote instanceof RemoteWork &&
+    remote.gather(scope, { keys: query.groupBy.map(groupingKey), calls: found.aggregates })
   scope.substitutions = new Map()
   const program =
     simple && groupings.length === 0 ? aggregateProgram(scope, input, keys, found.aggregates, calls) : undefined

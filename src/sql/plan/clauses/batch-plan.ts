@@ -17,6 +17,7 @@ import type { AggregateCall, GroupKey } from '../../execute/operators/aggregate.
 import { BatchedScan } from '../../execute/scan/scan.ts'
 import type { TableAccess } from '../../execute/tables.ts'
 import { accumulatorOf } from '../../functions/aggregate/accumulators.ts'
+import { fixedWidth } from '../../functions/datetime/time-bucket.ts'
 import type { AggregateCode } from '../../functions/function.ts'
 import type { Aggregate, Expr, Func } from '../../query.ts'
 import { firstUserOid } from '../../types/oids.ts'
@@ -24,6 +25,7 @@ import { callable, compile } from '../expressions/compile.ts'
 import { withCaseValue } from '../expressions/constant-folding.ts'
 import type { Condition, Rel } from '../joins/rel.ts'
 import type { PlanScope } from '../scope.ts'
+import { groupingKey } from './gapfill-plan.ts'
 
 const floats = new Set([700, 701])
 
@@ -58,7 +60,7 @@ export function aggregateProgram(
   const { batch, access, registers, remote } = input.options
   if (batch === undefined || !batch.whole) return undefined
   const { inputs, tests } = batch
-  const ownKeys = all(scope.query.groupBy.map((e) => understand(registers, inputs, scope, e)))
+  const ownKeys = all(scope.query.groupBy.map((e) => understand(registers, inputs, scope, groupingKey(e))))
   // Equality of keys must be that of doubles or bytes: of floats there are two zeros.
   if (!ownKeys?.every((e, i) => e.form !== 'value' && !floats.has(keys[i].type.oid))) return undefined
   const ownCalls = all(aggregates.map((a, i) => batchCall(registers, inputs, scope, a, calls[i].code)))
@@ -180,6 +182,8 @@ function call(
   }
   const args = all(expr.args.map((e) => understand(registers, inputs, scope, e)))
   if (args === undefined) return undefined
+  const width = row.source === 'time_bucket' ? bucketWidth(inputs, scope, expr.args[0]) : undefined
+  if (width !== undefined) return { kind: 'inline', form, name: row.source, args: [width, args[1]] }
   if (row.source === 'texteq' || row.source === 'textne')
     return { kind: 'sametext', form, left: args[0], right: args[1], negated: row.source === 'textne' }
   const inline = inlines.get(row.source)
@@ -190,6 +194,18 @@ function call(
   const types = expr.args.map((a) => a.type)
   const code = callable(scope, expr.func, types, expr.type, expr.typmod, { args: expr.args })
   return { kind: 'call', form, call: inputs.calls.push(code) - 1, args }
+}
+
+/** A width in microseconds. A parameter that has months becomes NaN, which leaves the execution to the row tier. */
+function bucketWidth(inputs: BatchInputs, scope: PlanScope, expr: Expr): BatchExpr | undefined {
+  if (expr.kind !== 'param' && !isConstant(expr)) return undefined
+  const { eval: width, constant: known } = compile(scope, expr)
+  if (known?.value && Number.isNaN(fixedWidth(known.value))) return undefined
+  const micros: Eval = (x) => {
+    const interval = width(x)
+    return interval === null ? null : fixedWidth(interval)
+  }
+  return input(inputs, micros, 'number', Boolean(known?.value))
 }
 
 function caseOf(

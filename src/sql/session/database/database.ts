@@ -149,7 +149,7 @@ export class Database implements SqlDatabase {
   #nextProcess: number
   maxConnections: number = defaultMaxConnections
   /** Dropped storages that are still to be reclaimed, each with a timestamp at or above its drop and the monotonic time. */
-  readonly #dead = new Map<number, { readonly at: Timestamp; readonly micros: number }>()
+  readonly #dead = new Map<number, { readonly at: Timestamp; readonly micros: number; readonly end?: Uint8Array }>()
   #closed = false
   #reclaiming: { cancel(): void } | undefined
 
@@ -507,6 +507,13 @@ export class Database implements SqlDatabase {
     })
   }
 
+  /** Gives back the space of a storage's keys below `end`, which nothing reads or writes any more. */
+  reclaimBelow(storage: number, end: Uint8Array): void {
+    if (this.#dead.has(storage) && this.#dead.get(storage)!.end === undefined) return
+    this.#dead.set(storage, { at: this.store.clock.last, micros: this.io.clock.monotonicMicros(), end })
+    this.reclaim([])
+  }
+
   /** Discards the dropped storages whose history the change feed does not need, and tries the others again later. */
   async #discardDead(): Promise<void> {
     const { engine, feed, history } = this.store
@@ -520,16 +527,17 @@ export class Database implements SqlDatabase {
     // Replayed DDL takes no table locks, so a standby's readers may still use a dropped table.
     const oldestRead = this.standby === undefined ? Number.POSITIVE_INFINITY : this.store.oldestSnapshot()
     const dead = candidates.filter(([, { at }]) => at <= Math.min(needed, oldestRead))
-    for (const [storage] of dead) this.#dead.delete(storage)
+    for (const [storage, entry] of dead) if (this.#dead.get(storage) === entry) this.#dead.delete(storage)
     // This discard may wait for the space that the next one frees.
     this.#reclaiming = undefined
     this.reclaim([])
     if (dead.length === 0) return
-    const spans = dead.map(([storage, { at }]) => ({ ...storageSpan(storage), at }))
+    const spans = dead.map(([storage, { at, end }]) => ({ ...storageSpan(storage), ...(end && { end }), at }))
     history.noteDiscarded(spans)
     await engine.discard(spans).catch((error: unknown) => {
       if (!(error instanceof DbError) || error.code !== 'disk_full') throw error
-      this.reclaim(dead.map(([storage]) => storage))
+      for (const [storage, entry] of dead) if (!this.#dead.has(storage)) this.#dead.set(storage, entry)
+      this.reclaim([])
     })
   }
 

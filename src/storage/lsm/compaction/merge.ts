@@ -9,8 +9,8 @@
  */
 import type { Timestamp } from '../../../base/index.ts'
 import type { CpuJob, Pause } from '../../../io/index.ts'
-import { openBlock } from '../block.ts'
 import { decodeSection } from '../codec.ts'
+import { openRows } from '../columnar/columnar-block.ts'
 import { type BoundView, boundView } from '../order.ts'
 import { keyLengthMask, type Run, sameKeyBit } from '../run.ts'
 import { TableBuilder, type TableFormat, type TableImage } from '../table-builder.ts'
@@ -68,7 +68,7 @@ class PieceReader {
         continue
       }
       const offset = piece.offsets[this.#block++]
-      this.run = openBlock(decodeSection(piece.bytes, offset - piece.offsets[0], piece.path, piece.file, offset))
+      this.run = openRows(decodeSection(piece.bytes, offset - piece.offsets[0], piece.path, piece.file, offset))
       this.i = this.run.lowerBound(this.#start.view, 0, this.#start.length, Number.MAX_SAFE_INTEGER)
       this.high = this.run.lowerBound(this.#end.view, 0, this.#end.length, Number.MAX_SAFE_INTEGER)
       if (this.i < this.high) return true

@@ -1,0 +1,155 @@
+/** `time_bucket`, `first` and `last`. The planner carries out gap filling (plan/clauses/gapfill-plan.ts). */
+import { DbError } from '../../../base/index.ts'
+import {
+  addMicros,
+  canonicalMicros,
+  checkTimestamp,
+  civilOf,
+  dayMicros,
+  dayOf,
+  daysOf,
+  isDate,
+  isInfinite,
+  type Micros,
+  midnight,
+  negateMicros,
+} from '../../types/datetime/calendar.ts'
+import { type Interval, negateInterval } from '../../types/datetime/interval.ts'
+import type { Type, Value } from '../../types/type.ts'
+import type { AggregateCode, FunctionCode } from '../function.ts'
+import { type Int8, toInt8 } from '../number/integer.ts'
+import { addToTimestamp, toLocal, toUtc, zoneNamed } from './datetime.ts'
+
+/** Monday 2000-01-03, so that weeks start on Mondays. Months count from 2000-01-01. */
+export const bucketOrigin = 2 * dayMicros
+
+function invalidWidth(problem: string): DbError {
+  return new DbError('invalid_parameter_value', `the width of a time bucket ${problem}`, {
+    hint: "Use a width such as '15 minutes', '1 day' or '3 months'.",
+  })
+}
+
+/** Returns the microseconds of a width without months, or NaN. */
+export function fixedWidth({ months, days, micros }: Interval): number {
+  const total = days * dayMicros + Number(micros)
+  return months === 0 && total > 0 && Number.isSafeInteger(total) ? total : Number.NaN
+}
+
+function floorTo(value: Micros, width: Micros): Micros {
+  if (typeof value === 'number' && typeof width === 'number') {
+    const rest = value % width
+    return addMicros(value - rest, rest < 0 ? -width : 0)
+  }
+  const rest = BigInt(value) % BigInt(width)
+  return canonicalMicros(BigInt(value) - rest - (rest < 0n ? BigInt(width) : 0n))
+}
+
+function monthNumber(value: Micros): number {
+  const { year, month } = civilOf(dayOf(value))
+  return 12 * year + month - 1
+}
+
+function monthBucket({ months, days, micros }: Interval, value: Micros, origin: Micros): Micros {
+  if (days !== 0 || micros !== 0) throw invalidWidth('cannot mix months with days or time')
+  const first = monthNumber(origin)
+  const month = first + Math.floor((monthNumber(value) - first) / months) * months
+  const year = Math.floor(month / 12)
+  return checkTimestamp(midnight(daysOf(year, month - 12 * year + 1, 1)))
+}
+
+function bucket(width: Interval, value: Micros, origin: Micros = bucketOrigin): Micros {
+  const micros = fixedWidth(width)
+  if (width.months <= 0 && Number.isNaN(micros)) throw invalidWidth('must be positive and below 285 years')
+  if (isInfinite(origin)) throw new DbError('invalid_parameter_value', 'the origin of a time bucket must be finite')
+  if (isInfinite(value)) return value
+  if (width.months > 0) return monthBucket(width, value, origin)
+  return checkTimestamp(addMicros(floorTo(addMicros(value, negateMicros(origin)), micros), origin))
+}
+
+/** A start that occurs twice on the local clock is the latest occurrence that is not after the value. */
+function zonedBucket(width: Interval, value: Micros, name: string): Micros {
+  const zone = zoneNamed(name)
+  const local = toLocal(value, zone)
+  const start = bucket(width, local)
+  const instant = toUtc(start, zone)
+  return instant <= value ? instant : addMicros(value, addMicros(start, negateMicros(local)))
+}
+
+function dateBucket(width: Interval, date: number): number {
+  if (fixedWidth(width) % dayMicros > 0) throw invalidWidth('of dates must be whole days')
+  if (isInfinite(date)) return date
+  const start = dayOf(bucket(width, midnight(date)))
+  if (!isDate(start)) throw new DbError('datetime_field_overflow', 'date out of range')
+  return start
+}
+
+function integerBucket(width: Int8, value: Int8, least: Int8): Int8 {
+  if (width <= 0) throw new DbError('invalid_parameter_value', 'the width of a time bucket must be positive')
+  const start = floorTo(value, width)
+  if (start < least) throw new DbError('numeric_value_out_of_range', 'the start of the time bucket is out of range')
+  return typeof start === 'bigint' ? toInt8(start) : start
+}
+
+/** Returns the start of the bucket after the one at `start`. Months and local days vary in length, so it probes. */
+export function nextBucket(bucketOf: (time: Micros) => Micros, width: Interval, start: Micros): Micros {
+  const length = width.months > 0 ? 31 * width.months * dayMicros : fixedWidth(width)
+  for (let step = length; ; step += Math.ceil(length / 2)) {
+    const next = bucketOf(addMicros(start, step))
+    if (next > start) return next
+  }
+}
+
+function misplaced(message: string): FunctionCode {
+  return () => {
+    throw new DbError('feature_not_supported', message, {
+      hint: 'Write SELECT time_bucket_gapfill(…), locf(avg(…)) FROM … GROUP BY 1.',
+    })
+  }
+}
+
+export const timeBucketCode: Record<string, FunctionCode> = {
+  time_bucket: (width: Interval, value: Micros) => bucket(width, value),
+  time_bucket_origin: (width: Interval, value: Micros, origin: Micros) => bucket(width, value, origin),
+  time_bucket_offset: (width: Interval, value: Micros, offset: Interval) => {
+    if (offset.months !== 0 && width.months === 0) throw invalidWidth('must be months if its offset has months')
+    return addToTimestamp(bucket(width, addToTimestamp(value, negateInterval(offset))), offset)
+  },
+  time_bucket_zone: zonedBucket,
+  time_bucket_date: dateBucket,
+  time_bucket_int4: (width: number, value: number) => integerBucket(width, value, -(2 ** 31)),
+  time_bucket_int8: (width: Int8, value: Int8) => integerBucket(width, value, -(2n ** 63n)),
+  time_bucket_gapfill: misplaced('time_bucket_gapfill must be a GROUP BY expression of its own'),
+  gapfill_locf: misplaced('locf needs a query that is grouped by time_bucket_gapfill'),
+  gapfill_interpolate: misplaced('interpolate needs a query that is grouped by time_bucket_gapfill'),
+}
+
+interface Bookend {
+  readonly order: Type
+  time: Value
+  value: Value
+}
+
+/** Rows without a time are skipped. Of rows with equal times, `first` keeps the first one read and `last` the last. */
+function bookend(replaces: (order: number) => boolean): AggregateCode<Bookend> {
+  return {
+    strict: false,
+    init({ argTypes }, { types }) {
+      const order = types.type(argTypes[1])
+      if (!order.ordered)
+        throw new DbError('undefined_function', `could not identify an ordering operator for type ${order.name}`)
+      return { order, time: null, value: null }
+    },
+    step(state, value, time) {
+      if (time === null || (state.time !== null && !replaces(state.order.compare(time, state.time)))) return state
+      state.time = time
+      state.value = value
+      return state
+    },
+    finish: (state) => state.value,
+  }
+}
+
+export const bookendAggregates: Record<string, AggregateCode> = {
+  first: bookend((order) => order < 0),
+  last: bookend((order) => order >= 0),
+}

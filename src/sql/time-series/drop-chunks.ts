@@ -1,0 +1,196 @@
+/**
+ * The `drop chunks` job. A chunk is the key range of one `chunk_interval`, and dropping it writes no tombstones:
+ *
+ *   1. a catalog change raises `droppedBefore`, which hides the chunks and rejects writes into them
+ *   2. if the table has secondary indexes, their entries are deleted in batches, and `unindexedBefore` follows
+ *   3. each node discards the keys below `unindexedBefore`, like those of a dropped table
+ */
+import { DbError, ROW, WAIT } from '../../base/index.ts'
+import type { Job, JobKind, JobSpec } from '../../jobs/index.ts'
+import type { Span } from '../../storage/index.ts'
+import { keyText, rowExclusive, successor, textKey } from '../../transaction/index.ts'
+import type { RelationDescriptor, TimeSeries } from '../catalog/descriptors.ts'
+import { durationOf } from '../catalog/time-series.ts'
+import { lockRelation } from '../ddl/context.ts'
+import { forEachRow, relay, writerFor } from '../ddl/index/indexes.ts'
+import { withClaims } from '../ddl/object-locks.ts'
+import { awaited } from '../execute/awaited.ts'
+import { rowSpan, timeKey } from '../execute/tables.ts'
+import { jobTransaction, type Steps } from '../jobs/job-session.ts'
+import type { Database } from '../session/database/database.ts'
+import type { Command } from '../session/portals/utility-portal.ts'
+import type { Session } from '../session/session.ts'
+import { lockTable } from '../session/transaction/table-locks.ts'
+import type { Micros } from '../types/datetime/calendar.ts'
+import { viewsOf } from './view-definition.ts'
+import { backlogOf, bucketsOf, recompute, timeOfKey } from './view-refresh.ts'
+
+export const dropChunksKind = 'drop chunks'
+const batchRows = 1024
+/** Statements queue behind the job's table lock, so it gives up early. */
+const lockTimeout = '2s'
+
+interface Payload {
+  readonly table: number
+  /** Chunks that end at or before this time are dropped. */
+  readonly olderThan: number
+}
+
+interface Checkpoint {
+  readonly storage: number
+  readonly next: string
+}
+
+export function dropChunksJob(
+  database: Database,
+  databaseOid: number,
+  table: RelationDescriptor,
+  olderThan: number,
+): JobSpec {
+  const payload = { table: table.oid, olderThan, settings: [['lock_timeout', lockTimeout]] }
+  const { name: description, owner } = table
+  return { id: database.newOid(), kind: dropChunksKind, description, database: databaseOid, owner, payload }
+}
+
+/** Returns the time of the first row in a span. */
+export function* firstTime(session: Session, span: Span): Steps<Micros | undefined> {
+  const cursor = session.transaction().cursor(span)
+  try {
+    let step = cursor.next(1)
+    for (; step === WAIT; step = cursor.next(1)) {
+      session.blocker = cursor
+      yield WAIT
+    }
+    if (step !== ROW) return undefined
+    const { slabs, slab, keyStart } = cursor.batch
+    return timeOfKey(slabs[slab[0]].bytes, keyStart[0])
+  } finally {
+    cursor.close()
+  }
+}
+
+/**
+ * Returns the new `droppedBefore`, or undefined if no row is below it. It stops at the start of each continuous view's
+ * bucket, which needs all its rows as long as it can change.
+ */
+export function* nextWatermark(
+  session: Session,
+  table: RelationDescriptor,
+  olderThan: number,
+): Steps<number | undefined> {
+  const width = durationOf(table, 'chunk_interval', session.types)
+  const chunkStart = Math.floor(olderThan / width) * width
+  const starts = viewsOf(session.catalog, table).map((view) => Number(bucketsOf(session, view)(chunkStart)[0]))
+  const watermark = Math.min(chunkStart, ...starts)
+  const oldest = yield* firstTime(session, rowSpan(table))
+  return oldest !== undefined && oldest < watermark ? watermark : undefined
+}
+
+function amend(session: Session, table: RelationDescriptor, change: Partial<TimeSeries>): void {
+  session.change('relation', table.oid, { ...table, timeSeries: { ...table.timeSeries!, ...change } })
+}
+
+function* hideChunks(session: Session, { table: oid, olderThan }: Payload): Command {
+  const done = { tag: dropChunksKind }
+  const table = session.catalog.relation(oid)
+  if (table?.timeSeries === undefined) return done
+  const views = viewsOf(session.catalog, table)
+  // A refresh locks its view first too.
+  for (const relation of [...views, table]) yield* lockRelation(session, relation.oid)
+  if (viewsOf(session.catalog, table).length !== views.length)
+    return yield* hideChunks(session, { table: oid, olderThan })
+  const indexes = table.indexes.map((index) => session.catalog.relationOf(index))
+  if (indexes.some(({ index }) => index!.build !== undefined))
+    throw new DbError('object_in_use', `cannot drop chunks of "${table.name}" while an index is being built`)
+  session.startStatement()
+  const droppedBefore = yield* nextWatermark(session, table, olderThan)
+  if (droppedBefore === undefined) return done
+  for (const view of views.filter(({ unpopulated }) => !unpopulated)) {
+    yield* finishBuckets(session, table, view, droppedBefore)
+    amend(session, view, { finalBefore: droppedBefore })
+  }
+  const isIndexed = indexes.some(({ storage }) => storage !== table.storage)
+  amend(session, table, isIndexed ? { droppedBefore } : { droppedBefore, unindexedBefore: droppedBefore })
+  return done
+}
+
+/** Applies the last changes to the view's buckets that start before the watermark. */
+function* finishBuckets(
+  session: Session,
+  table: RelationDescriptor,
+  view: RelationDescriptor,
+  watermark: number,
+): Steps {
+  const limit = bucketsOf(session, view)(watermark - 1)[1]
+  const target = yield* awaited(session, session.database.store.feed.now())
+  const span = { start: rowSpan(table).start, end: timeKey(table.storage, limit) }
+  const { ranges } = yield* backlogOf(session, view, target, span)
+  yield* recompute(
+    session,
+    view,
+    ranges.map(([start, end]) => [start, end < limit ? end : limit]),
+  )
+}
+
+export function hasHiddenEntries({ timeSeries }: RelationDescriptor): boolean {
+  return timeSeries?.droppedBefore !== timeSeries?.unindexedBefore
+}
+
+/** Deletes the index entries of the next hidden rows. Nothing else writes these rows, so it takes no row locks. */
+function* unindexBatch(
+  session: Session,
+  oid: number,
+  end: number,
+  from: Checkpoint | undefined,
+): Steps<Checkpoint | undefined> {
+  yield* lockTable(session, oid, rowExclusive)
+  const table = session.catalog.relation(oid)
+  if (table === undefined || !hasHiddenEntries(table)) return undefined
+  session.startStatement()
+  session.relyOn(oid)
+  const { storage } = table
+  const asOwner = <T>(part: () => T): T => session.actingAs({ role: table.owner, restricted: true }, part)
+  const { writer, x } = asOwner(() => writerFor(session, table))
+  const first = timeKey(storage, table.timeSeries!.unindexedBefore ?? Number.NEGATIVE_INFINITY)
+  const start = from?.storage === storage ? textKey(from.next) : first
+  const cursor = session.transaction().cursor({ start, end: timeKey(storage, end) })
+  let last: Uint8Array | undefined
+  const visit = (key: Uint8Array, row: readonly unknown[]): Steps => {
+    last = successor(key)
+    const steps = writer.deleteEntries(x, key, row)
+    return relay(session, x, { next: () => asOwner(() => steps.next()) })
+  }
+  yield* forEachRow(session, writer.options.access, visit, cursor, batchRows)
+  return last && { storage, next: keyText(last, 0, last.length) }
+}
+
+function* finishUnindexing(session: Session, oid: number, storage: number, unindexedBefore: number): Command {
+  const table = session.catalog.relation(oid)
+  if (table?.storage === storage && unindexedBefore > (table.timeSeries!.unindexedBefore ?? Number.NEGATIVE_INFINITY)) {
+    yield* lockRelation(session, oid)
+    amend(session, table, { unindexedBefore })
+  }
+  return { tag: dropChunksKind }
+}
+
+export function dropChunks(database: Database): JobKind {
+  const change = (job: Job, command: (session: Session) => Command): Promise<unknown> =>
+    jobTransaction(database, job, (session) => withClaims(session, () => command(session)))
+  return {
+    async run(job) {
+      const payload = job.record.payload as Payload
+      await job.awaitWindow()
+      await change(job, (session) => hideChunks(session, payload))
+      const table = database.catalog(job.record.database).relation(payload.table)
+      if (table === undefined || !hasHiddenEntries(table)) return
+      const end = table.timeSeries!.droppedBefore!
+      let checkpoint = job.record.checkpoint as Checkpoint | undefined
+      do {
+        const from = checkpoint
+        checkpoint = await jobTransaction(database, job, (session) => unindexBatch(session, table.oid, end, from))
+        await job.save({ checkpoint, phase: 'deleting index entries' })
+      } while (checkpoint !== undefined)
+      await change(job, (session) => finishUnindexing(session, table.oid, table.storage, end))
+    },
+  }
+}

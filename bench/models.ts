@@ -1,4 +1,4 @@
-/** The data models against their peers: `npm run bench:models -- [--only MODEL] [--operations N] [--json]`. */
+/** The data models against their peers: `npm run bench:models -- [--only MODEL] [--operations N] [--edges N] [--json]`. */
 import { readdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { Options, Report } from './report.ts'

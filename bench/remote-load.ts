@@ -16,7 +16,7 @@ export async function withNode(
   peerName: string,
   body: (db: Client, compare: Compare, url: string) => Promise<void>,
 ): Promise<void> {
-  const count = options.number('operations', 150_000)
+  const count = options.number('operations', 90_000)
   const drive = async (operation: Operation, from: number, to: number): Promise<void> => {
     let next = from
     await Promise.all(

@@ -24,7 +24,7 @@ const workloads = [
   },
   {
     row: 'graph shortest path',
-    queries: 30,
+    queries: 50,
     pattern: 'MATCH p = shortestPath((a:P {id: $a})-[:K*1..10]->(b:P {id: $b})) RETURN length(p) AS n',
     kuzu: 'MATCH (a:P {id: $a})-[e:K* SHORTEST 1..10]->(b:P {id: $b}) RETURN length(e) AS n',
     recursive: `${walk(10)} select hops as n from walk where id = $2 limit 1`,
@@ -78,24 +78,24 @@ export async function run(options: Options, report: Report): Promise<void> {
 
   for (const { row, queries, pattern, recursive, kuzu: text } of workloads) {
     /** Warms up with other pairs than it times. */
-    const measure = async (query: (a: number, b: number) => Promise<{ n: number }[]>) => {
+    const measure = async (query: (a: number, b: number) => Promise<{ n: number }[]>, count = queries) => {
       const results: (number | undefined)[] = []
       let began = 0
-      for (let i = 0; i < 2 * queries; i++) {
-        if (i === queries) began = performance.now()
+      for (let i = 0; i < 2 * count; i++) {
+        if (i === count) began = performance.now()
         const a = (i * 7919) % vertices
         results.push((await query(a, (a + 1 + ((i * 104_729) % (vertices - 1))) % vertices))[0]?.n)
       }
-      return { millis: (performance.now() - began) / queries, results }
+      return { millis: (performance.now() - began) / count, results }
     }
     const own = await measure((a, b) => graph.query(pattern, { a, b }))
     const prepared = await kuzu.prepare(text)
     const peers = {
       'PostgreSQL recursive CTE': await measure(async (a, b) => (await postgres.query<any>(recursive, [a, b])).rows),
-      'Kuzu, embedded': await measure(async (a, b) => (await kuzu.execute(prepared, { a, b })).getAll()),
+      'Kuzu, embedded': await measure(async (a, b) => (await kuzu.execute(prepared, { a, b })).getAll(), Math.min(queries, 100)),
     }
     for (const [peerName, { millis, results }] of Object.entries(peers)) {
-      assert.deepEqual(own.results, results, `${row} differs from ${peerName}`)
+      assert.deepEqual(own.results.slice(0, results.length), results, `${row} differs from ${peerName}`)
       report.row({ bench: 'models', row, ours: own.millis, peer: millis, peerName, unit: 'ms', higherIsBetter: false })
     }
   }

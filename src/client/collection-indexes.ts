@@ -8,7 +8,7 @@ import { createHash } from 'node:crypto'
 import { DbError } from '../base/index.ts'
 import { invalid, parsePath } from '../sql/documents/paths.ts'
 import type { IndexKeys, IndexOptions } from './collection-types.ts'
-import { checkName, checkOptions, type ModelTable, maxNameBytes, quoteLiteral } from './model-table.ts'
+import { checkName, checkOptions, isPlainObject, type ModelTable, maxNameBytes, quoteLiteral } from './model-table.ts'
 import { quoteIdentifier } from './values.ts'
 
 const maxAttempts = 5
@@ -115,6 +115,7 @@ export async function createIndex(
   keys: IndexKeys,
   options: IndexOptions,
 ): Promise<string> {
+  if (!isPlainObject(keys)) throw invalid('the keys of an index must be an object, such as { name: 1 }')
   const name = options.name ?? fitted([collection, ...Object.entries(keys).flat()].join('_'))
   checkName(name, 'an index name')
   const definitions = definitionsOf(name, keys, options)

@@ -22,6 +22,9 @@ import { checkOptions, isPlainObject, jsonOf, ModelTable, Parameters, type Resul
 
 const body = `(doc jsonb not null, id jsonb generated always as (doc -> '_id') stored primary key,
   constraint id_is_not_an_array check (jsonb_typeof(doc -> '_id') <> 'array'))`
+/** MongoDB's driver takes options here, such as `ordered` or `session`. They are rejected, not ignored. */
+type NoOptions = Record<string, never>
+
 const withId = "jsonb_build_object('_id', gen_random_uuid()) ||"
 
 type Id<T> = WithId<T>['_id']
@@ -58,13 +61,15 @@ export class Collection<T extends object = Document> {
    *
    *   const { insertedId } = await people.insertOne({ name: 'Ada' })
    */
-  async insertOne(document: NewDocument<T>): Promise<{ insertedId: Id<T> }> {
+  async insertOne(document: NewDocument<T>, options: NoOptions = {}): Promise<{ insertedId: Id<T> }> {
+    checkOptions(options, [], 'insert')
     const text = `insert into ${this.#table.name} (doc) values (${withId} $1::jsonb) returning id`
     return { insertedId: (await this.#table.query(text, [documentJson(document)])).rows[0].id }
   }
 
   /** Inserts all documents or none. */
-  async insertMany(documents: readonly NewDocument<T>[]): Promise<{ insertedCount: number; insertedIds: Id<T>[] }> {
+  async insertMany(documents: readonly NewDocument<T>[], options: NoOptions = {}): Promise<{ insertedCount: number; insertedIds: Id<T>[] }> {
+    checkOptions(options, [], 'insert')
     if (!Array.isArray(documents)) throw invalid('insertMany needs an array of documents')
     const text = `insert into ${this.#table.name} (doc) select ${withId} d from jsonb_array_elements($1::jsonb) d returning id`
     const { rows } = await this.#table.query(text, [`[${documents.map(documentJson).join()}]`])
@@ -89,7 +94,8 @@ export class Collection<T extends object = Document> {
     return first
   }
 
-  async countDocuments(filter: Filter<T> = {}): Promise<number> {
+  async countDocuments(filter: Filter<T> = {}, options: NoOptions = {}): Promise<number> {
+    checkOptions(options, [], 'count')
     const parameters = new Parameters()
     const { where } = await select(this.#table, filter, parameters)
     return (await this.#table.query(`select count(*) from ${this.#table.name} where ${where}`, parameters.values))
@@ -122,15 +128,15 @@ export class Collection<T extends object = Document> {
     return this.#update(filter, json, options, ' limit 1')
   }
 
-  deleteOne(filter: Filter<T>): Promise<{ deletedCount: number }> {
+  deleteOne(filter: Filter<T>, options: NoOptions = {}): Promise<{ deletedCount: number }> {
     return this.#delete(
-      filter,
+      filter, options,
       (where) => `id = (select id from ${this.#table.name} where ${where} limit 1 for update)`,
     )
   }
 
-  deleteMany(filter: Filter<T>): Promise<{ deletedCount: number }> {
-    return this.#delete(filter, (where) => where)
+  deleteMany(filter: Filter<T>, options: NoOptions = {}): Promise<{ deletedCount: number }> {
+    return this.#delete(filter, options, (where) => where)
   }
 
   /**
@@ -146,7 +152,8 @@ export class Collection<T extends object = Document> {
     return dropIndex(this.#table, name).finally(() => this.#indexed.forget())
   }
 
-  async #delete(filter: Filter<T>, narrow: (where: string) => string): Promise<{ deletedCount: number }> {
+  async #delete(filter: Filter<T>, options: NoOptions, narrow: (where: string) => string): Promise<{ deletedCount: number }> {
+    checkOptions(options, [], 'delete')
     const parameters = new Parameters()
     const { where } = await select(this.#table, filter, parameters)
     const { rowCount } = await this.#table.query(

@@ -67,7 +67,7 @@ function intervalOf(ttl: Ttl): string {
   const isPositive =
     typeof ttl === 'number' ? ttl > 0 && Number.isFinite(ttl) : /^[^-]*[1-9][^-]*$/.test(ttl) && !/ago/i.test(ttl)
   if (!isPositive) throw invalid(`ttl must be a positive interval or number of milliseconds, not ${ttl}`)
-  return typeof ttl === 'number' ? `${ttl} milliseconds` : ttl
+  return typeof ttl === 'number' ? `${ttl.toFixed(3)} milliseconds` : ttl
 }
 
 /** The least string above all strings with the prefix, in code point order. */
@@ -144,12 +144,16 @@ export class KeyValue<V = unknown> {
     const parameters = new Parameters()
     const rows: string[] = []
     const deleted: string[] = []
+    if (!Array.isArray(operations)) throw invalid('a batch must be an array of operations')
     if (operations.length > maxBatch)
       throw new DbError('program_limit_exceeded', `a batch has more than ${maxBatch} operations`, {
         hint: 'Run several batches in one transaction.',
       })
-    for (const { type } of operations)
+    for (const operation of operations) {
+      checkOptions(operation, ['type', 'key', 'value', 'ttl'], 'batch')
+      const { type } = operation
       if (type !== 'put' && type !== 'delete') throw invalid(`unknown batch operation "${type}"`)
+    }
     for (const operation of new Map(operations.map((one) => [checkedKey(one.key), one])).values()) {
       if (operation.type === 'delete') deleted.push(operation.key)
       else rows.push(this.#row(parameters, operation.key, operation.value, { ttl: operation.ttl }))

@@ -16,10 +16,12 @@ export function checkName(name: unknown, what: string): void {
 }
 
 export function checkOptions(options: object, known: readonly string[], what: string): void {
+  if (typeof options !== 'object' || options === null)
+    throw new DbError('invalid_parameter_value', `the ${what} options must be an object`)
   const unknown = Object.keys(options).find((key) => !known.includes(key))
   if (unknown === undefined) return
   throw new DbError('feature_not_supported', `unsupported ${what} option "${unknown}"`, {
-    hint: `Use ${known.join(', ')}.`,
+    hint: known.length === 0 ? 'It takes none.' : `Use ${known.join(', ')}.`,
   })
 }
 
@@ -46,7 +48,15 @@ export function requireJson(this: Record<string, unknown>, key: string, converte
 }
 
 export function jsonOf(value: unknown, replacer = requireJson): string {
-  const text: string | undefined = JSON.stringify(value, replacer)
+  let text: string | undefined
+  try {
+    text = JSON.stringify(value, replacer)
+  } catch (cause) {
+    if (cause instanceof RangeError)
+      throw new DbError('program_limit_exceeded', 'the value is too large or too deeply nested', { cause })
+    if (!(cause instanceof TypeError)) throw cause
+    throw new DbError('invalid_parameter_value', `the value is not JSON: ${cause.message}`, { cause })
+  }
   if (text === undefined) throw new DbError('invalid_parameter_value', 'the value is undefined', { hint: 'Use null.' })
   return text
 }

@@ -24,7 +24,7 @@ const condition = (): any =>
   pick<() => any>(
     () => ({ [pick('$eq', '$ne')]: value(1) }),
     () => ({ [pick('$gt', '$gte')]: scalar(), ...(below(2) ? { [pick('$lt', '$lte')]: scalar() } : {}) }),
-    () => ({ [pick('$in', '$nin', '$all')]: list(scalar) }),
+    () => ({ [pick('$in', '$nin', '$all')]: list(scalar, pick(4, 4, 30)) }),
     () => ({ $exists: below(2) === 0 }),
     () => ({ $size: below(3) }),
     () => ({ $type: pick('number', 'string', 'array', 'object', 'bool') }),

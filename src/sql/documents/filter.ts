@@ -1,6 +1,6 @@
 /** Compiles MongoDB's query filters to predicates over jsonb. */
 import { compileRegexp } from '../regexp/regexp-match.ts'
-import { isContainer, type Jsonb, JsonObject, jsonNull, kindOf, objectOf } from '../types/json/jsonb.ts'
+import { isContainer, type Jsonb, JsonObject, jsonbKey, jsonNull, kindOf, objectOf } from '../types/json/jsonb.ts'
 import { Numeric, toFloat } from '../types/number/numeric.ts'
 import {
   compareValues,
@@ -68,6 +68,10 @@ function comparison(accepts: (order: number) => boolean): Operator {
 }
 
 function oneOf(operands: readonly Jsonb[], subject: Subject): Predicate {
+  if (operands.length > 16) {
+    const keys = new Set(operands.map(jsonbKey))
+    return subject.fieldOrElement((value = jsonNull) => keys.has(jsonbKey(value)))
+  }
   return subject.fieldOrElement((value = jsonNull) => operands.some((operand) => equalValues(value, operand)))
 }
 

@@ -92,7 +92,10 @@ export async function run(options: Options, report: Report): Promise<void> {
     const prepared = await kuzu.prepare(text)
     const peers = {
       'PostgreSQL recursive CTE': await measure(async (a, b) => (await postgres.query<any>(recursive, [a, b])).rows),
-      'Kuzu, embedded': await measure(async (a, b) => (await kuzu.execute(prepared, { a, b })).getAll(), Math.min(queries, 100)),
+      'Kuzu, embedded': await measure(
+        async (a, b) => (await kuzu.execute(prepared, { a, b })).getAll(),
+        Math.min(queries, 100),
+      ),
     }
     for (const [peerName, { millis, results }] of Object.entries(peers)) {
       assert.deepEqual(own.results.slice(0, results.length), results, `${row} differs from ${peerName}`)

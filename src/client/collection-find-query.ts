@@ -203,7 +203,8 @@ export async function findQuery(
   const parameters = new Parameters()
   const { limit, skip } = options
   for (const name of ['sort', 'projection'] as const)
-    if (options[name] !== undefined && !isPlainObject(options[name])) throw invalid(`${name} must be an object, such as { name: 1 }`)
+    if (options[name] !== undefined && !isPlainObject(options[name]))
+      throw invalid(`${name} must be an object, such as { name: 1 }`)
   const [path] = Object.keys(options.sort ?? {})
   const indexed = limit && path !== undefined ? await indexedPaths.list() : []
   const sorted = indexed.includes(path) ? { path, indexed } : undefined

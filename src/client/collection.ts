@@ -68,7 +68,10 @@ export class Collection<T extends object = Document> {
   }
 
   /** Inserts all documents or none. */
-  async insertMany(documents: readonly NewDocument<T>[], options: NoOptions = {}): Promise<{ insertedCount: number; insertedIds: Id<T>[] }> {
+  async insertMany(
+    documents: readonly NewDocument<T>[],
+    options: NoOptions = {},
+  ): Promise<{ insertedCount: number; insertedIds: Id<T>[] }> {
     checkOptions(options, [], 'insert')
     if (!Array.isArray(documents)) throw invalid('insertMany needs an array of documents')
     const text = `insert into ${this.#table.name} (doc) select ${withId} d from jsonb_array_elements($1::jsonb) d returning id`
@@ -130,7 +133,8 @@ export class Collection<T extends object = Document> {
 
   deleteOne(filter: Filter<T>, options: NoOptions = {}): Promise<{ deletedCount: number }> {
     return this.#delete(
-      filter, options,
+      filter,
+      options,
       (where) => `id = (select id from ${this.#table.name} where ${where} limit 1 for update)`,
     )
   }
@@ -152,7 +156,11 @@ export class Collection<T extends object = Document> {
     return dropIndex(this.#table, name).finally(() => this.#indexed.forget())
   }
 
-  async #delete(filter: Filter<T>, options: NoOptions, narrow: (where: string) => string): Promise<{ deletedCount: number }> {
+  async #delete(
+    filter: Filter<T>,
+    options: NoOptions,
+    narrow: (where: string) => string,
+  ): Promise<{ deletedCount: number }> {
     checkOptions(options, [], 'delete')
     const parameters = new Parameters()
     const { where } = await select(this.#table, filter, parameters)

@@ -13,6 +13,8 @@ const sources = {
   documents: `select id::int from parcel where lattice_document_key(doc, 'group') = to_jsonb($1::int)`,
   'key-value': `select value::int from label where key >= $1::int || '/' and key < $1::int || '0'`,
   graph: `select * from graph_query('routes', $$ MATCH ({id: $depot})-[*1..2]->(b) RETURN DISTINCT b.id $$, depot => -1 - $1::int)`,
+  'time series': 'select id from scan where lane = $1',
+  geospatial: 'select id from stop where place && ST_MakeEnvelope($1 - 0.5, -90, $1 + 0.5, 90)',
 }
 const readAll = `select ${Object.entries(sources)
   .map(([model, query]) => `array(${query} order by 1) as "${model}"`)
@@ -30,7 +32,10 @@ export class Models implements Workload {
     `create table parcel (doc jsonb not null, id jsonb generated always as (doc -> '_id') stored primary key);
     create index on parcel (lattice_document_key(doc, 'group'));
     create table label (key text collate "C" primary key, value jsonb not null) with (ttl = '1 day');
-    create table stop (id int primary key);
+    create table scan (time timestamptz, id int, lane int) with (time_column = 'time');
+    create extension postgis;
+    create table stop (id int primary key, place geometry);
+    create index on stop using gist (place);
     create table leg (a int references stop, b int references stop, primary key (a, b));
     insert into stop select generate_series(${-groups}, -1);
     select lattice_create_graph('routes', '${JSON.stringify(graph)}');`
@@ -58,7 +63,10 @@ export class Models implements Workload {
         async (tx) => {
           await tx.collection('parcel').insertOne({ _id: id, group })
           await tx.kv('label').put(`${group}/${id}`, id)
-          await tx.graph('routes').addVertex('Stop', { id })
+          await tx.graph('routes').addVertex('Stop', { id, place: `POINT(${group} ${id % 80})` })
+          await tx
+            .timeSeries('scan', { columns: { id: 'int4', lane: 'int4' } })
+            .insert([{ time: new Date(id), id, lane: group }])
           await tx.graph('routes').addEdge('LEG', -1 - group, id)
         },
         { isolation: bench.shape.isolation, retries: 0 },

@@ -225,15 +225,17 @@ function makerOf(code: FunctionCode): FunctionMaker {
     const { length } = argTypes
     // An array variable may change in place.
     const keeps = argTypes.every((type) => types.type(type).category !== 'A')
-    const last: Value[] = new Array(length)
+    const last: Value[] = Array.from({ length: 5 })
     let result: Value
-    return (...args: Value[]) => {
-      let same = keeps && result !== undefined
-      for (let i = 0; i < length; i++) {
-        same &&= Object.is(args[i], last[i])
-        last[i] = args[i]
-      }
-      if (same) return result
+    const changed = (i: number, value: Value): boolean => {
+      if (i >= length || Object.is(value, last[i])) return false
+      last[i] = value
+      return true
+    }
+    return (a, b, c, d, e) => {
+      const changes = +changed(0, a) + +changed(1, b) + +changed(2, c) + +changed(3, d) + +changed(4, e)
+      if (keeps && changes === 0 && result !== undefined) return result
+      // A call that throws leaves no result.
       result = undefined
       result = code(last[0], last[1], last[2], last[3], last[4])
       return result

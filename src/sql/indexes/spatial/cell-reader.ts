@@ -14,6 +14,7 @@ import { RowKeys } from '../../execute/scan/key-scan.ts'
 import { overlaps } from '../../functions/spatial/point-box.ts'
 import type { Box } from '../../types/spatial/geometry.ts'
 import {
+  areaOf,
   type Cells,
   cellsOf,
   levelOffset,
@@ -45,8 +46,8 @@ export interface Region {
 export interface CellVisitor {
   /** Takes a region that remains to be read. */
   region(region: Region): void
-  /** Takes the entry whose row key was just added to `keys`. `cells` is reused, and undefined on the unplaced level. */
-  entry?(cells: Cells | undefined): void
+  /** Returns whether to add the entry's row key to `keys`. `area` is reused, and undefined on the unplaced level. */
+  entry(area: Box | undefined): boolean
 }
 
 export interface CellIndex {
@@ -172,8 +173,8 @@ export class CellReader {
         const first = firstOverlap(search.windows, cells)
         if (first < 0 || first !== (window ?? first) || firstOverlap(search.covered, cells) >= 0) continue
       }
-      this.keys.add(bytes, batch.valueStart[i], batch.valueEnd[i])
-      this.#visitor.entry?.(cells)
+      if (this.#visitor.entry(cells && areaOf(cells, this.#index.space.scale, cells)))
+        this.keys.add(bytes, batch.valueStart[i], batch.valueEnd[i])
     }
   }
 

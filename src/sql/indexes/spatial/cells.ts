@@ -43,7 +43,15 @@ export function reachOf(level: number): number {
 
 /** Moves the 4 bits of a nibble to the even positions of a byte. */
 const spread = Uint8Array.from({ length: 16 }, (_, n) => (n & 1) | ((n & 2) << 1) | ((n & 4) << 2) | ((n & 8) << 3))
-const gathered = Uint8Array.from({ length: 256 }, (_, byte) => spread.indexOf(byte & 0x55))
+
+/** Packs the 16 even bits of a word. */
+function evenBits(word: number): number {
+  let bits = word & 0x5555_5555
+  bits = (bits | (bits >> 1)) & 0x3333_3333
+  bits = (bits | (bits >> 2)) & 0x0f0f_0f0f
+  bits = (bits | (bits >> 4)) & 0x00ff_00ff
+  return (bits | (bits >> 8)) & 0xffff
+}
 
 /** Writes the key of a cell, which precedes the entries whose corner it is. */
 export function writeCell(storage: number, level: number, x: number, y: number, out: ByteWriter): void {
@@ -78,12 +86,13 @@ export function writeEntry(storage: number, cells: Cells | undefined, out: ByteW
 
 /** Decodes the cells of the entry whose key begins at `start`. */
 export function readEntry(bytes: Uint8Array, view: DataView, start: number, out: MutableBox): void {
-  let x = 0
-  let y = 0
-  for (let at = start + codeOffset; at < start + codeEnd; at++) {
-    x = x * 16 + gathered[bytes[at] >> 1]
-    y = y * 16 + gathered[bytes[at]]
-  }
+  const at = start + codeOffset
+  const high = view.getInt32(at)
+  const middle = view.getInt32(at + 4)
+  const low = view.getInt32(at + 8)
+  const last = bytes[at + 12]
+  const x = evenBits(high >> 1) * 2 ** 36 + evenBits(middle >> 1) * 2 ** 20 + evenBits(low >> 1) * 16 + evenBits(last >> 1)
+  const y = evenBits(high) * 2 ** 36 + evenBits(middle) * 2 ** 20 + evenBits(low) * 16 + evenBits(last)
   const hasSize = bytes[start + levelOffset] > 0
   out.minX = x
   out.minY = y

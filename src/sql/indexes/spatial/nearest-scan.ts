@@ -14,7 +14,7 @@ import type { ScanOptions } from '../../execute/scan/scan.ts'
 import type { IndexAccess } from '../../execute/tables.ts'
 import type { Box } from '../../types/spatial/geometry.ts'
 import { type CellIndex, CellReader, type Region } from './cell-reader.ts'
-import { areaOf, type Cells, type MutableBox, reachOf, unplacedLevel } from './cells.ts'
+import { areaOf, type Cells, reachOf, unplacedLevel } from './cells.ts'
 import { MinHeap } from './min-heap.ts'
 import { everywhere } from './spaces.ts'
 import type { SearchWindow } from './window-scan.ts'
@@ -52,7 +52,6 @@ const entryBytes = 96
 
 export class NearestScan extends FetchingScan {
   declare readonly options: NearestScanOptions
-  readonly #area: MutableBox = { ...everywhere }
   #reader: CellReader | undefined
   #queue = new MinHeap<Item>()
   /** The item in progress, kept across a wait. */
@@ -79,17 +78,20 @@ export class NearestScan extends FetchingScan {
   #start(x: Execution): void {
     const { cells, origin, window } = this.options
     this.#origin = origin(x)
-    const boxes = window?.boxes(x)
+    const vicinity = window?.vicinity(x)
     const reader = new CellReader(cells, {
       region: (region) => this.#add(this.#regionRank(region), region, -1),
-      entry: (found) => this.#add(this.#cellsRank(found), undefined, reader.keys.count - 1),
+      entry: (area) => {
+        this.#add(this.#areaRank(area), undefined, reader.keys.count)
+        return true
+      },
     })
     this.#reader = reader
     this.#covered = []
     this.#fetched = 0
     const first = this.#reached > 0 ? 1.5 * this.#reached : cells.space.radii[0]
-    if (boxes !== undefined) reader.start(boxes)
-    else this.#widen(this.#origin ? first : Infinity)
+    if (vicinity === undefined) this.#widen(this.#origin ? first : Infinity)
+    else if (vicinity !== null) reader.start(cells.space.around(vicinity.box, vicinity.radius))
   }
 
   #widen(radius: number): void {
@@ -107,17 +109,17 @@ export class NearestScan extends FetchingScan {
     this.#queue.push({ rank, region, entry, state: 'unread' })
   }
 
-  #cellsRank(cells: Cells | undefined): number {
-    const { space } = this.options.cells
+  #areaRank(area: Box | undefined): number {
     if (this.#origin === null) return rankOf(null)
-    if (cells === undefined || this.#origin === undefined) return infiniteRank
-    return rankOf(space.leastDistance(this.#origin, areaOf(cells, space.scale, this.#area)))
+    if (area === undefined || this.#origin === undefined) return infiniteRank
+    return rankOf(this.options.cells.space.leastDistance(this.#origin, area))
   }
 
   #regionRank({ level, corners }: Region): number {
-    if (corners === undefined) return level === unplacedLevel ? this.#cellsRank(undefined) : 0
+    if (corners === undefined) return level === unplacedLevel ? this.#areaRank(undefined) : 0
     const { minX, minY, maxX, maxY } = corners
-    return this.#cellsRank({ minX, minY, maxX: maxX + reachOf(level), maxY: maxY + reachOf(level) })
+    const cells = { minX, minY, maxX: maxX + reachOf(level), maxY: maxY + reachOf(level) }
+    return this.#areaRank(areaOf(cells, this.options.cells.space.scale, cells))
   }
 
   next(x: Execution): Step {

@@ -22,7 +22,7 @@ import { kindOfTypmod, sridOfTypmod } from '../../types/spatial/geometry-type.ts
 import type { CellIndex } from './cell-reader.ts'
 import { NearestScan } from './nearest-scan.ts'
 import { spaceOf } from './spaces.ts'
-import { type SearchWindow, WindowScan } from './window-scan.ts'
+import { type SearchWindow, type Vicinity, WindowScan } from './window-scan.ts'
 
 /** The key spans of a typical window. */
 const spans = 5
@@ -79,15 +79,14 @@ function matchOf(index: IndexAccess, { rel, total }: IndexRequest, condition: Co
   const operand = predicate && otherOperand(rel, scope, index, expr)
   if (operand === undefined) return undefined
   const compileWindow = (): SearchWindow => {
-    const { space } = cellIndexOf(index)
     const bounds = compileBounds(scope, index, operand, predicate !== 'box')
     const radius = predicate === 'radius' ? compile(scope, expr.args[2]).eval : () => 0
-    const boxes = (x: Execution): Box[] => {
+    const vicinity = (x: Execution): Vicinity | null => {
       const box = bounds(x)
       const distance = radius(x)
-      return box && distance !== null ? space.around(box, checkedRadius(distance)) : []
+      return box && distance !== null ? { box, radius: checkedRadius(distance) } : null
     }
-    return { boxes, text: exprText(scope, expr) }
+    return { vicinity, text: exprText(scope, expr) }
   }
   return { condition, count: Math.max(1, total * selectivity(condition)), compile: compileWindow }
 }

@@ -5,11 +5,19 @@ import { windowRows } from '../../execute/prefetch.ts'
 import { KeyScan, keyScanDescription } from '../../execute/scan/key-scan.ts'
 import type { IndexAccess } from '../../execute/tables.ts'
 import type { Box } from '../../types/spatial/geometry.ts'
+import { spheroidDeviation } from '../../functions/spatial/spherical.ts'
+import type { Space } from './spaces.ts'
 import { type CellIndex, CellReader, type Region } from './cell-reader.ts'
 
+/** Everything within a distance of a box. */
+export interface Vicinity {
+  readonly box: Box
+  readonly radius: number
+}
+
 export interface SearchWindow {
-  /** Returns no boxes if no row can match. It may suspend. */
-  boxes(x: Execution): readonly Box[]
+  /** Returns null if no row can match. It may suspend. */
+  vicinity(x: Execution): Vicinity | null
   readonly text: string
 }
 
@@ -18,18 +26,29 @@ const regionsPerRequest = 32
 
 export class WindowScan extends KeyScan {
   readonly #index: IndexAccess
+  readonly #space: Space
   readonly #window: SearchWindow
   readonly #reader: CellReader
   /** First in, first out, so that one request serves a whole level of splits. */
   #regions: Region[] = []
-  #started = false
+  #vicinity: Vicinity | null | undefined
   #at = 0
 
   constructor(index: IndexAccess, cells: CellIndex, window: SearchWindow) {
     super()
     this.#index = index
     this.#window = window
-    this.#reader = new CellReader(cells, { region: (region) => this.#regions.push(region) })
+    this.#space = cells.space
+    this.#reader = new CellReader(cells, {
+      region: (region) => this.#regions.push(region),
+      entry: (area) => this.#isNear(area!),
+    })
+  }
+
+  /** Spares the rows in the corners of a radius search's window. */
+  #isNear(area: Box): boolean {
+    const { box, radius } = this.#vicinity!
+    return radius === 0 || this.#space.leastDistance(box, area) <= radius * (1 + spheroidDeviation)
   }
 
   open(x: Execution): void {
@@ -37,13 +56,15 @@ export class WindowScan extends KeyScan {
     this.close()
     this.#reader.keys.clear()
     this.#at = 0
-    this.#started = false
+    this.#vicinity = undefined
   }
 
   next(x: Execution): Step {
     const reader = this.#reader
-    if (!this.#started) reader.start(this.#window.boxes(x))
-    this.#started = true
+    if (this.#vicinity === undefined) {
+      this.#vicinity = this.#window.vicinity(x)
+      if (this.#vicinity !== null) reader.start(this.#space.around(this.#vicinity.box, this.#vicinity.radius))
+    }
     while (this.#at === reader.keys.count) {
       if (this.#regions.length === 0) return END
       if (x.spent) return YIELD

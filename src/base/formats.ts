@@ -52,6 +52,8 @@ export const formats = {
 
   /** Write sets, row tuples, keys, index entries and sequence values. */
   rows: { title: 'row', current: 1, oldest: 1, media: ['disk', 'peer'] },
+  /** The entries of spatial indexes, and of hash indexes that store hashes. */
+  indexEntries: { title: 'spatial or hash index entry', current: 1, oldest: 1, media: ['disk', 'peer'] },
   /** Descriptors as JSON, with their bound queries and statistics. Version 3 adds publications, stream tables and system settings. */
   catalog: { title: 'catalog', current: 3, oldest: 1, media: ['disk', 'peer'] },
   /** The CATALOG file of a cluster node. Its descriptors have the catalog format. */

@@ -102,6 +102,7 @@ test('the catalog files have the declared rows, and each function has code', () 
 test('the extension brings its objects, and takes them away', async () => {
   await using db = await open(':memory:')
   await assert.rejects(db.query('select st_makepoint(1, 2)'), { sqlstate: '42883', hint: /CREATE EXTENSION postgis/ })
+  assert.equal(await first(db, `select collnamespace::int from pg_collation where collname = 'de-x-icu'`), 11)
   await assert.rejects(db.query('create table t (g geometry)'), { sqlstate: '42704' })
   await db.script(`create extension postgis; create table t (g geometry(point, 4326), h geography(Polygon), n int);
     create view v as select st_x(st_makepoint(n, 1)) from t`)
@@ -138,6 +139,12 @@ test('bad input is rejected with its cause', async () => {
       /nested/,
     ],
     [`select geometry('LINESTRING(' || repeat('0 0,', 1e6::int) || '0 0)')`, '54000', /1000000 points/],
+    [`select st_area(${bowTie})`, '22023', /Self-intersection/],
+    [
+      `select st_buffer(st_makeline(st_point(sin(i), sin(i * i))), 0.01) from generate_series(1, 9999) i`,
+      '54000',
+      /work limit/,
+    ],
     [`select st_contains(${bowTie}, 'POINT(1.5 1)')`, '22023', /Self-intersection at \(1 1\)/],
     [`select st_intersection(${bowTie}, 'POINT(1.5 1)')`, '22023', /Self-intersection/],
     [`select st_intersects(${bowTie}::geography, 'POINT(1.5 1)')`, '22023', /Self-intersection/],
@@ -155,6 +162,28 @@ test('bad input is rejected with its cause', async () => {
   ] as const)
     await assert.rejects(db.query(sql), { sqlstate, message }, sql)
   assert.equal(await first(db, `select st_isvalidreason(${bowTie})`), 'Self-intersection[1 1]')
+})
+
+test('polygons may have a seam at a pole or at the antimeridian', async () => {
+  await using db = await withPostgis()
+  const coast = '-180 -60,-90 -60,0 -60,90 -60,180 -60'
+  const halves = 'MULTIPOLYGON(((179 0,180 0,180 1,179 1,179 0)),((-180 0,-179 0,-179 1,-180 1,-180 0)))'
+  for (const [outer, inner] of [
+    [`POLYGON((${coast},180 -90,-180 -90,-180 -60))`, 'LINESTRING(170 -85,-170 -85)'],
+    [`POLYGON((-180 -90,${coast},180 -90,-180 -90))`, 'POINT(10 -85)'],
+    [halves, 'LINESTRING(179.5 0.5,-179.5 0.5)'],
+  ]) {
+    const covers = (shape: string) => first(db, 'select st_covers($1::geography, $2)', [outer, shape])
+    assert.deepEqual([await covers(inner), await covers('POINT(10 85)')], [true, false], outer)
+  }
+})
+
+test('a copied hash index takes the form that its table supports', async () => {
+  await using db = await open(':memory:')
+  await db.script(`create table a (id int primary key, v text); create index on a using hash (v);
+    create table q (like a including indexes) with (replication = quorum); insert into q values (1, 'x')`)
+  assert.match(await planOf(db, `select id from q where v = 'x'`), /q_v_idx/)
+  assert.equal(await first(db, `select id from q where v = 'x'`), 1)
 })
 
 test('binary COPY carries EWKB, and checks it', async () => {
@@ -273,10 +302,14 @@ test('change data capture and backup carry geometries and their indexes', async 
 test('the new forms wait for the end of a rolling upgrade', async () => {
   await using cluster = await simCluster({ nodes: 1, seed: 1 })
   const db = cluster.connect(1)
-  await db.script('create table t (v text, p point)')
+  await db.script('create table t (v text); create table old_points (p point)')
   const { versionGate } = cluster.opened(1).opened.store
   versionGate.finalized = false
-  for (const sql of ['create extension postgis', 'create index on t using gist (p)'])
+  for (const sql of [
+    'create extension postgis',
+    'create index on old_points using gist (p)',
+    'alter table t add b box',
+  ])
     await assert.rejects(db.query(sql), { sqlstate: '55000' })
   await db.query('create index old on t using hash (v)')
   const long = `insert into t values (repeat('x', 100000))`

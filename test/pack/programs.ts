@@ -11,13 +11,15 @@ const body = `
   const text = "select (timestamp '2026-07-01 12:00' at time zone 'Europe/Berlin')::text as t"
   const [{ t }] = (await cluster.connect(2).query(text)).rows
   const [{ n }] = await db.sql\`select count(*) as n from visit\`
-  console.log(n, store.count, t, DbError === same, typeof hooks.useView)
+  await db.query('create extension if not exists postgis')
+  const [{ area }] = await db.sql\`select round(st_area(st_buffer('POINT(180 0)'::geography, 10)))::int as area\`
+  console.log(area, n, store.count, t, DbError === same, typeof hooks.useView)
   await cluster[Symbol.asyncDispose]()
   await store.close()
   await db.close()`
 
 /** The output of either program on its `run`th run in a directory. */
-export const entriesOutput = (run: number): string => `${run} ${2 * run} 2026-07-01 10:00:00+00 true function\n`
+export const entriesOutput = (run: number): string => `312 ${run} ${2 * run} 2026-07-01 10:00:00+00 true function\n`
 
 export const esm = `import { open, DbError } from 'latticedb'
   import { EventStore } from 'latticedb/events'

@@ -72,6 +72,8 @@ export type Fact = Readonly<Record<string, string | null>>
 
 /** The extension whose object a row is about: its id comes first. */
 export function extensionOfFact(fact: Fact): string | undefined {
+  // No extension has collations, and the OIDs of ICU's overlap the range of postgis.
+  if ('collname' in fact) return undefined
   for (const column in fact) return extensionOf(Number(fact[column]))
   return undefined
 }

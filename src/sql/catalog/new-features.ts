@@ -1,4 +1,5 @@
 /** Recognizes descriptors that the previous release would misread, for the version gate. */
+import { boxOid, pointOid } from '../types/oids.ts'
 import { type Descriptor, type RelationDescriptor, systemSettingsOid } from './descriptors.ts'
 import { hasRowTtl } from './expiry.ts'
 import { replicationOf } from './table-traits.ts'
@@ -18,12 +19,17 @@ const callsGraphFunction = /"func":145\d\d\b/
 
 const callsTimeSeriesFunction = /"func":144\d\d\b/
 
+/** point, box and their arrays. */
+const geometricTypes = new Set([pointOid, boxOid, 1017, 1020])
+
 /** Names the feature of this release that a descriptor uses, if any. */
 export function newFeatureOf(descriptor: Descriptor): string | undefined {
   if (descriptor.kind === 'publication') return 'a publication'
   if (descriptor.kind === 'setting' && descriptor.oid === systemSettingsOid) return 'ALTER SYSTEM'
   if (descriptor.kind === 'extension' && descriptor.name === 'postgis') return 'the postgis extension'
   if (descriptor.kind !== 'relation') return undefined
+  if (descriptor.columns.some(({ type, dropped }) => !dropped && geometricTypes.has(type)))
+    return 'a point or box column'
   if (descriptor.index?.version !== undefined) return `this ${descriptor.index.method} index`
   if (descriptor.options?.some((option) => option.startsWith('compression='))) return 'the compression parameter'
   if (hasRowTtl(descriptor)) return 'a ttl on a consensus table'

@@ -96,3 +96,10 @@ alter table stock set (conflict = 'lowest');
 create index on stock (count);
 create table shop.notes (id int primary key, body text) with (replication = stream, conflict = keep_both);
 insert into stock values ('tea', 1);
+
+create extension postgis schema addons;
+create table sites (id int primary key, spot point, area box, shape addons.geometry(Polygon, 3857), url text,
+  place addons.geography(Point) default 'POINT(0 0)' check (addons.st_isvalid(place)));
+create index on sites using gist (spot); create index on sites using gist (place); create index on sites using hash (url);
+create index on sites using gist (addons.st_centroid(shape));
+insert into sites values (1, '1,2', '0,0,1,2', 'POLYGON((0 0,1 0,0.1 1,0 0))', repeat('u', 9000), 'POINT(179.5 -17)');

@@ -178,7 +178,9 @@ export function* createIndex(
   const clustered = info.primary && table.relkind === 'r' && table.partitioning === undefined
   // The table's keys change form: with rows, they move to new storage.
   const storage = clustered ? (empty ? table.storage : session.newOid()) : session.newOid()
-  const index = indexDescriptor(table, { oid, storage, name }, info)
+  // The definition may be a copy from another table.
+  const version = info.exclusion === undefined ? versionOf(session, table, info.method, info.columns) : undefined
+  const index = indexDescriptor(table, { oid, storage, name }, { ...info, version })
   session.change('relation', oid, index)
   const next: RelationDescriptor = {
     ...table,

@@ -27,10 +27,9 @@ export function geodesic(): typeof GeographicLib.Geodesic {
 }
 
 /** Below this many points even quadratic work is short, and the watchdog thread would cost more than the call. */
-const fewPoints = 500
-const limitMs = 10_000
+const fewPoints = 64
 
 /** The libraries block the event loop and count no steps, so calls on large geometries get a time limit. */
 export function timeLimited<T>(points: number, run: () => T): T {
-  return points < fewPoints ? run() : limited(run, limitMs)
+  return points < fewPoints ? run() : limited(run)
 }

@@ -5,9 +5,9 @@
 
 import type * as S2 from 's2js'
 import { DbError } from '../../../base/index.ts'
-import { type Box, fromCoordinates, type Geometry, invalidGeometry, Kind, wgs84 } from '../../types/spatial/geometry.ts'
+import { type Box, fromCoordinates, Geometry, invalidGeometry, Kind, wgs84 } from '../../types/spatial/geometry.ts'
 import { geodesic, s2, timeLimited } from './libraries.ts'
-import { checkedRadius, invalidityOf, planarBuffer, relates } from './planar.ts'
+import { checkedRadius, construct, invalidityOf, planarBuffer, relates } from './planar.ts'
 import { expanded } from './point-box.ts'
 
 export const radiansPerDegree = Math.PI / 180
@@ -44,17 +44,30 @@ interface Shape {
 
 const shapes = new WeakMap<Geometry, Shape>()
 
-/** Leaves out repeated vertices, which S2 does not allow. */
+/**
+ * Gives the poles and the antimeridian one spelling, and removes repeated vertices. A ring also loses stretches that it
+ * retraces, such as the seam down to the pole that maps give Antarctica.
+ */
+function canonical(geography: Geometry, isRing = false): Geometry {
+  const { kind, xy, parts } = geography
+  let kept: Position[] = []
+  const same = (a: Position | undefined, b: Position | undefined): boolean => a?.[0] === b?.[0] && a?.[1] === b?.[1]
+  for (let i = 0; i < xy.length; i += 2) {
+    const position = [Math.abs(xy[i + 1]) === 90 ? 0 : xy[i] === -180 ? 180 : xy[i], xy[i + 1]]
+    if (isRing && same(kept.at(-2), position)) kept.pop()
+    else if (!same(kept.at(-1), position)) kept.push(position)
+  }
+  let seam = 0
+  while (isRing && kept.length - 2 * seam > 4 && same(kept[seam + 1], kept.at(-2 - seam))) seam++
+  kept = kept.slice(seam, kept.length - seam)
+  const members = parts.map((part) => canonical(part, kind === Kind.polygon))
+  return new Geometry(kind, wgs84, kept.flat(), members)
+}
+
 function verticesOf({ xy }: Geometry): S2.s2.Point[] {
   const { Point, LatLng } = s2()
   const vertices: S2.s2.Point[] = []
-  for (let i = 0; i < xy.length; i += 2) {
-    const latitude = xy[i + 1]
-    // The poles and the antimeridian have several spellings.
-    const longitude = Math.abs(latitude) === 90 ? 0 : xy[i] === -180 ? 180 : xy[i]
-    const vertex = Point.fromLatLng(LatLng.fromDegrees(latitude, longitude))
-    if (!vertices.at(-1)?.equals(vertex)) vertices.push(vertex)
-  }
+  for (let i = 0; i < xy.length; i += 2) vertices.push(Point.fromLatLng(LatLng.fromDegrees(xy[i + 1], xy[i])))
   return vertices
 }
 
@@ -69,9 +82,10 @@ function loopOf(ring: Geometry): S2.s2.Loop {
 function shapeOf(geography: Geometry): Shape {
   let shape = shapes.get(geography)
   if (shape === undefined) {
-    const polygons = geography.primitives().filter(({ kind }) => kind === Kind.polygon)
+    const cleaned = canonical(geography)
+    const polygons = cleaned.primitives().filter(({ kind }) => kind === Kind.polygon)
     shape = {
-      paths: geography.paths().map((path) => new (s2().Polyline)(verticesOf(path))),
+      paths: cleaned.paths().map((path) => new (s2().Polyline)(verticesOf(path))),
       polygons: polygons.map(({ parts }) => parts.map(loopOf)),
     }
     shapes.set(geography, shape)
@@ -184,8 +198,8 @@ function gnomonic(geography: Geometry, [longitude, latitude]: Position): Geometr
   const sinCos = (degrees: number): number[] => [Math.sin, Math.cos].map((f) => f(degrees * radiansPerDegree))
   const [sinCenter, cosCenter] = sinCos(latitude)
   let fits = true
-  const projected = geography.mapped(0, (x, y) => {
-    const [sinX, cosX] = sinCos(Math.abs(y) === 90 ? 0 : (x === -180 ? 180 : x) - longitude)
+  const projected = canonical(geography).mapped(0, (x, y) => {
+    const [sinX, cosX] = sinCos(x - longitude)
     const [sinY, cosY] = sinCos(y)
     const depth = sinCenter * sinY + cosCenter * cosY * cosX
     fits &&= depth > 1e-9
@@ -200,6 +214,7 @@ const validated = new WeakSet<Geometry>()
 export function geographyInvalidity(geography: Geometry): string | undefined {
   if (geography.kind === Kind.point || validated.has(geography)) return undefined
   for (const polygon of geography.primitives().filter(({ kind }) => kind === Kind.polygon)) {
+    if (canonical(polygon).parts.some(({ pointCount }) => pointCount < 4)) return 'Too few distinct points in a ring'
     const projected = gnomonic(polygon, centerOf(polygon))
     const problem = projected && invalidityOf(projected)
     if (problem !== undefined) return problem.reason
@@ -226,7 +241,10 @@ export function sphericalCovers(a: Geometry, b: Geometry): boolean {
   const center = centerOf(a)
   const [outer, inner] = [gnomonic(a, center), gnomonic(b, center)]
   if (outer === undefined) throw tooLarge('ST_Covers')
-  return inner !== undefined && relates('covers', outer, inner)
+  // The halves of a polygon that was split at the antimeridian share an edge.
+  const merged = (flat: Geometry): Geometry =>
+    flat.kind > Kind.polygon ? construct([flat], (all) => all.union()) : flat
+  return inner !== undefined && relates('covers', merged(outer), merged(inner))
 }
 
 /** Buffers in the azimuthal equidistant projection around the geography's centre. */

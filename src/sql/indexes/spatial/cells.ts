@@ -91,7 +91,8 @@ export function readEntry(bytes: Uint8Array, view: DataView, start: number, out:
   const middle = view.getInt32(at + 4)
   const low = view.getInt32(at + 8)
   const last = bytes[at + 12]
-  const x = evenBits(high >> 1) * 2 ** 36 + evenBits(middle >> 1) * 2 ** 20 + evenBits(low >> 1) * 16 + evenBits(last >> 1)
+  const x =
+    evenBits(high >> 1) * 2 ** 36 + evenBits(middle >> 1) * 2 ** 20 + evenBits(low >> 1) * 16 + evenBits(last >> 1)
   const y = evenBits(high) * 2 ** 36 + evenBits(middle) * 2 ** 20 + evenBits(low) * 16 + evenBits(last)
   const hasSize = bytes[start + levelOffset] > 0
   out.minX = x

@@ -4,10 +4,10 @@ import type { Execution, NodeDescription } from '../../execute/execution.ts'
 import { windowRows } from '../../execute/prefetch.ts'
 import { KeyScan, keyScanDescription } from '../../execute/scan/key-scan.ts'
 import type { IndexAccess } from '../../execute/tables.ts'
-import type { Box } from '../../types/spatial/geometry.ts'
 import { spheroidDeviation } from '../../functions/spatial/spherical.ts'
-import type { Space } from './spaces.ts'
+import type { Box } from '../../types/spatial/geometry.ts'
 import { type CellIndex, CellReader, type Region } from './cell-reader.ts'
+import type { Space } from './spaces.ts'
 
 /** Everything within a distance of a box. */
 export interface Vicinity {

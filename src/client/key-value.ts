@@ -82,6 +82,9 @@ export class KeyValue<V = unknown> {
   readonly #db: Queryable | Client
   readonly #table: ModelTable
   #isQuorum = false
+  /** The texts of the two commonest statements. A string that is built once is also hashed once. */
+  readonly #get: string
+  #plainPut: string | undefined
 
   constructor(db: Queryable, name: string, options: KeyValueOptions = {}) {
     checkOptions(options, ['ttl', 'compression', 'replication'], 'key-value')
@@ -97,6 +100,7 @@ export class KeyValue<V = unknown> {
     const body = `(key text collate "C" primary key, value jsonb not null) with (${list(new Map([base, ...wanted]))})`
     const configure = async (stored: readonly string[]): Promise<void> => {
       this.#isQuorum = stored.includes('replication=quorum')
+      this.#plainPut = undefined
       if (options.replication !== undefined && this.#isQuorum !== (replication === 'quorum'))
         throw new DbError('feature_not_supported', `cannot change the replication mode of "${name}"`)
       const changed = wanted.filter(([key, value]) => !stored.includes(`${key}=${value}`))
@@ -105,6 +109,7 @@ export class KeyValue<V = unknown> {
     this.name = name
     this.#db = db
     this.#table = new ModelTable(db, name, { body, column: 'value', configure })
+    this.#get = `select value from ${this.#table.name} where key = $1`
   }
 
   /** Creates the table and applies the options. Every other method does so on first use. */
@@ -114,8 +119,7 @@ export class KeyValue<V = unknown> {
 
   /** Returns undefined for a missing or expired key. */
   async get(key: string): Promise<V | undefined> {
-    return (await this.#table.query(`select value from ${this.#table.name} where key = $1`, [checkedKey(key)])).rows[0]
-      ?.value
+    return (await this.#table.query(this.#get, [checkedKey(key)])).rows[0]?.value
   }
 
   /**
@@ -126,7 +130,9 @@ export class KeyValue<V = unknown> {
   async put(key: string, value: V, options: PutOptions = {}): Promise<void> {
     await this.ready()
     const parameters = new Parameters()
-    await this.#table.query(this.#upsert([this.#row(parameters, key, value, options)]), parameters.values)
+    const row = this.#row(parameters, key, value, options)
+    const text = options.ttl === undefined ? (this.#plainPut ??= this.#upsert([row])) : this.#upsert([row])
+    await this.#table.query(text, parameters.values)
   }
 
   /** Returns whether the key existed. */

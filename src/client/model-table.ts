@@ -48,6 +48,7 @@ export function requireJson(this: Record<string, unknown>, key: string, converte
 }
 
 export function jsonOf(value: unknown, replacer = requireJson): string {
+  if (typeof value === 'string') return JSON.stringify(value)
   let text: string | undefined
   try {
     text = JSON.stringify(value, replacer)

@@ -1,4 +1,5 @@
 /** COPY FROM: splits the client's stream into records and converts them to rows. */
+import { type CellParser, cellParser } from './plain-cells.ts'
 import type { CopyStmt } from '@pgsql/types'
 import { DbError, END, type Step, WAIT, YIELD } from '../../base/index.ts'
 import { ByteWriter } from '../../encoding/index.ts'
@@ -82,7 +83,7 @@ export class CopyIn implements Portal {
   #reader: RecordReader | undefined
   /** The reader, when records may be taken without unescaping. */
   #plain: TextReader | undefined
-  #integers: readonly boolean[] = []
+  #cellParsers: readonly (CellParser | undefined)[] = []
   /** Of columns whose text goes into the row as it stands. */
   #slices: readonly (TextSlice | undefined)[] = []
   #binary: BinaryReader | undefined
@@ -187,7 +188,7 @@ export class CopyIn implements Portal {
     this.#inputSuspends = this.#columns.some((c) => inputSuspends(builder.context, c.type))
     this.#types = this.#columns.map((c) => session.types.types.type(c.type))
     this.#writer = writer
-    this.#integers = this.#columns.map((c) => c.type === 23 || c.type === 20)
+    this.#cellParsers = this.#columns.map((c) => cellParser(c, this.#options.null))
     this.#x = new Execution(builder.registers, [], tx, session)
     this.#x.slowDown(builder.pace)
     builder.running = this.#x
@@ -419,7 +420,7 @@ export class CopyIn implements Portal {
     throw mismatch(`column name mismatch in header line field ${i + 1}: got ${got}, expected "${columns[i].name}"`)
   }
 
-  /** The values of a record whose cells stand in the input as they are; small integers need no string. */
+  /** The values of a record whose cells stand in the input as they are; most numbers and timestamps need no string. */
   #readPlain(reader: TextReader): Value[] {
     const columns = this.#columns
     const values: Value[] = new Array(this.#relation.columns.length)
@@ -440,9 +441,10 @@ export class CopyIn implements Portal {
       const c = columns[i]
       const start = starts[i]
       const end = ends[i]
-      if (this.#integers[i]) {
-        const n = digits(bytes, start, end)
-        if (n >= 0) {
+      const parser = this.#cellParsers[i]
+      if (parser !== undefined) {
+        const n = parser(bytes, start, end)
+        if (!Number.isNaN(n)) {
           values[c.number - 1] = n
           continue
         }
@@ -642,18 +644,6 @@ export class CopyIn implements Portal {
 /** Input as the context of an error shows it. */
 function quoted(text: string): string {
   return `: "${text.length > 100 ? `${text.slice(0, 100)}...` : text}"`
-}
-
-/** A short run of digits as a number, -1 for anything else (signs, spaces, what may not fit). */
-function digits(bytes: Uint8Array, start: number, end: number): number {
-  if (end === start || end - start > 9) return -1
-  let n = 0
-  for (let i = start; i < end; i++) {
-    const c = bytes[i] - 48
-    if (c < 0 || c > 9) return -1
-    n = n * 10 + c
-  }
-  return n
 }
 
 export function columnsOf(session: Session, relation: RelationDescriptor, node: CopyStmt): Column[] {

@@ -20,16 +20,24 @@ const devices = 100
 const batchPoints = 100_000
 const runs = 5
 const columns = '(ts timestamptz not null, device int4, value float8)'
-const aggregate = (bucket: string): string =>
-  `select extract(epoch from hour)::float8, n::float8, mean, peak from
-     (select ${bucket} as hour, count(*) as n, avg(value) as mean, max(value) as peak from points group by 1) hours order by 1`
-const byTimeBucket = aggregate("time_bucket(interval '1 hour', ts)")
+/** The hourly count, mean and maximum, of all devices and of each. */
+const aggregates = (bucket: string): string[] =>
+  ['', 'device, '].map(
+    (key) => `select mean, extract(epoch from hour)::float8, ${key}n::float8, peak from
+      (select ${key}${bucket} as hour, count(*) as n, avg(value) as mean, max(value) as peak from points group by ${key}hour) hours
+      order by ${key}hour`,
+  )
+const byTimeBucket = aggregates("time_bucket(interval '1 hour', ts)")
+
+interface Answer {
+  readonly ms: number
+  readonly rows: readonly (readonly number[])[]
+}
 
 interface Result {
   readonly loadSeconds: number
-  readonly queryMs: number
   readonly bytes: number
-  readonly rows: readonly (readonly number[])[]
+  readonly answers: readonly Answer[]
 }
 
 function writeBatches(directory: string, points: number, digits: number): string[] {
@@ -58,7 +66,7 @@ async function measure(
   url: string,
   files: readonly string[],
   setup: string,
-  query: string,
+  queries: readonly string[],
 ): Promise<Omit<Result, 'bytes'>> {
   const client = new pg.Client(url)
   await client.connect()
@@ -69,14 +77,18 @@ async function measure(
     execFileSync(`${bin}/psql`, ['-Xq', '-v', 'ON_ERROR_STOP=1', ...commands.flatMap((one) => ['-c', one]), url])
     const loadSeconds = (performance.now() - began) / 1000
     await client.query('vacuum analyze points')
-    const times: number[] = []
-    let rows: number[][] = []
-    for (let run = 0; run < runs; run++) {
-      const start = performance.now()
-      rows = (await client.query({ text: query, rowMode: 'array' })).rows
-      times.push(performance.now() - start)
+    const answers: Answer[] = []
+    for (const text of queries) {
+      const times: number[] = []
+      let rows: number[][] = []
+      for (let run = 0; run < runs; run++) {
+        const start = performance.now()
+        rows = (await client.query({ text, rowMode: 'array' })).rows
+        times.push(performance.now() - start)
+      }
+      answers.push({ ms: median(times), rows })
     }
-    return { loadSeconds, queryMs: median(times), rows }
+    return { loadSeconds, answers }
   } finally {
     await client.end()
   }
@@ -105,7 +117,7 @@ async function postgres(directory: string, files: readonly string[]): Promise<Re
   try {
     const url = `postgres://postgres@127.0.0.1:${postgresPort}/postgres`
     const setup = `create table points ${columns}; create index on points (ts)`
-    const result = await measure(url, files, setup, aggregate("date_bin('1 hour', ts, '2000-01-03Z')"))
+    const result = await measure(url, files, setup, aggregates("date_bin('1 hour', ts, '2000-01-03Z')"))
     const sizes = "select pg_total_relation_size('points'), pg_table_size('points')"
     const [bytes, heapBytes] = execFileSync(`${bin}/psql`, ['-XAtc', sizes, url]).toString().split('|').map(Number)
     return { ...result, bytes, heapBytes }
@@ -116,33 +128,36 @@ async function postgres(directory: string, files: readonly string[]): Promise<Re
 
 const duckdbProgram = `
 import duckdb, json, os, statistics, sys, time
-path, create, query, *files = sys.argv[1:]
+path, create, queries, *files = sys.argv[1:]
 db = duckdb.connect(path)
 db.execute("set enable_progress_bar = false; set timezone = 'UTC'; " + create)
 began = time.perf_counter()
 for file in files: db.execute(f"copy points from '{file}' (delimiter '\\t', header false)")
 db.execute('checkpoint')
 load = time.perf_counter() - began
-times = []
-for _ in range(${runs}):
-    began = time.perf_counter()
-    rows = db.execute(query).fetchall()
-    times.append(1000 * (time.perf_counter() - began))
-print(json.dumps(dict(loadSeconds=load, queryMs=statistics.median(times), bytes=os.path.getsize(path), rows=rows)))`
+answers = []
+for query in json.loads(queries):
+    times = []
+    for _ in range(${runs}):
+        began = time.perf_counter()
+        rows = db.execute(query).fetchall()
+        times.append(1000 * (time.perf_counter() - began))
+    answers.append(dict(ms=statistics.median(times), rows=rows))
+print(json.dumps(dict(loadSeconds=load, bytes=os.path.getsize(path), answers=answers)))`
 
 /** Its timestamptz is bucketed through ICU, so it gets the faster type without a zone. */
 function duckdb(path: string, files: readonly string[]): Result {
   const create = `create table points ${columns.replace('timestamptz', 'timestamp')}`
-  const args = ['-c', duckdbProgram, path, create, byTimeBucket, ...files]
-  return JSON.parse(execFileSync('python3', args, { env: duckdbEnvironment() }).toString())
+  const args = ['-c', duckdbProgram, path, create, JSON.stringify(byTimeBucket), ...files]
+  return JSON.parse(execFileSync('python3', args, { env: duckdbEnvironment(), maxBuffer: 2 ** 30 }).toString())
 }
 
 /** Sums of floats depend on their order. */
-function requireSameRows(ours: Result, theirs: Result, name: string): void {
+function requireSameRows(ours: Answer, theirs: Answer, name: string): void {
   assert.equal(ours.rows.length, theirs.rows.length, name)
-  for (const [i, [hour, count, mean, peak]] of ours.rows.entries()) {
-    assert.deepEqual([hour, count, peak], theirs.rows[i].toSpliced(2, 1), name)
-    assert.ok(Math.abs(mean - theirs.rows[i][2]) < 1e-9, name)
+  for (const [i, [mean, ...rest]] of ours.rows.entries()) {
+    assert.deepEqual(rest, theirs.rows[i].slice(1), name)
+    assert.ok(Math.abs(mean - theirs.rows[i][0]) < 1e-9, name)
   }
 }
 
@@ -155,13 +170,13 @@ export async function run(options: Options, report: Report): Promise<void> {
     const files = writeBatches(directory, points, options.number('digits', 2))
     const ours = await lattice(join(directory, 'lattice'), files)
     assert.equal(
-      ours.rows.reduce((sum, [, count]) => sum + count, 0),
+      ours.answers[0].rows.reduce((sum, [, , count]) => sum + count, 0),
       points,
     )
     const row = (name: string, mine: number, peer: number, peerName: string, unit: string): void =>
       report.row({
         bench: 'models',
-        row: `time series ${name}`,
+        row: `series ${name}`,
         ours: mine,
         peer,
         peerName,
@@ -169,9 +184,11 @@ export async function run(options: Options, report: Report): Promise<void> {
         higherIsBetter: unit === 'row/s',
       })
     const compare = (name: string, theirs: Result): void => {
-      requireSameRows(ours, theirs, name)
       row('ingest', points / ours.loadSeconds, points / theirs.loadSeconds, name, 'row/s')
-      row('aggregate', ours.queryMs, theirs.queryMs, name, 'ms')
+      for (const [i, title] of ['by hour', 'by hour, device'].entries()) {
+        requireSameRows(ours.answers[i], theirs.answers[i], name)
+        row(title, ours.answers[i].ms, theirs.answers[i].ms, name, 'ms')
+      }
       row('size', ours.bytes / points, theirs.bytes / points, name, 'B/row')
     }
     const theirs = await postgres(join(directory, 'postgres'), files)

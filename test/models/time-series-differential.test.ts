@@ -103,7 +103,7 @@ async function run(seed: string): Promise<void> {
       old = await cluster.connect(node).begin({ isolation: 'repeatable read' })
       await old.query('select count(*) from plain')
       // Later writes leave its clock uncertainty interval.
-      await cluster.advance('1s')
+      await cluster.advance('5s')
     }
     if (step % 10 !== 9) continue
     await cluster.advance('15s')

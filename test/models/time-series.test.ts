@@ -284,6 +284,24 @@ test('change streams carry late writes to columnar rows, and no dropped chunks',
   ])
 })
 
+test('a read in the past needs the history window for dropped chunks', async () => {
+  await using cluster = await simCluster({ nodes: 1, seed: 1 })
+  const db = cluster.connect(1)
+  const countBefore = async (olderThan: string) => {
+    await cluster.advance('5s')
+    await db.query("select lattice_drop_chunks('m', $1)", [olderThan])
+    await cluster.advance('30s')
+    return db.transaction(async (tx) => {
+      await tx.query("set local lattice.as_of = '-32s'")
+      return lines(tx, 'select count(*) from m')
+    })
+  }
+  await db.script(`${create}; ${fill}`)
+  await assert.rejects(countBefore('2001-01-02Z'), /chunks of "m" were dropped/)
+  await db.query('select lattice_keep_history(600)')
+  assert.deepEqual(await countBefore('2001-01-03Z'), ['4320'])
+})
+
 test('nothing new is written before an upgrade is finalized', async () => {
   await using cluster = await simCluster({ nodes: 1, seed: 1 })
   const db = cluster.connect(1)

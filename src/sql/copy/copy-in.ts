@@ -1,5 +1,5 @@
 /** COPY FROM: splits the client's stream into records and converts them to rows. */
-import { type CellParser, cellParser } from './plain-cells.ts'
+
 import type { CopyStmt } from '@pgsql/types'
 import { DbError, END, type Step, WAIT, YIELD } from '../../base/index.ts'
 import { ByteWriter } from '../../encoding/index.ts'
@@ -49,6 +49,7 @@ import {
   TextReader,
 } from './format.ts'
 import { StrayLineEnd } from './line-ends.ts'
+import { type CellParser, cellParser } from './plain-cells.ts'
 
 /** Shorter records are read as soon as they are complete. */
 const longRecordBytes = 16 * 1024

@@ -12,7 +12,11 @@ const spellings = {
 
 test('COPY reads a cell as a cast does, or rejects it alike', async () => {
   await using db = await open(':memory:')
-  const outcome = (rows: Promise<{ rows: unknown[] }>) => rows.then((result) => result.rows, (error) => error.code)
+  const outcome = (rows: Promise<{ rows: unknown[] }>) =>
+    rows.then(
+      (result) => result.rows,
+      (error) => error.code,
+    )
   for (const [type, texts] of Object.entries(spellings)) {
     await db.query(`create table of_${type} (value ${type})`)
     const edited = fc

@@ -47,7 +47,8 @@ function decimal(bytes: Uint8Array, start: number, end: number): number {
 function timestamp(bytes: Uint8Array, at: number, end: number): number {
   const length = end - at
   if (length < 19 || length > 26 || (length > 19 && bytes[at + 19] !== dot)) return Number.NaN
-  if (bytes[at + 4] !== minus || bytes[at + 7] !== minus || bytes[at + 13] !== colon || bytes[at + 16] !== colon) return Number.NaN
+  if (bytes[at + 4] !== minus || bytes[at + 7] !== minus || bytes[at + 13] !== colon || bytes[at + 16] !== colon)
+    return Number.NaN
   if (bytes[at + 10] !== space && bytes[at + 10] !== letterT) return Number.NaN
   const year = digits(bytes, at, at + 4)
   const month = digits(bytes, at + 5, at + 7)
@@ -55,7 +56,8 @@ function timestamp(bytes: Uint8Array, at: number, end: number): number {
   const hour = digits(bytes, at + 11, at + 13)
   const minute = digits(bytes, at + 14, at + 16)
   const second = digits(bytes, at + 17, at + 19)
-  if (!(year > 1800 && year < 2200 && month >= 1 && month <= 12 && day >= 1 && day <= daysInMonth(year, month))) return Number.NaN
+  if (!(year > 1800 && year < 2200 && month >= 1 && month <= 12 && day >= 1 && day <= daysInMonth(year, month)))
+    return Number.NaN
   if (!(hour <= 23 && minute <= 59 && second <= 59)) return Number.NaN
   const micros = length > 19 ? digits(bytes, at + 20, end) * powersOfTen[26 - length] : 0
   return daysOf(year, month, day) * dayMicros + (hour * 3600 + minute * 60 + second) * 1e6 + micros

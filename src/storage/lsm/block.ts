@@ -7,6 +7,8 @@ import { assert } from '../../base/index.ts'
 import { keyLengthMask, Run } from './run.ts'
 
 const initialEntries = 512
+/** Up to this size, copying words through a view of the source is faster than making a subarray. */
+const shortEntryBytes = 96
 
 /** Collects entries until the caller finds it large enough, then lays the block out. */
 export class BlockBuilder {
@@ -31,12 +33,17 @@ export class BlockBuilder {
   }
 
   /** Adds a key and, directly behind it in `from`, its value. Key and value lengths; a deletion has bit 15 of info. */
-  add(from: Uint8Array, start: number, end: number, info: number, timestamp: number): void {
+  add(from: Uint8Array, start: number, end: number, info: number, timestamp: number, view?: DataView): void {
     const at = this.#length
     const next = at + end - start
     if (next + 14 * (this.count + 2) + 32 > this.bytes.length) this.#grow(next)
     if (this.count === this.#info.length) this.#growColumns()
-    this.bytes.set(from.subarray(start, end), at)
+    if (view === undefined || end - start < 4 || end - start > shortEntryBytes)
+      this.bytes.set(from.subarray(start, end), at)
+    else {
+      for (let i = 0; i < end - start - 4; i += 4) this.view.setInt32(at + i, view.getInt32(start + i, true), true)
+      this.view.setInt32(next - 4, view.getInt32(end - 4, true), true)
+    }
     const i = this.count++
     this.#start[i] = at
     this.#info[i] = info

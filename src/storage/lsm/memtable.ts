@@ -304,9 +304,11 @@ export class Memtable implements Slab {
     const keyStart = words[at32 + 2]
     const keyLength = words[at32 + 3]
     const timestamp = this.doubles[header >>> 3]
+    if (this.#appendLeaf !== 0 && this.#append(header, keyStart, keyLength, timestamp)) return
     const leaf = this.seek(view, keyStart, keyLength, timestamp)
     const { slot } = this
     const count = words[leaf]
+    this.#appendLeaf = slot === count && count < fanout ? leaf : 0
     const word = this.#word
     if (words[at32 + 4] !== 0) this.keyCounts.add(view, keyStart, keyLength, 1)
     if (slot < count) {
@@ -344,6 +346,31 @@ export class Memtable implements Slab {
     }
     this.#insertAt(leaf, slot, header, 0, 0)
     if (timestamp > this.doubles[(leaf + 4) >>> 1]) this.doubles[(leaf + 4) >>> 1] = timestamp
+  }
+
+  /** The leaf at whose end the last version went, or 0. */
+  #appendLeaf = 0
+
+  /** Ascending keys go to the end of the same leaf without a search, until it is full. */
+  #append(header: number, keyStart: number, keyLength: number, timestamp: Timestamp): boolean {
+    const { words, view } = this
+    const leaf = this.#appendLeaf
+    const count = words[leaf]
+    const next = words[leaf + 2]
+    if (count === fanout || this.#compareKey(words[leaf + slotsAt + count - 1], keyStart, keyLength) >= 0) return false
+    if (next !== 0 && this.#compareKey(words[next + slotsAt], keyStart, keyLength) <= 0) return false
+    if (words[(header >>> 2) + 4] !== 0) this.keyCounts.add(view, keyStart, keyLength, 1)
+    this.entries++
+    this.#wordNode = 0
+    this.#insertAt(leaf, count, header, 0, 0)
+    if (timestamp > this.doubles[(leaf + 4) >>> 1]) this.doubles[(leaf + 4) >>> 1] = timestamp
+    return true
+  }
+
+  /** The sign of (a version's key) − (a key in the arena). */
+  #compareKey(header: number, keyStart: number, keyLength: number): number {
+    const { words, view } = this
+    return compareAt(view, words[(header >>> 2) + 2], words[(header >>> 2) + 3] & lengthMask, view, keyStart, keyLength)
   }
 
   /** A version before all others of a subtree becomes the separator on the way to it, or separators lose their order. */

@@ -17,6 +17,8 @@ export const deletionBit = 0x8000
 
 export interface ExpandableBlock extends ColumnBlock {
   rows(): Run
+  /** As `rows`, but the bytes of the values are zero. */
+  keys(): Run
 }
 
 export class Run implements Slab {

@@ -8,7 +8,7 @@
 
 import { crc32 } from 'node:zlib'
 import { formats, nodeLocalSpaces, storageIds, type Timestamp } from '../../base/index.ts'
-import { putSafe } from '../../encoding/index.ts'
+import { copyOf, putSafe } from '../../encoding/index.ts'
 import type { ColumnarShape } from '../engine.ts'
 import { BlockBuilder, blockEntries } from './block.ts'
 import { type Codec, codecs, encodeStored, sectionChecksum, sectionHeader } from './codec.ts'
@@ -16,7 +16,7 @@ import { encodeColumnar } from './columnar/columnar-encoder.ts'
 import { maxColumnarEntries } from './columnar/number-codec.ts'
 import { addToFilter, filterBytes, hashKey } from './hash.ts'
 import { KeyCounts, storageIdBytes } from './key-counts.ts'
-import { deletionBit, keyLengthMask, sameKeyBit } from './run.ts'
+import { deletionBit, type ExpandableBlock, keyLengthMask, sameKeyBit } from './run.ts'
 import type { TableProperties } from './table-meta.ts'
 
 export const footerBytes = 64
@@ -99,7 +99,7 @@ export class TableBuilder {
    */
   add(from: Uint8Array, view: DataView, start: number, end: number, info: number, timestamp: number): void {
     this.#note(view, start, end - start, info, timestamp)
-    this.#block.add(from, start, end, info, timestamp)
+    this.#block.add(from, start, end, info, timestamp, view)
     if (this.#blockIsFull()) this.#endBlock()
   }
 
@@ -109,6 +109,35 @@ export class TableBuilder {
     this.#note(view, 0, key.length + value.length, info, timestamp)
     this.#block.addApart(key, value, info, timestamp)
     if (this.#blockIsFull()) this.#endBlock()
+  }
+
+  /**
+   * Adds a columnar block as it is, and returns its last timestamp. It must have one live version of each key, and the
+   * first key must be new. Returns undefined for a block that is better merged with its neighbours.
+   */
+  addBlock(block: ExpandableBlock, storage: number): Timestamp | undefined {
+    const isSmall = block.count < maxColumnarEntries / 4 && block.bytes.length < this.#format.blockBytes
+    if (isSmall || !this.#format.shapes?.has(storage)) return undefined
+    if (this.#block.count > 0) this.#endBlock()
+    const { bytes, view, start, valueEnd, info, timestamp, count } = block.keys()
+    let newest = 0
+    for (let i = 0; i < count; i++) {
+      this.#note(view, start[i], valueEnd[i] - start[i], info[i], timestamp[i])
+      if (timestamp[i] > newest) newest = timestamp[i]
+    }
+    const keyAt = (i: number): Uint8Array => copyOf(bytes, start[i], start[i] + info[i])
+    this.#lastKey = keyAt(count - 1)
+    this.#version = formats.sstable.current
+    const offset = this.#section(block.bytes, this.#codec)
+    this.#index.push({
+      key: keyAt(0),
+      first: timestamp[0],
+      newest,
+      offset,
+      stored: this.#length - offset,
+      entries: count,
+    })
+    return timestamp[count - 1]
   }
 
   finish(): TableImage {

@@ -14,6 +14,8 @@ import { type BoundView, compareAt } from './order.ts'
 import { Run } from './run.ts'
 
 const longestReadahead = 16
+/** Rows take many times the memory of their columnar block, so a long scan caches only its first ones. */
+const maxCachedExpansions = 128
 const none = new Run(
   new Uint8Array(0),
   new DataView(new ArrayBuffer(0)),
@@ -40,6 +42,7 @@ export class TableFeed implements Feed {
   #table = 0
   #block = 0
   #readahead = 1
+  #expansions = 0
   #pending = takeWhole
   #key: DataView | undefined
   #keyStart = 0
@@ -148,7 +151,8 @@ export class TableFeed implements Feed {
   }
 
   expand(): Run {
-    return this.#tables[this.#table].file.expanded(this.#block, this.run, this.#fillCache)
+    const caches = this.#fillCache && this.#expansions++ < maxCachedExpansions
+    return this.#tables[this.#table].file.expanded(this.#block, this.run, caches)
   }
 
   #keepsOutline(run: Run): boolean {

@@ -11,7 +11,7 @@
  * Not here: the loop (batch-kernel.ts), the groups (batch-groups.ts), the row tier (aggregate.ts).
  */
 import { DbError, END, ROW, type Step } from '../../../base/index.ts'
-import type { ColumnBlock } from '../../../storage/index.ts'
+import type { ColumnBlock, EntryBatch } from '../../../storage/index.ts'
 import type { Value } from '../../types/type.ts'
 import { type Execution, type NodeDescription, Operator } from '../execution.ts'
 import type { Aggregation } from '../operators/aggregate.ts'
@@ -19,13 +19,7 @@ import type { BatchedScan } from '../scan/scan.ts'
 import type { Form } from './batch-expression.ts'
 import { layoutOf } from './batch-filter.ts'
 import { BatchGroups } from './batch-groups.ts'
-import {
-  type AggregateKernel,
-  type AggregateProgram,
-  aggregateKernel,
-  type ColumnarKernel,
-  columnarAggregateKernel,
-} from './batch-kernel.ts'
+import { type AggregateKernel, type AggregateProgram, aggregateKernel, type Kernel } from './batch-kernel.ts'
 import { type DecodedBlock, decodeColumns } from './column-vectors.ts'
 
 export class BatchAggregation extends Operator {
@@ -35,7 +29,7 @@ export class BatchAggregation extends Operator {
   readonly program: AggregateProgram
   readonly #forms: readonly Form[]
   readonly #kernels: (AggregateKernel | undefined)[] = []
-  readonly #columnarKernels: (ColumnarKernel<AggregateKernel<DecodedBlock>> | undefined)[] = []
+  readonly #columnarKernels: (Kernel<AggregateKernel> | undefined)[] = []
   #groups: BatchGroups | undefined
   #batchAt = 0
   #count = 0
@@ -146,9 +140,10 @@ export class BatchAggregation extends Operator {
 
   /** Aggregates a columnar block from its vectors. Its rows are rebuilt only if the loop leaves one. */
   #takeColumns(x: Execution, groups: BatchGroups, block: ColumnBlock): void {
-    const { run, positions } = (this.#columnarKernels[block.layout] ??= columnarAggregateKernel(
+    const { run, positions } = (this.#columnarKernels[block.layout] ??= aggregateKernel(
       this.program,
       block.layout,
+      true,
     ))
     const decoded = decodeColumns(block, positions)
     let rows: ReturnType<ColumnBlock['rows']> | undefined
@@ -160,9 +155,9 @@ export class BatchAggregation extends Operator {
   }
 
   /** A row that a function raises an error for is left to the row tier, which raises what comes first. */
-  #run<Rows>(
-    kernel: AggregateKernel<Rows>,
-    rows: Rows,
+  #run(
+    kernel: AggregateKernel,
+    rows: EntryBatch | DecodedBlock,
     from: number,
     to: number,
     x: Execution,
@@ -180,7 +175,7 @@ export class BatchAggregation extends Operator {
   #kernel(layout: number): AggregateKernel | undefined {
     const { program } = this
     if (layout >= program.access.layouts.length) return undefined
-    this.#kernels[layout] ??= aggregateKernel(program, layout)
+    this.#kernels[layout] ??= aggregateKernel(program, layout, false).run
     return this.#kernels[layout]
   }
 

@@ -61,6 +61,8 @@ function isFalse(p: Piece): string {
 
 export class BatchCode {
   readonly lines: string[] = []
+  /** Declarations before the loop, of variables that one row leaves to the next. */
+  readonly carried: string[] = []
   readonly #access: TableAccess
   readonly #layout: RowLayout
   readonly #inputs: BatchInputs
@@ -168,9 +170,14 @@ export class BatchCode {
     const isNull = this.#nullName(args)
     const [a, b] = args.map((p) => p.code)
     const t = this.name('t')
-    this.add(`const ${t} = ${inline.code(a, b)}`)
     const unusable = inline.unusable?.(t, a, b)
+    if (inline.stillHolds === undefined) this.add(`const ${t} = ${inline.code(a, b)}`)
+    else {
+      this.carried.push(`let ${t} = NaN`)
+      this.add(`if (!(${isNull}) && !(${inline.stillHolds(t, a, b)})) {`)
+    }
     if (unusable !== undefined) this.#unless(isNull, unusable)
+    if (inline.stillHolds !== undefined) this.add(`${t} = ${inline.code(a, b)} }`)
     return { form: inline.form, code: t, isNull }
   }
 

@@ -5,12 +5,13 @@
  * Not here: the loop (batch-kernel.ts).
  */
 import { DbError } from '../../../base/index.ts'
-import type { EntryBatch } from '../../../storage/index.ts'
+import { type ColumnBlock, type EntryBatch, maxColumnarEntries } from '../../../storage/index.ts'
 import type { TypeContext } from '../../types/type.ts'
 import type { Execution } from '../execution.ts'
 import type { TableAccess } from '../tables.ts'
 import type { BatchExpr, BatchInputs } from './batch-expression.ts'
-import { type FilterKernel, type FilterState, filterKernel } from './batch-kernel.ts'
+import { type FilterKernel, type FilterState, filterKernel, type Kernel } from './batch-kernel.ts'
+import { type DecodedBlock, decodeColumns } from './column-vectors.ts'
 
 export class BatchFilter {
   readonly access: TableAccess
@@ -19,9 +20,10 @@ export class BatchFilter {
   /** The tests are all of the scan's condition; else they are its first part, and rows that pass are tested again. */
   readonly whole: boolean
   /** After `select`: numbers of the rows that pass, ~number of those to be tested. */
-  readonly rows = new Int32Array(1024)
+  rows = new Int32Array(1024)
   readonly #state: FilterState = { count: 0, at: 0 }
   readonly #kernels: (FilterKernel | undefined)[] = []
+  readonly #columnarKernels: (Kernel<FilterKernel> | undefined)[] = []
 
   constructor(access: TableAccess, inputs: BatchInputs, tests: readonly BatchExpr[], whole: boolean) {
     this.access = access
@@ -42,16 +44,33 @@ export class BatchFilter {
     for (let i = 0; i < batch.count; ) {
       const kernel = this.#kernel(layoutOf(batch, i))
       if (kernel === undefined) this.rows[state.count++] = ~i++
-      else i = this.#run(kernel, batch, i, types)
+      else i = this.#run(kernel, batch, i, batch.count, types)
     }
     return state.count
   }
 
+  /** As `select`, for a columnar block. */
+  selectColumns(block: ColumnBlock, types: TypeContext): number {
+    const { layout, count } = block
+    const { run, positions } = (this.#columnarKernels[layout] ??= filterKernel(
+      this.access,
+      layout,
+      this.inputs,
+      this.tests,
+      true,
+    ))
+    const decoded = decodeColumns(block, positions)
+    if (this.rows.length < count) this.rows = new Int32Array(maxColumnarEntries)
+    this.#state.count = 0
+    for (let i = 0; i < count; ) i = this.#run(run, decoded, i, count, types)
+    return this.#state.count
+  }
+
   /** A row that a function raises an error for is left to the row tier, like any that the loop cannot decide about. */
-  #run(kernel: FilterKernel, batch: EntryBatch, from: number, types: TypeContext): number {
+  #run(kernel: FilterKernel, batch: EntryBatch | DecodedBlock, from: number, to: number, types: TypeContext): number {
     const state = this.#state
     try {
-      return kernel(batch, from, batch.count, this.rows, state, types)
+      return kernel(batch, from, to, this.rows, state, types)
     } catch (error) {
       if (!(error instanceof DbError)) throw error
       this.rows[state.count++] = ~state.at
@@ -61,7 +80,7 @@ export class BatchFilter {
 
   #kernel(layout: number): FilterKernel | undefined {
     if (layout >= this.access.layouts.length) return undefined
-    this.#kernels[layout] ??= filterKernel(this.access, layout, this.inputs, this.tests)
+    this.#kernels[layout] ??= filterKernel(this.access, layout, this.inputs, this.tests, false).run
     return this.#kernels[layout]
   }
 }

@@ -15,6 +15,8 @@ export interface Inline {
   readonly code: (a: string, b: string) => string
   /** Over the result as well; undefined: always usable. Not asked when an argument is NULL. */
   readonly unusable?: (result: string, a: string, b: string) => string
+  /** Tests whether an earlier row's result is this row's too. `unusable` must then not read the result. */
+  readonly stillHolds?: (result: string, a: string, b: string) => string
 }
 
 const between = (least: number, most: number) => (t: string) => `${t} > ${most} || ${t} < ${least}`
@@ -81,12 +83,14 @@ number('i4toi2', (a) => a, int2)
 boolean('int4_bool', (a) => `${a} !== 0`)
 number('bool_int4', (a) => `(${a} ? 1 : 0)`)
 
-// Within 2^52 of the origin, the quotient is not rounded up to the next integer.
-number(
-  'time_bucket',
-  (width, time) => `Math.floor((${time} - ${bucketOrigin}) / ${width}) * ${width} + ${bucketOrigin}`,
-  (_t, width, time) => `!(Math.abs(${time}) + ${width} < ${2 ** 52 - bucketOrigin})`,
-)
+inlines.set('time_bucket', {
+  form: 'number',
+  code: (width, time) => `Math.floor((${time} - ${bucketOrigin}) / ${width}) * ${width} + ${bucketOrigin}`,
+  // Within 2^52 of the origin, the quotient is not rounded up to the next integer.
+  unusable: (_t, width, time) => `!(Math.abs(${time}) + ${width} < ${2 ** 52 - bucketOrigin})`,
+  // The width is the same for all rows.
+  stillHolds: (t, width, time) => `${time} >= ${t} && ${time} < ${t} + ${width}`,
+})
 
 const comparisons = { eq: '===', ne: '!==', lt: '<', le: '<=', gt: '>', ge: '>=' }
 const compared = [

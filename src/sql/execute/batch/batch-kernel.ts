@@ -11,7 +11,7 @@
  */
 import { TextCache } from '../../../base/index.ts'
 import type { EntryBatch } from '../../../storage/index.ts'
-import { type Accumulator, carry, overflowed } from '../../functions/aggregate/accumulators.ts'
+import { type Accumulator, addSquare, carry, overflowed } from '../../functions/aggregate/accumulators.ts'
 import { decodeUtf8 } from '../../types/string/code-points.ts'
 import type { TypeContext } from '../../types/type.ts'
 import type { TableAccess } from '../tables.ts'
@@ -31,7 +31,7 @@ export interface FilterState {
  * `state.at` is thrown; the row is not among those in `out`.
  */
 export type FilterKernel = (
-  batch: EntryBatch,
+  batch: EntryBatch | DecodedBlock,
   from: number,
   to: number,
   out: Int32Array,
@@ -43,17 +43,17 @@ export type FilterKernel = (
  * Handles rows from `from` until `to` or one that it cannot, which it returns. An error of a function is thrown, with
  * `groups.at` the row when nothing has been taken of it, else −1.
  */
-export type AggregateKernel<Rows = EntryBatch> = (
-  batch: Rows,
+export type AggregateKernel = (
+  batch: EntryBatch | DecodedBlock,
   from: number,
   to: number,
   groups: BatchGroups,
   types: TypeContext,
 ) => number
 
-/** A loop over a columnar block, and the positions of the columns that it needs decoded. */
-export interface ColumnarKernel<Kernel> {
-  readonly run: Kernel
+/** A loop. One over a columnar block takes a `DecodedBlock` with the columns at `positions`. */
+export interface Kernel<Loop> {
+  readonly run: Loop
   readonly positions: readonly number[]
 }
 
@@ -82,12 +82,24 @@ const made = new TextCache<(...environment: unknown[]) => any>(1000, 1_000_000)
 function make(access: TableAccess, inputs: BatchInputs, steps: readonly unknown[], source: string): any {
   let factory = made.get(source)
   if (factory === undefined) {
-    const names = 'inputs, f, missing, codecs, steps, text, sameBytes, sameRange, carry, overflowed'
+    const names = 'inputs, f, missing, codecs, steps, text, sameBytes, sameRange, carry, overflowed, addSquare'
     factory = new Function(...names.split(', '), `return ${source}`) as () => any
     made.set(source, factory)
   }
   const { missing, types } = access
-  return factory(inputs, inputs.calls, missing, types, steps, decodeUtf8, sameBytes, sameRange, carry, overflowed)
+  return factory(
+    inputs,
+    inputs.calls,
+    missing,
+    types,
+    steps,
+    decodeUtf8,
+    sameBytes,
+    sameRange,
+    carry,
+    overflowed,
+    addSquare,
+  )
 }
 
 function sameBytes(b: Uint8Array, from: number, to: number, other: Uint8Array): boolean {
@@ -142,39 +154,29 @@ export function filterKernel(
   layout: number,
   inputs: BatchInputs,
   tests: readonly BatchExpr[],
-): FilterKernel {
-  const code = new BatchCode(access, access.layout(layout), inputs, '{ out[count++] = ~i; continue }')
+  columnar: boolean,
+): Kernel<FilterKernel> {
+  const code = new BatchCode(access, access.layout(layout), inputs, '{ out[count++] = ~i; continue }', columnar)
   if (inputs.calls.length > 0) code.add('state.count = count; state.at = i')
   emitTests(code, tests)
   const source = `function filter(batch, from, to, out, state, types) {
   let { count } = state
-  ${opening(inputs, layout, true).replace('LEAVE', '{ state.count = count; return i }')}
+  ${code.carried.join('\n')}
+  ${opening(inputs, layout, true, code.positions).replace('LEAVE', '{ state.count = count; return i }')}
     ${code.lines.join('\n    ')}
     out[count++] = i
   }
   state.count = count
   return to
 }`
-  return make(access, inputs, [], source)
+  return { run: make(access, inputs, [], source), positions: code.positions ?? [] }
 }
 
-export function aggregateKernel(program: AggregateProgram, layout: number): AggregateKernel {
-  const { access, inputs } = program
-  return aggregateLoop(program, layout, new BatchCode(access, access.layout(layout), inputs, 'return i'))
-}
-
-export function columnarAggregateKernel(
-  program: AggregateProgram,
-  layout: number,
-): ColumnarKernel<AggregateKernel<DecodedBlock>> {
-  const { access, inputs } = program
-  const code = new BatchCode(access, access.layout(layout), inputs, 'return i', true)
-  return { run: aggregateLoop(program, layout, code), positions: code.positions! }
-}
-
-function aggregateLoop(program: AggregateProgram, layout: number, code: BatchCode): AggregateKernel<unknown> {
+export function aggregateKernel(program: AggregateProgram, layout: number, columnar: boolean): Kernel<AggregateKernel> {
   const { access, inputs, tests, keys, calls } = program
-  if (tests.length + keys.length === 0 && !program.gathers && calls.every(countsRows)) return countKernel
+  if (tests.length + keys.length === 0 && !program.gathers && calls.every(countsRows))
+    return { run: countKernel, positions: [] }
+  const code = new BatchCode(access, access.layout(layout), inputs, 'return i', columnar)
   if (inputs.calls.length > 0) code.add('groups.at = i')
   emitTests(code, tests)
   code.load([...keys, ...calls.flatMap((c) => (c.filter === undefined ? c.args : [...c.args, c.filter]))])
@@ -193,6 +195,7 @@ function aggregateLoop(program: AggregateProgram, layout: number, code: BatchCod
   const source = `function aggregate(batch, from, to, groups, types) {
   let { keys, acc, slots, mask } = groups
   const { wide, texts, objects } = groups
+  ${code.carried.join('\n')}
   let g = 0${names.map((_, k) => `, last${k} = NaN`).join('')}
   ${opening(inputs, layout, code.readsRows || program.gathers, code.positions).replace('LEAVE', 'return i')}
     ${code.lines.join('\n    ')}
@@ -200,7 +203,7 @@ function aggregateLoop(program: AggregateProgram, layout: number, code: BatchCod
   return to
 }`
   const steps = calls.map((c) => c.step)
-  return make(access, inputs, steps, source)
+  return { run: make(access, inputs, steps, source), positions: code.positions ?? [] }
 }
 
 function sameColumn(a: BatchExpr, b: BatchExpr): boolean {
@@ -212,7 +215,7 @@ function countsRows({ args, filter, accumulator }: BatchCall): boolean {
 }
 
 /** count(*) and nothing else. */
-const countKernel: AggregateKernel<unknown> = (_batch, from, to, groups) => {
+const countKernel: AggregateKernel = (_batch, from, to, groups) => {
   for (let i = 0; i < groups.stride; i++) groups.acc[i] += to - from
   return to
 }

@@ -8,10 +8,12 @@
  */
 import { END, ROW, type Step, WAIT, YIELD } from '../../../base/index.ts'
 import { copyOf } from '../../../encoding/index.ts'
-import type { EngineCursor, EntryBatch } from '../../../storage/index.ts'
+import type { ColumnBlock, EngineCursor, EntryBatch } from '../../../storage/index.ts'
 import { batchCapacity, gathered } from '../../../transaction/index.ts'
 import type { RelationDescriptor } from '../../catalog/descriptors.ts'
+import type { Value } from '../../types/type.ts'
 import type { BatchFilter } from '../batch/batch-filter.ts'
+import { gatherValues } from '../batch/column-vectors.ts'
 import { type Eval, type Execution, type NodeDescription, Operator } from '../execution.ts'
 import { rowSpan, type TableAccess } from '../tables.ts'
 import { RowDecoder } from './decoder.ts'
@@ -117,6 +119,10 @@ export abstract class BatchedScan extends TableScan {
   protected selects = false
   /** Rows of the batch after `count`, for `refill`. */
   #rest = 0
+  /** The columnar block that follows the batch's rows, until it is tested. */
+  #block: ColumnBlock | undefined
+  /** Then the values of its selected rows, as `gatherValues` lays them out. */
+  #values: readonly Value[] | undefined
 
   /** Brings the next batch. See `EngineCursor.next` for `acceptsColumns`. */
   abstract fill(x: Execution, acceptsColumns?: boolean): Step
@@ -136,6 +142,7 @@ export abstract class BatchedScan extends TableScan {
     this.at = 0
     this.count = 0
     this.#rest = 0
+    this.#block = undefined
     this.selects = batch !== undefined && batch.tests.length > 0 && batch.open(x)
     this.held = false
   }
@@ -164,16 +171,17 @@ export abstract class BatchedScan extends TableScan {
   protected nextSelected(x: Execution): Step {
     const { batch, filterSuspends } = this.options
     const filter = this.options.filter!
-    const { rows, whole } = batch!
+    const { whole } = batch!
     for (;;) {
       if (!this.held) {
         while (this.at >= this.count) {
-          const step = this.fill(x)
+          const step = this.#select(x, batch!)
           if (step !== ROW) return step
-          this.count = batch!.select(this.batch, x.types)
         }
-        const row = rows[this.at++]
-        this.load(x, row < 0 ? ~row : row)
+        const row = batch!.rows[this.at]
+        if (this.#values === undefined) this.load(x, row < 0 ? ~row : row)
+        else this.#loadValues(x, this.#values)
+        this.at++
         if (this.gathered !== undefined || (whole && row >= 0)) return ROW
       }
       this.held = filterSuspends
@@ -181,6 +189,29 @@ export abstract class BatchedScan extends TableScan {
       this.held = false
       if (pass === true) return ROW
     }
+  }
+
+  /** Tests the next batch or columnar block. Pseudo columns need the keys, which only rows have. */
+  #select(x: Execution, filter: BatchFilter): Step {
+    const block = this.#block
+    if (block === undefined) {
+      const step = this.fill(x, !this.wantsPseudo)
+      if (step !== ROW) return step
+      this.count = filter.select(this.batch, x.types)
+      this.#block = this.batch.columns
+      this.#values = undefined
+      return ROW
+    }
+    this.#block = this.gathered = undefined
+    this.at = 0
+    this.count = filter.selectColumns(block, x.types)
+    this.#values = gatherValues(block, this.options.access, this.decoder!.columns, filter.rows.subarray(0, this.count))
+    return ROW
+  }
+
+  #loadValues(x: Execution, values: readonly Value[]): void {
+    const { registers } = this.decoder!
+    for (let k = 0; k < registers.length; k++) x.r[registers[k]] = values[this.at * registers.length + k]
   }
 
   /** "Batch Index Scan" of "Index Scan". */

@@ -26,7 +26,7 @@ export interface Accumulator {
   readonly initial: readonly number[]
   /**
    * Source that takes a value (a finite double that is exact, or ±Infinity of a date or float) into `acc` at `at`; `value`
-   * and `at` are pure expressions. It may use `carry` and `overflowed` below, and `wide`.
+   * and `at` are pure expressions. It may use `carry`, `addSquare` and `overflowed` below, and `wide`.
    */
   source(at: string, value: string): string
   /** The same for any value but null. Raises what the plain aggregate's step raises. */
@@ -156,25 +156,36 @@ function floatExtreme(largest: boolean): Accumulator {
   }
 }
 
-/** The Youngs-Cramer sums of aggregates-statistics.ts. */
-const floatMoments: Accumulator = {
+/**
+ * The Youngs-Cramer sums of aggregates-statistics.ts. An average needs the squares only to raise an overflow, so it
+ * leaves out those that are too small to contribute to one.
+ */
+const floatAverage: Accumulator = {
   initial: [0, 0, 0],
   source: (at, value) =>
-    `const before = acc[${at}], n = before + 1, sx = acc[${at} + 1] + ${value}, gap = ${value} * n - sx
-     let sxx = before > 0 ? acc[${at} + 2] + (gap * gap) / (n * before) : 0
-     if (sx - sx + sxx - sxx !== 0) { overflowed(acc[${at} + 1], ${value}); sxx = NaN }
-     acc[${at}] = n; acc[${at} + 1] = sx; acc[${at} + 2] = sxx`,
+    `const n = acc[${at}] + 1, sum = acc[${at} + 1] + ${value}
+     if (!(Math.abs(${value}) + Math.abs(sum) < 1e100)) addSquare(acc, ${at}, ${value})
+     acc[${at}] = n
+     acc[${at} + 1] = sum`,
   take(acc, at, _wide, value: number) {
-    const [before, n, sx] = [acc[at], acc[at] + 1, acc[at + 1] + value]
-    const gap = value * n - sx
-    const sxx = before > 0 ? acc[at + 2] + (gap * gap) / (n * before) : 0
-    const fits = Number.isFinite(sx) && Number.isFinite(sxx)
-    if (!fits) overflowed(acc[at + 1], value)
-    acc.set([n, sx, fits ? sxx : Number.NaN], at)
+    addSquare(acc, at, value)
+    acc[at]++
+    acc[at + 1] += value
   },
   save(acc, at, _wide, state) {
     Object.assign(state, { n: acc[at], sx: acc[at + 1], sxx: acc[at + 2] })
   },
+}
+
+/** Call it before an average takes the value. */
+export function addSquare(acc: Float64Array, at: number, value: number): void {
+  const before = acc[at]
+  const sum = acc[at + 1] + value
+  const gap = value * (before + 1) - sum
+  const squares = before > 0 ? acc[at + 2] + (gap * gap) / ((before + 1) * before) : 0
+  const fits = Number.isFinite(sum) && Number.isFinite(squares)
+  if (!fits) overflowed(acc[at + 1], value)
+  acc[at + 2] = fits ? squares : Number.NaN
 }
 
 const ordered = new Set(['int2', 'int4', 'int8', 'oid', 'date', 'time', 'timestamp', 'timestamptz'])
@@ -190,7 +201,7 @@ const byKey: Record<string, Accumulator> = {
   'sum(float8)': floatSum(false),
 }
 for (const type of ['float4', 'float8']) {
-  byKey[`avg(${type})`] = floatMoments
+  byKey[`avg(${type})`] = floatAverage
   byKey[`min(${type})`] = floatExtreme(false)
   byKey[`max(${type})`] = floatExtreme(true)
 }

@@ -107,7 +107,10 @@ export class AsOf {
           hint: 'Only consensus and stream tables can be read in the past.',
         })
       const isGone = (oid: number) => current.relation(oid)?.storage !== view.catalog.relation(oid)?.storage
-      if (current.relation(table.oid)?.timeSeries?.droppedBefore !== table.timeSeries?.droppedBefore && !view.keepsDropped())
+      if (
+        current.relation(table.oid)?.timeSeries?.droppedBefore !== table.timeSeries?.droppedBefore &&
+        !view.keepsDropped()
+      )
         throw new DbError('snapshot_too_old', `chunks of "${table.name}" were dropped since`, {
           hint: 'Restore them from a backup. lattice_keep_history() keeps dropped chunks from now on.',
         })

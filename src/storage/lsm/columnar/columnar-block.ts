@@ -1,7 +1,7 @@
 /** Reads a columnar block: single columns as vectors, or all entries as the row block that it was made from. */
 import { ByteReader, type ColumnKind, copyBytes, RowLayout } from '../../../encoding/index.ts'
 import type { ColumnVector } from '../../engine.ts'
-import { openBlock } from '../block.ts'
+import { blockEntries, openBlock } from '../block.ts'
 import { deletionBit, type ExpandableBlock, Run } from '../run.ts'
 import { decodeDictionary } from './dictionary-codec.ts'
 import { columnKinds, encodings, keyTailAt, keyTimeAt, readFixed, tailParts, writeFixed } from './fixed-values.ts'
@@ -103,8 +103,20 @@ class ColumnarBlock implements ExpandableBlock {
   }
 
   rows(): Run {
-    const { count } = this
     const layout = new RowLayout(this.layout, this.#kinds, [])
+    const { bytes, view } = this.#keys(layout)
+    for (let i = 0; i < this.#live; i++) view.setUint16(tuples[i], layout.id)
+    variableBytes.fill(0)
+    for (let position = 0; position < layout.kinds.length; position++) this.#writeColumn(bytes, view, layout, position)
+    return openBlock(bytes)
+  }
+
+  keys(): Run {
+    return this.#keys(new RowLayout(this.layout, this.#kinds, []))
+  }
+
+  #keys(layout: RowLayout): Run {
+    const { count } = this
     const info = new Uint16Array(count)
     const start = new Int32Array(count + 1)
     this.#measure(layout, info, start)
@@ -123,10 +135,7 @@ class ColumnarBlock implements ExpandableBlock {
     new Int32Array(raw.buffer, directory + 8 * count, count + 1).set(start)
     new Uint16Array(raw.buffer, directory + 12 * count + 4, count).set(info)
     this.#writeKeys(raw, view, start)
-    for (let i = 0; i < this.#live; i++) view.setUint16(tuples[i], layout.id)
-    variableBytes.fill(0)
-    for (let position = 0; position < layout.kinds.length; position++) this.#writeColumn(raw, view, layout, position)
-    return openBlock(raw)
+    return blockEntries(raw)
   }
 
   #valuesAt(position: number): number {

@@ -144,7 +144,8 @@ function readDifferences(
       if (length >= 0x80) length = (length & 0x7f) | (view.getUint8(at++) << 7)
     }
     const end = i + length
-    if (order === 1) for (; i < end; i++) into[i] = value += difference
+    if (difference === 0 && slope === 0) for (; i < end; i++) into[i] = value
+    else if (order === 1) for (; i < end; i++) into[i] = value += difference
     else for (; i < end; i++) into[i] = value += slope += difference
   }
 }

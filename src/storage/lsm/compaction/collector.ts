@@ -7,7 +7,7 @@
  * Not here: where versions come from (flush.ts, merge.ts).
  */
 import type { Timestamp } from '../../../base/index.ts'
-import { deletionBit, keyLengthMask, sameKeyBit } from '../run.ts'
+import { deletionBit, type ExpandableBlock, keyLengthMask, sameKeyBit } from '../run.ts'
 import type { TableBuilder } from '../table-builder.ts'
 
 export class Collector {
@@ -23,6 +23,17 @@ export class Collector {
     this.#builder = builder
     this.#threshold = threshold
     this.#bottom = bottom
+  }
+
+  /** Passes on a columnar block of new keys with one live version each, unless `TableBuilder.addBlock` declines. */
+  addBlock(block: ExpandableBlock, storage: number): boolean {
+    const timestamp = this.#builder.addBlock(block, storage)
+    if (timestamp === undefined) return false
+    // The next block may begin with older versions of the last key.
+    this.#covered = timestamp <= this.#threshold
+    this.#written = true
+    this.#last = timestamp
+    return true
   }
 
   /** @param same whether the key is that of the version before. */

@@ -10,7 +10,7 @@
 import type { Timestamp } from '../../../base/index.ts'
 import type { CpuJob, Pause } from '../../../io/index.ts'
 import { decodeSection } from '../codec.ts'
-import { openRows } from '../columnar/columnar-block.ts'
+import { openOutline } from '../columnar/columnar-block.ts'
 import { type BoundView, boundView } from '../order.ts'
 import { keyLengthMask, type Run, sameKeyBit } from '../run.ts'
 import { TableBuilder, type TableFormat, type TableImage } from '../table-builder.ts'
@@ -68,11 +68,31 @@ class PieceReader {
         continue
       }
       const offset = piece.offsets[this.#block++]
-      this.run = openRows(decodeSection(piece.bytes, offset - piece.offsets[0], piece.path, piece.file, offset))
-      this.i = this.run.lowerBound(this.#start.view, 0, this.#start.length, Number.MAX_SAFE_INTEGER)
-      this.high = this.run.lowerBound(this.#end.view, 0, this.#end.length, Number.MAX_SAFE_INTEGER)
+      this.#take(openOutline(decodeSection(piece.bytes, offset - piece.offsets[0], piece.path, piece.file, offset)))
+      if (this.high - this.i < this.run.count || !Number.isFinite(this.run.newestOfPlain)) this.expand()
       if (this.i < this.high) return true
     }
+  }
+
+  /** Replaces an outline with its block's entries. */
+  expand(): void {
+    if (this.run.columnar !== undefined) this.#take(this.run.columnar.rows())
+  }
+
+  /** Whether the run is an outline whose keys all come before the other reader's. */
+  isOutlineBefore(other: PieceReader | undefined): boolean {
+    const { run } = this
+    if (run.columnar === undefined) return false
+    return (
+      other === undefined ||
+      run.compareKey(run.count - 1, other.run.view, other.run.start[other.i], other.run.keyLength(other.i)) < 0
+    )
+  }
+
+  #take(run: Run): void {
+    this.run = run
+    this.i = run.lowerBound(this.#start.view, 0, this.#start.length, Number.MAX_SAFE_INTEGER)
+    this.high = run.lowerBound(this.#end.view, 0, this.#end.length, Number.MAX_SAFE_INTEGER)
   }
 }
 
@@ -112,6 +132,14 @@ function drain(
   collector: Collector,
   sameAsBefore: boolean,
 ): PieceReader | undefined {
+  if (!sameAsBefore && reader.isOutlineBefore(other)) {
+    const { columnar, view, start } = reader.run
+    if (collector.addBlock(columnar!, view.getUint32(start[0]))) {
+      reader.i = reader.high
+      return undefined
+    }
+  }
+  reader.expand()
   const { run } = reader
   const { start, valueEnd, info, timestamp, bytes, view } = run
   let end = reader.high

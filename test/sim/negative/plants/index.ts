@@ -12,6 +12,7 @@ import { raftPlants } from './raft.ts'
 import { sqlPlants } from './sql.ts'
 import { storagePlants } from './storage.ts'
 import { streamPlants } from './stream.ts'
+import { timeSeriesPlants } from './time-series.ts'
 import { toolPlants } from './tools.ts'
 import { transactionPlants } from './transactions.ts'
 
@@ -28,4 +29,5 @@ export const plants: readonly Plant[] = [
   ...streamPlants,
   ...operationPlants,
   ...toolPlants,
+  ...timeSeriesPlants,
 ]

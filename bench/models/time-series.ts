@@ -103,9 +103,11 @@ async function lattice(directory: string, files: readonly string[]): Promise<Res
       `create table points ${columns} with (time_column = 'ts')`,
       byTimeBucket,
     )
+    const [, peakKib] = /VmHWM:\s*(\d+)/.exec(readFileSync(`/proc/${node.pid}/status`, 'utf8'))!
+    // A background scan may still hold replaced SSTables.
+    await node.end()
     const store = join(directory, 'store')
     const bytes = readdirSync(store).reduce((sum, file) => sum + statSync(join(store, file)).size, 0)
-    const [, peakKib] = /VmHWM:\s*(\d+)/.exec(readFileSync(`/proc/${node.pid}/status`, 'utf8'))!
     return { ...result, bytes, peakBytes: 1024 * Number(peakKib) }
   } finally {
     await node.end()

@@ -76,6 +76,8 @@ export interface ColumnBlock extends Slab {
   readonly layout: number
   /** Decodes the column at a position of the layout. */
   read(position: number, into: ColumnVector): void
+  /** Returns the size that its keys and tuples have as rows. */
+  rowBytes(): number
   /** Rebuilds the tuples. Entry i's key begins at `start[i]`, and its tuple follows the key. */
   rows(): Slab & { readonly start: Int32Array; keyLength(i: number): number }
 }

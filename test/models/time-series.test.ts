@@ -252,6 +252,47 @@ test('a continuous view recomputes only touched buckets, and retries a failed re
   )
 })
 
+test('refreshes on several nodes take turns, while writers race with retention', async () => {
+  await using cluster = await simCluster({ nodes: 3, seed: 2 })
+  const db = cluster.connect(1)
+  await db.script(`${create}; ${daily(", refresh_interval = '1 second'")}`)
+  await cluster.splitAt('m', '2001-01-03Z')
+  const acknowledged = [0, 0, 0, 0]
+  const writer = async (node: number) => {
+    for (let i = 0; i < 40; i++) {
+      const inserted = cluster.connect(node).query('insert into m values ($1)', [`2001-01-0${1 + (i % 4)}Z`])
+      await inserted.then(
+        () => acknowledged[i % 4]++,
+        (error) => assert.match(error.message, /dropped chunk/),
+      )
+      await cluster.connect(node).query(i % 7 === node ? 'refresh materialized view daily' : 'select pg_sleep(0.1)')
+      if (node === 2 && i === 20) await db.query("select lattice_drop_chunks('m', '2001-01-03Z')")
+    }
+  }
+  await Promise.all([1, 2, 3].map(writer))
+  await cluster.advance('10s')
+  assert.ok(acknowledged[0] < acknowledged[3])
+  assert.deepEqual(await lines(db, counts), acknowledged.map(String))
+})
+
+test('every kind of index forgets dropped chunks', async () => {
+  await using cluster = await simCluster({ nodes: 1, seed: 1 })
+  const db = cluster.connect(1)
+  await db.script(`create extension vector;
+    create table m (ts timestamp, name text, tags int[], place point, embedding vector(2)) with (time_column = 'ts');
+    create index on m using hash (name); create index on m using gin (tags); create index on m using gist (place);
+    create index on m using hnsw (embedding vector_l2_ops); create unique index on m (upper(name), ts);
+    insert into m select timestamp '2001-01-01' + i * interval '1 hour', 'a', '{1}', point(i, 0), array[i, 0] from generate_series(0, 47) i`)
+  await db.query("select lattice_drop_chunks('m', '2001-01-02Z')")
+  await db.transaction(async (tx) => {
+    await tx.query('set local enable_seqscan = off')
+    for (const test of ["name = 'a'", "tags @> '{1}'", "place <@ box '(0,-1),(99,1)'", "upper(name) = 'A'"])
+      assert.deepEqual(await lines(tx, `select count(*) from m where ${test}`), ['24'], test)
+    for (const distance of ["embedding <-> '[0,0]'", "place <-> point '(0,0)'"])
+      assert.deepEqual(await lines(tx, `select ts::text from m order by ${distance} limit 1`), ['2001-01-02 00:00:00'])
+  })
+})
+
 test('a concurrent update follows a row whose time has changed', async () => {
   await using cluster = await simCluster({ nodes: 1, seed: 1 })
   const db = cluster.connect(1)
@@ -271,6 +312,12 @@ test('change streams carry late writes to columnar rows, and no dropped chunks',
   await db.script(`${create}; ${fill}`)
   await db.query('checkpoint')
   assert.equal((await storedEntries(cluster, 1, 'm')).columnar, 5760)
+  await db.query('analyze m')
+  assert.deepEqual(await lines(db, "select n_distinct from pg_stats where tablename = 'm' order by attname"), [
+    '4',
+    '-1',
+    '-1',
+  ])
   await using changes = db.changes<{ value: number }>('m')
   await changes.started
   await db.query('update m set value = -1 where value = 5000')

@@ -1,6 +1,7 @@
 /** VACUUM, ANALYZE, CHECKPOINT, REINDEX: work on tables that changes no rows. */
 
 import { DbError, ROW, type Step, WAIT, YIELD } from '../../base/index.ts'
+import type { ColumnBlock } from '../../storage/index.ts'
 import { diskFull } from '../../storage/index.ts'
 import { share } from '../../transaction/index.ts'
 import { lookUpRelation } from '../bind/from.ts'
@@ -17,9 +18,10 @@ import { indexDefiners, maintainIndexes } from '../ddl/index/index-definer.ts'
 import { fillIndex } from '../ddl/index/indexes.ts'
 import { withClaims } from '../ddl/object-locks.ts'
 import { awaited } from '../execute/awaited.ts'
+import { gatherValues } from '../execute/batch/column-vectors.ts'
 import { GradualSort } from '../execute/operators/incremental-sort.ts'
 import { valueBytes } from '../execute/row-bytes.ts'
-import { rowSpan } from '../execute/tables.ts'
+import { rowSpan, type TableAccess } from '../execute/tables.ts'
 import type { Command, CommandTable } from '../session/portals/utility-portal.ts'
 import type { Session } from '../session/session.ts'
 import { plainContext, type Type, type Value } from '../types/type.ts'
@@ -139,9 +141,11 @@ export function* analyzeTable(session: Session, relation: RelationDescriptor): G
   const sample: Value[][] = []
   let rows = 0
   let bytes = 0
+  // Reservoir sampling (Vitter's R): every row has the same chance.
+  const nextPlace = (): number => (rows++ < sampleRows ? rows - 1 : session.database.io.random.below(rows))
   try {
     for (;;) {
-      const step = cursor.next()
+      const step = cursor.next(undefined, true)
       if (step === WAIT) {
         session.blocker = cursor
         yield WAIT
@@ -151,14 +155,15 @@ export function* analyzeTable(session: Session, relation: RelationDescriptor): G
       if (session.sliceSpent) yield YIELD
       const b = cursor.batch
       for (let i = 0; i < b.count; i++) {
-        rows++
         bytes += b.valueEnd[i] - b.valueStart[i] + b.keyEnd[i] - b.keyStart[i]
-        // Reservoir sampling (Vitter's R): every row has the same chance.
-        const at = sample.length < sampleRows ? sample.length : session.database.io.random.below(rows)
+        const at = nextPlace()
         if (at >= sampleRows) continue
         const slab = b.slabs[b.slab[i]]
         sample[at] = live.map((c) => sampled(access.read(c.number, slab.bytes, slab.view, b.valueStart[i])))
       }
+      if (b.columns === undefined) continue
+      bytes += b.columns.rowBytes()
+      sampleColumns(b.columns, access, sample, nextPlace)
     }
   } finally {
     cursor.close()
@@ -189,6 +194,21 @@ export function* analyzeTable(session: Session, relation: RelationDescriptor): G
     joint: joint.length === 0 ? undefined : joint,
   }
   session.change('statistics', relation.oid, descriptor)
+}
+
+function sampleColumns(block: ColumnBlock, access: TableAccess, sample: Value[][], nextPlace: () => number): void {
+  const numbers = access.descriptor.columns.filter((c) => !c.dropped).map((c) => c.number)
+  const rows: number[] = []
+  const places: number[] = []
+  for (let row = 0; row < block.count; row++) {
+    const at = nextPlace()
+    if (at >= sampleRows) continue
+    rows.push(row)
+    places.push(at)
+  }
+  const values = gatherValues(block, access, numbers, Int32Array.from(rows))
+  for (const [i, at] of places.entries())
+    sample[at] = values.slice(i * numbers.length, (i + 1) * numbers.length).map(sampled)
 }
 
 function sampledColumn(session: Session, sample: readonly Value[][], at: number, type: Type): SampledColumn {

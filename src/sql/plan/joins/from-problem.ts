@@ -169,7 +169,7 @@ function addEntry(problem: Problem, scope: PlanScope, index: number, nullable: b
         { hint: 'Use the REFRESH MATERIALIZED VIEW command.' },
       )
     addTable(problem, scope, index, table, hidingConditions(scope, index, table), nearest)
-    const live = liveRowCondition(table, index, scope.builder.context.types)
+    const live = liveRowCondition(table, index, scope.builder)
     if (live !== undefined) scope.policies.push(live)
     return addWhere(problem, scope, live)
   }

@@ -18,6 +18,8 @@ const values = new Float64Array(maxColumnarEntries)
 const flags = new Float64Array(maxColumnarEntries)
 const marks = new Float64Array(maxColumnarEntries)
 const bounds = new Int32Array(maxColumnarEntries + 1)
+const info = new Uint16Array(maxColumnarEntries)
+const start = new Int32Array(maxColumnarEntries + 1)
 const liveKeys = new Int32Array(maxColumnarEntries)
 const tuples = new Int32Array(maxColumnarEntries)
 /** By tuple: the bytes of its variable-width columns. */
@@ -111,15 +113,18 @@ class ColumnarBlock implements ExpandableBlock {
     return openBlock(bytes)
   }
 
+  rowBytes(): number {
+    this.#measure(new RowLayout(this.layout, this.#kinds, []))
+    return start[this.count] - start[0]
+  }
+
   keys(): Run {
     return this.#keys(new RowLayout(this.layout, this.#kinds, []))
   }
 
   #keys(layout: RowLayout): Run {
     const { count } = this
-    const info = new Uint16Array(count)
-    const start = new Int32Array(count + 1)
-    this.#measure(layout, info, start)
+    this.#measure(layout)
     const directory = (start[count] + 7) & ~7
     const raw = Buffer.from(new ArrayBuffer(directory + 14 * count + 4))
     const view = new DataView(raw.buffer)
@@ -132,9 +137,9 @@ class ColumnarBlock implements ExpandableBlock {
       false,
       new Float64Array(raw.buffer, directory, count),
     )
-    new Int32Array(raw.buffer, directory + 8 * count, count + 1).set(start)
-    new Uint16Array(raw.buffer, directory + 12 * count + 4, count).set(info)
-    this.#writeKeys(raw, view, start)
+    new Int32Array(raw.buffer, directory + 8 * count, count + 1).set(start.subarray(0, count + 1))
+    new Uint16Array(raw.buffer, directory + 12 * count + 4, count).set(info.subarray(0, count))
+    this.#writeKeys(raw, view)
     return blockEntries(raw)
   }
 
@@ -150,7 +155,7 @@ class ColumnarBlock implements ExpandableBlock {
   }
 
   /** Fills `info`, `start`, `liveKeys` and `tuples`. */
-  #measure(layout: RowLayout, info: Uint16Array, start: Int32Array): void {
+  #measure(layout: RowLayout): void {
     const { view, count } = this
     variableBytes.fill(0)
     for (const [position, kind] of layout.kinds.entries()) {
@@ -176,7 +181,7 @@ class ColumnarBlock implements ExpandableBlock {
     start[count] = at
   }
 
-  #writeKeys(raw: Uint8Array, view: DataView, start: Int32Array): void {
+  #writeKeys(raw: Uint8Array, view: DataView): void {
     const { count } = this
     const storage = this.view.getUint32(this.#edges[0])
     const marker = this.bytes[this.#edges[0] + 4]

@@ -74,7 +74,7 @@ export const timeSeriesPlants: readonly Plant[] = [
     'dropped-chunks-through-indexes',
     'An index leads to dropped rows until its entries are deleted.',
     'sql/plan/live-rows.ts',
-    'return chunkCondition(table, entry, types)',
+    'return chunkCondition(table, entry, builder)',
     'return undefined',
     hidden,
   ),

@@ -26,10 +26,13 @@ export function geodesic(): typeof GeographicLib.Geodesic {
   return ellipsoidal
 }
 
-/** Below this many points even quadratic work is short, and the watchdog thread would cost more than the call. */
-const fewPoints = 64
+/** Below this the work is short, and the watchdog thread would cost more than the call. */
+const fewPairs = 4096
 
-/** The libraries block the event loop and count no steps, so calls on large geometries get a time limit. */
-export function timeLimited<T>(points: number, run: () => T): T {
-  return points < fewPoints ? run() : limited(run)
+/**
+ * The libraries block the event loop and count no steps, so large calls get a time limit.
+ * @param pairs the pairs of edges that the call may compare
+ */
+export function timeLimited<T>(pairs: number, run: () => T): T {
+  return pairs < fewPairs ? run() : limited(run)
 }

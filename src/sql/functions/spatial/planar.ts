@@ -61,11 +61,11 @@ function fromJsts(shape: Shape, srid: number): Geometry {
 }
 
 /** Runs JSTS on the operands, and reports its failures as SQL errors. */
-function compute<T>(operands: readonly Geometry[], run: (...shapes: Shape[]) => T): T {
+function compute<T>(operands: readonly Geometry[], run: (...shapes: Shape[]) => T, pairs?: number): T {
   jsts()
   const points = operands.reduce((count, operand) => count + operand.pointCount, 0)
   try {
-    return timeLimited(points, () => run(...operands.map(toJsts)))
+    return timeLimited(pairs ?? points ** 2, () => run(...operands.map(toJsts)))
   } catch (error) {
     if (error instanceof DbError) throw error
     throw new DbError('data_exception', `geometry operation failed: ${(error as Error).message}`, {
@@ -144,7 +144,7 @@ export function planarDistance(a: Geometry, b: Geometry): number | null {
   requireSameSrid(a.srid, b.srid)
   if (a.isEmpty || b.isEmpty) return null
   if (a.kind === Kind.point && b.kind === Kind.point) return hypotenuse(a.xy[0] - b.xy[0], a.xy[1] - b.xy[1])
-  return compute([a, b], (left, right) => left.distance(right))
+  return compute([a, b], (left, right) => left.distance(right), a.pointCount * b.pointCount)
 }
 
 export function checkedRadius(radius: number): number {

@@ -134,7 +134,7 @@ export function sphericalDistance(a: Geometry, b: Geometry, spheroid: boolean): 
   if (a.kind === Kind.point && b.kind === Kind.point) return pointDistance(a.xy, b.xy, spheroid)
   s2()
   geodesic()
-  return timeLimited(a.pointCount + b.pointCount, () => shapeDistance(shapeOf(a), shapeOf(b), spheroid))
+  return timeLimited(a.pointCount * b.pointCount, () => shapeDistance(shapeOf(a), shapeOf(b), spheroid))
 }
 
 /** Measures on the spheroid only where the cheaper distance on the sphere is too close to the radius. */

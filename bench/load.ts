@@ -10,16 +10,15 @@
  *   node bench/run.ts load [--json] [--only tpch|heap] [--scale 0.1] [--rows 3000000] [--no-queries]
  */
 import assert from 'node:assert/strict'
-import { execFile } from 'node:child_process'
 import { chmodSync, existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { promisify } from 'node:util'
 import { SimRandom } from '../src/testing/sim-random.ts'
 import { startNode, statusOf } from '../test/cluster/node-process.ts'
 import { ProcessCluster } from '../test/cluster/process-cluster.ts'
 import { bin, postgresPort, startPostgres } from './postgres.ts'
 import { Options, Report } from './report.ts'
+import { psql } from './systems.ts'
 import { generateTpch } from './tpch-data.ts'
 
 type Target = 'postgresql-15' | 'standalone' | 'leaseholder' | 'non-leaseholder'
@@ -28,13 +27,6 @@ const options = new Options(process.argv.slice(2))
 const report = new Report(options.has('json'))
 const scratch = mkdtempSync(join(tmpdir(), 'lattice-load-'))
 chmodSync(scratch, 0o755)
-
-async function psql(url: string, commands: readonly string[]): Promise<{ output: string; seconds: number }> {
-  const args = ['-XAt', '-v', 'ON_ERROR_STOP=1', url, ...commands.flatMap((command) => ['-c', command])]
-  const began = performance.now()
-  const { stdout } = await promisify(execFile)('psql', args, { maxBuffer: 1 << 28, timeout: 600_000 })
-  return { output: stdout.trim(), seconds: (performance.now() - began) / 1000 }
-}
 
 async function withTarget<T>(target: Target, work: (url: string) => Promise<T>): Promise<T> {
   const directory = join(scratch, target)

@@ -1,6 +1,7 @@
 /** Starts Debian's PostgreSQL 15 as a benchmark's peer. */
 import { execFileSync } from 'node:child_process'
 import { chownSync, mkdirSync } from 'node:fs'
+import { join } from 'node:path'
 
 export const bin = '/usr/lib/postgresql/15/bin'
 export const postgresPort = 7498
@@ -26,17 +27,41 @@ function asPostgres(command: string): void {
   else execFileSync('sh', ['-c', command], { stdio: 'pipe' })
 }
 
-/** Returns the function that stops it. */
-export function startPostgres(directory: string, settings: readonly string[] = []): () => void {
-  mkdirSync(directory)
-  if (process.getuid?.() === 0) {
-    const uid = Number(execFileSync('id', ['-u', 'postgres']).toString())
-    chownSync(directory, uid, uid)
-  }
-  asPostgres(`${bin}/initdb -D ${directory} --encoding=UTF8 --locale=C -A trust >/dev/null`)
+function makeDirectory(directory: string): void {
+  mkdirSync(directory, { mode: 0o700 })
+  if (process.getuid?.() !== 0) return
+  const uid = Number(execFileSync('id', ['-u', 'postgres']).toString())
+  chownSync(directory, uid, uid)
+}
+
+function start(directory: string, settings: readonly string[]): () => void {
   const options = [...peerSettings, ...settings].map((s) => `-c ${s}`).join(' ')
   asPostgres(
     `taskset -c 0,1 ${bin}/pg_ctl -D ${directory} -w -l ${directory}/log -o "${options} -c unix_socket_directories=${directory}" start >/dev/null`,
   )
   return () => asPostgres(`${bin}/pg_ctl -D ${directory} -m immediate stop >/dev/null`)
+}
+
+/** Returns the function that stops it. */
+export function startPostgres(directory: string, settings: readonly string[] = []): () => void {
+  makeDirectory(directory)
+  asPostgres(`${bin}/initdb -D ${directory} --encoding=UTF8 --locale=C -A trust >/dev/null`)
+  return start(directory, settings)
+}
+
+/** Gives the running server two standbys. A commit then waits until one of them has synced it. */
+export function startStandbys(parent: string): () => void {
+  const primary = `-h 127.0.0.1 -p ${postgresPort} -U postgres`
+  const stops = [1, 2].map((number) => {
+    const directory = join(parent, `standby-${number}`)
+    makeDirectory(directory)
+    asPostgres(`${bin}/pg_basebackup ${primary} -D ${directory} -R -c fast`)
+    return start(directory, [`port=${postgresPort - number}`])
+  })
+  asPostgres(
+    `${bin}/psql -X ${primary} -c "alter system set synchronous_standby_names = 'ANY 1 (*)'" -c "select pg_reload_conf()"`,
+  )
+  return () => {
+    for (const stop of stops) stop()
+  }
 }

@@ -70,7 +70,12 @@ export async function disks(seed: number): Promise<void> {
   console.log(`  ${(Math.max(...shares) - Math.min(...shares)).toFixed(1)} points apart (target: 10)`)
   for (let id = 0; id < count; id += 1000)
     await db.query('delete from t where id between $1 and $1 + 999 and id % 10 > 0', [id])
-  const seconds = await eventually(cluster, 1_200, async () => (await cluster.partitionsOf('t')).length <= before / 4)
+  let polls = 0
+  const seconds = await eventually(cluster, 1_200, async () => {
+    const { length } = await cluster.partitionsOf('t')
+    if (polls++ % 30 === 0) console.log(`    ${length} partitions after ${polls - 1} s`)
+    return length <= before / 4
+  })
   assert.deepEqual(await db.sql`select count(*)::int from t`, [{ count: count / 10 }])
   const after = (await cluster.partitionsOf('t')).length
   console.log(`  90 % of the rows deleted: ${before} partitions merged into ${after} within ${seconds} s`)

@@ -96,6 +96,8 @@ export const formats = {
   feedRpc: { title: 'change feed RPC', current: 1, oldest: 1, media: ['peer'] },
   /** Requests to all other services in cluster/services.ts. Version 2 adds services, merges and the cluster version in joins. */
   serviceRpc: { title: 'service RPC', current: 2, oldest: 1, media: ['peer'] },
+  /** Plan fragments, their exchange and the read barrier. */
+  fragment: { title: 'plan fragment', current: 1, oldest: 1, media: ['peer'] },
   scanProgram: { title: 'scan program', current: 2, oldest: 1, media: ['peer'] },
 
   /** Keys, tokens and records of quorum tables, token rings, and their outbox entries. */

@@ -24,3 +24,5 @@ export const serviceQuorum = 13
 export const servicePool = 17
 /** Refills of identifier ranges. */
 export const serviceIdentifiers = 18
+/** Plan fragments and their rows. */
+export const serviceExchange = 19

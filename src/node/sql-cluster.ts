@@ -4,10 +4,10 @@
  * Not here: rows (transaction/), what is broadcast (sql/).
  */
 import { DbError } from '../base/index.ts'
-import { type IdentifierAllocator, type SpanRules, serviceBroadcast } from '../cluster/index.ts'
+import { type IdentifierAllocator, type SpanRules, serviceBroadcast, serviceExchange } from '../cluster/index.ts'
 import type { Timer } from '../io/index.ts'
 import { firstKey } from '../replication/index.ts'
-import type { NodeRow, PartitionRow, PlacementPolicy } from '../sql/cluster-port.ts'
+import type { NodeRow, PartitionRow, PlacementPolicy, ReplicatedSpan } from '../sql/cluster-port.ts'
 import type { SqlCluster } from '../sql/index.ts'
 import type { Span } from '../storage/index.ts'
 import { catalogLeaseMs, grantOperation, leaseLeftOperation } from '../transaction/index.ts'
@@ -33,6 +33,7 @@ export class NodeSqlCluster implements SqlCluster {
   readonly #handlers = new Map<string, (message: any, from: number) => unknown>()
   readonly #advisory: AdvisoryLocks
   readonly #finalizer: UpgradeFinalizer
+  #exchangeHandler: ((body: Uint8Array) => Promise<Uint8Array>) | undefined
   #rowBlock = 0
   #rows = rowsPerIdentifier
 
@@ -45,6 +46,11 @@ export class NodeSqlCluster implements SqlCluster {
       const { topic, message } = JSON.parse(Buffer.from(body).toString())
       const answer = await this.#handlers.get(topic)?.(message, from)
       return Buffer.from(JSON.stringify(answer ?? null))
+    })
+    transport.onRequest(serviceExchange, async (_from, body) => {
+      if (this.#exchangeHandler === undefined)
+        throw new DbError('connection_failure', `node ${this.nodeId} is starting`)
+      return this.#exchangeHandler(body)
     })
     this.#advisory = new AdvisoryLocks(opened)
     this.#finalizer = new UpgradeFinalizer(opened, this)
@@ -178,6 +184,27 @@ export class NodeSqlCluster implements SqlCluster {
 
   onBroadcast(topic: string, handler: (message: any, from: number) => unknown): void {
     this.#handlers.set(topic, handler)
+  }
+
+  exchange(node: number, body: Uint8Array, timeoutMs: number): Promise<Uint8Array> {
+    return this.#opened.transport.request(node, serviceExchange, body, timeoutMs)
+  }
+
+  onExchange(handler: (body: Uint8Array) => Promise<Uint8Array>): void {
+    this.#exchangeHandler = handler
+  }
+
+  replicasOver(span: Span): ReplicatedSpan[] {
+    const { host, store } = this.#opened
+    return store.splitSpan(span).map((part) => {
+      const { nodes = [], leader = 0, bytes = 0 } = host.router.find(part.start) ?? {}
+      const reachable = nodes.filter((node) => node === this.nodeId || host.liveness.hears(node))
+      return { ...part, nodes: reachable.sort((a, b) => Number(b === leader) - Number(a === leader)), bytes }
+    })
+  }
+
+  roundTripMs(node: number): number | undefined {
+    return node === this.nodeId ? 0 : this.#opened.membership.roundTripMs(node)
   }
 
   estimate(span: Span): { bytes: number; entries: number } {

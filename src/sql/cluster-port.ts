@@ -51,6 +51,14 @@ export interface PartitionRow extends Span {
   readonly problem?: string
 }
 
+/** The part of a span that lies in one partition. */
+export interface ReplicatedSpan extends Span {
+  /** The reachable nodes with a replica, the leaseholder first. */
+  readonly nodes: readonly number[]
+  /** Of the whole partition. */
+  readonly bytes: number
+}
+
 export interface SqlCluster {
   readonly nodeId: number
   /** An id that no object of the cluster has had: of objects and of storages. */
@@ -71,6 +79,12 @@ export interface SqlCluster {
   lease(): Promise<number>
   /** One handler per topic. What it returns, or resolves with, is its answer. */
   onBroadcast(topic: string, handler: (message: any, from: number) => unknown): void
+  /** Sends a request of distributed execution. Throws connection_failure if the node does not respond in time. */
+  exchange(node: number, body: Uint8Array, timeoutMs: number): Promise<Uint8Array>
+  onExchange(handler: (body: Uint8Array) => Promise<Uint8Array>): void
+  replicasOver(span: Span): ReplicatedSpan[]
+  /** Undefined until it is measured. */
+  roundTripMs(node: number): number | undefined
   /** Approximate size of a span, wherever its replicas are. */
   estimate(span: Span): { bytes: number; entries: number }
   /** Whether this node has replicas of the whole span. */

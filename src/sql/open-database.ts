@@ -14,6 +14,7 @@ import { sharedTableHooks } from './ddl/table-hooks.ts'
 import { Diagnostics } from './diagnostics/diagnostics.ts'
 import { registerDiagnostics } from './diagnostics/views/index.ts'
 import type { SqlDiagnostics } from './diagnostics-port.ts'
+import { FragmentService } from './distributed/fragment-service.ts'
 import { registerDocumentFunctions } from './documents/document-functions.ts'
 import { registerGraphs } from './graph/index.ts'
 import { btreeMethod } from './indexes/btree/btree-method.ts'
@@ -85,6 +86,7 @@ export async function openDatabase(
       (opened) => new IndexUse(opened.io.clock),
       (opened, given) => new Diagnostics(opened, given.directory),
       tablePlacement,
+      (opened) => opened.cluster && new FragmentService(opened),
       (opened) => new ReplicationSlots(opened),
       ...indexMethodServices(),
       ...tableMethodServices(),

@@ -11,7 +11,7 @@
  * `flush` then requests all recorded items in parallel, within a byte budget, and the real run finds them cached. The cache
  * only saves requests: whatever it lacks, the real run requests by itself.
  */
-import type { Step } from '../base/index.ts'
+import type { Step, Timestamp } from '../base/index.ts'
 import type { Span } from '../storage/index.ts'
 
 /** Thrown by a dry run that can get further after the next `flush`. */
@@ -26,7 +26,7 @@ export interface Traffic {
 }
 
 export interface BatchedAccess {
-  /** Whether other nodes lead any partition. */
+  /** Whether reads may need requests: other nodes lead partitions, and no barrier has made the statement's reads local. */
   readonly remote: boolean
   readonly traffic: Readonly<Traffic>
   /** Counts the transaction's reads, locks and writes, local ones included. */
@@ -51,6 +51,18 @@ export interface BatchedAccess {
   countRequest(): void
   /** Requests the recorded items: ROW or WAIT. In a dry run it throws `deferred` and leaves them to the outer batch. */
   flush(): Step
+
+  /** Lets this node's replicas of the spans serve the statement's snapshot (partitions/read-barrier.ts): ROW or WAIT. */
+  passBarrier(spans: readonly Span[]): Step
+  /**
+   * Returns the timestamp at which other nodes may read the barrier's spans for this statement, and counts them as read.
+   * Undefined if the transaction has written, or a version may be uncertain.
+   */
+  shareSnapshot(spans: readonly Span[]): Timestamp | undefined
+  /** Reads at the timestamp that another node's `shareSnapshot` returned. */
+  joinSnapshot(at: Timestamp): void
+  /** Sets the transaction's blocker to a wait that a cancellation ends. */
+  waitFor(event: Promise<void>): void
 
   /**
    * Dry runs that lock, and their real runs, go between these calls. Prefetched locks never wait for another lock. Unused

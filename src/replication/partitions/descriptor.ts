@@ -118,13 +118,13 @@ export function spanOf(partition: PartitionDescriptor): Span {
   return { start: partition.start, end: partition.end }
 }
 
-export function covers(partition: PartitionDescriptor, key: Uint8Array): boolean {
+export function covers(partition: Span, key: Uint8Array): boolean {
   return (
     Buffer.compare(partition.start, key) <= 0 && (partition.end === undefined || Buffer.compare(key, partition.end) < 0)
   )
 }
 
-export function coversSpan(partition: PartitionDescriptor, span: Span): boolean {
+export function coversSpan(partition: Span, span: Span): boolean {
   if (Buffer.compare(partition.start, span.start) > 0) return false
   if (partition.end === undefined) return true
   return span.end !== undefined && Buffer.compare(span.end, partition.end) <= 0

@@ -3,6 +3,7 @@
  */
 import type { DbError } from '../../base/index.ts'
 import type { NameScope } from '../catalog/names.ts'
+import type { SqlCluster } from '../cluster-port.ts'
 import { characterPosition } from '../parse/parser.ts'
 import type { Expr } from '../query.ts'
 import { unknownOid } from '../types/oids.ts'
@@ -79,16 +80,21 @@ export interface BindContext {
   readonly fenceOf?: (table: number) => number
   /** Absent: no batches, no way disabled. */
   readonly planning?: PlanSettings
+  readonly cluster?: SqlCluster
 }
 
 /** Ways to run a query that enable_… turns off; a way that is off is still taken when there is no other. */
 export const planWays = ['seqscan', 'indexscan', 'nestloop', 'hashjoin', 'mergejoin', 'sort', 'hashagg'] as const
 export type PlanWay = (typeof planWays)[number]
 
+export const distributionModes = ['auto', 'off', 'on', 'broadcast', 'shuffle'] as const
+
 /** Settings that the planner reads. */
 export interface PlanSettings {
   /** lattice.batch_rows. */
   readonly batchRows: number
+  /** lattice.distributed_execution. */
+  readonly distribution: (typeof distributionModes)[number]
   /** lattice.adaptive_join_rows. */
   readonly adaptiveJoinRows: number
   /** work_mem, in bytes. */

@@ -113,7 +113,7 @@ export function* explainCommand(session: Session, node: any, text: string, given
   const plan = options.analyze ? yield* lockedPlan(session, make) : make()
   const planned = session.clock.monotonicMicros()
   const roots = [plan.operator, ...plan.builder.subplans.map((s) => s.plan)]
-  const measured = options.analyze ? instrument(roots, session.clock) : undefined
+  const measured = options.analyze ? instrument(roots, session.clock, options.timing) : undefined
   const traffic = measured && session.transaction().batch?.traffic
   const before = { requests: 0, bytes: 0, ...traffic }
   if (measured !== undefined) yield* runPlan(session, plan, [], values)

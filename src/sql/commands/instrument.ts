@@ -4,6 +4,7 @@
  */
 import { END, ROW } from '../../base/index.ts'
 import type { Clock } from '../../io/index.ts'
+import { Gather } from '../execute/distributed/gather.ts'
 import type { Eval, Execution, Operator } from '../execute/execution.ts'
 import { Filter } from '../execute/operators/basic.ts'
 import { LateRegisters } from '../execute/operators/rename.ts'
@@ -26,7 +27,7 @@ export interface Measured {
   of(operator: Operator): Counts | undefined
 }
 
-export function instrument(roots: readonly Operator[], clock: Clock): Measured {
+export function instrument(roots: readonly Operator[], clock: Clock, timing = true): Measured {
   const counts = new Map<Operator, Counts>()
   const wrap = (operator: Operator): void => {
     const c: Counts = { rows: 0, loops: 0, micros: 0, startupMicros: 0, rejected: 0 }
@@ -59,6 +60,7 @@ export function instrument(roots: readonly Operator[], clock: Clock): Measured {
     }
     countRejected(operator instanceof LateRegisters ? operator.source : operator, c)
     if (operator instanceof Sort) operator.reports = true
+    if (operator instanceof Gather) operator.analyze = timing ? 'timing' : 'rows'
     for (const input of operator.possibleInputs()) wrap(input)
   }
   for (const root of roots) wrap(root)

@@ -38,7 +38,7 @@ interface Child {
 }
 
 /** Operators that only move values between registers, or end what others began, are not shown. */
-const hidden = new Set(['Project', 'Subquery Scan', 'With', 'Lookahead'])
+const hidden = new Set(['Project', 'Subquery Scan', 'With', 'Lookahead', 'Read Barrier'])
 /** Nodes that have conditions of their own: what is tested right above them is shown as theirs. */
 const tests = /Scan|Join|Loop|Aggregate/
 
@@ -134,7 +134,11 @@ export class PlanReport {
     const inner = indent === 0 ? 2 : indent + 6
     const detail = (text: string) => lines.push(' '.repeat(inner) + text)
     for (const [label, text] of node.details ?? []) {
-      detail(`${label}: ${typeof text === 'string' ? text : text.join(', ')}`)
+      const shown = typeof text === 'string' ? text : text.join(', ')
+      // A node's share of a Gather is followed by that node's plan.
+      const [first, ...nested] = name === 'Gather' ? shown.split('\n') : [shown]
+      detail(`${label}: ${first}`)
+      for (const line of nested) detail(`  ${line}`)
       if (label === 'Sort Key' && sort !== undefined)
         detail(`Sort Method: ${sort.method}  ${sort.space}: ${kibibytes(sort.bytes)}kB`)
       if (label === 'Filter' && rejected > 0)

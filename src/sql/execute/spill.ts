@@ -35,6 +35,19 @@ export class RowSerializer {
     out.u32At(at, out.length - at - 4)
   }
 
+  /** Reads the row at `start` into registers, and returns where it ends. */
+  readInto(bytes: Uint8Array, view: DataView, start: number, r: Value[], registers: readonly number[]): number {
+    const { types } = this
+    let at = start + 4
+    for (let i = 0; i < types.length; i++) {
+      const length = view.getUint32(at)
+      at += 4
+      if (length === 0xffffffff) r[registers[i]] = null
+      else r[registers[i]] = types[i].decode(bytes, at, (at += length))
+    }
+    return at
+  }
+
   /** The row whose length word stands at `start`; `end` of it in `next`. */
   read(bytes: Uint8Array, view: DataView, start: number): Value[] {
     let at = start + 4

@@ -24,15 +24,15 @@ export interface RemoteReads {
 }
 
 /**
- * The cost of reading through another node. A cached plan outlives leases, so a cluster prices every table as remote.
+ * The cost of reading through another node. A cached plan outlives leases, so only a read barrier makes a table local.
  * @param repeated the path runs once per outer row, and a window of those shares its requests
  */
 export function remoteCost(
-  { clustered }: PlanBuilder,
+  { clustered, readsLocally }: PlanBuilder,
   { rounds, keys, spans, rows }: RemoteReads,
   repeated: boolean,
 ): number {
-  if (!clustered) return 0
+  if (!clustered || readsLocally) return 0
   const requests = (repeated ? 0 : rounds) + (keys + spans) / itemsPerRequest
   return requests * requestCost + keys * keyCost + spans * spanCost + rows * shippedRowCost
 }
@@ -51,7 +51,7 @@ export function readsPerRow(scope: PlanScope, expr: Expr): boolean {
 
 /** The cost of testing conditions inside a join, where their reads take a request per row. */
 export function unbatchedCost(conditions: readonly { scope: PlanScope; expr: Expr }[], rows: number): number {
-  return conditions.some((c) => readsPerRow(c.scope, c.expr)) ? rows * waitingCost : 0
+  return conditions.some((c) => !c.scope.builder.readsLocally && readsPerRow(c.scope, c.expr)) ? rows * waitingCost : 0
 }
 
 const generators = /^(nextval|random|gen_random_\w+|gen_salt|uuid_generate_\w+|clock_timestamp|timeofday)$/

@@ -28,12 +28,14 @@ import type { Type } from '../types/type.ts'
 import { planAggregation } from './clauses/aggregate-plan.ts'
 import { distinctRows } from './clauses/distinct.ts'
 import { planGapFill } from './clauses/gapfill-plan.ts'
+import { isPageOfDistinct, pagedWindowOrder, withLimitedBranches } from './clauses/limit-pushdown.ts'
 import { extremeQuery } from './clauses/min-max.ts'
 import { planSetOperation } from './clauses/set-operation-plan.ts'
 import { planWindows } from './clauses/window-plan.ts'
 import { planCommonTables } from './clauses/with-plan.ts'
 import { distinctCount, rowsAsked, valueCount } from './cost/estimate.ts'
 import { filtered, groupedInto, limited, severalEach } from './cost/plan-estimates.ts'
+import { planDistributed } from './distributed/distribute.ts'
 import { orderedType } from './expressions/collation.ts'
 import { compile, typeOf } from './expressions/compile.ts'
 import { foldQuery } from './expressions/constant-folding.ts'
@@ -60,7 +62,9 @@ export interface Planned {
 export function planQuery(builder: PlanBuilder, query: Query, parent: PlanScope | undefined, reader?: Rights): Planned {
   if (!isBounded()) return bounded(builder.context, () => planQuery(builder, query, parent, reader))
   spend(500)
-  const scope = new PlanScope(builder, query, parent, undefined, reader)
+  const written = new PlanScope(builder, query, parent, undefined, reader)
+  const limited = builder.fragmentInputs === undefined ? withLimitedBranches(written) : undefined
+  const scope = limited === undefined ? written : new PlanScope(builder, limited, parent, undefined, reader)
   if (query.rewritten !== undefined) return planRewritten(scope, query.rewritten)
   const finish = planCommonTables(scope)
   const planned =
@@ -87,14 +91,26 @@ export function planFrom(
   for (const c of conjuncts(query.where).slice(query.modify?.barriers?.at(-1))) addWhere(problem, scope, c)
   const any = problemPath(problem, [], new Set())
   const { rows } = any
-  const grouped = query.groupBy.length > 0
-  const sorted = grouped ? Math.min(rows, valueCount(scope, query.groupBy)) : rows
+  const grouped = query.groupBy.length > 0 || query.distinct !== undefined
+  const groupKeys =
+    query.groupBy.length > 0 ? query.groupBy : query.distinct?.length ? query.distinct : keys.map((k) => k.expr)
+  const sorted = grouped ? Math.min(rows, valueCount(scope, groupKeys)) : rows
   const wanted = ((limitGuess(query) ?? sorted) * rows) / sorted
+  // What is behind the limit is not read. But conditions may let fewer rows pass than expected: the whole must not be ruinous.
+  const costOfFirst = ({ startup, cost }: Path, read: number): number =>
+    startup + (cost - startup) * Math.min(1, Math.max(0.01, read / rows))
   const inOrder = (by: readonly SortItem[], read: number): Path | undefined => {
     const path = problemPath(problem, [], new Set(), { scope, keys: by })
-    // What is behind the limit is not read. But conditions may let fewer rows pass than expected: the whole must not be ruinous.
-    const cost = path.startup + (path.cost - path.startup) * Math.min(1, Math.max(0.01, read / rows))
-    return path.ordered && cost <= builder.penalty('sort') + any.cost + sortCost(sorted) ? path : undefined
+    return path.ordered && costOfFirst(path, read) <= builder.penalty('sort') + any.cost + sortCost(sorted)
+      ? path
+      : undefined
+  }
+  const streams = !grouped && !query.hasAggregates && query.windows.length === 0 && query.orderBy.length === 0
+  if (streams && query.limit !== undefined && problem.items.length > 1) {
+    // A hash join reads one input whole before its first row.
+    const lookups = problemPath(problem, [], new Set(), { scope, keys: [] })
+    if (costOfFirst(lookups, wanted) < costOfFirst(any, wanted))
+      return { operator: lookups.build(), rows, ordered: false }
   }
   // All rows of a join come sooner by hashing.
   if (keys.length > 0 && (query.limit !== undefined || (problem.items.length <= 1 && query.from[0]?.kind !== 'join'))) {
@@ -102,29 +118,37 @@ export function planFrom(
     if (whole !== undefined) return { operator: whole.build(), rows, ordered: true }
     const stops = keys.length > 1 && !grouped && query.marks.length === 0 && hasSteadyLimit(scope)
     const partly = stops ? inOrder([keys[0]], wanted + rows / distinctCount(scope, keys[0].expr)) : undefined
-    if (partly !== undefined) return { operator: candidates(scope, partly.build(), keys[0]), rows, ordered: false }
+    if (partly !== undefined) return { operator: candidates(scope, partly.build(), [keys[0]]), rows, ordered: false }
   }
   return { operator: any.build(), rows, ordered: false }
 }
 
-/** Of rows in the order of the first key: those that may be within the limit, once they are sorted by the others as well. */
-function candidates(scope: PlanScope, input: Operator, key: SortItem): Operator {
+/** Of rows in the order of the first keys: those that may be within the limit, once they are sorted by the others as well. */
+function candidates(scope: PlanScope, input: Operator, keys: readonly SortItem[]): Operator {
   const { count, offset } = limitOf(scope)!
   const both: Eval = (x) => (rowsOf(offset, x, 'OFFSET') ?? 0) + (rowsOf(count, x, 'LIMIT') ?? Number.POSITIVE_INFINITY)
-  const limit = withTies(scope, input, [key], both, undefined)
+  const limit = withTies(scope, input, keys, both, undefined)
   limit.estimate = limited(limitGuess(scope.query), undefined)
   return limit
 }
 
 function planSelect(scope: PlanScope): Planned {
-  const extreme = extremeQuery(scope)
+  const extreme = scope.builder.partialQueries.has(scope.query) ? undefined : extremeQuery(scope)
   if (extreme !== undefined)
     return planSelect(new PlanScope(scope.builder, extreme, scope.parent, undefined, scope.reader))
   const { query } = scope
   const grouped = query.groupBy.length > 0 || query.groupingSets !== undefined || query.hasAggregates
   const reorders =
-    (grouped && !isPageOfGroups(query)) || query.windows.length > 0 || query.distinct !== undefined || query.hasSrf
-  const from = planFrom(scope, reorders ? [] : query.orderBy)
+    (grouped && !isPageOfGroups(query)) ||
+    query.windows.length > 0 ||
+    (query.distinct !== undefined && !isPageOfDistinct(query)) ||
+    query.hasSrf
+  const windowOrder = query.windows.length > 0 ? pagedWindowOrder(scope) : undefined
+  const gather = planDistributed(scope)
+  const from =
+    gather === undefined
+      ? planFrom(scope, windowOrder ?? (reorders ? [] : query.orderBy))
+      : { ...gather, ordered: false }
   let { operator, ordered: sorted } = from
   if (grouped) {
     if (query.hasSrf) operator = planSets(scope, operator, query.groupBy)
@@ -132,6 +156,8 @@ function planSelect(scope: PlanScope): Planned {
     if (query.having !== undefined) operator = filtered(operator, [havingCondition(scope)])
   }
   if (query.windows.length > 0) {
+    if (sorted) operator = candidates(scope, operator, windowOrder!)
+    sorted = false
     const keys = query.windows.flatMap((w) => [...w.partitionBy, ...w.orderBy.map((o) => o.expr)])
     operator = planWindows(scope, query.hasSrf ? planSets(scope, operator, keys) : operator)
   }
@@ -146,7 +172,7 @@ function planSelect(scope: PlanScope): Planned {
     sorted = true
   }
   if (query.hasSrf) operator = planSets(scope, operator, [...outputs, ...sortedBy])
-  if (query.distinct !== undefined && !setsLast) return finishDistinct(scope, operator, from.rows)
+  if (query.distinct !== undefined && !setsLast) return finishDistinct(scope, operator, from.rows, sorted)
   let limited = false
   if (keys.length > 0 && !sorted) {
     const done = planSort(scope, operator, keys, marked ? undefined : limitOf(scope))
@@ -180,6 +206,8 @@ function nearestFirst(scope: PlanScope, keys: readonly SortItem[]): NearestFirst
     query.from.length !== 1 ||
     query.limit === undefined ||
     query.withTies ||
+    query.distinct !== undefined ||
+    query.windows.length > 0 ||
     query.marks.length > 0
   )
     return undefined
@@ -353,7 +381,8 @@ function withTies(
 
 // ---- DISTINCT
 
-function finishDistinct(scope: PlanScope, input: Operator, rows: number): Planned {
+/** @param sorted the rows come in the order of ORDER BY, with duplicates next to each other */
+function finishDistinct(scope: PlanScope, input: Operator, rows: number, sorted: boolean): Planned {
   const { query } = scope
   const computations: Computation[] = []
   const on = query.distinct!
@@ -364,6 +393,10 @@ function finishDistinct(scope: PlanScope, input: Operator, rows: number): Planne
     (keys.has(exprKey(expr)) ? computeOnce : registerOf)(scope, expr, computations),
   )
   const projected = computations.length === 0 ? input : new Project(input, computations)
+  if (sorted) {
+    const unique = uniqueBy(scope, projected, on.length > 0 ? on : visible.map((t) => t.expr))
+    return { operator: planLimit(scope, unique, query.orderBy), outputs, rows }
+  }
   if (on.length === 0) {
     let operator = distinctRows(
       scope.builder,
@@ -396,12 +429,16 @@ function distinctOn(scope: PlanScope, input: Operator): Operator {
   const order = [...query.orderBy, ...missing.map((expr): SortItem => ({ expr, descending: false, nullsFirst: false }))]
   const leading = query.orderBy.filter((o) => on.some((e) => exprKey(e) === exprKey(o.expr)))
   const rest = order.filter((o) => !leading.includes(o))
-  const sorted = planSort(scope, input, [...leading, ...rest], undefined)
-  const columns = on
-    .map((e) => ({ register: compile(scope, e).register ?? -1, type: typeOf(scope, e.type) }))
-    .filter((c) => c.register >= 0)
-  const operator = new Unique(sorted, columns)
-  operator.estimate = groupedInto(() => [valueCount(scope, on)])
+  return uniqueBy(scope, planSort(scope, input, [...leading, ...rest], undefined), on)
+}
+
+function uniqueBy(scope: PlanScope, sorted: Operator, keys: readonly Expr[]): Operator {
+  const computations: Computation[] = []
+  const columns = keys
+    .filter((e) => e.kind !== 'const')
+    .map((e) => ({ register: computeOnce(scope, e, computations), type: typeOf(scope, e.type) }))
+  const operator = new Unique(computations.length === 0 ? sorted : new Project(sorted, computations), columns)
+  operator.estimate = groupedInto(() => [valueCount(scope, keys)])
   return operator
 }
 

@@ -13,6 +13,7 @@ import type { Tables } from '../execute/tables.ts'
 import type { Entry, Expr, Query } from '../query.ts'
 import type { Field } from '../session-api.ts'
 import { ObservedRows } from './cost/observed-rows.ts'
+import { type Planner, planClusterRead } from './heavy-reads.ts'
 import { planQuery } from './plan-query.ts'
 import { checkRights } from './query-privileges.ts'
 import { PlanBuilder } from './scope.ts'
@@ -45,14 +46,21 @@ export function makePlan(
   tables: Tables,
   rows: (oid: number) => number | undefined,
   explained = false,
+  setUpFragment?: (builder: PlanBuilder) => void,
 ): Plan {
-  if (!isBounded()) return bounded(context, () => makePlan(context, query, tables, rows, explained))
+  if (!isBounded()) return bounded(context, () => makePlan(context, query, tables, rows, explained, setUpFragment))
   const { catalog, rights } = context.names
   const { locks, guarded } = lockList(query, catalog)
   if (guarded || !rights.superuser) checkRights(rights, query)
-  const builder = new PlanBuilder(context, tables, rows, explained)
-  builder.observed = new ObservedRows(query)
-  const planned = planQuery(builder, query, undefined)
+  const plan: Planner = (adjust) => {
+    const builder = new PlanBuilder(context, tables, rows, explained)
+    builder.observed = new ObservedRows(query)
+    adjust?.(builder)
+    return { builder, planned: planQuery(builder, query, undefined) }
+  }
+  const onlyReads = query.command === 'select' && locks.length > 0 && locks.every((l) => l.mode === accessShare)
+  const { builder, planned } =
+    context.cluster !== undefined && onlyReads ? planClusterRead(context, locks, plan, setUpFragment) : plan()
   builder.complete(planned.operator, planned.outputs)
   return {
     operator: planned.operator,

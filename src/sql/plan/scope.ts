@@ -17,6 +17,7 @@ import { boolOid, byteaOid, oidOid, xidOid } from '../types/oids.ts'
 import type { Type } from '../types/type.ts'
 import { ObservedRows } from './cost/observed-rows.ts'
 import { RowWidths } from './cost/row-widths.ts'
+import type { FragmentInputs } from './distributed/fragment-inputs.ts'
 
 /**
  * As long as the objects that the statement names are the same; while nothing at all has changed in the catalog, since it
@@ -66,6 +67,15 @@ export class PlanBuilder {
   readonly workMemory: number
 
   observed = new ObservedRows(undefined)
+  /** Whether SELECTs may be distributed, and whether one is. */
+  distributes = false
+  isDistributed = false
+  /** This node has replicas of all tables, so reads are priced as on a standalone node. */
+  readsLocally = false
+  /** Set in the plan of a fragment. */
+  fragmentInputs: FragmentInputs | undefined
+  /** Queries whose aggregates return their states, for a gateway to merge. */
+  readonly partialQueries = new Set<Query>()
 
   readonly tables: Tables
   readonly rows: (oid: number) => number | undefined
@@ -193,6 +203,8 @@ export class PlanScope {
   readonly reader: Rights
   /** What policies ask of the rows that the query reads, beside its own conditions. */
   readonly policies: Expr[] = []
+  /** Above a Gather of partial aggregates: the register of each one's state, by exprKey. */
+  partialStates: ReadonlyMap<string, number> | undefined
 
   constructor(
     builder: PlanBuilder,

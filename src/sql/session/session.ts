@@ -314,6 +314,7 @@ export class Session implements SqlSession, ExecutionSession {
       notice: (m, s) => this.notice(m, s),
       fenceOf: this.database.fenceOf,
       planning: this.settings.planning,
+      cluster: this.database.cluster,
     }
   }
 

@@ -95,6 +95,12 @@ export class ClusterCursor implements EngineCursor {
     const { leaseholder, engine } = store
     const reverse = this.#reverse
     const latest = this.#latest
+    const final = latest ? undefined : snapshot.finalPart(span, reverse)
+    if (final !== undefined) {
+      this.#startPart(snapshot.at, rest(span, reverse, final, undefined))
+      this.#local = engine.cursor(final, snapshot.at, { reverse, fillCache: transaction.fillCache })
+      return ROW
+    }
     let part = leaseholder.localPart(span, reverse, latest ? 0 : snapshot.at)
     if (snapshot.stale && !latest) part ??= leaseholder.followers.localPart(span, reverse, snapshot.at)
     if (part === undefined) return undefined
@@ -147,9 +153,14 @@ export class ClusterCursor implements EngineCursor {
     const parts = store.splitSpan(span)
     for (const part of (reverse ? parts.reverse() : parts).slice(0, maxPartitionsAhead)) {
       const later = rest(span, reverse, part, undefined)
-      if (later !== undefined && store.leaseholder.serves(store.edge(later, reverse), 0) === undefined)
+      if (later !== undefined && !this.#isLocal(store.edge(later, reverse)))
         batch.wantPage({ ...item, span: later }, cache)
     }
+  }
+
+  #isLocal(key: Uint8Array): boolean {
+    const { store, current } = this.#transaction
+    return this.#latest ? store.leaseholder.serves(key, 0) !== undefined : current.isLocal(key)
   }
 
   #startPart(at: Timestamp, after: Span | undefined): void {

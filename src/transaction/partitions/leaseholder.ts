@@ -133,7 +133,7 @@ export class Leaseholder implements MachineEvents {
   serving(key: Uint8Array, at: Timestamp): PartitionReplica {
     const replica = this.host.replicaFor(key)
     if (replica === undefined || !covers(replica.partition, key)) throw new Misrouted(this.host.router.find(key))
-    if (at > this.clock.last) this.#observe(at)
+    if (at > this.clock.last) this.observe(at)
     if (!replica.holdsLease(this.clock.last)) throw new Misrouted(this.host.router.find(key))
     return replica
   }
@@ -142,11 +142,12 @@ export class Leaseholder implements MachineEvents {
   serves(key: Uint8Array, at: Timestamp): PartitionReplica | undefined {
     const replica = this.host.replicaFor(key)
     if (replica === undefined || !covers(replica.partition, key)) return undefined
-    if (at > this.clock.last) this.#observe(at)
+    if (at > this.clock.last) this.observe(at)
     return replica.holdsLease(this.clock.last) ? replica : undefined
   }
 
-  #observe(at: Timestamp): void {
+  /** Moves the clock to another node's timestamp. Throws if that is further ahead than clocks may be. */
+  observe(at: Timestamp): void {
     if (!this.host.clockGuard.trusted) return
     if (at > Math.max(this.host.io.clock.wallMicros(), this.clock.last) + uncertaintyMicros + maxSkewMicros) {
       throw new DbError('operator_intervention', 'the request timestamp is too far ahead of this node’s clock', {

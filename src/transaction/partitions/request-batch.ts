@@ -1,7 +1,8 @@
 /** The gateway's side of batched access: collects reads, scans and locks, and sends one request to each leaseholder. */
-import { ROW, type Step, WAIT } from '../../base/index.ts'
+import { ROW, type Step, type Timestamp, WAIT } from '../../base/index.ts'
 import type { Span } from '../../storage/index.ts'
 import { type BatchedAccess, deferred, type Traffic } from '../batched-access.ts'
+import { passBarrier } from './barrier-gateway.ts'
 import type { ByteCache } from './byte-cache.ts'
 import { type Page, pageName } from './cluster-cursor.ts'
 import type { ClusterTransaction } from './cluster-transaction.ts'
@@ -59,7 +60,33 @@ export class RequestBatch implements BatchedAccess {
 
   get remote(): boolean {
     const { host, nodeId } = this.#transaction.store
+    if (this.#transaction.current.readsLocally(this.#transaction.statement)) return false
     return this.mode !== 'optimistic' && !(host.router.oneLeader && host.router.routes[0]?.leader === nodeId)
+  }
+
+  passBarrier(spans: readonly Span[]): Step {
+    const transaction = this.#transaction
+    const { current, pending, store, statement } = transaction
+    if (this.mode !== 'normal' || current.stale || !store.versionGate.finalized || spans.length === 0) return ROW
+    const passed = current.barrierOver(spans) ?? pending.get('barrier', () => passBarrier(transaction, spans))?.value
+    if (passed === undefined) return WAIT
+    current.adopt(passed, statement)
+    return ROW
+  }
+
+  shareSnapshot(spans: readonly Span[]): Timestamp | undefined {
+    const { current, overlay } = this.#transaction
+    return overlay.empty && this.mode === 'normal' ? current.share(spans) : undefined
+  }
+
+  joinSnapshot(at: Timestamp): void {
+    this.#transaction.store.leaseholder.observe(at)
+    this.#transaction.readAt(at)
+  }
+
+  waitFor(event: Promise<void>): void {
+    const { store, owner } = this.#transaction
+    this.#transaction.waitUntil(store.interruptible(owner, event, false).catch(() => {}))
   }
 
   wantRead(key: Uint8Array): boolean {

@@ -36,6 +36,7 @@ import {
 import { feedRequest, feedResponse, serveClock, serveHistory, serveWatch } from './feed-service.ts'
 import type { Leaseholder } from './leaseholder.ts'
 import { Misrouted, OutcomeUnknown, Regroup } from './misrouted.ts'
+import { barrierRequest, barrierResponse, serveBarrier } from './read-barrier.ts'
 import type { ReleaseRequest } from './requests.ts'
 import { serveBatch } from './serve-batch.ts'
 
@@ -107,6 +108,7 @@ export const feedClockOperation = operation(18, feedRequest, feedResponse, serve
 export const historyOperation = operation(19, feedRequest, feedResponse, serveHistory)
 export const watchOperation = operation(20, feedRequest, nothing, serveWatch)
 export const holdOperation = operation(21, number, nothing, (at, timestamp) => at.machine.history.hold(timestamp))
+export const barrierOperation = operation(22, barrierRequest, barrierResponse, serveBarrier)
 const releaseOperation = operation(11, releaseRequest, nothing, (at, r) => at.locks.release(r))
 
 const operations = new Map<number, Operation<any, any>>(
@@ -131,6 +133,7 @@ const operations = new Map<number, Operation<any, any>>(
     historyOperation,
     watchOperation,
     holdOperation,
+    barrierOperation,
   ].map((o) => [o.code, o as Operation<any, any>]),
 )
 

@@ -10,10 +10,12 @@ import type { Span } from '../../storage/index.ts'
 import { storageId } from '../buffer/overlay.ts'
 import { ReadSet, type ReadSpan } from '../read-set.ts'
 import { conflict, rerunStatement, storageEnd } from '../transaction.ts'
+import type { Barrier } from './barrier-gateway.ts'
 import { ByteCache } from './byte-cache.ts'
 import type { Page } from './cluster-cursor.ts'
 import type { ClusterTransaction } from './cluster-transaction.ts'
 import { Regroup } from './misrouted.ts'
+import { FinalSpans } from './read-barrier.ts'
 import { chooseTimestamp, type ReadAnswer } from './requests.ts'
 import { validateOperation } from './routing.ts'
 
@@ -33,6 +35,13 @@ export class Snapshot {
   #untracked = false
   #rows: ByteCache<ReadAnswer> | undefined
   #pages: ByteCache<Page> | undefined
+  /** The read barriers that were passed, and the spans that they have made final here. All hold only for `at`. */
+  #barriers: Map<readonly Span[], Barrier> | undefined
+  /** The statement whose tables are all final here. */
+  #localStatement = -1
+  #final: FinalSpans | undefined
+  /** The barrier's spans are in `reads` whole, so that single keys need not be. */
+  #tracksSpans = false
 
   constructor(transaction: ClusterTransaction) {
     this.#transaction = transaction
@@ -60,15 +69,69 @@ export class Snapshot {
     if (this.chosenBy === 0) this.choose(clock.next(), nodeId)
   }
 
+  barrierOver(spans: readonly Span[]): Barrier | undefined {
+    return this.#barriers?.get(spans)
+  }
+
+  adopt(barrier: Barrier, statement: number): void {
+    if (barrier.chosenBy === 0) return
+    this.choose(barrier.at, barrier.chosenBy)
+    if (this.at !== barrier.at) return
+    if (barrier.local) this.#localStatement = statement
+    if (this.barrierOver(barrier.spans) !== undefined) return
+    // Coarser reads fail a refresh more often. Only a function that reads other tables could still cause one.
+    const isFirst = this.#barriers === undefined
+    this.#tracksSpans =
+      (isFirst || this.#tracksSpans) && barrier.local && this.#transaction.isolation === 'read committed'
+    if (this.#tracksSpans) for (const span of barrier.spans) this.trackSpan(span)
+    this.#barriers = (this.#barriers ?? new Map()).set(barrier.spans, barrier)
+    this.#final ??= new FinalSpans()
+    for (const [replica, spans] of barrier.replicas) this.#final.add(replica, spans)
+  }
+
+  readsLocally(statement: number): boolean {
+    return this.#localStatement === statement
+  }
+
+  /** See `BatchedAccess.shareSnapshot`. */
+  share(spans: readonly Span[]): Timestamp | undefined {
+    if (this.barrierOver(spans)?.certain !== true) return undefined
+    for (const span of spans) this.trackSpan(span)
+    return this.at
+  }
+
+  /** Returns the first part of a scan if a barrier has made it final here. It is tracked as read. */
+  finalPart(span: Span, reverse: boolean): Span | undefined {
+    if (this.#final === undefined) return undefined
+    const { store } = this.#transaction
+    const edge = store.edge(span, reverse)
+    const part = this.#final.part(store.host.replicaFor(edge), edge, span)
+    if (part === undefined) return undefined
+    store.leaseholder.requireKept(this.at)
+    if (!this.#tracksSpans) this.trackSpan(part)
+    return part
+  }
+
+  #isFinal(key: Uint8Array): boolean {
+    return this.#final?.find(this.#transaction.store.host.replicaFor(key), key) !== undefined
+  }
+
   /** Whether this node can read the key without a request. */
   isLocal(key: Uint8Array): boolean {
     const { leaseholder } = this.#transaction.store
-    if (leaseholder.serves(key, this.at) !== undefined) return true
+    if (this.#isFinal(key) || leaseholder.serves(key, this.at) !== undefined) return true
     return this.stale && leaseholder.followers.serves(key, this.at) !== undefined
   }
 
   get(key: Uint8Array): Step {
     const transaction = this.#transaction
+    if (this.#isFinal(key)) {
+      const { store, found } = transaction
+      store.leaseholder.requireKept(this.at)
+      if (!this.#tracksSpans) this.track(key, undefined)
+      const step = store.engine.get(key, this.at, found)
+      return step === WAIT ? transaction.waitFor(found) : step
+    }
     for (;;) {
       let step: Step
       let uncertain: Timestamp
@@ -151,8 +214,9 @@ export class Snapshot {
     }
     this.at = Math.max(this.at, to)
     store.clock.observe(to)
-    this.#rows = undefined
-    this.#pages = undefined
+    this.#rows = this.#pages = this.#barriers = this.#final = undefined
+    this.#localStatement = -1
+    this.#tracksSpans = false
     return ROW
   }
 

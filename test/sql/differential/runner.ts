@@ -13,6 +13,7 @@ import { type Answer, lattice, postgres, type Side } from './databases.ts'
 import { Exemptions } from './explained.ts'
 import { Expressions, typeNames, type Vocabulary, vocabulary } from './expressions.ts'
 import { indexedQuery, indexedSetup } from './indexed.ts'
+import { joinQuery, joinSetup } from './joins.ts'
 import { Queries } from './queries.ts'
 import { Draw } from './random.ts'
 import { schema, tables } from './tables.ts'
@@ -50,6 +51,7 @@ export const kinds: Record<string, Make> = {
   query: (draw) => new Queries(draw).query(),
   write: (draw) => new Writes(draw).script(),
   indexed: indexedQuery,
+  join: joinQuery,
 }
 
 export interface RunOptions {
@@ -97,7 +99,7 @@ export class Comparison {
       { name: 'switching joins', side: await lattice(['set lattice.adaptive_join_rows = 1']) },
       { name: 'sorting', side: await lattice(['set enable_hashjoin = off', 'set enable_hashagg = off']) },
     ]
-    for (const sql of [...schema(new Draw(seed)), ...indexedSetup]) {
+    for (const sql of [...schema(new Draw(seed)), ...indexedSetup, ...joinSetup]) {
       for (const side of [ours, ...others.map((o) => o.side), theirs]) {
         const { error } = await side.ask(sql)
         if (error !== undefined) throw new Error(`${error.message} in ${sql}`)
@@ -155,7 +157,7 @@ export class Comparison {
 
   async #reopen(seed: number): Promise<void> {
     this.#theirs = await postgres()
-    for (const sql of [...schema(new Draw(seed)), ...indexedSetup]) await this.#theirs.ask(sql)
+    for (const sql of [...schema(new Draw(seed)), ...indexedSetup, ...joinSetup]) await this.#theirs.ask(sql)
   }
 
   async close(): Promise<void> {

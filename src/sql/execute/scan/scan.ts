@@ -8,12 +8,13 @@
  */
 import { END, ROW, type Step, WAIT, YIELD } from '../../../base/index.ts'
 import { copyOf } from '../../../encoding/index.ts'
-import type { ColumnBlock, EngineCursor, EntryBatch } from '../../../storage/index.ts'
+import type { ColumnBlock, EngineCursor, EntryBatch, Span } from '../../../storage/index.ts'
 import { batchCapacity, gathered } from '../../../transaction/index.ts'
 import type { RelationDescriptor } from '../../catalog/descriptors.ts'
 import type { Value } from '../../types/type.ts'
 import type { BatchFilter } from '../batch/batch-filter.ts'
 import { gatherValues } from '../batch/column-vectors.ts'
+import { SliceCursor } from '../distributed/slice-cursor.ts'
 import { type Eval, type Execution, type NodeDescription, Operator } from '../execution.ts'
 import { rowSpan, type TableAccess } from '../tables.ts'
 import { RowDecoder } from './decoder.ts'
@@ -33,6 +34,8 @@ export interface ScanOptions {
   readonly filterSuspends: boolean
   /** What can be tested a batch at a time; undefined: nothing, or not worth it. */
   readonly batch: BatchFilter | undefined
+  /** In a plan fragment: the only parts of the table that a sequential scan reads. */
+  readonly slices?: readonly Span[]
 }
 
 /** Attribute numbers of the pseudo columns, as in plan/expressions/compile.ts. */
@@ -235,7 +238,9 @@ export class SeqScan extends BatchedScan {
     this.#gathers = remote?.gathers === true
     this.gathered = undefined
     const program = remote === undefined || remote.empty ? undefined : () => remote.program(x)
-    this.#cursor = x.tx.cursor(rowSpan(access.descriptor), false, program)
+    const table = rowSpan(access.descriptor)
+    const open = (span: Span): EngineCursor => x.tx.cursor(span, false, program)
+    this.#cursor = this.options.slices === undefined ? open(table) : new SliceCursor(table, this.options.slices, open)
     this.#limit = this.firstBatch
     this.#ended = false
     this.startBatches(x)

@@ -13,7 +13,8 @@ import { Sort } from '../../execute/operators/sort.ts'
 import { type BatchedScan, SeqScan } from '../../execute/scan/scan.ts'
 import { aggregateOf, aggregateRow } from '../../functions/registry.ts'
 import type { Aggregate, Expr, Grouping, Query, SortItem } from '../../query.ts'
-import { int4Oid } from '../../types/oids.ts'
+import { int4Oid, textOid } from '../../types/oids.ts'
+import { plainContext } from '../../types/type.ts'
 import { distinctCount } from '../cost/estimate.ts'
 import { combinedDistinct } from '../cost/multicolumn-estimate.ts'
 import { groupedInto } from '../cost/plan-estimates.ts'
@@ -31,7 +32,7 @@ import { groupingKey } from './gapfill-plan.ts'
 /** @param inOrder rows come sorted by the keys, and so shall the groups */
 export function planAggregation(scope: PlanScope, rowsIn: Operator, rows: number, inOrder: boolean): Operator {
   const { query } = scope
-  const found = collect(query)
+  const found = aggregateParts(query)
   // Grouping sets have each their own order: they are hashed.
   const order = query.groupingSets === undefined && !inOrder ? presorted(scope, found.aggregates, rows) : undefined
   const sorting =
@@ -48,7 +49,7 @@ export function planAggregation(scope: PlanScope, rowsIn: Operator, rows: number
       text: exprText(scope, e),
     }
   })
-  const calls = found.aggregates.map((a) => ({ ...planCall(scope, a, waiting), presorted: order !== undefined }))
+  const calls = found.aggregates.map((a) => ({ ...stagedCall(scope, a, waiting), presorted: order !== undefined }))
   const input = waiting.length === 0 ? sorted : new Project(sorted, waiting)
   const groupings = found.groupings
   const groupingRegisters = groupings.map(() => scope.builder.allocate())
@@ -101,6 +102,22 @@ export function planAggregation(scope: PlanScope, rowsIn: Operator, rows: number
   const operator = program === undefined ? rowTier : new BatchAggregation(input as BatchedScan, rowTier, program)
   operator.estimate = groupedInto(() => sets.map((set) => groupCount(scope, set.keys)))
   return operator
+}
+
+/** In a distributed query, fragments return states as text and the gateway merges them. */
+function stagedCall(scope: PlanScope, a: Aggregate, waiting: Computation[]): AggregateCall {
+  const state = scope.partialStates?.get(exprKey(a))
+  const { builder } = scope
+  if (state === undefined && !builder.partialQueries.has(scope.query)) return planCall(scope, a, waiting)
+  const plain = plainContext(builder.context.types)
+  const call = planCall(scope, a, state === undefined ? waiting : [])
+  const { code } = call
+  if (state === undefined) {
+    const finish = (s: unknown): string => JSON.stringify([code.partial!.save(s, plain)])
+    return { ...call, code: { ...code, finish }, output: builder.allocate(typeOf(scope, textOid)) }
+  }
+  const step = (s: unknown, text: string): unknown => code.partial!.merge(s, JSON.parse(text)[0], plain)
+  return { ...call, code: { ...code, step }, args: [(x) => x.r[state]], filter: undefined, uses: new Set([state]) }
 }
 
 /** Direct arguments read the keys as the group has them: NULL where its set leaves them out. */
@@ -162,14 +179,14 @@ function groupCount(scope: PlanScope, chosen?: readonly number[]): number {
   return combinedDistinct(scope, chosen === undefined ? groupBy : chosen.map((i) => groupBy[i]))
 }
 
-interface Found {
+export interface Found {
   readonly aggregates: Aggregate[]
   readonly groupings: Grouping[]
   readonly vars: Expr[]
 }
 
 /** Aggregates and GROUPING calls of this level, wherever they stand, and columns outside of aggregates. */
-function collect(query: Query): Found {
+export function aggregateParts(query: Query): Found {
   const aggregates = new Map<string, Aggregate>()
   const groupings = new Map<string, Grouping>()
   const vars: Expr[] = []

@@ -20,6 +20,7 @@ import { compile, constantValue, typeOf } from '../expressions/compile.ts'
 import { isFixed } from '../expressions/constant-folding.ts'
 import { type Condition, condition } from '../joins/rel.ts'
 import { isInteger } from '../paths/key-values.ts'
+import { startsWithFunction } from '../paths/like-prefix.ts'
 import type { PlanScope } from '../scope.ts'
 import { withSample } from './column-sample.ts'
 import { querySize } from './query-size.ts'
@@ -203,6 +204,7 @@ function ofList(scope: PlanScope, { left, right, any }: Expr & { kind: 'anyall' 
 function ofCall(scope: PlanScope, e: Func): number {
   if (spatialPredicateOf(e.func) !== undefined) return sampled(scope, e, spatialGuess) ?? spatialGuess
   const operator = e.operator === undefined ? undefined : operatorByOid(e.operator)
+  if (e.func === startsWithFunction) return sampled(scope, e, matchGuess) ?? matchGuess
   if (operator === undefined || e.args.length !== 2) return sampled(scope, e, rangeGuess) ?? rangeGuess
   const [left, right] = e.args
   const hasColumn = e.args.some((side) => columnOf(scope, side) !== undefined)

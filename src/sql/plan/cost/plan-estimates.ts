@@ -8,6 +8,7 @@
  */
 
 import { BatchAggregation } from '../../execute/batch/batch-aggregate.ts'
+import { Gather } from '../../execute/distributed/gather.ts'
 import type { Estimate, Estimator, Operator } from '../../execute/execution.ts'
 import { Modify } from '../../execute/modify/modify.ts'
 import { HashDistinct, Unique } from '../../execute/operators/aggregate.ts'
@@ -17,6 +18,7 @@ import { Sort } from '../../execute/operators/sort.ts'
 import { WindowOperator } from '../../execute/operators/window.ts'
 import type { Condition } from '../joins/rel.ts'
 import { compileAll, rowCost, sortCost } from '../paths/access-path.ts'
+import type { PlanBuilder } from '../scope.ts'
 import { selectivity } from './estimate.ts'
 
 /** @param below what is expected of the operator's inputs. */
@@ -25,10 +27,17 @@ export function estimateOf(operator: Operator, below: readonly Estimate[]): Esti
   // It reads the table itself.
   const inputs = operator instanceof BatchAggregation ? [estimateOf(operator.scan, [])] : below
   const own = typeof estimate === 'object' ? estimate : (estimate ?? estimatorOf(operator))(...inputs)
-  if (operator instanceof Limit || operator instanceof LimitWithTies) return own
+  if (operator instanceof Limit || operator instanceof LimitWithTies || operator instanceof Gather) return own
   // Sub-queries are planned after the joins that they take part in, and may cost more than was thought.
   const cost = inputs.reduce((most, input) => Math.max(most, input.cost), own.cost)
   return { rows: own.rows, startup: Math.min(own.startup, cost), cost }
+}
+
+/** The estimate of a whole plan. Each subplan counts once. */
+export function planEstimate(root: Operator, { subplans }: PlanBuilder): Estimate {
+  const of = (operator: Operator): Estimate => estimateOf(operator, operator.inputs().map(of))
+  const estimate = of(root)
+  return { ...estimate, cost: subplans.reduce((sum, { plan }) => sum + of(plan).cost, estimate.cost) }
 }
 
 function estimatorOf(operator: Operator): Estimator {

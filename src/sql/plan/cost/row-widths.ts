@@ -12,6 +12,11 @@ export class RowWidths {
   readonly #asked = new Map<Operator, ReadonlySet<number>>()
   readonly #known = new Map<number, number>()
 
+  /** The width of a value of the type, without statistics. */
+  static guess(type: Type | undefined): number {
+    return type !== undefined && type.length > 0 ? type.length : unknownWidth
+  }
+
   /** Says how wide the values in a register are. */
   set(register: number, width: number): void {
     this.#known.set(register, width)
@@ -34,8 +39,7 @@ export class RowWidths {
     let width = 0
     for (const register of this.#asked.get(operator) ?? []) {
       if (!produced.has(register)) continue
-      const length = typeOf(register)?.length ?? -1
-      width += this.#known.get(register) ?? (length > 0 ? length : unknownWidth)
+      width += this.#known.get(register) ?? RowWidths.guess(typeOf(register))
     }
     return width
   }

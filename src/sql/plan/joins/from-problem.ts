@@ -13,6 +13,7 @@ import {
   forEachSubquery,
   mapVars,
   queryUsesLevel,
+  raise,
   rowKey,
 } from '../../bind/scope.ts'
 import { isBarrier } from '../../bind/view-target.ts'
@@ -101,7 +102,10 @@ export function addWhere(problem: Problem, scope: PlanScope, where: Expr | undef
     const join = problem.semi && extractSemiJoins(scope, c)
     if (join !== undefined) problem.semi!.push({ ...join, lookup })
     // IN reads all of its sub-query anyway.
-    else problem.conditions.push((c.kind === 'sublink' && c.link === 'any' && lookup) || condition(scope, c))
+    else
+      problem.conditions.push(
+        (c.kind === 'sublink' && c.link === 'any' && c.left!.length === 1 && lookup) || condition(scope, c),
+      )
   }
 }
 
@@ -178,6 +182,11 @@ function addEntry(problem: Problem, scope: PlanScope, index: number, nullable: b
     openUp(problem, scope, index, common.inline, nullable, common.owner)
     return
   }
+  if (common?.inline !== undefined && entry.kind === 'cte' && common.owner.reader === scope.reader) {
+    const query = raise(common.inline, entry.up, 1)
+    problem.items.push(leaf(scope, index, (rel) => subqueryPaths(rel, query, undefined, true)))
+    return
+  }
   problem.items.push(leaf(scope, index, (rel) => entryPaths(rel, entry)))
 }
 
@@ -198,6 +207,11 @@ function addTable(
   const { sample } = scope.entry(index) as Entry & { kind: 'relation' }
   const members = membersOf(scope, index)
   const make: MakePaths = (rel) => (available, conditions, order) => {
+    const inputs = scope.builder.fragmentInputs
+    if (inputs?.isShuffled(rel)) {
+      const usable = conditions.filter((c) => subset(c.rels, new Set([...available, rel])))
+      return [inputs.shufflePath(rel, members?.map(({ access }) => access.descriptor) ?? [table], usable, available.size > 0)]
+    }
     const counts = order !== undefined && !(problem.testsLater || sample)
     if (members !== undefined) return memberPaths(rel, table, members, conditions, available)
     return tablePlanners
@@ -209,7 +223,7 @@ function addTable(
     if (sample === undefined) return withAutomaticIndex(rel, paths, true)
     return (available, conditions) => paths(available, conditions).map((p) => samplePath(rel, sample, p))
   })
-  problem.items.push({ ...item, isTable: sample === undefined && members === undefined })
+  problem.items.push({ ...item, isTable: sample === undefined && members === undefined, tables: [...item.rels] })
 }
 
 /** What is chosen of a table's rows does not depend on conditions: they may be tested first. */
@@ -757,7 +771,8 @@ function outerJoin(scope: PlanScope, node: FromNode & { kind: 'join' }, nullable
       },
     ]
   }
-  return { rels, needs, paths: remembered(rels, needs, paths), builder: scope.builder }
+  const tables = type === 'left' ? leftProblem.items.flatMap((item) => item.tables ?? []) : []
+  return { rels, needs, paths: remembered(rels, needs, paths), builder: scope.builder, tables }
 }
 
 /**

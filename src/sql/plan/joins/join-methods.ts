@@ -17,7 +17,7 @@ import type { PlanBuilder } from '../scope.ts'
 import { type Condition, type EquiKey, equiKey, type Rel } from './rel.ts'
 
 /** The cost of putting a row into a hash table. */
-export const buildCost = 1.8 * rowCost
+export const buildCost = 0.018
 /** A loop never switches before so many left rows, nor before it has seen this multiple of its estimate. */
 const minSwitchRows = 256
 const switchFactor = 4

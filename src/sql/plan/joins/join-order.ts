@@ -25,6 +25,8 @@ export interface Item {
   readonly builder: PlanBuilder
   /** One table, whose scans are cheap to build. */
   readonly isTable?: boolean
+  /** Tables that can be divided: the item's rows are then the union of its rows for each part. */
+  readonly tables?: readonly Rel[]
 }
 
 export function isOneTable(items: readonly Item[]): boolean {
@@ -51,7 +53,10 @@ export function joinAll(items: readonly Item[], conditions: readonly Condition[]
   }))
 }
 
-/** A plan that has the order without sorting: one item is read in it, and the others are looked up for each of its rows. */
+/**
+ * A plan that has the order without sorting: one item is read in it, and the others are looked up for each of its rows. For an
+ * order without keys, the cheapest such plan, which returns its first rows early.
+ */
 export function joinInOrder(
   items: readonly Item[],
   conditions: readonly Condition[],
@@ -59,17 +64,28 @@ export function joinInOrder(
   order: Order,
 ): Joined | undefined {
   const own = ownConditions(items, conditions, outer)
-  const sorted = relsOf(order.scope, order.keys[0].expr)
-  const first = items.findIndex((item) => subset(sorted, item.rels) && subset(item.needs, outer))
-  const paths = first < 0 ? [] : items[first].paths(outer, own[first], order).filter((p) => p.ordered)
-  if (paths.length === 0) return undefined
   const all = new Set([...outer, ...items.flatMap((item) => [...item.rels])])
   const edges = edgesBetween(
     items,
     conditions.filter((c) => subset(c.rels, all)),
   )
-  const alone = items.map(({ rels }, i) => (i === first ? { ...cheapest(paths), rels } : undefined))
-  return greedy(items, edges, own, alone, outer)
+  const startingWith = (first: number, path: Path): Joined =>
+    greedy(
+      items,
+      edges,
+      own,
+      items.map(({ rels }, i) => (i === first ? { ...path, rels } : undefined)),
+      outer,
+    )
+  if (order.keys.length === 0) {
+    const starts = [...items.keys()].filter((i) => subset(items[i].needs, outer)).slice(0, exhaustiveUpTo)
+    const plans = starts.map((i) => startingWith(i, cheapest(items[i].paths(outer, own[i]))))
+    return plans.sort((a, b) => a.cost - b.cost)[0]
+  }
+  const sorted = relsOf(order.scope, order.keys[0].expr)
+  const first = items.findIndex((item) => subset(sorted, item.rels) && subset(item.needs, outer))
+  const paths = first < 0 ? [] : items[first].paths(outer, own[first], order).filter((p) => p.ordered)
+  return paths.length === 0 ? undefined : startingWith(first, cheapest(paths))
 }
 
 function joinGroup(items: readonly Item[], conditions: readonly Condition[], outer: ReadonlySet<Rel>): Joined {
@@ -324,7 +340,8 @@ function joinPair(
   const builder = lookup?.item.builder ?? builderOf(leftRels)
   const signature = left.signature && rightAlone?.signature && left.signature + rightAlone.signature
   const perLeftRow = rightAlone === undefined ? lookup!.path.rows : rightAlone.rows * combinedSelectivity(between)
-  const rows = builder.observed.rows(signature, Math.max(1e-6, left.rows * perLeftRow))
+  const factor = between.length === 0 ? 1 : (builder.fragmentInputs?.joinFactor(leftRels, rightRels) ?? 1)
+  const rows = builder.observed.rows(signature, Math.max(1e-6, left.rows * perLeftRow * factor))
   const ways = rightAlone === undefined ? [] : joinWays('inner', left, rightAlone, leftRels, rightRels, between, rows)
   if (lookup !== undefined) {
     const inner = lookup.path

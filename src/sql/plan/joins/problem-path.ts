@@ -38,7 +38,7 @@ export function problemPath(
     const others = {
       ...problem,
       conditions: [...problem.conditions, join.lookup],
-      semi: problem.semi!.filter((s) => s !== join),
+      semi: problem.semi!.filter((s) => s !== join || s.isWider),
     }
     const path = joinedPath(others, asked, available, undefined)
     const first = join.wholeCost()

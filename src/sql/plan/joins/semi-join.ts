@@ -24,6 +24,8 @@ export interface SemiJoin {
   wholeCost(): number
   /** What may be tested in its place (list-lookup.ts). */
   readonly lookup?: Condition
+  /** The lookup covers one of several columns, so the join is still needed. */
+  readonly isWider?: boolean
 }
 
 interface SemiWay {
@@ -89,7 +91,11 @@ function make(scope: PlanScope, link: SubLink, type: 'semi' | 'anti'): SemiJoin 
   // Asked for several numbers of rows, and sub-queries within it for more: it is prepared once.
   let prepared: SemiJoin | undefined
   const join = () => (prepared ??= prepare(scope, link, query, type))
-  return { plan: (leftRows, ordered) => join().plan(leftRows, ordered), wholeCost: () => join().wholeCost() }
+  return {
+    plan: (leftRows, ordered) => join().plan(leftRows, ordered),
+    wholeCost: () => join().wholeCost(),
+    isWider: (link.left?.length ?? 1) > 1,
+  }
 }
 
 /** One row or more are enough for EXISTS. */

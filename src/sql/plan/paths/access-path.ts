@@ -88,12 +88,23 @@ export function relationPaths(
   order?: Order,
   nearest?: NearestFirst,
 ): Path[] {
-  const { scope } = rel
-  const total = relationRows(scope, access.descriptor.oid)
   const usable = conditions.filter((c) => {
     for (const r of c.rels) if (r !== rel && !available.has(r)) return false
     return true
   })
+  const whole = (): Path[] => wholeTablePaths(rel, usable, access, order, nearest)
+  return rel.scope.builder.fragmentInputs?.slicePaths(rel, access, usable, whole) ?? whole()
+}
+
+function wholeTablePaths(
+  rel: Rel,
+  usable: readonly Condition[],
+  access: TableAccess,
+  order: Order | undefined,
+  nearest: NearestFirst | undefined,
+): Path[] {
+  const { scope } = rel
+  const total = relationRows(scope, access.descriptor.oid)
   const current = usable.find((c) => c.expr.kind === 'func' && c.expr.args[1]?.kind === 'current')
   if (current !== undefined) return [currentPath(rel, access, current, usable)]
   const rows = Math.max(1e-6, total * combinedSelectivity(usable))

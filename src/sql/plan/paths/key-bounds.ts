@@ -24,7 +24,15 @@ import { exprText } from '../expressions/expr-text.ts'
 import { type Condition, getRel, type Rel, relsOf } from '../joins/rel.ts'
 import type { PlanScope } from '../scope.ts'
 import { type Convert, integerKey, isInteger, nearestKey } from './key-values.ts'
-import { likeOperator, likeRange } from './like-prefix.ts'
+import {
+  likeOperator,
+  likeRange,
+  prefixRange,
+  regexFunction,
+  regexRange,
+  startsWithFunction,
+  type TextRange,
+} from './like-prefix.ts'
 
 /** A column of the table by its number, or with 0 an expression over its columns. */
 export interface KeyColumn {
@@ -81,10 +89,13 @@ function candidateBounds(rel: Rel, condition: Condition, key: KeyColumn): Bound[
     return isKey(side) ? [{ strategy: equal, value, condition, exact: true }] : []
   }
   switch (e.kind) {
-    case 'func':
-      if (e.operator === undefined || e.args.length !== 2) return []
-      if (e.operator !== likeOperator) return either(e.operator, e.args[0], e.args[1])
-      return isKey(e.args[0]) && textLike.has(keyType(rel, key)) ? likeBounds(condition, e.args[0], e.args[1]) : []
+    case 'func': {
+      const rangeOf = e.operator === likeOperator ? likeRange : prefixFunctions.get(e.func)
+      if (rangeOf === undefined)
+        return e.operator === undefined || e.args.length !== 2 ? [] : either(e.operator, e.args[0], e.args[1])
+      if (!isKey(e.args[0]) || !textLike.has(keyType(rel, key))) return []
+      return prefixBounds(condition, e.args[0], rangeOf(constantOf(scope, e.args[1]) ?? ''))
+    }
     case 'anyall':
       return e.any && isKey(e.left) ? by(e.operator, e.right, true) : []
     case 'rowcompare':
@@ -123,9 +134,13 @@ function compared(condition: Condition, type: number, operator: number, value: E
   })
 }
 
+const prefixFunctions = new Map([
+  [startsWithFunction, prefixRange],
+  [regexFunction, regexRange],
+])
+
 /** LIKE 'abc%' of a text or varchar: the texts that begin so. */
-function likeBounds(condition: Condition, shown: Expr, pattern: Expr): Bound[] {
-  const range = likeRange(constantOf(condition.scope, pattern) ?? '')
+function prefixBounds(condition: Condition, shown: Expr, range: TextRange | undefined): Bound[] {
   if (range === undefined) return []
   const bound = (strategy: number, text: string): Bound => {
     const value: Expr = { kind: 'const', text, type: textOid, typmod: -1 }

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { after, before, test } from 'node:test'
 import { type Client, open } from '../../../client/index.ts'
-import { likeRange } from './like-prefix.ts'
+import { likeRange, regexRange } from './like-prefix.ts'
 
 let db: Client
 before(async () => {
@@ -74,4 +74,19 @@ test('ranges', () => {
   assert.deepEqual(likeRange('\ud7ff%'), { from: '\ud7ff', to: '\ue000' })
   assert.deepEqual(likeRange('\u{10ffff}%'), { from: '\u{10ffff}', to: undefined })
   for (const open of ['', '%a', '_', 'a\\']) assert.equal(likeRange(open), undefined)
+})
+
+test('a regular expression has a prefix only where every match begins with it', () => {
+  const prefixes = {
+    '^abc': 'abc',
+    '^ab.': 'ab',
+    '^abc*': 'ab',
+    '^abc?d': 'ab',
+    '^abc{0}': 'ab',
+    '^abc+': 'abc',
+    '^a\\.b\\d': 'a.b',
+  }
+  for (const [pattern, prefix] of Object.entries(prefixes)) assert.equal(regexRange(pattern)?.from, prefix, pattern)
+  for (const pattern of ['abc', '^', '^a*', '^ab|c', '(?i)^abc', '^(ab)', '^\\w', '^\\.?'])
+    assert.equal(regexRange(pattern), undefined, pattern)
 })

@@ -1,5 +1,5 @@
 /**
- * What a LIKE pattern begins with, as a range of texts by code point, which is the order of every index of texts:
+ * What a LIKE pattern, a regular expression or starts_with() begins with, as a range of texts by code point, which is the order of every index of texts:
  *
  *   LIKE 'ab_c%'     'ab' ≤ text < 'ac'
  *
@@ -23,8 +23,20 @@ export function likeRange(pattern: string): TextRange | undefined {
     if (pattern[at] === '\\' && ++at === pattern.length) return undefined
     from += pattern[at]
   }
-  if (from === '') return undefined
-  return { from, to: afterAll(from) }
+  return prefixRange(from)
+}
+
+/** starts_with(text, text), also written ^@, and text ~ text. */
+export const [startsWithFunction, regexFunction] = [3696, 1254]
+
+export function prefixRange(prefix: string): TextRange | undefined {
+  return prefix === '' ? undefined : { from: prefix, to: afterAll(prefix) }
+}
+
+/** The range of the literal characters after a leading ^. An alternative might match without them. */
+export function regexRange(pattern: string): TextRange | undefined {
+  const [, literal] = /^\^((?:(?:[^\\.[\](){}*+?^$]|\\[^\p{L}\p{N}])(?![*?{]))*)/u.exec(pattern) ?? []
+  return literal === undefined || pattern.includes('|') ? undefined : prefixRange(literal.replace(/\\(.)/gsu, '$1'))
 }
 
 /** The first text after all that begin with `prefix`. */

@@ -3,6 +3,7 @@
  *
  *   id IN (SELECT owner FROM …)                    id = ANY (ARRAY(SELECT owner FROM …))
  *   EXISTS (SELECT FROM … WHERE owner = id)        the same
+ *   (id, kind) IN (SELECT owner, kind FROM …)      the same, and the semi-join tests the rows that it finds
  *
  * Not here: which of the two is taken (problem-path.ts).
  */
@@ -27,8 +28,15 @@ const mostItems = 10_000
 export function listLookup(scope: PlanScope, link: Expr): Condition | undefined {
   if (link.kind !== 'sublink') return undefined
   if (link.link === 'exists') return isJoinable(link.query) ? ofExists(scope, link) : undefined
-  if (link.link !== 'any' || link.left!.length > 1) return undefined
-  return lookup(scope, link.left![0], link.operators![0], link.query)
+  if (link.link !== 'any') return undefined
+  if (link.left!.length === 1) return lookup(scope, link.left![0], link.operators![0], link.query)
+  if (link.test !== '=' || !isJoinable(link.query) || link.query.distinct !== undefined) return undefined
+  const targets = link.query.targets.filter((t) => !t.junk)
+  for (const [i, left] of link.left!.entries()) {
+    const found = lookup(scope, left, link.operators![i], { ...link.query, targets: [targets[i]], orderBy: [] })
+    if (found !== undefined) return found
+  }
+  return undefined
 }
 
 function ofExists(scope: PlanScope, { query }: SubLink): Condition | undefined {

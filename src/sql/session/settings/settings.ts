@@ -8,7 +8,7 @@
  */
 import { DbError } from '../../../base/index.ts'
 import { consistencyLevels } from '../../../replication/quorum/consistency.ts'
-import { type PlanSettings, planWays } from '../../bind/context.ts'
+import { distributionModes, type PlanSettings, planWays } from '../../bind/context.ts'
 import pgSettings from '../../catalog/data/pg_settings.json' with { type: 'json' }
 import { configurationNames } from '../../text-search/dictionaries.ts'
 import { catalogCells, columnPositions } from '../../types/catalog-table.ts'
@@ -149,6 +149,8 @@ function load(): void {
     'ms',
   )
   restrict('lattice.consistency', [...consistencyLevels])
+  own('lattice.distributed_execution', 'enum', 'auto', 'Sets when a query runs on several nodes. auto chooses by cost.')
+  restrict('lattice.distributed_execution', [...distributionModes])
   own(
     'lattice.slot_retention',
     'integer',
@@ -333,6 +335,7 @@ export class Settings {
   get planning(): PlanSettings {
     this.#planning ??= {
       batchRows: this.number('lattice.batch_rows'),
+      distribution: this.get('lattice.distributed_execution') as PlanSettings['distribution'],
       adaptiveJoinRows: this.number('lattice.adaptive_join_rows'),
       workMemory: this.number('work_mem') * 1024,
       disabled: new Set(planWays.filter((way) => !this.on(`enable_${way}`))),

@@ -89,6 +89,7 @@ const planSettings = new Set([
   'bytea_output',
   'lattice.plan_cache',
   'lattice.batch_rows',
+  'lattice.distributed_execution',
   'lattice.adaptive_join_rows',
   'work_mem',
   'session_replication_role',

@@ -7,6 +7,7 @@ import { leasePlants } from './leases.ts'
 import { operationPlants } from './operations.ts'
 import { partitionPlants } from './partitions.ts'
 import { poolPlants } from './pool.ts'
+import { queryPlants } from './queries.ts'
 import { quorumPlants } from './quorum.ts'
 import { raftPlants } from './raft.ts'
 import { sqlPlants } from './sql.ts'
@@ -30,4 +31,5 @@ export const plants: readonly Plant[] = [
   ...operationPlants,
   ...toolPlants,
   ...timeSeriesPlants,
+  ...queryPlants,
 ]

@@ -1,0 +1,92 @@
+/** The servers that outside workloads run on: LatticeDB and PostgreSQL 15, alone or as three nodes with quorum commit. */
+import { execFile } from 'node:child_process'
+import { chmodSync, mkdtempSync, readFileSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { promisify } from 'node:util'
+import { type NodeProcess, startNode } from '../test/cluster/node-process.ts'
+import { ProcessCluster } from '../test/cluster/process-cluster.ts'
+import { postgresPort, startPostgres, startStandbys } from './postgres.ts'
+
+export type SystemName = 'standalone' | 'postgresql' | 'three-nodes' | 'postgresql-quorum'
+
+export interface System extends AsyncDisposable {
+  readonly name: SystemName
+  /** Of a node that did not lead the cluster at its start, or of the only server. */
+  readonly url: string
+  /** Of every server that takes clients. */
+  readonly urls: readonly string[]
+  /** Of the largest node. For PostgreSQL: the primary's processes together, with shared memory counted once. */
+  peakMiB(): number
+}
+
+export async function startSystem(name: SystemName): Promise<System> {
+  await using cleanup = new AsyncDisposableStack()
+  const directory = mkdtempSync(join(tmpdir(), `bench-${name}-`))
+  chmodSync(directory, 0o755)
+  cleanup.defer(() => rmSync(directory, { recursive: true, force: true }))
+  const started = name.startsWith('postgresql')
+    ? postgres(name, directory, cleanup)
+    : await lattice(name, directory, cleanup)
+  const owned = cleanup.move()
+  return { name, url: started.urls[0], ...started, [Symbol.asyncDispose]: () => owned.disposeAsync() }
+}
+
+type Started = Pick<System, 'urls' | 'peakMiB'>
+
+function kibibytes(pid: number, file: string, field: string): number {
+  try {
+    return Number(new RegExp(`^${field}:\\s+(\\d+)`, 'm').exec(readFileSync(`/proc/${pid}/${file}`, 'utf8'))?.[1] ?? 0)
+  } catch {
+    return 0 // The process has ended.
+  }
+}
+
+async function lattice(name: SystemName, directory: string, cleanup: AsyncDisposableStack): Promise<Started> {
+  let nodes: NodeProcess[]
+  if (name === 'standalone') {
+    nodes = [await startNode(join(directory, 'data'))]
+    cleanup.defer(async () => void (await nodes[0].end('SIGKILL')))
+  } else {
+    const cluster = new ProcessCluster(directory)
+    cleanup.defer(() => cluster.end())
+    await cluster.form()
+    const leader = await cluster.leader(1)
+    nodes = [1, 2, 3].map((step) => cluster.node(((leader + step - 1) % 3) + 1))
+  }
+  const peakMiB = (): number => Math.max(...nodes.map(({ pid }) => kibibytes(pid, 'status', 'VmHWM'))) / 1024
+  return { urls: nodes.map(({ url }) => url), peakMiB }
+}
+
+function postgres(name: SystemName, directory: string, cleanup: AsyncDisposableStack): Started {
+  const data = join(directory, 'primary')
+  cleanup.defer(startPostgres(data))
+  if (name === 'postgresql-quorum') cleanup.defer(startStandbys(directory))
+  const pid = Number(readFileSync(join(data, 'postmaster.pid'), 'utf8').split('\n')[0])
+  let peak = 0
+  const sample = (): number => {
+    const children = readFileSync(`/proc/${pid}/task/${pid}/children`, 'utf8').trim().split(' ').map(Number)
+    const now = [pid, ...children].reduce((sum, one) => sum + kibibytes(one, 'smaps_rollup', 'Pss'), 0)
+    peak = Math.max(peak, now / 1024)
+    return peak
+  }
+  const timer = setInterval(sample, 3000)
+  cleanup.defer(() => clearInterval(timer))
+  return { urls: [`postgres://postgres@127.0.0.1:${postgresPort}/postgres`], peakMiB: sample }
+}
+
+/** Runs commands in one psql session. Throws at the first error. */
+export async function psql(url: string, commands: readonly string[]): Promise<{ output: string; seconds: number }> {
+  const args = ['-XAt', '-v', 'ON_ERROR_STOP=1', url, ...commands.flatMap((command) => ['-c', command])]
+  const began = performance.now()
+  const { stdout } = await promisify(execFile)('psql', args, { maxBuffer: 1 << 28, timeout: 1_800_000 })
+  return { output: stdout.trim(), seconds: (performance.now() - began) / 1000 }
+}
+
+export function percentile(values: readonly number[], fraction: number): number {
+  return values.toSorted((a, b) => a - b)[Math.min(values.length - 1, Math.floor(values.length * fraction))]
+}
+
+export function geometricMean(values: readonly number[]): number {
+  return Math.exp(values.reduce((sum, value) => sum + Math.log(value), 0) / values.length)
+}

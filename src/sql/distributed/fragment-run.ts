@@ -1,0 +1,151 @@
+/** Plans one fragment and runs it in a session of its own, at the gateway's snapshot. The gateway has checked the privileges. */
+import { DbError, END, ROW, type Step, WAIT } from '../../base/index.ts'
+import { ParameterTypes } from '../bind/context.ts'
+import { instrument } from '../commands/instrument.ts'
+import { PlanReport } from '../commands/plan-report.ts'
+import type { Fragment } from '../execute/distributed/fragment.ts'
+import { type KeyPart, keyValue } from '../execute/join/join.ts'
+import { RowSerializer } from '../execute/spill.ts'
+import { FragmentInputs } from '../plan/distributed/fragment-inputs.ts'
+import { digestOf } from '../plan/distributed/portable.ts'
+import { makePlan, type Plan } from '../plan/plan.ts'
+import { type Database, superuser } from '../session/database/database.ts'
+import { ownSession } from '../session/database/internal-sessions.ts'
+import { PlanRun } from '../session/portals/run-plan.ts'
+import type { Session } from '../session/session.ts'
+import { textOid } from '../types/oids.ts'
+import type { Value } from '../types/type.ts'
+import { Outflow } from './outflow.ts'
+
+export class FragmentRun {
+  readonly outflow: Outflow
+  /** Resolves once the session has ended. */
+  readonly finished: Promise<void>
+  readonly #fragment: Fragment
+  readonly #session: Session
+
+  /** Throws if this node defines a table differently. */
+  constructor(database: Database, fragment: Fragment) {
+    const catalog = database.knows(fragment.database) ? database.catalog(fragment.database) : undefined
+    for (const [oid, digest] of fragment.tables) {
+      const table = catalog?.relation(oid)
+      if (table === undefined || digestOf(table) !== digest)
+        throw new DbError(
+          'object_not_in_prerequisite_state',
+          `node ${database.cluster!.nodeId} has another definition of a table`,
+        )
+    }
+    this.#fragment = fragment
+    this.#session = ownSession(database, fragment.database, superuser)
+    this.outflow = new Outflow(database.io.tasks, fragment.buckets)
+    this.finished = this.#run()
+      .catch((error: unknown) => this.outflow.fail(error))
+      .finally(() => this.#session.close())
+  }
+
+  cancel(error: DbError): void {
+    this.#session.cancel(error)
+    this.outflow.fail(error)
+  }
+
+  async #run(): Promise<void> {
+    const session = this.#session
+    const { query, at, micros, settings, analyze } = this.#fragment
+    const began = session.clock.monotonicMicros()
+    for (const [name, value] of Object.entries({ ...settings, IntervalStyle: 'postgres' }))
+      session.settings.set(name, value, false)
+    const tx = session.transaction()
+    tx.isolation = 'repeatable read'
+    tx.readOnly = true
+    tx.batch!.joinSnapshot(at)
+    session.startStatement()
+    ;[session.types.transactionMicros, session.types.statementMicros] = micros
+    const inputs = new FragmentInputs(query, this.#fragment.inputs)
+    const plan = this.#plan(inputs)
+    const roots = [plan.operator, ...plan.builder.subplans.map((s) => s.plan)]
+    const measured = analyze === 'no' ? undefined : instrument(roots, session.clock, analyze === 'timing')
+    const run = new PlanRun(session, plan, [], Number.POSITIVE_INFINITY)
+    try {
+      for (const rows of inputs.shuffled.values()) if (rows.input.first) await this.#drive(run, () => rows.keep(run.x))
+      await this.#produce(plan, run)
+    } finally {
+      run.close()
+      for (const rows of inputs.shuffled.values()) rows.close(run.x)
+    }
+    const options = { verbose: false, costs: false, timing: analyze === 'timing' }
+    const lines = measured && new PlanReport(plan.operator, plan.builder, measured, options).text()
+    this.outflow.end({ micros: session.clock.monotonicMicros() - began, plan: lines ?? [] })
+  }
+
+  #plan(inputs: FragmentInputs): Plan {
+    const session = this.#session
+    const { query, tables, partial, readsLocally } = this.#fragment
+    const rows = new Map(tables.map(([oid, , count]) => [oid, count]))
+    const context = session.bindContext('', new ParameterTypes([]))
+    const plan = makePlan(
+      context,
+      query,
+      session.tables,
+      (oid) => rows.get(oid),
+      false,
+      (builder) => {
+        builder.fragmentInputs = inputs
+        builder.readsLocally = readsLocally
+        if (partial) builder.partialQueries.add(query)
+      },
+    )
+    inputs.verify()
+    return plan
+  }
+
+  /** Takes steps until END or ROW. */
+  async #drive({ x }: PlanRun, next: () => Step): Promise<Step> {
+    for (;;) {
+      x.startSlice()
+      const step = next()
+      if (step === END || step === ROW) return step
+      await (step === WAIT ? x.blocker!.ready() : this.#session.database.io.tasks.yield())
+      if (this.#session.cancelled !== undefined) throw this.#session.cancelled
+    }
+  }
+
+  async #produce({ outputs, query }: Plan, run: PlanRun): Promise<void> {
+    const { buckets, partial } = this.#fragment
+    const { x } = run
+    const types = query.targets.map(({ expr }) =>
+      x.types.types.type(partial && expr.kind === 'agg' ? textOid : expr.type),
+    )
+    const key: KeyPart[] =
+      buckets === 0 ? [] : [{ eval: () => null, register: outputs.at(-1), type: types.pop()!, uses: new Set() }]
+    const serializer = new RowSerializer(types)
+    const values: Value[] = types.map(() => null)
+    /** Returns ROW when a buffer is full. */
+    const fill = (): Step => {
+      for (;;) {
+        const step = run.next()
+        if (step !== ROW) return step
+        const value = buckets === 0 ? 0 : keyValue(x, key)
+        // NULL joins nothing.
+        if (value === undefined) continue
+        for (let i = 0; i < values.length; i++) values[i] = x.r[outputs[i]]
+        if (!this.outflow.add(buckets === 0 ? 0 : hashOf(value) % buckets, serializer, values)) return ROW
+      }
+    }
+    while ((await this.#drive(run, fill)) === ROW) {
+      await this.outflow.drained()
+      await this.#session.database.io.tasks.yield()
+      if (this.#session.cancelled !== undefined) throw this.#session.cancelled
+    }
+  }
+}
+
+/** Part of the fragment format: all nodes must send equal keys to the same bucket. */
+function hashOf(key: unknown): number {
+  let hash = 0
+  if (typeof key === 'number' && (key | 0) === key) hash = key
+  else
+    for (let i = 0, text = String(key); i < text.length; i++) hash = Math.imul(hash ^ text.charCodeAt(i), 0x0100_0193)
+  // Unlike the join table's hash, so that one bucket's keys still spread over that table.
+  hash = Math.imul(hash ^ (hash >>> 16), 0x85eb_ca6b)
+  return Math.imul(hash ^ (hash >>> 13), 0xc2b2_ae35) >>> 8
+}

@@ -1,0 +1,73 @@
+/** Runs the plan fragments that gateways send to this node, until they are cancelled or no longer renewed. */
+import { DbError } from '../../base/index.ts'
+import type { Timer } from '../../io/index.ts'
+import { Exchange, type ExchangeRequest, type Pulled, renewMs } from '../execute/distributed/exchange.ts'
+import type { Fragment } from '../execute/distributed/fragment.ts'
+import type { Database } from '../session/database/database.ts'
+import type { DatabaseService } from '../session/modules.ts'
+import { FragmentRun } from './fragment-run.ts'
+
+/** A gateway whose fragment is refused runs the query by itself. */
+const maxFragments = 96
+
+export class FragmentService extends Exchange implements DatabaseService {
+  readonly running = new Map<string, { readonly run: FragmentRun; expiry: Timer }>()
+  readonly #database: Database
+  #serving = false
+
+  constructor(database: Database) {
+    super(database.cluster!, database.io.tasks)
+    this.#database = database
+    this.serve((request) => this.#handle(request))
+  }
+
+  start(): void {
+    this.#serving = true
+  }
+
+  async stop(): Promise<void> {
+    this.#serving = false
+    const runs = Array.from(this.running.values(), ({ run }) => run.finished)
+    for (const id of [...this.running.keys()]) this.#drop(id, 'the node is stopping')
+    await Promise.all(runs)
+  }
+
+  async #handle(request: ExchangeRequest): Promise<Pulled | undefined> {
+    if (request.kind === 'start') this.#start(request.id, request.fragment)
+    else if (request.kind === 'pull') {
+      const known = this.running.get(request.id)
+      if (known === undefined) throw this.#lost('the fragment is unknown')
+      return known.run.outflow.pull(request.bucket)
+    } else if (request.kind === 'cancel') for (const id of request.ids) this.#drop(id, 'the query has ended')
+    else for (const id of request.ids) this.#renew(id)
+    return undefined
+  }
+
+  #start(id: string, fragment: Fragment): void {
+    if (!this.#serving) throw this.#lost('it is starting or stopping')
+    if (this.running.size >= maxFragments) throw this.#lost(`it runs ${maxFragments} fragments already`)
+    this.running.set(id, { run: new FragmentRun(this.#database, fragment), expiry: this.#expiry(id) })
+  }
+
+  #expiry(id: string): Timer {
+    return this.tasks.after(5 * renewMs, () => this.#drop(id, 'its gateway has gone silent'))
+  }
+
+  #renew(id: string): void {
+    const known = this.running.get(id)
+    if (known === undefined) return
+    known.expiry.cancel()
+    known.expiry = this.#expiry(id)
+  }
+
+  #drop(id: string, reason: string): void {
+    const known = this.running.get(id)
+    this.running.delete(id)
+    known?.expiry.cancel()
+    known?.run.cancel(this.#lost(reason))
+  }
+
+  #lost(reason: string): DbError {
+    return new DbError('connection_failure', `node ${this.cluster.nodeId} does not run the fragment: ${reason}`)
+  }
+}

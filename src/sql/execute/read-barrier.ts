@@ -1,0 +1,53 @@
+/** The root of a heavy query in a cluster: passes a read barrier, after which this node's replicas serve the query. */
+import { type Step, WAIT } from '../../base/index.ts'
+import type { Span } from '../../storage/index.ts'
+import { type Execution, type NodeDescription, Operator } from './execution.ts'
+
+/** Returns the timestamp at which other nodes may read the execution's tables, if there is one. */
+export function sharedSnapshot(x: Execution): number | undefined {
+  const spans: readonly Span[] | undefined = x.shared.get(ReadBarrier)
+  return spans && x.tx.batch!.shareSnapshot(spans)
+}
+
+export class ReadBarrier extends Operator {
+  readonly #input: Operator
+  readonly #spans: readonly Span[]
+  #opened = false
+
+  constructor(input: Operator, spans: readonly Span[]) {
+    super()
+    this.#input = input
+    this.#spans = spans
+  }
+  produces(): readonly number[] {
+    return this.#input.produces()
+  }
+  override inputs(): readonly Operator[] {
+    return [this.#input]
+  }
+  require(needed: ReadonlySet<number>): void {
+    this.#input.require(needed)
+  }
+  open(): void {
+    this.#opened = false
+  }
+  next(x: Execution): Step {
+    if (!this.#opened) {
+      if (x.tx.batch!.passBarrier(this.#spans) === WAIT) {
+        x.blocker = x.tx.blocker
+        return WAIT
+      }
+      x.shared.set(ReadBarrier, this.#spans)
+      this.#opened = true
+      this.#input.open(x)
+    }
+    return this.#input.next(x)
+  }
+  close(x: Execution): void {
+    if (this.#opened) this.#input.close(x)
+    this.#opened = false
+  }
+  describe(): NodeDescription {
+    return { name: 'Read Barrier' }
+  }
+}

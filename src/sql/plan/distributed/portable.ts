@@ -1,0 +1,120 @@
+/**
+ * Whether another node computes the same rows for a query, and the query as that node must see it.
+ *
+ * A portable query reads only tables of the transactional store, without row security, and calls only immutable built-in
+ * functions. The gateway evaluates its parameters and stable expressions, such as `now() - interval '1 day'`, and sends them as
+ * constants.
+ */
+import { functionRow } from '../../bind/calls.ts'
+import { forEachChild, forEachQueryExpr, forEachSubquery } from '../../bind/scope.ts'
+import type { Catalog } from '../../catalog/catalog.ts'
+import type { RelationDescriptor } from '../../catalog/descriptors.ts'
+import { supports } from '../../catalog/table-traits.ts'
+import type { Eval, Execution } from '../../execute/execution.ts'
+import { hashCode } from '../../functions/hash.ts'
+import type { Entry, Expr, Query } from '../../query.ts'
+import { isReadable } from '../../types/container/record.ts'
+import { firstUserOid } from '../../types/oids.ts'
+import { plainContext, type Type } from '../../types/type.ts'
+import { compile, typeOf } from '../expressions/compile.ts'
+import { lockList } from '../plan.ts'
+import type { PlanScope } from '../scope.ts'
+
+/** Kinds of expressions that depend on nothing but their operands and the functions that they name. */
+const pureKinds: ReadonlySet<Expr['kind']> = new Set([
+  ...(['var', 'func', 'and', 'or', 'not', 'isnull', 'booltest', 'distinct', 'case', 'casevalue', 'chain'] as const),
+  ...(['coalesce', 'nullif', 'minmax', 'array', 'rowcompare', 'relabel', 'arraycoerce', 'anyall', 'collate'] as const),
+  ...(['sublink', 'agg', 'subscript'] as const),
+])
+
+export type TableEntry = Entry & { kind: 'relation' }
+
+export interface Portable {
+  readonly tables: readonly RelationDescriptor[]
+  /** Returns the query with this execution's values. Throws what evaluating them throws. */
+  bind(x: Execution): Query
+}
+
+/** The entries of tables in a query and its subqueries, in an order that survives serialization. */
+export function tableEntries(query: Query, out: TableEntry[] = []): TableEntry[] {
+  for (const entry of query.entries) if (entry.kind === 'relation') out.push(entry)
+  const visit = (e: Expr): void => {
+    if (e.kind === 'sublink') tableEntries(e.query, out)
+    forEachChild(e, visit)
+  }
+  forEachQueryExpr(query, visit)
+  forEachSubquery(query, (inner) => tableEntries(inner, out))
+  return out
+}
+
+export function tablesOf(query: Query, catalog: Catalog): RelationDescriptor[] {
+  return lockList(query, catalog).locks.map(({ key }) => catalog.relationOf(Number(key)))
+}
+
+export function digestOf(table: RelationDescriptor): string {
+  return String(hashCode.hashtextextended(JSON.stringify(table), 0))
+}
+
+/** Whether values of the type keep their meaning on another node, as bytes and as text. */
+export function isShippable(type: Type): boolean {
+  return isReadable(type) && !'CPX'.includes(type.category) && !/^_?reg|^_record$/.test(type.name)
+}
+
+function isPlainTable(table: RelationDescriptor | undefined): boolean {
+  if (table === undefined || table.oid < firstUserOid || table.rowSecurity || table.persistence === 't') return false
+  return (table.relkind === 'r' || table.relkind === 'm') && supports(table, 'rewrite')
+}
+
+export function portable(scope: PlanScope, query: Query): Portable | undefined {
+  const { context } = scope.builder
+  const { catalog } = context.names
+  const constants = new Map<unknown, { readonly value: Eval; readonly type: Type }>()
+  const volatilityOf = (func: number): string | undefined =>
+    func < firstUserOid ? functionRow(context, func)?.volatility : undefined
+  /** Whether the gateway can evaluate it before the query starts. */
+  const isInvariant = (e: Expr): boolean => {
+    if (e.kind === 'const' || e.kind === 'sqlvalue') return true
+    if (e.kind === 'param') return context.parameters.collationOf?.(e.number) === undefined
+    if (e.kind === 'func') return 'is'.includes(volatilityOf(e.func) ?? 'v') && e.args.every(isInvariant)
+    return (e.kind === 'relabel' || e.kind === 'viatext') && isInvariant(e.arg)
+  }
+  let holds = true
+  const visit = (e: Expr): void => {
+    if (!holds) return
+    if (isInvariant(e) && isShippable(typeOf(scope, e.type))) {
+      constants.set(e, { value: compile(scope, e).eval, type: typeOf(scope, e.type) })
+      return
+    }
+    const funcs = 'funcs' in e ? (e.funcs ?? []) : 'func' in e ? [e.func] : []
+    holds = pureKinds.has(e.kind) && funcs.every((func) => volatilityOf(func) === 'i')
+    if (e.kind === 'sublink') visitQuery(e.query)
+    forEachChild(e, visit)
+  }
+  const visitQuery = (q: Query): void => {
+    holds &&= q.command === 'select' && q.ctes.length === 0 && q.marks.length === 0 && q.rewritten === undefined
+    // A limit may pick other rows on each node.
+    holds &&= q === query || (q.limit === undefined && q.offset === undefined && !q.distinct?.length)
+    holds &&= q.entries.every((entry) =>
+      entry.kind === 'relation'
+        ? entry.sample === undefined && isPlainTable(catalog.relation(entry.relation))
+        : entry.kind === 'subquery' || entry.kind === 'values' || entry.kind === 'join' || entry.kind === 'result',
+    )
+    forEachQueryExpr(q, visit)
+    forEachSubquery(q, visitQuery)
+  }
+  visitQuery(query)
+  const tables = holds ? tablesOf(query, catalog) : []
+  if (!holds || !tables.every(isPlainTable)) return undefined
+  const bind = (x: Execution): Query => {
+    const plain = plainContext(x.types)
+    const withValue = (_key: string, part: unknown): unknown => {
+      const constant = constants.get(part)
+      if (constant === undefined) return part
+      const value = constant.value(x)
+      const { type, typmod } = part as Expr
+      return { kind: 'const', type, typmod, text: value === null ? undefined : constant.type.format(value, plain) }
+    }
+    return JSON.parse(JSON.stringify(query, withValue))
+  }
+  return { tables, bind }
+}

@@ -1,0 +1,293 @@
+/**
+ * The ways to run a fragment on several nodes, with their costs. The largest table drives: each node takes a share of it.
+ *
+ *   co-located   a table that is joined on the driving table's key is cut at the same keys
+ *   broadcast    each node reads any other table whole, from its own replica or from the leaseholders
+ *   shuffle      the driving table and one other are redistributed by the hash of their join key
+ */
+import { conjuncts } from '../../bind/scope.ts'
+import { emptyQuery } from '../../bind/select.ts'
+import { conjunction } from '../../bind/view-target.ts'
+import type { RelationDescriptor } from '../../catalog/descriptors.ts'
+import type { SqlCluster } from '../../cluster-port.ts'
+import { type FragmentInput, spanText } from '../../execute/distributed/fragment.ts'
+import { storageSpan } from '../../execute/tables.ts'
+import type { Expr, Query } from '../../query.ts'
+import { textOid } from '../../types/oids.ts'
+import { relationRows } from '../cost/estimate.ts'
+import { planEstimate } from '../cost/plan-estimates.ts'
+import { RowWidths } from '../cost/row-widths.ts'
+import { icuCollationOf } from '../expressions/collation.ts'
+import { typeOf } from '../expressions/compile.ts'
+import { withImpliedEqualities } from '../joins/equivalence.ts'
+import { addFrom, addWhere, emptyProblem } from '../joins/from-problem.ts'
+import { type Condition, type EquiKey, equiKey, type Rel } from '../joins/rel.ts'
+import { rowCost } from '../paths/access-path.ts'
+import { asStored, isColumn } from '../paths/key-bounds.ts'
+import { membersOf } from '../paths/members.ts'
+import { planQuery } from '../plan-query.ts'
+import { PlanBuilder, PlanScope } from '../scope.ts'
+import { type Alignment, byKeyPrefix, byPartition, divide, type Share } from './assignment.ts'
+import { FragmentInputs } from './fragment-inputs.ts'
+import { isShippable, type Portable, portable, type TableEntry, tableEntries } from './portable.ts'
+import type { SplitQuery } from './split-query.ts'
+
+/** In cost units, where a millisecond is 100: planning a fragment, and encoding and decoding its rows. */
+const fragmentCost = 150
+const shippedRowCost = 0.03
+const shippedByteCost = 0.0003
+/** A pull returns at most this much per round trip. */
+const pullBytes = 512 * 1024
+/** The barrier on the worker, the start, and the first pull. */
+const startRounds = 3
+
+export interface Table {
+  readonly rel: Rel
+  readonly entry: TableEntry
+  /** Its position in the fragment's `tableEntries`. */
+  readonly position: number
+  readonly descriptor: RelationDescriptor
+  readonly storages: readonly number[]
+  readonly rows: number
+}
+
+/** The fragment that sends one side of a shuffle. */
+export interface Producer {
+  readonly table: Table
+  readonly columns: readonly number[]
+  readonly portable: Portable
+}
+
+export interface Strategy {
+  readonly cost: number
+  readonly rows: number
+  readonly driver: Table
+  readonly nodes: number
+  readonly readsLocally: boolean
+  readonly aligned: readonly { readonly table: Table; readonly align: Alignment }[]
+  /** The driving table's and the other side's. Empty without a shuffle. */
+  readonly producers: readonly Producer[]
+}
+
+export function sliceInputs({ driver, aligned }: Pick<Strategy, 'driver' | 'aligned'>, share: Share): FragmentInput[] {
+  const { spans, fraction } = share
+  const slice = (entry: number, own: Share['spans'], required: boolean): FragmentInput => {
+    return { kind: 'slice', entry, fraction, spans: own.map(spanText), required }
+  }
+  return [slice(driver.position, spans, true), ...aligned.map((a) => slice(a.table.position, a.align(spans), false))]
+}
+
+export class Strategies {
+  readonly #scope: PlanScope
+  readonly #cluster: SqlCluster
+  readonly #split: SplitQuery
+  readonly #read: readonly RelationDescriptor[]
+  /** The tables whose rows the result is the union over, the largest first. */
+  readonly #tables: readonly Table[]
+  readonly #conditions: readonly Condition[]
+
+  /** @param read all tables that the fragment reads */
+  constructor(scope: PlanScope, split: SplitQuery, read: readonly RelationDescriptor[]) {
+    this.#scope = scope
+    this.#cluster = scope.builder.context.cluster!
+    this.#split = split
+    this.#read = read
+    const { query } = split
+    const trial = new PlanScope(this.#builder(), query, undefined)
+    const problem = emptyProblem([])
+    for (const node of query.from) addFrom(problem, trial, node, false)
+    for (const c of conjuncts(query.where)) addWhere(problem, trial, c)
+    this.#conditions = withImpliedEqualities(problem.conditions.filter((c) => !c.hasSublink))
+    const entries = tableEntries(query)
+    const tables = problem.items.flatMap((item) => item.tables ?? []).map((rel) => tableOf(rel, entries))
+    this.#tables = tables.filter(({ position }) => position >= 0).sort((a, b) => b.rows - a.rows)
+  }
+
+  /** The cost of the fragment on the gateway alone. */
+  localCost(): number {
+    return this.#estimate(this.#split.query, [], this.#holds([this.#cluster.nodeId], this.#read)).cost
+  }
+
+  all(): Strategy[] {
+    const [driver, ...others] = this.#tables
+    const shares = driver && divide(this.#cluster, driver.storages)
+    if (shares === undefined || shares.every(({ node }) => node === this.#cluster.nodeId)) return []
+    const aligned = others.flatMap((table) => {
+      const align = this.#alignment(driver, table)
+      return align === undefined ? [] : [{ table, align }]
+    })
+    const partner = others.find((table) => this.#keys(driver, table).length > 0)
+    const shuffle = partner && this.#shuffle(driver, partner, shares)
+    return [this.#sliced(driver, aligned, shares), ...(shuffle === undefined ? [] : [shuffle])]
+  }
+
+  #sliced(driver: Table, aligned: Strategy['aligned'], shares: readonly Share[]): Strategy {
+    const largest = shares.reduce((a, b) => (b.fraction > a.fraction ? b : a))
+    const pulled = aligned.filter(
+      ({ align }) => !shares.every(({ node, spans }) => this.#holdsSpans([node], align(spans))),
+    )
+    const cut = [driver, ...aligned.map(({ table }) => table)]
+    const rest = this.#finalStage(cut, sliceInputs({ driver, aligned }, largest), shares, pulled.length === 0)
+    const pulling = pulled.reduce((sum, { table }) => sum + this.#tableShipping(table.descriptor) * largest.fraction, 0)
+    return { ...rest, cost: rest.cost + pulling, driver, aligned, producers: [] }
+  }
+
+  #shuffle(driver: Table, partner: Table, shares: readonly Share[]): Strategy | undefined {
+    const [key] = this.#keys(driver, partner)
+    const fraction = 1 / shares.length
+    const inputs = [driver, partner].map(({ position }, i): FragmentInput => {
+      return { kind: 'shuffle', entry: position, fraction, columns: [], sources: [], first: i === 1 }
+    })
+    const rest = this.#finalStage([driver, partner], inputs, shares, true)
+    let { cost } = rest
+    const producers: Producer[] = []
+    for (const [i, table] of [driver, partner].entries()) {
+      const columns = [...(rest.inputs.columns.get(inputs[i])?.keys() ?? [-1])]
+      const query = this.#producerQuery(table, columns, key.condition.scope, i === 0 ? key.left : key.right)
+      const sent = query && portable(this.#scope, query)
+      const own = divide(this.#cluster, table.storages)
+      if (sent === undefined || own === undefined) return undefined
+      const largest = own.reduce((a, b) => (b.fraction > a.fraction ? b : a))
+      const scan = this.#estimate(
+        query!,
+        sliceInputs({ driver: { ...table, position: 0 }, aligned: [] }, largest),
+        true,
+      )
+      cost += scan.cost + fragmentCost + this.#shipping(scan.rows, scan.width, own)
+      producers.push({ table, columns, portable: sent })
+    }
+    return { ...rest, cost, driver, aligned: [], producers }
+  }
+
+  /** The fragment whose rows go to the gateway. Tables that are not `cut` are broadcast. */
+  #finalStage(cut: readonly Table[], inputs: readonly FragmentInput[], shares: readonly Share[], cutAreLocal: boolean) {
+    const nodes = shares.map(({ node }) => node)
+    const { catalog } = this.#scope.builder.context.names
+    const uncut = tableEntries(this.#split.query).filter((entry) => !cut.some((table) => table.entry === entry))
+    const storages = new Set(cut.flatMap((table) => table.storages))
+    const isRead = (table: RelationDescriptor): boolean =>
+      !storages.has(table.storage) || uncut.some(({ relation }) => catalog.relationOf(relation) === table)
+    const remote = this.#read.filter((table) => isRead(table) && !this.#holds(nodes, [table]))
+    // A leaseholder sends a broadcast table once for each node, unless lookups need less of it.
+    const readsLocally = cutAreLocal && remote.length === 0
+    const estimate = this.#estimate(this.#split.query, inputs, readsLocally)
+    const serving = remote.reduce((sum, table) => sum + Math.min(estimate.cost, this.#tableShipping(table)), 0)
+    const rows = estimate.rows * nodes.length
+    const cost = estimate.cost + serving + fragmentCost + this.#shipping(rows, estimate.width, shares)
+    return {
+      cost: cost + startRounds * this.#roundTripCost(shares),
+      rows,
+      nodes: nodes.length,
+      readsLocally,
+      inputs: estimate.inputs,
+    }
+  }
+
+  #producerQuery({ rel, entry }: Table, columns: readonly number[], scope: PlanScope, key: Expr): Query | undefined {
+    if (columns.some((column) => column <= 0 || !isShippable(typeOf(scope, entry.columns[column - 1].type))))
+      return undefined
+    const own = this.#conditions.filter((c) => c.rels.size === 1 && c.rels.has(rel) && !scope.policies.includes(c.expr))
+    const values = columns.map((column): Expr => {
+      const { type, typmod } = entry.columns[column - 1]
+      return { kind: 'var', up: 0, entry: 0, column, type, typmod }
+    })
+    return {
+      ...emptyQuery(),
+      entries: [entry],
+      from: [{ kind: 'entry', entry: 0 }],
+      where: conjunction(own.map((c) => asStored(rel, c.scope, c.expr))),
+      targets: [...values, asStored(rel, scope, key)].map((expr) => ({ expr, name: 'column', junk: false })),
+    }
+  }
+
+  #keys(a: Table, b: Table): EquiKey[] {
+    const between = this.#conditions.filter((c) => c.rels.size === 2 && c.rels.has(a.rel) && c.rels.has(b.rel))
+    return between
+      .flatMap((c) => equiKey(c, new Set([a.rel]), new Set([b.rel])) ?? [])
+      .filter(({ condition, left, right }) => icuCollationOf(condition.scope, [left, right]) === undefined)
+  }
+
+  #alignment(driver: Table, other: Table): Alignment | undefined {
+    const { builder } = this.#scope
+    const joinsOn = (ours: number, theirs: number): boolean =>
+      driver.entry.columns[ours - 1]?.type === other.entry.columns[theirs - 1]?.type &&
+      this.#keys(driver, other).some(
+        ({ condition: { scope }, left, right }) =>
+          left.type === driver.entry.columns[ours - 1]?.type &&
+          isColumn(driver.rel, scope, left, ours) &&
+          isColumn(other.rel, scope, right, theirs),
+      )
+    const [a, b] = [driver, other].map(({ descriptor }) => descriptor.partitioning)
+    if (a !== undefined && b !== undefined) {
+      const sameKey = a.columns.length === b.columns.length && a.columns.every((c, i) => joinsOn(c, b.columns[i]))
+      const sameOrder = a.strategy === b.strategy && String(a.collations) === String(b.collations)
+      return sameKey && sameOrder
+        ? byPartition(builder.context.names.catalog, driver.descriptor, other.descriptor)
+        : undefined
+    }
+    if ([driver, other].some((table) => membersOf(table.rel.scope, table.rel.entry) !== undefined)) return undefined
+    const [ours, theirs] = [driver, other].map(({ descriptor }) => builder.tableAccess(descriptor.oid))
+    const ascend = [ours, theirs].every(
+      (access) => access.primary !== undefined && access.key.columns[0]?.descending === false,
+    )
+    if (!ascend || !joinsOn(ours.keyColumns[0], theirs.keyColumns[0])) return undefined
+    const { type } = ours.key.columns[0]
+    return type.length > 0 || type.oid === textOid ? byKeyPrefix(type, other.descriptor.storage) : undefined
+  }
+
+  #builder(): PlanBuilder {
+    const { context, tables, rows } = this.#scope.builder
+    const builder = new PlanBuilder(context, tables, rows)
+    builder.distributes = false
+    return builder
+  }
+
+  #estimate(query: Query, given: readonly FragmentInput[], readsLocally: boolean) {
+    const builder = this.#builder()
+    const inputs = new FragmentInputs(query, given)
+    builder.fragmentInputs = inputs
+    builder.readsLocally = readsLocally
+    if (query === this.#split.query && this.#split.kind === 'Partial Aggregate') builder.partialQueries.add(query)
+    const { operator } = planQuery(builder, query, undefined)
+    const width = query.targets.reduce((sum, { expr }) => sum + RowWidths.guess(typeOf(this.#scope, expr.type)), 0)
+    return { ...planEstimate(operator, builder), width, inputs }
+  }
+
+  #holds(nodes: readonly number[], tables: readonly RelationDescriptor[]): boolean {
+    return this.#holdsSpans(
+      nodes,
+      tables.flatMap(({ storage }) => (storage === 0 ? [] : [storageSpan(storage)])),
+    )
+  }
+
+  #holdsSpans(nodes: readonly number[], spans: Share['spans']): boolean {
+    const parts = spans.flatMap((span) => this.#cluster.replicasOver(span))
+    return parts.every((part) => nodes.every((node) => part.nodes.includes(node)))
+  }
+
+  #roundTripCost(shares: readonly Share[]): number {
+    return 100 * Math.max(...shares.map(({ node }) => this.#cluster.roundTripMs(node) ?? 1))
+  }
+
+  #shipping(rows: number, width: number, from: readonly Share[]): number {
+    const rounds = (rows * width) / from.length / pullBytes
+    return rows * (shippedRowCost + width * shippedByteCost) + rounds * this.#roundTripCost(from)
+  }
+
+  /** The cost of sending all stored rows of a table once. */
+  #tableShipping({ oid, storage }: RelationDescriptor): number {
+    const bytes = storage === 0 ? 0 : this.#cluster.estimate(storageSpan(storage)).bytes
+    return relationRows(this.#scope, oid) * rowCost + bytes * shippedByteCost
+  }
+}
+
+function tableOf(rel: Rel, entries: readonly TableEntry[]): Table {
+  const { scope } = rel
+  const entry = scope.entry(rel.entry) as TableEntry
+  const descriptor = scope.builder.context.names.catalog.relationOf(entry.relation)
+  const stored = membersOf(scope, rel.entry)?.map(({ access }) => access.descriptor) ?? [descriptor]
+  const rows = stored.reduce((sum, { oid }) => sum + relationRows(scope, oid), 0)
+  // An entry that stands in two places cannot be given a share in one of them.
+  const position = entries.indexOf(entry) === entries.lastIndexOf(entry) ? entries.indexOf(entry) : -1
+  return { rel, entry, position, descriptor, storages: stored.map(({ storage }) => storage), rows }
+}

@@ -1,0 +1,56 @@
+/** Heavy queries in a cluster start with a read barrier, which lets this node read its own replicas as a standalone node does. */
+import type { Span } from '../../storage/index.ts'
+import type { BindContext } from '../bind/context.ts'
+import type { Catalog } from '../catalog/catalog.ts'
+import { supports } from '../catalog/table-traits.ts'
+import { ReadBarrier } from '../execute/read-barrier.ts'
+import { storageSpan } from '../execute/tables.ts'
+import { planEstimate } from './cost/plan-estimates.ts'
+import type { Planned } from './plan-query.ts'
+import type { PlanBuilder } from './scope.ts'
+
+/** A barrier takes up to two round trips. That pays from about 10,000 rows, or from a few round trips of lookups. */
+const heavyCost = 200
+
+interface Made {
+  readonly builder: PlanBuilder
+  readonly planned: Planned
+}
+
+/** Plans the statement anew each time that it is called. */
+export type Planner = (adjust?: (builder: PlanBuilder) => void) => Made
+
+/** Plans a read-only statement. A heavy one is planned a second time, for this node's replicas or for several nodes. */
+export function planClusterRead(
+  context: BindContext,
+  locks: readonly { readonly key: string }[],
+  plan: Planner,
+  setUpFragment: ((builder: PlanBuilder) => void) | undefined,
+): Made {
+  const cluster = context.cluster!
+  const mode = context.planning?.distribution ?? 'off'
+  if (setUpFragment === undefined && (mode === 'auto' || mode === 'off')) {
+    const usual = plan()
+    if (planEstimate(usual.planned.operator, usual.builder).cost < heavyCost) return usual
+  }
+  const spans = storedSpans(context.names.catalog, locks)
+  const held = spans.flatMap((span) => cluster.replicasOver(span)).map(({ nodes }) => nodes.includes(cluster.nodeId))
+  const setUp = (builder: PlanBuilder): void => {
+    builder.distributes = true
+    builder.readsLocally = !held.includes(false)
+  }
+  const { builder, planned } = plan(setUpFragment ?? setUp)
+  // The strategy follows the placement of replicas, and planning costs little beside running it.
+  if (builder.isDistributed) builder.reuse = 'never'
+  if (!builder.isDistributed && !held.includes(true)) return { builder, planned }
+  return { builder, planned: { ...planned, operator: new ReadBarrier(planned.operator, spans) } }
+}
+
+/** The spans of the tables, and of their indexes. */
+function storedSpans(catalog: Catalog, locks: readonly { readonly key: string }[]): Span[] {
+  const tables = locks.flatMap(({ key }) => catalog.relation(Number(key)) ?? [])
+  return tables
+    .filter((table) => table.relkind !== 'v' && table.relkind !== 'S' && supports(table, 'rewrite'))
+    .flatMap((table) => [table, ...table.indexes.map((oid) => catalog.relationOf(oid))])
+    .flatMap(({ storage }) => (storage === 0 ? [] : [storageSpan(storage)]))
+}

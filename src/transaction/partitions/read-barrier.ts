@@ -1,0 +1,110 @@
+/**
+ * Linearizable reads from a follower's replica: Raft's ReadIndex, once per partition and statement.
+ *
+ *   1. The leaseholder moves its clock past the snapshot, waits for writes in flight below it, and returns its applied index.
+ *   2. The follower applies up to that index. Its copy of the spans is then final at the snapshot.
+ *
+ * If a new snapshot meets an uncertain version, it moves to the highest of the leaseholders' clocks, above which none can be.
+ * A partition that does not respond quickly is left out, and is read through its leaseholder as usual.
+ */
+import { ROW, type Timestamp, WAIT } from '../../base/index.ts'
+import { covers, coversSpan, type PartitionReplica } from '../../replication/index.ts'
+import type { Span } from '../../storage/index.ts'
+import { type Codec, span as spanCodec } from './codec.ts'
+import type { Leaseholder } from './leaseholder.ts'
+import { Misrouted } from './misrouted.ts'
+import { intersect } from './scan-part.ts'
+
+export interface BarrierRequest {
+  /** All in one partition. */
+  readonly spans: readonly Span[]
+  /** `chooseTimestamp` asks for the leaseholder's current time. */
+  readonly at: Timestamp
+  /** A version above `at` and up to this makes the read uncertain. */
+  readonly uncertainTo: Timestamp
+  /** The node that chose `at`. */
+  readonly chosenBy: number
+}
+
+export interface BarrierResponse {
+  readonly partition: number
+  readonly index: number
+  readonly at: Timestamp
+  /** The leaseholder's clock, above every commit that it has acknowledged in the spans. */
+  readonly clock: Timestamp
+  readonly uncertain: boolean
+}
+
+export const barrierRequest: Codec<BarrierRequest> = {
+  write(out, { spans, at, uncertainTo, chosenBy }) {
+    out.varint(spans.length)
+    for (const span of spans) spanCodec.write(out, span)
+    for (const number of [at, uncertainTo, chosenBy]) out.i64(number)
+  },
+  read(from) {
+    const spans = Array.from({ length: from.varint() }, () => spanCodec.read(from))
+    return { spans, at: from.i64(), uncertainTo: from.i64(), chosenBy: from.i64() }
+  },
+}
+
+export const barrierResponse: Codec<BarrierResponse> = {
+  write(out, { partition, index, at, clock, uncertain }) {
+    for (const number of [partition, index, at, clock]) out.i64(number)
+    out.u8(Number(uncertain))
+  },
+  read: (from) => ({
+    partition: from.i64(),
+    index: from.i64(),
+    at: from.i64(),
+    clock: from.i64(),
+    uncertain: from.u8() === 1,
+  }),
+}
+
+export async function serveBarrier(leaseholder: Leaseholder, request: BarrierRequest): Promise<BarrierResponse> {
+  const { spans, uncertainTo, chosenBy } = request
+  const at = leaseholder.chosen(request.at)
+  const found = leaseholder.engine.found()
+  retry: for (;;) {
+    const replica = leaseholder.serving(spans[0].start, at)
+    if (!spans.every((span) => coversSpan(replica.partition, span)))
+      throw new Misrouted(leaseholder.host.routeOf(replica))
+    const isCertain = uncertainTo <= at || (chosenBy === leaseholder.host.nodeId && leaseholder.certainSince(at))
+    let uncertain = false
+    for (const span of spans) {
+      const blocking = leaseholder.blockingSpan(span, at, 0)
+      const step =
+        blocking !== undefined || isCertain ? undefined : leaseholder.engine.changed(span, at, uncertainTo, found)
+      if (blocking !== undefined || step === WAIT) {
+        await (blocking ?? found).ready()
+        continue retry
+      }
+      uncertain ||= step === ROW
+    }
+    return { partition: replica.partition.id, index: replica.applied, at, clock: leaseholder.clock.last, uncertain }
+  }
+}
+
+/** The spans of this node's replicas that are final at one timestamp. */
+export class FinalSpans {
+  readonly #byReplica = new Map<PartitionReplica, Span[]>()
+
+  add(replica: PartitionReplica, spans: readonly Span[]): void {
+    const known = this.#byReplica.get(replica) ?? []
+    this.#byReplica.set(replica, [...known, ...spans.filter((span) => !known.some((k) => coversSpan(k, span)))])
+  }
+
+  /** Returns the final span that has the key, if the replica still holds it. */
+  find(replica: PartitionReplica | undefined, key: Uint8Array): Span | undefined {
+    const spans = replica && this.#byReplica.get(replica)
+    if (spans === undefined || replica!.removed || replica!.installing) return undefined
+    for (let i = 0; i < spans.length; i++) if (covers(spans[i], key)) return spans[i]
+    return undefined
+  }
+
+  /** Returns the part of a scan that starts at `edge` and is final. */
+  part(replica: PartitionReplica | undefined, edge: Uint8Array, scan: Span): Span | undefined {
+    const final = this.find(replica, edge)
+    return final && intersect(intersect(scan, final), replica!.partition)
+  }
+}

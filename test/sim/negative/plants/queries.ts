@@ -1,0 +1,115 @@
+/** Planted bugs in the optimizer and in adaptive and distributed execution. */
+import type { Plant } from '../plant.ts'
+
+export const queryPlants: readonly Plant[] = [
+  {
+    name: 'barrier-without-catch-up',
+    breaks: "A follower reads before it has applied the leaseholder's index.",
+    edits: [
+      {
+        file: 'transaction/partitions/barrier-gateway.ts',
+        find: 'const { partition, index } = response!',
+        replace: 'const { partition } = response!, index = 0',
+      },
+    ],
+    wishes: {},
+    test: 'test/sql/distributed/failures.test.ts',
+    guards: /behind a barrier/,
+  },
+  {
+    name: 'fragments-miss-own-writes',
+    breaks: 'A transaction that has written distributes a query.',
+    edits: [
+      {
+        file: 'transaction/partitions/request-batch.ts',
+        find: "overlay.empty && this.mode === 'normal'",
+        replace: "this.mode === 'normal'",
+      },
+    ],
+    wishes: {},
+    test: 'test/sql/distributed/failures.test.ts',
+    guards: /own writes/,
+  },
+  {
+    name: 'lost-fragment-ends-stream',
+    breaks: 'A failed fragment counts as finished, so the result is partial.',
+    edits: [
+      {
+        file: 'sql/execute/distributed/inflow.ts',
+        find: '(this.failure ??= { error, node: source.node })',
+        replace: 'this.#open--',
+      },
+    ],
+    wishes: {},
+    test: 'test/sql/distributed/failures.test.ts',
+    guards: /is lost/,
+  },
+  {
+    name: 'fragments-not-cancelled',
+    breaks: 'The gateway leaves its fragments running.',
+    edits: [{ file: 'sql/execute/distributed/gather.ts', find: "this.#tell(run, 'cancel')", replace: 'undefined' }],
+    wishes: {},
+    test: 'test/sql/distributed/failures.test.ts',
+    guards: /cancellation reaches/,
+  },
+  {
+    name: 'exchange-without-back-pressure',
+    breaks: 'A gateway pulls rows that its client does not read.',
+    edits: [
+      {
+        file: 'sql/execute/distributed/inflow.ts',
+        find: 'if (this.#unread >= maxUnreadBytes) {',
+        replace: 'if (false) {',
+      },
+    ],
+    wishes: {},
+    test: 'test/sql/distributed/failures.test.ts',
+    guards: /a slow client/,
+  },
+  {
+    name: 'colocated-slice-too-short',
+    breaks: 'A cut within one key value hides the rows of the other table that join it.',
+    edits: [{ file: 'sql/plan/distributed/assignment.ts', find: 'last ? after(last)', replace: 'last ? last' }],
+    wishes: {},
+    test: 'test/sql/distributed/differential.test.ts',
+    guards: /by broadcast/,
+  },
+  {
+    name: 'shuffle-by-position',
+    breaks: 'Equal join keys go to different nodes.',
+    edits: [
+      {
+        file: 'sql/distributed/fragment-run.ts',
+        find: 'hashOf(value) % buckets',
+        replace: '(hashOf(value) + values.length) % buckets',
+      },
+    ],
+    wishes: {},
+    test: 'test/sql/distributed/differential.test.ts',
+    guards: /by shuffle/,
+  },
+  {
+    name: 'or-filter-from-some-arms',
+    breaks: 'A filter is derived from an OR although one arm does not restrict the table.',
+    edits: [
+      {
+        file: 'sql/plan/joins/or-conditions.ts',
+        find: '{ ...expr, args: arms }',
+        replace: '{ ...expr, args: arms.slice(1) }',
+      },
+    ],
+    wishes: {},
+    test: 'test/sql/differential/differential.test.ts',
+    guards: /join statements/,
+  },
+  {
+    name: 'switch-drops-row',
+    breaks: 'A nested loop loses a row when it switches to a hash join.',
+    edits: [
+      { file: 'sql/execute/join/adaptive-loop.ts', find: 'this.#remainder.rows = 0', replace: 'this.left.next(x)' },
+    ],
+    wishes: {},
+    test: 'test/sql/differential/differential.test.ts',
+    guards: /join statements/,
+  },
+]

@@ -18,6 +18,8 @@ import { type ExpiringWriter, isExpired } from './expiring-writer.ts'
 
 const kind = 'expire rows'
 const periodMs = 60_000
+/** A simulated cluster notices that it is blocked only after its last timer. */
+const maxTimerMs = 10_000
 const batchRows = 512
 /** A round is followed by a rest of this many times its duration, if that is longer than the period. */
 const restFactor = 20
@@ -119,7 +121,8 @@ export class Reclaimer {
   #schedule(delayMs: number): void {
     const { io } = this.#database
     if (this.#stopped || io.dead) return
-    const timer = io.tasks.after(delayMs, () => {
+    const timer = io.tasks.after(Math.min(delayMs, maxTimerMs), () => {
+      if (delayMs > maxTimerMs) return this.#schedule(delayMs - maxTimerMs)
       void this.#round().then((busyMs) => this.#schedule(Math.max(periodMs, restFactor * busyMs)))
     })
     timer.unref?.()

@@ -77,6 +77,8 @@ import {
 } from './requests.ts'
 import { collect, intersect, rest, scanEdge } from './scan-part.ts'
 
+const manyChecks = 8
+
 const superseded = new DbError('query_canceled', 'the transaction requested another lock')
 
 export class Leaseholder implements MachineEvents {
@@ -702,6 +704,7 @@ export class Leaseholder implements MachineEvents {
         if (wait || mayWait(transaction, blocking)) return blocking.ready()
         throw aborted('a row that it depends on is being changed by another transaction')
       }
+      if (!optimistic && checks.keys.length > manyChecks && this.#isUntouched(key, at, limit)) continue
       if (this.engine.get(key, limit, this.#found) === WAIT) return this.#found.ready()
       if (optimistic ? this.#found.timestamp !== at : this.keyChanged(key, this.#found, at))
         throw aborted('a row that it depends on was changed by another transaction')
@@ -722,6 +725,14 @@ export class Leaseholder implements MachineEvents {
       if (pending !== undefined) return pending
     }
     return undefined
+  }
+
+  /** Looks only at SSTables with versions after `at`. Reading many cold rows instead would restart the check for each block. */
+  #isUntouched(key: Uint8Array, at: Timestamp, upTo: Timestamp): boolean {
+    if (at < this.engine.collectedBefore) return false
+    const end = new Uint8Array(key.length + 1)
+    end.set(key)
+    return this.engine.changed({ start: key, end }, at, upTo, this.#found) === END
   }
 
   /** Takes the lock that an optimistic run went without. Raises serialization_failure instead of waiting. */

@@ -98,7 +98,17 @@ export const poolPlants: readonly Plant[] = [
       { file: 'transaction/partitions/routing.ts', find: 'responded ? waitedMs : patienceMs', replace: 'patienceMs' },
     ],
     wishes: {},
-    test: 'src/testing/write-stall.test.ts',
+    test: 'src/testing/slow-commits.test.ts',
     guards: /outlasts write stalls/,
+  },
+  {
+    name: 'validation-reads-cold-rows',
+    breaks: 'A commit reads every locked row again, and starts over at each cache miss.',
+    edits: [
+      { file: 'transaction/partitions/leaseholder.ts', find: 'checks.keys.length > manyChecks', replace: 'false' },
+    ],
+    wishes: {},
+    test: 'src/testing/slow-commits.test.ts',
+    guards: /more cold rows/,
   },
 ]

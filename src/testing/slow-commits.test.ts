@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { DbError } from '../base/index.ts'
 import { simCluster } from './index.ts'
 
 test('a commit outlasts write stalls that each end in a gap of the lease', async () => {
@@ -25,4 +26,22 @@ test('a commit outlasts write stalls that each end in a gap of the lease', async
   await tx.commit()
   assert.equal(stalls, 3)
   assert.deepEqual(await cluster.connect(1).sql`select id from t order by 1`, [{ id: 1 }, { id: 2 }])
+})
+
+test('a commit validates more cold rows than the block cache holds without reading them again', async (t) => {
+  await using cluster = await simCluster({ nodes: 1, seed: 1 })
+  const db = cluster.connect(1)
+  await db.query("create table t (id int primary key, v text) with (compression = 'none')")
+  await db.script("insert into t select generate_series(1, 700), repeat('x', 8000); checkpoint")
+  await using tx = await db.begin()
+  await tx.query('delete from t')
+  const { engine } = cluster.opened(1).opened
+  const get = engine.get.bind(engine)
+  let reads = 0
+  t.mock.method(engine, 'get', (...given: Parameters<typeof get>) => {
+    if (++reads > 2000) throw new DbError('query_canceled', 'the rows are read again and again')
+    return get(...given)
+  })
+  await tx.commit()
+  assert.deepEqual(await db.sql`select id from t`, [])
 })

@@ -32,10 +32,11 @@ test('a commit validates more cold rows than the block cache holds without readi
   await using cluster = await simCluster({ nodes: 1, seed: 1 })
   const db = cluster.connect(1)
   await db.query("create table t (id int primary key, v text) with (compression = 'none')")
-  await db.script("insert into t select generate_series(1, 700), repeat('x', 8000); checkpoint")
+  await db.query("insert into t select generate_series(1, 700), repeat('x', 8000)")
+  const { engine } = cluster.opened(1).opened
+  await Promise.all([engine.flush(), cluster.advance('5s')])
   await using tx = await db.begin()
   await tx.query('delete from t')
-  const { engine } = cluster.opened(1).opened
   const get = engine.get.bind(engine)
   let reads = 0
   t.mock.method(engine, 'get', (...given: Parameters<typeof get>) => {

@@ -425,7 +425,7 @@ export class Aggregation extends Operator {
       } else {
         if (group.seen[i]!.has(key)) return
         group.seen[i]!.add(key)
-        this.#count(x, typeof key === 'string' ? 48 + key.length : 48)
+        this.#count(x, 48 + (typeof key === 'string' ? key.length : 8))
       }
     }
     const kept = group.kept[i]

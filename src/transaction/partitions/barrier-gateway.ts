@@ -16,7 +16,7 @@ export interface Barrier {
   readonly at: Timestamp
   readonly chosenBy: number
   readonly spans: readonly Span[]
-  /** Every partition has responded, and found no uncertain version. */
+  /** No version in the spans is uncertain. */
   readonly certain: boolean
   /** This node can read all spans. */
   readonly local: boolean
@@ -55,7 +55,7 @@ export async function passBarrier(transaction: ClusterTransaction, spans: readon
   }
   const passed = parts.filter(({ response }) => response?.uncertain === false)
   const replicas = (await Promise.all(passed.map((part) => caughtUp(transaction, part)))).filter((r) => r !== undefined)
-  const certain = passed.length === parts.length
+  const certain = passed.length === parts.length || (current.chosenBy !== 0 && current.uncertainTo <= at)
   return { at, chosenBy, spans, certain, local: replicas.length === parts.length, replicas }
 }
 

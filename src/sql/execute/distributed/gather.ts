@@ -9,7 +9,7 @@ import type { Timer } from '../../../io/index.ts'
 import type { Type } from '../../types/type.ts'
 import { type Execution, type NodeDescription, Operator } from '../execution.ts'
 import { sharedSnapshot } from '../read-barrier.ts'
-import { isDry } from '../speculation.ts'
+import { requireRealRun } from '../speculation.ts'
 import { RowSerializer } from '../spill.ts'
 import { Exchange, renewMs } from './exchange.ts'
 import type { Fragment, FragmentSummary } from './fragment.ts'
@@ -94,7 +94,8 @@ export class Gather extends Operator {
   }
 
   #start(x: Execution): void {
-    const at = isDry(x) ? undefined : sharedSnapshot(x)
+    requireRealRun(x)
+    const at = sharedSnapshot(x)
     if (at === undefined) return this.#runLocally(x, 'other nodes cannot read this transaction’s snapshot')
     const exchange = x.session.service(Exchange)
     const id = (): string => `${exchange.cluster.nodeId}.${exchange.cluster.newRowId()}`

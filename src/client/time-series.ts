@@ -30,8 +30,8 @@ import { quoteIdentifier } from './values.ts'
 const numericTypes: readonly string[] = ['float8', 'float4', 'int4', 'int2']
 const fills: Readonly<Record<string, (value: string) => string>> = {
   null: (value) => value,
-  locf: (value) => `locf(${value})`,
-  interpolate: (value) => `interpolate(${value})`,
+  locf: (value) => `pg_catalog.locf(${value})`,
+  interpolate: (value) => `pg_catalog.interpolate(${value})`,
 }
 
 function parametersOf(options: Readonly<Record<string, string | undefined>>): [name: string, value: string][] {
@@ -144,7 +144,7 @@ export class TimeSeries<C extends Columns = Columns, T extends string = 'time'> 
       const parameters = new Parameters()
       const args = [parameters.add(this.#width(every), 'interval'), this.#time]
       if (timeZone !== undefined) args.push(parameters.add(timeZone, 'text'))
-      const bucket = `time_bucket${fill === undefined ? '' : '_gapfill'}(${args.join(', ')})`
+      const bucket = `pg_catalog.time_bucket${fill === undefined ? '' : '_gapfill'}(${args.join(', ')})`
       const text = this.#grouped(bucket, query, this.#where(parameters, query), fills[fill ?? 'null'])
       const order = [...(query.by ?? []).map((_, i) => i + 2), 1]
       return { text: `${text} order by ${order.join(', ')}`, values: parameters.values }
@@ -163,7 +163,7 @@ export class TimeSeries<C extends Columns = Columns, T extends string = 'time'> 
     const { every, timeZone, retention, refreshInterval } = options
     const args = [`${quoteLiteral(this.#width(every))}::interval`, this.#time]
     if (timeZone !== undefined) args.push(`${quoteLiteral(timeZone)}::text`)
-    const query = this.#grouped(`time_bucket(${args.join(', ')})`, options, '', fills.null)
+    const query = this.#grouped(`pg_catalog.time_bucket(${args.join(', ')})`, options, '', fills.null)
     const parameters = listOf(parametersOf({ continuous: 'true', retention, refresh_interval: refreshInterval }))
     await this.#table.query(
       `create materialized view if not exists ${quoteIdentifier(name)} with (${parameters}) as ${query}`,
@@ -231,7 +231,7 @@ export class TimeSeries<C extends Columns = Columns, T extends string = 'time'> 
         hint: "Use 'count', or [FUNCTION, COLUMN] with count, sum, avg, stddev, min, max, first or last.",
       })
     const column = this.#column(argument)
-    if (name === 'first' || name === 'last') return `${name}(${column}, ${this.#time})`
+    if (name === 'first' || name === 'last') return `pg_catalog.${name}(${column}, ${this.#time})`
     if (name === 'min' || name === 'max') return `${name}(${column})`
     if (name !== 'count' && !numericTypes.includes(this.#types.get(argument)!))
       throw invalid(`${name} needs a numeric column, and "${argument}" is ${this.#types.get(argument)}`)

@@ -128,6 +128,20 @@ test('gap filling', async () => {
   )
 })
 
+test("an application's own functions of these names keep their calls", async () => {
+  await using own = await open(':memory:')
+  await own.script(`create view built_in as select time_bucket('1 day', now()) as day, first(1, 2);
+    create function time_bucket(interval, timestamptz) returns int language sql as 'select 7';
+    create function first(anyelement, anyelement) returns int language sql as 'select 8'`)
+  assert.deepEqual(await lines(own, "select time_bucket('1 day', now()), first(1, 2), pg_catalog.first(1, 2) as f"), [
+    '7|8|1',
+  ])
+  assert.match(
+    (await lines(own, "select pg_get_viewdef('built_in')"))[0],
+    /pg_catalog\.time_bucket.*pg_catalog\.first/s,
+  )
+})
+
 async function scenario(client: Client) {
   const at = (hour: number) => new Date(Date.UTC(2020, 0, 1, hour))
   const readings = client.timeSeries('read"ings', {

@@ -7,6 +7,7 @@ import { join } from 'node:path'
 import { test } from 'node:test'
 import { promisify } from 'node:util'
 import { open } from '../../src/client/index.ts'
+import { RemotePrograms } from '../../src/sql/session/database/remote-programs.ts'
 import { simCluster } from '../../src/testing/index.ts'
 import { startTestServer } from '../clients/server.ts'
 import { startNode } from '../cluster/node-process.ts'
@@ -358,6 +359,20 @@ test('nothing new is written before an upgrade is finalized', async () => {
   await refuses(db, "create view v as select time_bucket('1 day', now())", '55000', /time-series function/)
   await db.query('checkpoint')
   assert.deepEqual(await storedEntries(cluster, 1, 'm'), { all: 5760, columnar: 0 })
+})
+
+test('before finalization, a gateway buckets the rows itself', async (t) => {
+  const compiled = t.mock.method(RemotePrograms.prototype, 'compile').mock
+  await using cluster = await simCluster({ nodes: 3, seed: 1 })
+  await cluster.connect(1).script(`create table m (ts timestamptz, device int, value float8); ${fill}; analyze m`)
+  const gateway = 1 + ((await cluster.leaderOf('m')) % 3)
+  for (const finalized of [true, false]) {
+    cluster.opened(gateway).opened.store.versionGate.finalized = finalized
+    const text = 'select count(*) from m where time_bucket(2, device) = 2'
+    assert.deepEqual(await lines(cluster.connect(gateway), text), ['2880'])
+    assert.equal(compiled.callCount() > 0, finalized)
+    compiled.resetCalls()
+  }
 })
 
 const env = { ...process.env, PATH: `/usr/lib/postgresql/15/bin:${process.env.PATH}` }

@@ -156,7 +156,8 @@ export function chooseFunction(
 
 /** LatticeDB's functions after the first release yield to users' functions of the same name, whose calls must keep working. */
 export function isLateBuiltin({ oid: id, source }: FunctionRow): boolean {
-  return id < oid.firstExtensionOid && source.startsWith('lattice_')
+  const isOfTimeSeries = id >= 14_400 && id < 14_500
+  return isOfTimeSeries || (id < oid.firstExtensionOid && source.startsWith('lattice_'))
 }
 
 export function notUnique(call: string): DbError {

@@ -30,6 +30,8 @@ export const plainTypes = new Set([
   16, 17, 20, 21, 23, 25, 26, 700, 701, 1042, 1043, 1082, 1083, 1114, 1184, 1700, 2950, 1000, 1005, 1007, 1016, 1009,
   1015, 1021, 1022, 1115, 1182, 1185, 1231, 2951,
 ])
+/** The OIDs of the data models' functions. */
+const callsNewFunction = /"func":14\d{3}\b/
 const kinds = new Set([
   'const',
   'param',
@@ -128,7 +130,8 @@ export class RemoteWork {
     return true
   }
 
-  program(x: Execution): Uint8Array {
+  /** Undefined while nodes of the previous release may lack one of its functions. */
+  program(x: Execution): Uint8Array | undefined {
     const { context } = this.#rel.scope.builder
     const plain = plainContext(x.types)
     const values = this.#sources.map(({ type, value }): [number, string | null] => {
@@ -143,7 +146,8 @@ export class RemoteWork {
       values,
       gather: this.#gather,
     }
-    return Buffer.from(JSON.stringify(program))
+    const text = JSON.stringify(program)
+    return x.tx.store.versionGate.finalized || !callsNewFunction.test(text) ? Buffer.from(text) : undefined
   }
 
   readonly #lift = (expr: Expr): Expr => {

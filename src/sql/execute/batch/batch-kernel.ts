@@ -272,9 +272,11 @@ function argument(code: BatchCode, call: BatchCall, p: Piece): string {
 function emitFind(code: BatchCode, names: readonly string[], stride: number): void {
   if (names.length > 0) {
     code.add(`if (${names.map((k, i) => `${k} !== last${i}`).join(' || ')}) {`)
-    code.add('let h = 0')
-    for (const k of names) code.add(mixSource(k))
     const same = names.map((k, i) => `keys[q * ${names.length} + ${i}] === ${k}`).join(' && ')
+    // Series tend to report in the same order each time, so the next group is often the one made next.
+    if (code.positions !== undefined) code.add(`const q = g + 1; if (q < groups.count && ${same}) g = q; else`)
+    code.add('{ let h = 0')
+    for (const k of names) code.add(mixSource(k))
     code.add(`for (let at = h & mask; ; at = (at + 1) & mask) {
       const q = slots[at]
       if (q < 0) {
@@ -284,7 +286,7 @@ function emitFind(code: BatchCode, names: readonly string[], stride: number): vo
         break
       }
       if (${same}) { g = q; break }
-    }`)
+    } }`)
     code.add(names.map((k, i) => `last${i} = ${k}`).join('; '))
     code.add('}')
   }

@@ -311,5 +311,5 @@ export interface ScanPushdown {
   readonly text: string
   readonly empty: boolean
   readonly gathers: boolean
-  program(x: Execution): Uint8Array
+  program(x: Execution): Uint8Array | undefined
 }

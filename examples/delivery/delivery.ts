@@ -36,7 +36,7 @@ const readingsOf = (db: Queryable) =>
   db.timeSeries('readings', { columns: { parcel: 'text', celsius: 'float8' }, retention: '30 days' })
 
 export async function setUp(db: Client): Promise<void> {
-  await db.script(`create extension postgis;
+  await db.script(`create extension if not exists postgis;
     create table depot (name text primary key, place geography not null);
     create index on depot using gist (place);
     create table road (a text references depot, b text references depot, km int not null, primary key (a, b));

@@ -105,8 +105,6 @@ export async function parallelQuery(report: Report, rows: number): Promise<void>
       await tx.script(`set local work_mem = '256MB'; set local lattice.distributed_execution = ${mode}`)
       const ours = await timeQuery(cluster, tx, results)
       alone ||= ours
-      if (process.env.EXPLAIN)
-        console.log((await tx.query(`explain analyze ${query}`, [], { arrays: true })).rows.join('\n'))
       if (nodes > 1)
         report.row({
           bench: 'tpch',

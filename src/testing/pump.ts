@@ -35,6 +35,8 @@ export class Pump {
   readonly #world: SimWorld
   readonly #timeoutMicros: number
   readonly #waits = new Set<Wait>()
+  /** No wait has an earlier deadline. */
+  #nextDeadline = Number.POSITIVE_INFINITY
   #running = false
   #closed: Error | undefined
   /** Hears what was thrown by something that happened in the world, which is a bug. */
@@ -74,6 +76,7 @@ export class Pump {
     }
     if (wait.over) return
     wait.deadline = this.#world.nowMicros + timeoutMicros
+    this.#nextDeadline = Math.min(this.#nextDeadline, wait.deadline)
     this.#waits.add(wait)
     if (this.#running) return
     this.#running = true
@@ -118,7 +121,12 @@ export class Pump {
 
   #expire(): void {
     const now = this.#world.nowMicros
-    for (const wait of this.#waits) if (now > wait.deadline) this.#reject(wait, this.#late(wait))
+    if (now <= this.#nextDeadline) return
+    this.#nextDeadline = Number.POSITIVE_INFINITY
+    for (const wait of this.#waits) {
+      if (now > wait.deadline) this.#reject(wait, this.#late(wait))
+      else this.#nextDeadline = Math.min(this.#nextDeadline, wait.deadline)
+    }
   }
 
   #rejectAll(why: (wait: Wait) => unknown): void {

@@ -157,3 +157,19 @@ for (const mode of ['off', 'on']) {
     }
   })
 }
+
+test('fragments skip the dropped chunks of a time-series table', async () => {
+  await using cluster = await splitCluster(
+    [
+      "create table m (ts timestamptz primary key, v int) with (time_column = 'ts')",
+      "insert into m select timestamptz '2001-01-01Z' + i * interval '1 hour', 1 from generate_series(0, 239) i",
+      'alter database lattice set lattice.distributed_execution = on',
+    ],
+    [['m'], ['m', '2001-01-03Z'], ['m', '2001-01-06Z'], ['m', '2001-01-09Z']],
+  )
+  const db = cluster.connect(4)
+  await db.query("select lattice_drop_chunks('m', '2001-01-05Z')")
+  const query = 'select count(*)::int from m where v > 0 group by v'
+  assert.deepEqual((await db.query(query)).rows, [{ count: 6 * 24 }])
+  assert.match(await plan(db, query), /Node \d: rows/)
+})

@@ -82,7 +82,12 @@ export class FragmentInputs {
   }
 
   /** The producers have tested the table's own conditions. They are tested again, since plans may differ in what they derive. */
-  shufflePath(rel: Rel, stored: readonly RelationDescriptor[], conditions: readonly Condition[], isLookup: boolean): Path {
+  shufflePath(
+    rel: Rel,
+    stored: readonly RelationDescriptor[],
+    conditions: readonly Condition[],
+    isLookup: boolean,
+  ): Path {
     const input = this.#of(rel) as FragmentInput & { kind: 'shuffle' }
     const { scope } = rel
     const entry = scope.entry(rel.entry)

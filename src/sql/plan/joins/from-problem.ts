@@ -210,7 +210,9 @@ function addTable(
     const inputs = scope.builder.fragmentInputs
     if (inputs?.isShuffled(rel)) {
       const usable = conditions.filter((c) => subset(c.rels, new Set([...available, rel])))
-      return [inputs.shufflePath(rel, members?.map(({ access }) => access.descriptor) ?? [table], usable, available.size > 0)]
+      return [
+        inputs.shufflePath(rel, members?.map(({ access }) => access.descriptor) ?? [table], usable, available.size > 0),
+      ]
     }
     const counts = order !== undefined && !(problem.testsLater || sample)
     if (members !== undefined) return memberPaths(rel, table, members, conditions, available)

@@ -37,8 +37,20 @@ function elementsAt(document: Jsonb, path: Path): Jsonb[] {
 const maxCachedSchemas = 64
 const validators = new Map<string, Validator>()
 
+function parseSchema(text: string): JsonSchema {
+  const hint = 'Pass a JSON object, such as {"required": ["name"]}.'
+  let schema: JsonSchema | null
+  try {
+    schema = JSON.parse(text)
+  } catch (cause) {
+    throw new DbError('invalid_schema_definition', 'the JSON Schema is not valid JSON', { cause, hint })
+  }
+  if (schema === null) throw new DbError('invalid_schema_definition', 'the JSON Schema is null', { hint })
+  return schema
+}
+
 async function loadValidator(text: string): Promise<Validator> {
-  const validate = await compileValidator(JSON.parse(text) as JsonSchema, limited)
+  const validate = await compileValidator(parseSchema(text), limited)
   // Patterns and references can take exponential time.
   const guarded: Validator = /"(pattern\w*|\$\w*[rR]ef)":/.test(text)
     ? (value) => limited(() => validate(value))

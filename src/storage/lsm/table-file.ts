@@ -1,7 +1,7 @@
 /**
  * An open table: its index and filter in memory, its blocks through the cache.
  *
- *   point read   filter → index (binary search) → block slot → binary search in the block
+ *   point read   filter → index (learned, or binary search) → block slot → binary search in the block
  *
  * Not here: which tables make up the store (version.ts), order across tables (table-feed.ts).
  */
@@ -16,6 +16,7 @@ import type { BlockCache } from './block-cache.ts'
 import { decodeSection, tableCorrupted } from './codec.ts'
 import { openOutline } from './columnar/columnar-block.ts'
 import { KeyCounts, storageIdBytes } from './key-counts.ts'
+import { LearnedIndex, searchAbove, searchBelow } from './learned-index.ts'
 import { commonPrefix, compareAt, keyWord } from './order.ts'
 import { keyLengthMask, type Run } from './run.ts'
 import { footerBytes, tableMagic } from './table-builder.ts'
@@ -35,6 +36,7 @@ export interface TableIndex {
   /** Bytes that all keys share, and the words behind them, as in a run. */
   readonly prefix: number
   readonly words: Uint32Array
+  readonly learned: LearnedIndex | undefined
 }
 
 const allocate = (length: number): Buffer => Buffer.allocUnsafeSlow(length)
@@ -138,7 +140,7 @@ export class TableFile {
 
   /** The last block whose first version is at or before (key, at); 0 when all are behind it. */
   blockOf(key: DataView, keyStart: number, keyLength: number, at: number): number {
-    const { view, keyStart: starts, first, count, prefix, words } = this.index
+    const { view, keyStart: starts, first, count, prefix, words, learned } = this.index
     if (prefix > 0) {
       const side = compareAt(view, starts[0], prefix, key, keyStart, keyLength < prefix ? keyLength : prefix)
       if (side !== 0) return side > 0 ? 0 : count - 1
@@ -146,6 +148,11 @@ export class TableFile {
     const wanted = keyWord(key, keyStart, keyLength, prefix)
     let low = 0
     let high = count - 1
+    if (learned !== undefined) {
+      const predicted = learned.predict(wanted)
+      low = Math.max(low, predicted - searchBelow)
+      high = Math.min(high, predicted + searchAbove)
+    }
     while (low < high) {
       const middle = (low + high + 1) >>> 1
       let atOrBefore: boolean
@@ -382,5 +389,6 @@ function openIndex(raw: Uint8Array): TableIndex {
     keyStart,
     prefix,
     words: keyWords,
+    learned: LearnedIndex.fit(keyWords),
   }
 }

@@ -26,13 +26,13 @@ import { allOf, Journal } from '../../execute/journal.ts'
 import { Filter, ValuesScan } from '../../execute/operators/basic.ts'
 import { LateRegisters, Rename } from '../../execute/operators/rename.ts'
 import { sampling } from '../../execute/scan/sample.ts'
-import { FunctionScan, SystemScan, type TableFunction } from '../../execute/scan/sources.ts'
-import { operatorByOid, setCodeOf } from '../../functions/registry.ts'
+import { FunctionScan, type TableFunction } from '../../execute/scan/sources.ts'
+import { setCodeOf } from '../../functions/registry.ts'
 import type { Entry, EntryColumn, Expr, FromNode, Query, Sample } from '../../query.ts'
 import { boolOid } from '../../types/oids.ts'
 import type { Value } from '../../types/type.ts'
 import { volatileCall } from '../cluster-planning.ts'
-import { relationRows, selectivity } from '../cost/estimate.ts'
+import { selectivity } from '../cost/estimate.ts'
 import { combinedSelectivity } from '../cost/multicolumn-estimate.ts'
 import { commonSize, type QuerySize, querySize } from '../cost/query-size.ts'
 import { withInputCollation } from '../expressions/collation.ts'
@@ -46,7 +46,7 @@ import { withLocks } from '../modify/row-locks.ts'
 import { withValues } from '../parameter-values.ts'
 import { built, cheapest, compileAll, type Path, rowCost } from '../paths/access-path.ts'
 import { withAutomaticIndex } from '../paths/automatic-path.ts'
-import { bare, boundsOf, compileBound, isColumn, strictOperands } from '../paths/key-bounds.ts'
+import { bare, strictOperands } from '../paths/key-bounds.ts'
 import { listLookup } from '../paths/list-lookup.ts'
 import { memberPaths } from '../paths/member-paths.ts'
 import { membersOf } from '../paths/members.ts'
@@ -62,18 +62,9 @@ import { hashKeys, joinWays, lookupJoin } from './join-methods.ts'
 import { type Item, isOneTable, joinAll, joinInOrder } from './join-order.ts'
 import { factoredConjuncts } from './or-conditions.ts'
 import { pushDown } from './push-down.ts'
-import {
-  type Condition,
-  condition,
-  containsSublink,
-  queryRels,
-  Rel,
-  readsAround,
-  relsOf,
-  setRel,
-  subset,
-} from './rel.ts'
+import { type Condition, condition, containsSublink, queryRels, Rel, relsOf, setRel, subset } from './rel.ts'
 import { extractSemiJoins, type SemiJoin } from './semi-join.ts'
+import { systemPaths } from './system-paths.ts'
 
 /** Lists of more rows are long. */
 const manyRows = 1000
@@ -604,83 +595,6 @@ export function iterator(
   })
   const iterate = journal.whole(rowsOf)
   return { uses, iterate: row.volatility === 'v' ? volatileCall(scope, call, row.name, iterate) : iterate }
-}
-
-/** The conditions on a view's searchable columns whose values stay the same while the statement runs. */
-function systemBounds(rel: Rel, oid: number, conditions: readonly Condition[]): SystemScan['bounds'] {
-  const relation = systemRelation(oid)
-  if (relation?.searchable === undefined) return []
-  const own = conditions.filter((c) => c.rels.size === 1 && !c.hasSublink && !readsAround(c.scope, c.expr))
-  return relation.descriptor.columns
-    .filter(({ name }) => relation.searchable!.includes(name))
-    .flatMap(({ name, number }) =>
-      own
-        .flatMap((c) => boundsOf(rel, c, { column: number }))
-        .filter((bound) => bound.exact && bound.convert === undefined)
-        .map((bound) => ({ column: name, strategy: bound.strategy, value: compileBound(bound).eval })),
-    )
-}
-
-function systemPaths(rel: Rel): Item['paths'] {
-  return (available, conditions) => {
-    const { scope } = rel
-    const entry = scope.entry(rel.entry) as Entry & { kind: 'relation' }
-    const rows = relationRows(scope, entry.relation)
-    const usable = conditions.filter((c) => subset(c.rels, new Set([...available, rel])))
-    const lookup = systemLookup(rel, usable)
-    return [
-      {
-        rows:
-          lookup === undefined
-            ? Math.max(
-                1e-6,
-                usable.reduce((n, c) => n * selectivity(c), rows),
-              )
-            : 2,
-        cost: lookup === undefined ? rows * rowCost : 2 * rowCost,
-        startup: 0,
-        ordered: false,
-        build: () => {
-          const source = scope.source(rel.entry)
-          const byColumn = source.kind === 'registers' ? source.byColumn : new Map<number, number>()
-          const filter = usable.length === 0 ? undefined : compileAll(usable)
-          const value = lookup === undefined ? undefined : compile(lookup.scope, lookup.value)
-          const by =
-            lookup === undefined
-              ? undefined
-              : { column: lookup.column, value: value!.eval, type: typeOf(scope, lookup.type) }
-          const bounds = systemBounds(rel, entry.relation, usable)
-          return new LateRegisters(
-            (registers) => new SystemScan(entry.relation, entry.alias, registers, filter, by, bounds),
-            byColumn,
-          )
-        },
-      },
-    ]
-  }
-}
-
-/** An equality on a column of the same type: found by an index over the virtual rows. */
-function systemLookup(
-  rel: Rel,
-  conditions: readonly Condition[],
-): { column: number; value: Expr; scope: PlanScope; type: number } | undefined {
-  const columns = rel.scope.entry(rel.entry).columns
-  for (const c of conditions) {
-    const e = c.expr
-    if (e.kind !== 'func' || e.args.length !== 2 || e.operator === undefined || c.hasSublink || c.volatile) continue
-    if (operatorByOid(e.operator)?.name !== '=') continue
-    for (const side of [0, 1]) {
-      const value = e.args[1 - side]
-      if (relsOf(c.scope, value).has(rel)) continue
-      for (let column = 1; column <= columns.length; column++) {
-        const { type } = columns[column - 1]
-        if (type === value.type && isColumn(rel, c.scope, e.args[side], column) && typeOf(rel.scope, type).hashable)
-          return { column, value, scope: c.scope, type }
-      }
-    }
-  }
-  return undefined
 }
 
 // ---- outer joins

@@ -17,6 +17,14 @@ const recycling = {
 
 export const storagePlants: readonly Plant[] = [
   {
+    name: 'learned-index-unbounded',
+    breaks: 'A segment of the learned index takes words that its line does not fit.',
+    edits: [{ file: 'storage/lsm/learned-index.ts', find: 'if (low > high) break', replace: '' }],
+    wishes: {},
+    test: 'src/storage/lsm/learned-index.test.ts',
+    guards: /window around a prediction/,
+  },
+  {
     name: 'forgotten-fsync',
     breaks: 'groups of the commit log are written and never synced: what was acknowledged goes with the power',
     edits: [

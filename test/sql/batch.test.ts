@@ -38,6 +38,9 @@ const pools: Record<string, readonly string[]> = {
   t: ['', 'a', 'b', 'abc', 'äöü', 'hello world', 'A', '😀'],
   vc: ['', 'a', 'x', 'yy'],
   n: ['0', '1.50', '1.5', '-3.25', 'NaN', '99999999999999999999.5'],
+  price: ['0', '0.01', '-0.01', '10000', '9999.99', 'NaN', '90071992547409.91', '-900719925474099.99', '1e13'],
+  rate: ['0', '0.0001', '1', '-0.5', '99.9999'],
+  fee: ['1.5', '0', '-7'],
   added: ['5', '6', '2147483647'],
   extra: ['x', 'y'],
 }
@@ -54,6 +57,9 @@ const types: Record<string, string> = {
   t: 'text',
   vc: 'varchar(5)',
   n: 'numeric',
+  price: 'numeric(18,2)',
+  rate: 'numeric(6,4)',
+  fee: 'numeric(3,1)',
   added: 'int4',
   extra: 'text',
 }
@@ -96,10 +102,19 @@ class Expressions {
     return `(${this.float(depth - 1)} ${draw.of(['+', '-', '*', '/'])} ${draw.chance(0.3) ? '2.5::float8' : this.float(depth - 1)})`
   }
 
+  decimal(depth: number): string {
+    const { draw } = this
+    if (depth === 0 || draw.chance(0.3))
+      return draw.of(['price', 'price', 'rate', 'fee', '1.0', '0.125', 'i8::numeric'])
+    if (draw.chance(0.1)) return `(- ${this.decimal(depth - 1)})`
+    return `(${this.decimal(depth - 1)} ${draw.of(['+', '-', '*'])} ${draw.chance(0.2) ? 'i4' : this.decimal(depth - 1)})`
+  }
+
   condition(depth: number): string {
     const { draw } = this
     const kind = draw.next()
     const compare = () => draw.of(['=', '<>', '<', '<=', '>', '>='])
+    if (draw.chance(0.1)) return `(${this.decimal(depth)} ${compare()} ${this.decimal(0)})`
     if (depth > 0 && kind < 0.3)
       return `(${this.condition(depth - 1)} ${draw.of(['and', 'or'])} ${this.condition(depth - 1)})`
     if (depth > 0 && kind < 0.36) return `(not ${this.condition(depth - 1)})`
@@ -110,7 +125,7 @@ class Expressions {
     if (kind < 0.74) return draw.of(['b', '(b = true)', '(not b)', 'coalesce(b, false)'])
     if (kind < 0.8)
       return `(i4 in (${draw.times(1, 4, () => draw.of(pools.i4)).join(', ')}${draw.chance(0.2) ? ', null' : ''}))`
-    if (kind < 0.84) return `(t in ('a', 'abc', 'äöü'))`
+    if (kind < 0.84) return `(${draw.of(['t', 'vc'])} in ('a', 'abc', 'äöü', 'yy'))`
     if (kind < 0.92)
       return `(${draw.of(['t', 'vc', 'extra'])} ${draw.of(['=', '<>'])} ${draw.of(['t', 'vc', this.literal('t')])})`
     if (kind < 0.93) return `(length(t) > ${draw.below(4)})`
@@ -135,6 +150,7 @@ class Expressions {
     const { draw } = this
     const filter = draw.chance(0.15) ? ` filter (where ${this.condition(1)})` : ''
     const kind = draw.next()
+    if (draw.chance(0.2)) return `${draw.of(['sum', 'avg', 'min'])}(${this.decimal(2)})${filter}`
     if (kind < 0.15) return `count(*)${filter}`
     if (kind < 0.25) return `count(${draw.of(columns)})${filter}`
     if (kind < 0.5) return `${draw.of(['sum', 'avg'])}(${draw.chance(0.6) ? draw.of(ints) : this.number(2)})${filter}`
@@ -194,6 +210,7 @@ function rows(draw: Draw, from: number, to: number, names: readonly string[]): s
 function value(draw: Draw, column: string): string {
   if (ints.includes(column) && draw.chance(0.9)) return String(draw.below(200) - 100)
   if (floats.includes(column) && draw.chance(0.9)) return String((draw.below(800) - 400) / 8)
+  if (column === 'price' && draw.chance(0.95)) return String((draw.below(4_000_000) - 1_000_000) / 100)
   return draw.of(pools[column])
 }
 
@@ -201,14 +218,14 @@ before(async () => {
   directory = await mkdtemp(join(tmpdir(), 'lattice-batch-'))
   db = await open(directory)
   const draw = new Draw(seed)
-  const first = columns.filter((c) => c !== 'added' && c !== 'extra')
+  const first = columns.filter((c) => c !== 'added' && c !== 'extra' && c !== 'fee')
   await db.query(`create table t (id int primary key, gone int4, ${first.map((c) => `${c} ${types[c]}`).join(', ')})`)
   await db.query(rows(draw, 0, 700, first))
   await db.query('vacuum t')
   await db.query('alter table t add column added int4 default 5')
   await db.query(rows(draw, 700, 1400, [...first, 'added']))
   await db.query('alter table t drop column gone')
-  await db.query('alter table t add column extra text')
+  await db.query('alter table t add column extra text, add column fee numeric(3,1) default -2.5')
   await db.query(rows(draw, 1400, 2500, columns))
   await db.query('delete from t where id % 11 = 3')
   await db.query('update t set i4 = id, t = $1 where id % 10 = 0', ['newer'])
@@ -292,6 +309,36 @@ test('random statements over rows that the transaction has written', async () =>
   }
 })
 
+test('runtime filters drop only rows that no join would keep', async () => {
+  const draw = new Draw(seed)
+  const expressions = new Expressions(draw)
+  await db.script('set enable_nestloop = off; create table few as select * from t where id % 150 = 0; analyze')
+  let filtered = 0
+  for (let i = 0; i < 80; i++) {
+    const join = (alias: string) => {
+      const [key, other] = draw.of([
+        ['i4', 'i8'],
+        ['i8', 'i8'],
+        ['f8', 'f4'],
+        ['d', 'd'],
+        ['id', 'id'],
+        ['added', 'i2'],
+      ])
+      const few = `(select ${other} as ${alias} from few where id < ${draw.below(1000)}) ${alias}`
+      return `${draw.of(['join', 'join', 'left join', 'right join'])} ${few} on t.${key} = ${alias}`
+    }
+    const where = draw.chance(0.5) ? 'true' : draw.of(['b', 'price > 0', 'ascii(t) > 0', 'id in (select id from few)'])
+    const sql = `select count(*), sum(id), min(${expressions.decimal(0)}) from t ${join('p')} ${join('q')} where ${where}`
+    await db.query(`set work_mem = '${draw.of(['64kB', '4MB'])}'`)
+    const expected = await answer(db, sql, rowTier)
+    assert.match(expected, /^\[/, sql)
+    assert.equal(await answer(db, sql, 0), expected, `SEED=${seed}: ${sql}`)
+    if ((await answer(db, `explain ${sql}`, 0)).includes('Runtime Filter')) filtered++
+  }
+  await db.script('reset enable_nestloop; reset work_mem')
+  assert.ok(filtered > 20, `${filtered} plans have a runtime filter`)
+})
+
 test('additions that subtract are found', async () => {
   const right = [...inlines].filter(([name]) => /^int\d+pl$/.test(name))
   for (const [name, inline] of right) inlines.set(name, { ...inline, code: (a, b) => `${a} - ${b}` })
@@ -316,6 +363,7 @@ test('EXPLAIN says what is done in batches', async () => {
     'Batch Seq Scan on t',
     '  Filter: ((i4 > 5) AND (length(t) = 2))',
   ])
+  assert.equal((await explained("select id from t where vc in ('a', 'x')"))[0], 'Batch Seq Scan on t')
   assert.deepEqual(await explained('select count(*) from t where id > 5 and i4 > 5'), [
     'Batch Aggregate using t_pkey on t',
     '  Index Cond: (id > 5)',

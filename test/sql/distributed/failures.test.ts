@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { Queryable } from '../../../src/client/index.ts'
-import { maxBufferedBytes, Outflow } from '../../../src/sql/distributed/outflow.ts'
+import { maxBufferedBytes } from '../../../src/sql/distributed/outflow.ts'
 import { DiskSpill } from '../../../src/sql/session/database/spill-files.ts'
 import { fragmentsOn, runningFragments, splitCluster } from './cluster.ts'
 
@@ -61,16 +61,18 @@ test('parameters reach the fragments, and their errors reach the client', async 
   await cluster.until(() => runningFragments(cluster) === 0, '1s')
 })
 
-test('a node that is lost before the first row causes a retry', async (t) => {
-  await using cluster = await start()
-  const pulls = t.mock.method(Outflow.prototype, 'pull')
-  cluster.delay('10ms')
-  const busy = () => cluster.alive.find((node) => node !== 3 && fragmentsOn(cluster, node).size > 0)
-  const result = cluster.connect(3).query(total)
-  await cluster.until(() => busy() !== undefined)
-  await cluster.crash(busy()!)
-  assert.deepEqual((await result).rows, [{ n: rows, sum: rows * 10 }])
-  assert.ok(pulls.mock.callCount() > 0)
+test('a node that is lost before the first row causes a retry', async () => {
+  const losingNode = async <T>(run: (db: Queryable) => Promise<T>): Promise<T> => {
+    await using cluster = await start()
+    cluster.delay('10ms')
+    const busy = () => cluster.alive.find((node) => node !== 3 && fragmentsOn(cluster, node).size > 0)
+    const result = run(cluster.connect(3))
+    await cluster.until(() => busy() !== undefined)
+    await cluster.crash(busy()!)
+    return await result
+  }
+  assert.deepEqual((await losingNode((db) => db.query(total))).rows, [{ n: rows, sum: rows * 10 }])
+  assert.match(await losingNode((db) => plan(db, total)), /Ran Locally/)
 })
 
 test('a slow client holds the fragments back, and a node that is lost then causes an error', async () => {

@@ -13,6 +13,8 @@
  * Not here: loops around it (batch-kernel.ts).
  */
 import type { RowLayout } from '../../../encoding/index.ts'
+import type { Numeric } from '../../types/number/numeric.ts'
+import { numericTypmod } from '../../types/number/numeric-type.ts'
 import type { Value } from '../../types/type.ts'
 import type { TableAccess } from '../tables.ts'
 import { type BatchExpr, type BatchInputs, columnsOf, type Form } from './batch-expression.ts'
@@ -30,6 +32,14 @@ export interface Piece {
   readonly bytes?: string
   /** Of a text in a columnar block: the place that remembers its number among the group keys. */
   readonly groupKey?: string
+}
+
+/** A column that is being loaded. `id` ends the names of its variables. */
+interface Source {
+  readonly column: number
+  readonly position: number
+  readonly isCoefficient: boolean
+  readonly id: string
 }
 
 const zero: Record<Form, string> = { number: '0', boolean: 'false', text: 'null', value: 'null' }
@@ -99,7 +109,7 @@ export class BatchCode {
     const columns = new Set<number>()
     for (const e of exprs) columnsOf(e, columns)
     for (const column of columns) {
-      if (!this.#columns.has(column)) this.#columns.set(column, this.#column(column))
+      if (!this.#columns.has(column)) this.#columns.set(column, this.#column(Math.abs(column), column < 0))
     }
   }
 
@@ -108,6 +118,8 @@ export class BatchCode {
     switch (e.kind) {
       case 'column':
         return this.#columns.get(e.column)!
+      case 'coefficient':
+        return this.#columns.get(-e.column)!
       case 'input':
         return this.#input(e.input, e.form)
       case 'inline':
@@ -278,13 +290,15 @@ export class BatchCode {
     return { form: 'boolean', code: t, isNull: m }
   }
 
-  #column(column: number): Piece {
+  #column(column: number, isCoefficient: boolean): Piece {
     const access = this.#access
     const layout = this.#layout
     const position = access.positionsOf[layout.id][column - 1]
-    if (position < 0) return this.#missing(column, access.missing[column - 1])
-    if (this.positions !== undefined) return this.#vector(column, position, this.positions.push(position) - 1)
-    const n = `n${column}`
+    if (position < 0)
+      return isCoefficient ? this.#missingCoefficient(column) : this.#missing(column, access.missing[column - 1])
+    const source: Source = { column, position, isCoefficient, id: `${column}${isCoefficient ? '_' : ''}` }
+    if (this.positions !== undefined) return this.#vector(source, this.positions.push(position) - 1)
+    const n = `n${source.id}`
     const c = `c${column}`
     const offset = layout.offsets[position]
     const at = `s + ${offset}`
@@ -312,17 +326,17 @@ export class BatchCode {
         this.add(farDate(c))
         return { form: 'number', code: c, isNull: n }
       default:
-        return this.#variableColumn(column, position, n)
+        return this.#variableColumn(source, n)
     }
   }
 
-  #vector(column: number, position: number, k: number): Piece {
-    const [n, c] = [`n${column}`, `c${column}`]
-    const kind = this.#layout.kinds[position]
+  #vector(source: Source, k: number): Piece {
+    const [n, c] = [`n${source.id}`, `c${source.id}`]
+    const kind = this.#layout.kinds[source.position]
     this.add(`const ${n} = hasNulls${k} && nulls${k}[i] !== 0`)
     if (kind === 'bytes') {
       this.add(`const ${c} = u${k}[i] | 0`)
-      return { ...this.#bytes(column, n, `bounds${k}[${c}]`, `bounds${k}[${c} + 1]`), groupKey: `groupKeys${k}[${c}]` }
+      return { ...this.#bytes(source, n, `bounds${k}[${c}]`, `bounds${k}[${c} + 1]`), groupKey: `groupKeys${k}[${c}]` }
     }
     this.add(`let ${c} = u${k}[i]${kind === 'bool' ? ' !== 0' : ''}`)
     if (kind === 'date') this.add(farDate(c))
@@ -330,23 +344,40 @@ export class BatchCode {
     return { form: kind === 'bool' ? 'boolean' : 'number', code: c, isNull: n }
   }
 
-  #variableColumn(column: number, position: number, n: string): Piece {
+  #variableColumn(source: Source, n: string): Piece {
     const layout = this.#layout
-    const index = layout.offsets[position]
+    const index = layout.offsets[source.position]
     const base = layout.variableStart
     const ends = layout.endsStart + 4 * index
-    const [from, to] = [`f${column}`, `e${column}`]
+    const [from, to] = [`f${source.id}`, `e${source.id}`]
     this.add(`const ${from} = s + ${base}${index === 0 ? '' : ` + v.getUint32(s + ${ends - 4})`}`)
     this.add(`const ${to} = s + ${base} + v.getUint32(s + ${ends})`)
-    return this.#bytes(column, n, from, to)
+    return this.#bytes(source, n, from, to)
   }
 
-  #bytes(column: number, n: string, from: string, to: string): Piece {
+  #bytes({ column, isCoefficient, id }: Source, n: string, from: string, to: string): Piece {
+    if (isCoefficient) {
+      this.add(`const d${id} = ${n} ? 0 : readCoefficient(b, ${from}, ${this.#scaleOf(column)})`)
+      this.add(`if (d${id} !== d${id}) ${this.#leave}`)
+      return { form: 'number', code: `d${id}`, isNull: n }
+    }
     if (formOf(this.#access.types[column - 1].oid) === 'text')
       return { form: 'text', code: 'null', isNull: n, range: [from, to] }
     const d = `d${column}`
     this.add(`const ${d} = ${n} ? null : codecs[${column - 1}].decode(b, ${from}, ${to})`)
     return { form: 'value', code: d, isNull: n }
+  }
+
+  #scaleOf(column: number): number {
+    return numericTypmod(this.#access.descriptor.columns[column - 1].typmod).scale
+  }
+
+  #missingCoefficient(column: number): Piece {
+    const value: Numeric | null = this.#access.missing[column - 1]
+    if (value === null) return { form: 'number', code: '0', isNull: 'true' }
+    const fits = value.scale === this.#scaleOf(column) && Number.isSafeInteger(value.coefficient)
+    if (!fits) this.add(this.#leave)
+    return { form: 'number', code: `(${fits ? value.coefficient : 0})`, isNull: 'false' }
   }
 
   /** Rows that are older than a column all have the same in it. */

@@ -22,6 +22,8 @@ export type Form = 'number' | 'boolean' | 'text' | 'value'
 
 export type BatchExpr = { readonly form: Form } & (
   | { readonly kind: 'column'; readonly column: number }
+  /** The coefficient of a numeric column, at the scale of the column's type. */
+  | { readonly kind: 'coefficient'; readonly column: number }
   | { readonly kind: 'input'; readonly input: number }
   | { readonly kind: 'inline'; readonly name: string; readonly args: readonly BatchExpr[] }
   | { readonly kind: 'call'; readonly call: number; readonly args: readonly BatchExpr[] }
@@ -57,7 +59,7 @@ export interface Members {
 /** What the expressions of one query refer to: constants, parameters, functions. */
 export class BatchInputs {
   readonly inputs: Input[] = []
-  readonly sets: Eval[] = []
+  readonly sets: ((x: Execution) => Members)[] = []
   readonly calls: FunctionCode[] = []
   /** As of the last `open`. A text's bytes stand beside it. */
   values: Value[] = []
@@ -72,7 +74,7 @@ export class BatchInputs {
       if (value !== null && this.inputs[i].form === 'number' && !isExact(value)) return false
     }
     this.bytes = this.values.map((v, i) => (v !== null && this.inputs[i].form === 'text' ? Buffer.from(v) : undefined))
-    this.members = this.sets.map((set) => membersOf(set(x)))
+    this.members = this.sets.map((set) => set(x))
     return true
   }
 }
@@ -81,7 +83,7 @@ function isExact(value: Value): boolean {
   return typeof value === 'number' && !Number.isNaN(value)
 }
 
-function membersOf(array: SqlArray): Members {
+export function membersOf(array: SqlArray): Members {
   const present = new Set(array.items.filter((v: Value) => v !== null))
   return {
     has: (value) => present.has(value),
@@ -90,11 +92,14 @@ function membersOf(array: SqlArray): Members {
   }
 }
 
-/** The columns that an expression reads, each added once. */
+/** The columns that an expression reads, each added once. A coefficient is the negated number of its column. */
 export function columnsOf(expr: BatchExpr, out: Set<number> = new Set()): Set<number> {
   switch (expr.kind) {
     case 'column':
       out.add(expr.column)
+      break
+    case 'coefficient':
+      out.add(-expr.column)
       break
     case 'inline':
     case 'call':

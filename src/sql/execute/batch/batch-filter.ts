@@ -16,7 +16,9 @@ import { type DecodedBlock, decodeColumns } from './column-vectors.ts'
 export class BatchFilter {
   readonly access: TableAccess
   readonly inputs: BatchInputs
-  readonly tests: readonly BatchExpr[]
+  readonly tests: BatchExpr[]
+  /** The conditions of the hash joins whose keys it tests too, for EXPLAIN. */
+  readonly joinTexts: string[] = []
   /** The tests are all of the scan's condition; else they are its first part, and rows that pass are tested again. */
   readonly whole: boolean
   /** After `select`: numbers of the rows that pass, ~number of those to be tested. */
@@ -25,7 +27,7 @@ export class BatchFilter {
   readonly #kernels: (FilterKernel | undefined)[] = []
   readonly #columnarKernels: (Kernel<FilterKernel> | undefined)[] = []
 
-  constructor(access: TableAccess, inputs: BatchInputs, tests: readonly BatchExpr[], whole: boolean) {
+  constructor(access: TableAccess, inputs: BatchInputs, tests: BatchExpr[], whole: boolean) {
     this.access = access
     this.inputs = inputs
     this.tests = tests

@@ -12,6 +12,7 @@
 import { TextCache } from '../../../base/index.ts'
 import type { EntryBatch } from '../../../storage/index.ts'
 import { type Accumulator, addSquare, carry, overflowed } from '../../functions/aggregate/accumulators.ts'
+import { readCoefficient } from '../../types/number/numeric-type.ts'
 import { decodeUtf8 } from '../../types/string/code-points.ts'
 import type { TypeContext } from '../../types/type.ts'
 import type { TableAccess } from '../tables.ts'
@@ -82,7 +83,8 @@ const made = new TextCache<(...environment: unknown[]) => any>(1000, 1_000_000)
 function make(access: TableAccess, inputs: BatchInputs, steps: readonly unknown[], source: string): any {
   let factory = made.get(source)
   if (factory === undefined) {
-    const names = 'inputs, f, missing, codecs, steps, text, sameBytes, sameRange, carry, overflowed, addSquare'
+    const names =
+      'inputs, f, missing, codecs, steps, text, sameBytes, sameRange, carry, overflowed, addSquare, readCoefficient'
     factory = new Function(...names.split(', '), `return ${source}`) as () => any
     made.set(source, factory)
   }
@@ -99,6 +101,7 @@ function make(access: TableAccess, inputs: BatchInputs, steps: readonly unknown[
     carry,
     overflowed,
     addSquare,
+    readCoefficient,
   )
 }
 

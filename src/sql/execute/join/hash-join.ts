@@ -198,6 +198,12 @@ export class HashJoin extends Join {
     this.left.open(x)
     this.#opened = true
   }
+  /** Returns the test for a value of the only key, once the right side is read. Undefined if that has spilled. */
+  keyTest(): ((value: number) => boolean) | undefined {
+    const table = this.#table
+    const { type } = this.#leftKey[0]
+    return table && ((value) => table.find((value | 0) === value ? value : type.key(value)) >= 0)
+  }
   #unmatched(x: Execution): Step {
     const table = this.#table!
     while (this.#tail < table.rows) {

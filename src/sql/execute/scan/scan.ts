@@ -91,8 +91,9 @@ export abstract class TableScan extends Operator {
   }
 
   protected details(): [string, string][] {
-    const { filterText, remote } = this.options
+    const { batch, filterText, remote } = this.options
     const out: [string, string][] = filterText === undefined ? [] : [['Filter', filterText]]
+    if (batch?.joinTexts.length) out.push(['Runtime Filter', batch.joinTexts.join(' AND ')])
     if (remote !== undefined && remote.text !== '') out.push(['Remote Filter', remote.text])
     return out
   }
@@ -172,8 +173,7 @@ export abstract class BatchedScan extends TableScan {
 
   /** As `next`, by way of the batch's tests. */
   protected nextSelected(x: Execution): Step {
-    const { batch, filterSuspends } = this.options
-    const filter = this.options.filter!
+    const { batch, filter, filterSuspends } = this.options
     const { whole } = batch!
     for (;;) {
       if (!this.held) {
@@ -188,7 +188,7 @@ export abstract class BatchedScan extends TableScan {
         if (this.gathered !== undefined || (whole && row >= 0)) return ROW
       }
       this.held = filterSuspends
-      const pass = filter(x)
+      const pass = filter === undefined || filter(x)
       this.held = false
       if (pass === true) return ROW
     }

@@ -2,6 +2,7 @@
  * Aggregates whose states are a few doubles, so that those of all groups lie in one typed array:
  *
  *   sum, avg of integers   [ sum │ count ]      what a double cannot hold is carried to a bigint beside the array
+ *   sum, avg of decimals   [ sum │ count │ scale ]   as integers; what the row tier takes is summed beside the array
  *   sum of floats          [ sum │ count ]
  *   avg of floats          [ count │ sum │ squares ]
  *   min, max of floats     [ value │ seen ]
@@ -13,6 +14,7 @@
  *
  * Not here: the results, which are made from the states of the plain aggregates (aggregates.ts).
  */
+import { add, big, isFiniteNumeric, Numeric, numericOf } from '../../types/number/numeric.ts'
 import type { Value } from '../../types/type.ts'
 import type { FunctionRow } from '../function.ts'
 import { overflow } from '../number/float.ts'
@@ -90,6 +92,33 @@ const exactSum = integerSum((acc, at, wide, state) => {
   state.sum = acc[at]
   state.carried = wide.get(at) ?? 0n
 })
+
+/**
+ * Generated code adds coefficients at `scale`. `take` keeps a second sum, of any numerics: the third double is its scale,
+ * or the sum itself if that is not finite.
+ */
+export function decimalSum(scale: number): Accumulator {
+  const rest = (acc: Float64Array, at: number, wide: Wide): Numeric =>
+    Number.isFinite(acc[at + 2]) ? numericOf(wide.get(at + 2) ?? 0, acc[at + 2]) : new Numeric(acc[at + 2], 0)
+  return {
+    initial: [0, 0, 0],
+    source: exactSum.source,
+    take(acc, at, wide, value: Numeric) {
+      const sum = add(rest(acc, at, wide), value)
+      if (isFiniteNumeric(sum)) wide.set(at + 2, big(sum))
+      acc[at + 2] = isFiniteNumeric(sum) ? sum.scale : Number(sum.coefficient)
+      acc[at + 1]++
+    },
+    save(acc, at, wide, state) {
+      const carried = wide.get(at)
+      state.count = acc[at + 1]
+      state.sum = add(
+        numericOf(carried === undefined ? acc[at] : carried + BigInt(acc[at]), scale),
+        rest(acc, at, wide),
+      )
+    },
+  }
+}
 
 function floatSum(single: boolean): Accumulator {
   const rounded = (sum: string) => (single ? `Math.fround(${sum})` : sum)

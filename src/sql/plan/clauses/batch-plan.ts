@@ -8,7 +8,7 @@
  */
 import { functionRow } from '../../bind/calls.ts'
 import { formOf } from '../../execute/batch/batch-code.ts'
-import { type BatchExpr, BatchInputs, type Form } from '../../execute/batch/batch-expression.ts'
+import { type BatchExpr, BatchInputs, type Form, membersOf } from '../../execute/batch/batch-expression.ts'
 import { BatchFilter } from '../../execute/batch/batch-filter.ts'
 import { equalities, inlines } from '../../execute/batch/batch-inline.ts'
 import type { AggregateProgram, BatchCall } from '../../execute/batch/batch-kernel.ts'
@@ -16,7 +16,7 @@ import type { Eval, Operator } from '../../execute/execution.ts'
 import type { AggregateCall, GroupKey } from '../../execute/operators/aggregate.ts'
 import { BatchedScan } from '../../execute/scan/scan.ts'
 import type { TableAccess } from '../../execute/tables.ts'
-import { accumulatorOf } from '../../functions/aggregate/accumulators.ts'
+import { accumulatorOf, decimalSum } from '../../functions/aggregate/accumulators.ts'
 import { fixedWidth } from '../../functions/datetime/time-bucket.ts'
 import type { AggregateCode } from '../../functions/function.ts'
 import type { Aggregate, Expr, Func } from '../../query.ts'
@@ -25,6 +25,7 @@ import { callable, compile } from '../expressions/compile.ts'
 import { withCaseValue } from '../expressions/constant-folding.ts'
 import type { Condition, Rel } from '../joins/rel.ts'
 import type { PlanScope } from '../scope.ts'
+import { Decimals } from './batch-decimals.ts'
 import { groupingKey } from './gapfill-plan.ts'
 
 const floats = new Set([700, 701])
@@ -77,10 +78,13 @@ function batchCall(
   if (a.distinct || a.orderBy.length > 0 || a.direct !== undefined || a.func >= firstUserOid) return undefined
   // The row tier counts what a state collects.
   if (code.collects) return undefined
-  const args = all(a.args.map((e) => understand(registers, inputs, scope, e)))
+  const row = functionRow(scope.builder.context, a.func)!
+  const isSum = (row.name === 'sum' || row.name === 'avg') && scope.substitutions.size === 0
+  const decimal = isSum ? decimals(registers, inputs, scope).of(a.args[0]) : undefined
+  const args = decimal ? [decimal.coefficient] : all(a.args.map((e) => understand(registers, inputs, scope, e)))
   const filter = a.filter && understand(registers, inputs, scope, a.filter)
   if (args === undefined || (a.filter !== undefined && filter?.form !== 'boolean')) return undefined
-  const accumulator = accumulatorOf(functionRow(scope.builder.context, a.func)!)
+  const accumulator = decimal ? decimalSum(decimal.scale) : accumulatorOf(row)
   return { args, filter, strict: code.strict, accumulator, step: code.step.bind(code) }
 }
 
@@ -147,6 +151,15 @@ function understand(registers: Columns, inputs: BatchInputs, scope: PlanScope, e
   }
 }
 
+function decimals(registers: Columns, inputs: BatchInputs, scope: PlanScope): Decimals {
+  return new Decimals(
+    inputs,
+    scope,
+    (expr) => understand(registers, inputs, scope, expr),
+    (expr) => (isConstant(expr) ? compile(scope, expr).constant?.value : undefined),
+  )
+}
+
 function all<T>(items: readonly (T | undefined)[]): T[] | undefined {
   return items.every((e): e is T => e !== undefined) ? [...items] : undefined
 }
@@ -180,6 +193,8 @@ function call(
     const known = constant(inputs, scope, expr, form)
     if (known !== undefined) return known
   }
+  const decimal = decimals(registers, inputs, scope).call(row.source, expr)
+  if (decimal !== undefined) return decimal
   const args = all(expr.args.map((e) => understand(registers, inputs, scope, e)))
   if (args === undefined) return undefined
   const width = row.source === 'time_bucket' ? bucketWidth(inputs, scope, expr.args[0]) : undefined
@@ -255,13 +270,15 @@ function among(
   expr: Expr & { kind: 'anyall' },
   arg: BatchExpr | undefined,
 ): BatchExpr | undefined {
-  const { right } = expr
+  // A list of varchar is cast to text[].
+  const right = expr.right.kind === 'relabel' ? expr.right.arg : expr.right
   const row = functionRow(scope.builder.context, expr.func)
   if (!expr.any || arg === undefined || row === undefined || right.kind !== 'array' || right.nested) return undefined
   const numbers = arg.form === 'number' && equalities.has(row.source)
   if (!numbers && !(arg.form === 'text' && row.source === 'texteq')) return undefined
   if (!right.items.every((e) => (e.kind === 'const' || e.kind === 'param') && formOf(e.type) === arg.form))
     return undefined
-  const set = inputs.sets.push(compile(scope, right).eval) - 1
+  const items = compile(scope, expr.right).eval
+  const set = inputs.sets.push((x) => membersOf(items(x))) - 1
   return { kind: 'among', form: 'boolean', arg, set }
 }

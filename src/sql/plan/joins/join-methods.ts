@@ -4,6 +4,7 @@ import { AdaptiveLoop } from '../../execute/join/adaptive-loop.ts'
 import { HashJoin } from '../../execute/join/hash-join.ts'
 import { type JoinType, type KeyPart, type LoopType, NestedLoop } from '../../execute/join/join.ts'
 import { MergeJoin } from '../../execute/join/merge-join.ts'
+import { addRuntimeFilter } from '../../execute/join/runtime-filter.ts'
 import { Lookahead } from '../../execute/lookahead.ts'
 import { type Computation, Materialize, Project } from '../../execute/operators/basic.ts'
 import { Sort } from '../../execute/operators/sort.ts'
@@ -21,6 +22,8 @@ export const buildCost = 0.018
 /** A loop never switches before so many left rows, nor before it has seen this multiple of its estimate. */
 const minSwitchRows = 256
 const switchFactor = 4
+/** A runtime filter looks each key up twice, which pays only if it keeps less than this share of the rows. */
+const runtimeFilterShare = 0.5
 
 export interface HashKeys {
   readonly keys: readonly EquiKey[]
@@ -65,6 +68,7 @@ export function joinWays(
           operator.observeLeft = builder.observed.observer(left.signature, left.rows)
           operator.observeRight = builder.observed.observer(right.signature, right.rows)
           operator.expectedRight = right.rows
+          if (rows < left.rows * runtimeFilterShare) addRuntimeFilter(operator)
           return operator
         }
         return type === 'inner' ? withReadsAbove(rest, join) : join(rest)

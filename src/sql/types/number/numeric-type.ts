@@ -40,6 +40,22 @@ export function numericTypmod(typmod: number): { precision: number; scale: numbe
   return { precision: (packed >> 16) & 0xffff, scale: ((packed & 0x7ff) ^ 1024) - 1024 }
 }
 
+const powersOfTen = Float64Array.from({ length: 16 }, (_, i) => 10 ** i)
+
+/** Returns the coefficient of a stored value. It is NaN if the value has another scale, or may not be exact as a double. */
+export function readCoefficient(bytes: Uint8Array, start: number, scale: number): number {
+  const groups = u16(bytes, start)
+  const sign = u16(bytes, start + 4)
+  if (groups > 4 || (sign & ~0x4000) !== 0 || u16(bytes, start + 6) !== scale) return Number.NaN
+  let digits = 0
+  for (let i = 0; i < groups; i++) digits = digits * 10000 + u16(bytes, start + 8 + i * 2)
+  const shift = (((u16(bytes, start + 2) << 16) >> 16) + 1 - groups) * 4 + scale
+  if (shift >= powersOfTen.length || digits > Number.MAX_SAFE_INTEGER) return Number.NaN
+  const magnitude = shift < 0 ? digits / powersOfTen[-shift] : digits * powersOfTen[shift]
+  if (magnitude > Number.MAX_SAFE_INTEGER) return Number.NaN
+  return sign === 0 ? magnitude : 0 - magnitude
+}
+
 /** Rounds to the modifier's scale; raises numeric_value_out_of_range when too many digits remain. */
 export function applyNumericTypmod(value: Numeric, typmod: number): Numeric {
   if (typmod < 4) return value

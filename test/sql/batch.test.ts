@@ -339,6 +339,17 @@ test('runtime filters drop only rows that no join would keep', async () => {
   assert.ok(filtered > 20, `${filtered} plans have a runtime filter`)
 })
 
+test('a top-N filter drops only rows that the limit would', async () => {
+  await db.query('create table many as select t.*, copy from t, generate_series(1, 3) copy')
+  for (const column of ['i4', 'i8', 'f8', 'd', 'ts', 'added', 'id'])
+    for (const order of ['', 'desc', 'nulls first', 'desc nulls last']) {
+      const sql = `select id, copy from many order by ${column} ${order}, id desc, copy limit 30 offset 5`
+      assert.equal(await answer(db, sql, 0), await answer(db, sql, rowTier), sql)
+    }
+  const plan = await answer(db, 'explain (analyze) select id from many order by i4 limit 3', 0)
+  assert.ok(Number(/actual[^)]*rows=(\d+)[^"]*"\],\[" *Runtime Filter: top-N/.exec(plan)?.[1]) < 4000, plan)
+})
+
 test('additions that subtract are found', async () => {
   const right = [...inlines].filter(([name]) => /^int\d+pl$/.test(name))
   for (const [name, inline] of right) inlines.set(name, { ...inline, code: (a, b) => `${a} - ${b}` })

@@ -9,6 +9,7 @@
 import { bounded, isBounded, spend } from '../bind/effort.ts'
 import { conjuncts, exprKey, forEachChild, sameExpr } from '../bind/scope.ts'
 import type { Rights } from '../catalog/privileges.ts'
+import { addTopFilter } from '../execute/batch/runtime-filter.ts'
 import { WithTransitions } from '../execute/constraints/transition-tables.ts'
 import type { Eval, Operator } from '../execute/execution.ts'
 import { Unique } from '../execute/operators/aggregate.ts'
@@ -326,7 +327,9 @@ export function planSort(
   // Volatile targets are computed once, before the sort, so that what is shown is what was sorted.
   const operator = computations.length === 0 ? input : new Project(input, computations)
   if (keys.length === 0) return operator
-  return new Sort(operator, keys, registerTypes(scope), limit?.count, limit?.offset)
+  const sort = new Sort(operator, keys, registerTypes(scope), limit?.count, limit?.offset)
+  addTopFilter(sort)
+  return sort
 }
 
 /** Types of registers that hold columns, for spilling rows. */

@@ -17,8 +17,8 @@ export class BatchFilter {
   readonly access: TableAccess
   readonly inputs: BatchInputs
   readonly tests: BatchExpr[]
-  /** The conditions of the hash joins whose keys it tests too, for EXPLAIN. */
-  readonly joinTexts: string[] = []
+  /** For EXPLAIN: the tests that operators above the scan have added. */
+  readonly runtimeFilters: string[] = []
   /** The tests are all of the scan's condition; else they are its first part, and rows that pass are tested again. */
   readonly whole: boolean
   /** After `select`: numbers of the rows that pass, ~number of those to be tested. */

@@ -81,6 +81,7 @@ export class Sort extends Operator {
   readonly typeOfRegister: (register: number) => Type | undefined
   #registers: number[] = []
   #order: RowOrder | undefined
+  #firstKeyAt = -1
   #rows: Value[][] = []
   #sorting: GradualSort<Value[]> | undefined
   #filled = false
@@ -130,6 +131,7 @@ export class Sort extends Operator {
     const all = union(needed, new Set(this.keys.map((k) => k.register)))
     const produced = this.input.produced()
     this.#registers = [...all].filter((r) => produced.has(r))
+    this.#firstKeyAt = this.#registers.indexOf(this.keys[0]?.register)
     // A column of an outer query is the same in all rows.
     const keys = this.keys.filter((k) => produced.has(k.register))
     this.#order =
@@ -208,6 +210,13 @@ export class Sort extends Operator {
     }
     this.#filled = true
     return this.#finishSorting(x)
+  }
+  /** Returns false if no row with this value of the first key can be among the first rows. */
+  mayKeep(value: number): boolean {
+    const last = this.#last?.[this.#firstKeyAt]
+    if (typeof last !== 'number') return true
+    // A NaN keeps everything.
+    return !(this.keys[0].descending ? value < last : value > last)
   }
   #keep(x: Execution, row: Value[], bytes: number): void {
     this.#rows.push(row)

@@ -93,7 +93,7 @@ export abstract class TableScan extends Operator {
   protected details(): [string, string][] {
     const { batch, filterText, remote } = this.options
     const out: [string, string][] = filterText === undefined ? [] : [['Filter', filterText]]
-    if (batch?.joinTexts.length) out.push(['Runtime Filter', batch.joinTexts.join(' AND ')])
+    if (batch?.runtimeFilters.length) out.push(['Runtime Filter', batch.runtimeFilters.join(' AND ')])
     if (remote !== undefined && remote.text !== '') out.push(['Remote Filter', remote.text])
     return out
   }

@@ -1,10 +1,11 @@
 /** The ways to join two inputs, with their costs: hash join, merge join, and nested loops with or without lookups. */
+
+import { addJoinFilter } from '../../execute/batch/runtime-filter.ts'
 import type { Operator } from '../../execute/execution.ts'
 import { AdaptiveLoop } from '../../execute/join/adaptive-loop.ts'
 import { HashJoin } from '../../execute/join/hash-join.ts'
 import { type JoinType, type KeyPart, type LoopType, NestedLoop } from '../../execute/join/join.ts'
 import { MergeJoin } from '../../execute/join/merge-join.ts'
-import { addRuntimeFilter } from '../../execute/join/runtime-filter.ts'
 import { Lookahead } from '../../execute/lookahead.ts'
 import { type Computation, Materialize, Project } from '../../execute/operators/basic.ts'
 import { Sort } from '../../execute/operators/sort.ts'
@@ -68,7 +69,7 @@ export function joinWays(
           operator.observeLeft = builder.observed.observer(left.signature, left.rows)
           operator.observeRight = builder.observed.observer(right.signature, right.rows)
           operator.expectedRight = right.rows
-          if (rows < left.rows * runtimeFilterShare) addRuntimeFilter(operator)
+          if (rows < left.rows * runtimeFilterShare) addJoinFilter(operator)
           return operator
         }
         return type === 'inner' ? withReadsAbove(rest, join) : join(rest)

@@ -103,6 +103,31 @@ export const queryPlants: readonly Plant[] = [
     guards: /join statements/,
   },
   {
+    name: 'join-filter-under-left-join',
+    breaks: 'A left join drops its unmatched rows at the scan.',
+    edits: [
+      { file: 'sql/execute/batch/runtime-filter.ts', find: "join.type !== 'right'))", replace: 'false))' },
+      { file: 'sql/plan/joins/join-methods.ts', find: 'rows < left.rows * runtimeFilterShare', replace: 'true' },
+    ],
+    wishes: {},
+    test: 'test/sql/batch.test.ts',
+    guards: /runtime filters/,
+  },
+  {
+    name: 'top-filter-drops-ties',
+    breaks: 'A top-N filter drops the rows that tie with the last one on the first key.',
+    edits: [
+      {
+        file: 'sql/execute/operators/sort.ts',
+        find: 'value < last : value > last',
+        replace: 'value <= last : value >= last',
+      },
+    ],
+    wishes: {},
+    test: 'test/sql/batch.test.ts',
+    guards: /top-N filter/,
+  },
+  {
     name: 'switch-drops-row',
     breaks: 'A nested loop loses a row when it switches to a hash join.',
     edits: [

@@ -2,7 +2,6 @@
 import assert from 'node:assert/strict'
 import { after, test } from 'node:test'
 import { crc32 } from 'node:zlib'
-import '../open-database.ts'
 import { open } from '../../client/index.ts'
 import { TermWriter } from '../execute/modify/index-writer.ts'
 import { IndexScan } from '../execute/scan/index-scan.ts'

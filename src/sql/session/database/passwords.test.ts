@@ -49,5 +49,5 @@ test('what is not there of pgcrypto is refused with what is', { timeout: 60_000 
   await refused("gen_salt('des')", 'feature_not_supported', /bf/)
   await refused("encrypt('a', 'b', 'bf')", 'feature_not_supported', /aes/)
   await refused("pgp_sym_encrypt('a', 'b')", 'feature_not_supported', /PGP/)
-  await assert.rejects(db.query('create extension postgis'), { code: 'feature_not_supported' })
+  await assert.rejects(db.query('create extension timescaledb'), { code: 'feature_not_supported' })
 })

@@ -19,6 +19,14 @@ const slow = [
   'test/sql/scripts/gateway.test.ts',
   'test/bad-input/disk.test.ts',
   'test/clients/migrate.test.ts',
+  'test/conformance/sqllogictest.test.ts',
+  'test/bad-input/sessions.test.ts',
+  'test/events/bridge.test.ts',
+  'test/sim/events/events.test.ts',
+  'src/model/events/views/views-planted.test.ts',
+  'test/sim/jobs.test.ts',
+  'test/torture/parts.test.ts',
+  'test/sql/quorum/availability.test.ts',
 ]
 
 /** In starting order: long files first, so that no core is idle at the end. */

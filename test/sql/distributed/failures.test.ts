@@ -175,3 +175,14 @@ test('fragments skip the dropped chunks of a time-series table', async () => {
   assert.deepEqual((await db.query(query)).rows, [{ count: 6 * 24 }])
   assert.match(await plan(db, query), /Node \d: rows/)
 })
+
+test('distributed queries skip expired rows', async () => {
+  await using cluster = await start(
+    "alter table t set (ttl = '1 day')",
+    "update t set expires_at = now() + interval '1 minute' where id % 4 = 0",
+  )
+  const count = async () => (await cluster.connect(4).query(total)).rows[0].n
+  assert.equal(await count(), rows)
+  await cluster.connect(1).query('update t set expires_at = now() where id % 4 = 0')
+  assert.equal(await count(), (rows * 3) / 4)
+})

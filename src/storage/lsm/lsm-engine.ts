@@ -221,7 +221,7 @@ export class LsmEngine implements Engine {
     const memtables: Memtable[] = []
     const add = (feed: Feed) => sources.push(new Source(feed, sources.length, at, deletions, reverse ? undefined : end))
     for (const memtable of this.#memtables) {
-      if (memtable.entries === 0 || memtable.oldest > at) continue
+      if (memtable.entries === 0 || memtable.oldest > at || !memtable.overlaps(start, end)) continue
       memtable.retain()
       memtables.push(memtable)
       add(new MemtableFeed(memtable))

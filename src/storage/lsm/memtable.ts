@@ -201,6 +201,19 @@ export class Memtable implements Slab {
     return 0
   }
 
+  /** Returns whether any version has a key in [start, end). */
+  overlaps(start: BoundView, end: BoundView | undefined): boolean {
+    const { words, view } = this
+    let leaf = this.seek(start.view, 0, start.length, Number.MAX_SAFE_INTEGER)
+    let { slot } = this
+    for (; leaf !== 0 && slot >= words[leaf]; slot = 0) leaf = words[leaf + 2]
+    if (leaf === 0) return false
+    const at32 = words[leaf + slotsAt + slot] >>> 2
+    return (
+      end === undefined || compareAt(view, words[at32 + 2], words[at32 + 3] & lengthMask, end.view, 0, end.length) < 0
+    )
+  }
+
   /** Versions and bytes of keys in [start, end). */
   measure(start: SearchKey, end: BoundView | undefined): { entries: number; bytes: number } {
     const { words, view } = this

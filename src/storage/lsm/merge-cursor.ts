@@ -34,7 +34,7 @@ export class MergeCursor implements EngineCursor {
   #position: BoundView | undefined
   #opened = false
   /** A key that is settled while other sources may stand at it: copied, as its source moves on. */
-  #settledKey = new SearchKey()
+  #settledKey: SearchKey | undefined
   #settled = false
 
   constructor(
@@ -237,12 +237,14 @@ export class MergeCursor implements EngineCursor {
   }
 
   #isSettled(source: Source): boolean {
-    const { view, length } = this.#settledKey
-    return this.#settled && source.compareKey(view, 0, length) === 0
+    if (!this.#settled) return false
+    const { view, length } = this.#settledKey!
+    return source.compareKey(view, 0, length) === 0
   }
 
   #copyKey(source: Source): void {
     const { keyStart, keyLength, run } = source
+    this.#settledKey ??= new SearchKey()
     this.#settledKey.setRange(run.bytes, keyStart, keyLength)
   }
 }

@@ -16,6 +16,8 @@ const cluster = await splitCluster(joinSetup, [
   ...([['line'], ['line', 7, 2], ['line', 15], ['line', 22, 1], ['head'], ['head', 11], ['pair', 7, 1]] as const),
   ...([['heap'], ['ha1'], ['ha2'], ['hb1']] as const),
 ])
+// A query that meets a moving lease runs on its gateway.
+await cluster.advance('60s')
 after(() => Promise.all([standalone.close(), cluster[Symbol.asyncDispose]()]))
 
 const colocated = ['line join head using (k)', 'line join pair using (k)', 'ha join hb using (k)'].map(

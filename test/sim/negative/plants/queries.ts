@@ -90,7 +90,7 @@ export const queryPlants: readonly Plant[] = [
   },
   {
     name: 'or-filter-from-some-arms',
-    breaks: 'A filter is derived from an OR although one arm does not restrict the table.',
+    breaks: 'A filter that is derived from an OR leaves out one arm.',
     edits: [
       {
         file: 'sql/plan/joins/or-conditions.ts',
@@ -99,8 +99,8 @@ export const queryPlants: readonly Plant[] = [
       },
     ],
     wishes: {},
-    test: 'test/sql/differential/differential.test.ts',
-    guards: /join statements/,
+    test: 'test/sql/or-conditions.test.ts',
+    guards: /derived from an OR/,
   },
   {
     name: 'join-filter-under-left-join',

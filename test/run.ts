@@ -27,6 +27,9 @@ const slow = [
   'test/sim/jobs.test.ts',
   'test/torture/parts.test.ts',
   'test/sql/quorum/availability.test.ts',
+  'test/sql/interleaved/interleaved.test.ts',
+  'src/testing/remote-program.test.ts',
+  'src/cluster/members.test.ts',
 ]
 
 /** In starting order: long files first, so that no core is idle at the end. */

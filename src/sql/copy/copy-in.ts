@@ -39,9 +39,9 @@ import { bpcharOid, textOid, varcharOid } from '../types/oids.ts'
 import { TextSlice, TextType } from '../types/string/text.ts'
 import type { Type, Value } from '../types/type.ts'
 import { BinaryReader } from './binary-reader.ts'
+import { CsvReader } from './csv-reader.ts'
 import {
   type CopyOptions,
-  CsvReader,
   checkForcedColumns,
   maxRecordBytes,
   type RecordReader,
@@ -83,7 +83,7 @@ export class CopyIn implements Portal {
   #relation: RelationDescriptor
   #reader: RecordReader | undefined
   /** The reader, when records may be taken without unescaping. */
-  #plain: TextReader | undefined
+  #plain: RecordReader | undefined
   #cellParsers: readonly (CellParser | undefined)[] = []
   /** Of columns whose text goes into the row as it stands. */
   #slices: readonly (TextSlice | undefined)[] = []
@@ -212,7 +212,7 @@ export class CopyIn implements Portal {
   #openReader(): void {
     const names = this.#columns.map((c) => c.name)
     if (this.#options.format === 'binary') this.#binary = new BinaryReader(this.#types)
-    else if (this.#options.format === 'csv') this.#reader = new CsvReader(this.#options, names)
+    else if (this.#options.format === 'csv') this.#plain = this.#reader = new CsvReader(this.#options, names)
     else {
       const reader = new TextReader(this.#options)
       this.#reader = reader
@@ -230,7 +230,7 @@ export class CopyIn implements Portal {
       triggers !== undefined ||
       this.#where
     // Any other text for NULL could stand among plain ones.
-    if (seen || this.#options.null !== '\\N') return []
+    if (seen || (this.#options.format !== 'csv' && this.#options.null !== '\\N')) return []
     return this.#columns.map((c, i) =>
       this.#types[i] instanceof TextType && passesAsciiOn.has(c.type) && !access.keyColumns.includes(c.number)
         ? new TextSlice()
@@ -422,7 +422,7 @@ export class CopyIn implements Portal {
   }
 
   /** The values of a record whose cells stand in the input as they are; most numbers and timestamps need no string. */
-  #readPlain(reader: TextReader): Value[] {
+  #readPlain(reader: RecordReader): Value[] {
     const columns = this.#columns
     const values: Value[] = new Array(this.#relation.columns.length)
     for (let i = 0; i < values.length; i++) values[i] = null
@@ -442,6 +442,10 @@ export class CopyIn implements Portal {
       const c = columns[i]
       const start = starts[i]
       const end = ends[i]
+      if (start < 0) {
+        values[c.number - 1] = this.#parseCell(i, c, null)
+        continue
+      }
       const parser = this.#cellParsers[i]
       if (parser !== undefined) {
         const n = parser(bytes, start, end)
@@ -459,7 +463,11 @@ export class CopyIn implements Portal {
         continue
       }
       const cell = bytes.toString('latin1', start, end)
-      values[c.number - 1] = this.#parseCell(i, c, cell === this.#options.null ? null : cell)
+      values[c.number - 1] = this.#parseCell(
+        i,
+        c,
+        cell === this.#options.null && reader instanceof TextReader ? null : cell,
+      )
     }
     return values
   }

@@ -2,6 +2,7 @@
  * Rows written in COPY's text and CSV formats are read back as they were, however the bytes are cut into messages.
  * A failure prints fast-check's seed and path; `fc.assert(…, { seed, path })` replays it.
  */
+
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'
@@ -9,7 +10,8 @@ import { ByteWriter } from '../../encoding/index.ts'
 import { textOid } from '../types/oids.ts'
 import { builtinType } from '../types/registry.ts'
 import type { TypeContext } from '../types/type.ts'
-import { type CopyOptions, CsvReader, copyOptions, RowWriterText, TextReader } from './format.ts'
+import { CsvReader } from './csv-reader.ts'
+import { type CopyOptions, copyOptions, RowWriterText, TextReader } from './format.ts'
 
 type Cell = string | null
 const text = copyOptions([])
@@ -21,11 +23,11 @@ function read(options: CopyOptions, bytes: Uint8Array, cuts: readonly number[], 
   const rows: Cell[][] = []
   const drain = () => {
     for (;;) {
-      if (scans && reader instanceof TextReader && reader.scan()) {
+      if (scans && reader.scan()) {
         const cells: Cell[] = []
         for (let i = 0; i < reader.cells; i++) {
           const cell = reader.bytes.toString('latin1', reader.starts[i], reader.ends[i])
-          cells.push(cell === options.null ? null : cell)
+          cells.push(reader.starts[i] < 0 || (options.format === 'text' && cell === options.null) ? null : cell)
         }
         rows.push(cells)
         continue
@@ -102,4 +104,44 @@ for (const [name, options] of formats) {
 test('numbers in escapes name bytes', () => {
   const rows = read(text, Buffer.from('\\303\\251\\x41\\101\t\\.x\t\\q\n\\.\nafter\n'), [], false)
   assert.deepEqual(rows, [['éAA', '.x', 'q']])
+})
+
+test('plain CSV records are read as all others are', () => {
+  const piece = fc.constantFrom(
+    'a',
+    'bc',
+    ',',
+    ',',
+    '"',
+    '"x,y"',
+    '""',
+    '\n',
+    '\n',
+    '\r\n',
+    '\r',
+    '\\',
+    '\\.',
+    'é',
+    '\t',
+    'N',
+  )
+  const forced = (defname: string) => ({ DefElem: { defname, arg: { List: { items: [{ String: { sval: 'b' } }] } } } })
+  const settings = [option('escape', '\\'), option('null', 'N'), forced('force_null'), forced('force_not_null')]
+  const property = fc.property(
+    fc.array(piece, { maxLength: 12 }),
+    fc.subarray(settings),
+    fc.nat(20),
+    (pieces, chosen, cut) => {
+      const options = copyOptions([option('format', 'csv'), ...chosen])
+      const outcome = (scans: boolean) => {
+        try {
+          return read(options, Buffer.from(`first\n${pieces.join('')}\n`), [cut], scans)
+        } catch (error) {
+          return String(error)
+        }
+      }
+      assert.deepEqual(outcome(true), outcome(false))
+    },
+  )
+  fc.assert(property, { numRuns: 5000 })
 })

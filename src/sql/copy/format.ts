@@ -256,7 +256,7 @@ export const binarySignature = Buffer.from('PGCOPY\n\xff\r\n\0', 'latin1')
 /** The log would not take a longer row. */
 export const maxRecordBytes = 256 * 1024 * 1024
 /** More than any table has columns: what follows need not be cut up to be refused. */
-const maxCells = 1664
+export const maxCells = 1664
 
 export function recordTooLong(where?: string): DbError {
   return new DbError('program_limit_exceeded', `a row of COPY data is longer than ${maxRecordBytes} bytes`, { where })
@@ -274,6 +274,13 @@ export interface RecordReader {
   record(): string
   /** Bytes behind it. */
   readonly unread: number
+  /** Reads the next record if it is plain: its cells are ASCII, and stand in `bytes` as they are. Otherwise call `next`. */
+  scan(): boolean
+  readonly bytes: Buffer
+  readonly cells: number
+  /** The bounds of a plain record's cells. A start of -1 stands for NULL. */
+  readonly starts: Int32Array
+  readonly ends: Int32Array
 }
 
 /** Cells are looked through byte by byte up to here. */
@@ -319,7 +326,6 @@ export class TextReader implements RecordReader {
   get unread(): number {
     return this.#finished ? 0 : this.#buffer.length - this.#at
   }
-  /** Bounds of the cells of the record that `scan` found, in `bytes`. */
   readonly starts = new Int32Array(maxCells)
   readonly ends = new Int32Array(maxCells)
   cells = 0
@@ -434,7 +440,7 @@ function oddBackslashes(b: Buffer, start: number, end: number): boolean {
   return n % 2 === 1
 }
 
-function joined(rest: Buffer, at: number, bytes: Uint8Array): Buffer {
+export function joined(rest: Buffer, at: number, bytes: Uint8Array): Buffer {
   const all = at >= rest.length ? Buffer.from(bytes) : Buffer.concat([rest.subarray(at), bytes])
   if (all.includes(0, all.length - bytes.length)) throw nulInText()
   return all
@@ -479,130 +485,4 @@ function unescaped(raw: string): string {
     b[length++] = c
   }
   return decode(b, 0, length)
-}
-
-export class CsvReader implements RecordReader {
-  readonly #options: CopyOptions
-  readonly #forceNotNull: readonly boolean[]
-  readonly #forceNull: readonly boolean[]
-  readonly #lineEnds = new LineEnds()
-  #buffer: Buffer = Buffer.alloc(0)
-  #at = 0
-  #ended = false
-  #finished = false
-  /** The bounds of the last record, without its line ending. */
-  #record = 0
-  #recordStop = 0
-  line = 0
-
-  constructor(options: CopyOptions, names: readonly string[]) {
-    this.#options = options
-    this.#forceNotNull = names.map((n) => options.forceNotNull.includes(n))
-    this.#forceNull = names.map((n) => options.forceNull.includes(n))
-  }
-  push(bytes: Uint8Array): void {
-    if (this.#finished) return
-    this.#buffer = joined(this.#buffer, this.#at, bytes)
-    this.#at = 0
-    this.#record = this.#recordStop = 0
-  }
-  end(): void {
-    this.#ended = true
-  }
-  get unread(): number {
-    return this.#finished ? 0 : this.#buffer.length - this.#at
-  }
-  next(): (string | null)[] | undefined {
-    if (this.#finished || this.#at >= this.#buffer.length) return undefined
-    const b = this.#buffer
-    const start = this.#at
-    const stop = this.#recordEnd(b)
-    if (stop < 0) return undefined
-    const { first } = this.#lineEnds
-    const ending = stop < b.length ? this.#lineEnds.lengthAt(b, stop, this.#ended) : 1
-    if (ending === 0) return undefined
-    this.#record = start
-    this.#recordStop = stop
-    this.#at = stop + Math.abs(ending)
-    if (ending > 0 && stop < b.length && stop - start === 2 && b[start] === 92 && b[start + 1] === 46) {
-      this.#finished = true
-      return undefined
-    }
-    this.line++
-    const text = decode(b, start, stop)
-    this.line += quotedLines(text, first)
-    if (ending < 0) throw new StrayLineEnd(b[stop], true)
-    return this.#cells(text)
-  }
-
-  record(): string {
-    return this.#buffer.toString('utf8', this.#record, this.#recordStop)
-  }
-
-  /** The line end that is not inside quotes, or the end of input. */
-  #recordEnd(b: Buffer): number {
-    const quote = this.#options.quote.charCodeAt(0)
-    const escapeWith = this.#options.escape.charCodeAt(0)
-    let inside = false
-    for (let i = this.#at; i < b.length; i++) {
-      const c = b[i]
-      if (inside && c === escapeWith && escapeWith !== quote) i++
-      else if (c === quote) inside = !inside
-      else if (c <= carriageReturn && !inside && (c === lineFeed || c === carriageReturn)) return i
-    }
-    if (!this.#ended) return -1
-    if (inside) {
-      this.#record = this.#at
-      this.#at = this.#recordStop = b.length
-      this.line += 1 + quotedLines(this.record(), this.#lineEnds.first)
-      throw new DbError('bad_copy_file_format', 'unterminated CSV quoted field')
-    }
-    return b.length
-  }
-  #cells(text: string): (string | null)[] {
-    const delimiter = this.#options.delimiter.charCodeAt(0)
-    const quote = this.#options.quote.charCodeAt(0)
-    const escapeWith = this.#options.escape.charCodeAt(0)
-    const out: (string | null)[] = []
-    for (let i = 0; i <= text.length && out.length < maxCells; i++) {
-      const from = i
-      let marks = 0
-      for (let inside = false; i < text.length; i++) {
-        const c = text.charCodeAt(i)
-        if (c === delimiter && !inside) break
-        if (c === quote) inside = !inside
-        else if (inside && c === escapeWith) i++
-        else continue
-        marks++
-      }
-      let cell = text.slice(from, i)
-      if (marks === 2 && text.charCodeAt(from) === quote && text.charCodeAt(i - 1) === quote) cell = cell.slice(1, -1)
-      else if (marks > 0) cell = unquoted(cell, quote, escapeWith)
-      const n = out.length
-      const isNull = cell === this.#options.null && (marks > 0 ? this.#forceNull[n] : !this.#forceNotNull[n])
-      out.push(isNull ? null : cell)
-    }
-    return out
-  }
-}
-
-/** Counts the line breaks within a record as PostgreSQL does: its CRs, or its LFs once a line has ended in a bare LF. */
-function quotedLines(record: string, firstEnding: string): number {
-  const mark = firstEnding === '\n' ? '\n' : '\r'
-  let count = 0
-  for (let i = record.indexOf(mark); i >= 0; i = record.indexOf(mark, i + 1)) count++
-  return count
-}
-
-/** Works on bytes, as `unescaped` does. */
-function unquoted(raw: string, quote: number, escapeWith: number): string {
-  const b = Buffer.from(raw)
-  let length = 0
-  let inside = false
-  for (let i = 0; i < b.length; i++) {
-    if (inside && b[i] === escapeWith && (b[i + 1] === quote || b[i + 1] === escapeWith)) b[length++] = b[++i]
-    else if (b[i] === quote) inside = !inside
-    else b[length++] = b[i]
-  }
-  return b.toString('utf8', 0, length)
 }

@@ -65,7 +65,9 @@ export function applyNumericTypmod(value: Numeric, typmod: number): Numeric {
     if (Number.isNaN(value.coefficient)) return value
     throw fieldOverflow(`A field with precision ${precision}, scale ${scale} cannot hold an infinite value.`)
   }
-  const rounded = round(value, scale)
+  const rounded = value.scale === scale ? value : round(value, scale)
+  const magnitude = typeof rounded.coefficient === 'number' ? Math.abs(rounded.coefficient) : Number.POSITIVE_INFINITY
+  if (scale >= 0 && magnitude < powersOfTen[Math.min(precision, 15)]) return rounded
   if (rounded.coefficient !== 0) {
     const digits = digitsOf(rounded).length - rounded.scale
     if (digits > limit) {
@@ -90,6 +92,25 @@ const units = [1, 10, 100, 1000]
 
 function u16(bytes: Uint8Array, at: number): number {
   return (bytes[at] << 8) | bytes[at + 1]
+}
+
+const shortGroups = new Uint16Array(4)
+
+/** Encodes an integer below 10^15 whose last `fractionGroups` groups of four digits follow the decimal point. */
+function encodeShort(aligned: number, fractionGroups: number, scale: number, out: ByteWriter): void {
+  let count = 0
+  for (let rest = Math.abs(aligned); rest > 0; count++) {
+    const higher = Math.floor(rest / 10000)
+    shortGroups[count] = rest - higher * 10000
+    rest = higher
+  }
+  let lowest = 0
+  while (lowest < count && shortGroups[lowest] === 0) lowest++
+  out.u16(count - lowest)
+  out.u16(count === 0 ? 0 : (count - fractionGroups - 1) & 0xffff)
+  out.u16(aligned < 0 ? 0x4000 : 0)
+  out.u16(scale)
+  for (let i = count - 1; i >= lowest; i--) out.u16(shortGroups[i])
 }
 
 export class NumericType extends BaseType {
@@ -120,8 +141,12 @@ export class NumericType extends BaseType {
       out.u16(Number.isNaN(c) ? 0 : 0x20)
       return
     }
-    const digits = digitsOf(value)
     const padding = (4 - (value.scale % 4)) % 4
+    if (typeof c === 'number' && Math.abs(c) * units[padding] < 1e15) {
+      encodeShort(c * units[padding], (value.scale + padding) / 4, value.scale, out)
+      return
+    }
+    const digits = digitsOf(value)
     let aligned = digits + '0'.repeat(padding)
     aligned = aligned.padStart(Math.ceil(aligned.length / 4) * 4, '0')
     let start = 0

@@ -309,6 +309,25 @@ const pattern = /^([+-]?)(\d*)(?:\.(\d*))?(?:e([+-]?\d+))?$/i
 
 /** undefined when the text is no number. The scale is that of the digits written, less a positive exponent. */
 export function parseNumeric(text: string): Numeric | undefined {
+  return parseShort(text) ?? parseAny(text)
+}
+
+/** Reads up to 15 digits with an optional minus sign and decimal point. */
+function parseShort(text: string): Numeric | undefined {
+  const first = text.charCodeAt(0) === 0x2d ? 1 : 0
+  if (text.length === first || text.length - first > 15) return undefined
+  let coefficient = 0
+  let point = -1
+  for (let i = first; i < text.length; i++) {
+    const digit = text.charCodeAt(i) - 0x30
+    if (digit >= 0 && digit <= 9) coefficient = coefficient * 10 + digit
+    else if (text[i] === '.' && point < 0 && i > first) point = i
+    else return undefined
+  }
+  return new Numeric(first === 0 ? coefficient : 0 - coefficient, point < 0 ? 0 : text.length - point - 1)
+}
+
+function parseAny(text: string): Numeric | undefined {
   const trimmed = text.trim()
   const match = pattern.exec(trimmed)
   if (match === null || (match[2] === '' && (match[3] ?? '') === '')) return parseSpecial(trimmed)

@@ -6,10 +6,12 @@
  *
  * Not here: simulated faults (testing/), what the files hold (storage/).
  */
+
 import * as fs from 'node:fs'
 import { dirname, resolve } from 'node:path'
 import type { DirectoryLock, Disk, File, OpenOptions } from '../ports.ts'
 import { lockDirectory } from './directory-lock.ts'
+import { InlineReads, maxInlineBytes } from './inline-reads.ts'
 import { systemError } from './system-error.ts'
 
 /**
@@ -18,6 +20,8 @@ import { systemError } from './system-error.ts'
  * cache of the disk (macOS).
  */
 const durableWrites = process.platform === 'linux'
+
+const inlineReads = new InlineReads(() => performance.now())
 
 export class NodeDisk implements Disk {
   async open(path: string, options?: OpenOptions): Promise<File> {
@@ -126,6 +130,14 @@ class NodeFile implements File {
   read(into: Uint8Array, intoOffset: number, length: number, position: number): Promise<number> {
     return new Promise((done, fail) => {
       let total = 0
+      try {
+        if (length <= maxInlineBytes)
+          total = inlineReads.run(() => fs.readSync(this.#fd, into, intoOffset, length, position)) ?? 0
+      } catch (error) {
+        return fail(systemError(error, `read ${this.path}`))
+      }
+      // Through the event loop, so that a caller that reads in a loop does not starve it.
+      if (total === length) return void setImmediate(done, total)
       const more = () => {
         fs.read(this.#fd, into, intoOffset + total, length - total, position + total, (error, count) => {
           if (error) return fail(systemError(error, `read ${this.path}`))

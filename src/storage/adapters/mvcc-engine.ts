@@ -29,7 +29,7 @@ import type { Feed } from '../lsm/feed.ts'
 import type { Memtable } from '../lsm/memtable.ts'
 import { MemtableFeed } from '../lsm/memtable-feed.ts'
 import { MergeCursor } from '../lsm/merge-cursor.ts'
-import { boundView } from '../lsm/order.ts'
+import { borrowKey } from '../lsm/order.ts'
 import { Source } from '../lsm/source.ts'
 import { VersionCursor } from '../lsm/version-cursor.ts'
 import { SingleTimestampWriter } from '../single-timestamp-writer.ts'
@@ -157,12 +157,12 @@ export class MvccEngine implements Engine {
   }
 
   cursor(span: Span, at: Timestamp, { reverse = false, deletions = false }: CursorOptions = {}): EngineCursor {
-    const start = boundView(span.start)
-    const end = span.end && boundView(span.end)
-    const own = { start: start.bytes, end: end?.bytes }
+    const start = borrowKey(span.start)
+    const end = span.end && borrowKey(span.end)
+    const own = { start: new Uint8Array(span.start), end: span.end && new Uint8Array(span.end) }
     const { snapshot, memtables, feeds } = this.#read(own, at)
     const sources = feeds.map((feed, priority) => new Source(feed, priority, at, deletions, reverse ? undefined : end))
-    return new MergeCursor(snapshot, memtables, sources, own, reverse, start, end)
+    return new MergeCursor(snapshot, memtables, sources, reverse, start, end)
   }
 
   versions(span: Span, after?: Timestamp): EngineCursor {

@@ -5,7 +5,7 @@
  */
 import type { Span } from '../engine.ts'
 import { compareKeys } from '../key-order.ts'
-import { type BoundView, boundView } from './order.ts'
+import { type BoundView, boundView, compareBounds } from './order.ts'
 import type { TableFile } from './table-file.ts'
 import type { TableMeta } from './table-meta.ts'
 
@@ -59,4 +59,9 @@ export class LevelTable {
       (span.end === undefined || compareKeys(this.meta.start, span.end) < 0)
     )
   }
+}
+
+/** Returns whether [start, end) overlaps the keys from the start of one table to the end of another. */
+export function reaches(first: LevelTable, last: LevelTable, start: BoundView, end: BoundView | undefined): boolean {
+  return compareBounds(last.end, start) > 0 && (end === undefined || compareBounds(first.start, end) < 0)
 }

@@ -42,13 +42,14 @@ import { flushMemtable } from './compaction/flush.ts'
 import { Compactor } from './compactor.ts'
 import { deepestFree, excise } from './excise.ts'
 import type { Feed } from './feed.ts'
+import { reaches } from './level-table.ts'
 import { codecOf, type LsmOptions, type LsmSettings, settingsOf } from './lsm-options.ts'
 import { LsmFound, LsmReader } from './lsm-reader.ts'
 import { LsmVersionWriter } from './lsm-version-writer.ts'
 import { Memtable } from './memtable.ts'
 import { MemtableFeed } from './memtable-feed.ts'
 import { MergeCursor } from './merge-cursor.ts'
-import { boundView, SearchKey } from './order.ts'
+import { borrowKey, boundView, SearchKey } from './order.ts'
 import { Source } from './source.ts'
 import { TableFeed } from './table-feed.ts'
 import { metaOf, type TableMeta } from './table-meta.ts'
@@ -213,9 +214,8 @@ export class LsmEngine implements Engine {
     const reverse = options?.reverse ?? false
     const deletions = options?.deletions ?? false
     const fillCache = options?.fillCache ?? true
-    const start = boundView(span.start)
-    const end = span.end && boundView(span.end)
-    const own = { start: start.bytes, end: end?.bytes }
+    const start = borrowKey(span.start)
+    const end = span.end && borrowKey(span.end)
     const { version } = this.#set
     const sources: Source[] = []
     const memtables: Memtable[] = []
@@ -227,15 +227,15 @@ export class LsmEngine implements Engine {
       add(new MemtableFeed(memtable))
     }
     for (const table of version.levels[0]) {
-      if (table.meta.oldest > at || !table.overlaps(own)) continue
+      if (table.meta.oldest > at || !reaches(table, table, start, end)) continue
       add(new TableFeed([table], end, fillCache, !reverse))
     }
     for (let level = 1; level < version.levels.length; level++) {
       const tables = version.levels[level]
-      if (tables.length === 0) continue
+      if (tables.length === 0 || !reaches(tables[0], tables[tables.length - 1], start, end)) continue
       add(new TableFeed(tables, end, fillCache, !reverse))
     }
-    return new MergeCursor(version, memtables, sources, own, reverse, start, end)
+    return new MergeCursor(version, memtables, sources, reverse, start, end)
   }
 
   versions(span: Span, after: Timestamp = -1): EngineCursor {

@@ -1,6 +1,6 @@
 /**
- * Reads a memtable in order. Each leaf is copied into a run of its own: at most 64 entries of four columns, which costs
- * little beside handing them out, and makes the reader deaf to what is inserted meanwhile.
+ * Reads a memtable in order. Entries of one leaf at a time are copied into a run, which later inserts do not change.
+ * A seek copies only a few, because most scans are short and each entry costs a cache miss.
  *
  * Not here: point reads (memtable.ts).
  */
@@ -10,6 +10,7 @@ import { fanout, lengthMask, type Memtable, slotsAt, wordsAt } from './memtable.
 import { smallArray } from './order.ts'
 import { deletionBit, Run, sameKeyBit } from './run.ts'
 
+const firstEntries = 12
 const resolved = Promise.resolve()
 
 export class MemtableFeed implements Feed {
@@ -19,6 +20,9 @@ export class MemtableFeed implements Feed {
   readonly inside = false
   readonly #memtable: Memtable
   #leaf = 0
+  /** The slots of the leaf that the run has. */
+  #first = 0
+  #end = 0
   #changes = -1
   #firstTimestamp = 0
   #lastTimestamp = 0
@@ -43,7 +47,7 @@ export class MemtableFeed implements Feed {
   seek(key: DataView, keyStart: number, keyLength: number, at: number): Step {
     const memtable = this.#memtable
     const leaf = memtable.seek(key, keyStart, keyLength, at)
-    return this.#from(leaf, memtable.slot)
+    return this.#from(leaf, memtable.slot, firstEntries)
   }
 
   seekBefore(key: DataView | undefined, keyStart: number, keyLength: number): Step {
@@ -53,12 +57,12 @@ export class MemtableFeed implements Feed {
       return this.#before(leaf, memtable.words[leaf])
     }
     const leaf = memtable.seek(key, keyStart, keyLength, Number.MAX_SAFE_INTEGER)
-    return this.#before(leaf, memtable.slot)
+    return this.#before(leaf, memtable.slot, firstEntries)
   }
 
   next(): Step {
     const memtable = this.#memtable
-    if (memtable.changes === this.#changes) return this.#from(memtable.words[this.#leaf + 2], 0)
+    if (memtable.changes === this.#changes) return this.#from(this.#leaf, this.#end)
     // The tree has changed: find the last entry that was handed out, and go on behind it.
     const { run } = this
     const last = run.count - 1
@@ -68,10 +72,7 @@ export class MemtableFeed implements Feed {
 
   previous(): Step {
     const memtable = this.#memtable
-    if (memtable.changes === this.#changes) {
-      const leaf = memtable.words[this.#leaf + 3]
-      return leaf === 0 ? END : this.#before(leaf, memtable.words[leaf])
-    }
+    if (memtable.changes === this.#changes) return this.#before(this.#leaf, this.#first)
     const { run } = this
     const leaf = memtable.seek(memtable.view, run.start[0], run.keyLength(0), this.#firstTimestamp)
     return this.#before(leaf, memtable.slot)
@@ -86,37 +87,35 @@ export class MemtableFeed implements Feed {
   }
 
   /** Takes the leaf from a slot on; at its end the leaf behind it. */
-  #from(leaf: number, slot: number): Step {
+  #from(leaf: number, slot: number, most = fanout): Step {
     const { words } = this.#memtable
     if (leaf !== 0 && slot >= words[leaf]) {
       leaf = words[leaf + 2]
       slot = 0
     }
     if (leaf === 0 || words[leaf] === 0) return END
-    this.#copy(leaf)
-    this.low = slot
+    this.#copy(leaf, slot, Math.min(words[leaf], slot + most))
     return ROW
   }
 
   /** Takes the leaf up to a slot; at its beginning the leaf before it. */
-  #before(leaf: number, slot: number): Step {
+  #before(leaf: number, slot: number, most = fanout): Step {
     const { words } = this.#memtable
     if (slot === 0) {
       leaf = words[leaf + 3]
       if (leaf === 0) return END
       slot = words[leaf]
     }
-    this.#copy(leaf)
-    this.high = slot
+    this.#copy(leaf, Math.max(0, slot - most), slot)
     return ROW
   }
 
-  #copy(leaf: number): void {
+  #copy(leaf: number, first: number, end: number): void {
     const { words, doubles, changes } = this.#memtable
     const { run } = this
-    const count = words[leaf]
+    const count = end - first
     for (let i = 0; i < count; i++) {
-      const header = words[leaf + slotsAt + i]
+      const header = words[leaf + slotsAt + first + i]
       const at32 = header >>> 2
       const key = words[at32 + 3]
       const keyStart = words[at32 + 2]
@@ -126,19 +125,21 @@ export class MemtableFeed implements Feed {
       run.start[i] = keyStart
       run.valueEnd[i] = value === 0 ? keyStart + keyLength : keyStart + keyLength + value - 1
       run.info[i] = keyLength | (key !== keyLength ? sameKeyBit : 0) | (value === 0 ? deletionBit : 0)
-      run.words![i] = words[leaf + wordsAt + i]
+      run.words![i] = words[leaf + wordsAt + first + i]
     }
     run.count = count
     run.prefix = words[leaf + 1]
     this.low = 0
     this.high = count
     this.#leaf = leaf
+    this.#first = first
+    this.#end = end
     this.#changes = changes
     this.#firstTimestamp = run.timestamp[0]
     this.#lastTimestamp = run.timestamp[count - 1]
     if (this.#limit === Number.POSITIVE_INFINITY) return
     for (let i = 0; i < count; i++) {
-      if (words[leaf + slotsAt + i] >= this.#limit) run.timestamp[i] = Number.POSITIVE_INFINITY
+      if (words[leaf + slotsAt + first + i] >= this.#limit) run.timestamp[i] = Number.POSITIVE_INFINITY
     }
   }
 }

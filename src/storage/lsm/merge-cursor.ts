@@ -9,11 +9,10 @@
  * Not here: visibility within a source (source.ts).
  */
 import { assert, END, ROW, type Step, WAIT } from '../../base/index.ts'
-import type { EngineCursor, EntryBatch, Span } from '../engine.ts'
+import type { EngineCursor, EntryBatch } from '../engine.ts'
 import { batchCapacity, returnBatch, type SlabBatch, takeBatch } from '../entry-batch.ts'
-import { compareKeys } from '../key-order.ts'
 import type { Memtable } from './memtable.ts'
-import { type BoundView, boundView, commonPrefix, SearchKey } from './order.ts'
+import { type BoundView, boundView, commonPrefix, compareBounds, returnKey, SearchKey } from './order.ts'
 import type { Source } from './source.ts'
 import type { Version } from './version.ts'
 
@@ -21,10 +20,11 @@ export class MergeCursor implements EngineCursor {
   #batch: SlabBatch | undefined = takeBatch()
   readonly #version: Pick<Version, 'retain' | 'release'>
   readonly #memtables: readonly Memtable[]
-  readonly #span: Span
   readonly #reverse: boolean
   readonly #all: Source[]
-  readonly #start: BoundView
+  /** Borrowed until the cursor closes. */
+  readonly #start: SearchKey
+  readonly #end: SearchKey | undefined
   /** Positioned sources, the next one first; what is behind `#count` is of before. */
   readonly #sources: Source[] = []
   #count = 0
@@ -41,16 +41,15 @@ export class MergeCursor implements EngineCursor {
     version: Pick<Version, 'retain' | 'release'>,
     memtables: readonly Memtable[],
     sources: Source[],
-    span: Span,
     reverse: boolean,
-    start: BoundView,
-    end: BoundView | undefined,
+    start: SearchKey,
+    end: SearchKey | undefined,
   ) {
     this.#version = version
     version.retain()
     this.#memtables = memtables
     this.#all = sources
-    this.#span = span
+    this.#end = end
     this.#reverse = reverse
     this.#start = start
     this.#prefix = end === undefined ? 0 : commonPrefix(start.view, 0, start.length, end.view, 0, end.length)
@@ -79,11 +78,10 @@ export class MergeCursor implements EngineCursor {
   }
 
   seek(key: Uint8Array): void {
-    const { start, end } = this.#span
-    let to = key
-    if (this.#reverse && end !== undefined && compareKeys(key, end) > 0) to = end
-    else if (!this.#reverse && compareKeys(key, start) < 0) to = start
-    this.#position = boundView(to)
+    const to = boundView(key)
+    const bound = this.#reverse ? this.#end : this.#start
+    const order = bound === undefined ? 0 : compareBounds(to, bound)
+    this.#position = (this.#reverse ? order > 0 : order < 0) ? bound : to
     this.#opened = false
   }
 
@@ -96,6 +94,8 @@ export class MergeCursor implements EngineCursor {
     if (this.#batch === undefined) return
     returnBatch(this.#batch)
     this.#batch = undefined
+    returnKey(this.#start)
+    returnKey(this.#end)
     this.#version.release()
     for (const memtable of this.#memtables) memtable.release()
   }

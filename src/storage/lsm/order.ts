@@ -100,6 +100,24 @@ export interface BoundView {
   readonly length: number
 }
 
+export function compareBounds(a: BoundView, b: BoundView): number {
+  return compareAt(a.view, 0, a.length, b.view, 0, b.length)
+}
+
+const idleKeys: SearchKey[] = []
+const maxIdleKeys = 128
+
+/** Returns a copy of the key in a recycled object, whose `bytes` may be longer. Typed arrays are slow to allocate. */
+export function borrowKey(key: Uint8Array): SearchKey {
+  const copy = idleKeys.pop() ?? new SearchKey()
+  copy.set(key)
+  return copy
+}
+
+export function returnKey(key: SearchKey | undefined): void {
+  if (key !== undefined && idleKeys.length < maxIdleKeys) idleKeys.push(key)
+}
+
 export function boundView(key: Uint8Array): BoundView {
   const own = smallArray(Uint8Array, key.length)
   own.set(key)

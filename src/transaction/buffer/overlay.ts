@@ -25,6 +25,7 @@ const maxSlabBytes = 1024 * 1024
 const blockBytes = 32 * 1024
 /** Small transactions take their first bytes from a shared slab, because allocating one costs more than their writes. */
 const smallBytes = 1024
+const maxSmallBytes = 8 * 1024
 const sharedBytes = 64 * 1024
 let shared = slabOf(new Uint8Array(sharedBytes))
 let sharedAt = 0
@@ -277,14 +278,16 @@ export class Overlay {
   }
 
   #addSlab(length: number): void {
-    if (this.#slabs.length === 0 && length <= smallBytes) {
-      if (sharedAt === sharedBytes) {
+    if (this.bytes + length <= maxSmallBytes && this.bytes <= this.#policy.spillBytes) {
+      const size = Math.max(length, smallBytes, this.bytes)
+      if (sharedAt + size > sharedBytes) {
         shared = slabOf(new Uint8Array(sharedBytes))
         sharedAt = 0
       }
       this.#slabs.push(shared)
+      this.#firstInSlab = this.#next
       this.#at = sharedAt
-      this.#end = sharedAt += smallBytes
+      this.#end = sharedAt += size
       return
     }
     const { spill, spillBytes } = this.#policy

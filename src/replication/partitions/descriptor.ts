@@ -12,8 +12,10 @@
  *
  * Not here: who leads and leases (replica), where others' replicas are (router).
  */
+
 import { ByteReader, ByteWriter, type WriteSetBuilder } from '../../encoding/index.ts'
 import type { Span } from '../../storage/index.ts'
+import { compareKeys } from '../../storage/index.ts'
 import { type Configuration, decodeConfiguration, encodeConfiguration } from '../raft/index.ts'
 
 export interface PartitionDescriptor {
@@ -119,15 +121,13 @@ export function spanOf(partition: PartitionDescriptor): Span {
 }
 
 export function covers(partition: Span, key: Uint8Array): boolean {
-  return (
-    Buffer.compare(partition.start, key) <= 0 && (partition.end === undefined || Buffer.compare(key, partition.end) < 0)
-  )
+  return compareKeys(partition.start, key) <= 0 && (partition.end === undefined || compareKeys(key, partition.end) < 0)
 }
 
 export function coversSpan(partition: Span, span: Span): boolean {
-  if (Buffer.compare(partition.start, span.start) > 0) return false
+  if (compareKeys(partition.start, span.start) > 0) return false
   if (partition.end === undefined) return true
-  return span.end !== undefined && Buffer.compare(span.end, partition.end) <= 0
+  return span.end !== undefined && compareKeys(span.end, partition.end) <= 0
 }
 
 export function encodeDescriptor(out: ByteWriter, p: PartitionDescriptor): void {

@@ -11,9 +11,10 @@
  *
  * Not here: choosing where replicas live (controller), transactions (PartitionMachine).
  */
+
 import { assert, type HybridClock, maxTimestamp, microtask, type Timestamp } from '../../base/index.ts'
 import { channelRaft, type Transport } from '../../cluster/index.ts'
-import { ByteReader, ByteWriter, WriteSetBuilder } from '../../encoding/index.ts'
+import { ByteReader, ByteWriter, beginMessage, endMessage, WriteSetBuilder } from '../../encoding/index.ts'
 import type { Io } from '../../io/index.ts'
 import { type CommitLog, type Engine, type Span, visitAll } from '../../storage/index.ts'
 import {
@@ -614,13 +615,14 @@ export class Host {
   // ---- messages
 
   sendRaft(replica: PartitionReplica, message: Message): void {
-    const out = new ByteWriter(64)
+    const out = beginMessage()
     out.u32(replica.partition.id)
     encodeMessage(out, message)
+    const bytes = endMessage(out)
     const node = nodeOfReplica(message.to)
     // A candidate needs promises as soon as it has won.
     if (message.type === messageVote) this.heartbeats.monitor(node)
-    this.transport.send(node, channelRaft, out.copy())
+    this.transport.send(node, channelRaft, bytes)
   }
 
   #receiveRaft(from: number, bytes: Uint8Array): void {

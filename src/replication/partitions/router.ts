@@ -8,7 +8,9 @@
  *
  * Not here: asking (the transaction layer's remote calls), gossip.
  */
+
 import { ByteReader, ByteWriter } from '../../encoding/index.ts'
+import { compareKeys } from '../../storage/index.ts'
 import { covers, decodeDescriptor, encodeDescriptor, type PartitionDescriptor } from './descriptor.ts'
 
 export interface Route {
@@ -57,7 +59,7 @@ export class Router {
     let high = routes.length
     while (low < high) {
       const mid = (low + high) >> 1
-      if (Buffer.compare(routes[mid].partition.start, key) <= limit) low = mid + 1
+      if (Math.sign(compareKeys(routes[mid].partition.start, key)) <= limit) low = mid + 1
       else high = mid
     }
     return low
@@ -98,7 +100,7 @@ function newer(a: Route, b: Route): boolean {
 }
 
 export function overlap(a: PartitionDescriptor, b: PartitionDescriptor): boolean {
-  const before = (x: Uint8Array, end: Uint8Array | undefined) => end === undefined || Buffer.compare(x, end) < 0
+  const before = (x: Uint8Array, end: Uint8Array | undefined) => end === undefined || compareKeys(x, end) < 0
   return before(a.start, b.end) && before(b.start, a.end)
 }
 
@@ -142,7 +144,7 @@ export function readRoute(base64: string): Route | undefined {
   try {
     const route = decodeRoute(Buffer.from(base64, 'base64'))
     const { start, end } = route.partition
-    return start.length >= 4 && (end === undefined || Buffer.compare(start, end) < 0) ? route : undefined
+    return start.length >= 4 && (end === undefined || compareKeys(start, end) < 0) ? route : undefined
   } catch {
     return undefined
   }

@@ -7,6 +7,7 @@
  *
  *   key   u32 2 │ u32 storage id of the sequence        value   reserved value in text form │ ' ' │ t or f (was it handed out)
  */
+
 import { DbError, ROW, type Step, storageIds, WAIT } from '../../base/index.ts'
 import { ByteWriter } from '../../encoding/index.ts'
 import { forUpdate, LockOwner, type Transaction, type TransactionStore } from '../../transaction/index.ts'
@@ -14,13 +15,13 @@ import type { Catalog } from '../catalog/catalog.ts'
 import type { RelationDescriptor, SequenceInfo } from '../catalog/descriptors.ts'
 import type { SqlCluster } from '../cluster-port.ts'
 import type { Execution } from './execution.ts'
+import { SequenceBlocks } from './sequence-blocks.ts'
 import { isDry, type SequenceValue, speculationOf } from './speculation.ts'
 
 export const sequenceStorage = storageIds.sequences
 
 /** How many values a log record reserves. PostgreSQL's SEQ_LOG_VALS. */
 const step = 32n
-const maxReservation = 16_384
 const rowIdStep = 10_000
 /** Values of a sequence that nodes have set aside are void: it was set anew. */
 const forgetTopic = 'sequence'
@@ -38,6 +39,7 @@ interface State {
 export class Sequences {
   readonly #store: TransactionStore
   readonly #states = new Map<number, State>()
+  readonly #blocks = new SequenceBlocks()
   readonly #rowIds = new Map<number, { next: number; limit: number }>()
   /** What was found in the store at start. */
   readonly #stored = new Map<number, { value: bigint; called: boolean }>()
@@ -177,6 +179,7 @@ export class Sequences {
 
   /** Forgets the state of a dropped sequence or table; whether there was any. */
   forget(storage: number): boolean {
+    this.#blocks.forget(storage)
     const known = [this.#states, this.#rowIds, this.#stored].map((states) => states.delete(storage))
     return known.includes(true)
   }
@@ -231,8 +234,10 @@ export class Sequences {
     const state = this.#states.get(storage)
     // What ALTER SEQUENCE has changed counts at once.
     if (state === undefined || state.info !== info || (state.called && state.last === state.reserved)) {
+      if (this.#working.get(`reserve ${storage}`)?.done === false)
+        this.#blocks.noteWait(storage, x.session.running?.tx.id ?? 0)
       this.#wait(x, storage, 'reserve', () =>
-        this.#reserveShared(relation, info, this.#reservationSize(x.session, storage)),
+        this.#reserveShared(relation, info, this.#reservationSize(x.session, relation)),
       )
       return this.#nextShared(x, relation)
     }
@@ -258,16 +263,11 @@ export class Sequences {
     }
   }
 
-  /** A transaction that uses up its own reservation gets a larger one next. */
-  #reservationSize(session: Execution['session'], storage: number): bigint {
-    const tx = session.running?.tx ?? session
-    const sizes = this.#reservedBy.get(tx) ?? new Map<number, number>()
-    const grown = Math.min(maxReservation, Number(step) * (sizes.get(storage) ?? 1))
-    const size = Math.max(grown, speculationOf(session).rowsAhead)
-    this.#reservedBy.set(tx, sizes.set(storage, size))
-    return BigInt(size)
+  #reservationSize(session: Execution['session'], { storage, sequence }: RelationDescriptor): bigint {
+    const tx = session.running?.tx
+    const own = this.#blocks.forTransaction(storage, tx ?? session, speculationOf(session).rowsAhead)
+    return BigInt(Math.max(own, this.#blocks.forNode(storage, sequence!, tx?.id ?? 0, session.clock.monotonicMicros())))
   }
-  readonly #reservedBy = new WeakMap<object, Map<number, number>>()
 
   /** Suspends the statement until the work is done; it calls again then. Raises what the work raised. */
   #wait(x: Execution, storage: number, what: string, work: () => Promise<void>): void {

@@ -318,6 +318,7 @@ export class ClusterTransaction extends TransactionState<ClusterStore> implement
       owner: this.ownerId,
       overlay: this.overlay,
       locks: this.rowLocks,
+      lockNodes: this.#locks?.nodes,
       checks: { keys: [...this.#fences.values(), ...optimistic], spans, tails: [...(this.tails?.values() ?? [])] },
     })
     store.clock.observe(timestamp)

@@ -39,6 +39,8 @@ export interface Commitment {
   readonly overlay: Overlay
   readonly locks: LockSet
   readonly checks: Checks
+  /** Nodes that may hold its locks. One that releases them with the commit is removed. */
+  readonly lockNodes: Set<number> | undefined
 }
 
 /** One attempt to commit, under its own transaction id. */
@@ -57,12 +59,24 @@ const maxRegroups = 20
 
 /** The commit timestamp. Raises serialization_failure, statement_completion_unknown, connection_failure. */
 export async function commitAcross(store: ClusterStore, commitment: Commitment): Promise<Timestamp> {
-  const manyLocks = commitment.locks.size * lockCheckBytes > store.largeBytes
+  const { owner, overlay, locks, checks, lockNodes } = commitment
+  const manyLocks = locks.size * lockCheckBytes > store.largeBytes
   for (let attempt = 0; ; attempt++) {
     const transaction = store.newTransactionId()
     store.coordinating.add(transaction)
     try {
-      const timestamp = await tryCommit({ ...commitment, store, transaction, manyLocks, first: attempt === 0 })
+      const first = attempt === 0
+      const timestamp = await tryCommit({
+        owner,
+        overlay,
+        locks,
+        checks,
+        lockNodes,
+        store,
+        transaction,
+        manyLocks,
+        first,
+      })
       if (timestamp > 0) return timestamp
       if (attempt >= maxRegroups) throw notCommitted()
     } catch (error) {
@@ -127,7 +141,8 @@ async function commitOne(attempt: Attempt, shares: readonly Share[]): Promise<Ti
   const keys = shares.length === 1 ? shares[0].keys : shares.flatMap((share) => share.keys)
   const request = { owner, transaction, payload: encodeWrite(writes!), checks: { keys, spans, tails } }
   try {
-    return await store.routing.ask(commitOperation, key, request)
+    const released = (node: number): unknown => chunks === 0 && attempt.lockNodes?.delete(node)
+    return await store.routing.ask(commitOperation, key, request, undefined, released)
   } catch (error) {
     if (isUnknown(error)) return await settle(store, transaction, key)
     if (chunks > 0) abort(attempt, shares)

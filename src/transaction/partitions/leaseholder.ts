@@ -415,11 +415,10 @@ export class Leaseholder implements MachineEvents {
 
   /** Commits a transaction that writes one partition: one Raft round. */
   async commit(request: CommitRequest): Promise<Timestamp> {
-    const { payload, transaction } = request
+    const { payload, transaction, owner } = request
     if (isPointer(payload, writeHeader)) return await this.large.commit(request)
     const { keys, first, last } = keysOf(payload, writeHeader)
     this.host.replicaFor(first)?.load.note(this.origin, first, last)
-    const owner = this.locks.of(request.owner)
     for (;;) {
       const replica = this.#writable(first, keys)
       const checks = this.#reachable(replica, request.checks)
@@ -428,7 +427,8 @@ export class Leaseholder implements MachineEvents {
         continue
       }
       const wait =
-        this.#checkCachedFence(replica, request.checks) ?? this.#check({ ...request, checks }, keys, maxTimestamp)
+        this.#checkCachedFence(replica, request.checks) ??
+        this.#check({ checks, owner, transaction }, keys, maxTimestamp)
       if (wait !== undefined) {
         await wait
         continue
@@ -441,7 +441,9 @@ export class Leaseholder implements MachineEvents {
       const applied = await this.propose(replica, payload, transaction, timestamp, keys)
       if (applied === 'stale') continue
       if (applied === 0) throw aborted('recovery intervened while its outcome was unknown')
-      this.locks.releaseAll(owner)
+      // Another gateway sends no release after this response.
+      if (owner.node === this.host.nodeId) this.locks.releaseAll(this.locks.of(owner))
+      else this.locks.release({ owner, keys: undefined })
       return timestamp
     }
   }

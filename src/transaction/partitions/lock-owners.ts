@@ -83,7 +83,7 @@ export class LockOwners {
     const owner = this.#owners.get(name)
     if (owner === undefined) return
     if (keys === undefined) {
-      endWait(owner, new DbError('query_canceled', 'the transaction has ended'))
+      if (owner.waiting !== undefined) endWait(owner, new DbError('query_canceled', 'the transaction has ended'))
       this.releaseAll(owner)
       this.#owners.delete(name)
       return

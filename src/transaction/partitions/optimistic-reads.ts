@@ -51,11 +51,9 @@ export class OptimisticReads {
   }
 
   checks(): KeyCheck[] {
-    return Array.from(this.#seen.values(), ({ key, timestamp, mode }) => ({
-      key,
-      at: timestamp,
-      mode,
-      optimistic: true,
-    }))
+    const checks: KeyCheck[] = []
+    for (const { key, timestamp, mode } of this.#seen.values())
+      checks.push({ key, at: timestamp, mode, optimistic: true })
+    return checks
   }
 }

@@ -10,7 +10,7 @@
  */
 import { DbError } from '../../base/index.ts'
 import { RemoteFailure, serviceTransaction, type Transport } from '../../cluster/index.ts'
-import { ByteReader, ByteWriter } from '../../encoding/index.ts'
+import { ByteReader, ByteWriter, beginMessage, endMessage } from '../../encoding/index.ts'
 import { decodeRoute, encodeRoute, type Host, nodeOfReplica } from '../../replication/index.ts'
 import type { Traffic } from '../batched-access.ts'
 import {
@@ -169,8 +169,15 @@ export class Routing {
   /**
    * Asks for the key's partition. Raises what the leaseholder raises; connection_failure when none answers in time;
    * OutcomeUnknown when a request that must not be repeated got no answer.
+   * @param onResponse receives the node that has served the request, unless it is this one
    */
-  async ask<Q, A>(op: Operation<Q, A>, key: Uint8Array, request: Q, traffic?: Traffic): Promise<A> {
+  async ask<Q, A>(
+    op: Operation<Q, A>,
+    key: Uint8Array,
+    request: Q,
+    traffic?: Traffic,
+    onResponse?: (node: number) => void,
+  ): Promise<A> {
     const { io, liveness } = this.#host
     let deadline = this.#host.now() + patienceMs * 1000
     let failed = 0
@@ -184,6 +191,7 @@ export class Routing {
         const sent = this.#askNode(op, node, request, liveness.hears(node) ? liveAttemptMs : attemptMs, traffic)
         const answer = await this.#whileLeading(key, node, op.repeatable, sent)
         if (turn > 0) this.#noteLeader(key, node)
+        onResponse?.(node)
         return answer
       } catch (error) {
         if (io.dead) throw error
@@ -226,7 +234,13 @@ export class Routing {
       }
       this.#waits.add(wait)
       this.#watch()
-      answer.then(done, fail).finally(() => this.#waits.delete(wait))
+      const settle =
+        <T>(pass: (outcome: T) => void) =>
+        (outcome: T) => {
+          this.#waits.delete(wait)
+          pass(outcome)
+        }
+      answer.then(settle(done), settle(fail))
     })
   }
 
@@ -330,13 +344,11 @@ export class Routing {
     timeoutMs: number,
     traffic?: Traffic,
   ): Promise<A> {
-    const out = new ByteWriter(256)
-    out.u8(op.code)
-    op.request.write(out, request)
-    const read = new ByteReader(await this.#transport.request(node, serviceTransaction, out.take(), timeoutMs))
+    const body = encoded(op.code, op.request, request)
+    const read = new ByteReader(await this.#transport.request(node, serviceTransaction, body, timeoutMs))
     if (traffic !== undefined) {
       traffic.requests++
-      traffic.bytes += out.length + read.bytes.length
+      traffic.bytes += body.length + read.bytes.length
     }
     const status = read.u8()
     if (status === 0) return op.answer.read(read)
@@ -348,18 +360,15 @@ export class Routing {
     const read = new ByteReader(body)
     const op = operations.get(read.u8())
     if (op === undefined) throw new DbError('protocol_violation', 'unknown peer request')
-    const out = new ByteWriter(128)
     try {
-      const answer = await this.#runFor(from, op, op.request.read(read))
-      out.u8(0)
-      op.answer.write(out, answer)
+      return encoded(0, op.answer, await this.#runFor(from, op, op.request.read(read)))
     } catch (error) {
       if (!(error instanceof Misrouted || error instanceof Regroup)) throw error
-      out.reset()
+      const out = new ByteWriter(128)
       out.u8(error instanceof Regroup ? 2 : 1)
       if (error.route !== undefined) out.block(encodeRoute(error.route))
+      return out.take()
     }
-    return out.take()
   }
 
   #runFor<Q, A>(gateway: number, op: Operation<Q, A>, request: Q): A | Promise<A> {
@@ -384,6 +393,13 @@ export class Routing {
       else this.#askNode(releaseOperation, node, request, attemptMs).catch(() => {})
     }
   }
+}
+
+function encoded<T>(tag: number, codec: Codec<T>, value: T): Uint8Array {
+  const out = beginMessage()
+  out.u8(tag)
+  codec.write(out, value)
+  return endMessage(out)
 }
 
 function describeOutage({ router, liveness }: Host, key: Uint8Array): string {

@@ -6,10 +6,12 @@
  *
  * Not here: who may answer (leaseholder.ts, follower-reads.ts), going on (cluster-cursor.ts).
  */
+
 import { END, type Timestamp, WAIT } from '../../base/index.ts'
 import { ByteWriter, copyOf } from '../../encoding/index.ts'
 import type { Router } from '../../replication/index.ts'
 import type { EngineCursor, Span } from '../../storage/index.ts'
+import { compareKeys } from '../../storage/index.ts'
 import { gathered, type RowProgram, type ScanAnswer, type ScanRequest } from './requests.ts'
 
 /** What one answer holds at most. */
@@ -46,6 +48,7 @@ export async function collect(
     }
     if (step === END) break
     const b = cursor.batch
+    if (program === undefined) out.reserve(Math.min(maxBytes, b.count * (b.valueEnd[0] - b.keyStart[0] + 16)))
     let i = 0
     for (; i < b.count && count < limit && out.length < maxBytes; i++) {
       const { bytes: from, view } = b.slabs[b.slab[i]]
@@ -88,14 +91,14 @@ export function scanEdge(router: Router, span: Span, reverse: boolean): Uint8Arr
   if (!reverse) return span.start
   const route = span.end === undefined ? router.routes.at(-1) : router.before(span.end)
   if (route === undefined) return undefined
-  return Buffer.compare(route.partition.start, span.start) > 0 ? route.partition.start : span.start
+  return compareKeys(route.partition.start, span.start) > 0 ? route.partition.start : span.start
 }
 
 /** The part of a span that lies in a partition. */
 export function intersect(span: Span, within: { start: Uint8Array; end: Uint8Array | undefined }): Span {
-  const start = Buffer.compare(span.start, within.start) < 0 ? within.start : span.start
+  const start = compareKeys(span.start, within.start) < 0 ? within.start : span.start
   const { end } = span
-  const bounded = within.end !== undefined && (end === undefined || Buffer.compare(end, within.end) > 0)
+  const bounded = within.end !== undefined && (end === undefined || compareKeys(end, within.end) > 0)
   return { start, end: bounded ? within.end : end }
 }
 
@@ -103,13 +106,13 @@ export function intersect(span: Span, within: { start: Uint8Array; end: Uint8Arr
 export function rest(span: Span, reverse: boolean, part: Span, last: Uint8Array | undefined): Span | undefined {
   if (reverse) {
     if (last !== undefined) return { start: span.start, end: last }
-    return Buffer.compare(part.start, span.start) > 0 ? { start: span.start, end: part.start } : undefined
+    return compareKeys(part.start, span.start) > 0 ? { start: span.start, end: part.start } : undefined
   }
   if (last !== undefined) {
     const start = new Uint8Array(last.length + 1)
     start.set(last)
     return { start, end: span.end }
   }
-  const ends = part.end === undefined || (span.end !== undefined && Buffer.compare(part.end, span.end) >= 0)
+  const ends = part.end === undefined || (span.end !== undefined && compareKeys(part.end, span.end) >= 0)
   return ends ? undefined : { start: part.end!, end: span.end }
 }

@@ -127,3 +127,22 @@ test('batches are bounded in bytes, and EXPLAIN ANALYZE counts them', async () =
   assert.ok(plan['Remote Bytes'] > 20e6 && plan['Remote Bytes'] < 21e6, JSON.stringify(plan))
   assert.ok(plan['Remote Requests'] >= 7 && plan['Remote Requests'] <= 12, JSON.stringify(plan))
 })
+
+test('concurrent sessions get unique sequence values from growing blocks, and one session gets small ones', async () => {
+  await using cluster = await withRows()
+  const draw = async (sequence: string, sessions: number, each: number) => {
+    const values: number[] = []
+    const run = async (db = cluster.connect(gateway)) => {
+      for (let i = 0; i < each; i++)
+        values.push(...((await column(db, `select nextval('${sequence}')::int`)) as number[]))
+    }
+    await Promise.all(Array.from({ length: sessions }, () => run()))
+    assert.equal(new Set(values).size, sessions * each)
+    const [next] = await column(cluster.connect(1), `select nextval('${sequence}')::int`)
+    return (next as number) - Math.max(...values) - 1
+  }
+  await cluster.connect(1).script('create sequence alone; create sequence small as int2')
+  assert.ok((await draw('s', 8, 35)) > 32)
+  assert.ok((await draw('alone', 1, 280)) < 32)
+  assert.ok((await draw('small', 8, 35)) < 32)
+})

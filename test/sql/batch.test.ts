@@ -339,13 +339,92 @@ test('runtime filters drop only rows that no join would keep', async () => {
   assert.ok(filtered > 20, `${filtered} plans have a runtime filter`)
 })
 
+/** A FROM item with the columns of t, some from t itself and the others from two tables that it is joined to. */
+function joinedColumns(draw: Draw): string {
+  const sides = columns.map(() => draw.of(['l', 'l', 'p', 'q']))
+  const join = (alias: string, left: string) => {
+    const key = draw.of(['id', 'id', 'i4', 'i8', 'f8', 'd', 't', 'n', 'added', 'fee'])
+    const second = draw.chance(0.25)
+      ? ` and l.i2 % 3 = ${alias}.id % 3`
+      : draw.chance(0.2)
+        ? ` and l.b = ${alias}.b`
+        : ''
+    const rest = draw.chance(0.2) ? ` and l.price ${draw.of(['<', '>='])} ${alias}.rate * ${alias}.i4` : ''
+    const table = `(select * from sample where id % ${key === 'id' ? 1 : 17} = 0) ${alias}`
+    return `${draw.of(['join', 'join', 'left join'])} ${table} on ${left}.${key} = ${alias}.${key}${second}${rest}`
+  }
+  const exists = draw.chance(0.3)
+    ? ` where ${draw.of(['', 'not'])} exists (select from sample s where s.i4 = l.i2)`
+    : ''
+  const list = columns.map((column, i) => `${sides[i]}.${column}`)
+  return `(select l.id, ${list} from t l ${join('p', 'l')} ${join('q', draw.of(['l', 'p']))}${exists}) t`
+}
+
+test('random statements over joins', async () => {
+  await db.script(`set enable_nestloop = off; create table sample as select * from t where id % 10 = 1; analyze`)
+  let plans = ''
+  for (let i = 0; i < statements / 3; i++) {
+    const draw = new Draw(seed * 5_000_011 + i)
+    const single = new Expressions(draw).statement()
+    // Groups that spill come in another order.
+    const order = /group by ([\d, ]+)/.exec(single)?.[1] ?? '1'
+    const joined = single.replace(/ from t\b(?= where| group| having| limit|$)/, ` from ${joinedColumns(draw)}`)
+    const sql = single.includes(' group by ') ? `${joined} order by ${order}` : joined
+    await db.query(`set work_mem = '${draw.of(['64kB', '4MB', '4MB'])}'`)
+    const [plan, expected] = [await answer(db, `explain ${sql}`, 0), await answer(db, sql, rowTier)]
+    plans += plan
+    // A runtime filter may drop the row that would have raised the error.
+    if (!expected.startsWith('[') && plan.includes('Runtime Filter')) continue
+    assert.equal(await answer(db, sql, 0), expected, `SEED=${seed}: ${sql}`)
+  }
+  await db.script('reset enable_nestloop; reset work_mem')
+  for (const type of ['', 'Left ', 'Semi ', 'Anti ']) assert.ok(plans.includes(`Batch Hash ${type}Join`), type)
+  assert.match(plans, /Batch Aggregate {2}\(/)
+})
+
+test('a join in batches raises an error only when its row is reached', async () => {
+  await db.script(`create table ratio as select id, 500 - id as divisor from generate_series(1, 900) id; analyze ratio;
+    set enable_nestloop = off`)
+  const sql = 'select id from ratio join generate_series(481, 520) n on n = id where 1000 / divisor > 0'
+  assert.match(await answer(db, `explain ${sql}`, 0), /Batch Hash Join/)
+  assert.equal(await answer(db, `${sql} offset 17 limit 2`, 0), '[["498"],["499"]]')
+  assert.equal(await answer(db, `${sql} offset 17 limit 3`, 0), 'division_by_zero division by zero')
+  await db.query('reset enable_nestloop')
+})
+
+test('sorts by abbreviated keys agree with sorts by whole values', async () => {
+  const texts = [
+    "'1234567' || t",
+    'chr(200 + id % 3) || id',
+    '(t || chr(9))::char(12)',
+    't::char(12)',
+    `t collate "und-x-icu"`,
+  ]
+  for (const key of [...columns, ...texts])
+    for (const order of ['', 'desc']) {
+      // Arrays are not abbreviated.
+      const sorted = (by: string) => answer(db, `select id from t order by ${by} ${order}, id`, 0)
+      const expected = await sorted(`array[${key}]`)
+      assert.match(expected, /^\[/)
+      assert.equal(await sorted(key), expected, `${key} ${order}`)
+    }
+})
+
 test('a top-N filter drops only rows that the limit would', async () => {
   await db.query('create table many as select t.*, copy from t, generate_series(1, 3) copy')
   for (const column of ['i4', 'i8', 'f8', 'd', 'ts', 'added', 'id'])
     for (const order of ['', 'desc', 'nulls first', 'desc nulls last']) {
       const sql = `select id, copy from many order by ${column} ${order}, id desc, copy limit 30 offset 5`
-      assert.equal(await answer(db, sql, 0), await answer(db, sql, rowTier), sql)
+      for (const text of [
+        sql,
+        sql.replace(' order by', ' left join (values (1), (1), (2)) v (copy) using (copy) order by'),
+      ])
+        assert.equal(await answer(db, text, 0), await answer(db, text, rowTier), text)
     }
+  const joined = 'explain select id from many join (values (1), (2), (3)) v (copy) using (copy) order by i4 limit 3'
+  await db.query('set enable_nestloop = off')
+  assert.match(await answer(db, joined, 0), /Batch Hash Join.*Runtime Filter: top-N/)
+  await db.query('reset enable_nestloop')
   const plan = await answer(db, 'explain (analyze) select id from many order by i4 limit 3', 0)
   assert.ok(Number(/actual[^)]*rows=(\d+)[^"]*"\],\[" *Runtime Filter: top-N/.exec(plan)?.[1]) < 4000, plan)
 })

@@ -2,13 +2,14 @@
  * Automatic ANALYZE: now and then the tables whose size has moved away from their statistics are read again, one at a
  * time and in slices with rests between them, by a session of the node's own. Each round also runs index maintenance.
  *
- * Not here: what statistics are (maintenance-commands.ts).
+ * Not here: what statistics are (commands/analyze.ts).
  */
 
 import type { Step } from '../../base/index.ts'
 import type { Job } from '../../jobs/index.ts'
 import type { RelationDescriptor } from '../catalog/descriptors.ts'
-import { analyzeTable, hasStatistics } from '../commands/maintenance-commands.ts'
+import { analyzeTable } from '../commands/analyze.ts'
+import { hasStatistics } from '../commands/maintenance-commands.ts'
 import { maintainIndexes } from '../ddl/index/index-definer.ts'
 import { storageSpan } from '../execute/tables.ts'
 import { type Background, inBackground } from '../session/database/background.ts'

@@ -35,11 +35,16 @@ export function instrument(roots: readonly Operator[], clock: Clock, timing = tr
     const open = operator.open.bind(operator)
     const next = operator.next.bind(operator)
     let starting = true
+    let running = false
     const timed = <T>(run: () => T): T => {
+      // A join's `next` calls its own `batches.start`.
+      if (running) return run()
+      running = true
       const before = clock.monotonicMicros()
       try {
         return run()
       } finally {
+        running = false
         const spent = clock.monotonicMicros() - before
         c.micros += spent
         if (starting) c.startupMicros += spent
@@ -57,6 +62,18 @@ export function instrument(roots: readonly Operator[], clock: Clock, timing = tr
       if (step === ROW) c.rows++
       if (step === ROW || step === END) starting = false
       return step
+    }
+    const { batches } = operator
+    if (batches !== undefined) {
+      const [start, nextBatch] = [batches.start.bind(batches), batches.next.bind(batches)]
+      batches.start = (x) => (isDry(x) ? start(x) : timed(() => start(x)))
+      batches.next = (x) => {
+        if (isDry(x)) return nextBatch(x)
+        const step = timed(() => nextBatch(x))
+        if (step === ROW) c.rows += batches.batch.count
+        if (step === ROW || step === END) starting = false
+        return step
+      }
     }
     countRejected(operator instanceof LateRegisters ? operator.source : operator, c)
     if (operator instanceof Sort) operator.reports = true

@@ -8,9 +8,11 @@
  *
  * Not here: planning, the client's row format.
  */
+
 import { DbError, type Step, WAIT } from '../../base/index.ts'
 import type { Transaction } from '../../transaction/index.ts'
 import type { TypeContext, Value } from '../types/type.ts'
+import type { BatchSource } from './batch/row-batch.ts'
 import type { Check } from './constraints/checks.ts'
 import type { NamedTransition } from './constraints/transition-tables.ts'
 import type { ExecutionSession } from './session.ts'
@@ -210,6 +212,8 @@ export abstract class Operator {
   abstract open(x: Execution): void
   abstract next(x: Execution): Step
   abstract close(x: Execution): void
+  /** Set by the planner if the rows can also be read in batches. */
+  batches: BatchSource | undefined = undefined
   /** The filter of a table method's scan. EXPLAIN ANALYZE counts the rows that it removes. */
   get rowFilter(): { readonly eval: Eval } | undefined {
     return undefined

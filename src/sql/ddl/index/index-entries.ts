@@ -3,19 +3,24 @@
  * many times over.
  *
  *   slab    │ key length u32 │ tail length u32 │ key │ tail of the row's key │ to a multiple of 4 │ next entry …
- *   words   │ the key's bytes 4 to 11 as two numbers, which decide most comparisons │ place in the slabs │ length that must be unique
+ *   words   │ place in the slabs │ length that must be unique │ next entry …
+ *
+ * The sort abbreviates a key to the first six of its bytes that are not the same in all keys.
  *
  * Not here: what the entries are (indexes.ts, execute/modify/row-writer.ts).
  */
 import type { Step } from '../../../base/index.ts'
 import { copyBytes } from '../../../encoding/index.ts'
 import { compareAt } from '../../../storage/index.ts'
-import { GradualSort } from '../../execute/operators/incremental-sort.ts'
+import { KeySort } from '../../execute/operators/incremental-sort.ts'
 
 const slabBytes = 1 << 20
 /** Places are counted in words. */
 const slabWords = slabBytes / 4
-const perEntry = 4
+const perEntry = 2
+const abbreviatedBytes = 6
+/** Differences are looked for in this many bytes of each key. */
+const watchedBytes = 48
 /** Keys begin with the id of their storage. */
 const storageBytes = 4
 
@@ -29,7 +34,11 @@ export class IndexEntries {
   #used = slabBytes
   #words = new Uint32Array(1024 * perEntry)
   count = 0
-  #sort: GradualSort<number> | undefined
+  /** The first key, padded with zeros, and for each of its bytes the bits in which another key differs. */
+  readonly #first = new Uint8Array(watchedBytes)
+  readonly #differences = new Uint8Array(watchedBytes)
+  #longest = 0
+  #sort: KeySort | undefined
 
   /** @param unique how many of the key's first bytes no other entry may have; 0: it may be equal to others */
   add(key: Uint8Array, row: Uint8Array, unique: number): void {
@@ -53,24 +62,32 @@ export class IndexEntries {
       grown.set(this.#words)
       this.#words = grown
     }
-    this.#words[word] = wordAt(key, storageBytes)
-    this.#words[word + 1] = wordAt(key, storageBytes + 4)
-    this.#words[word + 2] = (this.#slabs.length - 1) * slabWords + at / 4
-    this.#words[word + 3] = unique
+    this.#words[word] = (this.#slabs.length - 1) * slabWords + at / 4
+    this.#words[word + 1] = unique
+    if (word === 0) this.#first.set(key.subarray(0, watchedBytes))
+    this.#longest = Math.min(watchedBytes, Math.max(this.#longest, key.length))
+    for (let i = storageBytes; i < this.#longest; i++)
+      this.#differences[i] |= this.#first[i] ^ (i < key.length ? key[i] : 0)
   }
 
   /** END when they are in order, YIELD when the slice is used up. */
   sort(slice: { readonly spent: boolean }): Step {
-    this.#sort ??= new GradualSort(
-      Array.from({ length: this.count }, (_, i) => i),
-      (a, b) => this.#compare(a, b),
-    )
+    if (this.#sort === undefined) {
+      const positions = [...this.#differences.keys()]
+        .filter((i) => this.#differences[i] !== 0)
+        .slice(0, abbreviatedBytes)
+      this.#sort = new KeySort(
+        this.count,
+        (entry) => this.#abbreviate(entry, positions),
+        (a, b) => this.#order(a * perEntry, b * perEntry, slabBytes),
+      )
+    }
     return this.#sort.step(slice)
   }
 
   /** Copies an entry, by its place in the order: its key, and the tail of its row's key. */
   read(n: number, key: EntryBytes, tail: EntryBytes): void {
-    const place = this.#words[this.#sorted(n) * perEntry + 2]
+    const place = this.#words[this.#sorted(n) * perEntry]
     const { bytes, view } = this.#slabs[Math.floor(place / slabWords)]
     const at = (place % slabWords) * 4
     key.set(bytes, at + 8, view.getUint32(at))
@@ -80,32 +97,36 @@ export class IndexEntries {
   /** Whether an entry has what no other may have in common with the one before it. */
   repeats(n: number): boolean {
     if (n === 0) return false
-    const [before, entry] = [this.#sorted(n - 1) * perEntry, this.#sorted(n) * perEntry]
-    const unique = this.#words[entry + 3]
-    if (unique === 0 || this.#words[before + 3] !== unique) return false
-    return this.#words[entry] === this.#words[before] && this.#order(before, entry, unique) === 0
+    const before = this.#sorted(n - 1) * perEntry
+    const entry = this.#sorted(n) * perEntry
+    const unique = this.#words[entry + 1]
+    if (unique === 0 || this.#words[before + 1] !== unique) return false
+    return this.#order(before, entry, unique) === 0
   }
 
   #sorted(n: number): number {
-    return this.#sort!.rows[n]
+    return this.#sort!.order[n]
   }
 
-  #compare(a: number, b: number): number {
-    const words = this.#words
-    const [x, y] = [a * perEntry, b * perEntry]
-    if (words[x] !== words[y]) return words[x] < words[y] ? -1 : 1
-    if (words[x + 1] !== words[y + 1]) return words[x + 1] < words[y + 1] ? -1 : 1
-    return this.#order(x, y, Number.POSITIVE_INFINITY)
+  #abbreviate(entry: number, positions: readonly number[]): number {
+    const place = this.#words[entry * perEntry]
+    const { bytes, view } = this.#slabs[Math.floor(place / slabWords)]
+    const at = (place % slabWords) * 4
+    const length = view.getUint32(at)
+    let key = 0
+    for (const position of positions) key = key * 256 + (position < length ? bytes[at + 8 + position] : 0)
+    return key
   }
 
   /** Compares keys up to a length. */
   #order(x: number, y: number, most: number): number {
-    const [a, b] = [this.#words[x + 2], this.#words[y + 2]]
+    const a = this.#words[x]
+    const b = this.#words[y]
     const left = this.#slabs[Math.floor(a / slabWords)].view
     const right = this.#slabs[Math.floor(b / slabWords)].view
-    const [i, j] = [(a % slabWords) * 4, (b % slabWords) * 4]
-    const [m, n] = [Math.min(left.getUint32(i), most), Math.min(right.getUint32(j), most)]
-    return compareAt(left, i + 8, m, right, j + 8, n)
+    const i = (a % slabWords) * 4
+    const j = (b % slabWords) * 4
+    return compareAt(left, i + 8, Math.min(left.getUint32(i), most), right, j + 8, Math.min(right.getUint32(j), most))
   }
 }
 
@@ -119,9 +140,4 @@ export class EntryBytes {
     copyBytes(from, start, start + length, this.bytes, 0)
     this.length = length
   }
-}
-
-/** Four bytes of a key as a number, zeros behind its end. */
-function wordAt(key: Uint8Array, at: number): number {
-  return ((key[at] << 24) | (key[at + 1] << 16) | (key[at + 2] << 8) | key[at + 3]) >>> 0
 }

@@ -1,6 +1,7 @@
 /** Indexes: CREATE INDEX, and the filling of a new index from the rows that are there. */
 
 import { DbError, END, ROW, type Step, WAIT, YIELD } from '../../../base/index.ts'
+import { copyOf } from '../../../encoding/index.ts'
 import { shareRowExclusive } from '../../../transaction/index.ts'
 import { bindExpr } from '../../bind/expression.ts'
 import { figureName } from '../../bind/target.ts'
@@ -223,8 +224,10 @@ export function* forEachRow(
   cursor = session.transaction().cursorRelied(rowSpan(access.descriptor)),
   /** Stops after the batch that reaches this many rows. */
   enough = Number.POSITIVE_INFINITY,
+  /** The only columns to decode. The others are NULL. */
+  only?: readonly number[],
 ): Generator<Step, void, void> {
-  const { columns } = access.descriptor
+  const numbers = access.descriptor.columns.map((c) => (c.dropped || only?.includes(c.number) === false ? 0 : c.number))
   try {
     for (let seen = 0; seen < enough; ) {
       const step = cursor.next()
@@ -240,10 +243,8 @@ export function* forEachRow(
       const rows: { key: Uint8Array; values: Value[] }[] = []
       for (let i = 0; i < b.count; i++) {
         const slab = b.slabs[b.slab[i]]
-        const values = columns.map((c) =>
-          c.dropped ? null : access.read(c.number, slab.bytes, slab.view, b.valueStart[i]),
-        )
-        rows.push({ key: slab.bytes.slice(b.keyStart[i], b.keyEnd[i]), values })
+        const values = numbers.map((n) => (n === 0 ? null : access.read(n, slab.bytes, slab.view, b.valueStart[i])))
+        rows.push({ key: copyOf(slab.bytes, b.keyStart[i], b.keyEnd[i]), values })
       }
       for (let i = 0; i < rows.length; i++) {
         let wait: ReturnType<typeof each>
@@ -257,7 +258,7 @@ export function* forEachRow(
         }
         if (wait !== undefined) yield* wait
         // Others have their turn while a large table is read.
-        if (session.sliceSpent) yield YIELD
+        if ((only === undefined || i % 256 === 0) && session.sliceSpent) yield YIELD
       }
     }
   } finally {
@@ -312,7 +313,7 @@ function* fillEntries(
   const compiled = writer.options.indexes.find((i) => i.access.descriptor.oid === oid)!
   const tx = session.transaction()
   const entries = new IndexEntries()
-  yield* forEachRow(session, access, (key, values) => {
+  const add = (key: Uint8Array, values: Value[]): undefined => {
     if (unordered !== undefined) {
       for (const entry of unordered.entries(x, writer, values, key)) entries.add(entry, key, 0)
       return undefined
@@ -320,7 +321,10 @@ function* fillEntries(
     const entry = writer.indexEntry(x, compiled, values, key)
     if (entry !== undefined) entries.add(entry.key, key, (entry.unique ? entry.key : entry.alone)?.length ?? 0)
     return undefined
-  })
+  }
+  const isPlain = unordered === undefined && !compiled.needsRegisters
+  const only = isPlain ? compiled.access.info.columns.map((c) => c.column) : undefined
+  yield* forEachRow(session, access, add, undefined, undefined, only)
   // Sorted, the entries go in without look-ups, and equal keys stand side by side.
   const slice = {
     get spent() {

@@ -5,11 +5,14 @@
  *   cursor ──► batch ──► loop ──────────────► groups in typed arrays ──► results
  *                          └─ a row it leaves ─► the row tier's expressions ─┘
  *
+ * Above hash joins, the loop reads the joined batches (row-batch.ts) in the same way.
+ *
  * When the groups have no room they go to the row tier's operator, which goes on with the rows that are left, and spills.
  * So do they when groups come gathered from other nodes.
  *
  * Not here: the loop (batch-kernel.ts), the groups (batch-groups.ts), the row tier (aggregate.ts).
  */
+
 import { DbError, END, ROW, type Step } from '../../../base/index.ts'
 import type { ColumnBlock, EntryBatch } from '../../../storage/index.ts'
 import type { Value } from '../../types/type.ts'
@@ -19,32 +22,33 @@ import type { BatchedScan } from '../scan/scan.ts'
 import type { Form } from './batch-expression.ts'
 import { layoutOf } from './batch-filter.ts'
 import { BatchGroups } from './batch-groups.ts'
-import { type AggregateKernel, type AggregateProgram, aggregateKernel, type Kernel } from './batch-kernel.ts'
-import { type DecodedBlock, decodeColumns } from './column-vectors.ts'
+import { type AggregateKernel, type AggregateProgram, aggregateKernel, type Kernel, type Rows } from './batch-kernel.ts'
+import { decodeColumns } from './column-vectors.ts'
+import type { RowBatch } from './row-batch.ts'
 
-export class BatchAggregation extends Operator {
-  readonly scan: BatchedScan
+export abstract class BatchAggregation extends Operator {
   /** The same in the row tier: it has the expressions, and takes over. */
   readonly rowTier: Aggregation
   readonly program: AggregateProgram
   readonly #forms: readonly Form[]
   readonly #kernels: (AggregateKernel | undefined)[] = []
-  readonly #columnarKernels: (Kernel<AggregateKernel> | undefined)[] = []
   #groups: BatchGroups | undefined
-  #batchAt = 0
-  #count = 0
   #filled = false
   #delegated = false
   #emitted = 0
   #bytes = 0
 
-  constructor(scan: BatchedScan, rowTier: Aggregation, program: AggregateProgram) {
+  constructor(rowTier: Aggregation, program: AggregateProgram) {
     super()
-    this.scan = scan
     this.rowTier = rowTier
     this.program = program
     this.#forms = program.keys.map((key) => key.form)
   }
+
+  /** Adds the next batch to the groups. Returns undefined if this execution has no batches. */
+  protected abstract takeBatch(x: Execution, groups: BatchGroups): Step | undefined
+  /** Takes a row of the batch that the loop has left. */
+  protected abstract takeLeftRow(x: Execution, groups: BatchGroups, i: number): void
 
   produces(): readonly number[] {
     return this.rowTier.produces()
@@ -60,8 +64,6 @@ export class BatchAggregation extends Operator {
   open(x: Execution): void {
     this.rowTier.open(x)
     this.#delegated = !this.program.inputs.open(x)
-    this.#batchAt = 0
-    this.#count = 0
     this.#filled = false
     this.#emitted = 0
     if (this.#delegated) return
@@ -98,20 +100,17 @@ export class BatchAggregation extends Operator {
     // What has no room is sorted on disk by the row tier; groups that come gathered stay in memory.
     const spills = this.#forms.length > 0 && this.rowTier.options.gathering === undefined
     for (;;) {
-      if (this.#batchAt === this.#count) {
-        const step = this.scan.fill(x, true)
-        if (step === END) break
-        if (step !== ROW) return step
-        this.#batchAt = 0
-        this.#count = this.scan.batch.count
+      const step = this.takeBatch(x, groups)
+      if (step === END) break
+      if (step === undefined) {
+        this.#delegated = true
+        return END
       }
-      while (this.#batchAt < this.#count) this.#advance(x, groups)
-      if (this.scan.batch.columns !== undefined) this.#takeColumns(x, groups, this.scan.batch.columns)
+      if (step !== ROW) return step
       const { bytes } = groups
       x.grow(bytes - this.#bytes)
       this.#bytes = bytes
       if (spills && bytes > x.session.workMemory) {
-        this.scan.resume(this.#batchAt)
         this.#handOver(x)
         return END
       }
@@ -119,45 +118,28 @@ export class BatchAggregation extends Operator {
     if (this.rowTier.hasGroups) this.#handOver(x)
     else {
       this.#filled = true
-      this.scan.close(x)
+      this.rowTier.input.close(x)
     }
     return END
   }
 
-  /** Lets the loop for the next row's layout run, and does itself what that leaves. */
-  #advance(x: Execution, groups: BatchGroups): void {
-    const { batch } = this.scan
-    const layout = layoutOf(batch, this.#batchAt)
-    const kernel = this.#kernel(layout)
-    if (kernel !== undefined) {
-      this.#batchAt = this.#run(kernel, batch, this.#batchAt, this.#count, x, groups)
-      if (this.#batchAt === this.#count || layoutOf(batch, this.#batchAt) !== layout) return
-    }
-    this.scan.load(x, this.#batchAt++)
-    if (this.scan.gathered === undefined) this.#takeRow(x, groups)
-    else this.rowTier.takeGathered(x, this.scan.gathered)
-  }
-
-  /** Aggregates a columnar block from its vectors. Its rows are rebuilt only if the loop leaves one. */
-  #takeColumns(x: Execution, groups: BatchGroups, block: ColumnBlock): void {
-    const { run, positions } = (this.#columnarKernels[block.layout] ??= aggregateKernel(
-      this.program,
-      block.layout,
-      true,
-    ))
-    const decoded = decodeColumns(block, positions)
-    let rows: ReturnType<ColumnBlock['rows']> | undefined
-    for (let at = 0; (at = this.#run(run, decoded, at, block.count, x, groups)) < block.count; at++) {
-      rows ??= block.rows()
-      this.scan.decoder!.decode(x.r, rows.bytes, rows.view, rows.start[at] + rows.keyLength(at))
-      this.#takeRow(x, groups)
+  /** Runs the loop for each stretch of rows with one layout. */
+  protected takeRows(x: Execution, groups: BatchGroups, batch: EntryBatch | RowBatch): void {
+    for (let at = 0; at < batch.count; ) {
+      const layout = layoutOf(batch, at)
+      const kernel = this.#kernel(layout)
+      if (kernel !== undefined) {
+        at = this.run(kernel, batch, at, batch.count, x, groups)
+        if (at === batch.count || layoutOf(batch, at) !== layout) continue
+      }
+      this.takeLeftRow(x, groups, at++)
     }
   }
 
   /** A row that a function raises an error for is left to the row tier, which raises what comes first. */
-  #run(
+  protected run(
     kernel: AggregateKernel,
-    rows: EntryBatch | DecodedBlock,
+    rows: Rows,
     from: number,
     to: number,
     x: Execution,
@@ -180,11 +162,9 @@ export class BatchAggregation extends Operator {
   }
 
   /** The row in the registers, as the row tier does it. */
-  #takeRow(x: Execution, groups: BatchGroups): void {
-    const { scan, program } = this
+  protected takeRow(x: Execution, groups: BatchGroups): void {
+    const { program } = this
     const { keys, calls } = this.rowTier.options
-    const { filter } = scan.options
-    if (filter !== undefined && filter(x) !== true) return
     for (let k = 0; k < keys.length; k++) groups.key[k] = groups.codeOf(k, keys[k].input(x))
     const group = groups.find()
     let at = group * groups.stride
@@ -240,10 +220,77 @@ export class BatchAggregation extends Operator {
     this.#bytes = 0
     this.#groups = undefined
   }
+}
+
+export class ScanAggregation extends BatchAggregation {
+  readonly scan = this.rowTier.input as BatchedScan
+  readonly #columnarKernels: (Kernel<AggregateKernel> | undefined)[] = []
+
+  protected takeBatch(x: Execution, groups: BatchGroups): Step {
+    const step = this.scan.fill(x, true)
+    if (step !== ROW) return step
+    const { batch } = this.scan
+    this.takeRows(x, groups, batch)
+    if (batch.columns !== undefined) this.#takeColumns(x, groups, batch.columns)
+    this.scan.resume(batch.count)
+    return ROW
+  }
+
+  protected takeLeftRow(x: Execution, groups: BatchGroups, i: number): void {
+    this.scan.load(x, i)
+    if (this.scan.gathered === undefined) this.#takeFiltered(x, groups)
+    else this.rowTier.takeGathered(x, this.scan.gathered)
+  }
+
+  #takeFiltered(x: Execution, groups: BatchGroups): void {
+    const { filter } = this.scan.options
+    if (filter === undefined || filter(x) === true) this.takeRow(x, groups)
+  }
+
+  /** Aggregates a columnar block from its vectors. Its rows are rebuilt only if the loop leaves one. */
+  #takeColumns(x: Execution, groups: BatchGroups, block: ColumnBlock): void {
+    const { run, positions } = (this.#columnarKernels[block.layout] ??= aggregateKernel(
+      this.program,
+      block.layout,
+      true,
+    ))
+    const decoded = decodeColumns(block, positions)
+    let rows: ReturnType<ColumnBlock['rows']> | undefined
+    for (let at = 0; (at = this.run(run, decoded, at, block.count, x, groups)) < block.count; at++) {
+      rows ??= block.rows()
+      this.scan.decoder!.decode(x.r, rows.bytes, rows.view, rows.start[at] + rows.keyLength(at))
+      this.#takeFiltered(x, groups)
+    }
+  }
 
   describe(): NodeDescription {
     const groups = this.rowTier.describe().details ?? []
     const rows = this.scan.describe()
     return { ...rows, name: 'Batch Aggregate', details: [...groups, ...(rows.details ?? [])], properties: {} }
+  }
+}
+
+export class JoinAggregation extends BatchAggregation {
+  readonly #source = this.rowTier.input.batches!
+
+  override inputs(): readonly Operator[] {
+    return [this.rowTier.input]
+  }
+
+  protected takeBatch(x: Execution, groups: BatchGroups): Step | undefined {
+    const started = this.#source.start(x)
+    if (started !== ROW) return started === END ? undefined : started
+    const step = this.#source.next(x)
+    if (step === ROW) this.takeRows(x, groups, this.#source.batch)
+    return step
+  }
+
+  protected takeLeftRow(x: Execution, groups: BatchGroups, i: number): void {
+    this.#source.batch.load(x, i)
+    this.takeRow(x, groups)
+  }
+
+  describe(): NodeDescription {
+    return { ...this.rowTier.describe(), name: 'Batch Aggregate' }
   }
 }

@@ -17,7 +17,7 @@ import type { Numeric } from '../../types/number/numeric.ts'
 import { numericTypmod } from '../../types/number/numeric-type.ts'
 import type { Value } from '../../types/type.ts'
 import type { TableAccess } from '../tables.ts'
-import { type BatchExpr, type BatchInputs, columnsOf, type Form } from './batch-expression.ts'
+import { type BatchExpr, type BatchInputs, columnsOf, type Form, firstJoinedColumn } from './batch-expression.ts'
 import { inlines } from './batch-inline.ts'
 
 /** A computed expression: code without effects that may be used more than once. */
@@ -291,6 +291,7 @@ export class BatchCode {
   }
 
   #column(column: number, isCoefficient: boolean): Piece {
+    if (column >= firstJoinedColumn) return this.#joined(column - firstJoinedColumn, isCoefficient)
     const access = this.#access
     const layout = this.#layout
     const position = access.positionsOf[layout.id][column - 1]
@@ -328,6 +329,22 @@ export class BatchCode {
       default:
         return this.#variableColumn(source, n)
     }
+  }
+
+  #joined(k: number, isCoefficient: boolean): Piece {
+    const { form, typmod } = this.#inputs.joined![k]
+    const [j, t] = [this.name('j'), this.name('t')]
+    const isNull = `(${j} === null)`
+    this.add(`const ${j} = matches${k}[i] < 0 ? null : values${k}[matches${k}[i] * width${k} + slot${k}]`)
+    if (form === 'boolean') return { form, code: `(${j} === true)`, isNull }
+    if (form !== 'number' && !isCoefficient) return { form, code: j, isNull }
+    const value = isCoefficient ? `${j}.coefficient` : j
+    const unusable = isCoefficient
+      ? `${j}.scale !== ${numericTypmod(typmod).scale} || !Number.isInteger(${value})`
+      : `typeof ${j} !== 'number' || ${j} !== ${j}`
+    this.#unless(isNull, unusable)
+    this.add(`const ${t} = ${isNull} ? 0 : +${value}`)
+    return { form: 'number', code: t, isNull }
   }
 
   #vector(source: Source, k: number): Piece {

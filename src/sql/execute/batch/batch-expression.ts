@@ -56,6 +56,16 @@ export interface Members {
   readonly empty: boolean
 }
 
+/** A column of a hash join's right side. In expressions, its number is `firstJoinedColumn` plus its index. */
+export interface JoinedColumn {
+  readonly register: number
+  readonly form: Form
+  readonly typmod: number
+}
+
+/** Above all attribute numbers. */
+export const firstJoinedColumn = 100_000
+
 /** What the expressions of one query refer to: constants, parameters, functions. */
 export class BatchInputs {
   readonly inputs: Input[] = []
@@ -65,6 +75,12 @@ export class BatchInputs {
   values: Value[] = []
   bytes: (Uint8Array | undefined)[] = []
   members: Members[] = []
+  /** Set if the rows come out of joins, as a `RowBatch`. */
+  readonly joined: JoinedColumn[] | undefined
+
+  constructor(isJoined = false) {
+    this.joined = isJoined ? [] : undefined
+  }
 
   /** Computes constants and parameters; false when one of them is none that the code can work with. */
   open(x: Execution): boolean {

@@ -1,17 +1,19 @@
 /**
- * Conditions of a scan tested for a batch at a time. Rows that the code cannot decide about are marked, and tested by the
+ * Conditions of a scan or a join tested for a batch at a time. Rows that the code cannot decide about are marked, and tested by the
  * row tier when their turn comes, so that an error is raised where it would be, or not at all behind a LIMIT.
  *
  * Not here: the loop (batch-kernel.ts).
  */
+
 import { DbError } from '../../../base/index.ts'
 import { type ColumnBlock, type EntryBatch, maxColumnarEntries } from '../../../storage/index.ts'
 import type { TypeContext } from '../../types/type.ts'
 import type { Execution } from '../execution.ts'
 import type { TableAccess } from '../tables.ts'
 import type { BatchExpr, BatchInputs } from './batch-expression.ts'
-import { type FilterKernel, type FilterState, filterKernel, type Kernel } from './batch-kernel.ts'
-import { type DecodedBlock, decodeColumns } from './column-vectors.ts'
+import { type FilterKernel, type FilterState, filterKernel, type Kernel, type Rows } from './batch-kernel.ts'
+import { decodeColumns } from './column-vectors.ts'
+import { RowBatch } from './row-batch.ts'
 
 export class BatchFilter {
   readonly access: TableAccess
@@ -40,7 +42,7 @@ export class BatchFilter {
   }
 
   /** Tests a batch; returns how many `rows` there are. */
-  select(batch: EntryBatch, types: TypeContext): number {
+  select(batch: EntryBatch | RowBatch, types: TypeContext): number {
     const state = this.#state
     state.count = 0
     for (let i = 0; i < batch.count; ) {
@@ -69,7 +71,7 @@ export class BatchFilter {
   }
 
   /** A row that a function raises an error for is left to the row tier, like any that the loop cannot decide about. */
-  #run(kernel: FilterKernel, batch: EntryBatch | DecodedBlock, from: number, to: number, types: TypeContext): number {
+  #run(kernel: FilterKernel, batch: Rows, from: number, to: number, types: TypeContext): number {
     const state = this.#state
     try {
       return kernel(batch, from, to, this.rows, state, types)
@@ -88,6 +90,7 @@ export class BatchFilter {
 }
 
 /** The layout that a row was written with; a number that is none for what is no row. */
-export function layoutOf(batch: EntryBatch, i: number): number {
+export function layoutOf(batch: EntryBatch | RowBatch, i: number): number {
+  if (batch instanceof RowBatch) return layoutOf(batch.scan.batch, batch.rows[i])
   return batch.slabs[batch.slab[i]].view.getUint16(batch.valueStart[i])
 }

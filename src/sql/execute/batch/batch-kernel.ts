@@ -9,6 +9,7 @@
  * Not here: the code of expressions (batch-code.ts), what is done about rows that are left (batch-filter.ts,
  * batch-aggregate.ts).
  */
+
 import { TextCache } from '../../../base/index.ts'
 import type { EntryBatch } from '../../../storage/index.ts'
 import { type Accumulator, addSquare, carry, overflowed } from '../../functions/aggregate/accumulators.ts'
@@ -20,6 +21,9 @@ import { BatchCode, isTrue, nullable, type Piece } from './batch-code.ts'
 import type { BatchExpr, BatchInputs } from './batch-expression.ts'
 import { type BatchGroups, mixSource, nullKey } from './batch-groups.ts'
 import type { DecodedBlock } from './column-vectors.ts'
+import type { RowBatch } from './row-batch.ts'
+
+export type Rows = EntryBatch | DecodedBlock | RowBatch
 
 /** How far a filter has come: entries in `out`, and the row that a function may raise an error for. */
 export interface FilterState {
@@ -32,7 +36,7 @@ export interface FilterState {
  * `state.at` is thrown; the row is not among those in `out`.
  */
 export type FilterKernel = (
-  batch: EntryBatch | DecodedBlock,
+  batch: Rows,
   from: number,
   to: number,
   out: Int32Array,
@@ -44,13 +48,7 @@ export type FilterKernel = (
  * Handles rows from `from` until `to` or one that it cannot, which it returns. An error of a function is thrown, with
  * `groups.at` the row when nothing has been taken of it, else −1.
  */
-export type AggregateKernel = (
-  batch: EntryBatch | DecodedBlock,
-  from: number,
-  to: number,
-  groups: BatchGroups,
-  types: TypeContext,
-) => number
+export type AggregateKernel = (batch: Rows, from: number, to: number, groups: BatchGroups, types: TypeContext) => number
 
 /** A loop. One over a columnar block takes a `DecodedBlock` with the columns at `positions`. */
 export interface Kernel<Loop> {
@@ -134,12 +132,19 @@ function opening(inputs: BatchInputs, layout: number, reads: boolean, positions?
     return [constants, 'const b = batch.block.bytes', ...vectors, 'for (let i = from; i < to; i++) {'].join('\n  ')
   }
   if (!reads) return `${constants}\n  for (let i = from; i < to; i++) {`
-  return `const { slabs, slab, valueStart } = batch
+  const joined = inputs.joined?.map((_, k) => {
+    const fields = ['matches', 'values', 'width', 'slot'].map((name) => `${name}: ${name}${k}`)
+    return `const { ${fields.join(', ')} } = batch.joined(inputs.joined[${k}].register)`
+  })
+  const source = joined === undefined ? 'batch' : ['batch.scan.batch, { rows } = batch', ...joined].join('\n  ')
+  const row = (i: string): string => (joined === undefined ? i : `rows[${i}]`)
+  return `const { slabs, slab, valueStart } = ${source}
   ${constants}
-  let b = slabs[slab[from]].bytes, v = slabs[slab[from]].view, current = slab[from]
+  let current = slab[${row('from')}], b = slabs[current].bytes, v = slabs[current].view
   for (let i = from; i < to; i++) {
-    if (slab[i] !== current) { current = slab[i]; b = slabs[current].bytes; v = slabs[current].view }
-    const s = valueStart[i]
+    const row = ${row('i')}
+    if (slab[row] !== current) { current = slab[row]; b = slabs[current].bytes; v = slabs[current].view }
+    const s = valueStart[row]
     const w = v.getUint32(s)
     if (w >>> 16 !== ${layout}) LEAVE`
 }

@@ -38,22 +38,35 @@ function addFilter(scan: Operator, filter: RuntimeFilter): boolean {
   return true
 }
 
+/** Returns the hash joins from `top` down their left sides that keep no unmatched right rows, and the input below them. */
+function probeChain(top: Operator): { joins: HashJoin[]; scan: Operator } {
+  const joins: HashJoin[] = []
+  let scan = top
+  for (; scan instanceof HashJoin && scan.type !== 'right' && scan.type !== 'full'; scan = scan.left) joins.push(scan)
+  return { joins, scan }
+}
+
+/** The left inputs of these joins no longer return the rows that were estimated. */
+function stopObserving(joins: readonly HashJoin[]): void {
+  for (const join of joins) join.observeLeft = undefined
+}
+
 /** Applies to a join with one key. Only other hash joins may lie between it and the scan. */
 export function addJoinFilter(join: HashJoin): void {
   if (join.keys.length !== 1 || (join.type !== 'inner' && join.type !== 'semi' && join.type !== 'right')) return
-  const joins = [join]
-  let scan: Operator = join.left
-  for (; scan instanceof HashJoin && scan.type !== 'right' && scan.type !== 'full'; scan = scan.left) joins.push(scan)
+  const { joins, scan } = probeChain(join.left)
   const test = (): ((value: number) => boolean) => join.keyTest() ?? (() => true)
-  if (!addFilter(scan, { register: join.keys[0].left.register, test, keepsNulls: false, text: join.keyText })) return
-  // Their left inputs no longer return the rows that were estimated.
-  for (const above of joins) above.observeLeft = undefined
+  if (addFilter(scan, { register: join.keys[0].left.register, test, keepsNulls: false, text: join.keyText }))
+    stopObserving([join, ...joins])
 }
 
-/** The scan's own conditions must be free of side effects, as those of a batch are. */
+/** The conditions below the sort must be free of side effects, as those of batches are. */
 export function addTopFilter(sort: Sort): void {
   const { input, keys, limit } = sort
-  if (limit === undefined || keys.length === 0 || !(input instanceof SeqScan) || !input.options.batch?.whole) return
+  const { joins, scan } = probeChain(input)
+  if (limit === undefined || keys.length === 0 || !(scan instanceof SeqScan) || !scan.options.batch?.whole) return
+  if (joins.length > 0 && input.batches === undefined) return
   const [{ register, text }] = keys
-  addFilter(input, { register, test: () => (value) => sort.mayKeep(value), keepsNulls: true, text: `top-N by ${text}` })
+  const test = (): ((value: number) => boolean) => (value) => sort.mayKeep(value)
+  if (addFilter(scan, { register, test, keepsNulls: true, text: `top-N by ${text}` })) stopObserving(joins)
 }

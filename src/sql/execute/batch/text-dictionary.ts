@@ -6,7 +6,12 @@
  */
 import { decodeUtf8 } from '../../types/string/code-points.ts'
 
+const maxStrings = 4096
+const maxStringBytes = 128
+
 export class TextDictionary {
+  /** A cache for texts that arrive as strings. */
+  readonly #strings = new Map<string, number>()
   #bytes = new Uint8Array(1024)
   #ends = new Int32Array(64)
   #hashes = new Int32Array(64)
@@ -20,8 +25,13 @@ export class TextDictionary {
   }
 
   numberOf(text: string): number {
-    const bytes = Buffer.from(text)
-    return this.number(bytes, 0, bytes.length)
+    let number = this.#strings.get(text)
+    if (number === undefined) {
+      const bytes = Buffer.from(text)
+      number = this.number(bytes, 0, bytes.length)
+      if (this.#strings.size < maxStrings && bytes.length <= maxStringBytes) this.#strings.set(text, number)
+    }
+    return number
   }
 
   number(from: Uint8Array, start: number, end: number): number {

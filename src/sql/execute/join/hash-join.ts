@@ -1,17 +1,20 @@
 /**
  * The hash join: the right side in a hash table, the left side probes it.
  *
- * Not here: what becomes of a table that grows too large (join-batches.ts).
+ * Not here: what becomes of a table that grows too large (join-batches.ts), probing in batches (hash-probe.ts).
  */
+
 import { END, ROW, type Step, YIELD } from '../../../base/index.ts'
 import type { Type } from '../../types/type.ts'
 import type { Execution, NodeDescription, Operator } from '../execution.ts'
 import type { Condition } from '../operators/basic.ts'
+import type { HashProbe } from './hash-probe.ts'
 import { Join, type JoinKey, type JoinType, type KeyPart, keyValue, typeNames } from './join.ts'
 import { JoinBatches } from './join-batches.ts'
 import { JoinTable } from './join-table.ts'
 
 export class HashJoin extends Join {
+  declare batches: HashProbe | undefined
   readonly keys: readonly JoinKey[]
   readonly condition: Condition | undefined
   readonly keyText: string
@@ -23,8 +26,9 @@ export class HashJoin extends Join {
   readonly level: number
   #needed: ReadonlySet<number> = new Set()
   #limit = 0
-  #batches: JoinBatches | undefined
-  #table: JoinTable | undefined
+  #partitions: JoinBatches | undefined
+  /** Undefined once the join has spilled. */
+  table: JoinTable | undefined
   #built = false
   #opened = false
   /** The next row that has the left row's key, −1: there is none. */
@@ -66,7 +70,7 @@ export class HashJoin extends Join {
     this.requireKeyed(needed, this.keys, this.condition)
   }
   open(x: Execution): void {
-    this.#table = new JoinTable(this.rightKept, this.#outer)
+    this.table = new JoinTable(this.rightKept, this.#outer)
     this.#built = false
     this.#opened = false
     this.#chain = -1
@@ -74,6 +78,7 @@ export class HashJoin extends Join {
     this.#held = false
     this.#tail = -1
     this.leftRows = 0
+    this.batches?.reset()
     // Without keys all rows are equal: nothing would divide them.
     this.#limit = this.spills ? x.session.workMemory : Number.POSITIVE_INFINITY
     this.right.open(x)
@@ -82,9 +87,9 @@ export class HashJoin extends Join {
   get #outer(): boolean {
     return this.type === 'right' || this.type === 'full'
   }
-  #build(x: Execution): Step {
+  #readRight(x: Execution): Step {
     const keepAll = this.#outer
-    const table = this.#table!
+    const table = this.table!
     for (;;) {
       const step = this.right.next(x)
       if (step !== ROW) return step
@@ -96,8 +101,8 @@ export class HashJoin extends Join {
       if (this.#bytes > this.#limit) {
         // A lower bound, which is reason enough to plan again if the estimate was far below it.
         if (table.rows > this.expectedRight) this.observeRight?.(x, this.right, table.rows)
-        this.#batches = this.#divide(x)
-        if (this.#batches !== undefined) return END
+        this.#partitions = this.#divide(x)
+        if (this.#partitions !== undefined) return END
         this.#limit = Number.POSITIVE_INFINITY
       }
     }
@@ -120,21 +125,29 @@ export class HashJoin extends Join {
     if (batches === undefined) return undefined
     x.shrink(this.#bytes)
     this.#bytes = 0
-    this.#table!.visit((key, values) => batches.take(x, key, values))
-    this.#table = undefined
+    this.table!.visit((key, values) => batches.take(x, key, values))
+    this.table = undefined
     return batches
   }
+  buildRegisters(): readonly number[] {
+    return this.right.produces()
+  }
+  /** Returns END once the right side is read. */
+  build(x: Execution): Step {
+    if (this.#built) return END
+    const step = this.#readRight(x)
+    if (step !== END) return step
+    this.#built = true
+    if (this.#partitions === undefined) this.#endBuild(x)
+    return END
+  }
   next(x: Execution): Step {
-    if (!this.#built) {
-      const step = this.#build(x)
-      if (step !== END) return step
-      this.#built = true
-      if (this.#batches === undefined) this.#endBuild(x)
-    }
-    if (this.#batches !== undefined) return this.#batches.next(x)
+    const started = this.batches === undefined ? this.build(x) : this.batches.start(x)
+    if (started !== END) return started === ROW ? this.batches!.nextRow(x) : started
+    if (this.#partitions !== undefined) return this.#partitions.next(x)
     const { type, condition } = this
     const registers = this.rightRegisters
-    const table = this.#table!
+    const table = this.table!
     for (;;) {
       if (this.#tail >= 0) return this.#unmatched(x)
       if (!this.#probing) {
@@ -192,20 +205,20 @@ export class HashJoin extends Join {
     }
   }
   #endBuild(x: Execution): void {
-    this.observeRight?.(x, this.right, this.#table!.rows)
-    this.#table!.index('newest')
+    this.observeRight?.(x, this.right, this.table!.rows)
+    this.table!.index('newest')
     this.right.close(x)
     this.left.open(x)
     this.#opened = true
   }
   /** Returns the test for a value of the only key, once the right side is read. Undefined if that has spilled. */
   keyTest(): ((value: number) => boolean) | undefined {
-    const table = this.#table
+    const table = this.table
     const { type } = this.#leftKey[0]
     return table && ((value) => table.find((value | 0) === value ? value : type.key(value)) >= 0)
   }
   #unmatched(x: Execution): Step {
-    const table = this.#table!
+    const table = this.table!
     while (this.#tail < table.rows) {
       if (x.tick()) return YIELD
       const row = this.#tail++
@@ -217,14 +230,15 @@ export class HashJoin extends Join {
     return END
   }
   close(x: Execution): void {
-    if (this.#batches !== undefined) this.#batches.close(x)
+    if (this.#partitions !== undefined) this.#partitions.close(x)
     else {
       if (this.#opened) this.left.close(x)
       if (!this.#built) this.right.close(x)
     }
-    this.#batches = undefined
+    this.#partitions = undefined
     this.#opened = false
-    this.#table = undefined
+    this.table = undefined
+    this.batches?.reset()
     this.#chain = -1
     this.#tail = -1
     x.shrink(this.#bytes)
@@ -233,6 +247,7 @@ export class HashJoin extends Join {
   describe(): NodeDescription {
     const details: [string, string][] = [['Hash Cond', this.keyText]]
     if (this.condition !== undefined) details.push(['Join Filter', this.condition.text])
-    return { name: `Hash${typeNames[this.type]} Join`, details, properties: this.jsonType('Hash Join') }
+    const name = `${this.batches === undefined ? '' : 'Batch '}Hash${typeNames[this.type]} Join`
+    return { name, details, properties: this.jsonType('Hash Join') }
   }
 }

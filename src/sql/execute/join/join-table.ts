@@ -24,7 +24,8 @@ const sparsest = 8
 export class JoinTable {
   /** Registers of a row. */
   readonly #registers: readonly number[]
-  readonly #values: Value[] = []
+  readonly values: Value[] = []
+  readonly width: number
   #integers = new Int32Array(512)
   #integerCount = 0
   #lowest = 2 ** 31 - 1
@@ -43,13 +44,14 @@ export class JoinTable {
   /** @param marks whether it must be told which rows have matched. */
   constructor(registers: readonly number[], marks: boolean) {
     this.#registers = registers
+    this.width = registers.length
     if (marks) this.#matched = new Uint8Array(256)
   }
 
   /** Takes the row in the registers; a key of undefined matches nothing. Returns about how many bytes it takes. */
   add(key: unknown, r: readonly Value[]): number {
     const registers = this.#registers
-    const values = this.#values
+    const values = this.values
     let bytes = 24 + 16 * registers.length
     for (let i = 0; i < registers.length; i++) {
       const value = r[registers[i]]
@@ -120,8 +122,8 @@ export class JoinTable {
 
   /** Puts the first `registers.length` values of a row where they are read. */
   load(row: number, r: Value[], registers: readonly number[]): void {
-    const values = this.#values
-    const from = row * this.#registers.length
+    const values = this.values
+    const from = row * this.width
     for (let i = 0; i < registers.length; i++) r[registers[i]] = values[from + i]
   }
 
@@ -135,8 +137,8 @@ export class JoinTable {
 
   /** Hands out all rows with their keys, before they are indexed. */
   visit(each: (key: unknown, values: Value[]) => void): void {
-    const width = this.#registers.length
-    const give = (key: unknown, row: number) => each(key, this.#values.slice(row * width, (row + 1) * width))
+    const { width } = this
+    const give = (key: unknown, row: number) => each(key, this.values.slice(row * width, (row + 1) * width))
     const chain = (key: unknown, newest: number): void => {
       for (let row = newest; row !== none; row = this.#following[row]) give(key, row)
     }

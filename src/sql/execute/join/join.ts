@@ -32,13 +32,13 @@ export abstract class Join extends Operator {
   readonly left: Operator
   readonly right: Operator
   /** Registers of the right side that are read above, or by the join's condition. */
-  protected rightRegisters: readonly number[] = []
+  rightRegisters: readonly number[] = []
   /** These, and then those that only the keys read. */
   protected rightKept: readonly number[] = []
   observeLeft: RowObserver | undefined = undefined
   observeRight: RowObserver | undefined = undefined
   /** Left rows since `open`. */
-  protected leftRows = 0
+  leftRows = 0
   #ofLeft: ReadonlySet<number> = none
   #leftKept: readonly number[] | undefined
 
@@ -124,14 +124,24 @@ export function keyValue(x: Execution, parts: readonly KeyPart[]): unknown {
     if (typeof v === 'number' && (v | 0) === v) return v
     return v === null ? undefined : part.type.key(v)
   }
-  let out = ''
-  for (const p of parts) {
-    const v = p.eval(x)
+  let out: unknown = ''
+  for (let i = 0; i < parts.length; i++) {
+    const v = parts[i].eval(x)
     if (v === null) return undefined
-    const part = p.type.key(v)
-    out += typeof part === 'string' ? `${part.length}:${part}` : `${part};`
+    const part = parts[i].type.key(v)
+    out = i === 0 ? part : pairKey(out, part)
   }
   return out
+}
+
+const pairBase = 2 ** 26
+
+/** Small integers share one double, which is far cheaper to hash than a string. */
+function pairKey(a: unknown, b: unknown): unknown {
+  const isSmall = (v: unknown): v is number => typeof v === 'number' && (v & (pairBase - 1)) === v
+  if (isSmall(a) && isSmall(b)) return a * pairBase + b
+  const text = (v: unknown): string => (typeof v === 'string' ? `${v.length}:${v}` : `${v};`)
+  return text(a) + text(b)
 }
 
 /** For each left row, the right side afresh: it may look up by the left row's values. One that is kept is read again. */

@@ -576,7 +576,7 @@ export interface DistinctColumn {
 export class HashDistinct extends Operator {
   readonly input: Operator
   readonly columns: readonly DistinctColumn[]
-  #seen = new Set<string>()
+  #seen = new Set<unknown>()
   #bytes = 0
   #needed = new Set<number>()
   #rest: Operator | undefined
@@ -616,14 +616,18 @@ export class HashDistinct extends Operator {
       const key = this.#key(x)
       if (this.#seen.has(key)) continue
       this.#seen.add(key)
-      const bytes = 64 + key.length
+      const bytes = 64 + (typeof key === 'string' ? key.length : 8)
       this.#bytes += bytes
       x.grow(bytes)
       if (this.#bytes > this.#limit) this.#overflow(x)
       return ROW
     }
   }
-  #key(x: Execution): string {
+  #key(x: Execution): unknown {
+    if (this.columns.length === 1) {
+      const [{ register, type }] = this.columns
+      return x.r[register] === null ? null : type.key(x.r[register])
+    }
     let key = ''
     for (const c of this.columns) key += keyPart(x.r[c.register], c.type)
     return key

@@ -1,94 +1,137 @@
 /**
- * Sorting that lets go of the loop: parts small enough for a slice are sorted, then merged pairwise, stable as
- * Array.sort is.
- *
- *   │ part │ part │ part │ part │  →  │   run    │   run    │  →  │        all         │
+ * A stable merge sort that works in time slices. It moves a vector of abbreviated keys and one of row numbers, and
+ * looks at rows only where their keys tie.
  *
  * Not here: what the rows are (sort.ts), runs on disk.
  */
 import { END, type Step, YIELD } from '../../../base/index.ts'
 
-/** Rows that Array.sort orders in about a slice, and rows merged between two looks at the clock. */
-const part = 8192
-const look = 1024
+interface Slice {
+  readonly spent: boolean
+}
 
-export class GradualSort<T> {
-  readonly #order: (a: T, b: T) => number
-  #rows: T[]
-  #target: T[] = []
-  /** Length of the sorted runs, and where the merge stands: the next pair, heads and end of the running one. */
-  #run = part
-  #sorted = 0
+/** Rows between two looks at the clock. */
+const look = 1024
+/** Up to this many rows, the vectors cost more than they save. */
+const fewRows = 16
+
+export class KeySort {
+  /** The row numbers in sorted order, once `step` has returned END. */
+  order: Int32Array
+  #keys: Float64Array
+  #nextOrder: Int32Array
+  #nextKeys: Float64Array
+  readonly #abbreviate: (row: number) => number
+  readonly #compare: (a: number, b: number) => number
+  #filled = 0
+  /** The length of the sorted runs. */
+  #run = 1
+  /** The merge in progress: the start of its pair of runs, their heads, and the output position. */
   #pair = 0
   #left = 0
-  #right = 0
+  #right = 1
   #out = 0
 
-  constructor(rows: T[], order: (a: T, b: T) => number) {
-    this.#rows = rows
-    this.#order = order
+  constructor(count: number, abbreviate: (row: number) => number, compare: (a: number, b: number) => number) {
+    const buffer = new ArrayBuffer(24 * count)
+    this.#keys = new Float64Array(buffer, 0, count)
+    this.#nextKeys = new Float64Array(buffer, 8 * count, count)
+    this.order = new Int32Array(buffer, 16 * count, count)
+    this.#nextOrder = new Int32Array(buffer, 20 * count, count)
+    this.#abbreviate = abbreviate
+    this.#compare = compare
   }
 
-  /** The rows, once `step` said END. */
-  get rows(): T[] {
-    return this.#rows
-  }
-
-  /** END when sorted, YIELD when the slice is used up: call again. */
-  step(slice: { readonly spent: boolean }): Step {
-    if (this.#rows.length <= part) {
-      this.#rows.sort(this.#order)
-      return END
+  /** Returns END when the rows are sorted, and YIELD when the slice is used up. */
+  step(slice: Slice): Step {
+    const count = this.order.length
+    while (this.#filled < count) {
+      const row = this.#filled++
+      this.order[row] = row
+      this.#keys[row] = this.#abbreviate(row)
+      if (this.#filled % look === 0 && slice.spent) return YIELD
     }
-    while (this.#sorted < this.#rows.length) {
-      const end = Math.min(this.#sorted + part, this.#rows.length)
-      const sorted = this.#rows.slice(this.#sorted, end).sort(this.#order)
-      for (let i = 0; i < sorted.length; i++) this.#rows[this.#sorted + i] = sorted[i]
-      this.#sorted = end
-      if (slice.spent) return YIELD
+    while (this.#run < count) {
+      this.#merge(Math.min(count, this.#out + look))
+      if (this.#out === count) this.#startPass()
+      if (count > look && slice.spent) return YIELD
     }
-    while (this.#run < this.#rows.length) {
-      if (this.#pair === 0 && this.#out === 0) {
-        this.#target = new Array(this.#rows.length)
-        this.#begin()
-      }
-      while (this.#out < this.#rows.length) {
-        this.#merge()
-        if (slice.spent) return YIELD
-      }
-      this.#rows = this.#target
-      this.#run *= 2
-      this.#pair = this.#out = 0
-    }
-    this.#target = []
     return END
   }
 
-  #begin(): void {
-    this.#left = this.#pair
-    this.#right = Math.min(this.#pair + this.#run, this.#rows.length)
+  #startPass(): void {
+    ;[this.order, this.#nextOrder] = [this.#nextOrder, this.order]
+    ;[this.#keys, this.#nextKeys] = [this.#nextKeys, this.#keys]
+    this.#run *= 2
+    this.#pair = this.#left = this.#out = 0
+    this.#right = this.#run
   }
 
-  /** Merges some rows of the running pair; begins the next one at its end. */
-  #merge(): void {
-    const rows = this.#rows
-    const target = this.#target
-    const order = this.#order
-    const middle = Math.min(this.#pair + this.#run, rows.length)
-    const end = Math.min(this.#pair + 2 * this.#run, rows.length)
-    const stop = Math.min(end, this.#out + look)
+  /** Merges pairs of runs until the output reaches `stop`. */
+  #merge(stop: number): void {
+    const { order } = this
+    const keys = this.#keys
+    const nextOrder = this.#nextOrder
+    const nextKeys = this.#nextKeys
+    const compare = this.#compare
+    const run = this.#run
     let left = this.#left
     let right = this.#right
     let out = this.#out
-    for (; out < stop; out++) {
-      const fromLeft = left < middle && (right >= end || order(rows[left], rows[right]) <= 0)
-      target[out] = fromLeft ? rows[left++] : rows[right++]
+    while (out < stop) {
+      const middle = Math.min(this.#pair + run, order.length)
+      const end = Math.min(middle + run, order.length)
+      // Input is often in order already.
+      const inOrder =
+        right >= end ||
+        keys[middle - 1] < keys[right] ||
+        (run > 4 && keys[middle - 1] === keys[right] && compare(order[middle - 1], order[right]) <= 0)
+      for (const last = Math.min(end, stop); out < last; out++) {
+        let fromLeft = left < middle
+        if (fromLeft && !inOrder && right < end)
+          fromLeft = keys[left] === keys[right] ? compare(order[left], order[right]) <= 0 : keys[left] < keys[right]
+        const from = fromLeft ? left++ : right++
+        nextOrder[out] = order[from]
+        nextKeys[out] = keys[from]
+      }
+      if (out < end) break
+      this.#pair = left = end
+      right = end + run
     }
     this.#left = left
     this.#right = right
     this.#out = out
-    if (out < end) return
-    this.#pair = end
-    this.#begin()
+  }
+}
+
+export class GradualSort<T> {
+  /** Sorted once `step` has returned END. */
+  rows: T[]
+  readonly #order: (a: T, b: T) => number
+  readonly #sort: KeySort | undefined
+  readonly #sorted: T[] = []
+
+  /** @param abbreviate see types/abbreviation.ts */
+  constructor(rows: T[], order: (a: T, b: T) => number, abbreviate?: (row: T) => number) {
+    this.rows = rows
+    this.#order = order
+    if (rows.length <= fewRows) return
+    const key = abbreviate === undefined ? () => 0 : (i: number) => abbreviate(rows[i])
+    this.#sort = new KeySort(rows.length, key, (a, b) => order(rows[a], rows[b]))
+  }
+
+  /** As `KeySort.step`. */
+  step(slice: Slice): Step {
+    const sort = this.#sort
+    if (sort === undefined) {
+      this.rows.sort(this.#order)
+      return END
+    }
+    if (sort.step(slice) === YIELD) return YIELD
+    const sorted = this.#sorted
+    while (sorted.length < this.rows.length)
+      if (sorted.push(this.rows[sort.order[sorted.length]]) % (8 * look) === 0 && slice.spent) return YIELD
+    this.rows = sorted
+    return END
   }
 }

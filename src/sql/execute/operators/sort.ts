@@ -1,10 +1,12 @@
 /**
- * Sorting: in memory with one comparison per key, keeping only the first rows when a limit is known; beyond the memory
+ * Sorting: in memory by abbreviated keys, keeping only the first rows when a limit is known; beyond the memory
  * budget in sorted runs on disk that are merged while they are read.
  */
+
 import { assert, END, ROW, type Step, WAIT, YIELD } from '../../../base/index.ts'
 import { ByteWriter } from '../../../encoding/index.ts'
 import type { File } from '../../../io/index.ts'
+import { abbreviatorOf } from '../../types/abbreviation.ts'
 import type { Type, Value } from '../../types/type.ts'
 import { type Eval, type Execution, type NodeDescription, Operator } from '../execution.ts'
 import { rowBytes, valueBytes } from '../row-bytes.ts'
@@ -59,6 +61,14 @@ function cellOrder(key: SortKey): (a: Value, b: Value) => number {
   }
 }
 
+/** Abbreviates rows by the key at `position`. */
+function rowAbbreviator(key: SortKey, position: number): ((row: readonly Value[]) => number) | undefined {
+  const abbreviate = abbreviatorOf(key.type)
+  const sign = key.descending ? -1 : 1
+  const ofNull = key.nullsFirst ? Number.NEGATIVE_INFINITY : Number.POSITIVE_INFINITY
+  return abbreviate && ((row) => (row[position] === null ? ofNull : sign * abbreviate(row[position])))
+}
+
 /** Bytes that rows beyond a limit may take before they are dropped: embeddings are large. */
 const mostSlack = 1 << 20
 
@@ -81,6 +91,7 @@ export class Sort extends Operator {
   readonly typeOfRegister: (register: number) => Type | undefined
   #registers: number[] = []
   #order: RowOrder | undefined
+  #abbreviate: ((row: readonly Value[]) => number) | undefined
   #firstKeyAt = -1
   #rows: Value[][] = []
   #sorting: GradualSort<Value[]> | undefined
@@ -141,6 +152,7 @@ export class Sort extends Operator {
             keys,
             keys.map((k) => this.#registers.indexOf(k.register)),
           )
+    this.#abbreviate = keys[0] && rowAbbreviator(keys[0], this.#registers.indexOf(keys[0].register))
     this.input.require(all)
   }
   open(x: Execution): void {
@@ -226,7 +238,7 @@ export class Sort extends Operator {
     this.#overfull = length >= 2 * this.#bound + 1024 || (length >= 2 * this.#bound && this.#bytes >= mostSlack)
   }
   #sort(x: Execution): Step {
-    this.#sorting ??= new GradualSort(this.#rows, this.#order!)
+    this.#sorting ??= new GradualSort(this.#rows, this.#order!, this.#abbreviate)
     const step = this.#sorting.step(x)
     if (step !== END) return step
     this.#rows = this.#sorting.rows

@@ -120,7 +120,7 @@ export abstract class BatchedScan extends TableScan {
   protected at = 0
   protected count = 0
   /** Rows of the batch are tested together; `at` and `count` then run over those that passed. */
-  protected selects = false
+  selects = false
   /** Rows of the batch after `count`, for `refill`. */
   #rest = 0
   /** The columnar block that follows the batch's rows, until it is tested. */
@@ -219,7 +219,7 @@ export abstract class BatchedScan extends TableScan {
 
   /** "Batch Index Scan" of "Index Scan". */
   protected scanName(plain: string): string {
-    return (this.options.batch?.tests.length ?? 0) > 0 ? `Batch ${plain}` : plain
+    return this.options.batch?.tests.length || this.batches !== undefined ? `Batch ${plain}` : plain
   }
 }
 

@@ -24,8 +24,25 @@ function compileLike(pattern: string): TextTest {
       if (open && close) return (text) => text.includes(body)
       return open ? (text) => text.endsWith(body) : (text) => text.startsWith(body)
     }
+    return compileParts(pattern.split('%'))
   }
   return compileGeneral(pattern)
+}
+
+/** The literal parts of a pattern whose only wildcard is %. The leftmost match of each leaves most room for the rest. */
+function compileParts(parts: readonly string[]): TextTest {
+  const [first, last] = [parts[0], parts[parts.length - 1]]
+  const middle = parts.slice(1, -1).filter((part) => part !== '')
+  return (text) => {
+    if (!text.startsWith(first)) return false
+    let at = first.length
+    for (const part of middle) {
+      at = text.indexOf(part, at)
+      if (at < 0) return false
+      at += part.length
+    }
+    return text.length - at >= last.length && text.endsWith(last)
+  }
 }
 
 const anyOne = -1

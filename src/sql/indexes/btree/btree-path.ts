@@ -38,6 +38,8 @@ import {
 } from '../../plan/paths/key-bounds.ts'
 
 const fetchCost = 0.03
+/** The processor's caches hold about this many rows. Each tenfold of it adds the cost of a cached lookup again. */
+const cachedRows = 10_000
 
 /** What conditions say of an index: its first columns are equal to something, or NULL, and the next one is in a range. */
 interface Search {
@@ -105,7 +107,8 @@ export function btreePath(
     tests.map(conditionOf).reduce((n, c) => n * selectivity(c), total),
   )
   const penalty = rel.scope.builder.penalty('indexscan')
-  const perRow = way === undefined ? rowCost * 1.2 : rowCost + fetchCost
+  const misses = 1 + Math.log10(Math.max(1, total / cachedRows))
+  const perRow = way === undefined ? rowCost * 1.2 : rowCost + fetchCost * misses
   const reads = {
     rounds: way === undefined ? 1 : 2,
     keys: (unique ? lookups : 0) + (way === undefined ? 0 : selected),
@@ -124,7 +127,7 @@ export function btreePath(
     rows: Math.min(rows, selected),
     cost:
       penalty +
-      lookupCost * lookups +
+      lookupCost * lookups * misses +
       selected * perRow * (1 + 0.25 * rest.length) +
       remoteCost(rel.scope.builder, reads, isRepeated(rel, conditions)),
     startup: penalty,

@@ -5,12 +5,12 @@
 import { DbError } from '../../../base/index.ts'
 import { functionRow } from '../../bind/calls.ts'
 import { exprKey, forEachChild, forEachQueryExpr, forEachSubquery, raise } from '../../bind/scope.ts'
-import { BatchAggregation } from '../../execute/batch/batch-aggregate.ts'
+import { JoinAggregation, ScanAggregation } from '../../execute/batch/batch-aggregate.ts'
 import type { Eval, Operator } from '../../execute/execution.ts'
 import { type AggregateCall, Aggregation, type GroupingSet, type GroupKey } from '../../execute/operators/aggregate.ts'
 import { type Computation, Project } from '../../execute/operators/basic.ts'
 import { Sort } from '../../execute/operators/sort.ts'
-import { type BatchedScan, SeqScan } from '../../execute/scan/scan.ts'
+import { BatchedScan, SeqScan } from '../../execute/scan/scan.ts'
 import { aggregateOf, aggregateRow } from '../../functions/registry.ts'
 import type { Aggregate, Expr, Grouping, Query, SortItem } from '../../query.ts'
 import { int4Oid, textOid } from '../../types/oids.ts'
@@ -99,7 +99,8 @@ export function planAggregation(scope: PlanScope, rowsIn: Operator, rows: number
     gathering: gathers ? gathering : undefined,
     typeOfRegister: (r) => scope.builder.typeOfRegister(r),
   })
-  const operator = program === undefined ? rowTier : new BatchAggregation(input as BatchedScan, rowTier, program)
+  const Batched = input instanceof BatchedScan ? ScanAggregation : JoinAggregation
+  const operator = program === undefined ? rowTier : new Batched(rowTier, program)
   operator.estimate = groupedInto(() => sets.map((set) => groupCount(scope, set.keys)))
   return operator
 }

@@ -6,13 +6,23 @@
  *
  * Not here: the code that is made (execute/batch/batch-code.ts).
  */
+
 import { functionRow } from '../../bind/calls.ts'
 import { formOf } from '../../execute/batch/batch-code.ts'
-import { type BatchExpr, BatchInputs, type Form, membersOf } from '../../execute/batch/batch-expression.ts'
+import {
+  type BatchExpr,
+  BatchInputs,
+  type Form,
+  firstJoinedColumn,
+  membersOf,
+} from '../../execute/batch/batch-expression.ts'
 import { BatchFilter } from '../../execute/batch/batch-filter.ts'
 import { equalities, inlines } from '../../execute/batch/batch-inline.ts'
 import type { AggregateProgram, BatchCall } from '../../execute/batch/batch-kernel.ts'
+import { type BatchSource, ScanBatches } from '../../execute/batch/row-batch.ts'
 import type { Eval, Operator } from '../../execute/execution.ts'
+import type { HashJoin } from '../../execute/join/hash-join.ts'
+import { HashProbe } from '../../execute/join/hash-probe.ts'
 import type { AggregateCall, GroupKey } from '../../execute/operators/aggregate.ts'
 import { BatchedScan } from '../../execute/scan/scan.ts'
 import type { TableAccess } from '../../execute/tables.ts'
@@ -29,9 +39,43 @@ import { Decimals } from './batch-decimals.ts'
 import { groupingKey } from './gapfill-plan.ts'
 
 const floats = new Set([700, 701])
+const maxComparedTexts = 8
 
-/** The relation whose rows come in batches, by where its columns go. */
-type Columns = ReadonlyMap<number, number>
+/** The registers that a batch has. */
+interface Columns {
+  /** Of the scanned relation, by attribute number. */
+  readonly scanned: ReadonlyMap<number, number>
+  readonly joins?: BatchSource['joins']
+}
+
+function columnsOf({ scan, joins }: BatchSource): Columns {
+  return { scanned: scan.options.registers, joins }
+}
+
+function isJoined({ joins }: Columns, register: number | undefined): register is number {
+  return register !== undefined && joins?.some((join) => join.buildRegisters().includes(register)) === true
+}
+
+/** Lets a hash join probe in batches, if its left input has them and it can read its keys and conditions from them. */
+export function probeInBatches(join: HashJoin, conditions: readonly Condition[]): void {
+  const { left, type, keys } = join
+  if (type === 'right' || type === 'full' || keys.length === 0 || (conditions.length > 0 && type !== 'inner')) return
+  // A time-series scan is faster on its columnar blocks.
+  const scans = left instanceof BatchedScan && left.options.batch?.whole && !left.options.access.descriptor.timeSeries
+  const input = scans ? new ScanBatches(left) : left.batches
+  if (input === undefined) return
+  const below = columnsOf(input)
+  const isScanned = (register: number | undefined): boolean =>
+    [...below.scanned].some(([c, r]) => c > 0 && r === register)
+  if (!keys.every(({ left: { register } }) => isScanned(register) || isJoined(below, register))) return
+  const probe = new HashProbe(join, input)
+  const inputs = new BatchInputs(true)
+  const tests = all(conditions.map((c) => understand(columnsOf(probe), inputs, c.scope, c.expr)))
+  if (!tests?.every((test) => test.form === 'boolean')) return
+  if (tests.length > 0) probe.filter = new BatchFilter(input.scan.options.access, inputs, tests, true)
+  left.batches = input
+  join.batches = probe
+}
 
 /** What a scan can test in batches: its conditions up to the first that is not understood. */
 export function batchFilter(rel: Rel, access: TableAccess, conditions: readonly Condition[]): BatchFilter | undefined {
@@ -41,7 +85,7 @@ export function batchFilter(rel: Rel, access: TableAccess, conditions: readonly 
   const inputs = new BatchInputs()
   const tests: BatchExpr[] = []
   for (const c of conditions) {
-    const test = understand(source.byColumn, inputs, c.scope, c.expr)
+    const test = understand({ scanned: source.byColumn }, inputs, c.scope, c.expr)
     if (test === undefined || test.form !== 'boolean') break
     tests.push(test)
   }
@@ -49,7 +93,7 @@ export function batchFilter(rel: Rel, access: TableAccess, conditions: readonly 
   return whole || tests.length > 0 ? new BatchFilter(access, inputs, tests, whole) : undefined
 }
 
-/** The grouping and aggregates over a scan's rows; undefined: they stay with the row tier. */
+/** The grouping and aggregates over the batches of a scan or a join; undefined: they stay with the row tier. */
 export function aggregateProgram(
   scope: PlanScope,
   input: Operator,
@@ -57,10 +101,13 @@ export function aggregateProgram(
   aggregates: readonly Aggregate[],
   calls: readonly AggregateCall[],
 ): AggregateProgram | undefined {
-  if (!(input instanceof BatchedScan)) return undefined
-  const { batch, access, registers, remote } = input.options
+  const source = input.batches
+  const scan = source?.scan ?? input
+  if (!(scan instanceof BatchedScan)) return undefined
+  const { batch, access, remote } = scan.options
   if (batch === undefined || !batch.whole) return undefined
-  const { inputs, tests } = batch
+  const registers: Columns = { scanned: scan.options.registers, joins: source?.joins }
+  const { inputs, tests } = source === undefined ? batch : { inputs: new BatchInputs(true), tests: [] }
   const ownKeys = all(scope.query.groupBy.map((e) => understand(registers, inputs, scope, groupingKey(e))))
   // Equality of keys must be that of doubles or bytes: of floats there are two zeros.
   if (!ownKeys?.every((e, i) => e.form !== 'value' && !floats.has(keys[i].type.oid))) return undefined
@@ -104,7 +151,11 @@ function understand(registers: Columns, inputs: BatchInputs, scope: PlanScope, e
       const source = owner.source(expr.entry)
       if (expr.column <= 0) return undefined
       if (source.kind === 'inlined') return understand(registers, inputs, source.scope, source.exprs[expr.column - 1])
-      return source.byColumn === registers ? { kind: 'column', form, column: expr.column } : undefined
+      if (source.byColumn === registers.scanned) return { kind: 'column', form, column: expr.column }
+      const register = source.byColumn.get(expr.column)
+      if (!isJoined(registers, register)) return undefined
+      const index = inputs.joined!.push({ register, form, typmod: expr.typmod }) - 1
+      return { kind: 'column', form, column: firstJoinedColumn + index }
     }
     case 'func':
       return call(registers, inputs, scope, expr, form)
@@ -278,6 +329,19 @@ function among(
   if (!numbers && !(arg.form === 'text' && row.source === 'texteq')) return undefined
   if (!right.items.every((e) => (e.kind === 'const' || e.kind === 'param') && formOf(e.type) === arg.form))
     return undefined
+  // Comparing bytes in place is faster than making a string to look up.
+  if (
+    arg.kind === 'column' &&
+    arg.form === 'text' &&
+    right.items.length > 0 &&
+    right.items.length <= maxComparedTexts
+  ) {
+    const args = right.items.map((item): BatchExpr => {
+      const other = input(inputs, compile(scope, item).eval, 'text', false)
+      return { kind: 'sametext', form: 'boolean', left: arg, right: other, negated: false }
+    })
+    return { kind: 'or', form: 'boolean', args }
+  }
   const items = compile(scope, expr.right).eval
   const set = inputs.sets.push((x) => membersOf(items(x))) - 1
   return { kind: 'among', form: 'boolean', arg, set }

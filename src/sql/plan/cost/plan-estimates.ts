@@ -7,7 +7,7 @@
  * Not here: how many rows a condition keeps (estimate.ts).
  */
 
-import { BatchAggregation } from '../../execute/batch/batch-aggregate.ts'
+import { ScanAggregation } from '../../execute/batch/batch-aggregate.ts'
 import { Gather } from '../../execute/distributed/gather.ts'
 import type { Estimate, Estimator, Operator } from '../../execute/execution.ts'
 import { Modify } from '../../execute/modify/modify.ts'
@@ -25,7 +25,7 @@ import { selectivity } from './estimate.ts'
 export function estimateOf(operator: Operator, below: readonly Estimate[]): Estimate {
   const { estimate } = operator
   // It reads the table itself.
-  const inputs = operator instanceof BatchAggregation ? [estimateOf(operator.scan, [])] : below
+  const inputs = operator instanceof ScanAggregation ? [estimateOf(operator.scan, [])] : below
   const own = typeof estimate === 'object' ? estimate : (estimate ?? estimatorOf(operator))(...inputs)
   if (operator instanceof Limit || operator instanceof LimitWithTies || operator instanceof Gather) return own
   // Sub-queries are planned after the joins that they take part in, and may cost more than was thought.

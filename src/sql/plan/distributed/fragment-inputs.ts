@@ -12,7 +12,7 @@ import { relationRows } from '../cost/estimate.ts'
 import { combinedSelectivity } from '../cost/multicolumn-estimate.ts'
 import { typeOf } from '../expressions/compile.ts'
 import type { Condition, Rel } from '../joins/rel.ts'
-import { compileAll, type Path, rowCost, scanOptions, withReadsAbove } from '../paths/access-path.ts'
+import { compileAll, type Path, rowCost, scanCost, scanOptions, withReadsAbove } from '../paths/access-path.ts'
 import { tableEntries } from './portable.ts'
 
 /** Keeps the planner from reading an input again for each row of another. */
@@ -69,10 +69,11 @@ export class FragmentInputs {
       const batch = total < builder.batchRows ? undefined : batchFilter(rel, access, own)
       return new SeqScan({ ...options, batch, slices: input.spans.map(spanOfText) })
     }
+    const rows = Math.max(1e-6, read * combinedSelectivity(conditions))
     const sliced: Path = {
-      rows: Math.max(1e-6, read * combinedSelectivity(conditions)),
+      rows,
       startup: 0,
-      cost: read * rowCost * (1 + 0.25 * conditions.length),
+      ...scanCost(rel, conditions, read, rows),
       ordered: false,
       build: () => withReadsAbove(conditions, scan),
     }

@@ -11,15 +11,17 @@ import { type Computation, Materialize, Project } from '../../execute/operators/
 import { Sort } from '../../execute/operators/sort.ts'
 import { drain } from '../../execute/prefetch.ts'
 import type { Type } from '../../types/type.ts'
+import { probeInBatches } from '../clauses/batch-plan.ts'
 import { unbatchedCost } from '../cluster-planning.ts'
 import { compile, computeBelow, typeOf } from '../expressions/compile.ts'
 import { conjunctionText, exprText } from '../expressions/expr-text.ts'
-import { built, compileAll, type Path, rowCost, withReadsAbove } from '../paths/access-path.ts'
+import { built, compileAll, decodeCost, type Path, rowCost, withReadsAbove } from '../paths/access-path.ts'
 import type { PlanBuilder } from '../scope.ts'
 import { type Condition, type EquiKey, equiKey, type Rel } from './rel.ts'
 
 /** The cost of putting a row into a hash table. */
 export const buildCost = 0.018
+const batchProbeCost = 0.001
 /** A loop never switches before so many left rows, nor before it has seen this multiple of its estimate. */
 const minSwitchRows = 256
 const switchFactor = 4
@@ -51,7 +53,9 @@ export function joinWays(
   const builder = builderOf(leftRels)
   const { keys, rest } = hashKeys(conditions, leftRels, rightRels)
   if (keys.length > 0) {
+    const probesBatches = left.batched && type !== 'right' && type !== 'full' && (type === 'inner' || rest.length === 0)
     out.push({
+      batched: probesBatches,
       rows,
       startup: left.startup + right.cost,
       ordered: false,
@@ -61,7 +65,7 @@ export function joinWays(
         left.cost +
         right.cost +
         right.rows * buildCost +
-        left.rows * rowCost +
+        left.rows * (probesBatches ? batchProbeCost - decodeCost : rowCost) +
         rows * rowCost,
       build: () => {
         const join = (own: readonly Condition[]): HashJoin => {
@@ -69,7 +73,9 @@ export function joinWays(
           operator.observeLeft = builder.observed.observer(left.signature, left.rows)
           operator.observeRight = builder.observed.observer(right.signature, right.rows)
           operator.expectedRight = right.rows
-          if (rows < left.rows * runtimeFilterShare) addJoinFilter(operator)
+          // A join that probes the scan's own batches drops rows as early as a filter would.
+          const isAtScan = operator.batches?.scan === operator.left
+          if (!isAtScan && rows < left.rows * runtimeFilterShare) addJoinFilter(operator)
           return operator
         }
         return type === 'inner' ? withReadsAbove(rest, join) : join(rest)
@@ -258,5 +264,7 @@ export function hashJoin(
   const below = (input: Operator, computed: Computation[]) =>
     computed.length === 0 ? input : new Project(input, computed)
   const inputs = [below(left, leftBelow), below(right, rightBelow)] as const
-  return new HashJoin(type, ...inputs, joinKeys, condition, text, (r) => builder.typeOfRegister(r))
+  const join = new HashJoin(type, ...inputs, joinKeys, condition, text, (r) => builder.typeOfRegister(r))
+  probeInBatches(join, rest)
+  return join
 }

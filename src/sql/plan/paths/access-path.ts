@@ -21,7 +21,7 @@ import { combinedSelectivity } from '../cost/multicolumn-estimate.ts'
 import { compile } from '../expressions/compile.ts'
 import { conjunctionText, exprText } from '../expressions/expr-text.ts'
 import { type IndexRequest, indexPlanners, type NearestFirst } from '../index-planner.ts'
-import type { Condition, Rel } from '../joins/rel.ts'
+import { type Condition, type Rel, readsAround } from '../joins/rel.ts'
 import { wantsValues } from '../parameter-values.ts'
 import { remoteWork } from '../remote-program.ts'
 import type { PlanScope } from '../scope.ts'
@@ -32,6 +32,10 @@ import { unionPath } from './union-path.ts'
 /** Cost units are those of PostgreSQL: one sequential page is 1. */
 export const rowCost = 0.01
 export const lookupCost = 0.06
+/** The part of `rowCost` that a scan in batches pays only for the rows that it returns. */
+export const decodeCost = 0.0075
+/** A smaller table gains little from batches. */
+const minBatchedRows = 10_000
 
 export function cheapest(paths: readonly Path[]): Path {
   let best = paths[0]
@@ -45,6 +49,8 @@ export interface Path {
   readonly startup: number
   /** Delivers rows in the wanted order. */
   readonly ordered: boolean
+  /** Its rows are expected to come in batches. The cost still includes decoding them. */
+  readonly batched?: boolean
   /** Set if a count of its rows can correct the statement's next plan (cost/observed-rows.ts). */
   readonly signature?: number
   /** Set if the path can take part in an index intersection. */
@@ -111,12 +117,14 @@ function wholeTablePaths(
   const out: Path[] = []
   const penalty = scope.builder.penalty('seqscan')
   const repeated = isRepeated(rel, usable)
+  const { cost, batched } = scanCost(rel, usable, total, rows)
   out.push({
     rows,
+    batched,
     startup: penalty,
     cost:
       penalty +
-      total * rowCost * (1 + 0.25 * usable.length) +
+      cost +
       remoteCost(scope.builder, { rounds: 1, keys: 0, spans: 1, rows: repeated ? total : rows }, repeated),
     ordered: false,
     build: () => withReadsAbove(usable, (own) => wholeScan(rel, access, own, total)),
@@ -136,6 +144,20 @@ function wholeTablePaths(
   if (order === undefined && cheapest(out).cost > planningCost)
     scope.builder.wantsValues ||= usable.some((c) => wantsValues(rel, access, c))
   return out
+}
+
+/** The cost of reading `read` rows in order and returning `rows` of them. */
+export function scanCost(
+  rel: Rel,
+  conditions: readonly Condition[],
+  read: number,
+  rows: number,
+): { cost: number; batched: boolean } {
+  const batched =
+    read >= Math.max(minBatchedRows, rel.scope.builder.batchRows) &&
+    conditions.every((c) => !c.hasSublink && !c.volatile && c.rels.size <= 1 && !readsAround(c.scope, c.expr))
+  const tested = read * (batched ? rowCost - decodeCost : rowCost) * (1 + 0.25 * conditions.length)
+  return { cost: tested + (batched ? rows * decodeCost : 0), batched }
 }
 
 /** Whether a scan runs again for each row of another relation or query. */

@@ -107,7 +107,11 @@ export const queryPlants: readonly Plant[] = [
     breaks: 'A left join drops its unmatched rows at the scan.',
     edits: [
       { file: 'sql/execute/batch/runtime-filter.ts', find: "join.type !== 'right'))", replace: 'false))' },
-      { file: 'sql/plan/joins/join-methods.ts', find: 'rows < left.rows * runtimeFilterShare', replace: 'true' },
+      {
+        file: 'sql/plan/joins/join-methods.ts',
+        find: '!isAtScan && rows < left.rows * runtimeFilterShare',
+        replace: 'true',
+      },
     ],
     wishes: {},
     test: 'test/sql/batch.test.ts',
@@ -126,6 +130,36 @@ export const queryPlants: readonly Plant[] = [
     wishes: {},
     test: 'test/sql/batch.test.ts',
     guards: /top-N filter/,
+  },
+  {
+    name: 'batch-join-skips-matches',
+    breaks: 'A left row whose matches do not fit in one batch loses the rest.',
+    edits: [
+      {
+        file: 'sql/execute/join/hash-probe.ts',
+        find: 'this.#left = i\n',
+        replace: 'this.#left = Math.min(end, i + 1)\n',
+      },
+    ],
+    wishes: {},
+    test: 'test/sql/batch.test.ts',
+    guards: /statements over joins/,
+  },
+  {
+    name: 'batch-join-drops-error',
+    breaks: 'An error in a batch ends it, and is never raised.',
+    edits: [{ file: 'sql/execute/batch/row-batch.ts', find: 'this.#failure = error', replace: '' }],
+    wishes: {},
+    test: 'test/sql/batch.test.ts',
+    guards: /only when its row is reached/,
+  },
+  {
+    name: 'abbreviation-past-non-ascii',
+    breaks: 'An abbreviated key goes on after a character that it has cut short.',
+    edits: [{ file: 'sql/types/abbreviation.ts', find: 'if (code === 127) end = 0', replace: '' }],
+    wishes: {},
+    test: 'test/sql/batch.test.ts',
+    guards: /abbreviated keys/,
   },
   {
     name: 'switch-drops-row',

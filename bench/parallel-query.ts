@@ -2,10 +2,12 @@
  * A large join and aggregate on one simulated node and on eight. Each node has one core: the CPU time that its events really
  * take passes on its clock, and delays its next event.
  */
+
 import assert from 'node:assert/strict'
 import type { Queryable } from '../src/client/index.ts'
 import { type SimCluster, simCluster } from '../src/testing/index.ts'
 import type { SimIo } from '../src/testing/sim-io.ts'
+import { sizes } from '../src/testing/sim-node.ts'
 import { eventually } from '../test/pool/scenario.ts'
 import type { Report } from './report.ts'
 import { ioOf } from './scale/cpu-model.ts'
@@ -17,12 +19,11 @@ const query = `select segment, priority, count(*), sum(price * (1 - discount))::
   from item join orders on orders.id = item.order_id join customer on customer.id = orders.customer_id
   where shipped > orders.placed + 10 group by 1, 2 order by 1, 2`
 
-function cpuMicros(): number {
-  const { user, system } = process.threadCpuUsage()
-  return user + system
-}
+/** Not the thread's CPU time, which some kernels count in ticks of 4 ms. */
+const nowMicros = (): number => Math.round(performance.now() * 1000)
 
-function chargeRealTime(cluster: SimCluster): void {
+/** Returns a function that starts charging the gateway: a call begins outside of any event. */
+function chargeRealTime(cluster: SimCluster): () => void {
   let current: SimIo | undefined
   let since = 0
   const ios = cluster.nodes.map((node) => ioOf(cluster, node))
@@ -30,7 +31,7 @@ function chargeRealTime(cluster: SimCluster): void {
   const step = world.step.bind(world)
   // An event's microtasks run until the next step.
   world.step = () => {
-    current?.charge(cpuMicros() - since)
+    current?.charge(nowMicros() - since)
     current = undefined
     return step()
   }
@@ -39,12 +40,15 @@ function chargeRealTime(cluster: SimCluster): void {
     io.defers = (event) => {
       const { run } = event
       event.run = () => {
-        ;[current, since] = [io, cpuMicros()]
+        ;[current, since] = [io, nowMicros()]
         run?.()
       }
       return defers(event)
     }
-    io.clock.monotonicMicros = () => monotonicMicros() + (current === io ? cpuMicros() - since : 0)
+    io.clock.monotonicMicros = () => monotonicMicros() + (current === io ? nowMicros() - since : 0)
+  }
+  return () => {
+    ;[current, since] = [ios[0], nowMicros()]
   }
 }
 
@@ -80,10 +84,11 @@ async function load(cluster: SimCluster, rows: number): Promise<void> {
   )
 }
 
-async function timeQuery(cluster: SimCluster, db: Queryable, results: Set<string>): Promise<number> {
+async function timeQuery(cluster: SimCluster, db: Queryable, results: Set<string>, begin: () => void): Promise<number> {
   const times: number[] = []
   for (let run = 0; run < 7; run++) {
     const began = cluster.now
+    begin()
     results.add(JSON.stringify((await db.query(query)).rows))
     // The gateway's last slice has been computed, but its time has not passed yet.
     ioOf(cluster, 1).later(0, () => times.push(cluster.now - began))
@@ -93,19 +98,26 @@ async function timeQuery(cluster: SimCluster, db: Queryable, results: Set<string
 }
 
 export async function parallelQuery(report: Report, rows: number): Promise<void> {
+  // A real node's sizes. With the simulator's small cache, only the single node would wait for its disk.
+  Object.assign(sizes, {
+    cacheBytes: 256 << 20,
+    memtableBytes: 32 << 20,
+    segmentBytes: 16 << 20,
+    logBudgetBytes: 256 << 20,
+  })
   const results = new Set<string>()
   let alone = 0
   for (const nodes of [1, 8]) {
     await using cluster = await simCluster({ nodes, seed: 1, callTimeout: '600s' })
     await load(cluster, rows)
     report.note(`${nodes} simulated nodes hold ${rows} items`)
-    chargeRealTime(cluster)
+    const begin = chargeRealTime(cluster)
     for (const mode of nodes === 1 ? ['auto'] : ['auto', 'shuffle']) {
       await using tx = await cluster.connect(1).begin()
       await tx.script(`set local work_mem = '256MB'; set local lattice.distributed_execution = ${mode}`)
-      const ours = await timeQuery(cluster, tx, results)
-      alone ||= ours
-      if (nodes > 1)
+      const ours = await timeQuery(cluster, tx, results, begin)
+      if (nodes === 1) alone = ours
+      else
         report.row({
           bench: 'tpch',
           row: `8 nodes, ${mode}`,

@@ -1,4 +1,5 @@
 /** ANALYZE: samples a table, and records its size and the distribution of each column. */
+
 import { ROW, type Step, WAIT, YIELD } from '../../base/index.ts'
 import type { ColumnBlock } from '../../storage/index.ts'
 import type {
@@ -7,6 +8,7 @@ import type {
   RelationDescriptor,
   StatisticsDescriptor,
 } from '../catalog/descriptors.ts'
+import { supports } from '../catalog/table-traits.ts'
 import { gatherValues } from '../execute/batch/column-vectors.ts'
 import { GradualSort } from '../execute/operators/incremental-sort.ts'
 import { valueBytes } from '../execute/row-bytes.ts'
@@ -39,6 +41,7 @@ function sampled(value: Value): Value {
 export function* analyzeTable(session: Session, relation: RelationDescriptor): Generator<Step, void, void> {
   const tx = session.transaction()
   const access = session.tables.access(session.catalog, relation)
+  yield* readOwnReplicas(session, relation)
   const cursor = tx.cursor(rowSpan(relation))
   const live = relation.columns.filter((c) => !c.dropped)
   // Most rows of the reservoir are replaced, so short ones are decoded only at the end.
@@ -107,6 +110,18 @@ export function* analyzeTable(session: Session, relation: RelationDescriptor): G
     joint: joint.length === 0 ? undefined : joint,
   }
   session.change('statistics', relation.oid, descriptor)
+}
+
+/** Passes a read barrier if this node has a copy of a large table, whose rows would otherwise all be sent to it. */
+function* readOwnReplicas(session: Session, relation: RelationDescriptor): Generator<Step, void, void> {
+  const tx = session.transaction()
+  const spans = [rowSpan(relation)]
+  if (tx.batch === undefined || relation.persistence === 't' || !supports(relation, 'rewrite')) return
+  if (session.database.store.engine.estimate(spans[0]).entries < sampleRows) return
+  while (tx.batch.passBarrier(spans) === WAIT) {
+    session.blocker = tx.blocker
+    yield WAIT
+  }
 }
 
 function sampleColumns(

@@ -2,12 +2,13 @@
  * Reads a graph's vertices and edges for a batch of keys. It runs ordinary plans in the caller's snapshot, so privileges
  * and row security apply, and a batch shares its requests to other nodes.
  */
+
 import { END, ROW, type Step, YIELD } from '../../base/index.ts'
 import { ParameterTypes, type PlanWay } from '../bind/context.ts'
 import { bindSelectNode } from '../bind/select.ts'
 import type { RelationDescriptor } from '../catalog/descriptors.ts'
 import { replicationOf } from '../catalog/table-traits.ts'
-import { makePlan, type Plan } from '../plan/plan.ts'
+import { isReusable, makePlan, type Plan } from '../plan/plan.ts'
 import { lockedPlan } from '../session/portals/plan-locks.ts'
 import { PlanRun } from '../session/portals/run-plan.ts'
 import type { Session } from '../session/session.ts'
@@ -122,7 +123,7 @@ export class Adjacency {
     return lockedPlan(session, () => {
       const settings = session.statementCache.settingsVersion
       const known = plans.get(key)
-      if (known?.settings === settings && isReusable(session, known.plan)) return known.plan
+      if (known?.settings === settings && canRun(session, known.plan)) return known.plan
       const plan = planBatch(session, build)
       if (plans.size >= maxPlans) plans.clear()
       plans.set(key, { plan, settings })
@@ -150,8 +151,8 @@ function drain(run: PlanRun, take: (row: Value[]) => void): Step {
   }
 }
 
-function isReusable(session: Session, plan: Plan): boolean {
-  return !plan.busy && plan.builder.reuse !== 'never' && plan.catalog === session.catalog && plan.role === session.role
+function canRun(session: Session, plan: Plan): boolean {
+  return !plan.busy && isReusable(plan, session.clock) && plan.catalog === session.catalog && plan.role === session.role
 }
 
 function planBatch(session: Session, build: Build): Plan {

@@ -40,8 +40,6 @@ export function planClusterRead(
     builder.readsLocally = !held.includes(false)
   }
   const { builder, planned } = plan(setUpFragment ?? setUp)
-  // The strategy follows the placement of replicas, and planning costs little beside running it.
-  if (builder.isDistributed) builder.reuse = 'never'
   if (!builder.isDistributed && !held.includes(true)) return { builder, planned }
   return { builder, planned: { ...planned, operator: new ReadBarrier(planned.operator, spans) } }
 }

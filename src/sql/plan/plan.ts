@@ -1,5 +1,6 @@
 /** A bound query made executable, with what tells whether it may be used again. */
 
+import type { Clock } from '../../io/index.ts'
 import { accessShare, rowExclusive, rowShare } from '../../transaction/index.ts'
 import type { BindContext } from '../bind/context.ts'
 import { bounded, isBounded } from '../bind/effort.ts'
@@ -79,6 +80,17 @@ export function makePlan(
     guarded,
     busy: false,
   }
+}
+
+const distributedPlanMicros = 10_000_000
+
+/** Returns whether a plan may run again at this monotonic time. Call it when the plan is made, too. */
+export function isReusable({ builder }: Plan, clock: Clock): boolean {
+  if (builder.reuse === 'never') return false
+  if (!builder.isDistributed) return true
+  const now = clock.monotonicMicros()
+  builder.expiresMicros = Math.min(builder.expiresMicros, now + distributedPlanMicros)
+  return now < builder.expiresMicros
 }
 
 export function fieldsOf(context: BindContext, query: Query, outputs: readonly number[]): Field[] | undefined {

@@ -49,6 +49,8 @@ export class PlanBuilder {
   readonly subplans: { readonly name: string; readonly plan: Operator }[] = []
   /** How long the plan may be used again. */
   reuse: Reuse = 'always'
+  /** A distributed plan follows the placement of replicas, so it is made again after this monotonic time. */
+  expiresMicros = Number.POSITIVE_INFINITY
   /** Made with its parameters' values it may be much better (parameter-values.ts). */
   wantsValues = false
   /** A row that has changed while its lock was waited for makes the plan start over. */

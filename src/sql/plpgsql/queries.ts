@@ -275,7 +275,7 @@ export class Queries {
     }
     if (forCursor) query = withKeys(session.catalog, query)
     const plan = makePlan(context, query, session.tables, session.tableRows)
-    place.plan = plan.builder.reuse === 'never' ? undefined : plan
+    place.plan = plan.builder.reuse === 'never' || plan.builder.isDistributed ? undefined : plan
     place.scope = this.#frame.scope
     place.wanted = wanted
     place.settings = session.statementCache.settingsVersion

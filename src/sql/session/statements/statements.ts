@@ -5,6 +5,7 @@
  * unchanged. The simple protocol shares plans between statements that differ only in literals: the literals of the first
  * one become parameters of the plan, those of the next are found by a small lexer (literals.ts).
  */
+
 import { DbError, TextCache } from '../../../base/index.ts'
 import { bindCallNode } from '../../bind/call-statement.ts'
 import { type BindContext, ParameterTypes, planWays } from '../../bind/context.ts'
@@ -15,7 +16,7 @@ import type { RelationDescriptor } from '../../catalog/descriptors.ts'
 import { findRelation } from '../../catalog/names.ts'
 import type { Node } from '../../parse/parser.ts'
 import { parse, type RawStatement } from '../../parse/parser.ts'
-import { fieldsOf, makePlan, type Plan } from '../../plan/plan.ts'
+import { fieldsOf, isReusable, makePlan, type Plan } from '../../plan/plan.ts'
 import type { Query } from '../../query.ts'
 import type { Field, Portal, Prepared, Script } from '../../session-api.ts'
 import { isRelativeTime } from '../../types/datetime/datetime-types.ts'
@@ -409,7 +410,8 @@ export class StatementCache {
     const session = this.#session
     let known = statement.plan
     if (known?.builder.reuse === 'same-catalog' && known.catalog !== session.catalog) known = undefined
-    if (known?.role !== session.role || known.builder.observed.outdated) known = undefined
+    if (known?.role !== session.role || known.builder.observed.outdated || !isReusable(known, session.clock))
+      known = undefined
     if (known !== undefined && !known.busy && !own) return known
     const parameters = new ParameterTypes(statement.parameterTypes.map((t) => t.oid))
     parameters.values = values
@@ -421,7 +423,7 @@ export class StatementCache {
       session.tables,
       session.tableRows,
     )
-    if (known === undefined && !own && plan.builder.reuse !== 'never') statement.plan = plan
+    if (known === undefined && !own && isReusable(plan, session.clock)) statement.plan = plan
     return plan
   }
 }

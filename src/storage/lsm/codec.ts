@@ -7,11 +7,11 @@
  */
 
 import { createRequire } from 'node:module'
-// A named import of zstd would fail on an old Node before the version check can run.
-import zlib, { crc32 } from 'node:zlib'
+import { crc32 } from 'node:zlib'
 import { DbError } from '../../base/index.ts'
 import { putSafe } from '../../encoding/index.ts'
 import { type Codec, codecs } from '../codec-names.ts'
+import { zstdCompress, zstdDecompress } from './zstd.ts'
 
 export const sectionHeader = 16
 
@@ -47,10 +47,7 @@ export function tableCorrupted(path: string, offset: number, what: string): DbEr
 export function encodeStored(raw: Uint8Array, codec: Codec): { codec: Codec; stored: Uint8Array } {
   if (codec === 'none' || raw.length < 128) return { codec: 'none', stored: raw }
   const buffer = Buffer.from(raw.buffer, raw.byteOffset, raw.length)
-  const stored =
-    codec !== 'zstd'
-      ? native(codec).compressSync(buffer)
-      : zlib.zstdCompressSync(buffer, { params: { [zlib.constants.ZSTD_c_compressionLevel]: 1 } })
+  const stored = codec !== 'zstd' ? native(codec).compressSync(buffer) : zstdCompress(raw)
   // What saves less than an eighth is not worth decoding on every read.
   return stored.length > raw.length - raw.length / 8 ? { codec: 'none', stored: raw } : { codec, stored }
 }
@@ -72,13 +69,17 @@ export function decodeSection(bytes: Uint8Array, at: number, path: string, file:
   const raw = view.getUint32(at + 12, true)
   const codec = codecs[view.getUint8(at + 4)]
   if (codec === undefined) throw tableCorrupted(path, offset, `codec ${view.getUint8(at + 4)} is unknown`)
-  const out = codec === 'none' ? body : decompress(body, codec)
+  const out = codec === 'none' ? body : decompress(body, codec, raw)
   if (out.length !== raw) throw tableCorrupted(path, offset, 'decoded section has the wrong size')
   return out
 }
 
-function decompress(body: Uint8Array, codec: Exclude<Codec, 'none'>): Uint8Array {
-  const out = codec === 'zstd' ? zlib.zstdDecompressSync(body) : native(codec).uncompressSync(body)
+export function isCompressed(bytes: Uint8Array, at: number): boolean {
+  return codecs[bytes[at + 4]] !== 'none'
+}
+
+function decompress(body: Uint8Array, codec: Exclude<Codec, 'none'>, rawBytes: number): Uint8Array {
+  const out = codec === 'zstd' ? zstdDecompress(body, rawBytes) : native(codec).uncompressSync(body)
   // Blocks are read through typed arrays: eight-byte alignment is owed to them.
   return out.byteOffset % 8 === 0 ? out : Uint8Array.from(out)
 }

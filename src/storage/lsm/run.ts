@@ -74,15 +74,16 @@ export class Run implements Slab {
   setNewest(): void {
     const { info, timestamp, count } = this
     let marks = 0
+    let differences = 0
     let newest = 0
     for (let i = 0; i < count; i++) {
       marks |= info[i]
+      differences |= info[i] ^ info[0]
       if (timestamp[i] > newest) newest = timestamp[i]
     }
     if ((marks & (sameKeyBit | deletionBit)) !== 0) return
     this.newestOfPlain = newest
-    const length = info[0]
-    if (info.every((one) => one === length)) this.evenKeys = length
+    if (differences === 0) this.evenKeys = info[0]
   }
 
   setWords(): void {

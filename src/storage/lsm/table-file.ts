@@ -13,7 +13,7 @@ import type { File, Io } from '../../io/index.ts'
 import { ColdFile } from '../cold/cold-file.ts'
 import { openBlock } from './block.ts'
 import type { BlockCache } from './block-cache.ts'
-import { decodeSection, tableCorrupted } from './codec.ts'
+import { decodeSection, isCompressed, tableCorrupted } from './codec.ts'
 import { openOutline } from './columnar/columnar-block.ts'
 import { KeyCounts, storageIdBytes } from './key-counts.ts'
 import { LearnedIndex, searchAbove, searchBelow } from './learned-index.ts'
@@ -174,6 +174,11 @@ export class TableFile {
     return compareAt(view, starts[block], starts[block + 1] - starts[block], key, keyStart, keyLength)
   }
 
+  /** A scan that has loaded this many bytes stops filling the cache, or it would evict everything else. */
+  get maxScanBytes(): number {
+    return this.#cache.budgetBytes / 4
+  }
+
   /** A block in memory, or undefined: load it then. */
   block(index: number): Run | undefined {
     const run = this.slots[index]
@@ -229,7 +234,7 @@ export class TableFile {
     const end = Math.min(first + count, this.index.count)
     const bytes = await this.readStored(first, end)
     const runs: Run[] = []
-    for (let i = first; i < end; i++) runs.push(this.#decode(i, copyOf(bytes, offset[i] - offset[first], stored[i])))
+    for (let i = first; i < end; i++) runs.push(this.#decode(i, sectionOf(bytes, offset[i] - offset[first], stored[i])))
     return runs
   }
 
@@ -271,9 +276,9 @@ export class TableFile {
     const bytes = await this.readStored(first, end)
     for (let i = first; i < end; i++) {
       if (this.slots[i] !== undefined || i === wanted) continue
-      this.#open(i, copyOf(bytes, offset[i] - offset[first], stored[i]))
+      this.#open(i, sectionOf(bytes, offset[i] - offset[first], stored[i]))
     }
-    const own = end - first === 1 ? bytes : copyOf(bytes, offset[wanted] - offset[first], stored[wanted])
+    const own = end - first === 1 ? bytes : sectionOf(bytes, offset[wanted] - offset[first], stored[wanted])
     return this.#open(wanted, own)
   }
 
@@ -289,7 +294,9 @@ export class TableFile {
   }
 }
 
-function copyOf(bytes: Uint8Array, at: number, length: number): Uint8Array {
+/** Returns a section of a larger read, such that its decoded block does not hold on to the others. */
+function sectionOf(bytes: Uint8Array, at: number, length: number): Uint8Array {
+  if (isCompressed(bytes, at)) return bytes.subarray(at, at + length)
   const own = Buffer.allocUnsafeSlow(length)
   own.set(bytes.subarray(at, at + length))
   return own

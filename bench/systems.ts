@@ -1,6 +1,6 @@
 /** The servers that outside workloads run on: LatticeDB and PostgreSQL 15, alone or as three nodes with quorum commit. */
 import { execFile } from 'node:child_process'
-import { chmodSync, mkdtempSync, readFileSync, rmSync } from 'node:fs'
+import { chmodSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
@@ -18,6 +18,8 @@ export interface System extends AsyncDisposable {
   readonly urls: readonly string[]
   /** Of the largest node. For PostgreSQL: the primary's processes together, with shared memory counted once. */
   peakMiB(): number
+  /** Starts `peakMiB` again from the memory in use now. */
+  resetPeak(): void
 }
 
 export async function startSystem(name: SystemName): Promise<System> {
@@ -32,7 +34,7 @@ export async function startSystem(name: SystemName): Promise<System> {
   return { name, url: started.urls[0], ...started, [Symbol.asyncDispose]: () => owned.disposeAsync() }
 }
 
-type Started = Pick<System, 'urls' | 'peakMiB'>
+type Started = Pick<System, 'urls' | 'peakMiB' | 'resetPeak'>
 
 function kibibytes(pid: number, file: string, field: string): number {
   try {
@@ -55,7 +57,10 @@ async function lattice(name: SystemName, directory: string, cleanup: AsyncDispos
     nodes = [1, 2, 3].map((step) => cluster.node(((leader + step - 1) % 3) + 1))
   }
   const peakMiB = (): number => Math.max(...nodes.map(({ pid }) => kibibytes(pid, 'status', 'VmHWM'))) / 1024
-  return { urls: nodes.map(({ url }) => url), peakMiB }
+  const resetPeak = (): void => {
+    for (const { pid } of nodes) writeFileSync(`/proc/${pid}/clear_refs`, '5')
+  }
+  return { urls: nodes.map(({ url }) => url), peakMiB, resetPeak }
 }
 
 function postgres(name: SystemName, directory: string, cleanup: AsyncDisposableStack): Started {
@@ -72,7 +77,11 @@ function postgres(name: SystemName, directory: string, cleanup: AsyncDisposableS
   }
   const timer = setInterval(sample, 3000)
   cleanup.defer(() => clearInterval(timer))
-  return { urls: [`postgres://postgres@127.0.0.1:${postgresPort}/postgres`], peakMiB: sample }
+  return {
+    urls: [`postgres://postgres@127.0.0.1:${postgresPort}/postgres`],
+    peakMiB: sample,
+    resetPeak: () => void (peak = 0),
+  }
 }
 
 /** Runs commands in one psql session. Throws at the first error. */

@@ -27,6 +27,7 @@ interface Measured {
   /** For each gateway, the median milliseconds of each query. */
   readonly times: readonly (readonly number[])[]
   readonly p99: number
+  readonly loadPeakMiB: number
   readonly peakMiB: number
 }
 
@@ -40,11 +41,18 @@ async function connect(url: string): Promise<pg.Client> {
   return client
 }
 
-async function timeQueries(url: string, data: Tpch, size: number, count: number): Promise<number[][]> {
+async function timeQueries(
+  url: string,
+  data: Tpch,
+  size: number,
+  count: number,
+  warmedUp: () => void,
+): Promise<number[][]> {
   const client = await connect(url)
   const times = data.queries.map((): number[] => [])
   // The first round warms caches and compilers, and is not counted.
-  for (let run = 0; run <= count; run++)
+  for (let run = 0; run <= count; run++) {
+    if (run === 1) warmedUp()
     for (const [i, text] of data.queries.entries()) {
       const began = performance.now()
       const { rows } = await client.query({ text, rowMode: 'array' })
@@ -53,6 +61,7 @@ async function timeQueries(url: string, data: Tpch, size: number, count: number)
       if (!expected.has(key)) expected.set(key, rows)
       assert.deepEqual(rows, expected.get(key), `Q${i + 1} differs from PostgreSQL's result`)
     }
+  }
   await client.end()
   return times
 }
@@ -66,12 +75,16 @@ async function measure(
   await using system = await startSystem(name)
   const { seconds } = await psql(system.url, [...data.createTables, ...data.copy('sorted'), ...data.indexAndAnalyze])
   report.note(`${name}: scale ${size} loaded in ${seconds.toFixed(1)} s`)
+  const loadPeakMiB = system.peakMiB()
   const all: number[][][] = []
-  for (const url of system.urls) all.push(await timeQueries(url, data, size, size === scale ? runs : 1))
+  for (const url of system.urls)
+    all.push(
+      await timeQueries(url, data, size, size === scale ? runs : 1, () => all.length === 0 && system.resetPeak()),
+    )
   const times = all.map((queries) => queries.map((each) => percentile(each, 0.5)))
   const peakMiB = system.peakMiB()
   await more?.(system, data)
-  return { name, loadSeconds: seconds, times, p99: percentile(all.flat(2), 0.99), peakMiB }
+  return { name, loadSeconds: seconds, times, p99: percentile(all.flat(2), 0.99), loadPeakMiB, peakMiB }
 }
 
 function row(name: string, ours: number, peer: number, peerName: string, unit: string): void {
@@ -82,7 +95,8 @@ function compare(ours: Measured, peer: Measured): void {
   row(`${ours.name} load`, ours.loadSeconds, peer.loadSeconds, peer.name, 's')
   row(`${ours.name} geomean`, geometricMean(ours.times[0]), geometricMean(peer.times[0]), peer.name, 'ms')
   row(`${ours.name} p99`, ours.p99, peer.p99, peer.name, 'ms')
-  row(`${ours.name} peak memory`, ours.peakMiB, peer.peakMiB, peer.name, 'MiB')
+  row(`${ours.name} memory, load`, ours.loadPeakMiB, peer.loadPeakMiB, peer.name, 'MiB')
+  row(`${ours.name} memory, queries`, ours.peakMiB, peer.peakMiB, peer.name, 'MiB')
 }
 
 interface PlanNode {

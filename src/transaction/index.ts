@@ -1,6 +1,7 @@
 export * from './batched-access.ts'
 export { keyText, textKey } from './buffer/key-text.ts'
 export * from './buffer/overlay.ts'
+export { requireKeyLength } from './buffer/overlay.ts'
 export { sortedWrites } from './buffer/sorted-writes.ts'
 export type { SpillSpace } from './buffer/spill-file.ts'
 export * from './cursor.ts'

@@ -180,8 +180,7 @@ export class Overlay {
     statement: number,
     ifNew: boolean,
   ): boolean {
-    if (keyLength > maxKeyBytes)
-      throw new DbError('program_limit_exceeded', `a key of ${keyLength} bytes is above the limit of ${maxKeyBytes}`)
+    requireKeyLength(keyLength)
     const length = keyLength + valueEnd - valueStart
     if (this.#at + length > this.#end) this.#addSlab(length)
     const writes = this.#writesOf(storageId(key))
@@ -324,6 +323,11 @@ export class Overlay {
     if (at > 0) file.append(run.subarray(0, at), [...ends, at])
     this.#slabs.pop()
   }
+}
+
+export function requireKeyLength(length: number): void {
+  if (length > maxKeyBytes)
+    throw new DbError('program_limit_exceeded', `a key of ${length} bytes is above the limit of ${maxKeyBytes}`)
 }
 
 export function addToWriteSet({ slab, keyStart, keyEnd, valueEnd }: OverlayEntry, set: WriteSetBuilder): void {

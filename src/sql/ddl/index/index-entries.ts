@@ -2,22 +2,27 @@
  * The entries of an index that is being made, in flat memory: objects of their own would take the heap of a large table
  * many times over.
  *
- *   slab    │ key length u32 │ tail length u32 │ key │ tail of the row's key │ to a multiple of 4 │ next entry …
+ *   slab    │ key length u16 │ tail length u16 │ key │ tail of the row's key │ to a multiple of 4 │ next entry …
+ *           The tail is left out if the key ends with it, which the high bit of its length says.
  *   words   │ place in the slabs │ length that must be unique │ next entry …
  *
  * The sort abbreviates a key to the first six of its bytes that are not the same in all keys.
  *
  * Not here: what the entries are (indexes.ts, execute/modify/row-writer.ts).
  */
+
 import type { Step } from '../../../base/index.ts'
 import { copyBytes } from '../../../encoding/index.ts'
 import { compareAt } from '../../../storage/index.ts'
+import { requireKeyLength } from '../../../transaction/index.ts'
 import { KeySort } from '../../execute/operators/incremental-sort.ts'
 
 const slabBytes = 1 << 20
 /** Places are counted in words. */
 const slabWords = slabBytes / 4
 const perEntry = 2
+const headerBytes = 4
+const sharedTail = 0x8000
 const abbreviatedBytes = 6
 /** Differences are looked for in this many bytes of each key. */
 const watchedBytes = 48
@@ -42,8 +47,10 @@ export class IndexEntries {
 
   /** @param unique how many of the key's first bytes no other entry may have; 0: it may be equal to others */
   add(key: Uint8Array, row: Uint8Array, unique: number): void {
+    requireKeyLength(key.length)
     const tail = row.length - storageBytes
-    const size = (8 + key.length + tail + 3) & ~3
+    const isShared = endsWith(key, row, tail)
+    const size = (headerBytes + key.length + (isShared ? 0 : tail) + 3) & ~3
     if (this.#used + size > slabBytes) {
       const bytes = new Uint8Array(slabBytes)
       this.#slabs.push({ bytes, view: new DataView(bytes.buffer) })
@@ -52,10 +59,10 @@ export class IndexEntries {
     const { bytes, view } = this.#slabs[this.#slabs.length - 1]
     const at = this.#used
     this.#used += size
-    view.setUint32(at, key.length)
-    view.setUint32(at + 4, tail)
-    copyBytes(key, 0, key.length, bytes, at + 8)
-    copyBytes(row, storageBytes, row.length, bytes, at + 8 + key.length)
+    view.setUint16(at, key.length)
+    view.setUint16(at + 2, isShared ? tail | sharedTail : tail)
+    copyBytes(key, 0, key.length, bytes, at + headerBytes)
+    if (!isShared) copyBytes(row, storageBytes, row.length, bytes, at + headerBytes + key.length)
     const word = this.count++ * perEntry
     if (word === this.#words.length) {
       const grown = new Uint32Array(2 * word)
@@ -90,8 +97,10 @@ export class IndexEntries {
     const place = this.#words[this.#sorted(n) * perEntry]
     const { bytes, view } = this.#slabs[Math.floor(place / slabWords)]
     const at = (place % slabWords) * 4
-    key.set(bytes, at + 8, view.getUint32(at))
-    tail.set(bytes, at + 8 + key.length, view.getUint32(at + 4))
+    key.set(bytes, at + headerBytes, view.getUint16(at))
+    const stored = view.getUint16(at + 2)
+    const length = stored & ~sharedTail
+    tail.set(bytes, at + headerBytes + key.length - (stored === length ? 0 : length), length)
   }
 
   /** Whether an entry has what no other may have in common with the one before it. */
@@ -112,9 +121,9 @@ export class IndexEntries {
     const place = this.#words[entry * perEntry]
     const { bytes, view } = this.#slabs[Math.floor(place / slabWords)]
     const at = (place % slabWords) * 4
-    const length = view.getUint32(at)
+    const length = view.getUint16(at)
     let key = 0
-    for (const position of positions) key = key * 256 + (position < length ? bytes[at + 8 + position] : 0)
+    for (const position of positions) key = key * 256 + (position < length ? bytes[at + headerBytes + position] : 0)
     return key
   }
 
@@ -126,7 +135,14 @@ export class IndexEntries {
     const right = this.#slabs[Math.floor(b / slabWords)].view
     const i = (a % slabWords) * 4
     const j = (b % slabWords) * 4
-    return compareAt(left, i + 8, Math.min(left.getUint32(i), most), right, j + 8, Math.min(right.getUint32(j), most))
+    return compareAt(
+      left,
+      i + headerBytes,
+      Math.min(left.getUint16(i), most),
+      right,
+      j + headerBytes,
+      Math.min(right.getUint16(j), most),
+    )
   }
 }
 
@@ -140,4 +156,9 @@ export class EntryBytes {
     copyBytes(from, start, start + length, this.bytes, 0)
     this.length = length
   }
+}
+
+function endsWith(key: Uint8Array, row: Uint8Array, length: number): boolean {
+  for (let i = 1; i <= length; i++) if (key[key.length - i] !== row[row.length - i]) return false
+  return true
 }

@@ -14,6 +14,7 @@ interface Slice {
 const look = 1024
 /** Up to this many rows, the vectors cost more than they save. */
 const fewRows = 16
+const noKeys = new Float64Array(0)
 
 export class KeySort {
   /** The row numbers in sorted order, once `step` has returned END. */
@@ -33,11 +34,12 @@ export class KeySort {
   #out = 0
 
   constructor(count: number, abbreviate: (row: number) => number, compare: (a: number, b: number) => number) {
-    const buffer = new ArrayBuffer(24 * count)
-    this.#keys = new Float64Array(buffer, 0, count)
-    this.#nextKeys = new Float64Array(buffer, 8 * count, count)
-    this.order = new Int32Array(buffer, 16 * count, count)
-    this.#nextOrder = new Int32Array(buffer, 20 * count, count)
+    const scratch = new ArrayBuffer(16 * count)
+    this.#keys = new Float64Array(scratch, 0, count)
+    this.#nextKeys = new Float64Array(scratch, 8 * count, count)
+    const orders = new ArrayBuffer(8 * count)
+    this.order = new Int32Array(orders, 0, count)
+    this.#nextOrder = new Int32Array(orders, 4 * count, count)
     this.#abbreviate = abbreviate
     this.#compare = compare
   }
@@ -56,6 +58,7 @@ export class KeySort {
       if (this.#out === count) this.#startPass()
       if (count > look && slice.spent) return YIELD
     }
+    this.#keys = this.#nextKeys = noKeys
     return END
   }
 

@@ -50,8 +50,8 @@ async function timeQueries(
 ): Promise<number[][]> {
   const client = await connect(url)
   const times = data.queries.map((): number[] => [])
-  // The first round warms caches and compilers, and is not counted.
-  for (let run = 0; run <= count; run++) {
+  // Round 0 warms caches and compilers, and is not counted. The larger scale fits in no cache, and goes without it.
+  for (let run = size === scale ? 0 : 1; run <= count; run++) {
     if (run === 1) warmedUp()
     for (const [i, text] of data.queries.entries()) {
       const began = performance.now()

@@ -169,7 +169,7 @@ function* columnStatistics(
     correlation: 0,
   }
   if (present.length === 0 || !type.hashable) return empty
-  const counts = new Map<any, { value: Value; count: number }>()
+  const counts = new Map<unknown, { value: Value; count: number }>()
   let wide = 0
   for (let i = 0; i < present.length; i++) {
     if (i % 1024 === 0 && session.sliceSpent) yield YIELD

@@ -146,3 +146,14 @@ test('concurrent sessions get unique sequence values from growing blocks, and on
   assert.ok((await draw('alone', 1, 280)) < 32)
   assert.ok((await draw('small', 8, 35)) < 32)
 })
+
+test('a LIMIT bounds what a scan fetches from its first run on', async () => {
+  await using cluster = await withRows()
+  await cluster.connect(1).script(`create table wide (id int primary key, note text);
+    insert into wide select i, repeat('x', 1000) from generate_series(1, 500) i; analyze`)
+  for (const where of ['', 'where id >= 5']) {
+    const plan = await column(cluster.connect(gateway), `explain analyze select * from wide ${where} limit 20`)
+    const bytes = Number(/Remote Bytes: (\d+)/.exec(plan.join())?.[1])
+    assert.ok(bytes > 20_000 && bytes < 25_000, plan.join('\n'))
+  }
+})

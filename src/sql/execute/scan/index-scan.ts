@@ -95,7 +95,6 @@ export class IndexScan extends BatchedScan {
     this.#pseudo = this.wantsPseudo
     this.#span = 0
     this.#remote = x.tx.batch?.remote ? x.tx.batch : undefined
-    this.#limit = this.#remote === undefined ? 16 : this.firstBatch
     this.#fetching = false
     this.#bound = false
     this.startBatches(x)
@@ -104,6 +103,7 @@ export class IndexScan extends BatchedScan {
   /** The values that bound the keys may have to be waited for: then this is called again. */
   #bind(x: Execution): void {
     const { unique, range } = this.options
+    this.#limit = this.#remote === undefined ? 16 : this.firstBatch
     if (unique && range.list < 0) {
       this.#spans = noSpans
       this.#pending = this.#onlyKey(x)

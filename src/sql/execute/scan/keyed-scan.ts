@@ -56,7 +56,7 @@ export class KeyedScan extends FetchingScan {
   open(x: Execution): void {
     this.prepare()
     this.#source.open(x)
-    this.#size = Math.min(windowRows, Math.max(leastWindow, x.tx.batch?.remote ? this.rowGoal : 0))
+    this.#size = 0
     this.#startWindow()
     this.#ended = false
     this.held = false
@@ -97,6 +97,7 @@ export class KeyedScan extends FetchingScan {
   }
 
   #fill(x: Execution): Step {
+    this.#size ||= Math.min(windowRows, Math.max(leastWindow, x.tx.batch?.remote ? this.rowGoal : 0))
     const source = this.#source
     const { storage } = this.options.access.descriptor
     while (!this.#ended && this.#window.length < this.#size) {

@@ -135,7 +135,7 @@ export abstract class BatchedScan extends TableScan {
   /** Puts row `i` of the batch into the registers. */
   abstract load(x: Execution, i: number): void
 
-  /** The entries to ask for first, by the row goal. */
+  /** The entries to ask for first, by the row goal. A LIMIT sets that only after `open`. */
   protected get firstBatch(): number {
     return Math.min(batchCapacity, Math.max(16, this.rowGoal))
   }
@@ -228,7 +228,7 @@ export class SeqScan extends BatchedScan {
   #ended = false
   #pseudo = false
   #gathers = false
-  #limit = batchCapacity
+  #isFirst = true
 
   open(x: Execution): void {
     this.prepare()
@@ -241,7 +241,7 @@ export class SeqScan extends BatchedScan {
     const table = rowSpan(access.descriptor)
     const open = (span: Span): EngineCursor => x.tx.cursor(span, false, program)
     this.#cursor = this.options.slices === undefined ? open(table) : new SliceCursor(table, this.options.slices, open)
-    this.#limit = this.firstBatch
+    this.#isFirst = true
     this.#ended = false
     this.startBatches(x)
   }
@@ -282,12 +282,12 @@ export class SeqScan extends BatchedScan {
     if (this.#ended) return END
     if (x.spent) return YIELD
     const cursor = this.#cursor!
-    const step = cursor.next(this.#limit, acceptsColumns)
+    const step = cursor.next(this.#isFirst ? this.firstBatch : batchCapacity, acceptsColumns)
     if (step === WAIT) {
       x.blocker = cursor
       return WAIT
     }
-    this.#limit = batchCapacity
+    this.#isFirst = false
     this.batch = cursor.batch
     this.at = 0
     this.count = step === ROW ? this.batch.count : 0

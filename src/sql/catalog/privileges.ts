@@ -256,6 +256,10 @@ export class Rights {
   /** As `mayWith`, for a column: rights on the table count, and those on the column alone. */
   mayWithColumn(relation: RelationDescriptor, column: number, letters: string): boolean {
     if (this.mayWith(relation, letters)) return true
+    // As in PostgreSQL, only the connection string is secret. pg_dump counts the subscriptions as any role.
+    const isSubscriptions = relation.oid < 16384 && relation.name === 'pg_subscription'
+    if (isSubscriptions && letters.includes('r') && column > 0 && relation.columns[column - 1].name !== 'subconninfo')
+      return true
     const acl = this.catalog.withGrants(relation).columns[column - 1]?.acl
     if (acl === undefined) return false
     const held = this.lettersOn({ kind: 'column', owner: relation.owner, acl })

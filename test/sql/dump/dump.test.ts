@@ -76,3 +76,15 @@ test('dump and restore', { skip }, async (t) => {
     assert.notDeepEqual(await dump(url), expected, 'the comparison notices a lost grant')
   })
 })
+
+test('a role without privileges dumps its own table', { skip }, async (t) => {
+  const server = await startTestServer('own-dump')
+  t.after(() => server.close())
+  await psql(server.url, '-c', 'create role ann; create table own as select 42 as n; alter table own owner to ann')
+  assert.match(await run('pg_dump', '--role=ann', server.url), /^42$/m)
+  for (const secret of ['subconninfo', 's', '*'])
+    await assert.rejects(
+      psql(server.url, '-c', `set role ann; select ${secret} from pg_subscription s`),
+      /permission denied/,
+    )
+})

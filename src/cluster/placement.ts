@@ -87,6 +87,11 @@ function keepsReplicas(node: PlacementNode | undefined): boolean {
   return node !== undefined && (node.state === 'alive' || node.state === 'suspect' || node.state === 'joining')
 }
 
+/** The node as it will be once it has joined, caught up or refuted a suspicion. */
+export function asReady<T extends PlacementNode>(node: T): T {
+  return keepsReplicas(node) ? { ...node, state: 'alive', unsettled: false } : node
+}
+
 function inRegions(node: PlacementNode, regions: readonly string[] | undefined): boolean {
   return regions === undefined || regions.includes(node.locality.region)
 }

@@ -10,7 +10,7 @@
  * Not here: where replicas go (cluster/placement.ts), who carries them there (controller.ts).
  */
 import { DbError } from '../base/index.ts'
-import { isPresent, serviceDecommission } from '../cluster/index.ts'
+import { asReady, isPresent, serviceDecommission } from '../cluster/index.ts'
 import type { Route } from '../replication/index.ts'
 import type { QuorumNode } from '../replication/quorum/index.ts'
 import type { OpenedCluster } from './cluster.ts'
@@ -22,6 +22,8 @@ import { lostKey } from './ring-controller.ts'
 const requestMs = 10_000
 const pollMs = 250
 const adoptMs = 2_000
+/** How long a request waits for a replacement that is still starting. Below `requestMs`. */
+const settleMs = 8_000
 
 type Request = { readonly act: 'drain' } | { readonly act: 'decommission'; readonly node: number }
 
@@ -66,19 +68,20 @@ export class Decommissioning {
    * object_not_in_prerequisite_state with the reasons as detail when something would be lost.
    */
   async start(node: number): Promise<void> {
-    const { membership, controller, host, transport } = this.#opened
+    const { membership, host, transport } = this.#opened
+    await this.#awaitReplacement(node)
     const member = membership.get(node)
     if (member === undefined) throw new DbError('undefined_object', `the cluster has no node ${node}`)
     if (member.state === 'left') return
     if (this.#underWay.has(node) && isPresent(member)) return
-    const { map } = controller
-    // The catalog goes back to fewer replicas when the fifth host leaves.
-    const after = map.nodes().map((one) => (one.nodeId === node ? { ...one, state: 'draining' as const } : one))
-    const problems = map.placement().decommissionProblems(node, map.partitions(after))
+    const problems = this.#problems(node, false)
     if (problems.length > 0) {
       throw new DbError('object_not_in_prerequisite_state', `node ${node} cannot be decommissioned`, {
         detail: problems.join('\n'),
-        hint: 'Add another node on a separate host first.',
+        hint:
+          this.#problems(node, true).length > 0
+            ? 'Add another node on a separate host first.'
+            : 'A node that could take the replicas is not ready. Try again when lattice_nodes shows it in the state "write".',
       })
     }
     if (node === host.nodeId) return await this.#passOn(node)
@@ -88,6 +91,25 @@ export class Decommissioning {
       await this.#heardOf(node)
     } else membership.publish(lostKey(node), member.incarnation)
     this.#begin(node)
+  }
+
+  /** @param assumeReady counts the nodes that are starting, catching up or suspected as ready for replicas */
+  #problems(leaving: number, assumeReady: boolean): string[] {
+    const { map } = this.#opened.controller
+    const nodes = map.nodes()
+    // The catalog goes back to fewer replicas when the fifth host leaves.
+    const after = nodes.map((one) => (one.nodeId === leaving ? { ...one, state: 'draining' as const } : one))
+    const placement = map.placement(assumeReady ? nodes.map(asReady) : nodes)
+    return placement.decommissionProblems(leaving, map.partitions(after))
+  }
+
+  async #awaitReplacement(leaving: number): Promise<void> {
+    const { store, host } = this.#opened
+    const deadline = host.now() + settleMs * 1000
+    const isPending = (): boolean =>
+      this.#problems(leaving, false).length > 0 && this.#problems(leaving, true).length === 0
+    while (isPending() && host.now() < deadline && !store.io.dead)
+      await new Promise<void>((done) => store.io.tasks.after(pollMs, done))
   }
 
   /** The node drains; word of it travels by gossip. */

@@ -80,6 +80,9 @@ test('a restored disk is refused, and its replacement does not bring back purged
     const { members } = await statusOf(cluster.node(1))
     return members.some(({ node, state }: { node: number; state: string }) => node === 3 && state === 'dead')
   })
+  await until('node 4 to take data', 60_000, async () => {
+    return (await on(1, 'select state from lattice_nodes where node_id = 4')) === 'write'
+  })
   const launcher = resolve(import.meta.dirname, '../../bin/lattice')
   await promisify(execFile)(launcher, ['decommission', '3', '--http', `127.0.0.1:${cluster.node(1).httpPort}`])
   await holds(4, '10 0')

@@ -201,3 +201,13 @@ test('a removal completes although the node that was asked crashes', async () =>
   await removal
   assert.deepEqual(cluster.alive, [3, 4, 5, 6, 7])
 })
+
+test('a removal waits for a replacement that is still starting', async () => {
+  await using cluster = await simCluster({ nodes: 3 })
+  await cluster.connect(1).script('create table t (id int primary key); insert into t values (1)')
+  await cluster.add()
+  const state = await cluster.connect(1).sql`select state from lattice_nodes where node_id = 4`
+  assert.notDeepEqual(state, [{ state: 'write' }])
+  await cluster.decommission(3)
+  assert.deepEqual((await cluster.replicasOf('t')).toSorted(), [1, 2, 4])
+})

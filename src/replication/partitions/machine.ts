@@ -26,13 +26,15 @@ export interface PartitionMachine {
   /**
    * As `apply`, over several turns of the loop of about 2 ms each: for entries that change so much; undefined for all
    * others. Nothing else of the replica is applied meanwhile. Stops when the replica is removed.
+   * The replica calls the returned function in the step that advances its applied index, so that no waiter sees one change
+   * without the other.
    */
   applySlices(
     replica: PartitionReplica,
     payload: Uint8Array,
     transactionId: number,
     index: number,
-  ): Promise<unknown> | undefined
+  ): Promise<() => unknown> | undefined
   /** This replica serves from now on; the clock stands above all that others may have served. */
   leaseAcquired(replica: PartitionReplica): void
   leaseLost(replica: PartitionReplica): void

@@ -453,15 +453,15 @@ export class PartitionReplica {
     return false
   }
 
-  #applySlowly(entry: Entry, slices: Promise<unknown>): void {
+  #applySlowly(entry: Entry, slices: Promise<() => unknown>): void {
     const { io } = this.#host
     this.#applying = true
     this.#slow = slices.then(
-      (result) => {
+      (finish) => {
         this.#applying = false
         this.#slow = undefined
         if (io.dead || this.#removed) return
-        this.#entryApplied(entry, result)
+        this.#entryApplied(entry, finish())
         this.#noteApplied()
         this.#apply()
       },

@@ -106,7 +106,7 @@ export class ClusterCursor implements EngineCursor {
     if (part === undefined) return undefined
     if (!latest) snapshot.chooseHere()
     const at = latest ? store.clock.next() : snapshot.at
-    const blocking = leaseholder.blockingSpan(part.span, at, 0)
+    const blocking = leaseholder.blockingSpan(part.span, at, 0, latest ? at : snapshot.localLimit())
     if (blocking !== undefined) return transaction.waitFor(blocking)
     if (!latest) {
       const uncertain = snapshot.uncertainIn(part.span)

@@ -76,6 +76,7 @@ import {
   type ValidateRequest,
 } from './requests.ts'
 import { collect, intersect, rest, scanEdge } from './scan-part.ts'
+import { Uncertainty } from './uncertainty.ts'
 
 const manyChecks = 8
 
@@ -95,6 +96,7 @@ export class Leaseholder implements MachineEvents {
   /** The gateway of the request that is starting in this step. */
   origin: number
   readonly fences = new FenceCache()
+  readonly uncertainty = new Uncertainty()
   /** Writes that came in chunks, on their way to their commit. */
   readonly large: LargeCommits
   readonly catalogLeases = new CatalogLeases(this)
@@ -105,8 +107,6 @@ export class Leaseholder implements MachineEvents {
   }
   readonly #inFlightKeys = new Map<string, InFlight>()
   readonly #inFlight = new Set<InFlight>()
-  /** When this node's newest lease began: timestamps chosen here before that say nothing about its partition. */
-  #leasesSince: Timestamp = 0
   readonly #found: Found
   /** Prepares under way, by transaction. */
   readonly #preparing = new Map<number, { count: number; givenUp: boolean }>()
@@ -159,14 +159,9 @@ export class Leaseholder implements MachineEvents {
     this.clock.observe(at)
   }
 
-  /** Whether a timestamp that this node chose still covers all that its partitions acknowledged before. */
-  certainSince(at: Timestamp): boolean {
-    return at > this.#leasesSince
-  }
-
   leaseAcquired(replica: PartitionReplica): void {
     this.catalogLeases.leaseAcquired(replica)
-    this.#leasesSince = this.clock.next()
+    this.uncertainty.leaseStart = this.clock.next()
   }
 
   leaseLost(replica: PartitionReplica): void {
@@ -189,14 +184,17 @@ export class Leaseholder implements MachineEvents {
 
   // ---- what stands in the way
 
-  /** A write to the key at or below the timestamp whose outcome is open; our own transaction's does not count. */
-  blocking(text: string, at: Timestamp, transaction: number): Blocking | undefined {
+  /**
+   * Returns another transaction's undecided write to the key, at or below the timestamp.
+   * @param preparedTo a read's uncertainty limit: a prepared transaction may have committed on another node already
+   */
+  blocking(text: string, at: Timestamp, transaction: number, preparedTo = at): Blocking | undefined {
     if (this.#inFlightKeys.size > 0) {
       const one = this.#inFlightKeys.get(text)
       if (one !== undefined && one.timestamp <= at && one.transaction !== transaction) return one
     }
     if (this.machine.prepared.size > 0) {
-      const one = this.machine.prepared.blocking(text, at, transaction)
+      const one = this.machine.prepared.blocking(text, preparedTo, transaction)
       if (one !== undefined) return one
     }
     return this.large.busy ? this.large.blocking(text, at, transaction) : undefined
@@ -207,14 +205,14 @@ export class Leaseholder implements MachineEvents {
     return this.#inFlightKeys.size > 0 || this.machine.prepared.size > 0 || this.large.busy
   }
 
-  blockingSpan(span: Span, at: Timestamp, transaction: number): Blocking | undefined {
+  blockingSpan(span: Span, at: Timestamp, transaction: number, preparedTo = at): Blocking | undefined {
     if (this.#inFlight.size === 0 && this.machine.prepared.size === 0 && !this.large.busy) return undefined
     const start = keyText(span.start, 0, span.start.length)
     const end = span.end === undefined ? undefined : keyText(span.end, 0, span.end.length)
     const inside = (text: string) => text >= start && (end === undefined || text < end)
     for (const one of this.#inFlight)
       if (one.timestamp <= at && one.transaction !== transaction && one.keys.some(inside)) return one
-    const prepared = this.machine.prepared.blockingSpan(start, end, at, transaction)
+    const prepared = this.machine.prepared.blockingSpan(start, end, preparedTo, transaction)
     if (prepared !== undefined) return prepared
     return this.large.blockingSpan(start, end, at, transaction)
   }
@@ -232,13 +230,10 @@ export class Leaseholder implements MachineEvents {
     return at === chooseTimestamp || at === latestTimestamp ? this.clock.next() : at
   }
 
-  /** Up to where a version found may have been acknowledged before the reader began. */
-  #uncertainTo(
-    { at, uncertainTo, chosenBy }: { at: Timestamp; uncertainTo: Timestamp; chosenBy: number },
-    now: Timestamp,
-  ): Timestamp {
-    const ours = at <= 0 || (chosenBy === this.host.nodeId && this.certainSince(at))
-    return ours ? now : Math.max(now, uncertainTo)
+  /** Returns the end of a request's uncertainty interval here. `arrived` is this node's clock when the request came. */
+  uncertaintyLimit(request: Omit<ReadRequest, 'key'>, at: Timestamp, arrived: Timestamp): Timestamp {
+    if (request.at <= 0) return at
+    return this.uncertainty.limit(at, request.uncertainTo, request.chosenBy === this.host.nodeId ? at : arrived)
   }
 
   /** Raises snapshot_too_old when versions that a reader at the timestamp has to see may be gone here. */
@@ -259,28 +254,30 @@ export class Leaseholder implements MachineEvents {
     const replica = this.serves(request.key, request.at)
     if (replica === undefined) return undefined
     replica.load.note(this.origin, request.key)
-    const result = this.#tryRead(request, this.#found)
+    const result = this.#tryRead(request, this.#found, this.clock.last)
     return 'ready' in result ? undefined : result
   }
 
   async read(request: ReadRequest): Promise<ReadAnswer> {
     const found = this.engine.found()
+    const arrived = this.clock.last
     for (;;) {
       this.serving(request.key, request.at)
-      const result = this.#tryRead(request, found)
+      const result = this.#tryRead(request, found, arrived)
       if (!('ready' in result)) return result
       await result.ready()
     }
   }
 
-  #tryRead(request: ReadRequest, found: Found): ReadAnswer | { ready(): Promise<void> } {
+  #tryRead(request: ReadRequest, found: Found, arrived: Timestamp): ReadAnswer | { ready(): Promise<void> } {
     const { key } = request
     const node = this.host.nodeId
     this.requireKept(request.at)
     const at = this.chosen(request.at)
-    const blocking = this.busy ? this.blocking(keyText(key, 0, key.length), at, 0) : undefined
+    const to = this.uncertaintyLimit(request, at, arrived)
+    const blocking = this.busy ? this.blocking(keyText(key, 0, key.length), at, 0, to) : undefined
     if (blocking !== undefined) return blocking
-    const step = this.engine.get(key, this.#uncertainTo(request, at), found)
+    const step = this.engine.get(key, to, found)
     if (step === WAIT) return found
     if (found.timestamp > at) return { at, node, uncertain: found.timestamp, timestamp: 0, value: undefined }
     const value = step === ROW ? copyOf(found.slab.bytes, found.valueStart, found.valueEnd) : undefined
@@ -289,6 +286,7 @@ export class Leaseholder implements MachineEvents {
 
   async scan(request: ScanRequest): Promise<ScanAnswer> {
     const { span, reverse } = request
+    const arrived = this.clock.last
     for (;;) {
       const edge = scanEdge(this.host.router, span, reverse)
       if (edge === undefined) throw new Misrouted(undefined)
@@ -297,8 +295,8 @@ export class Leaseholder implements MachineEvents {
       const part = intersect(span, replica.partition)
       replica.load.note(this.origin, part.start)
       const at = this.chosen(request.at)
-      const to = this.#uncertainTo(request, at)
-      const blocking = this.blockingSpan(part, at, 0)
+      const to = this.uncertaintyLimit(request, at, arrived)
+      const blocking = this.blockingSpan(part, at, 0, to)
       if (blocking !== undefined) {
         await blocking.ready()
         continue
@@ -474,7 +472,7 @@ export class Leaseholder implements MachineEvents {
     if (!coversSpan(replica.partition, span)) throw new Regroup(this.host.routeOf(replica))
     this.fences.revoke(replica)
     // A lease starts above all commits of the leaseholders before.
-    return 1 + Math.max(this.#leasesSince, this.fences.lastUsed.get(storageId(span.start)) ?? 0)
+    return 1 + Math.max(this.uncertainty.leaseStart, this.fences.lastUsed.get(storageId(span.start)) ?? 0)
   }
 
   async prepare(request: PrepareRequest): Promise<Timestamp> {
@@ -567,6 +565,9 @@ export class Leaseholder implements MachineEvents {
         await flight.ready()
         continue
       }
+      // The anchor's leaseholder moves its clock past the commit timestamp before the commit point.
+      const { anchor, timestamp: preparedAt } = prepared.get(transaction)!
+      if (this.serves(anchor, 0) === undefined) this.uncertainty.noteCommit(preparedAt, timestamp)
       const entry = encodeResolve({ generation: replica.partition.generation, transaction, timestamp })
       if ((await this.propose(replica, entry, transaction, timestamp, [])) !== 'stale') return
     }

@@ -212,7 +212,7 @@ export class TransactionMachine implements PartitionMachine {
     payload: Uint8Array,
     transactionId: number,
     index: number,
-  ): Promise<Applied> | undefined {
+  ): Promise<() => Applied> | undefined {
     const kind = payload[0]
     if (kind === kindWrite) {
       const small = payload.length < slicedBytes && !isPointer(payload, writeHeader)
@@ -234,7 +234,7 @@ export class TransactionMachine implements PartitionMachine {
     payload: Uint8Array,
     transaction: number,
     index: number,
-  ): Promise<Applied> | undefined {
+  ): Promise<() => Applied> | undefined {
     const state = this.state(replica)
     const known = state.outcome(transaction)
     const set = payload.subarray(writeHeader)
@@ -252,13 +252,15 @@ export class TransactionMachine implements PartitionMachine {
     payload: Uint8Array,
     transaction: number,
     index: number,
-  ): Promise<Applied> {
+  ): Promise<() => Applied> {
     const set = payload.subarray(writeHeader)
     const timestamp = setTimestamp(set)
     this.#clock.observe(timestamp)
-    if (!(await this.#applyInSlices(replica, [set], new WriteSetBuilder(), timestamp, index))) return 0
-    if (transaction !== 0) this.state(replica).note(transaction, timestamp, index)
-    return timestamp
+    await this.#applyInSlices(replica, [set], new WriteSetBuilder(), timestamp, index)
+    return () => {
+      if (transaction !== 0) this.state(replica).note(transaction, timestamp, index)
+      return timestamp
+    }
   }
 
   async #resolveSlices(
@@ -267,17 +269,19 @@ export class TransactionMachine implements PartitionMachine {
     timestamp: Timestamp,
     record: TransactionRecord | undefined,
     index: number,
-  ): Promise<Applied> {
+  ): Promise<() => Applied> {
     const { transaction, chunked } = prepared
     const ends = this.#endsOf(prepared, record)
     const rows = chunked === undefined ? [new Uint8Array(prepared.writes)] : this.#chunksOf(replica, chunked)
     this.#clock.observe(timestamp)
-    if (!(await this.#applyInSlices(replica, rows, ends, timestamp, index))) return 0
-    const state = this.state(replica)
-    if (record !== undefined) state.records.set(transaction, record)
-    state.note(transaction, timestamp, index)
-    this.#drop(state, prepared)
-    return timestamp
+    await this.#applyInSlices(replica, rows, ends, timestamp, index)
+    return () => {
+      const state = this.state(replica)
+      if (record !== undefined) state.records.set(transaction, record)
+      state.note(transaction, timestamp, index)
+      this.#drop(state, prepared)
+      return timestamp
+    }
   }
 
   /** Makes the rows of chunks visible, and drops the chunks together with the last step: a crash before repeats it all. */
@@ -286,16 +290,18 @@ export class TransactionMachine implements PartitionMachine {
     chunked: Chunked,
     timestamp: Timestamp,
     index: number,
-  ): Promise<Applied> {
+  ): Promise<() => Applied> {
     this.#clock.observe(timestamp)
     const ends = new WriteSetBuilder()
     chunked.deleteFrom(ends)
     const rows = this.#chunksOf(replica, chunked)
-    if (!(await this.#applyInSlices(replica, rows, ends, timestamp, index))) return 0
-    const state = this.state(replica)
-    state.chunks.delete(chunked.transaction)
-    state.note(chunked.transaction, timestamp, index)
-    return timestamp
+    await this.#applyInSlices(replica, rows, ends, timestamp, index)
+    return () => {
+      const state = this.state(replica)
+      state.chunks.delete(chunked.transaction)
+      state.note(chunked.transaction, timestamp, index)
+      return timestamp
+    }
   }
 
   /** Copies of the chunks' write sets, in two buffers that take turns. Ends early if the replica is removed. */
@@ -336,7 +342,7 @@ export class TransactionMachine implements PartitionMachine {
     }
   }
 
-  /** Returns false if the replica is removed. `ends` is applied in one step with the index. */
+  /** Stops early if the replica is removed. `ends` is applied in one step with the index. */
   #applyInSlices(
     replica: PartitionReplica,
     sets: Parts,

@@ -62,19 +62,19 @@ export const barrierResponse: Codec<BarrierResponse> = {
 }
 
 export async function serveBarrier(leaseholder: Leaseholder, request: BarrierRequest): Promise<BarrierResponse> {
-  const { spans, uncertainTo, chosenBy } = request
+  const { spans } = request
+  const arrived = leaseholder.clock.last
   const at = leaseholder.chosen(request.at)
   const found = leaseholder.engine.found()
   retry: for (;;) {
     const replica = leaseholder.serving(spans[0].start, at)
     if (!spans.every((span) => coversSpan(replica.partition, span)))
       throw new Misrouted(leaseholder.host.routeOf(replica))
-    const isCertain = uncertainTo <= at || (chosenBy === leaseholder.host.nodeId && leaseholder.certainSince(at))
+    const to = leaseholder.uncertaintyLimit(request, at, arrived)
     let uncertain = false
     for (const span of spans) {
-      const blocking = leaseholder.blockingSpan(span, at, 0)
-      const step =
-        blocking !== undefined || isCertain ? undefined : leaseholder.engine.changed(span, at, uncertainTo, found)
+      const blocking = leaseholder.blockingSpan(span, at, 0, to)
+      const step = blocking !== undefined || to <= at ? undefined : leaseholder.engine.changed(span, at, to, found)
       if (blocking !== undefined || step === WAIT) {
         await (blocking ?? found).ready()
         continue retry

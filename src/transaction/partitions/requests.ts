@@ -21,7 +21,7 @@ export const latestTimestamp: Timestamp = -1
 export interface ReadRequest {
   readonly key: Uint8Array
   readonly at: Timestamp
-  /** Versions in (at, uncertainTo] may have been acknowledged before the reader began, unless the leaseholder chose `at`. */
+  /** Versions in (at, uncertainTo] may have committed before the reader began. See uncertainty.ts. */
   readonly uncertainTo: Timestamp
   /** The node that chose the timestamp. */
   readonly chosenBy: number

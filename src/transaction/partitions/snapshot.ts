@@ -31,6 +31,8 @@ export class Snapshot {
   /** Validated when the snapshot moves, and at a serializable commit. */
   readonly reads = new ReadSet()
   readonly #transaction: ClusterTransaction
+  /** This node's clock when the timestamp was chosen. */
+  #observed: Timestamp = 0
   /** Some reads are missing from `reads`, so the snapshot cannot move. */
   #untracked = false
   #rows: ByteCache<ReadAnswer> | undefined
@@ -61,7 +63,9 @@ export class Snapshot {
     this.at = at
     this.chosenBy = node
     this.uncertainTo = this.stale ? at : at + uncertaintyMicros
-    this.#transaction.store.clock.observe(at)
+    const { clock, nodeId } = this.#transaction.store
+    clock.observe(at)
+    this.#observed = node === nodeId ? at : clock.last
   }
 
   chooseHere(): void {
@@ -163,22 +167,22 @@ export class Snapshot {
     this.chooseHere()
     leaseholder.requireKept(this.at)
     if (!this.stale) leaseholder.host.replicaFor(key)?.load.note(leaseholder.origin, key)
-    const blocking = leaseholder.busy ? leaseholder.blocking(transaction.text(key), this.at, 0) : undefined
+    const limit = this.localLimit()
+    const blocking = leaseholder.busy ? leaseholder.blocking(transaction.text(key), this.at, 0, limit) : undefined
     if (blocking !== undefined) return transaction.waitFor(blocking)
-    const step = engine.get(key, this.#localLimit(), transaction.found)
+    const step = engine.get(key, limit, transaction.found)
     return step === WAIT ? transaction.waitFor(transaction.found) : step
   }
 
   /** The end of the uncertainty interval on this node. */
-  #localLimit(): Timestamp {
-    const { leaseholder, nodeId } = this.#transaction.store
-    return this.chosenBy === nodeId && leaseholder.certainSince(this.at) ? this.at : this.uncertainTo
+  localLimit(): Timestamp {
+    return this.#transaction.store.leaseholder.uncertainty.limit(this.at, this.uncertainTo, this.#observed)
   }
 
   /** Returns an uncertain version's timestamp in a local span, 0 for none, or -1 for WAIT. */
   uncertainIn(span: Span): Timestamp {
     const { store, found } = this.#transaction
-    const limit = this.#localLimit()
+    const limit = this.localLimit()
     if (limit <= this.at) return 0
     const step = store.engine.changed(span, this.at, limit, found)
     if (step !== WAIT) return step === ROW ? found.timestamp : 0

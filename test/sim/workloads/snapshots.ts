@@ -25,19 +25,21 @@ export class Snapshots implements Workload {
 
   get setup(): string {
     return `create table snapshot (k int primary key, v int not null);
-      insert into snapshot select i, 0 from generate_series(1, ${clients}) i;`
+      insert into snapshot select i, 0 from generate_series(1, ${2 * clients}) i;`
   }
 
   async step({ client, node, random }: Turn): Promise<void> {
     const bench = this.#bench
     const own = 1 + (client % clients)
     const version = bench.value()
+    // Two rows may need two-phase commit, which is acknowledged before the second row is resolved.
+    const written = random.chance(0.5) ? [own] : [own, own + clients]
     const { times } = await bench.operate(this.name, node, () =>
-      node.client!.query('update snapshot set v = $1 where k = $2', [version, own]),
+      node.client!.query('update snapshot set v = $1 where k in ($2, $3)', [version, own, written.at(-1)]),
     )
-    this.#history.push({ client, ...times, kind: 'write', key: String(own), version })
+    for (const key of written) this.#history.push({ client, ...times, kind: 'write', key: String(key), version })
     const there = await bench.gateway(random)
-    await this.#read(client, there, [1 + random.below(clients), own])
+    await this.#read(client, there, [1 + random.below(clients), written.at(-1)!])
   }
 
   async #read(client: number, node: Turn['node'], keys: readonly number[]): Promise<void> {

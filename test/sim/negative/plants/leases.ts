@@ -134,13 +134,52 @@ export const leasePlants: readonly Plant[] = [
     guards: /^(incomplete-leader|not-linearizable)/,
   },
   {
+    name: 'commit-above-prepare-ignored',
+    breaks: "A read misses a commit whose timestamp another node's clock put above the snapshot.",
+    edits: [
+      { file: 'transaction/partitions/uncertainty.ts', find: 'if (committed <= prepared) return', replace: 'return' },
+    ],
+    wishes: {},
+    test: 'test/sim/unresolved-commit.test.ts',
+    guards: /clock is behind the commit/,
+  },
+  {
+    name: 'uncertain-prepare-ignored',
+    breaks: 'A read does not wait for a prepare in its uncertainty interval.',
+    edits: [
+      {
+        file: 'transaction/partitions/leaseholder.ts',
+        find: 'blocking(text, preparedTo,',
+        replace: 'blocking(text, at,',
+      },
+      { file: 'transaction/partitions/leaseholder.ts', find: '(start, end, preparedTo,', replace: '(start, end, at,' },
+    ],
+    wishes: {},
+    test: 'test/sim/unresolved-commit.test.ts',
+    guards: /snapshot is behind the prepare/,
+  },
+  {
+    name: 'waiters-wake-before-applied',
+    breaks: 'A read barrier returns the index from before the large entry that it waited for.',
+    edits: [
+      {
+        file: 'replication/partitions/partition-replica.ts',
+        find: '      (finish) => {',
+        replace: 'async (last) => { const result = await last(), finish = () => result',
+      },
+    ],
+    wishes: {},
+    test: 'test/sim/unresolved-commit.test.ts',
+    guards: /applied in slices/,
+  },
+  {
     name: 'uncertainty-ignored',
     breaks: 'a snapshot chosen by one clock is read at another node as if the clocks were the same',
     edits: [
       {
-        file: 'transaction/partitions/leaseholder.ts',
-        find: 'return ours ? now : Math.max(now, uncertainTo)',
-        replace: 'return ours ? now : Math.max(now, uncertainTo * 0)',
+        file: 'transaction/partitions/uncertainty.ts',
+        find: 'if (uncertainTo <= at) return at',
+        replace: 'if (at >= 0) return at',
       },
     ],
     // Five nodes: whoever applies a commit has its timestamp, so the snapshot is chosen where that partition is not.

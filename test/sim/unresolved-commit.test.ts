@@ -1,0 +1,73 @@
+/** A read that begins after a two-phase commit sees it on a participant that has not resolved it yet. */
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { simCluster } from '../../src/testing/index.ts'
+import { Uncertainty } from '../../src/transaction/partitions/uncertainty.ts'
+
+const [anchor, participant, third] = [1, 2, 3]
+
+/** Each node leads one partition of `t`. Keys 1, 1001 and 2001 lie on nodes 1, 2 and 3. */
+async function start() {
+  const cluster = await simCluster({ nodes: 3 })
+  await cluster.connect(1).script(`create table t (k int primary key, v int, pad text);
+    insert into t select i, 0 from generate_series(1, 3000) i; analyze t;
+    alter database lattice set lattice.distributed_execution = off`)
+  for (const key of [1000, 2000]) await cluster.splitAt('t', key)
+  const all = await cluster.partitionsOf()
+  for (const [at, { id }] of (await cluster.partitionsOf('t')).entries())
+    await cluster.transferPartition(
+      all.findIndex((one) => one.id === id),
+      at + 1,
+    )
+  // A new lease starts ahead of the wall clock.
+  await cluster.advance('5s')
+  return cluster
+}
+
+const reads = {
+  'point read': 'select v from t where k = 1001',
+  'short scan': 'select max(v) as v from t where k between 1001 and 1002',
+  'scan behind a barrier': 'select max(v) as v from t, generate_series(1, 20) where k > 1000',
+}
+const write = 'update t set v = v + 1 where k in (1, 1001)'
+
+for (const [name, read] of Object.entries(reads)) {
+  test(`the participant's clock is behind the commit timestamp: ${name}`, async () => {
+    await using cluster = await start()
+    for (const node of cluster.nodes) await cluster.connect(node).query(read)
+    cluster.skew(anchor, '400ms')
+    cluster.slow(anchor, participant, '200ms')
+    cluster.slow(third, participant, '10ms')
+    await cluster.connect(third).query(write)
+    assert.deepEqual((await cluster.connect(participant).query(read)).rows, [{ v: 1 }])
+  })
+
+  test(`the snapshot is behind the prepare: ${name}`, async () => {
+    await using cluster = await start()
+    for (const node of cluster.nodes) await cluster.connect(node).query(read)
+    cluster.skew(participant, '400ms')
+    cluster.disk(third).slow('200ms')
+    cluster.slow(anchor, participant, '10ms')
+    await cluster.connect(anchor).query(write)
+    await using tx = await cluster.connect(third).begin({ isolation: 'repeatable read' })
+    await tx.query('select v from t where k = 2001')
+    assert.deepEqual((await tx.query(read)).rows, [{ v: 1 }])
+  })
+}
+
+test('a follower waits for a resolve that is applied in slices', async () => {
+  await using cluster = await start()
+  const read = reads['scan behind a barrier']
+  await cluster.connect(anchor).query(read)
+  cluster.disk(anchor).slow('20ms')
+  await cluster.connect(anchor).query(`update t set v = 1, pad = repeat(md5(k::text), 10) where k < 2000`)
+  assert.deepEqual((await cluster.connect(anchor).query(read)).rows, [{ v: 1 }])
+})
+
+test('forgetting old commits never narrows the uncertainty interval', () => {
+  const uncertainty = new Uncertainty()
+  for (let i = 1; i <= 3000; i++) uncertainty.noteCommit(10 * i, 10 * i + 5)
+  for (let i = 1; i <= 3000; i++) assert.ok(uncertainty.limit(10 * i, 1e9, 10 * i) >= 10 * i + 5)
+  assert.equal(uncertainty.limit(29_996, 1e9, 29_996), 29_996)
+  assert.equal(uncertainty.limit(29_991, 29_993, 29_991), 29_993)
+})

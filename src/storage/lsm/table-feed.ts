@@ -13,7 +13,7 @@ import type { LevelTable } from './level-table.ts'
 import { type BoundView, compareAt } from './order.ts'
 import { Run } from './run.ts'
 
-const longestReadahead = 16
+const longestReadahead = 32
 /** Rows take many times the memory of their columnar block, so a long scan caches only its first ones. */
 const maxCachedExpansions = 128
 const none = new Run(
@@ -50,7 +50,8 @@ export class TableFeed implements Feed {
   #at = 0
   #backwards = false
   #loaded: Run | undefined
-  readonly #fillCache: boolean
+  #fillCache: boolean
+  #cachedBytes = 0
   /** Whether a columnar block that is read whole, and has one live version of each key, comes as its outline. */
   readonly #outlines: boolean
   /** The last blocks read, when they bypass the cache. */
@@ -66,6 +67,7 @@ export class TableFeed implements Feed {
   seek(key: DataView, keyStart: number, keyLength: number, at: number): Step {
     const tables = this.#tables
     this.#backwards = false
+    this.#cachedBytes = 0
     // The first table that ends behind the key.
     let low = 0
     let high = tables.length
@@ -180,8 +182,11 @@ export class TableFeed implements Feed {
     const count = this.#backwards ? block - first + 1 : this.#readahead
     if (this.#readahead < longestReadahead) this.#readahead *= 2
     // Kept until it is taken, however small the cache.
-    if (this.#fillCache) this.#loaded = await table.file.load(first, count, block)
-    else this.#uncached = { table, first, runs: await table.file.loadUncached(first, count) }
+    if (this.#fillCache) {
+      this.#loaded = await table.file.load(first, count, block)
+      this.#cachedBytes += count * this.#loaded.bytes.length
+      this.#fillCache = this.#cachedBytes < table.file.maxScanBytes
+    } else this.#uncached = { table, first, runs: await table.file.loadUncached(first, count) }
   }
 
   #uncachedBlock(table: LevelTable): Run | undefined {

@@ -174,6 +174,11 @@ export class TableFile {
     return compareAt(view, starts[block], starts[block + 1] - starts[block], key, keyStart, keyLength)
   }
 
+  /** A scan that has loaded this many bytes stops filling the cache, or it would evict everything else. */
+  get maxScanBytes(): number {
+    return this.#cache.budgetBytes / 4
+  }
+
   /** A block in memory, or undefined: load it then. */
   block(index: number): Run | undefined {
     const run = this.slots[index]

@@ -123,6 +123,13 @@ export function openBlock(raw: Uint8Array): Run {
   return run
 }
 
+/** As `openBlock`, without the key words that speed up repeated searches. */
+export function blockForScan(raw: Uint8Array): Run {
+  const run = blockEntries(raw)
+  run.setNewest()
+  return run
+}
+
 /** As `openBlock`, for a caller that does not search. */
 export function blockEntries(raw: Uint8Array): Run {
   const view = new DataView(raw.buffer, raw.byteOffset, raw.byteLength)

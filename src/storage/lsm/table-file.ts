@@ -11,9 +11,9 @@ import { assert, checkVersion, formats, storageIds } from '../../base/index.ts'
 import { getSafe } from '../../encoding/index.ts'
 import type { File, Io } from '../../io/index.ts'
 import { ColdFile } from '../cold/cold-file.ts'
-import { openBlock } from './block.ts'
+import { blockForScan, openBlock } from './block.ts'
 import type { BlockCache } from './block-cache.ts'
-import { decodeSection, isCompressed, tableCorrupted } from './codec.ts'
+import { decodeSection, decodingBytes, isCompressed, tableCorrupted } from './codec.ts'
 import { openOutline } from './columnar/columnar-block.ts'
 import { KeyCounts, storageIdBytes } from './key-counts.ts'
 import { LearnedIndex, searchAbove, searchBelow } from './learned-index.ts'
@@ -234,7 +234,17 @@ export class TableFile {
     const end = Math.min(first + count, this.index.count)
     const bytes = await this.readStored(first, end)
     const runs: Run[] = []
-    for (let i = first; i < end; i++) runs.push(this.#decode(i, sectionOf(bytes, offset[i] - offset[first], stored[i])))
+    // The blocks are dropped together, so they can share one allocation.
+    const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length)
+    const sizes = Array.from(offset.subarray(first, end), (at) => decodingBytes(view, at - offset[first]))
+    const memory = allocate(sizes.reduce((sum, size) => sum + size, 0))
+    let used = 0
+    for (const [n, size] of sizes.entries()) {
+      const i = first + n
+      const section = sectionOf(bytes, offset[i] - offset[first], stored[i])
+      const into = size === 0 ? undefined : memory.subarray(used, (used += size))
+      runs.push(openOutline(decodeSection(section, 0, this.path, this.number, offset[i], into), blockForScan))
+    }
     return runs
   }
 
@@ -284,13 +294,9 @@ export class TableFile {
 
   /** Each block has memory of its own, so that they can leave one by one. */
   #open(index: number, own: Uint8Array): Run {
-    const run = this.#decode(index, own)
+    const run = openOutline(decodeSection(own, 0, this.path, this.number, this.index.offset[index]))
     if (this.slots[index] === undefined) this.#cache.add(run, this.slots, index)
     return run
-  }
-
-  #decode(index: number, own: Uint8Array): Run {
-    return openOutline(decodeSection(own, 0, this.path, this.number, this.index.offset[index]))
   }
 }
 

@@ -26,8 +26,8 @@ const tuples = new Int32Array(maxColumnarEntries)
 const variableBytes = new Int32Array(maxColumnarEntries)
 
 /** Opens a block of either kind. A columnar one comes as its outline. */
-export function openOutline(raw: Uint8Array): Run {
-  return (raw[0] | raw[1] | raw[2] | raw[3]) === 0 ? new ColumnarBlock(raw).outline() : openBlock(raw)
+export function openOutline(raw: Uint8Array, openPlain: (raw: Uint8Array) => Run = openBlock): Run {
+  return (raw[0] | raw[1] | raw[2] | raw[3]) === 0 ? new ColumnarBlock(raw).outline() : openPlain(raw)
 }
 
 /** Opens a block of either kind, with all its entries. */

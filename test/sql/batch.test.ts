@@ -429,6 +429,28 @@ test('a top-N filter drops only rows that the limit would', async () => {
   assert.ok(Number(/actual[^)]*rows=(\d+)[^"]*"\],\[" *Runtime Filter: top-N/.exec(plan)?.[1]) < 4000, plan)
 })
 
+test('a sort of batches agrees with a sort of rows', async () => {
+  await db.script(`create table wide as select id, t, repeat(t, 900) as body from t where id <= 1500;
+    set enable_nestloop = off`)
+  const joined = 't left join (values (1, 2.5), (1, null), (2, 7)) v (i4, copy) using (i4)'
+  const statements = columns.flatMap((key) => [
+    `select * from t where i2 <> 3 order by ${key} desc, id`,
+    `select id, copy from ${joined} order by ${key}, copy, id desc limit 40`,
+  ])
+  statements.push('select id, tableoid, t from t order by t, id limit 9', 'select id from wide order by body, id')
+  for (const memory of ['64MB', '64kB']) {
+    await db.query(`set work_mem = '${memory}'`)
+    for (const sql of statements) {
+      const expected = await answer(db, sql, rowTier)
+      assert.match(expected, /^\[\[/)
+      assert.equal(await answer(db, sql, 0), expected, sql)
+    }
+  }
+  const plan = await answer(db, 'explain analyze select * from t order by t', 0)
+  assert.match(plan, /external merge.*Batch Seq Scan/)
+  await db.script('reset work_mem; reset enable_nestloop')
+})
+
 test('additions that subtract are found', async () => {
   const right = [...inlines].filter(([name]) => /^int\d+pl$/.test(name))
   for (const [name, inline] of right) inlines.set(name, { ...inline, code: (a, b) => `${a} - ${b}` })

@@ -22,11 +22,13 @@ import {
   limitOf as rowsOf,
   type SetComputation,
 } from '../execute/operators/basic.ts'
-import { rowOrder, Sort, type SortKey } from '../execute/operators/sort.ts'
+import { Sort } from '../execute/operators/sort.ts'
+import { rowOrder, type SortKey } from '../execute/operators/sort-order.ts'
 import { familiesOf } from '../functions/registry.ts'
 import type { Expr, Query, SortItem, Target } from '../query.ts'
 import type { Type } from '../types/type.ts'
 import { planAggregation } from './clauses/aggregate-plan.ts'
+import { batchesOf } from './clauses/batch-plan.ts'
 import { distinctRows } from './clauses/distinct.ts'
 import { planGapFill } from './clauses/gapfill-plan.ts'
 import { isPageOfDistinct, pagedWindowOrder, withLimitedBranches } from './clauses/limit-pushdown.ts'
@@ -327,6 +329,7 @@ export function planSort(
   // Volatile targets are computed once, before the sort, so that what is shown is what was sorted.
   const operator = computations.length === 0 ? input : new Project(input, computations)
   if (keys.length === 0) return operator
+  operator.batches = batchesOf(operator)
   const sort = new Sort(operator, keys, registerTypes(scope), limit?.count, limit?.offset)
   addTopFilter(sort)
   return sort

@@ -92,6 +92,19 @@ export class RowBatch {
     return undefined
   }
 
+  /** Whether `gather` can decode the register. It cannot for a pseudo column. */
+  has(register: number): boolean {
+    return this.scan.decoder!.registers.includes(register) || this.joined(register) !== undefined
+  }
+
+  /** The size of the scanned rows, as stored. */
+  storedBytes(): number {
+    const { valueStart, valueEnd } = this.scan.batch
+    let bytes = 0
+    for (let i = 0; i < this.count; i++) bytes += valueEnd[this.rows[i]] - valueStart[this.rows[i]]
+    return bytes
+  }
+
   /** Decodes one column of all rows. */
   gather(register: number, out: Value[]): void {
     const { count, rows } = this

@@ -14,7 +14,7 @@ import { overflow } from '../join/hash-overflow.ts'
 import { rowBytes } from '../row-bytes.ts'
 import type { GatheredRow, SeqScan } from '../scan/scan.ts'
 import { GradualSort } from './incremental-sort.ts'
-import { type RowOrder, rowOrder, type SortKey } from './sort.ts'
+import { type RowOrder, rowOrder, type SortKey } from './sort-order.ts'
 
 export interface AggregateCall {
   readonly code: AggregateCode

@@ -9,7 +9,7 @@ import type { Frame } from '../../query.ts'
 import type { Value } from '../../types/type.ts'
 import type { Eval, Execution } from '../execution.ts'
 import type { KeptRows } from './row-store.ts'
-import type { SortKey } from './sort.ts'
+import type { SortKey } from './sort-order.ts'
 
 /** Groups of rows that are equal in the window's order: where each begins. */
 export class PeerGroups {

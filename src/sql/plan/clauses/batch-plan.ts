@@ -56,13 +56,19 @@ function isJoined({ joins }: Columns, register: number | undefined): register is
   return register !== undefined && joins?.some((join) => join.buildRegisters().includes(register)) === true
 }
 
+/** Returns undefined if the operator's rows cannot be read in batches. A consumer that uses them sets `batches`. */
+export function batchesOf(input: Operator): BatchSource | undefined {
+  // A time-series scan is faster on its columnar blocks.
+  const scans =
+    input instanceof BatchedScan && input.options.batch?.whole && !input.options.access.descriptor.timeSeries
+  return scans ? new ScanBatches(input) : input.batches
+}
+
 /** Lets a hash join probe in batches, if its left input has them and it can read its keys and conditions from them. */
 export function probeInBatches(join: HashJoin, conditions: readonly Condition[]): void {
   const { left, type, keys } = join
   if (type === 'right' || type === 'full' || keys.length === 0 || (conditions.length > 0 && type !== 'inner')) return
-  // A time-series scan is faster on its columnar blocks.
-  const scans = left instanceof BatchedScan && left.options.batch?.whole && !left.options.access.descriptor.timeSeries
-  const input = scans ? new ScanBatches(left) : left.batches
+  const input = batchesOf(left)
   if (input === undefined) return
   const below = columnsOf(input)
   const isScanned = (register: number | undefined): boolean =>

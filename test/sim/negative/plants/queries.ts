@@ -118,6 +118,14 @@ export const queryPlants: readonly Plant[] = [
     guards: /runtime filters/,
   },
   {
+    name: 'batch-sort-drops-ties',
+    breaks: 'A top-N sort skips the rows of a batch that tie with its last row on the first key.',
+    edits: [{ file: 'sql/execute/operators/sort-input.ts', find: 'bound) > 0', replace: 'bound) >= 0' }],
+    wishes: {},
+    test: 'test/sql/batch.test.ts',
+    guards: /sort of batches/,
+  },
+  {
     name: 'top-filter-drops-ties',
     breaks: 'A top-N filter drops the rows that tie with the last one on the first key.',
     edits: [

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { open } from '../../src/client/index.ts'
 import { simCluster } from '../../src/testing/index.ts'
-import { eventually, partitionsOf } from './scenario.ts'
+import { countChanges, eventually, partitionsOf } from './scenario.ts'
 
 const localities = ['eu', 'eu', 'eu', 'us', 'us', 'us'].map((region) => `region=${region}`)
 
@@ -144,4 +144,16 @@ test('bad parameters are rejected with a remedy', async () => {
       return Boolean(error.hint ?? error.detail)
     })
   assert.deepEqual(await db.sql`select count(*)::int from lattice_nodes, lattice_partitions`, [{ count: 1 }])
+})
+
+test('co-located partitions come to rest', async () => {
+  await using cluster = await simCluster({ nodes: 8 })
+  await cluster.connect(1).script(`create table parent (id int primary key);
+    create table child (id int primary key) with (colocate_with = 'parent');
+    create table sibling (id int primary key) with (colocate_with = 'parent')`)
+  for (let key = 1; key < 7; key++) await cluster.splitAt('parent', key)
+  await cluster.advance('90s')
+  const changes = countChanges(cluster)
+  await cluster.advance('30s')
+  assert.equal(changes.count, 0)
 })

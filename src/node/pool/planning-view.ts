@@ -73,14 +73,14 @@ export class PlanningViews {
         anchor: this.#anchorOf(route, rules),
       }
     })
+    const followers = Map.groupBy(own, ({ anchor }) => anchor)
+    const partitions = own.map((partition) => withFollowers(partition, followers.get(partition.id) ?? []))
     const placement = this.#map.placement(nodes)
     for (const move of runner.moves)
       placement.expect(
         move,
-        own.find(({ id }) => id === move.partition),
+        partitions.find(({ id }) => id === move.partition),
       )
-    const followers = Map.groupBy(own, ({ anchor }) => anchor)
-    const partitions = own.map((partition) => withFollowers(partition, followers.get(partition.id) ?? []))
     return { nodes, placement, rules, partitions }
   }
 
@@ -118,6 +118,7 @@ function withFollowers(partition: PlannedPartition, followers: readonly PlannedP
   const all = [partition, ...followers]
   return {
     ...partition,
+    followers: followers.length,
     load: all.reduce((sum, { load }) => sum + load, 0),
     bytes: all.reduce((sum, { bytes = 0 }) => sum + bytes, 0),
     origins: partition.fixed ? partition.origins : all.flatMap(({ origins }) => origins),

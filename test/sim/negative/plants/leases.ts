@@ -173,6 +173,14 @@ export const leasePlants: readonly Plant[] = [
     guards: /applied in slices/,
   },
   {
+    name: 'followers-weigh-nothing',
+    breaks: 'The balancer underestimates a group of co-located partitions, and moves it back and forth.',
+    edits: [{ file: 'cluster/placement.ts', find: 'return 1 + followers +', replace: 'return 1 +' }],
+    wishes: {},
+    test: 'test/pool/placement.test.ts',
+    guards: /come to rest/,
+  },
+  {
     name: 'uncertainty-ignored',
     breaks: 'a snapshot chosen by one clock is read at another node as if the clocks were the same',
     edits: [

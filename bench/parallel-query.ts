@@ -8,7 +8,7 @@ import type { Queryable } from '../src/client/index.ts'
 import { type SimCluster, simCluster } from '../src/testing/index.ts'
 import type { SimIo } from '../src/testing/sim-io.ts'
 import { sizes } from '../src/testing/sim-node.ts'
-import { eventually } from '../test/pool/scenario.ts'
+import { countChanges, eventually } from '../test/pool/scenario.ts'
 import type { Report } from './report.ts'
 import { ioOf } from './scale/cpu-model.ts'
 import { percentile } from './systems.ts'
@@ -77,11 +77,13 @@ async function load(cluster: SimCluster, rows: number): Promise<void> {
   await db.query('analyze')
   for (const node of cluster.nodes) await cluster.connect(node).query('checkpoint')
   await cluster.advance('30s')
-  await eventually(
-    cluster,
-    120,
-    async () => (await db.sql`select from lattice_partitions where learners <> '{}'`).length === 0,
-  )
+  // A replica that moves during the measurement would be charged to the query.
+  const changes = countChanges(cluster)
+  await eventually(cluster, 60, async () => {
+    changes.count = 0
+    await cluster.advance('10s')
+    return changes.count === 0 && (await db.sql`select from lattice_partitions where learners <> '{}'`).length === 0
+  })
 }
 
 async function timeQuery(cluster: SimCluster, db: Queryable, results: Set<string>, begin: () => void): Promise<number> {

@@ -64,10 +64,15 @@ export function batchesOf(input: Operator): BatchSource | undefined {
   return scans ? new ScanBatches(input) : input.batches
 }
 
+/** @param conditions the join's conditions besides its keys */
+export function canProbeInBatches(type: HashJoin['type'], conditions: readonly Condition[]): boolean {
+  return type === 'inner' || (type !== 'right' && type !== 'full' && conditions.length === 0)
+}
+
 /** Lets a hash join probe in batches, if its left input has them and it can read its keys and conditions from them. */
 export function probeInBatches(join: HashJoin, conditions: readonly Condition[]): void {
   const { left, type, keys } = join
-  if (type === 'right' || type === 'full' || keys.length === 0 || (conditions.length > 0 && type !== 'inner')) return
+  if (keys.length === 0 || !canProbeInBatches(type, conditions)) return
   const input = batchesOf(left)
   if (input === undefined) return
   const below = columnsOf(input)

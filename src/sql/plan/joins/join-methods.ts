@@ -11,7 +11,7 @@ import { type Computation, Materialize, Project } from '../../execute/operators/
 import { Sort } from '../../execute/operators/sort.ts'
 import { drain } from '../../execute/prefetch.ts'
 import type { Type } from '../../types/type.ts'
-import { probeInBatches } from '../clauses/batch-plan.ts'
+import { canProbeInBatches, probeInBatches } from '../clauses/batch-plan.ts'
 import { unbatchedCost } from '../cluster-planning.ts'
 import { compile, computeBelow, typeOf } from '../expressions/compile.ts'
 import { conjunctionText, exprText } from '../expressions/expr-text.ts'
@@ -53,7 +53,7 @@ export function joinWays(
   const builder = builderOf(leftRels)
   const { keys, rest } = hashKeys(conditions, leftRels, rightRels)
   if (keys.length > 0) {
-    const probesBatches = left.batched && type !== 'right' && type !== 'full' && (type === 'inner' || rest.length === 0)
+    const probesBatches = left.batched && canProbeInBatches(type, rest)
     out.push({
       batched: probesBatches,
       rows,

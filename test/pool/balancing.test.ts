@@ -1,6 +1,7 @@
 /** The pool reacts to load, distance, flapping hosts and full disks without an operator. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { isDeepStrictEqual } from 'node:util'
 import { simCluster } from '../../src/testing/index.ts'
 import { countChanges, drive, eventually, imbalance, loadsOf, partitionsOf, separate } from './scenario.ts'
 
@@ -61,11 +62,11 @@ test('undeclared regions are inferred: copies spread over them and the lease fol
   const load = drive(cluster, [6], 30, () => db.query('select * from t where id = 1'))
   await eventually(cluster, 60, async () => regions[2].includes(await cluster.leaderOf('t')))
   await load.stop()
-  assert.deepEqual(
-    await db.sql`select array_agg(node_id order by node_id) as nodes, count(*) filter (where is_region_leader)::int as leaders
-    from lattice_nodes group by region order by 1`,
-    regions.map((nodes) => ({ nodes, leaders: 1 })),
-  )
+  // The copies and the lease can be in place before the coordinates have converged.
+  const inferred = () => db.sql`select array_agg(node_id order by node_id) as nodes,
+    count(*) filter (where is_region_leader)::int as leaders from lattice_nodes group by region order by 1`
+  const expected = regions.map((nodes) => ({ nodes, leaders: 1 }))
+  await eventually(cluster, 20, async () => isDeepStrictEqual(await inferred(), expected))
   for (const node of regions[2]) await cluster.kill(node)
   await eventually(cluster, 5, () => cluster.connect(3).query('insert into t values (2)'))
 })

@@ -54,6 +54,11 @@ test('undeclared regions are inferred: copies spread over them and the lease fol
   separate(cluster, regions, 70)
   const db = cluster.connect(6)
   await db.script('create table t (id int primary key); insert into t values (1)')
+  // Until the coordinates converge, the copies may be spread only by chance.
+  const inferred = () => db.sql`select array_agg(node_id order by node_id) as nodes,
+    count(*) filter (where is_region_leader)::int as leaders from lattice_nodes group by region order by 1`
+  const expected = regions.map((nodes) => ({ nodes, leaders: 1 }))
+  await eventually(cluster, 30, async () => isDeepStrictEqual(await inferred(), expected))
   const isSpread = ({ replicas }: { replicas: readonly number[] }) =>
     regions.every(
       (region) => replicas.length - region.filter((node) => replicas.includes(node)).length > replicas.length / 2,
@@ -62,11 +67,7 @@ test('undeclared regions are inferred: copies spread over them and the lease fol
   const load = drive(cluster, [6], 30, () => db.query('select * from t where id = 1'))
   await eventually(cluster, 60, async () => regions[2].includes(await cluster.leaderOf('t')))
   await load.stop()
-  // The copies and the lease can be in place before the coordinates have converged.
-  const inferred = () => db.sql`select array_agg(node_id order by node_id) as nodes,
-    count(*) filter (where is_region_leader)::int as leaders from lattice_nodes group by region order by 1`
-  const expected = regions.map((nodes) => ({ nodes, leaders: 1 }))
-  await eventually(cluster, 20, async () => isDeepStrictEqual(await inferred(), expected))
+  assert.deepEqual(await inferred(), expected)
   for (const node of regions[2]) await cluster.kill(node)
   await eventually(cluster, 5, () => cluster.connect(3).query('insert into t values (2)'))
 })

@@ -23,7 +23,7 @@ export interface HostStatus {
   readonly role?: HostRole
   readonly usedBytes: number
   readonly freeBytes: number
-  /** Millions of hash steps per second on one core. 0 if unmeasured. */
+  /** The speed of one core, measured at startup. Only ratios between nodes matter. 0 if unmeasured. */
   readonly cpuRating: number
   /** Absent until the node has measured enough round trips. */
   readonly coordinate?: Coordinate

@@ -9,9 +9,9 @@ import {
   type Membership,
   predictedMs,
 } from '../../cluster/index.ts'
-import type { Clock } from '../../io/index.ts'
 import type { Host, PartitionReplica } from '../../replication/index.ts'
 import type { Admission } from './admission.ts'
+import { rateCpu } from './cpu-rating.ts'
 import type { IdentifierSupply } from './identifier-supply.ts'
 
 export interface StatusOptions {
@@ -35,8 +35,6 @@ const recovery = 1.5
 const maxFreeBytes = 2 ** 46
 /** A replica that stays behind its leader's gossiped index for this long is out of sync. */
 const lagMicros = 3_000_000
-const ratingRuns = 10
-const ratingSteps = 200_000
 const maxLoads = 64
 const maxRanges = 8
 
@@ -44,21 +42,21 @@ export class StatusPublisher {
   status: HostStatus
   readonly #options: StatusOptions
   readonly #lagging = new WeakMap<PartitionReplica, { readonly index: number; readonly since: number }>()
+  readonly #cpuRating: number
   #published: HostStatus | undefined
   #publishedMicros = 0
-  #freeBytes = 0
-  #cpuRating = 0
-  #ratings = 0
+  /** Undefined until the first update. */
+  #freeBytes: number | undefined
 
   constructor(options: StatusOptions) {
     this.#options = options
+    this.#cpuRating = rateCpu(options.host.io.clock)
     this.status = this.#measure()
   }
 
   async update(): Promise<void> {
     const { host, membership, directory, storesOnDisk = 1 } = this.#options
     this.#freeBytes = Math.min(maxFreeBytes, Math.floor((await host.io.disk.freeBytes(directory)) / storesOnDisk))
-    if (this.#ratings++ < ratingRuns) this.#cpuRating = Math.max(this.#cpuRating, rateCpu(host.io.clock))
     const status = (this.status = this.#measure())
     const last = this.#published
     const key = hostKey(host.nodeId)
@@ -79,9 +77,9 @@ export class StatusPublisher {
     const { host, membership, role, allocator, supply, lastCommit, storesOnDisk = 1 } = this.#options
     const { fileBytes = 0, backend } = host.engine.stats()
     const usedBytes = host.log.stats().bytes + (backend?.bytes ?? fileBytes)
-    const freeBytes = this.#freeBytes
+    const freeBytes = this.#freeBytes ?? 0
     const least = Math.min(maxHeadroom / storesOnDisk, headroom * (usedBytes + freeBytes))
-    if (this.#ratings > 0) host.nearlyFull = freeBytes < least * (host.nearlyFull ? recovery : 1)
+    if (this.#freeBytes !== undefined) host.nearlyFull = freeBytes < least * (host.nearlyFull ? recovery : 1)
     const loads = [...host.replicas.values()]
       .map(({ serving, partition, load }) => [partition.id, serving ? Math.round(load.rate ?? 0) : 0])
       .filter(([, rate]) => rate > 0)
@@ -130,22 +128,10 @@ function differs(a: HostStatus, b: HostStatus): boolean {
     (from === undefined) !== (to === undefined) ||
     moved > 1 ||
     a.lastCommit !== b.lastCommit ||
-    a.cpuRating !== b.cpuRating ||
     a.reserve !== b.reserve ||
     `${a.ranges}` !== `${b.ranges}` ||
     changed(a.load, b.load, 0) ||
     changed(a.usedBytes, b.usedBytes, 1 << 20) ||
     changed(a.freeBytes, b.freeBytes, 1 << 20)
   )
-}
-
-/** Millions of dependent multiplications per second. 0 on a simulated clock, which stands still meanwhile. */
-function rateCpu(clock: Clock): number {
-  const start = clock.monotonicMicros()
-  let hash = 1
-  for (let i = 0; i < ratingSteps; i++) {
-    hash = Math.imul(hash ^ i, 0x01000193)
-    if (i === 2_000 && clock.monotonicMicros() === start) return 0
-  }
-  return Math.round((ratingSteps + (hash & 1)) / Math.max(1, clock.monotonicMicros() - start))
 }

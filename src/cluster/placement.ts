@@ -44,7 +44,7 @@ export interface PlacedPartition {
   readonly wanted: number
   readonly bytes?: number
   /** How many co-located partitions move with it. `bytes` includes theirs. */
-  readonly followers?: number
+  readonly colocated?: number
   readonly leader?: NodeId
   /** Requests per second. Balancing the disks never moves a busy leaseholder. */
   readonly load?: number
@@ -354,8 +354,8 @@ export class Placement {
   }
 
   /** In empty replicas. */
-  #weight({ bytes = 0, followers = 0 }: PlacedPartition): number {
-    return 1 + followers + bytes / this.#replicaBytes
+  #weight({ bytes = 0, colocated = 0 }: PlacedPartition): number {
+    return 1 + colocated + bytes / this.#replicaBytes
   }
 
   /** The weight of a node's replicas, scaled to a disk of average size. */

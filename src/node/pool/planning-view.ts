@@ -73,8 +73,8 @@ export class PlanningViews {
         anchor: this.#anchorOf(route, rules),
       }
     })
-    const followers = Map.groupBy(own, ({ anchor }) => anchor)
-    const partitions = own.map((partition) => withFollowers(partition, followers.get(partition.id) ?? []))
+    const colocated = Map.groupBy(own, ({ anchor }) => anchor)
+    const partitions = own.map((partition) => withColocated(partition, colocated.get(partition.id) ?? []))
     const placement = this.#map.placement(nodes)
     for (const move of runner.moves)
       placement.expect(
@@ -114,11 +114,11 @@ export class PlanningViews {
   }
 }
 
-function withFollowers(partition: PlannedPartition, followers: readonly PlannedPartition[]): PlannedPartition {
-  const all = [partition, ...followers]
+function withColocated(partition: PlannedPartition, colocated: readonly PlannedPartition[]): PlannedPartition {
+  const all = [partition, ...colocated]
   return {
     ...partition,
-    followers: followers.length,
+    colocated: colocated.length,
     load: all.reduce((sum, { load }) => sum + load, 0),
     bytes: all.reduce((sum, { bytes = 0 }) => sum + bytes, 0),
     origins: partition.fixed ? partition.origins : all.flatMap(({ origins }) => origins),

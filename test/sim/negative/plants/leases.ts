@@ -175,7 +175,7 @@ export const leasePlants: readonly Plant[] = [
   {
     name: 'followers-weigh-nothing',
     breaks: 'The balancer underestimates a group of co-located partitions, and moves it back and forth.',
-    edits: [{ file: 'cluster/placement.ts', find: 'return 1 + followers +', replace: 'return 1 +' }],
+    edits: [{ file: 'cluster/placement.ts', find: 'return 1 + colocated +', replace: 'return 1 +' }],
     wishes: {},
     test: 'test/pool/placement.test.ts',
     guards: /come to rest/,

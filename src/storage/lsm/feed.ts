@@ -19,6 +19,8 @@ export interface Feed {
   /** Finds the run with the last user key < key, or the last one of all; `high` is behind that entry. */
   seekBefore(key: DataView | undefined, keyStart: number, keyLength: number): Step
   next(): Step
+  /** As `next`, but skips the remaining versions of the run's last key. Absent in feeds where a seek may wait. */
+  nextKey?(): Step
   previous(): Step
   /** Repeats what answered WAIT. */
   again(): Step

@@ -70,6 +70,12 @@ export class MemtableFeed implements Feed {
     return this.#from(leaf, memtable.slot + 1)
   }
 
+  nextKey(): Step {
+    const { run } = this
+    const last = run.count - 1
+    return this.seek(this.#memtable.view, run.start[last], run.keyLength(last), -1)
+  }
+
   previous(): Step {
     const memtable = this.#memtable
     if (memtable.changes === this.#changes) return this.#before(this.#leaf, this.#first)

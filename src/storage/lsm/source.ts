@@ -17,6 +17,9 @@ import { MergeKey } from './merge-key.ts'
 import type { BoundView } from './order.ts'
 import { deletionBit, keyLengthMask, type Run, sameKeyBit } from './run.ts'
 
+/** After this many old versions of one key, a seek is likely to cost less than stepping over the rest. */
+const maxSequentialSkips = 8
+
 export class Source {
   readonly feed: Feed
   /** Newer data first: among sources with one key the lowest decides. */
@@ -144,11 +147,13 @@ export class Source {
   settle(): Step {
     for (;;) {
       const { info } = this.run
+      const from = this.i
       while (this.i < this.#high) {
         if (!this.#taken || (info[this.i] & sameKeyBit) === 0) return ROW
         this.i++
       }
-      const step = this.#next()
+      const seeks = this.i - from >= maxSequentialSkips && !this.#last && this.feed.nextKey !== undefined
+      const step = seeks ? this.feed.nextKey!() : this.#next()
       if (step !== ROW) return this.#adoptForward(step)
       if (!this.#takeRun()) return this.#adoptForward(END)
     }

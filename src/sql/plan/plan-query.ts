@@ -29,9 +29,9 @@ import type { Expr, Query, SortItem, Target } from '../query.ts'
 import type { Type } from '../types/type.ts'
 import { planAggregation } from './clauses/aggregate-plan.ts'
 import { batchesOf } from './clauses/batch-plan.ts'
-import { distinctRows } from './clauses/distinct.ts'
+import { distinctRows, ordersDuplicatesTogether, sortsBeforeDistinct } from './clauses/distinct.ts'
 import { planGapFill } from './clauses/gapfill-plan.ts'
-import { isPageOfDistinct, pagedWindowOrder, withLimitedBranches } from './clauses/limit-pushdown.ts'
+import { pagedWindowOrder, withLimitedBranches } from './clauses/limit-pushdown.ts'
 import { extremeQuery } from './clauses/min-max.ts'
 import { planSetOperation } from './clauses/set-operation-plan.ts'
 import { planWindows } from './clauses/window-plan.ts'
@@ -144,7 +144,7 @@ function planSelect(scope: PlanScope): Planned {
   const reorders =
     (grouped && !isPageOfGroups(query)) ||
     query.windows.length > 0 ||
-    (query.distinct !== undefined && !isPageOfDistinct(query)) ||
+    (query.distinct !== undefined && !(query.limit !== undefined && ordersDuplicatesTogether(query))) ||
     query.hasSrf
   const windowOrder = query.windows.length > 0 ? pagedWindowOrder(scope) : undefined
   const gather = planDistributed(scope)
@@ -175,6 +175,10 @@ function planSelect(scope: PlanScope): Planned {
     sorted = true
   }
   if (query.hasSrf) operator = planSets(scope, operator, [...outputs, ...sortedBy])
+  if (sortsBeforeDistinct(scope)) {
+    operator = planSort(scope, operator, keys, undefined)
+    sorted = true
+  }
   if (query.distinct !== undefined && !setsLast) return finishDistinct(scope, operator, from.rows, sorted)
   let limited = false
   if (keys.length > 0 && !sorted) {

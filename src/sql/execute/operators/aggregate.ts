@@ -686,12 +686,20 @@ export class Unique extends Operator {
     for (;;) {
       const step = this.input.next(x)
       if (step !== ROW) return step
-      const row = this.columns.map((c) => x.r[c.register])
-      const last = this.#last
-      if (last !== undefined && row.every((v, i) => sameKey(v, last[i], this.columns[i].type))) continue
-      this.#last = row
+      if (this.#isRepeated(x)) continue
+      this.#last ??= []
+      for (let i = 0; i < this.columns.length; i++) this.#last[i] = x.r[this.columns[i].register]
       return ROW
     }
+  }
+  #isRepeated(x: Execution): boolean {
+    const last = this.#last
+    if (last === undefined) return false
+    for (let i = 0; i < last.length; i++) {
+      const { register, type } = this.columns[i]
+      if (!sameKey(x.r[register], last[i], type)) return false
+    }
+    return true
   }
   close(x: Execution): void {
     this.input.close(x)

@@ -1,6 +1,6 @@
-/** Lets a LIMIT reach the scans below DISTINCT, window functions and UNION ALL, so that an index can stop them early. */
+/** Lets a LIMIT reach the scans below window functions and UNION ALL, so that an index can stop them early. */
 import { functionRow } from '../../bind/calls.ts'
-import { exprKey, forEachChild, sameExpr } from '../../bind/scope.ts'
+import { forEachChild, sameExpr } from '../../bind/scope.ts'
 import type { Expr, Query, SetOperation, SortItem, WindowCall } from '../../query.ts'
 import { int8Oid } from '../../types/oids.ts'
 import { rowsAsked } from '../cost/estimate.ts'
@@ -17,26 +17,6 @@ export function firstRows(scope: PlanScope): Expr | undefined {
   const [count, skipped] = [rowsAsked(limit) ?? -1, rowsAsked(offset) ?? -1]
   if (count < 0 || skipped < 0 || !Number.isSafeInteger(count + skipped)) return undefined
   return { kind: 'const', text: String(count + skipped), type: int8Oid, typmod: -1 }
-}
-
-/** Whether rows in the order of ORDER BY have their duplicates next to each other. */
-export function isPageOfDistinct({
-  distinct,
-  targets,
-  orderBy,
-  limit,
-  groupBy,
-  hasAggregates,
-  windows,
-  hasSrf,
-}: Query): boolean {
-  if (distinct === undefined || limit === undefined || orderBy.length === 0) return false
-  if (groupBy.length > 0 || hasAggregates || windows.length > 0 || hasSrf) return false
-  const keys = distinct.length > 0 ? distinct : targets.filter((t) => !t.junk).map((t) => t.expr)
-  const leading = orderBy.slice(0, keys.length)
-  return (
-    keys.every((key) => leading.some((o) => sameExpr(o.expr, key))) && new Set(keys.map(exprKey)).size === keys.length
-  )
 }
 
 /**

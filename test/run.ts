@@ -13,7 +13,52 @@ import { progress } from './progress.ts'
 
 const root = resolve(import.meta.dirname, '..')
 
-/** Files that would take `npm test` close to ten minutes. CI runs them as a group of their own. */
+/** Files that would take `npm test` past ten minutes. CI runs them every time. */
+const extended = [
+  'test/sql/differential/differential.test.ts',
+  'test/sim/swarm.test.ts',
+  'test/sql/batch.test.ts',
+  'test/formats/migration.test.ts',
+  'test/sql/distributed/failures.test.ts',
+  'test/sql/gateway/round-trips.test.ts',
+  'test/sql/distributed/differential.test.ts',
+  'src/testing/staleness.test.ts',
+  'src/storage/lsm/lsm-engine.test.ts',
+  'test/sql/gateway/bulk.test.ts',
+  'test/sql/spill.test.ts',
+  'test/sql/oracle.test.ts',
+  'test/sql/long-statements.test.ts',
+  'test/sim/quorum/quorum.test.ts',
+  'test/sql/long-calls.test.ts',
+  'src/sql/indexes/vector/vector-index.test.ts',
+  'test/events/node.test.ts',
+  'src/replication/partitions/full-disk.test.ts',
+  'test/sql/quorum/mixed.test.ts',
+  'test/sql/quorum/no-majority.test.ts',
+  'test/sql/local/transactions.test.ts',
+  'test/sql/slow-functions.test.ts',
+  'test/sql/analytical.test.ts',
+  'src/transaction/partitions/large-commits.test.ts',
+  'test/sim/stream/stream.test.ts',
+  'src/testing/one-way-cut.test.ts',
+  'test/clients/other-languages.test.ts',
+  'test/sql/quorum/semantics.test.ts',
+  'test/conformance/http-broker.test.ts',
+  'src/storage/lsm/differential.test.ts',
+  'src/model/events/sync.test.ts',
+  'src/node/controller.test.ts',
+  'src/testing/cluster.test.ts',
+  'test/sql/local/bridge.test.ts',
+  'test/sql/catalog/catalog.test.ts',
+  'test/events/directory.test.ts',
+  'test/bad-input/sql-fuzz.test.ts',
+  'src/model/events/views/views-random.test.ts',
+  'test/sql/gateway/speculation.test.ts',
+  'src/transaction/partitions/old-snapshots.test.ts',
+  'src/sql/session/statements/parse-queue.test.ts',
+]
+
+/** Long files that CI runs in rotation. */
 const slow = [
   'test/torture/storage.test.ts',
   'test/sql/scripts/gateway.test.ts',
@@ -37,6 +82,7 @@ const groups: Record<string, readonly string[]> = {
   tidy: ['test/tidy/*.test.ts'],
   suites: ['test/{torture,sim,golden,conformance,sql,clients,bad-input,formats,events}/**/*.test.ts'],
   unit: ['src/**/*.test.ts', 'test/*.test.ts'],
+  extended,
   slow,
   cluster: ['test/cluster/*.test.ts'],
   pool: ['test/pool/*.test.ts'],
@@ -54,7 +100,7 @@ function filesOf(group: string): string[] {
   return patterns.flatMap((pattern) => {
     const files = globSync(pattern, { cwd: root, exclude: ['**/node_modules/**'] })
     if (files.length === 0) throw new Error(`no test matches ${pattern}`)
-    return files.filter((file) => group === 'slow' || !slow.includes(file)).sort()
+    return files.filter((file) => file === pattern || !(extended.includes(file) || slow.includes(file))).sort()
   })
 }
 

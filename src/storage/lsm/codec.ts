@@ -14,8 +14,6 @@ import { type Codec, codecs } from '../codec-names.ts'
 import { zstdCompress, zstdDecompress } from './zstd.ts'
 
 export const sectionHeader = 16
-/** A larger section is decoded into memory of its own. */
-const maxSharedBytes = 64 * 1024
 
 export { type Codec, codecs }
 
@@ -57,16 +55,8 @@ export function encodeStored(raw: Uint8Array, codec: Codec): { codec: Codec; sto
 /**
  * Checks the section that begins at `at` of `bytes` and gives its raw bytes: a view of them when they are stored
  * uncompressed, which is 8-byte aligned when `at` is. Throws data_corrupted with the path and the offset in the file.
- * @param into `decodingBytes` of memory for the result
  */
-export function decodeSection(
-  bytes: Uint8Array,
-  at: number,
-  path: string,
-  file: number,
-  offset: number,
-  into?: Uint8Array,
-): Uint8Array {
+export function decodeSection(bytes: Uint8Array, at: number, path: string, file: number, offset: number): Uint8Array {
   if (at + sectionHeader > bytes.length) throw tableCorrupted(path, offset, 'truncated section')
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength)
   const stored = view.getUint32(at + 8, true)
@@ -79,23 +69,17 @@ export function decodeSection(
   const raw = view.getUint32(at + 12, true)
   const codec = codecs[view.getUint8(at + 4)]
   if (codec === undefined) throw tableCorrupted(path, offset, `codec ${view.getUint8(at + 4)} is unknown`)
-  const out = codec === 'none' ? body : decompress(body, codec, raw, into)
+  const out = codec === 'none' ? body : decompress(body, codec, raw)
   if (out.length !== raw) throw tableCorrupted(path, offset, 'decoded section has the wrong size')
   return out
-}
-
-/** The memory that decoding a section can use, as a multiple of 8. The header is not verified yet, so the size is bounded. */
-export function decodingBytes(view: DataView, at: number): number {
-  const raw = view.getUint32(at + 12, true)
-  return codecs[view.getUint8(at + 4)] === 'zstd' && raw <= maxSharedBytes ? (raw + 8) & ~7 : 0
 }
 
 export function isCompressed(bytes: Uint8Array, at: number): boolean {
   return codecs[bytes[at + 4]] !== 'none'
 }
 
-function decompress(body: Uint8Array, codec: Exclude<Codec, 'none'>, rawBytes: number, into?: Uint8Array): Uint8Array {
-  const out = codec === 'zstd' ? zstdDecompress(body, rawBytes, into) : native(codec).uncompressSync(body)
+function decompress(body: Uint8Array, codec: Exclude<Codec, 'none'>, rawBytes: number): Uint8Array {
+  const out = codec === 'zstd' ? zstdDecompress(body, rawBytes) : native(codec).uncompressSync(body)
   // Blocks are read through typed arrays: eight-byte alignment is owed to them.
   return out.byteOffset % 8 === 0 ? out : Uint8Array.from(out)
 }

@@ -13,7 +13,7 @@ import type { File, Io } from '../../io/index.ts'
 import { ColdFile } from '../cold/cold-file.ts'
 import { blockForScan, openBlock } from './block.ts'
 import type { BlockCache } from './block-cache.ts'
-import { decodeSection, decodingBytes, isCompressed, tableCorrupted } from './codec.ts'
+import { decodeSection, isCompressed, tableCorrupted } from './codec.ts'
 import { openOutline } from './columnar/columnar-block.ts'
 import { KeyCounts, storageIdBytes } from './key-counts.ts'
 import { LearnedIndex, searchAbove, searchBelow } from './learned-index.ts'
@@ -234,16 +234,9 @@ export class TableFile {
     const end = Math.min(first + count, this.index.count)
     const bytes = await this.readStored(first, end)
     const runs: Run[] = []
-    // The blocks are dropped together, so they can share one allocation.
-    const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length)
-    const sizes = Array.from(offset.subarray(first, end), (at) => decodingBytes(view, at - offset[first]))
-    const memory = allocate(sizes.reduce((sum, size) => sum + size, 0))
-    let used = 0
-    for (const [n, size] of sizes.entries()) {
-      const i = first + n
+    for (let i = first; i < end; i++) {
       const section = sectionOf(bytes, offset[i] - offset[first], stored[i])
-      const into = size === 0 ? undefined : memory.subarray(used, (used += size))
-      runs.push(openOutline(decodeSection(section, 0, this.path, this.number, offset[i], into), blockForScan))
+      runs.push(openOutline(decodeSection(section, 0, this.path, this.number, offset[i]), blockForScan))
     }
     return runs
   }

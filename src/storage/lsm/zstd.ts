@@ -52,9 +52,8 @@ export function zstdCompress(raw: Uint8Array): Uint8Array {
   return length === undefined ? zlib.zstdCompressSync(raw, level()) : out.subarray(0, length)
 }
 
-/** @param into memory for the result, with at least one byte to spare */
-export function zstdDecompress(stored: Uint8Array, rawBytes: number, into?: Uint8Array): Uint8Array {
-  const out = into ?? Buffer.allocUnsafeSlow(rawBytes + 1)
+export function zstdDecompress(stored: Uint8Array, rawBytes: number): Uint8Array {
+  const out = Buffer.allocUnsafeSlow(rawBytes + 1)
   if (decompressor.run(stored, out) === rawBytes) return out.subarray(0, rawBytes)
   decompressor.discard()
   return zlib.zstdDecompressSync(stored)

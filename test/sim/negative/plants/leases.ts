@@ -173,7 +173,7 @@ export const leasePlants: readonly Plant[] = [
     guards: /applied in slices/,
   },
   {
-    name: 'followers-weigh-nothing',
+    name: 'colocated-weigh-nothing',
     breaks: 'The balancer underestimates a group of co-located partitions, and moves it back and forth.',
     edits: [{ file: 'cluster/placement.ts', find: 'return 1 + colocated +', replace: 'return 1 +' }],
     wishes: {},

@@ -21,6 +21,7 @@ test('only nearly unique rows are sorted first, and both plans return the same r
     ['select distinct name from t, generate_series(1, 3) order by name', false],
   ] as const) {
     assert.equal(!(await planOf(text)).includes('HashAggregate'), sortsFirst, text)
+    assert.equal((await planOf(text)).includes('Limit'), text.includes('offset'), text)
     const hashed = text.replace('from t', 'from unknown')
     assert.match(await planOf(hashed), /HashAggregate/)
     const [{ rows }, expected] = [await db.query(text), await db.query(hashed)]

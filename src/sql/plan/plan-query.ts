@@ -405,7 +405,8 @@ function finishDistinct(scope: PlanScope, input: Operator, rows: number, sorted:
   const projected = computations.length === 0 ? input : new Project(input, computations)
   if (sorted) {
     const unique = uniqueBy(scope, projected, on.length > 0 ? on : visible.map((t) => t.expr))
-    return { operator: planLimit(scope, unique, query.orderBy), outputs, rows }
+    const isLimited = query.limit !== undefined || query.offset !== undefined
+    return { operator: isLimited ? planLimit(scope, unique, query.orderBy) : unique, outputs, rows }
   }
   if (on.length === 0) {
     let operator = distinctRows(

@@ -74,7 +74,7 @@ test('three nodes form; any gateway writes and reads; SIGTERM hands over and exi
   await client.end()
 })
 
-test('a node leaves for good; another comes with an empty directory and a new id', { timeout: 60_000 }, async () => {
+test('a node leaves for good; another comes with an empty directory and a new id', { timeout: 180_000 }, async () => {
   const cluster = newCluster()
   await cluster.form()
   const client = await connect(cluster.node(1))

@@ -3,29 +3,40 @@
  *
  * It lists the previous release's formats and refuses all others, so a new format is gated as soon as it is registered.
  * The data directory, the transactional store, the job runner and the catalog writer ask it before they write.
+ * sql/catalog/previous-release.ts holds the same list for descriptors.
  */
 import { DbError } from './error.ts'
 import { formats, storageIds } from './formats.ts'
 
 /** The release whose cluster version is `formats.cluster.oldest`. Replace it when that version is raised. */
 export const previousRelease = {
+  commit: 'f3f60ba8',
   /** Its VERSIONS file. */
   diskFormats: {
     directory: 4,
     commitLog: 3,
-    sstable: 4,
+    sstable: 5,
     manifest: 3,
-    identity: 2,
+    identity: 3,
+    fence: 1,
     standaloneLog: 1,
     rows: 1,
-    catalog: 2,
+    indexEntries: 1,
+    catalog: 3,
     catalogCopy: 1,
-    partitionLog: 1,
-    partitionState: 1,
-    job: 1,
+    partitionLog: 2,
+    partitionState: 2,
+    pool: 1,
+    job: 2,
+    protection: 1,
+    replicationSlot: 1,
+    topic: 1,
+    backupState: 1,
     outbox: 2,
     quorumRecord: 1,
     quorumState: 1,
+    streamState: 1,
+    streamMessage: 1,
     eventStore: 3,
     eventPlacement: 2,
     eventRegister: 2,
@@ -33,17 +44,17 @@ export const previousRelease = {
     mergedRow: 1,
     rowEvent: 1,
   } as Readonly<Record<string, number>>,
-  lastStorageId: storageIds.quorumOutbox,
-  jobKinds: ['analyze', 'create index', 'validate constraint'] as readonly string[],
+  lastStorageId: storageIds.backups,
+  jobKinds: [
+    'analyze',
+    'backup',
+    'create index',
+    'drop chunks',
+    'expire rows',
+    'restore',
+    'validate constraint',
+  ] as readonly string[],
 } as const
-
-const storageFeatures: Readonly<Record<number, string>> = {
-  [storageIds.streams]: 'a stream table',
-  [storageIds.feed]: 'the change feed',
-  [storageIds.replicationSlots]: 'a replication slot',
-  [storageIds.topics]: 'a broker topic',
-  [storageIds.backups]: 'a backup',
-}
 
 export function notFinalized(feature: string): DbError {
   return new DbError('object_not_in_prerequisite_state', `${feature} is not available until the upgrade is finalized`, {
@@ -64,7 +75,7 @@ export class VersionGate {
   /** Requires finalization for the reserved storage ids that this release adds. */
   requireStorage(id: number): void {
     if (id > previousRelease.lastStorageId && id < storageIds.firstUser)
-      this.check(storageFeatures[id] ?? 'this feature')
+      this.check(`the ${Object.entries(storageIds).find(([, known]) => known === id)?.[0] ?? id} storage`)
   }
 
   requireJobKind(kind: string): void {

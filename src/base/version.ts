@@ -1,2 +1,2 @@
 /** The release, as package.json says it. */
-export const version = '0.0.1'
+export const version = '0.1.0'

@@ -31,7 +31,8 @@ function describe(status: Record<string, any>): string {
     lines.push(['node', `${node.id}, ${node.state}${node.locality && `, ${node.locality}`}`])
     lines.push(['cluster', node.cluster])
   }
-  if (status.clusterVersion) lines.push(['version', `cluster version ${status.clusterVersion}`])
+  const versions = [status.version ?? '0.0.1', status.clusterVersion && `cluster version ${status.clusterVersion}`]
+  lines.push(['version', versions.filter(Boolean).join(', ')])
   if (underReplication) lines.push(['warning', underReplication.message], ['hint', underReplication.hint])
   if (clients) lines.push(['clients', `${clients.connections} connected, ${clients.statements} statements`])
   if (transactions) {

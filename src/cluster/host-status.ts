@@ -19,6 +19,8 @@ export interface HostStatus {
   /** The status is void in any other incarnation of the node. */
   readonly incarnation: number
   readonly state: HostState
+  /** The node's release. Release 0.0.1 publishes none. */
+  readonly version?: string
   /** The operator's override. */
   readonly role?: HostRole
   readonly usedBytes: number

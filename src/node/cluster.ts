@@ -193,18 +193,15 @@ class Opening {
     const fencing = this.#openFencing(identity)
     fencing.start(this.#membership)
     this.#opened.push(async () => fencing.stop())
-    const { gate } = this.#version
     const membership = this.#membership
     const supply = (this.#supply = new IdentifierSupply({
       io,
       allocator: this.#allocator,
       transport,
       membership,
-      gate,
     }))
     if (this.#allocator.size < 1024) await supply.ready()
     const machine = new TransactionMachine(engine, clock, io)
-    machine.versionGate = this.#version.gate
     const relay = new Relay({
       transport,
       peers: () => this.#peers(),
@@ -232,8 +229,7 @@ class Opening {
         else membership.publish(`partition ${partition}`, value)
       },
       heartbeats: {
-        // The previous release takes a node that sends it no heartbeats for down.
-        isMesh: () => !gate.finalized || membership.present.length <= (this.#options.meshNodes ?? 7),
+        isMesh: () => membership.present.length <= (this.#options.meshNodes ?? 7),
         isAlive: (node) => ['joining', 'alive', 'draining'].includes(membership.get(node)?.state ?? ''),
         observe: (node, responsive) => membership.observe(node, responsive),
       },
@@ -290,7 +286,7 @@ class Opening {
     const { host } = store
     const [membership, supply, allocator] = [this.#membership, this.#supply, this.#allocator]
     const rpc = new PoolRpc(host.transport)
-    const controller = new Controller({ ...this.#options, host, membership, rpc, gate: this.#version.gate })
+    const controller = new Controller({ ...this.#options, host, membership, rpc })
     const admission = new Admission(store, membership, rpc)
     const lastCommit = (): Timestamp => store.history.recent.newest
     supply.store = store
@@ -335,17 +331,7 @@ class Opening {
       checkVersion({ ...formats.cluster, ...this.#supported }, found, `the cluster of the directory ${directory}`)
     if (found >= formats.cluster.current) return
     const isStandalone = identity === undefined && (await io.disk.list(directory)).includes('FORMAT')
-    // Only a finalized cluster accepts such a node.
-    const joinsFinalized = identity === undefined && this.#newFeature() !== undefined
-    if (!isStandalone && !joinsFinalized) await holdVersions(io, directory)
-  }
-
-  /** Names the option of this node that the previous release could not open a directory with. */
-  #newFeature(): string | undefined {
-    const { engine = 'lsm', encryption, cold } = this.#options
-    if (encryption !== undefined) return 'encryption at rest'
-    if (cold !== undefined) return 'a cold tier'
-    return engine === 'lsm' ? undefined : `the ${engine} storage engine`
+    if (!isStandalone) await holdVersions(io, directory)
   }
 
   /** Who we are: as the directory says, or new in a cluster, or the first of one. */
@@ -375,12 +361,9 @@ class Opening {
       }
       return { file: await IdentityFile.create(io, directory, identity), known: [], fresh: true }
     }
-    const feature = this.#newFeature()
-    const attributes = { locality, node: this.#options.nodeId, feature }
-    // A seed of the previous release ignores `feature`, but refuses these versions.
-    const clusterVersions = feature ? { ...this.#supported, oldest: this.#supported.current } : this.#supported
+    const attributes = { locality, node: this.#options.nodeId }
     const { host, port } = this.#options.advertise ?? peer
-    const joining = { token, host, port, attributes, certificates, insecure, clusterVersions }
+    const joining = { token, host, port, attributes, certificates, insecure, clusterVersions: this.#supported }
     const { clusterId, nodeId, range, members, clusterVersion } = await joinCluster(io, seeds, joining)
     if (range === undefined) throw new DbError('protocol_violation', 'the seed node allocated no identifiers')
     const file = await IdentityFile.create(io, directory, { clusterId, nodeId, token, ranges: [range], clusterVersion })
@@ -508,7 +491,6 @@ class Opening {
     const store = this.#store
     if (store === undefined)
       throw new DbError('cannot_connect_now', 'this node is starting', { hint: 'Try again in a moment.' })
-    if (typeof attributes.feature === 'string') this.#version.gate.check(attributes.feature)
     const asked = certificateNode ?? (Number.isSafeInteger(attributes.node) ? (attributes.node as number) : undefined)
     const nodeId = await bookNode(store, token, asked ?? 1, (node) => this.#membership.get(node) !== undefined)
     if (certificateNode !== undefined && nodeId !== certificateNode) {

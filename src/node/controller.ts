@@ -7,7 +7,7 @@
  *
  * The decisions are pure (cluster/placement.ts, cluster/lease-balance.ts), and partition leaders carry them out.
  */
-import { DbError, type VersionGate } from '../base/index.ts'
+import { DbError } from '../base/index.ts'
 import { LeaseBalance, type PlacedPartition, type PlacementNode } from '../cluster/index.ts'
 import type { Io } from '../io/index.ts'
 import { Changes, firstKey, readRoute } from '../replication/index.ts'
@@ -25,7 +25,6 @@ import { type UnderReplication, underReplication } from './under-replication.ts'
 export interface ControllerOptions extends PoolMapOptions {
   readonly io: Io
   readonly rpc: PoolRpc
-  readonly gate: VersionGate
 }
 
 const tickMs = 500
@@ -213,7 +212,7 @@ export class Controller {
   // ---- the controller
 
   #control(view: PlanningView, balances: boolean): void {
-    const { host, gate } = this.#options
+    const { host } = this.#options
     const { placement, nodes, partitions } = view
     const { policy, splitBytes } = this.map
     const runner = this.#runner
@@ -235,13 +234,12 @@ export class Controller {
     for (const move of placement.rebalance(settled(), limit(), (_from, _to, required) => required)) runner.move(move)
     const leases = new LeaseBalance(placement, nodes, anchors)
     carryOut(view, leases.misplaced(policy.rebalances), runner)
-    if (gate.finalized)
-      this.#addReadReplicas(
-        view,
-        partitions.filter((one) => isFree(one) && !mixed.has(one.id)),
-      )
+    this.#addReadReplicas(
+      view,
+      partitions.filter((one) => isFree(one) && !mixed.has(one.id)),
+    )
     const rules = { splitBytes, meanLoad: leases.meanLoad, boundaries }
-    const merging = policy.merges && gate.finalized ? this.#merges.plan(view, rules, runner) : []
+    const merging = policy.merges ? this.#merges.plan(view, rules, runner) : []
     const reserved = new Set([...mixed, ...merging])
     const allows = (from: PlacementNode, to: PlacementNode): boolean => from.locality.region !== to.locality.region
     if (nodes.some((node) => allows(node, nodes[0])))

@@ -10,7 +10,7 @@
  * Not here: signals and exit status (cli/).
  */
 
-import { DbError } from '../base/index.ts'
+import { DbError, version } from '../base/index.ts'
 import type { Io } from '../io/index.ts'
 import type { SqlDiagnostics } from '../sql/index.ts'
 import { readOnlyStandby } from '../transaction/store.ts'
@@ -268,6 +268,7 @@ class StartingNode {
     return {
       ready: reason === undefined,
       reason,
+      version,
       uptimeSeconds: Math.round((io.clock.monotonicMicros() - this.#startedMicros) / 1e6),
       data: this.#config.data,
       clients: this.#pg?.stats(),

@@ -13,7 +13,7 @@
  *
  * Versions are raised before anything else is written, so an older release never reads newer bytes.
  */
-import { checkVersion, DbError, formats, formatsOn, notFinalized, previousRelease } from '../base/index.ts'
+import { checkVersion, DbError, formats, formatsOn, previousRelease } from '../base/index.ts'
 import { type Io, readText, writeText } from '../io/index.ts'
 import { type EngineName, engineNames } from './engine-names.ts'
 import { isUnfinalized } from './unfinalized.ts'
@@ -48,7 +48,10 @@ export async function openDataDirectory(io: Io, directory: string, engine: Engin
   const features = [...featureFormats].filter(([name]) => found?.recorded[name] !== undefined)
   const held = await isUnfinalized(io, directory)
   const versions = [
-    ...(held ? Object.entries({ ...previousRelease.diskFormats, ...found?.recorded }) : []),
+    ...(held ? Object.entries(found?.recorded ?? {}) : []),
+    ...(held ? Object.entries(previousRelease.diskFormats) : []).map(
+      ([name, version]) => [name, Math.max(version, found?.recorded[name] ?? 0)] as const,
+    ),
     ...[...(held ? [] : diskFormats), ...store, ...features].map(([name, { current }]) => [name, current] as const),
   ]
   if (versions.some(([name, current]) => found?.recorded[name] !== current))
@@ -69,8 +72,7 @@ export async function recordFeature(
   name: 'encryption' | 'coldTier' | 'snappy' | 'standby',
 ): Promise<void> {
   const { recorded } = await checkFormat(io, directory)
-  const { current, title } = formats[name]
-  if (recorded[name] === undefined && (await isUnfinalized(io, directory))) throw notFinalized(`the ${title} format`)
+  const { current } = formats[name]
   if (recorded[name] !== current)
     await replaceText(io, directory, 'VERSIONS', `${JSON.stringify({ ...recorded, [name]: current })}\n`)
   await io.disk.syncDirectory(directory)

@@ -19,12 +19,10 @@ export class StoreFeed implements ChangeFeed, SubscriptionHost {
   }
 
   async now(): Promise<Timestamp> {
-    this.store.versionGate.check('the change feed')
     return this.source.now()
   }
 
   subscribe(options: FeedOptions): FeedSubscription {
-    this.store.versionGate.check('the change feed')
     return new Subscription(this, options)
   }
 

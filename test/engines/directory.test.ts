@@ -53,8 +53,7 @@ for (const engine of adapters) {
     assert.equal((await orders.get(key))?.value, 'tea')
   })
 
-  for (const name of fixtureNames()) {
-    if (!existsSync(`${root}/test/formats/fixtures/${name}/${engine}.json.br`)) continue
+  for (const name of fixtureNames(engine)) {
     test(`${engine}: fixture ${name} opens whole, and a later format does not`, async () => {
       const directory = newDirectory()
       writeDirectory(directory, loadFixture(name, engine))

@@ -1,5 +1,5 @@
 /** Fixture archives: the files of one or more directories as compressed JSON, without their trailing zeros. */
-import { mkdirSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs'
+import { existsSync, mkdirSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { brotliCompressSync, brotliDecompressSync, constants } from 'node:zlib'
 import type { SimDisk } from '../../src/testing/sim-disk.ts'
@@ -13,8 +13,11 @@ const fixtures = join(import.meta.dirname, 'fixtures')
 /** A simulated time after all commits of the standalone fixtures, which were written by the real clock. */
 export const afterFixturesMicros = 5 * 365 * 86_400e6
 
-export function fixtureNames(): string[] {
-  return readdirSync(fixtures).sort()
+/** The releases that have a fixture of this kind. */
+export function fixtureNames(kind: string): string[] {
+  return readdirSync(fixtures)
+    .filter((name) => existsSync(join(fixtures, name, `${kind}.json.br`)))
+    .sort()
 }
 
 export function loadFixture<T = Files>(name: string, kind: string): T {

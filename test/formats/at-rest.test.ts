@@ -5,7 +5,7 @@ import { inspectStorage } from '../../src/storage/index.ts'
 import { simIo } from '../../src/testing/index.ts'
 import { fixtureNames, loadFixture, writeSimDisk } from './archive.ts'
 
-for (const name of fixtureNames().filter((release) => release !== '0.0.1'))
+for (const name of fixtureNames('at-rest'))
   test(`${name}: encryption and the cold tier`, async () => {
     const { io, disk, run } = simIo(1)
     writeSimDisk(disk, loadFixture(name, 'at-rest'))

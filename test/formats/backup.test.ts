@@ -7,7 +7,7 @@ import { simIo } from '../../src/testing/index.ts'
 import { openSimulated } from '../sim/backup/standalone.ts'
 import { afterFixturesMicros, fixtureNames, loadFixture, writeSimDisk } from './archive.ts'
 
-for (const name of fixtureNames().filter((release) => release !== '0.0.1'))
+for (const name of fixtureNames('backup'))
   test(`${name}: a full backup, an incremental one and an archive restore`, async () => {
     const { io, disk, run } = simIo(1)
     io.clock.wallOffsetMicros = afterFixturesMicros

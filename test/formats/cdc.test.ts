@@ -4,7 +4,7 @@ import { test } from 'node:test'
 import { SimCluster } from '../../src/testing/sim-cluster.ts'
 import { fixtureNames, loadFixture, restoreDisks } from './archive.ts'
 
-for (const name of fixtureNames().filter((release) => release !== '0.0.1'))
+for (const name of fixtureNames('cdc'))
   test(`${name}: change data capture`, async () => {
     await using cluster = new SimCluster({ nodes: 1, onWorld: restoreDisks(loadFixture(name, 'cdc')) })
     await cluster.restart(1)

@@ -32,7 +32,7 @@ function unpack(name: string, kind: string): string {
   return directory
 }
 
-for (const name of fixtureNames()) {
+for (const name of fixtureNames('standalone')) {
   test(`${name}: a standalone directory`, async () => {
     const directory = unpack(name, 'standalone')
     for (let start = 0; start < 2; start++) {

@@ -10,7 +10,7 @@ import { fixtureNames, loadFixture, writeDirectory } from './archive.ts'
 const searches = [`word = 'w7'`, 'n = 7', `during = '[7,8)'`, `search @@ 'w7'`]
 const spatial = [`p <@ box '6.5,-7.5,7.5,-6.5'`, `b @> point '7.2,7.2'`, `g && 'POINT(7 7)'`, `h && 'POINT(7 7)'`]
 
-for (const name of fixtureNames())
+for (const name of fixtureNames('indexes'))
   test(`${name}: hash and GiST indexes`, async (t) => {
     const directory = mkdtempSync(join(tmpdir(), 'lattice-indexes-'))
     t.after(() => rmSync(directory, { recursive: true }))

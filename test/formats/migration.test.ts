@@ -105,7 +105,7 @@ test("the migration of a cluster node's directory resumes after a crash at any d
   }
 })
 
-for (const name of fixtureNames().filter((release) => release !== '0.0.1'))
+for (const name of fixtureNames('jobs'))
   for (const open of [standalone, clusterNode])
     test(`${name}: an unfinished job resumes from its checkpoint (${open.name})`, async () => {
       const { world, disk, io } = simIo(name)

@@ -4,7 +4,7 @@ import { test } from 'node:test'
 import { SimCluster } from '../../src/testing/sim-cluster.ts'
 import { type Files, fixtureNames, loadFixture, writeSimDisk } from './archive.ts'
 
-for (const name of fixtureNames().filter((release) => release !== '0.0.1'))
+for (const name of fixtureNames('pool'))
   test(`${name}: the pool`, async () => {
     const disks = loadFixture<Record<string, Files>>(name, 'pool')
     await using cluster = new SimCluster({

@@ -20,7 +20,7 @@ async function readAlone(cluster: SimCluster, node: number): Promise<unknown> {
   return (await db.query(`select (${keys}) as rows, (${indexed}) as indexed, n as hits from hit`)).rows[0]
 }
 
-for (const name of fixtureNames().filter((release) => release !== '0.0.1'))
+for (const name of fixtureNames('quorum'))
   test(`${name}: quorum tables`, async () => {
     const disks = loadFixture<Record<string, Files>>(name, 'quorum')
     await using cluster = new SimCluster({

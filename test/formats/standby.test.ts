@@ -6,7 +6,7 @@ import { simIo } from '../../src/testing/index.ts'
 import { openSimulated } from '../sim/backup/standalone.ts'
 import { afterFixturesMicros, fixtureNames, loadFixture, writeSimDisk } from './archive.ts'
 
-for (const name of fixtureNames().filter((release) => release !== '0.0.1'))
+for (const name of fixtureNames('standby'))
   test(`${name}: a standby resumes and is promoted`, async () => {
     const { io, disk, run } = simIo(1)
     io.clock.wallOffsetMicros = afterFixturesMicros

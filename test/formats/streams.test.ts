@@ -4,7 +4,7 @@ import { Peer } from '../sim/stream/peer.ts'
 import { scenario } from '../sql/stream/peers.ts'
 import { fixtureNames, loadFixture, writeSimDisk } from './archive.ts'
 
-for (const name of fixtureNames().filter((release) => release !== '0.0.1'))
+for (const name of fixtureNames('streams-a'))
   test(
     `${name}: stream tables`,
     scenario(async (world) => {

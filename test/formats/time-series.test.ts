@@ -5,7 +5,7 @@ import { SimCluster } from '../../src/testing/sim-cluster.ts'
 import { lines } from '../models/time-series-support.ts'
 import { fixtureNames, loadFixture, restoreDisks } from './archive.ts'
 
-for (const name of fixtureNames().filter((release) => release !== '0.0.1'))
+for (const name of fixtureNames('time-series'))
   test(`${name}: time series`, async () => {
     await using cluster = new SimCluster({ nodes: 1, onWorld: restoreDisks(loadFixture(name, 'time-series')) })
     await cluster.restart(1)

@@ -6,7 +6,7 @@ import { openStore } from '../../src/node/store.ts'
 import { SimWorld } from '../../src/testing/index.ts'
 import { fixtureNames, loadFixture, writeSimDisk } from './archive.ts'
 
-for (const name of fixtureNames().filter((release) => release !== '0.0.1'))
+for (const name of fixtureNames('topics'))
   test(`${name}: broker topics`, async () => {
     const world = new SimWorld(1)
     world.nowMicros = 3_600_000_000

@@ -299,21 +299,11 @@ test('change data capture and backup carry geometries and their indexes', async 
   }
 })
 
-test('the new forms wait for the end of a rolling upgrade', async () => {
+test('a hash index takes values of any length', async () => {
   await using cluster = await simCluster({ nodes: 1, seed: 1 })
   const db = cluster.connect(1)
-  await db.script('create table t (v text); create table old_points (p point)')
-  const { versionGate } = cluster.opened(1).opened.store
-  versionGate.finalized = false
-  for (const sql of [
-    'create extension postgis',
-    'create index on old_points using gist (p)',
-    'alter table t add b box',
-  ])
-    await assert.rejects(db.query(sql), { sqlstate: '55000' })
-  await db.query('create index old on t using hash (v)')
-  const long = `insert into t values (repeat('x', 100000))`
-  await assert.rejects(db.query(long), { sqlstate: '54000' })
-  versionGate.finalized = true
-  await db.script(`drop index old; create index on t using hash (v); ${long}`)
+  await db.script(
+    `create table t (v text); create index on t using hash (v); insert into t values (repeat('x', 100000))`,
+  )
+  assert.deepEqual((await db.query("select length(v) from t where v = repeat('x', 100000)")).rows, [{ length: 100000 }])
 })

@@ -350,29 +350,14 @@ test('a read in the past needs the history window for dropped chunks', async () 
   assert.deepEqual(await countBefore('2001-01-03Z'), ['4320'])
 })
 
-test('nothing new is written before an upgrade is finalized', async () => {
-  await using cluster = await simCluster({ nodes: 1, seed: 1 })
-  const db = cluster.connect(1)
-  await db.script(`${create}; ${fill}`)
-  cluster.opened(1).opened.store.versionGate.finalized = false
-  await refuses(db, create.replace(' m ', ' n '), '55000', /time-series table/)
-  await refuses(db, "create view v as select time_bucket('1 day', now())", '55000', /time-series function/)
-  await db.query('checkpoint')
-  assert.deepEqual(await storedEntries(cluster, 1, 'm'), { all: 5760, columnar: 0 })
-})
-
-test('before finalization, a gateway buckets the rows itself', async (t) => {
+test('the leaseholder buckets the rows for a gateway', async (t) => {
   const compiled = t.mock.method(RemotePrograms.prototype, 'compile').mock
   await using cluster = await simCluster({ nodes: 3, seed: 1 })
   await cluster.connect(1).script(`create table m (ts timestamptz, device int, value float8); ${fill}; analyze m`)
   const gateway = 1 + ((await cluster.leaderOf('m')) % 3)
-  for (const finalized of [true, false]) {
-    cluster.opened(gateway).opened.store.versionGate.finalized = finalized
-    const text = 'select count(*) from m where time_bucket(2, device) = 2'
-    assert.deepEqual(await lines(cluster.connect(gateway), text), ['2880'])
-    assert.equal(compiled.callCount() > 0, finalized)
-    compiled.resetCalls()
-  }
+  const text = 'select count(*) from m where time_bucket(2, device) = 2'
+  assert.deepEqual(await lines(cluster.connect(gateway), text), ['2880'])
+  assert.ok(compiled.callCount() > 0)
 })
 
 const env = { ...process.env, PATH: `/usr/lib/postgresql/15/bin:${process.env.PATH}` }

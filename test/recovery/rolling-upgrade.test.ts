@@ -1,20 +1,20 @@
 /** A rolling upgrade of three real nodes under load, from the previous release: forward, back, forward, finalize. */
 import assert from 'node:assert/strict'
-import { execFileSync, spawnSync } from 'node:child_process'
-import { mkdtempSync, symlinkSync, writeFileSync } from 'node:fs'
+import { execFileSync } from 'node:child_process'
+import { mkdtempSync, symlinkSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { test } from 'node:test'
+import { previousRelease, version } from '../../src/base/index.ts'
 import { open } from '../../src/client/index.ts'
 import { ProcessCluster, until } from '../cluster/process-cluster.ts'
 import { Writers } from '../cluster/writers.ts'
 import { runRunbook } from './runbook.ts'
 
-const previousCommit = '502167d6'
+const previousCommit = previousRelease.commit
 const root = resolve(import.meta.dirname, '../..')
-const hasHistory = spawnSync('git', ['cat-file', '-e', `${previousCommit}^{commit}`], { cwd: root }).status === 0
-const skip = !hasHistory && 'git history: the clone is shallow'
 
+/** Fails in a shallow clone: `git fetch --unshallow` gets the commit. */
 function checkOutPrevious(directory: string): string {
   const archive = execFileSync('git', ['archive', previousCommit, 'bin', 'src', 'package.json'], {
     cwd: root,
@@ -25,7 +25,7 @@ function checkOutPrevious(directory: string): string {
   return join(directory, 'bin/lattice')
 }
 
-test('a rolling upgrade is reversible until it is finalized', { skip }, async (t) => {
+test('a rolling upgrade is reversible until it is finalized', async (t) => {
   const cluster = new ProcessCluster(mkdtempSync(join(tmpdir(), 'lattice-upgrade-')))
   const previous = checkOutPrevious(cluster.directory)
   const serving = new Set([1, 2, 3])
@@ -58,29 +58,33 @@ test('a rolling upgrade is reversible until it is finalized', { skip }, async (t
   await query(1, 'create table w (n int primary key)')
   await query(1, 'create table q (n int primary key) with (replication = quorum)')
   await query(1, 'insert into q values (1)')
+  const backup = `select lattice_backup('${join(cluster.directory, 'backup')}')`
+  await query(1, backup)
   writers.start(3)
 
   for (const node of [1, 2]) await restart(node, undefined)
   await assert.rejects(query(1, 'select lattice_finalize_upgrade()'), /node 3 runs an earlier release/)
-  const reporting = await query(1, 'select distinct node_id from lattice_logs order by 1')
-  assert.deepEqual(reporting, [{ node_id: 1 }, { node_id: 2 }])
-  await assert.rejects(query(1, 'select lattice_cpu_profile(3, 1)'), /a release without diagnostics/)
-  const key = join(cluster.directory, 'key')
-  writeFileSync(key, Buffer.alloc(32, 1), { mode: 0o600 })
-  const encrypted = { launcher: undefined, args: ['--key-file', key, '--encrypt-existing'] }
-  await restart(3, undefined, () => assert.rejects(cluster.start(3, [], encrypted), /until the upgrade is finalized/))
-  const backup = `select lattice_backup('${join(cluster.directory, 'backup')}')`
-  for (const sql of ['create publication p', "alter system set work_mem = '8MB'", backup])
-    await assert.rejects(query(2, sql), { sqlstate: '55000', hint: /lattice upgrade finalize/ }, sql)
+  const versions = async () =>
+    String((await query(1, 'select version from lattice_nodes order by node_id')).map((row) => row.version))
+  await until(
+    'each node to report its release',
+    60_000,
+    async () => (await versions()) === `${version},${version},0.0.1`,
+  )
+  await query(2, backup)
+  await restart(3, undefined)
+  await query(2, 'create publication p')
+  await query(3, backup)
   await query(3, 'create index concurrently on w ((n + 1))')
   await query(3, 'checkpoint')
   for (const node of [3, 1, 2]) await restart(node, previous)
+  await query(1, backup)
   for (const node of [2, 3, 1]) await restart(node, undefined)
 
   const { url, httpPort } = cluster.node(2)
   const output = await runRunbook('docs/operating/upgrading.md', { URL: url, HTTP: `127.0.0.1:${httpPort}` })
-  assert.match(output['Rolling upgrades'], /cluster version 2[\s\S]*finalized at cluster version 3/)
-  await query(3, 'create publication p')
+  assert.match(output['Rolling upgrades'], /cluster version 3[\s\S]*finalized at cluster version 4/)
+  await query(3, backup)
   await makesProgress()
   await writers.stop()
   assert.deepEqual(writers.errors, [])
@@ -88,6 +92,6 @@ test('a rolling upgrade is reversible until it is finalized', { skip }, async (t
   assert.deepEqual(rows, [{ w: writers.acknowledged, q: 1 }])
 
   await cluster.node(3).end()
-  await assert.rejects(cluster.start(3, [], { launcher: previous }), /has format 3, not format 2/)
-  await assert.rejects(cluster.start(4, [1], { launcher: previous }), /accepts cluster versions 3 to 3/)
+  await assert.rejects(cluster.start(3, [], { launcher: previous }), /has format \d+, not format \d+|unknown format/)
+  await assert.rejects(cluster.start(4, [1], { launcher: previous }), /accepts cluster versions 4 to 4/)
 })

@@ -17,7 +17,7 @@ export interface Language {
 
 const python = join(out, 'python/bin/python')
 const target = ['--target-dir', join(out, 'rust')]
-const jars = ['latticedb-0.0.1.jar', 'dependency/*'].map((path) => join(root, 'sdk/java/target', path)).join(delimiter)
+const jars = ['latticedb-0.1.0.jar', 'dependency/*'].map((path) => join(root, 'sdk/java/target', path)).join(delimiter)
 const source = (language: string, program: string, file: string) =>
   join(root, 'sdk', language, program === 'scenario' ? 'scenario' : 'examples', file)
 

@@ -31,7 +31,7 @@ export class Admission {
     const store = this.#store
     const { self } = this.#membership
     const name = `address ${self.nodeId}`
-    if (store.versionGate.finalized && (await transact(store, (tx) => readRecord(tx, name))) !== addressOf(self)) {
+    if ((await transact(store, (tx) => readRecord(tx, name))) !== addressOf(self)) {
       this.state = 'proposal'
       const voters = store.host.router.find(firstKey)?.nodes ?? []
       const votes = await Promise.all(voters.map((voter) => this.#rpc.ask<boolean>(voter, 'vote', self)))

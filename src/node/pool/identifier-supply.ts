@@ -7,7 +7,7 @@
  * A node issues only working identifiers, and asks nobody to do so. Its reserve changes only by transactions, so it can
  * be reclaimed at any time, even from a node that is merely cut off. A crash can lose a range but never copy it.
  */
-import { DbError, type VersionGate } from '../../base/index.ts'
+import { DbError } from '../../base/index.ts'
 import {
   type IdentifierAllocator,
   type IdentifierRange,
@@ -43,13 +43,12 @@ export interface SupplyOptions {
   readonly allocator: IdentifierAllocator
   readonly transport: Transport
   readonly membership: Membership
-  readonly gate: VersionGate
 }
 
 export class IdentifierSupply {
   /** The size of this node's reserve when it last looked. */
   reserve = 0
-  /** Set once transactions can run. Until then, and until an upgrade is finalized, there are no reserves. */
+  /** Set once transactions can run. Until then there are no reserves. */
   store: TransactionStore | undefined
   readonly #options: SupplyOptions
   #known = false
@@ -115,7 +114,7 @@ export class IdentifierSupply {
   }
 
   get #hasReserves(): boolean {
-    return this.store !== undefined && this.#options.gate.finalized
+    return this.store !== undefined
   }
 
   async #give(): Promise<IdentifierRange> {

@@ -1,4 +1,5 @@
 /** Measures this node's disk, CPU, load and sync state, and gossips them as its host status. */
+import { version } from '../../base/index.ts'
 import {
   type HostRole,
   type HostState,
@@ -88,6 +89,7 @@ export class StatusPublisher {
     return {
       incarnation: membership.self.incarnation,
       state: this.#state(),
+      version,
       role,
       usedBytes,
       freeBytes,

@@ -9,13 +9,7 @@ const prefix = 'compression='
 
 export function tableCompression(database: Database): DatabaseService {
   let cached: Map<number, Codec> | undefined
-  const current = (): Map<number, Codec> => {
-    cached ??= codecsByStorage(database)
-    // The previous release cannot read Snappy blocks.
-    return database.store.versionGate.finalized
-      ? cached
-      : new Map([...cached].filter(([, codec]) => codec !== 'snappy'))
-  }
+  const current = (): Map<number, Codec> => (cached ??= codecsByStorage(database))
   const start = (): void => database.store.engine.compressWith?.(current)
   return {
     start,

@@ -2,11 +2,18 @@
 import { DbError } from '../../base/index.ts'
 import type { Catalog } from '../catalog/catalog.ts'
 import type { RelationDescriptor } from '../catalog/descriptors.ts'
-import { hasPlacement, placementParameters } from '../catalog/new-features.ts'
 import { replicationOf } from '../catalog/table-traits.ts'
 import type { TableHooks } from '../ddl/table-hooks.ts'
 import type { Writing } from '../execute/modify/row-writer.ts'
 import type { DdlContext } from '../session/contexts.ts'
+
+const placementParameters: readonly string[] = ['replicas', 'regions', 'colocate_with', 'sharding']
+
+/** A quorum table's `replicas` belongs to its token ring. */
+function hasPlacement(table: RelationDescriptor): boolean {
+  const isPlacement = (option: string): boolean => placementParameters.includes(option.split('=')[0])
+  return table.options?.some(isPlacement) === true && replicationOf(table) !== 'quorum'
+}
 
 export interface PlacementParameters {
   readonly replicas?: number

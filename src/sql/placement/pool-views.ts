@@ -1,5 +1,5 @@
 /** The views `lattice_nodes` and `lattice_partitions`. They show what the session's node has heard by gossip. */
-import { storageIds } from '../../base/index.ts'
+import { storageIds, version } from '../../base/index.ts'
 import { capacityOf, storageKey } from '../../cluster/index.ts'
 import { firstKey } from '../../replication/index.ts'
 import { storagesOf } from '../catalog/descriptors.ts'
@@ -24,6 +24,7 @@ function nodes(session: Session): Cells[] {
     liveness: node.liveness,
     state: node.state,
     role: node.role,
+    version: session.database.cluster === undefined ? version : node.status && (node.status.version ?? '0.0.1'),
     ...(monitors(session) && details(node)),
   }))
 }

@@ -15,6 +15,7 @@
  */
 import { functionRow } from '../bind/calls.ts'
 import { mapChildren } from '../bind/scope.ts'
+import { newBuiltinOf } from '../catalog/previous-release.ts'
 import type { Execution } from '../execute/execution.ts'
 import type { TableAccess } from '../execute/tables.ts'
 import type { Aggregate, Expr } from '../query.ts'
@@ -30,8 +31,6 @@ export const plainTypes = new Set([
   16, 17, 20, 21, 23, 25, 26, 700, 701, 1042, 1043, 1082, 1083, 1114, 1184, 1700, 2950, 1000, 1005, 1007, 1016, 1009,
   1015, 1021, 1022, 1115, 1182, 1185, 1231, 2951,
 ])
-/** The OIDs of the data models' functions. */
-const callsNewFunction = /"func":14\d{3}\b/
 const kinds = new Set([
   'const',
   'param',
@@ -146,8 +145,8 @@ export class RemoteWork {
       values,
       gather: this.#gather,
     }
-    const text = JSON.stringify(program)
-    return x.tx.store.versionGate.finalized || !callsNewFunction.test(text) ? Buffer.from(text) : undefined
+    if (!x.tx.store.versionGate.finalized && newBuiltinOf(program) !== undefined) return undefined
+    return Buffer.from(JSON.stringify(program))
   }
 
   readonly #lift = (expr: Expr): Expr => {

@@ -64,8 +64,7 @@ export class TimeSeriesService implements DatabaseService {
   }
 
   startFromCopy(): void {
-    const { engine, versionGate } = this.#database.store
-    engine.storeColumnsOf?.(() => (versionGate.finalized ? this.#inventory().shapes : new Map()))
+    this.#database.store.engine.storeColumnsOf?.(() => this.#inventory().shapes)
   }
 
   start(): void {

@@ -1,10 +1,9 @@
 /** Checks a master key against a data directory, and sets up encryption in a new or plaintext one. */
 
-import { DbError, notFinalized } from '../../base/index.ts'
+import { DbError } from '../../base/index.ts'
 import type { Io } from '../../io/index.ts'
 import { directoryEngine, findVersions, openDataDirectory, recordFeature } from '../data-directory.ts'
 import type { EngineName } from '../engine-names.ts'
-import { isUnfinalized } from '../unfinalized.ts'
 import { keyRequired } from './cipher.ts'
 import { Keyring, newDataKey } from './keyring.ts'
 import { keysFile, readKeys, writeKeys } from './keys-file.ts'
@@ -78,7 +77,6 @@ async function createKeyring(
     throw new DbError('object_not_in_prerequisite_state', `the directory ${directory} is not encrypted`, {
       hint: 'To encrypt it, add --encrypt-existing or the option encryptExisting. This cannot be undone.',
     })
-  if (await isUnfinalized(io, directory)) throw notFinalized('encryption at rest')
   const state = { active: 1, keys: { 1: newDataKey(io) }, plaintext }
   await writeKeys(io, directory, master, state)
   return new Keyring(io, directory, master, state)

@@ -12,7 +12,7 @@
  *
  * Not here: who may propose what (leaseholder.ts).
  */
-import { assert, type HybridClock, maxTimestamp, ROW, type Timestamp, VersionGate, WAIT } from '../../base/index.ts'
+import { assert, type HybridClock, maxTimestamp, ROW, type Timestamp, WAIT } from '../../base/index.ts'
 import {
   ByteReader,
   ByteWriter,
@@ -87,7 +87,6 @@ export class TransactionMachine implements PartitionMachine {
   readonly #empty = new Uint8Array(12)
   readonly #chunkSet = new WriteSetBuilder()
   events!: MachineEvents
-  versionGate = new VersionGate()
 
   constructor(engine: Engine, clock: HybridClock, io: Io) {
     this.#engine = engine
@@ -579,7 +578,7 @@ export class TransactionMachine implements PartitionMachine {
   exportState(replica: PartitionReplica): Uint8Array {
     const out = new ByteWriter()
     out.raw(this.state(replica).exportRecent())
-    if (this.versionGate.finalized) out.i64(this.#engine.collectedBefore)
+    out.i64(this.#engine.collectedBefore)
     return out.copy()
   }
 

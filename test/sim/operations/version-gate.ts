@@ -1,25 +1,21 @@
 /** Upgrades the disks of a previous release's cluster, tries the new features, and finalizes while a node crashes. */
-import { formats, previousRelease } from '../../../src/base/index.ts'
-import { TopicStore } from '../../../src/model/topics/topic-store.ts'
+import { formats, previousRelease, storageIds } from '../../../src/base/index.ts'
+import { storageEnd, transact } from '../../../src/transaction/index.ts'
 import { type Files, loadFixture, readSimDisk, writeSimDisk } from '../../formats/archive.ts'
 import { outcomeOf, runScenario, type Scenario } from './scenario.ts'
 
-const statements = [
+/** Features of the previous release, which work throughout. */
+const released = [
   'create publication p',
-  "select pg_create_logical_replication_slot('s', 'pgoutput')",
-  "select count(*) from lattice_changes('plain')",
   'create table streamed (id int primary key) with (replication = stream)',
-  "create table packed (id int) with (compression = 'snappy')",
+  "create table expiring (id int primary key, at point) with (ttl = '1 day')",
   "alter system set work_mem = '8MB'",
-  "create table expiring (id int primary key) with (ttl = '1 day')",
-  "create index on plain (lattice_document_key(id::text::jsonb, 'a'))",
-  "create table checked (doc jsonb check (lattice_document_valid(doc, '{}')))",
-  "create view reached as select * from graph_reachable('plain', 'V', '1')",
+  "create view reached as select time_bucket('1 day', now()), lattice_document_valid('1', '{}')",
 ]
 const finalize = 'select lattice_finalize_upgrade()'
 
 export function runVersionGateSeed({ seed }: { readonly seed: string }) {
-  const disks = loadFixture<Record<string, Files>>('next', 'quorum')
+  const disks = loadFixture<Record<string, Files>>(previousRelease.commit, 'quorum')
   return runScenario(
     {
       seed,
@@ -34,11 +30,13 @@ export function runVersionGateSeed({ seed }: { readonly seed: string }) {
 async function play(scenario: Scenario): Promise<void> {
   const { cluster, diskOf, expect, counts, events } = scenario
   const { random, nodes } = cluster
-  const isRaised = (node: number): boolean =>
-    readSimDisk(diskOf(node)).VERSIONS.latin1 !== `${JSON.stringify(previousRelease.diskFormats)}\n`
+  const isRaised = (node: number): boolean => {
+    const recorded = Object.entries<number>(JSON.parse(readSimDisk(diskOf(node)).VERSIONS.latin1))
+    return recorded.some(([name, version]) => version > (previousRelease.diskFormats[name] ?? 0))
+  }
   await Promise.all(nodes.map((node) => cluster.restart(node)))
   await cluster.advance('10s')
-  await cluster.connect(1).query('create table plain (id int primary key)')
+  for (const sql of released) await cluster.connect(random.pick(nodes)).query(sql)
   for (const [feature, outcome] of await tryFeatures(scenario))
     expect(/until the upgrade is finalized/.test(outcome), 'gate-open', `${feature}: ${outcome}`)
 
@@ -76,10 +74,10 @@ async function play(scenario: Scenario): Promise<void> {
 async function tryFeatures({ cluster, counts }: Scenario): Promise<Map<string, string>> {
   const outcomes = new Map<string, string>()
   const anyNode = (): number => cluster.random.pick(cluster.nodes)
-  for (const sql of statements) outcomes.set(sql, await outcomeOf(cluster.connect(anyNode()).query(sql)))
-  const topics = new TopicStore(cluster.opened(anyNode()).opened.store)
-  void outcomeOf(topics.open('t', 1000, 1000)).then((outcome) => outcomes.set('a topic', outcome))
-  await cluster.until(() => outcomes.has('a topic'))
+  const { store } = cluster.opened(anyNode()).opened
+  const key = Buffer.concat([storageEnd(storageIds.firstUser - 2), Buffer.of(1)])
+  void outcomeOf(transact(store, (tx) => tx.put(key, key))).then((outcome) => outcomes.set('a new storage id', outcome))
+  await cluster.until(() => outcomes.size > 0)
   counts.committed += outcomes.size
   return outcomes
 }

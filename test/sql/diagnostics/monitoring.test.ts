@@ -38,7 +38,7 @@ test(
 )
 
 test('the METRICS file of version 1 is read', () => {
-  const text = readFileSync(`${import.meta.dirname}/../../formats/fixtures/next/METRICS`, 'utf8')
+  const text = readFileSync(`${import.meta.dirname}/../../formats/fixtures/f3f60ba8/METRICS`, 'utf8')
   assert.deepEqual(decodeHistory(text)?.points(), [
     { at: 3600, values: { cpu_percent: 10 } },
     { at: 3610, values: { cpu_percent: 30, disk_used_bytes: 5 } },

@@ -180,7 +180,7 @@ export function* createIndex(
   // The table's keys change form: with rows, they move to new storage.
   const storage = clustered ? (empty ? table.storage : session.newOid()) : session.newOid()
   // The definition may be a copy from another table.
-  const version = info.exclusion === undefined ? versionOf(session, table, info.method, info.columns) : undefined
+  const version = info.exclusion === undefined ? versionOf(table, info.method, info.columns) : undefined
   const index = indexDescriptor(table, { oid, storage, name }, { ...info, version })
   session.change('relation', oid, index)
   const next: RelationDescriptor = {
@@ -529,7 +529,7 @@ export function* defineIndex(
     throw new DbError('too_many_columns', `cannot use more than ${maxKeyColumns} columns in an index`)
   const columns = parts.map((p) => writtenColumn(session, table, p, method))
   am.checkParameters?.(options)
-  const version = versionOf(session, table, method, columns)
+  const version = versionOf(table, method, columns)
   const definers = new Set(columns.map((column) => indexDefiners.of({ method, version, columns: [column] })))
   if (definers.size > 1 || (columns.length > 1 && [...definers][0].singleColumn))
     throw new DbError(
@@ -576,15 +576,9 @@ export function* defineIndex(
 }
 
 /** Returns 2 if that version selects another index method than the first release's. */
-function versionOf(
-  session: DdlContext,
-  table: RelationDescriptor,
-  method: string,
-  columns: readonly IndexColumn[],
-): 2 | undefined {
-  // Hash indexes remain B-trees on quorum tables, and while the previous release may have to maintain them.
-  if (method === 'hash' && (replicationOf(table) === 'quorum' || !session.database.store.versionGate.finalized))
-    return undefined
+function versionOf(table: RelationDescriptor, method: string, columns: readonly IndexColumn[]): 2 | undefined {
+  // Hash indexes remain B-trees on quorum tables.
+  if (method === 'hash' && replicationOf(table) === 'quorum') return undefined
   const changes = (column: IndexColumn): boolean =>
     indexDefiners.of({ method, version: 2, columns: [column] }) !== indexDefiners.of({ method, columns: [column] })
   return columns.some(changes) ? 2 : undefined

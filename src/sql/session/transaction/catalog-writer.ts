@@ -5,7 +5,7 @@ import type { Change } from '../../catalog/catalog.ts'
 import { rewriteMarker } from '../../catalog/catalog-history.ts'
 import { descriptorKey, encodeDescriptor, isShared } from '../../catalog/catalog-store.ts'
 import type { Descriptor, RelationDescriptor } from '../../catalog/descriptors.ts'
-import { newFeatureOf } from '../../catalog/new-features.ts'
+import { newFeatureOf } from '../../catalog/previous-release.ts'
 import { fencedStorage, fenceKey, raiseFences } from '../../catalog/schema-fence.ts'
 import type { Database } from '../database/database.ts'
 import type { OwnCatalog } from './catalog-overlay.ts'
@@ -36,8 +36,9 @@ export class CatalogWriter {
 
   change(tx: Transaction, database: number, change: Change, fenced = true): void {
     const { kind, oid, sub, descriptor } = change
-    const feature = descriptor && newFeatureOf(descriptor)
-    if (feature !== undefined) this.#database.store.versionGate.check(feature)
+    const { versionGate } = this.#database.store
+    const feature = versionGate.finalized ? undefined : descriptor && newFeatureOf(descriptor)
+    if (feature !== undefined) versionGate.check(feature)
     if (kind === 'relation') {
       const storage = (descriptor as RelationDescriptor | undefined)?.storage ?? 0
       if (storage !== 0 && storage !== this.#own.current.relation(oid)?.storage) {

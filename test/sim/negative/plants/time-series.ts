@@ -47,14 +47,6 @@ export const timeSeriesPlants: readonly Plant[] = [
     codecs(/keep their bits/),
   ),
   bug(
-    'columnar-before-finalization',
-    'Columnar blocks are written while the previous release may read them.',
-    'sql/time-series/time-series-service.ts',
-    'versionGate.finalized ?',
-    'true ?',
-    tables(/before an upgrade is finalized/),
-  ),
-  bug(
     'write-into-a-dropped-chunk',
     'A write is acknowledged in a range that nodes discard.',
     'sql/execute/modify/row-writer.ts',

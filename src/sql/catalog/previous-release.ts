@@ -1,0 +1,74 @@
+/**
+ * Finds the parts of a descriptor that the previous release would misread, for the version gate.
+ *
+ * It checks against a list of everything that the previous release knows, so a new field, expression kind, built-in object,
+ * setting or parameter is gated without being named here. tools/previous-release.ts generates data/previous-release.json.
+ */
+import { firstUserOid } from '../types/oids.ts'
+import known from './data/previous-release.json' with { type: 'json' }
+import { type Descriptor, systemSettingsOid } from './descriptors.ts'
+
+/** The previous release's WITH (…) parameters. */
+const knownParameter = new RegExp(
+  `^(?:${[
+    String.raw`(?:toast|merge|missing)\..*|(?:log_)?autovacuum_\w+|vacuum_\w+|n_distinct\w*|fillfactor|toast_tuple_target`,
+    'parallel_workers|user_catalog_table|oids|check_option|security_barrier|security_invoker|deduplicate_items',
+    'pages_per_range|autosummarize|fastupdate|gin_pending_list_limit|buffering|m|ef_construction|lists',
+    'compression|replication|replicas|regions|colocate_with|sharding|shards|ttl|partition_key|clustering_order',
+    String.raw`primary_key|publish\.to|apply\.from|conflict|stream_name`,
+    'continuous|time_column|retention|chunk_interval|refresh_interval',
+  ].join('|')})=`,
+)
+
+/** Fields whose numbers are the OIDs of functions, types, operators, operator classes or relations. */
+const oidFields = new Set('func step final type result base element subtype state operator opclass relation'.split(' '))
+
+/** By name: the values of an enumeration, or true for a field of any other type. */
+const knownFields: Readonly<Record<string, true | readonly unknown[]>> = known.fields as never
+
+/** Returns the first result of `check` for a field at any depth. An array counts as one field for each element. */
+function search(
+  value: unknown,
+  field: string,
+  check: (field: string, value: unknown) => string | undefined,
+): string | undefined {
+  if (value === undefined) return undefined
+  const isObject = typeof value === 'object' && value !== null
+  let found = Array.isArray(value) ? undefined : check(field, value)
+  for (const [name, inner] of isObject ? Object.entries(value) : [])
+    found ??= search(inner, /^\d+$/.test(name) ? field : name, check)
+  return found
+}
+
+function newBuiltin(field: string, oid: unknown): string | undefined {
+  if (typeof oid !== 'number' || oid <= 0 || oid >= firstUserOid || !oidFields.has(field)) return undefined
+  const isKnown = known.builtins.some(([first, last]) => oid >= first && oid <= last)
+  return isKnown ? undefined : `the built-in ${field === 'func' ? 'function' : 'object'} with OID ${oid}`
+}
+
+function newField(field: string, value: unknown): string | undefined {
+  if (field === '') return undefined
+  if (!Object.hasOwn(knownFields, field)) return `a definition with "${field}"`
+  const values = knownFields[field]
+  if (values !== true && value !== null && typeof value !== 'object' && !values.includes(value))
+    return `a definition whose ${field} is ${JSON.stringify(value)}`
+  if (typeof value !== 'string') return newBuiltin(field, value)
+  if (field === 'options' && !knownParameter.test(value)) return `the parameter ${value.split('=')[0]}`
+  return field === 'method' && !known.indexMethods.includes(value) ? `a ${value} index` : undefined
+}
+
+/** Names a built-in object that bound expressions use and the previous release lacks. */
+export function newBuiltinOf(expressions: object): string | undefined {
+  return search(expressions, '', newBuiltin)
+}
+
+/** Names a feature that a descriptor uses and the previous release lacks. */
+export function newFeatureOf(descriptor: Descriptor): string | undefined {
+  if (descriptor.kind === 'extension' && !known.extensions.includes(descriptor.name))
+    return `the ${descriptor.name} extension`
+  if (descriptor.kind === 'setting' && descriptor.oid === systemSettingsOid) {
+    const name = descriptor.values.map((value) => value.split('=')[0]).find((one) => !known.settings.includes(one))
+    if (name?.startsWith('lattice.')) return `the setting ${name}`
+  }
+  return search(descriptor, '', newField)
+}

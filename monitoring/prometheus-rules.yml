@@ -57,3 +57,18 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations: {summary: "The standby {{ $labels.instance }} is more than 5 minutes behind."}
+      - alert: LatticeDataAtRisk
+        expr: lattice_problems{kind=~"archive|backup|outbox|standby|storage"} > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations: {summary: "{{ $labels.instance }} has a problem of kind {{ $labels.kind }}. lattice status shows the cause."}
+      - alert: LatticeBackgroundWorkFailing
+        expr: lattice_problems{kind=~"job|stream"} > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations: {summary: "A {{ $labels.kind }} on {{ $labels.instance }} is failing or stuck. lattice status shows the cause."}
+      - alert: LatticeArchiveBehind
+        expr: lattice_archive_lag_seconds > 300
+        for: 5m
+        labels: {severity: warning}
+        annotations: {summary: "The archive that {{ $labels.instance }} writes is more than 5 minutes behind."}

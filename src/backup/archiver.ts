@@ -3,7 +3,7 @@
  * The lease only avoids duplicate work: segments are written conditionally, so two writers cannot fork the chain.
  */
 import { DbError, type Timestamp } from '../base/index.ts'
-import { redactLocation } from '../io/index.ts'
+import { type Observation, redactLocation } from '../io/index.ts'
 import { Loop } from '../replication/quorum/index.ts'
 import { currentFormats, prefixes } from './repository/manifest.ts'
 import { collect, partsInFlight, pipelined } from './repository/pipeline.ts'
@@ -23,6 +23,8 @@ const leaseMicros = 6_000_000
 const idleSegmentMicros = 30_000_000
 /** Every second idle round. */
 const heartbeatMicros = 900_000
+/** A round that takes longer is reported as stuck. */
+const stuckSeconds = 60
 const protectMicros = 5_000_000
 /** After a longer outage the archive has a gap and restarts from a full backup. */
 const maxOutageMs = 86_400_000
@@ -48,6 +50,9 @@ export interface ArchiveHost {
 }
 
 export class Archiver {
+  /** Counters since the node started. */
+  segments = 0
+  failures = 0
   readonly #host: ArchiveHost
   readonly #options: ArchiveOptions
   readonly #loops: Loop[]
@@ -60,6 +65,10 @@ export class Archiver {
   #isNewChain = false
   #protected: Timestamp = 0
   #error: string | undefined
+  /** Monotonic time at which the last successful round began, or this node became the writer. */
+  #currentMicros = 0
+  /** The base backup is a job, which reports its own problems. */
+  #isBackingUp = false
   #heartbeatMicros = 0
 
   constructor(host: ArchiveHost, options: ArchiveOptions) {
@@ -68,6 +77,19 @@ export class Archiver {
     this.#options = options
     this.#loops = [new Loop(io, renewMs, () => this.#renewLease()), new Loop(io, roundMs, () => this.#tryRound(false))]
     for (const loop of this.#loops) loop.wake()
+    io.problems.watch(() => this.#stuck())
+  }
+
+  get lagSeconds(): number {
+    return this.#hasLease ? (this.#host.stores.store.io.clock.monotonicMicros() - this.#currentMicros) / 1e6 : 0
+  }
+
+  #stuck(): Observation[] {
+    if (this.lagSeconds < stuckSeconds || this.#isBackingUp) return []
+    const cause = new DbError('connection_failure', `nothing was archived for ${Math.round(this.lagSeconds)} s`, {
+      hint: 'Check that the destination responds and that all partitions are available.',
+    })
+    return [['archive', redactLocation(this.#options.location), cause]]
   }
 
   /** Archives the last changes, if this node is the writer and that is possible. */
@@ -84,22 +106,28 @@ export class Archiver {
     const state = await updateState<ArchiveState>(stores.store, `archive ${location}`, (stored) => {
       if (stored !== undefined && stored.node !== node && stored.leaseEndMicros > now) return stored
       const archived = this.#archived ?? stored?.archived
-      return { location, node, leaseEndMicros: now + leaseMicros, archived, error: this.#error }
+      const error = this.#error ?? (this.#stuck()[0]?.[2] as DbError | undefined)?.message
+      return { location, node, leaseEndMicros: now + leaseMicros, archived, error }
     })
+    if (!this.#hasLease) this.#currentMicros = stores.store.io.clock.monotonicMicros()
     this.#hasLease = state?.node === node
   }
 
   async #tryRound(isLast: boolean): Promise<void> {
     const { io } = this.#host.stores.store
     if (!this.#hasLease) return this.#closeReader()
+    const location = redactLocation(this.#options.location)
+    const began = io.clock.monotonicMicros()
     try {
       await this.#round(isLast)
       this.#error = undefined
+      this.#currentMicros = Math.max(began, this.#currentMicros)
+      io.problems.resolve('archive', location)
     } catch (error) {
       this.#closeReader()
-      const message = error instanceof Error ? error.message : String(error)
-      if (message !== this.#error && !io.dead) io.log.warn('archive-failed', { error: message })
-      this.#error = message
+      this.failures++
+      this.#error = error instanceof Error ? error.message : String(error)
+      if (!io.dead) io.problems.report('archive', location, error, () => this.#hasLease)
     }
   }
 
@@ -132,6 +160,7 @@ export class Archiver {
       return this.#closeReader()
     this.#archived = timestamp
     this.#isNewChain = false
+    this.segments++
     if (timestamp - this.#protected >= protectMicros) await this.#protect(repository, { timestamp, positions })
   }
 
@@ -151,7 +180,11 @@ export class Archiver {
     if (tail !== undefined && (await this.#canContinue(repository, tail))) return tail
     // An older backup is no use: quorum tables may have purged tombstones since.
     await this.#protect(repository, { timestamp: await this.#host.stores.store.feed.now(), positions: {} })
-    await this.#host.backUp()
+    this.#isBackingUp = true
+    await this.#host.backUp().finally(() => {
+      this.#isBackingUp = false
+    })
+    this.#currentMicros = this.#host.stores.store.io.clock.monotonicMicros()
     const base = (await newest(prefixes.backup))!
     this.#archived = base.timestamp
     this.#isNewChain = true

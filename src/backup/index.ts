@@ -1,6 +1,7 @@
 export * from './archiver.ts'
 export * from './backup-job.ts'
 export * from './options.ts'
+export * from './outcomes.ts'
 export * from './repository/inspect.ts'
 export { prefixes } from './repository/manifest.ts'
 export { collect } from './repository/pipeline.ts'

@@ -46,8 +46,12 @@ export async function replaceSchedule(store: TransactionStore, name: string, sch
   return existed
 }
 
-/** Starts a job for each destination of each due schedule, unless one is still running there. Returns the schedule count. */
-export async function startDueBackups(store: TransactionStore, jobs: JobRunner, newId: () => number): Promise<number> {
+/** Starts a job for each destination of each due schedule, unless one is still running there. Returns all schedules. */
+export async function startDueBackups(
+  store: TransactionStore,
+  jobs: JobRunner,
+  newId: () => number,
+): Promise<Schedule[]> {
   const schedules = await listSchedules(store)
   const now = store.wallMicros()
   for (const { name } of schedules.filter(({ nextMicros }) => nextMicros <= now)) {
@@ -60,5 +64,5 @@ export async function startDueBackups(store: TransactionStore, jobs: JobRunner, 
       return { ...stored, nextMicros: nextRun(cron, now) }
     })
   }
-  return schedules.length
+  return schedules
 }

@@ -21,6 +21,12 @@ export const reports: Readonly<Record<string, Report>> = {
     order: 'state, severity, since',
     overview: true,
   },
+  problems: {
+    title: 'Problems',
+    select: 'node_id, kind, subject, since, cause, hint from lattice_problems',
+    order: 'since',
+    overview: true,
+  },
   capacity: {
     title: 'Capacity forecast',
     select: `node_id, summary, pg_size_pretty(used_bytes) as used, pg_size_pretty(capacity_bytes) as capacity, model,

@@ -21,9 +21,10 @@ const numberType = 20
 const textType = 25
 
 function describe(status: Record<string, any>): string {
-  const { clients, transactions, engine, log, node, underReplication } = status
+  const { clients, transactions, engine, log, node, underReplication, problems = [] } = status
+  const remarks = `${underReplication ? ', under-replicated' : ''}${problems.length > 0 ? ', with problems' : ''}`
   const lines: [string, string][] = [
-    ['state', status.ready ? `ready${underReplication ? ', under-replicated' : ''}` : `not ready: ${status.reason}`],
+    ['state', status.ready ? `ready${remarks}` : `not ready: ${status.reason}`],
     ['data', String(status.data ?? '')],
     ['up', `${status.uptimeSeconds} s`],
   ]
@@ -34,6 +35,10 @@ function describe(status: Record<string, any>): string {
   const versions = [status.version ?? '0.0.1', status.clusterVersion && `cluster version ${status.clusterVersion}`]
   lines.push(['version', versions.filter(Boolean).join(', ')])
   if (underReplication) lines.push(['warning', underReplication.message], ['hint', underReplication.hint])
+  for (const { kind, subject, cause, hint, node: at } of problems) {
+    lines.push(['problem', `${kind}${node && at ? ` on node ${at}` : ''}: ${subject}: ${cause}`])
+    if (hint) lines.push(['hint', hint])
+  }
   if (clients) lines.push(['clients', `${clients.connections} connected, ${clients.statements} statements`])
   if (transactions) {
     const { active, commits, rollbacks } = transactions

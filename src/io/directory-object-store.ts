@@ -50,7 +50,8 @@ export class DirectoryObjectStore implements ObjectStore {
     }
   }
 
-  async list(prefix: string, after?: string, limit?: number): Promise<ObjectPage> {
+  /** Each call reads the whole directory, so a listing without a limit is one page. */
+  async list(prefix: string, after?: string, limit = Number.POSITIVE_INFINITY): Promise<ObjectPage> {
     return pageOf(await this.#io.disk.list(this.location), prefix, after, limit)
   }
 

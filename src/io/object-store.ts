@@ -26,7 +26,7 @@ export interface ObjectStore {
   get(name: string): Promise<Uint8Array | undefined>
   /** Returns fewer than `length` bytes only at the end of the object. */
   getRange(name: string, offset: number, length: number): Promise<Uint8Array | undefined>
-  /** Lists up to `limit` (default 1,000) names that start with `prefix` and sort after `after`. */
+  /** Lists up to `limit` names that start with `prefix` and sort after `after`. By default the store chooses the page size. */
   list(prefix: string, after?: string, limit?: number): Promise<ObjectPage>
   /** Deleting a missing object succeeds. */
   delete(name: string): Promise<void>

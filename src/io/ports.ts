@@ -6,6 +6,7 @@
  */
 import type { Machine } from './machine.ts'
 import type { ObjectStore } from './object-store.ts'
+import type { Problems } from './problems.ts'
 
 export interface Clock {
   /** Wall clock, microseconds since the Unix epoch, a safe integer. May jump either way. */
@@ -209,6 +210,7 @@ export interface Io {
   readonly network: Network
   readonly tasks: Tasks
   readonly log: Log
+  readonly problems: Problems
   /** Absent in simulation. */
   readonly machine?: Machine
   /** Opens an `s3://` location. Callers use `openObjectStore`. */

@@ -8,7 +8,7 @@
  * The lease only avoids duplicate work: a paused node may run on briefly, so a kind's steps must be idempotent.
  */
 import { DbError } from '../base/index.ts'
-import type { Io, Timer } from '../io/index.ts'
+import type { Io, Observation, Timer } from '../io/index.ts'
 import { type Transaction, type TransactionStore, transact } from '../transaction/index.ts'
 import type { MaintenanceWindow } from './maintenance-window.ts'
 import {
@@ -28,6 +28,12 @@ const heartbeatMs = 3_000
 const retryMs = 200
 const windowPollMs = 1_000
 export const heldPhase = 'waiting for maintenance window'
+/** A running job that saves no progress for this long is reported as stuck. */
+const stuckMicros = 600e6
+/** A retried job has recovered once it counts further rows, or saves progress this long after its last error. */
+const recoveredMicros = 60e6
+/** How long the failure of a job that nobody waited for stays an open problem. */
+const unseenFailureMicros = 86_400e6
 /** Finished jobs kept per kind. */
 const historyLength = 100
 const cancelled: JobError = { code: 'query_canceled', message: 'the job was cancelled' }
@@ -61,6 +67,11 @@ interface Lease {
   record: JobRecord
   controller: AbortController
   lost: boolean
+  /** Monotonic time of the launch or the last saved progress. */
+  progressMicros: number
+  /** The error that the job is being retried after, until it has recovered. */
+  failure?: unknown
+  failedMicros: number
   done?: Promise<void>
 }
 
@@ -78,11 +89,18 @@ export class JobRunner {
   #closed = false
   /** Whether a standalone node may have an unfinished job that it is not running. */
   #mayHaveOrphans = true
+  #listed: readonly JobRecord[] = []
 
   constructor(io: Io, store: TransactionStore, cluster: Cluster | undefined) {
     this.#io = io
     this.#store = store
     this.#cluster = cluster
+    io.problems.watch(() => this.#troubled())
+  }
+
+  /** The records as last read, on the node that adopts jobs. Empty on the others. */
+  get overseen(): readonly JobRecord[] {
+    return (this.#cluster?.leads(jobKey(0)) ?? true) ? this.#listed : []
   }
 
   register(name: string, kind: JobKind): void {
@@ -126,8 +144,10 @@ export class JobRunner {
     await this.wait(spec.id, isAttended)
   }
 
-  list(): Promise<JobRecord[]> {
-    return readRecords(this.#store)
+  async list(): Promise<JobRecord[]> {
+    const records = await readRecords(this.#store)
+    this.#listed = [...records]
+    return records
   }
 
   /**
@@ -172,6 +192,15 @@ export class JobRunner {
     return this.#closed || this.#io.dead
   }
 
+  *#troubled(): Iterable<Observation> {
+    for (const { record, failure, progressMicros } of this.#leases.values()) {
+      const idleMicros = this.#io.clock.monotonicMicros() - progressMicros
+      if (failure !== undefined) yield [...subjectOf(record), failure]
+      else if (idleMicros > stuckMicros && record.phase !== heldPhase && record.phase !== 'waiting')
+        yield [...subjectOf(record), stuck(record, idleMicros)]
+    }
+  }
+
   #newLease(): Pick<JobRecord, 'node' | 'leaseEndMicros'> {
     return { node: this.#cluster?.nodeId ?? 0, leaseEndMicros: this.#io.clock.wallMicros() + leaseMicros }
   }
@@ -210,7 +239,8 @@ export class JobRunner {
   }
 
   #launch(record: JobRecord): void {
-    const lease: Lease = { record, controller: new AbortController(), lost: false }
+    const progressMicros = this.#io.clock.monotonicMicros()
+    const lease: Lease = { record, controller: new AbortController(), lost: false, progressMicros, failedMicros: 0 }
     this.#leases.set(record.id, lease)
     lease.done = this.#drive(lease).finally(() => this.#leases.delete(record.id))
   }
@@ -222,6 +252,8 @@ export class JobRunner {
         await this.#advance(lease)
       } catch (error) {
         if (this.#stopped) return
+        lease.failure = error
+        lease.failedMicros = this.#io.clock.monotonicMicros()
         this.#io.log.info('job-retry', { job: lease.record.id, error: String(error) })
         await this.#sleep(retryMs * Math.min(++failures, 10))
       }
@@ -255,10 +287,18 @@ export class JobRunner {
     return {
       record: lease.record,
       signal,
-      save: (progress) => this.#update(lease, () => progress).then(() => signal.throwIfAborted()),
+      save: (progress) => this.#save(lease, progress).then(() => signal.throwIfAborted()),
       pause: (ms) => this.#sleep(ms).then(() => signal.throwIfAborted()),
       awaitWindow: () => this.#awaitWindow(lease, signal),
     }
+  }
+
+  async #save(lease: Lease, progress: Parameters<Job['save']>[0]): Promise<void> {
+    const { rows = 0 } = lease.record
+    await this.#update(lease, () => progress)
+    lease.progressMicros = this.#io.clock.monotonicMicros()
+    if ((progress.rows ?? 0) > rows || lease.progressMicros - lease.failedMicros > recoveredMicros)
+      lease.failure = undefined
   }
 
   async #awaitWindow(lease: Lease, signal: AbortSignal): Promise<void> {
@@ -270,6 +310,7 @@ export class JobRunner {
     if (mayRun()) return
     await this.#update(lease, () => ({ phase: heldPhase }))
     while (!mayRun() && !signal.aborted) await this.#sleep(windowPollMs)
+    lease.progressMicros = this.#io.clock.monotonicMicros()
     signal.throwIfAborted()
     await this.#update(lease, () => ({ phase: phase === heldPhase ? undefined : phase }))
   }
@@ -277,12 +318,43 @@ export class JobRunner {
   async #finish(lease: Lease, state: JobRecord['state']): Promise<void> {
     const end = { state, finishedMicros: this.#io.clock.wallMicros(), checkpoint: undefined, phase: undefined }
     await this.#update(lease, ({ error }) => ({ ...end, error: state === 'succeeded' ? undefined : error }))
+    this.#reportUnseenFailure(lease.record)
     const history = (await this.list()).filter((record) => record.kind === lease.record.kind && isFinished(record))
     const expired = history.sort((a, b) => b.finishedMicros! - a.finishedMicros!).slice(historyLength)
     await transact(this.#store, (tx) => {
       for (const { id } of expired) tx.delete(jobKey(id))
     })
   }
+
+  /** A waiter gets the error instead. Failed backups are reported by destination, until one succeeds. */
+  #reportUnseenFailure(record: JobRecord): void {
+    const { id, state, error, awaited, finishedMicros } = record
+    const [kind, subject] = subjectOf(record)
+    if (state !== 'failed' || kind === 'backup' || awaited || [...this.#waiters].some((one) => one.id === id)) return
+    const isRedone = (other: JobRecord): boolean =>
+      other.state === 'succeeded' && isSameWork(other, record) && other.finishedMicros! > finishedMicros!
+    const applies = (): boolean =>
+      this.#io.clock.wallMicros() - finishedMicros! < unseenFailureMicros && !this.#listed.some(isRedone)
+    this.#io.problems.report(kind, subject, new DbError(error!.code, error!.message, error), applies)
+  }
+}
+
+const isSameWork = (a: JobRecord, b: JobRecord): boolean =>
+  a.kind === b.kind && a.database === b.database && a.description === b.description
+
+/** The kind and subject of a job's problem. */
+export function subjectOf({ id, kind, description }: JobSpec): readonly ['backup' | 'job', string] {
+  return [
+    kind === 'backup' ? 'backup' : 'job',
+    `job ${id} (${description.startsWith(kind) ? description : `${kind} ${description}`})`,
+  ]
+}
+
+function stuck({ id, phase }: JobRecord, idleMicros: number): DbError {
+  const where = phase === undefined ? '' : ` in phase "${phase}"`
+  return new DbError('query_canceled', `no progress for ${Math.round(idleMicros / 60e6)} minutes${where}`, {
+    hint: `Check lattice_lock_waits and lattice_nodes, or call lattice_cancel_job(${id}).`,
+  })
 }
 
 function interrupt({ controller }: Lease): void {

@@ -1,4 +1,5 @@
 /** Exports the diagnostics to Prometheus, and adds the cluster's health to their samples. */
+import { type Problems, problemKinds } from '../io/index.ts'
 import type { SqlDiagnostics } from '../sql/index.ts'
 import type { MetricName, MetricValues } from '../sql/monitoring/metric-names.ts'
 import type { AlertWebhook } from './alert-webhooks.ts'
@@ -9,6 +10,7 @@ export function registerDiagnosticsMetrics(
   metrics: Metrics,
   diagnostics: SqlDiagnostics,
   webhooks: readonly AlertWebhook[],
+  problems: Problems,
 ): void {
   const { counters } = diagnostics
   const sampled = (name: MetricName) => (): number => diagnostics.latest[name] ?? Number.NaN
@@ -27,6 +29,10 @@ export function registerDiagnosticsMetrics(
     'Time until the forecast fills the disk. NaN without a forecast, or beyond a year.',
     () => sampled('disk_days_left')() * 86_400,
   )
+  metrics.gauges('lattice_problems', 'Background work of this node that is failing or stuck.', 'kind', () => {
+    const open = problems.list()
+    return problemKinds.map((kind) => [kind, open.filter((problem) => problem.kind === kind).length])
+  })
   metrics.gauges('lattice_alert_firing', '1 while an alert rule is firing, else 0.', 'alert', () =>
     Array.from(diagnostics.alertStates(), ([name, firing]) => [name, Number(firing)] as const),
   )

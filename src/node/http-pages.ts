@@ -32,8 +32,10 @@ export interface HttpPages {
   readonly privateStatus: boolean
   /** Why the node does not serve, undefined when it does. */
   unready(): string | undefined
+  /** The kinds of this node's open problems. They do not keep it from serving. */
+  failing(): readonly string[]
   metrics(): Promise<{ text: string; contentType: string }>
-  status(): Record<string, unknown>
+  status(): Promise<Record<string, unknown>>
   /** Raises when the node cannot go, or when there is no cluster. */
   decommission(node: number): Promise<void>
   /** Throws cannot_connect_now while the node is starting or stopping. */

@@ -90,7 +90,9 @@ export class HttpServer {
       if (path === '/healthz') return answer(response, 200, { alive: true })
       if (path === '/readyz') {
         const reason = pages.unready()
-        return answer(response, reason === undefined ? 200 : 503, { ready: reason === undefined, reason })
+        const failing = reason === undefined ? pages.failing() : []
+        const body = { ready: reason === undefined, reason, failing: failing.length > 0 ? failing : undefined }
+        return answer(response, reason === undefined ? 200 : 503, body)
       }
       const { host } = request.headers
       if (!isAllowedHost(hosts, host)) return answer(response, 403, errorBody(foreignHost(host!)))

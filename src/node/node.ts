@@ -12,6 +12,7 @@
 
 import { DbError, version } from '../base/index.ts'
 import type { Io } from '../io/index.ts'
+import { backupServiceOf } from '../sql/backup/backup-service.ts'
 import type { SqlDiagnostics } from '../sql/index.ts'
 import { readOnlyStandby } from '../transaction/store.ts'
 import { type DemoControl, type EventPort, PgServer, type SharedPort } from '../wire/index.ts'
@@ -20,6 +21,7 @@ import { type AlertWebhook, openWebhooks, webhookBody } from './alert-webhooks.t
 import { startArchive } from './archive.ts'
 import { atRestOptions } from './at-rest.ts'
 import { registerEncryptionMetrics, registerTierMetrics } from './at-rest-metrics.ts'
+import { registerBackupMetrics } from './backup-metrics.ts'
 import { PortCertificates } from './certificates.ts'
 import { registerClusterMetrics } from './cluster-metrics.ts'
 import { clusterStatus, unreadyReason } from './cluster-status.ts'
@@ -118,6 +120,7 @@ class StartingNode {
     const pages = {
       privateStatus: isHttpPublic(config),
       unready: () => this.#unready ?? (this.#member && unreadyReason(this.#member.opened)),
+      failing: () => [...new Set(io.problems.list().map(({ kind }) => kind))],
       metrics: () => metrics.exposition(),
       status: () => this.#status(),
       decommission: (node: number) => this.#decommission(node),
@@ -145,7 +148,7 @@ class StartingNode {
     registerQuorumMetrics(metrics, opened.quorum.node)
     registerStreamMetrics(metrics, opened.streams)
     if (this.#member !== undefined) registerClusterMetrics(metrics, this.#member.opened)
-    if (opened.standby !== undefined) registerStandbyMetrics(metrics, opened.standby)
+    if (opened.standby !== undefined) registerStandbyMetrics(metrics, opened.standby, io.problems)
     else if (!opened.database.startedFromCopy) await this.#options.prepare?.(opened)
     await startArchive(io, config, opened.database, opened.standby?.promoted)
     this.#pg.serve(opened.database)
@@ -200,7 +203,8 @@ class StartingNode {
       for (const webhook of this.#webhooks) void webhook.send(webhookBody(event))
     }
     diagnostics.addSource(() => (this.#member === undefined ? {} : clusterSample(this.#member.opened)))
-    registerDiagnosticsMetrics(metrics, diagnostics, this.#webhooks)
+    registerBackupMetrics(metrics, backupServiceOf(this.#opened!.database))
+    registerDiagnosticsMetrics(metrics, diagnostics, this.#webhooks, this.#options.io.problems)
   }
 
   #serving<T>(part: T | undefined): T {
@@ -261,14 +265,16 @@ class StartingNode {
     return certificates
   }
 
-  #status(): Record<string, unknown> {
+  async #status(): Promise<Record<string, unknown>> {
     const { io } = this.#options
+    const problems = this.#unready === undefined ? await this.#opened?.diagnostics?.problems() : undefined
     const opened = this.#opened?.opened
     const reason = this.#unready ?? (this.#member && unreadyReason(this.#member.opened))
     return {
       ready: reason === undefined,
       reason,
       version,
+      problems: problems ?? io.problems.list(),
       uptimeSeconds: Math.round((io.clock.monotonicMicros() - this.#startedMicros) / 1e6),
       data: this.#config.data,
       clients: this.#pg?.stats(),

@@ -1,8 +1,13 @@
-/** The metrics of a node that started as a standby. All are 0 after its promotion. */
+/** The metrics and problems of a node that started as a standby. All are 0 after its promotion. */
+import type { Problems } from '../io/index.ts'
 import type { SqlStandby } from '../sql/standby-port.ts'
 import type { Metrics } from './metrics.ts'
 
-export function registerStandbyMetrics(metrics: Metrics, standby: SqlStandby): void {
+export function registerStandbyMetrics(metrics: Metrics, standby: SqlStandby, problems: Problems): void {
+  problems.watch(() => {
+    const status = standby.status()
+    return status?.error === undefined ? [] : [['standby', status.source, status.error]]
+  })
   metrics.gauge(
     'lattice_standby_lag_seconds',
     'Time since the standby was last known to have all commits of its primary.',

@@ -5,6 +5,7 @@
  * Not here: what survives (sim-disk.ts), other nodes (sim-world.ts).
  */
 import type { Clock, CpuJob, Io, Log, LogFields, Network, ObjectStore, Random, Tasks, Timer } from '../io/index.ts'
+import { Problems } from '../io/problems.ts'
 import type { EventOwner, SimEvent } from './event-queue.ts'
 import type { SimDisk, SimDiskPort } from './sim-disk.ts'
 import { SimObjectStore } from './sim-object-store.ts'
@@ -22,6 +23,7 @@ export class SimIo implements Io, EventOwner {
   readonly network: Network
   readonly tasks: Tasks
   readonly log: Log
+  readonly problems: Problems
   readonly incarnation: number
   /** Why the incarnation ended by itself, if it did. */
   fatalReason: string | undefined
@@ -52,6 +54,7 @@ export class SimIo implements Io, EventOwner {
     this.network = world.internet.attach(this)
     this.tasks = new SimTasks(this, world.random.fork(`tasks ${incarnation}`))
     this.log = new SimLog(this, {})
+    this.problems = new Problems(this.clock, this.log)
   }
 
   get dead(): boolean {

@@ -29,10 +29,16 @@ tests:
       - {series: 'lattice_statement_duration_seconds_bucket{job="lattice-b",instance="b",le="4.194304"}', values: '0+100x70'}
       - {series: 'lattice_statement_duration_seconds_bucket{job="lattice-a",instance="a",le="+Inf"}', values: '0+100x70'}
       - {series: 'lattice_statement_duration_seconds_bucket{job="lattice-b",instance="b",le="+Inf"}', values: '0+100x70'}
+      - {series: 'lattice_problems{job="lattice-a",instance="a",kind="archive"}', values: '1+0x70'}
+      - {series: 'lattice_problems{job="lattice-a",instance="a",kind="job"}', values: '1+0x70'}
+      - {series: 'lattice_archive_lag_seconds{job="lattice-a",instance="a"}', values: '900+0x70'}
+      - {series: 'lattice_problems{job="lattice-b",instance="b",kind="archive"}', values: '0+0x70'}
+      - {series: 'lattice_problems{job="lattice-b",instance="b",kind="job"}', values: '0+0x70'}
+      - {series: 'lattice_archive_lag_seconds{job="lattice-b",instance="b"}', values: '0+0x70'}
     promql_expr_test:
       - expr: count by (job) (count by (job, alertname) (ALERTS{alertstate="firing"}))
         eval_time: 65m
-        exp_samples: [{labels: '{job="lattice-a"}', value: 10}]
+        exp_samples: [{labels: '{job="lattice-a"}', value: 13}]
       - expr: count by (alertname) (ALERTS{alertstate="firing"})
         eval_time: 0m
         exp_samples: [{labels: '{alertname="LatticeDiskFull"}', value: 1}]

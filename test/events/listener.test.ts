@@ -128,7 +128,8 @@ test('a public port needs TLS and tokens, hides its status, and syncs only with 
   const pages = {
     privateStatus: true,
     unready: () => undefined,
-    status: () => ({}),
+    failing: () => [],
+    status: async () => ({}),
     metrics: async () => ({ text: '', contentType: 'text/plain' }),
     decommission: async () => {},
     store: () => assert.fail('no request reaches the store'),

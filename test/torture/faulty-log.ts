@@ -29,6 +29,7 @@ export function withPorts(io: SimIo, { disk = io.disk, clock = io.clock }: { dis
     network: io.network,
     tasks: io.tasks,
     log: io.log,
+    problems: io.problems,
     get dead() {
       return io.dead
     },

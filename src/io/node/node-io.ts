@@ -6,6 +6,7 @@
 import { availableParallelism } from 'node:os'
 import type { LogLine } from '../machine.ts'
 import type { Io, Log } from '../ports.ts'
+import { Problems } from '../problems.ts'
 import { NodeClock } from './node-clock.ts'
 import { NodeDisk } from './node-disk.ts'
 import { type LogLevel, nodeLog } from './node-log.ts'
@@ -42,14 +43,16 @@ export function nodeIo(options: NodeIoOptions = {}): NodeIo {
   const exit = options.exit ?? ((status: number) => process.exit(status))
   const tasks = new NodeTasks(workers)
   const random = new NodeRandom()
+  const clock = new NodeClock()
   let dead = false
   return {
-    clock: new NodeClock(),
+    clock,
     random,
     disk: new NodeDisk(),
     network: new NodeNetwork(),
     tasks,
     log,
+    problems: new Problems(clock, log),
     machine: new NodeMachine(recent),
     openS3: (location) => new S3ObjectStore({ tasks, random }, location),
     get dead() {

@@ -4,14 +4,20 @@ import {
   type ArchiveOptions,
   Archiver,
   type BackupOptions,
+  type BackupOutcome,
   backupJob,
   backupKind,
+  backupOutcomes,
   backupSpec,
+  failedBackups,
+  listSchedules,
   type NodeStores,
+  type Schedule,
   startDueBackups,
   stateKey,
 } from '../../backup/index.ts'
 import { DbError } from '../../base/index.ts'
+import { redactLocation } from '../../io/index.ts'
 import { Loop } from '../../replication/quorum/index.ts'
 import { type Database, type DatabaseOptions, superuser } from '../session/database/database.ts'
 import { within } from '../session/database/within.ts'
@@ -28,7 +34,9 @@ export class BackupService implements DatabaseService {
   readonly stores: NodeStores
   readonly #database: Database
   readonly #scheduler: Loop
-  #archiver: Archiver | undefined
+  archiver: Archiver | undefined
+  /** The destinations of the schedules, as last read on this node. */
+  #scheduled: readonly string[] = []
   /** False once a standalone node has found none. */
   mayHaveSchedules = true
 
@@ -38,6 +46,13 @@ export class BackupService implements DatabaseService {
     this.#scheduler = new Loop(database.io, schedulePollMs, async () => (forkOf ? undefined : this.#runSchedules()))
     database.jobs.register(backupKind, forkOf ? { run: refuseBackup } : backupJob(this.stores, database.jobs))
     database.jobs.register(restoreKind, restoreJob(database))
+    const { problems, clock } = database.io
+    problems.watch(() => failedBackups(this.outcomes(), this.#scheduled, clock.wallMicros()))
+  }
+
+  /** Empty except on the node that adopts jobs. */
+  outcomes(): BackupOutcome[] {
+    return backupOutcomes(this.#database.jobs.overseen)
   }
 
   start(): void {
@@ -48,14 +63,14 @@ export class BackupService implements DatabaseService {
   archive(options: ArchiveOptions): void {
     const { location, keyFile, compression } = options
     const backUp = () => this.#backUp(location, { keyFile, compression, full: true, historySeconds: 0 })
-    this.#archiver = new Archiver({ stores: this.stores, nodeId: this.#database.cluster?.nodeId ?? 0, backUp }, options)
+    this.archiver = new Archiver({ stores: this.stores, nodeId: this.#database.cluster?.nodeId ?? 0, backUp }, options)
   }
 
   async stop(): Promise<void> {
-    const stopped = Promise.all([this.#scheduler.stop(), this.#archiver?.stop()])
+    const stopped = Promise.all([this.#scheduler.stop(), this.archiver?.stop()])
     // In a cluster these may be waiting for a majority, and end with the transport.
     if (this.#database.cluster === undefined) await stopped
-    else if (this.#archiver !== undefined) await within(this.#database.io, lastSegmentMs, stopped)
+    else if (this.archiver !== undefined) await within(this.#database.io, lastSegmentMs, stopped)
   }
 
   #backUp(location: string, options: BackupOptions): Promise<void> {
@@ -64,14 +79,27 @@ export class BackupService implements DatabaseService {
   }
 
   async #runSchedules(): Promise<void> {
-    const { cluster, store, jobs } = this.#database
-    if (!(cluster?.leads(stateKey('schedule ')) ?? this.mayHaveSchedules)) return
+    const { cluster, store, jobs, io } = this.#database
+    const leads = (): boolean => cluster?.leads(stateKey('schedule ')) ?? this.mayHaveSchedules
+    if (!leads()) {
+      if (cluster !== undefined && this.outcomes().some(({ failed }) => failed))
+        this.#remember(await listSchedules(store))
+      return
+    }
     this.mayHaveSchedules = false
-    const count = await startDueBackups(store, jobs, () => this.#database.newOid()).catch((error) => {
+    try {
+      this.#remember(await startDueBackups(store, jobs, () => this.#database.newOid()))
+      this.mayHaveSchedules ||= this.#scheduled.length > 0
+      io.problems.resolve('backup', 'schedules')
+    } catch (error) {
       this.mayHaveSchedules = true
-      throw error
-    })
-    this.mayHaveSchedules ||= count > 0
+      if (!(error instanceof DbError)) throw error
+      if (this.#scheduled.length > 0 && !io.dead) io.problems.report('backup', 'schedules', error, leads)
+    }
+  }
+
+  #remember(schedules: readonly Schedule[]): void {
+    this.#scheduled = schedules.flatMap(({ locations }) => locations.map(redactLocation))
   }
 }
 

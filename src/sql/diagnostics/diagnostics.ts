@@ -2,7 +2,7 @@
  * A node's diagnostics: the slow-query log, and the loop that samples metrics, evaluates alerts and runs adaptive indexing.
  * A simulated node has no `Machine` and runs no loop, so diagnostics add no event to a simulation.
  */
-import type { Timer } from '../../io/index.ts'
+import { problemKinds, type Timer } from '../../io/index.ts'
 import type { DiagnosticCounters, SqlDiagnostics } from '../diagnostics-port.ts'
 import { type AlertRule, parseAlertRules } from '../monitoring/alert-rules.ts'
 import { AlertState, alertSummary } from '../monitoring/alert-state.ts'
@@ -14,6 +14,7 @@ import type { Database } from '../session/database/database.ts'
 import type { DatabaseService } from '../session/modules.ts'
 import { SystemSettings } from '../session/settings/system-settings.ts'
 import { AdaptiveIndexing } from './adaptive-indexing.ts'
+import { gatherProblems, type NodeProblem } from './cluster-problems.ts'
 import { nodeIdOf, serveProbes } from './probe.ts'
 import { Sampler } from './sampler.ts'
 import { SlowQueryLog } from './slow-query-log.ts'
@@ -62,6 +63,10 @@ export class Diagnostics implements DatabaseService, SqlDiagnostics {
   alertStates(): [string, boolean][] {
     const firing = this.alerts.active.filter(({ state }) => state === 'firing')
     return this.rules.map(({ name }) => [name, firing.some(({ rule }) => rule.name === name)])
+  }
+
+  problems(): Promise<NodeProblem[]> {
+    return gatherProblems(this.#database)
   }
 
   addSource(read: () => MetricValues): void {
@@ -124,7 +129,9 @@ export class Diagnostics implements DatabaseService, SqlDiagnostics {
     this.#indexing.poll()
     const values = await this.#sampler!.sample()
     const enabled = this.#database.service(SystemSettings).node.on('lattice.diagnostics')
+    const problems = io.problems.list()
     if (enabled) {
+      for (const kind of problemKinds) values[`${kind}_problems`] = problems.filter((one) => one.kind === kind).length
       for (const read of this.#sources) Object.assign(values, read())
       if (this.#samples % samplesPerSave === 0) this.#daysLeft = (await this.forecast())?.fit?.daysLeft
       if (this.#daysLeft !== undefined) values.disk_days_left = this.#daysLeft
@@ -133,7 +140,7 @@ export class Diagnostics implements DatabaseService, SqlDiagnostics {
     }
     this.latest = enabled ? values : {}
     this.latestAt = at
-    for (const event of this.alerts.evaluate(this.rules, at, this.latest)) {
+    for (const event of this.alerts.evaluate(this.rules, at, this.latest, problems)) {
       // An embedded database prints warnings on its application's standard error.
       const level = event.state === 'firing' && this.onAlert !== undefined ? 'warn' : 'info'
       io.log[level](`alert-${event.state}`, { alert: event.rule.name, summary: alertSummary(event) })

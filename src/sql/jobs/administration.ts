@@ -1,18 +1,30 @@
 /** The `lattice_jobs` view and `lattice_cancel_job()`. */
 
 import { DbError } from '../../base/index.ts'
-import type { JobRecord } from '../../jobs/index.ts'
+import { isFinished, type JobRecord, subjectOf } from '../../jobs/index.ts'
 import { readAllStats } from '../catalog/privileges.ts'
+import { gatherProblems } from '../diagnostics/cluster-problems.ts'
 import { suspendFor } from '../execute/awaited.ts'
+import type { Database } from '../session/database/database.ts'
 import type { Session } from '../session/session.ts'
 import { sessionFunction } from '../system/functions/session-functions.ts'
 import { type Cells, define } from '../system/views/relation.ts'
 
 const microsTo2000 = 946_684_800_000_000
 
+/** `problem` is the reason why an unfinished job is being retried or is stuck. Only its node knows that. */
+async function readJobs(database: Database): Promise<(JobRecord & { problem: string | undefined })[]> {
+  const jobs = await database.jobs.list()
+  const problems = await gatherProblems(
+    database,
+    new Set(jobs.flatMap((job) => (isFinished(job) ? [] : job.node || 1))),
+  )
+  return jobs.map((job) => ({ ...job, problem: problems.find(({ subject }) => subject === subjectOf(job)[1])?.cause }))
+}
+
 function listJobs(session: Session): Cells[] {
   const { rights, catalog, database } = session
-  return suspendFor(session.running!, listJobs, () => database.jobs.list())
+  return suspendFor(session.running!, listJobs, () => readJobs(database))
     .filter(({ owner }) => rights.owns(owner) || rights.roles.has(readAllStats))
     .map((job) => ({
       id: job.id,
@@ -27,7 +39,7 @@ function listJobs(session: Session): Cells[] {
       attempts: job.attempt,
       created: job.createdMicros - microsTo2000,
       finished: job.finishedMicros && job.finishedMicros - microsTo2000,
-      error: rights.owns(job.owner) ? job.error?.message : null,
+      error: rights.owns(job.owner) ? (job.error?.message ?? job.problem) : null,
     }))
 }
 

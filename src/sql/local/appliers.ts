@@ -12,6 +12,7 @@
  *
  * Not here: what is published (local/publishing.ts), how one change is applied (apply-change.ts).
  */
+import type { Observation } from '../../io/index.ts'
 import type { Change } from '../catalog/catalog.ts'
 import type { RelationDescriptor } from '../catalog/descriptors.ts'
 import { storageSpan } from '../execute/tables.ts'
@@ -36,6 +37,7 @@ export class Appliers {
   constructor(database: Database, local: LocalTables) {
     this.#database = database
     this.#local = local
+    database.io.problems.watch(() => [...this.#running.values()].flatMap(({ problem }) => (problem ? [problem] : [])))
   }
 
   start(): void {
@@ -65,6 +67,8 @@ export class Appliers {
 
 class Bridge {
   readonly source: string
+  /** Set while an event cannot be applied. */
+  problem: Observation | undefined
   readonly #database: Database
   readonly #local: LocalTables
   readonly #databaseOid: number
@@ -112,6 +116,7 @@ class Bridge {
         this.#again = false
         while (await this.#page(pageEvents));
       }
+      this.problem = undefined
     } catch (error) {
       if (!this.#stopped && !this.#database.io.dead) this.#say(error)
     }
@@ -171,6 +176,7 @@ class Bridge {
   }
 
   #say(error: unknown): void {
+    this.problem = ['stream', `bridge from ${this.source} to ${this.#table?.name}`, error]
     if (this.#failed === this.#at) return
     this.#failed = this.#at
     const { log } = this.#database.io

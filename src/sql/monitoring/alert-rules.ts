@@ -22,7 +22,14 @@ const builtinRules = `
   heap_high: heap_percent > 90 for 1m critical;
   latency_high: latency_p99_ms > 1000 for 5m;
   write_stalls: write_stall_percent > 10 for 5m;
-  clock_offset: clock_offset_ms > 100 for 1m`
+  clock_offset: clock_offset_ms > 100 for 1m;
+  archive_failing: archive_problems > 0 for 1m critical;
+  backup_failing: backup_problems > 0 for 1m critical;
+  job_failing: job_problems > 0 for 5m;
+  outbox_stuck: outbox_problems > 0 for 1m critical;
+  standby_stalled: standby_problems > 0 for 1m critical;
+  storage_failing: storage_problems > 0 for 1m critical;
+  stream_stopped: stream_problems > 0 for 5m`
 
 const maxRules = 100
 const unitSeconds: Record<string, number> = { s: 1, m: 60, h: 3600 }

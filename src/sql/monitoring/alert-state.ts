@@ -1,4 +1,5 @@
 /** The life of an alert, as in Prometheus: pending while its condition is new, then firing, then resolved. */
+import type { Problem } from '../../io/index.ts'
 import type { AlertRule } from './alert-rules.ts'
 import type { MetricValues } from './metric-names.ts'
 
@@ -9,12 +10,14 @@ export interface AlertEvent {
   readonly since: number
   /** Undefined if the alert resolved because the metric is gone. */
   readonly value: number | undefined
+  /** For a metric that counts problems: the subject and cause of the first. */
+  readonly cause?: string | undefined
 }
 
-export function alertSummary({ rule, state, value }: AlertEvent): string {
+export function alertSummary({ rule, state, value, cause }: AlertEvent): string {
   const limit = `${rule.operator === '>' ? 'above' : 'below'} ${rule.threshold}`
   if (state === 'resolved') return `${rule.metric} is no longer ${limit}`
-  return `${rule.metric} is ${Number(value!.toFixed(2))}, ${limit}`
+  return `${rule.metric} is ${Number(value!.toFixed(2))}, ${limit}${cause === undefined ? '' : `: ${cause}`}`
 }
 
 export class AlertState {
@@ -25,7 +28,12 @@ export class AlertState {
   }
 
   /** Tests a sample, and returns the alerts that began to fire or were resolved. */
-  evaluate(rules: readonly AlertRule[], at: number, values: MetricValues): AlertEvent[] {
+  evaluate(
+    rules: readonly AlertRule[],
+    at: number,
+    values: MetricValues,
+    problems: readonly Problem[] = [],
+  ): AlertEvent[] {
     const before = new Map(this.#active)
     const changes: AlertEvent[] = []
     this.#active.clear()
@@ -35,7 +43,9 @@ export class AlertState {
       const known = before.get(rule.name)
       const since = known?.since ?? at
       const fires = known?.state === 'firing' || at - since >= rule.forSeconds
+      const problem = problems.find(({ kind }) => rule.metric === `${kind}_problems`)
       const alert: AlertEvent = { rule, state: fires ? 'firing' : 'pending', since, value }
+      if (problem !== undefined) Object.assign(alert, { cause: `${problem.subject}: ${problem.cause}` })
       this.#active.set(rule.name, alert)
       if (fires && known?.state !== 'firing') changes.push(alert)
     }

@@ -25,6 +25,13 @@ export const metricDescriptions = {
   clock_offset_ms: "Distance of this node's clock from the median of its peers.",
   nodes_down: 'Nodes that gossip has declared dead. Only the live node with the lowest id reports it.',
   partitions_under_replicated: 'Partitions with too few live replicas. Only that node reports it.',
+  archive_problems: 'Archives that are failing or stuck.',
+  backup_problems: 'Backups that failed, are being retried or are stuck.',
+  job_problems: 'Jobs and background tasks that are failing or stuck.',
+  outbox_problems: 'Outboxes that cannot deliver committed writes.',
+  standby_problems: '1 if a standby cannot follow its archive.',
+  storage_problems: 'Damaged replicas and failing storage maintenance.',
+  stream_problems: 'Stream tables, bridges and broker connections that have stopped.',
 } as const
 
 export type MetricName = keyof typeof metricDescriptions

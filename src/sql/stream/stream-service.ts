@@ -1,5 +1,7 @@
 /** A node's part in stream replication. It runs the replicator while it holds the lease, and routes operations to it. */
+
 import { DbError, type ErrorCode } from '../../base/index.ts'
+import type { Observation } from '../../io/index.ts'
 import { Scope } from '../../replication/stream/index.ts'
 import { streamKey, streamSpaces } from '../../transaction/index.ts'
 import type { Catalog, Change } from '../catalog/catalog.ts'
@@ -59,6 +61,7 @@ export class StreamService implements DatabaseService, SqlStreams {
     this.#scope = new Scope(database.io)
     database.cluster?.onBroadcast(topic, (call: Call) => this.#serve(call))
     database.cluster?.onBroadcast(countTopic, (count: number) => void (this.peerCount = count))
+    database.io.problems.watch(() => this.#problems())
   }
 
   start(): void {
@@ -93,6 +96,17 @@ export class StreamService implements DatabaseService, SqlStreams {
 
   status(): StreamStatus | undefined {
     return this.#replicator && status(this.#replicator)
+  }
+
+  *#problems(): Iterable<Observation> {
+    const { peers, tables = [] } = this.status() ?? {}
+    if (peers === undefined && this.#failure !== undefined && this.#leads)
+      yield ['stream', 'replication', this.#failure]
+    // Stream tables may be used without a broker.
+    if (this.options.broker === undefined) return
+    const problem = peers?.find(({ self }) => self)?.problem
+    if (problem !== undefined) yield ['stream', 'replication', problem]
+    for (const { name, problem } of tables) if (problem !== undefined) yield ['stream', `table ${name}`, problem]
   }
 
   /** Runs an operation on the node that has the replicator. Throws cannot_connect_now if none has. */

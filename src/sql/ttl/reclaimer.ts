@@ -140,11 +140,17 @@ export class Reclaimer {
     for (const { oid, table } of tables) {
       if (this.#stopped || !this.#leads(table) || !jobs.window(io.clock.wallMicros())) continue
       const payload = { table: table.oid, settings: [] }
+      const subject = `row expiry of ${table.name} (${table.oid})`
+      const applies = (): boolean => {
+        const now = database.knows(oid) ? database.catalog(oid).relation(table.oid) : undefined
+        return now !== undefined && Boolean(expiryColumn(now)) && this.#leads(now)
+      }
       try {
         const id = database.newOid()
         await jobs.run({ id, kind, description: table.name, database: oid, owner: table.owner, payload }, () => true)
+        io.problems.resolve('job', subject)
       } catch (error) {
-        if (!this.#stopped) io.log.warn('row-expiry-failed', { table: table.name, error: String(error) })
+        if (!this.#stopped) io.problems.report('job', subject, error, applies)
       }
     }
     return Math.ceil((io.clock.monotonicMicros() - began) / 1000)

@@ -95,13 +95,14 @@ export class KeyRotation {
     this.#running = this.#run().then(
       () => {
         this.#running = this.#error = undefined
+        this.#io.problems.resolve('storage', 'key rotation')
         this.#resume()
       },
       (error: unknown) => {
         this.#running = undefined
         if (this.#stopped || this.#io.dead) return
         this.#error = asDbError(error).message
-        this.#io.log.warn('key-rotation-failed', { error: this.#error })
+        this.#io.problems.report('storage', 'key rotation', error)
         this.#timer = this.#io.tasks.after(retryMs, () => this.#resume())
         this.#timer.unref?.()
       },

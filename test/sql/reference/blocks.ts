@@ -114,7 +114,7 @@ function configuration(): string {
 // ---- metrics, system relations
 
 function metrics(): string {
-  const source = ['node', 'diagnostics', 'at-rest', 'quorum', 'stream', 'standby', 'cluster']
+  const source = ['node', 'diagnostics', 'at-rest', 'quorum', 'stream', 'backup', 'standby', 'cluster']
     .map((name) => read(`src/node/${name}-metrics.ts`))
     .join('')
   const calls = source.matchAll(

@@ -1,4 +1,4 @@
-/** The views of metrics, latency histograms, estimate errors, alerts and the capacity forecast. */
+/** The views of metrics, latency histograms, estimate errors, problems, alerts and the capacity forecast. */
 import type { ColumnBound } from '../../catalog/system-schema.ts'
 import { alertSummary } from '../../monitoring/alert-state.ts'
 import { nodesToAdd, summarize } from '../../monitoring/capacity.ts'
@@ -6,9 +6,10 @@ import { upperMicros } from '../../monitoring/histogram.ts'
 import { metricNames } from '../../monitoring/metric-names.ts'
 import type { Session } from '../../session/session.ts'
 import { type Cells, define, type Maker } from '../../system/views/relation.ts'
+import { problemsProbe } from '../cluster-problems.ts'
 import { Diagnostics } from '../diagnostics.ts'
 import { probe } from '../probe.ts'
-import { allowedValues, collect, earliestMicros, requireStats, timestampOf } from './cluster-view.ts'
+import { allowedValues, collect, earliestMicros, hidden, requireStats, timestampOf } from './cluster-view.ts'
 
 const latest = probe('metrics', (database) => {
   const { latestAt, latest: values } = database.service(Diagnostics)
@@ -68,8 +69,17 @@ function* alertRows(session: Session, bounds: readonly ColumnBound[]): Iterable<
     for (const alert of active) {
       const { state, value = null, since, rule } = alert
       const { name, severity, metric, threshold } = rule
-      const summary = alertSummary(alert)
+      const summary = alertSummary(session.rights.superuser ? alert : { ...alert, cause: undefined })
       yield { node_id, name, severity, state, since: timestampOf(since * 1e6), metric, value, threshold, summary }
+    }
+}
+
+/** A cause may quote any role's data, so only superusers see it. */
+function* problemRows(session: Session, bounds: readonly ColumnBound[]): Iterable<Cells> {
+  for (const [node_id, open] of collect(session, problemsProbe, null, bounds))
+    for (const { kind, subject, cause, hint = null, sinceMicros } of open) {
+      const details = session.rights.superuser ? { subject, cause, hint } : { subject: hidden, cause: hidden }
+      yield { node_id, kind, since: timestampOf(sinceMicros), ...details }
     }
 }
 
@@ -113,6 +123,7 @@ export function defineMetricViews(): void {
   view('lattice_latency_histogram', histogramRows, 'node_id')
   view('lattice_estimate_errors', estimateRows, 'node_id')
   view('lattice_alerts', alertRows, 'node_id')
+  view('lattice_problems', problemRows, 'node_id')
   view('lattice_alert_rules', ruleRows)
   view('lattice_capacity_forecast', forecastRows)
 }

@@ -26,6 +26,7 @@ import { readEvents } from './stream/event-entries.ts'
 import { readQuorumTables } from './stream/quorum-entries.ts'
 import { ChangeReader } from './stream/read-changes.ts'
 import { readSnapshot } from './stream/read-snapshot.ts'
+import { jobProtectionPrefix } from './stream/retained-changes.ts'
 import type { NodeStores, Positions } from './stream/source.ts'
 import { Throttle } from './throttle.ts'
 
@@ -78,7 +79,7 @@ export function backupJob(stores: NodeStores, jobs: JobRunner): JobKind {
   }
 }
 
-const protectionOf = ({ id }: JobRecord): string => `backup job ${id}`
+const protectionOf = ({ id }: JobRecord): string => `${jobProtectionPrefix}${id}`
 const hasCode = (error: unknown, ...codes: string[]): boolean => error instanceof DbError && codes.includes(error.code)
 
 class BackupRun {

@@ -1,7 +1,7 @@
 /** The placement parameters of tables, as rules over the keyspace. SQL derives them from the catalog. */
 import { storageIds } from '../base/index.ts'
 
-/** Holds from the first key of a storage to the next storage that has a rule. */
+/** Holds from the first key of a storage to the next rule. */
 export interface SpanRule {
   readonly storage: number
   readonly replicas?: number
@@ -30,14 +30,33 @@ export function isSystemKey(key: Uint8Array): boolean {
   return storageOfKey(key) < storageIds.firstUser
 }
 
+/** A table with its types and indexes takes fewer identifiers than this. */
+const bridgedIds = 16
+
 export class SpanRules {
   /** In the order of their storages. */
   readonly rules: readonly SpanRule[]
 
+  readonly #storages: readonly number[]
+
   /** @param all a rule for every live storage. Runs of storages without parameters collapse into one. */
   constructor(all: readonly SpanRule[]) {
-    const sorted = [{ storage: 0 }, ...all.toSorted((a, b) => a.storage - b.storage)]
+    const live = all.toSorted((a, b) => a.storage - b.storage)
+    const ended = live.flatMap((rule, i) =>
+      endsAtItsStorage(rule, live[i + 1]) ? [rule, { storage: rule.storage + 1 }] : rule,
+    )
+    const sorted = [{ storage: 0 }, ...ended]
     this.rules = sorted.filter((rule, i) => i === 0 || isPlaced(rule) || isPlaced(sorted[i - 1]))
+    this.#storages = live.map(({ storage }) => storage)
+  }
+
+  /** Whether a span overlaps system data or a live storage. */
+  holdsData({ start, end }: { readonly start: Uint8Array; readonly end: Uint8Array | undefined }): boolean {
+    const first = storageOfKey(start)
+    const next = this.#storages.find((storage) => storage >= first)
+    return (
+      isSystemKey(start) || (next !== undefined && (end === undefined || Buffer.compare(storageKey(next), end) < 0))
+    )
   }
 
   at(key: Uint8Array): SpanRule {
@@ -73,6 +92,16 @@ export class SpanRules {
     const holdsParent = Buffer.compare(start, key) < 0 && (end === undefined || Buffer.compare(key, end) < 0)
     return holdsParent ? this.parentKey({ start: key, end }) : key
   }
+}
+
+/**
+ * The identifiers after a storage may become any table's, which must not inherit its replicas or regions. To save
+ * partitions, a replicated rule bridges a short gap to the next storage with the same parameters.
+ */
+function endsAtItsStorage({ storage, replicas, regions }: SpanRule, next: SpanRule | undefined): boolean {
+  if ((replicas ?? regions) === undefined || next?.storage === storage + 1) return false
+  const isAlike = next !== undefined && next.replicas === replicas && `${next.regions}` === `${regions}`
+  return !isAlike || replicas === 1 || next.storage - storage > bridgedIds
 }
 
 function show({ replicas, regions, group }: SpanRule): string {

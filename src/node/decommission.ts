@@ -10,12 +10,13 @@
  * Not here: where replicas go (cluster/placement.ts), who carries them there (controller.ts).
  */
 import { DbError } from '../base/index.ts'
-import { asReady, isPresent, serviceDecommission } from '../cluster/index.ts'
+import { asReady, isPresent, serviceDecommission, storageOfKey } from '../cluster/index.ts'
 import type { Route } from '../replication/index.ts'
 import type { QuorumNode } from '../replication/quorum/index.ts'
 import type { OpenedCluster } from './cluster.ts'
 import type { OpenedClusterDatabase } from './database.ts'
 import { drain } from './drain.ts'
+import { LostPartitions } from './pool/lost-partitions.ts'
 import { leavingKey } from './pool/pool-map.ts'
 import { lostKey } from './ring-controller.ts'
 
@@ -78,8 +79,9 @@ export class Decommissioning {
     if (problems.length > 0) {
       throw new DbError('object_not_in_prerequisite_state', `node ${node} cannot be decommissioned`, {
         detail: problems.join('\n'),
-        hint:
-          this.#problems(node, true).length > 0
+        hint: problems.some((problem) => /lost its majority|no live replica/.test(problem))
+          ? 'Start the nodes that are down. If a table with replicas = 1 is lost for good, drop or truncate it first.'
+          : this.#problems(node, true).length > 0
             ? 'Add another node on a separate host first.'
             : 'A node that could take the replicas is not ready. Try again when lattice_nodes shows it in the state "write".',
       })
@@ -95,12 +97,22 @@ export class Decommissioning {
 
   /** @param assumeReady counts the nodes that are starting, catching up or suspected as ready for replicas */
   #problems(leaving: number, assumeReady: boolean): string[] {
+    const { host, membership } = this.#opened
     const { map } = this.#opened.controller
     const nodes = map.nodes()
     // The catalog goes back to fewer replicas when the fifth host leaves.
     const after = nodes.map((one) => (one.nodeId === leaving ? { ...one, state: 'draining' as const } : one))
-    const placement = map.placement(assumeReady ? nodes.map(asReady) : nodes)
-    return placement.decommissionProblems(leaving, map.partitions(after))
+    // A node that has just died counts as suspected, but it will not be there to hand over its replicas.
+    const isDead = membership.get(leaving)?.state === 'dead'
+    const now = nodes.map((one) => (one.nodeId === leaving && isDead ? { ...one, state: 'dead' as const } : one))
+    const placement = map.placement(assumeReady ? now.map(asReady) : now)
+    const lost = new LostPartitions(host, membership, map)
+    const partitions = map.partitions(after).filter(({ id }) => !lost.isReplaceable(host.router.byId(id)!.partition))
+    const unknown = isDead && !assumeReady ? host.router.gaps().filter((span) => !lost.isReplaceable(span)) : []
+    return [
+      ...placement.decommissionProblems(leaving, partitions),
+      ...unknown.map(({ start }) => `the partition of storage ${storageOfKey(start)} has no live replica`),
+    ]
   }
 
   async #awaitReplacement(leaving: number): Promise<void> {

@@ -39,6 +39,8 @@ export class EventMesh {
   readonly #opened: OpenedCluster
   /** By name, then by node. */
   readonly #meetings = new Map<string, Map<number, Meeting>>()
+  /** By name, then by id: callbacks that wait for a complete sync with any other node. */
+  readonly #unreplicated = new Map<string, Map<string, () => void>>()
   readonly #abort = new AbortController()
   #sweep: Timer | undefined
 
@@ -64,6 +66,12 @@ export class EventMesh {
   stop(): void {
     this.#abort.abort()
     this.#sweep?.cancel()
+  }
+
+  whenReplicated(name: string, id: string, done: () => void): void {
+    const { membership, host } = this.#opened
+    if (membership.members.every(({ nodeId, state }) => nodeId === host.nodeId || state === 'left')) done()
+    else this.#unreplicated.set(name, (this.#unreplicated.get(name) ?? new Map()).set(id, done))
   }
 
   get #stopped(): boolean {
@@ -164,7 +172,10 @@ export class EventMesh {
           out.raw(request)
           return transport.request(node, serviceEvents, out.copy(), requestMs)
         }
+        const waiting = this.#unreplicated.get(name)
+        const covered = [...(waiting ?? [])]
         await syncWith(store, exchange, { signal: this.#abort.signal })
+        for (const [id, done] of covered) if (waiting!.delete(id) && !this.#stopped) done()
       }
     } finally {
       meeting.running = false

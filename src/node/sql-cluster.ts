@@ -14,6 +14,7 @@ import { catalogLeaseMs, grantOperation, leaseLeftOperation } from '../transacti
 import { AdvisoryLocks } from './advisory-locks.ts'
 import type { OpenedCluster } from './cluster.ts'
 import { UpgradeFinalizer } from './finalize-upgrade.ts'
+import { LostPartitions } from './pool/lost-partitions.ts'
 import { bookedNodes } from './pool/node-ids.ts'
 import { nodeRows, partitionRows } from './pool/pool-rows.ts'
 
@@ -64,8 +65,14 @@ export class NodeSqlCluster implements SqlCluster {
     this.#opened.controller.map.policy = policy
   }
 
-  setSpanRules(rules: () => SpanRules): void {
+  setSpanRules(rules: () => SpanRules, areCurrent: () => boolean): void {
     this.#opened.controller.map.rules = rules
+    this.#opened.controller.map.areRulesCurrent = areCurrent
+  }
+
+  isLost(key: Uint8Array): boolean {
+    const { host, membership, controller } = this.#opened
+    return new LostPartitions(host, membership, controller.map).isLost(key)
   }
 
   placementObstacle({ replicas, regions }: { replicas?: number; regions?: readonly string[] }): string | undefined {

@@ -86,6 +86,11 @@ export class NodeSqlEvents implements SqlEvents {
     return (await databases.open(name))!
   }
 
+  whenReplicated(name: string, id: string, done: () => void): void {
+    if (this.#cluster === undefined) done()
+    else this.#mesh?.whenReplicated(name, id, done)
+  }
+
   async close(): Promise<void> {
     this.#closed = true
     this.#mesh?.stop()

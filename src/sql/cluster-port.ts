@@ -91,7 +91,9 @@ export interface SqlCluster {
   holds(span: Span): boolean
   setPlacementPolicy(policy: PlacementPolicy): void
   /** @param rules returns the current rules, cheaply */
-  setSpanRules(rules: () => SpanRules): void
+  setSpanRules(rules: () => SpanRules, areCurrent: () => boolean): void
+  /** Whether every replica of the key's partition is on a dead node. */
+  isLost(key: Uint8Array): boolean
   /** Why the nodes cannot satisfy a table's parameters now, if so. */
   placementObstacle(parameters: {
     readonly replicas?: number

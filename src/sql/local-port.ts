@@ -21,6 +21,8 @@ export interface SqlEvents {
   isUnused(name: string): Promise<boolean>
   /** The event database of that name, made when it is not there; the same one for as long as the node runs. */
   open(name: string): Promise<LocalStore>
+  /** Calls `done` once another node has the database's present events, or at once without a cluster. One call per id. */
+  whenReplicated(name: string, id: string, done: () => void): void
   /** All event databases, for backups. */
   databases(): Promise<EventStores>
 }

@@ -38,9 +38,10 @@ function liveNodes({ node }: QuorumTables, rings: readonly Ring[]): number[] {
   const ids = new Set(rings.flatMap(({ state }) => state.nodes.map(({ id }) => id)))
   const live = [...ids].filter((id) => node.peers.isUp(id))
   // A node that has just started has no heartbeats from its peers yet, and would miss acknowledged writes.
-  if (live.length * 2 < ids.size)
-    throw new DbError('connection_failure', `only ${live.length} of ${ids.size} nodes with quorum tables are reachable`)
-  return live
+  if (live.length * 2 >= ids.size) return live
+  const down = [...ids].filter((id) => !live.includes(id)).join(', ')
+  const message = `only ${live.length} of ${ids.size} nodes with quorum tables are reachable (unreachable nodes: ${down})`
+  throw new DbError('connection_failure', message)
 }
 
 /** Returns the error of a read at QUORUM, if some range has too few live replicas. */

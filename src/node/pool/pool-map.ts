@@ -56,6 +56,8 @@ export class PoolMap {
   policy: PlacementPolicy = { splits: true, rebalances: true, merges: true, splitLoad: 1_000, fillsInOrder: false }
   /** Set by SQL once the catalog is loaded. Until then no table's parameters are known. */
   rules: (() => SpanRules) | undefined
+  /** Whether `rules` reflects all acknowledged DDL. */
+  areRulesCurrent: () => boolean = () => false
   readonly #options: PoolMapOptions
   readonly #awaySince = new Map<NodeId, number>()
   readonly #leftSince = new Map<NodeId, number>()

@@ -239,8 +239,13 @@ export class Host {
   /** Makes the first partition of a new cluster, with its one replica here. */
   async bootstrap(): Promise<void> {
     assert(this.replicas.size === 0, 'a cluster is made once')
+    await this.createPartition({ start: firstKey, end: undefined }, 1)
+  }
+
+  /** Creates a partition with its only replica here. It supersedes all partitions of the span with lower generations. */
+  async createPartition({ start, end }: Span, generation: number): Promise<void> {
     const id = this.#options.newId()
-    const partition: PartitionDescriptor = { id, start: firstKey, end: undefined, generation: 1 }
+    const partition: PartitionDescriptor = { id, start, end, generation }
     const replica = replicaOn(this.nodeId, birthIndex)
     const state = this.#birth(partition, replica, { voters: [replica], outgoing: [], learners: [] })
     await this.#writeState(id, state)

@@ -10,8 +10,8 @@
  */
 
 import { ByteReader, ByteWriter } from '../../encoding/index.ts'
-import { compareKeys } from '../../storage/index.ts'
-import { covers, decodeDescriptor, encodeDescriptor, type PartitionDescriptor } from './descriptor.ts'
+import { compareKeys, type Span } from '../../storage/index.ts'
+import { covers, decodeDescriptor, encodeDescriptor, firstKey, type PartitionDescriptor } from './descriptor.ts'
 
 export interface Route {
   readonly partition: PartitionDescriptor
@@ -45,6 +45,15 @@ export class Router {
   find(key: Uint8Array): Route | undefined {
     const route = this.#routes[this.#count(key, 0) - 1]
     return route !== undefined && covers(route.partition, key) ? route : undefined
+  }
+
+  /** Returns the spans without a route. */
+  gaps(): Span[] {
+    const ends = [firstKey, ...this.#routes.map(({ partition }) => partition.end)]
+    return ends.flatMap((start, i) => {
+      const end: Uint8Array | undefined = this.#routes[i]?.partition.start
+      return start === undefined || (end !== undefined && compareKeys(start, end) >= 0) ? [] : { start, end }
+    })
   }
 
   /** The partition of the keys just below one. */

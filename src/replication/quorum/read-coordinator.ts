@@ -6,7 +6,7 @@ import type { NodeId } from '../../cluster/index.ts'
 import type { ByteReader, ByteWriter } from '../../encoding/index.ts'
 import { compareKeys } from '../../storage/index.ts'
 import { type Consistency, firstUnmet, type Requirement, requirementsOf, unmetLevel } from './consistency.ts'
-import { gather, nearestQuorum, withRetries } from './gather.ts'
+import { gather, nearestQuorum, Shortfall, withRetries } from './gather.ts'
 import { type Entry, indexSpace, keyAfter, lastRangeOf, rangeOf, replicasOf, spaceOf } from './keys.ts'
 import { operations, readBlocks, readEntries, writeBlocks, writeEntries } from './messages.ts'
 import { mergeEncoded, noBytes, sameBytes } from './record.ts'
@@ -82,7 +82,7 @@ export class ReadCoordinator {
           lists.map((records) => records[i]),
         ),
       )
-      if (repairs.stale.size > 0) await this.#repair(ring, repairs)
+      if (repairs.stale.size > 0) await this.#repair(ring, repairs, level)
       return merged
     })
   }
@@ -113,7 +113,7 @@ export class ReadCoordinator {
         [...responses.values()],
         isIndex ? anyRecord : (key, records) => repairs.reconcile(key, records),
       )
-      if (repairs.stale.size > 0) await this.#repair(ring, repairs)
+      if (repairs.stale.size > 0) await this.#repair(ring, repairs, level)
       return page
     })
   }
@@ -138,19 +138,38 @@ export class ReadCoordinator {
     return gather(this.#context, requirements, nodes, (node) => peers.send(node, ring, request).then(decode))
   }
 
-  #repair(ring: Ring, { stale }: Repairs): Promise<unknown> {
+  /**
+   * Repairs the stale replicas. If one refuses, the other replicas get the records instead. The read succeeds even if
+   * too few of them have free space: the write that it returns was never acknowledged at this level.
+   */
+  async #repair(ring: Ring, { stale }: Repairs, level: Consistency): Promise<void> {
     const { peers, stats } = this.#context
-    const nodes = [...stale.keys()]
-    return gather(this.#context, [{ nodes, needed: nodes.length }], nodes, (node) => {
-      const entries = stale.get(node)!
+    const send = async (node: NodeId, entries: readonly Entry[]): Promise<void> => {
       stats.readRepairs += entries.length
-      return peers.send(
-        node,
-        ring,
-        peers.encode(operations.repair, ring, (out) => writeEntries(out, entries)),
-      )
-    })
+      const request = peers.encode(operations.repair, ring, (out) => writeEntries(out, entries))
+      if (entries.length > 0) await peers.send(node, ring, request)
+    }
+    const nodes = [...stale.keys()]
+    try {
+      await gather(this.#context, [{ nodes, needed: nodes.length }], nodes, (node) => send(node, stale.get(node)!))
+    } catch (error) {
+      if (!isRefusal(error)) throw error
+      const refused = [...error.errors.keys()].flatMap((node) => stale.get(node)!)
+      const placementOf = ({ key }: Entry): Placement => ring.of(rangeOf(key))
+      const requirements = requirementsOf(ring, new Set(refused.map(placementOf)), level, peers.self)
+      const live = [...new Set(requirements.flatMap((one) => one.nodes))].filter((node) => peers.isUp(node))
+      const shareOf = (node: NodeId): Entry[] => refused.filter((entry) => placementOf(entry).nodes.includes(node))
+      await gather(this.#context, requirements, live, (node) => send(node, shareOf(node))).catch((cause: unknown) => {
+        if (!isRefusal(cause)) throw cause
+      })
+    }
   }
+}
+
+/** Whether the only obstacles were replicas that cannot store anything. */
+function isRefusal(error: unknown): error is Shortfall {
+  if (!(error instanceof Shortfall) || error.errors.size === 0) return false
+  return [...error.errors.values()].every(({ code }) => code === 'disk_full' || code === 'data_corrupted')
 }
 
 /** Collects, for each responding node, the records that it lacks. */

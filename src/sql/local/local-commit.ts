@@ -86,6 +86,7 @@ export class LocalCommit {
   end(): void {
     this.#abandoned = true
     if (this.#phase === 'preparing' || this.#phase === 'delivering') return
+    if (this.#phase === 'prepared' && this.#entries.length > 0) this.#tables.outbox.recheck()
     for (const release of this.#turns.splice(0)) release()
   }
 

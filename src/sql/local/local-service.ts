@@ -17,7 +17,8 @@ export class LocalService implements DatabaseService {
 
   constructor(database: Database, events: SqlEvents) {
     this.#database = database
-    this.tables = new LocalTables(database.io, events, { store: database.store, node: database.cluster?.nodeId ?? 0 })
+    const { io, store, cluster } = database
+    this.tables = new LocalTables(io, events, { store, node: cluster?.nodeId ?? 0, cluster })
     this.views = new ContinuousViews(database, this.tables)
     this.#appliers = new Appliers(database, this.tables)
   }

@@ -38,11 +38,12 @@ export class LocalTables {
     this.#place = place
     this.#ulids = new UlidSource(io.random)
     this.#clock = new HybridClock(() => io.clock.wallMicros())
-    this.outbox = new Outbox(place, (name) => events.open(name), io)
+    this.outbox = new Outbox(place, events, io)
   }
 
   /** Puts what an earlier life left in the outbox into its stores, in the background. */
   start(): void {
+    this.outbox.start()
     // Whoever opens a table tries again, and hears of it.
     this.#drained().catch(() => {})
   }

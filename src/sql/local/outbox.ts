@@ -6,7 +6,8 @@
  *   value   JSON: {"store": "orders", "events": [[key, JSON text of the value], …]}
  *           or with "origin": changes of bridged tables, which get their keys and ends by the entry's commit (change.ts)
  *
- * Each node appends its own entries: they are its own events, and its counters count on from them.
+ * Each node appends its own entries: they are its own events, and its counters count on from them. The
+ * outbox's leaseholder appends those of a node that has failed.
  *
  * Not here: who writes entries (local-commit.ts).
  */
@@ -14,19 +15,23 @@ import { DbError, storageIds, type Timestamp } from '../../base/index.ts'
 import { ByteWriter } from '../../encoding/index.ts'
 import type { Io } from '../../io/index.ts'
 import type { NewEvent } from '../../model/events/index.ts'
+import { Loop } from '../../replication/quorum/index.ts'
 import { parseUlid } from '../../replication/sync/index.ts'
-import type { TransactionStore } from '../../transaction/index.ts'
+import { storageEnd, type TransactionStore } from '../../transaction/index.ts'
 import { readAll } from '../catalog/catalog-store.ts'
-import type { LocalStore } from '../local-port.ts'
+import type { SqlCluster } from '../cluster-port.ts'
+import type { SqlEvents } from '../local-port.ts'
 import { stamped } from './change.ts'
 
 const keyBytes = 24
+const sweepMs = 5_000
 export const jsonType = 'application/json'
 
 export interface OutboxPlace {
   readonly store: TransactionStore
   /** 0 on a node of its own. */
   readonly node: number
+  readonly cluster?: SqlCluster | undefined
 }
 
 export interface OutboxBatch {
@@ -70,15 +75,30 @@ export interface OutboxEntry {
 
 export class Outbox {
   readonly #place: OutboxPlace
-  readonly #open: (name: string) => Promise<LocalStore>
-  readonly #io: Pick<Io, 'log' | 'dead'>
+  readonly #events: SqlEvents
+  readonly #io: Io
+  /** Why committed entries of this node are not in their stores. */
   #failure: unknown
+  /** Set when an entry of this node may be left that no commit is delivering. */
+  #isDue = false
   readonly #going = new Set<Promise<void>>()
+  readonly #sweeps: Loop
 
-  constructor(place: OutboxPlace, open: (name: string) => Promise<LocalStore>, io: Pick<Io, 'log' | 'dead'>) {
+  constructor(place: OutboxPlace, events: SqlEvents, io: Io) {
     this.#place = place
-    this.#open = open
+    this.#events = events
     this.#io = io
+    this.#sweeps = new Loop(io, sweepMs, () => this.#sweep())
+  }
+
+  start(): void {
+    if (this.#place.cluster !== undefined) this.#sweeps.wake()
+  }
+
+  /** Looks for undelivered entries soon. Call it when a commit ends without delivering, since it may have succeeded. */
+  recheck(): void {
+    if (!this.#isDue && this.#place.cluster === undefined) this.#sweeps.wake()
+    this.#isDue = true
   }
 
   /** Raises what keeps committed events from their stores: nothing may count on from what is there. */
@@ -86,7 +106,8 @@ export class Outbox {
     if (this.#failure === undefined) return
     throw new DbError('object_not_in_prerequisite_state', 'could not deliver committed rows from the outbox', {
       cause: this.#failure,
-      hint: 'Fix the cause logged as "outbox-waits" and restart the node. No rows are lost.',
+      detail: String(this.#failure),
+      hint: 'Fix the cause. Delivery resumes by itself, and no rows are lost.',
     })
   }
 
@@ -103,39 +124,64 @@ export class Outbox {
     return encoder.encode(JSON.stringify(batch))
   }
 
-  /** All entries of this node, in the order of their commits as far as that is known. */
+  /** Delivers all entries of this node. */
   async drain(): Promise<void> {
-    const found: [OutboxEntry, Timestamp][] = []
+    for (const { entry, at, node } of await this.#read()) if (node === this.#place.node) await this.#deliver(entry, at)
+  }
+
+  async #read(): Promise<{ entry: OutboxEntry; at: Timestamp; node: number }[]> {
+    const found: { entry: OutboxEntry; at: Timestamp; node: number }[] = []
     const collect = (key: Uint8Array, value: Uint8Array, at: Timestamp): void => {
       if (key.length !== keyBytes) return
-      const node = new DataView(key.buffer, key.byteOffset, key.length).getUint32(4)
+      const writer = new DataView(key.buffer, key.byteOffset, key.length).getUint32(4)
       // Node 1 inherits the entries of the standalone node that it was converted from.
-      if (node === this.#place.node || (node === 0 && this.#place.node === 1))
-        found.push([{ key: key.slice(), batch: JSON.parse(Buffer.from(value).toString()) as OutboxBatch }, at])
+      const node = writer === 0 && this.#place.node > 0 ? 1 : writer
+      found.push({ entry: { key: key.slice(), batch: JSON.parse(Buffer.from(value).toString()) }, at, node })
     }
     // Outbox format 1 shared the cluster's storage id. Delivering those entries deletes them, which migrates them.
     await readAll(this.#place.store, storageIds.cluster, collect)
     await readAll(this.#place.store, storageIds.outbox, collect)
-    for (const [entry, at] of found) await this.#deliver(entry, at)
+    return found
   }
 
-  /** Appends committed entries' events. Never rejects: what fails stays for the next start. @param at of their commit */
+  /** Retries this node's entries. The outbox's leaseholder also delivers those that other nodes have left behind. */
+  async #sweep(): Promise<void> {
+    const { cluster, store } = this.#place
+    if (this.#isDue) {
+      const failure = this.#failure
+      this.#isDue = false
+      await this.drain().catch((error: unknown) => {
+        this.#isDue = true
+        throw error
+      })
+      if (this.#failure === failure) this.#failure = undefined
+    }
+    if (!cluster?.leads(storageEnd(storageIds.outbox - 1))) return
+    const members = [cluster.nodeId, ...cluster.otherNodes().map(({ nodeId }) => nodeId)]
+    for (const { entry, at, node } of await this.#read())
+      if (at < store.wallMicros() - sweepMs * 1000)
+        // A member that returns needs its entries to count on from, so only it deletes them.
+        await this.#deliver(entry, at, node === cluster.nodeId || !members.includes(node))
+  }
+
+  /** Appends committed entries' events. Never rejects: what fails is retried. @param at of their commit */
   deliver(entries: readonly OutboxEntry[], at: Timestamp): Promise<void> {
     const going = Promise.all(entries.map((entry) => this.#deliver(entry, at))).then(
       () => {},
       (error) => {
         this.#failure = error
         this.#io.log.error('outbox-waits', { stores: stores(entries), reason: String(error) })
+        this.recheck()
       },
     )
     this.#going.add(going)
     return going.finally(() => this.#going.delete(going))
   }
 
-  async #deliver({ key, batch }: OutboxEntry, at: Timestamp): Promise<void> {
+  async #deliver({ key, batch }: OutboxEntry, at: Timestamp, deletes = true): Promise<void> {
     const { store: name, origin } = batch
     const events = origin === undefined ? batch.events : batch.events.map((e) => stamped(e, origin, at))
-    const { store: local } = await this.#open(name)
+    const { store: local } = await this.#events.open(name)
     const all = events.map(([k, value]) => ({ key: k, value: encoder.encode(value), contentType: jsonType }))
     try {
       await local.append(all)
@@ -143,14 +189,22 @@ export class Outbox {
       if (!isConflict(error)) throw error
       await appendApart(local.append.bind(local), all)
     }
+    // Until another node has the events, the entry is their only replicated copy.
+    if (deletes) this.#events.whenReplicated(name, Buffer.from(key).toString('hex'), () => this.#delete(key))
+  }
+
+  /** Should this be lost, the events are appended again, which changes nothing. */
+  #delete(key: Uint8Array): void {
     const { store } = this.#place
     const set = store.builder()
     set.delete(key)
-    // Should this be lost, the events are appended again, which changes nothing.
-    if (!this.#io.dead) store.commit(set, 0, () => {})
+    if (!this.#io.dead && !store.commitIfRoom(set, 0, () => {})) this.recheck()
   }
 
   async close(): Promise<void> {
+    const stopped = this.#sweeps.stop()
+    // In a cluster it may be waiting for a majority, and ends with the transport.
+    if (this.#place.cluster === undefined) await stopped
     await Promise.all(this.#going)
   }
 }

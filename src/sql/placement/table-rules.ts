@@ -14,7 +14,7 @@ export function tablePlacement(database: Database): DatabaseService | undefined 
   const current = (): SpanRules =>
     (cached ??= new SpanRules([...database.databases()].flatMap(({ oid }) => rulesOf(database.catalog(oid)))))
   return {
-    start: () => cluster.setSpanRules(current),
+    start: () => cluster.setSpanRules(current, () => database.sync!.isCurrent()),
     catalogChanged(_before, _database, changes) {
       if (changes.some(({ kind }) => kind === 'relation')) cached = undefined
     },

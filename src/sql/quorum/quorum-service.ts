@@ -1,4 +1,6 @@
 /** Keeps a node's quorum replica in line with the catalog: rings, secondary indexes, and the space of dropped tables. */
+import { oldestUnread } from '../../backup/index.ts'
+import type { Timestamp } from '../../base/index.ts'
 import { isFinished } from '../../jobs/index.ts'
 import { type IndexDefinition, Loop } from '../../replication/quorum/index.ts'
 import { restoreKind } from '../backup/table-restorer.ts'
@@ -22,8 +24,8 @@ export class QuorumService implements DatabaseService {
   readonly #database: Database
   readonly #loop: Loop
   #tables: readonly RelationDescriptor[] = []
-  /** Since when a current catalog has not named a stored table, by storage id. */
-  readonly #unnamedSince = new Map<number, number>()
+  /** Since when a current catalog has not named a stored table, by storage id: monotonic time, and a timestamp. */
+  readonly #unnamedSince = new Map<number, { readonly micros: number; readonly at: Timestamp }>()
   /** On a standby: the stored tables whose DROP or TRUNCATE it has replayed. */
   readonly #replayedDrops = new Set<number>()
 
@@ -105,23 +107,27 @@ export class QuorumService implements DatabaseService {
   }
 
   async #maintain(): Promise<void> {
-    const { sync, io, jobs } = this.#database
+    const { sync, io, jobs, store } = this.#database
     const { replica } = this.quorum.node
     for (const replicas of new Set(this.#tables.map(replicasOfTable))) await this.quorum.loadRing(replicas)
     if (sync?.isCurrent() === false) return
     // A restore writes rows long before it commits their table.
     if (this.#unnamedSince.size > 0 && (await jobs.list()).some((job) => job.kind === restoreKind && !isFinished(job)))
       this.#unnamedSince.clear()
+    const needed = this.#unnamedSince.size > 0 ? await oldestUnread(store) : 0
     if (sync?.isCurrent() === false) return
     const named = new Set(this.#tables.map(({ storage }) => storage))
     const now = io.clock.monotonicMicros()
     for (const table of [...replica.tables.values()]) {
-      const since = this.#unnamedSince.get(table.id) ?? now
+      const since = this.#unnamedSince.get(table.id) ?? {
+        micros: now,
+        at: Math.max(store.clock.last, store.wallMicros()),
+      }
       this.#unnamedSince.delete(table.id)
       if (named.has(table.id)) continue
       // A standby may have a table's rows long before the segment with its descriptor.
       if (this.#database.inRecovery && !this.#replayedDrops.has(table.id)) continue
-      if (now - since < droppedAfterMicros) this.#unnamedSince.set(table.id, since)
+      if (now - since.micros < droppedAfterMicros || needed < since.at) this.#unnamedSince.set(table.id, since)
       else await replica.drop(table)
     }
   }

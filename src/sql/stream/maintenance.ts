@@ -15,8 +15,8 @@ import type { Replica } from './replica.ts'
 import type { RowMerger } from './row-merger.ts'
 import { versionSpaces } from './stream-table.ts'
 
-/** Raises the floor of each complete table to a stable vector, and purges the tombstones below it. */
-export async function purgeTombstones(replica: Replica, stable: Vector): Promise<void> {
+/** Raises the floor of each complete table to a stable vector, and purges the tombstones below it. Returns a vector of the rest. */
+export async function purgeTombstones(replica: Replica, stable: Vector): Promise<Vector> {
   const raises = (name: string): boolean => {
     const { holes, floor } = replica.progress.table(name)
     return holes.length === 0 && !dominates(floor, stable)
@@ -26,14 +26,19 @@ export async function purgeTombstones(replica: Replica, stable: Vector): Promise
     for (const name of names) progress.update(name, { floor: join(progress.table(name).floor, stable) })
     return names
   })
+  let unpurged = emptyVector
   for (const name of raised)
     await forEachPage(
       replica,
       name,
       versionSpaces.tombstones,
       () => true,
-      (batch, merger, keys) => batch.run(merger, merger.purge(keys)),
+      async (batch, merger, keys) => {
+        await batch.run(merger, merger.purge(keys))
+        unpurged = join(unpurged, merger.unpurged)
+      },
     )
+  return unpurged
 }
 
 /** For a database that has never had peers, from which a dropped table's rows could come back. */

@@ -17,6 +17,7 @@ import {
   liveMs,
   type Member,
   meet,
+  originsOf,
   type PeerState,
   peerIdText,
   Registry,
@@ -294,8 +295,20 @@ export class Replicator implements ConnectionHost {
       const stable = knowsPeers
         ? stability.advance(this.#acknowledged, this.registry.peers, replica.progress)
         : undefined
-      if (stable !== undefined) await purgeTombstones(replica, stable)
+      if (stable !== undefined) await this.#coverDeparted(await purgeTombstones(replica, stable))
       await scope.until(() => replica.outdated || replica.tables !== tables, purgeMs)
+    }
+  }
+
+  /**
+   * A checkpoint can carry versions from beyond their origin's position. If that origin has left, no log will reach them,
+   * so they would never become stable. A jump makes all peers exchange what they have up to there.
+   */
+  async #coverDeparted(versions: Vector): Promise<void> {
+    for (const origin of originsOf(versions)) {
+      const newest = entryOf(versions, origin)
+      if (this.registry.get(origin)?.removed && newest > this.replica.progress.position(origin).timestamp)
+        await this.applier.jump(origin, newest)
     }
   }
 

@@ -4,6 +4,7 @@ import {
   absentRow,
   emptyVector,
   entryOf,
+  join,
   mergeStates,
   type Row,
   type RowState,
@@ -73,6 +74,7 @@ export class RowMerger {
   /** The rows whose state or values changed, and the conflicts that arose. */
   changed = 0
   conflicts = 0
+  unpurged: Vector = emptyVector
   readonly #applier: Applier
   readonly #options: MergerOptions
   #pending: PendingRow[] = []
@@ -125,7 +127,7 @@ export class RowMerger {
     this.#deletes = []
   }
 
-  /** Removes those of the rows' tombstones that are at or below the floor. */
+  /** Removes the rows' tombstones that are at or below the floor, and adds the vectors of the others to `unpurged`. */
   *purge(keys: readonly Uint8Array[]): Writing {
     const { table } = this
     const tx = this.session.transaction()
@@ -134,7 +136,7 @@ export class RowMerger {
       else if (state.siblings.every(({ origin, timestamp }) => timestamp <= entryOf(this.#options.floor, origin))) {
         tx.delete(keys[i])
         table.putState(tx, keys[i], state, absentRow, this.#options.self)
-      }
+      } else this.unpurged = join(this.unpurged, state.vector)
     }
   }
 

@@ -112,6 +112,8 @@ export class ClusterTransaction extends TransactionState<ClusterStore> implement
     if (current.chosenBy !== 0 || !this.overlay.empty || this.lockCount > 0) return
     const { followers } = store.leaseholder
     const routes = store.routesOver(spans)
+    // The bound comes from the wall clock, and the snapshot advances the hybrid clock of every node that serves it.
+    if (!store.host.clockGuard.trusted || sinceMicros > store.wallMicros()) return
     if (!followers.knowsClocks(routes)) return
     current.stale = this.#hasReadStale = true
     current.choose(followers.snapshotFor(routes, sinceMicros, floor), store.nodeId)

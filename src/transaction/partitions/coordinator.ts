@@ -158,7 +158,9 @@ async function commitSeveral(
   const { store, owner, transaction } = attempt
   const { routing } = store
   const written = shares.filter((s) => s.writes !== undefined)
-  const [anchor, ...participants] = written.map((s) => s.key)
+  // Losing the anchor leaves all participants in doubt, so it has more than one replica if any partition does.
+  const isSingle = (key: Uint8Array): number => Number(store.host.router.find(key)?.nodes.length === 1)
+  const [anchor, ...participants] = written.map((s) => s.key).sort((a, b) => isSingle(a) - isSingle(b))
   const prepare = (share: Share): Promise<Timestamp> =>
     routing.ask(prepareOperation, share.key, { owner, transaction, anchor, writes: share.writes!, checks: share })
   let timestamp: Timestamp

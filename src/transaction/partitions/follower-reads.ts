@@ -59,7 +59,7 @@ export class FollowerReads {
       if (at >= oldest && at < snapshot) snapshot = at
     }
     if (snapshot < Number.POSITIVE_INFINITY) return snapshot
-    return Math.max(oldest, this.#host.io.clock.wallMicros() - fallbackMicros)
+    return Math.max(oldest, this.#host.clockGuard.wallMicros() - fallbackMicros)
   }
 
   /**

@@ -151,7 +151,7 @@ export class Leaseholder implements MachineEvents {
   /** Moves the clock to another node's timestamp. Throws if that is further ahead than clocks may be. */
   observe(at: Timestamp): void {
     if (!this.host.clockGuard.trusted) return
-    if (at > Math.max(this.host.io.clock.wallMicros(), this.clock.last) + uncertaintyMicros + maxSkewMicros) {
+    if (at > Math.max(this.host.clockGuard.wallMicros(), this.clock.last) + uncertaintyMicros + maxSkewMicros) {
       throw new DbError('operator_intervention', 'the request timestamp is too far ahead of this node’s clock', {
         hint: 'Check the clocks of the nodes (NTP).',
       })

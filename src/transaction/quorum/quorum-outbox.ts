@@ -19,9 +19,11 @@ import {
   type QuorumNode,
   readEntries,
   replicasOf,
+  type Stamp,
   sealLagMicros,
 } from '../../replication/quorum/index.ts'
 import type { TransactionStore } from '../store.ts'
+import { readForUpdate, transact } from '../transact.ts'
 import { storageEnd, successor, type Transaction } from '../transaction.ts'
 
 export interface OutboxEntry {
@@ -45,19 +47,24 @@ export function putOutbox(tx: Transaction, runs: readonly MutationRun[], seen: T
   let ordinal = 0
   for (const { level, mutations } of runs) {
     for (const batch of inBatches(mutations, mutationBytes)) {
-      const [key, value] = [new ByteWriter(16), new ByteWriter()]
+      const key = new ByteWriter(16)
       key.u32(storageIds.quorumOutbox)
       key.i64(tx.id)
       key.u32(ordinal)
-      value.u8(consistencyLevels.indexOf(level))
-      value.i64(seen)
-      value.raw(encodeEntries(batch.map((mutation) => ({ key: mutation.key, record: encodeRecord(mutation.draft) }))))
-      entries.push({ key: key.copy(), value: value.take() })
+      entries.push({ key: key.copy(), value: entryValue(level, seen, batch) })
       ordinal += batch.length
     }
   }
   for (const { key, value } of entries) tx.put(key, value)
   return entries
+}
+
+function entryValue(level: Consistency, seen: Timestamp, mutations: readonly Mutation[]): Uint8Array {
+  const value = new ByteWriter()
+  value.u8(consistencyLevels.indexOf(level))
+  value.i64(seen)
+  value.raw(encodeEntries(mutations.map(({ key, draft }) => ({ key, record: encodeRecord(draft) }))))
+  return value.take()
 }
 
 /** Returns the time up to which replicas may be sealed: no undelivered entry, present or future, is that old. */
@@ -88,7 +95,7 @@ export class QuorumOutbox {
   }
 
   /** Writes an entry's mutations at their level and deletes it. Returns the last timestamp. After an error it stays. */
-  async deliver({ key, value }: OutboxEntry, committed: Timestamp): Promise<Timestamp> {
+  async deliver({ key, value }: OutboxEntry, committed: Timestamp, isRenewed = false): Promise<Timestamp> {
     const [name, read] = [new ByteReader(key, 4), new ByteReader(value)]
     const [writer, ordinal, level, seen] = [name.i64(), name.u32(), consistencyLevels[read.u8()], read.i64()]
     const mutations = readEntries(read).map((entry) => ({ key: entry.key, draft: decodeRecord(entry.record) }))
@@ -99,15 +106,46 @@ export class QuorumOutbox {
       await this.#node.writes.writeAt(mutations, level, { timestamp, writer })
     } catch (error) {
       if (!failedWith(error, 'snapshot_too_old')) throw error
-      // The seal passes an entry once another node has delivered and deleted it. New timestamps would apply it twice.
+      // The seal normally passes an entry only after another node has delivered and deleted it.
       if (!(await this.#isPending(key))) return timestamp + mutations.length
-      // Only a commit that took longer than the seal's lag gets here. Late is better than lost.
-      await this.#node.writes.write(mutations, level, timestamp)
+      const sealed = await this.#writeUnsealed(mutations, level, { timestamp, writer })
+      const renewed = { key, value: entryValue(level, timestamp + mutations.length, sealed) }
+      const at = await this.#renew(renewed, committed)
+      if (at === undefined) return timestamp + mutations.length
+      // A seal that lies in the future rejects the renewed entry too. Recovery then tries again later.
+      if (sealed.length > 0 && isRenewed) throw error
+      if (sealed.length > 0) return this.deliver(renewed, at, true)
     }
     const set = this.#store.builder()
     set.delete(key)
     this.#store.commitIfRoom(set, 0, () => {})
     return timestamp + mutations.length
+  }
+
+  /** Writes the mutations one by one, and returns those that the seal rejects. */
+  async #writeUnsealed(mutations: readonly Mutation[], level: Consistency, first: Stamp): Promise<Mutation[]> {
+    const sealed: Mutation[] = []
+    for (const [i, mutation] of mutations.entries())
+      await this.#node.writes
+        .writeAt([mutation], level, { ...first, timestamp: first.timestamp + i })
+        .catch((error) => {
+          if (!failedWith(error, 'snapshot_too_old')) throw error
+          sealed.push(mutation)
+        })
+    return sealed
+  }
+
+  /**
+   * Commits an entry again, which gives its mutations later timestamps that all nodes agree on. Returns undefined if
+   * another node has renewed or deleted it first.
+   */
+  async #renew({ key, value }: OutboxEntry, committed: Timestamp): Promise<Timestamp | undefined> {
+    const renewing = await transact(this.#store, async (tx) => {
+      if ((await readForUpdate(tx, key)) === undefined || tx.found.timestamp !== committed) return undefined
+      tx.put(key, value)
+      return tx
+    })
+    return renewing?.commitTimestamp
   }
 
   async #isPending(key: Uint8Array): Promise<boolean> {

@@ -1,6 +1,6 @@
 /**
  * A cluster node's durable copy of the catalog, from which it starts when the catalog has no majority. The copy exists only
- * while a table needs it. It is written in the background, so it may lag: it never justifies a lease.
+ * while a table needs it. DDL on such a table waits for it. Other changes are written in the background, so it never justifies a lease.
  *
  * docs/formats/catalog.md describes the file.
  */
@@ -59,11 +59,22 @@ export class CatalogCopy {
     return undefined
   }
 
+  /** Makes the copy durable if the changes, which are installed, define a table that needs it. */
+  async persist(changes: readonly Change[]): Promise<void> {
+    if (changes.some(needsCopy)) await this.#flush()
+  }
+
   /** Schedules a write if the changes call for one. */
   changed(changes: readonly Change[]): void {
     if (!changes.some(this.#wanted ? isCopied : needsCopy)) return
     this.#wanted = this.#dirty = true
     this.#schedule()
+  }
+
+  /** Resolves once the changes so far are durable, or their write has failed. */
+  async #flush(): Promise<void> {
+    await this.#saving
+    await (this.#dirty && !this.#closed && !this.#io.dead ? this.#saveNext() : this.#saving)
   }
 
   /** Writes pending changes. */
@@ -77,11 +88,19 @@ export class CatalogCopy {
   #schedule(): void {
     if (!this.#dirty || this.#timer !== undefined || this.#closed || this.#io.dead) return
     this.#timer = this.#io.tasks.after(this.#restMs, () => {
-      this.#saving = this.#saveInTurn().then(() => {
+      void this.#flush().then(() => {
         this.#timer = undefined
         this.#schedule()
       })
     })
+  }
+
+  /** Callers that arrive during a write share the next one. */
+  #saveNext(): Promise<void> {
+    this.#saving ??= this.#saveInTurn().finally(() => {
+      this.#saving = undefined
+    })
+    return this.#saving
   }
 
   /** A key rotation rewrites the file too. */

@@ -25,6 +25,7 @@ import {
 import type { RelationDescriptor } from '../../catalog/descriptors.ts'
 import type { SqlCluster } from '../../cluster-port.ts'
 import { storageSpan } from '../../execute/tables.ts'
+import type { CatalogCopy } from './catalog-copy.ts'
 import type { Database } from './database.ts'
 import { within } from './within.ts'
 
@@ -45,6 +46,7 @@ interface Message {
 }
 
 export class CatalogSync {
+  copy: CatalogCopy | undefined
   readonly #database: Database
   readonly #cluster: SqlCluster
   /** Every object and the commit that it was last changed by; dropped ones until all there is has been read after that. */
@@ -183,7 +185,8 @@ export class CatalogSync {
     const last = lastOf(changes)
     const over = this.#digest
     this.#install(database, last, at)
-    await this.#cluster.announce(topic, { database, changes: last, dropped, at, over } satisfies Message)
+    const message: Message = { database, changes: last, dropped, at, over }
+    await Promise.all([this.#cluster.announce(topic, message), this.copy?.persist(last)])
   }
 
   async #receive({ database, changes, dropped, at, over }: Message): Promise<void> {
@@ -192,6 +195,7 @@ export class CatalogSync {
     if (over === this.#digest) this.#install(database, changes, at)
     else while (this.#readAt < at) await this.refresh()
     this.#database.reclaim(dropped)
+    await this.copy?.persist(changes)
   }
 
   #install(database: number, changes: readonly Change[], at: Timestamp): void {

@@ -174,6 +174,7 @@ export class Database implements SqlDatabase {
       const programs = new RemotePrograms(this)
       if (options.directory !== undefined)
         this.#copy = new CatalogCopy(this.io, options.directory, () => sync.entries(), this.encryption?.keys)
+      sync.copy = this.#copy
       this.fenceOf = (table) => sync.fenceOf(table)
       ;(this.store as ClusterStore).leaseholder.compileProgram = (bytes) => programs.compile(bytes)
     }

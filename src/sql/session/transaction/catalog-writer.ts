@@ -14,6 +14,7 @@ export interface CatalogMark {
   readonly changes: number
   readonly madeStorages: number
   readonly droppedStorages: number
+  readonly lostFences: number
 }
 
 export class CatalogWriter {
@@ -26,6 +27,8 @@ export class CatalogWriter {
   readonly #elsewhere = new Map<number, Change[]>()
   /** The storage that each rewrite copied, by its new storage. */
   readonly #rewrites = new Map<number, number>()
+  /** Fences in lost partitions. The commit needs them only for the storages that it does not drop. */
+  readonly #lostFences: { readonly storage: number; raise(): void }[] = []
   #hooked = false
 
   constructor(database: Database, databaseOid: number, overlay: OwnCatalog) {
@@ -88,6 +91,7 @@ export class CatalogWriter {
       return
     }
     const dropped = this.#droppedStorages
+    for (const { storage, raise } of this.#lostFences) if (!dropped.includes(storage)) raise()
     tx.onPublish(async (at) => {
       for (const [database, changes] of all) await sync.publish(database, changes, dropped, at)
     })
@@ -95,10 +99,13 @@ export class CatalogWriter {
 
   /** The transaction's work relies on the table's definition as this node knows it. */
   relyOn(tx: Transaction, table: number): void {
-    const { sync } = this.#database
-    const storage =
-      !sync || this.#own.changes.some((c) => c.oid === table) ? 0 : fencedStorage(this.#own.current, table)
-    if (storage) tx.require(fenceKey(storage), sync!.fenceOf(table))
+    const storage = this.#reliedStorage(table)
+    if (storage) tx.require(fenceKey(storage), this.#database.sync!.fenceOf(table))
+  }
+
+  #reliedStorage(table: number): number | undefined {
+    const isExempt = !this.#database.sync || this.#own.changes.some((c) => c.oid === table)
+    return isExempt ? undefined : fencedStorage(this.#own.current, table)
   }
 
   /** The schema fence rejects writes planned on an old descriptor, including our own. */
@@ -106,8 +113,15 @@ export class CatalogWriter {
     for (const relation of [this.#own.current.relation(oid), next as RelationDescriptor | undefined]) {
       const table = relation?.index === undefined ? relation : this.#own.current.relation(relation.index.table)
       if (!table?.storage) continue
-      this.relyOn(tx, table.oid)
-      raiseFences(tx, this.#own.current, table)
+      const catalog = this.#own.current
+      const [relied, at] = [this.#reliedStorage(table.oid), this.#database.sync!.fenceOf(table.oid)]
+      const raise = (): void => {
+        if (relied) tx.require(fenceKey(relied), at)
+        raiseFences(tx, catalog, table)
+      }
+      if (this.#database.cluster!.isLost(fenceKey(table.storage)))
+        this.#lostFences.push({ storage: table.storage, raise })
+      else raise()
     }
   }
 
@@ -116,12 +130,14 @@ export class CatalogWriter {
       changes: this.#own.changes.length,
       madeStorages: this.#madeStorages.length,
       droppedStorages: this.#droppedStorages.length,
+      lostFences: this.#lostFences.length,
     }
   }
 
   rollbackTo(mark: CatalogMark): void {
     this.#own.cutTo(mark.changes)
     this.#droppedStorages.length = mark.droppedStorages
+    this.#lostFences.length = mark.lostFences
     this.#database.sequences.drop(this.#madeStorages.splice(mark.madeStorages))
   }
 
@@ -133,6 +149,7 @@ export class CatalogWriter {
     if (this.#elsewhere.size > 0) this.#elsewhere.clear()
     if (this.#rewrites.size > 0) this.#rewrites.clear()
     this.#hooked = false
+    this.#lostFences.length = 0
     if (made.length > 0) this.#madeStorages = []
     if (dropped.length > 0) this.#droppedStorages = []
     if (committed && dropped.length > 0) this.#database.reclaim(dropped)

@@ -1,0 +1,70 @@
+/**
+ * Lost partitions: those whose every replica is on a dead node. One that holds a table waits for its node. Once its tables
+ * are dropped, the controller replaces it with an empty partition, so that backups, feeds and decommissioning can go on.
+ */
+import { isPresent, type Membership, storageOfKey } from '../../cluster/index.ts'
+import { firstKey, type Host } from '../../replication/index.ts'
+import type { Span } from '../../storage/index.ts'
+import { leavingKey, type PoolMap } from './pool-map.ts'
+
+/** A wider span may get a new table if its node returns, so it is replaced only when that node is decommissioned. */
+const maxStorageIds = 16
+/** Routes are not persisted, so the lost generation may be unknown. No partition has split this much more than the rest. */
+const generationMargin = 10_000
+/** A span without a route counts as lost only after a node has been dead this long. */
+const unknownMicros = 30_000_000
+
+export class LostPartitions {
+  readonly #host: Host
+  readonly #membership: Membership
+  readonly #map: PoolMap
+
+  constructor(host: Host, membership: Membership, map: PoolMap) {
+    this.#host = host
+    this.#membership = membership
+    this.#map = map
+  }
+
+  isLost(key: Uint8Array): boolean {
+    return this.#lostNodes(key).length > 0
+  }
+
+  /** Whether the span is lost and holds no table. */
+  isReplaceable(span: Span): boolean {
+    const map = this.#map
+    return this.isLost(span.start) && map.areRulesCurrent() && !map.spanRules.holdsData(span)
+  }
+
+  /** Runs on the controller. */
+  async replace(): Promise<void> {
+    const host = this.#host
+    const { router } = host
+    const span = [...router.routes.map(({ partition }) => partition), ...router.gaps()].find(
+      (one) => this.isReplaceable(one) && this.#staysEmpty(one),
+    )
+    const first = host.replicaFor(firstKey)
+    if (span === undefined || !first?.serving) return
+    // The term decides between two controllers that both replace the span.
+    const highest = Math.max(...router.routes.map(({ partition }) => partition.generation))
+    const generation = highest + generationMargin + first.raft.term
+    if (host.overlaps({ ...span, id: 0, generation })) return
+    host.io.log.warn('lost-partition-replaced', { storage: storageOfKey(span.start) })
+    await host.createPartition(span, generation)
+  }
+
+  #staysEmpty({ start, end }: Span): boolean {
+    if (end !== undefined && storageOfKey(end) - storageOfKey(start) <= maxStorageIds) return true
+    return this.#lostNodes(start).every((node) => {
+      const { state, incarnation } = this.#membership.get(node)!
+      return state === 'left' || this.#membership.info(leavingKey(node)) === incarnation
+    })
+  }
+
+  /** Returns the nodes that hold the key's partition, or may hold it, if all of them are gone. */
+  #lostNodes(key: Uint8Array): readonly number[] {
+    const gone = this.#membership.members.filter((member) => !isPresent(member)).map(({ nodeId }) => nodeId)
+    const route = this.#host.router.find(key)
+    if (route !== undefined) return route.nodes.every((node) => gone.includes(node)) ? route.nodes : []
+    return gone.every((node) => this.#map.hasLongLeft(node) || this.#map.awayMicros(node) > unknownMicros) ? gone : []
+  }
+}

@@ -23,3 +23,21 @@ export class Effort {
     if (this.#left < 0) throw tooMuchForOneCall()
   }
 }
+
+let current: Effort | undefined
+
+/** Runs a call whose helpers count their steps with `charge`. */
+export function withEffort<T>(call: () => T): T {
+  const outer = current
+  current ??= new Effort()
+  try {
+    return call()
+  } finally {
+    current = outer
+  }
+}
+
+/** Counts steps of the running `withEffort` call. Raises program_limit_exceeded once all are used up. */
+export function charge(steps: number): void {
+  current?.spend(steps)
+}

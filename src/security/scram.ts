@@ -22,6 +22,8 @@ import { preparePassword } from './password.ts'
 export const plain = 'SCRAM-SHA-256'
 export const plus = 'SCRAM-SHA-256-PLUS'
 const defaultIterations = 4096
+/** The server tests no password against a costlier verifier, because hashing blocks the event loop. */
+export const maxCheckedIterations = 100_000
 const saltBytes = 16
 const nonceBytes = 18
 

@@ -25,6 +25,8 @@ export interface SqlDatabase {
   connect(options: ConnectOptions): SqlSession
   /** The stored SCRAM verifier of a role ("SCRAM-SHA-256$…" as in pg_authid.rolpassword), undefined without password or role. */
   verifier(user: string): string | undefined
+  /** Identifies a role that may log in. A new role of the same name has another. */
+  loginOid(user: string): number | undefined
   /** Cancels what the session with this process id is running, when the secret key matches. */
   cancel(processId: number, secretKey: number): void
   type(oid: number): Type

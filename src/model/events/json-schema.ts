@@ -13,9 +13,13 @@ const maxProblems = 20
  * Throws invalid_schema_definition.
  * @param guard wraps the synchronous compilation, for example in a time limit
  */
-export async function compileValidator(schema: JsonSchema, guard = <T>(run: () => T): T => run()): Promise<Validator> {
+export async function compileValidator(
+  schema: JsonSchema,
+  guard = <T>(run: () => T): T => run(),
+  allErrors = true,
+): Promise<Validator> {
   const draft = typeof schema.$schema === 'string' ? draftUri.exec(schema.$schema)?.[1] : undefined
-  const ajv = await compilerFor(draft)
+  const ajv = await compilerFor(allErrors, draft)
   const { default: addFormats } = await import('ajv-formats')
   addFormats.default(ajv)
   ajv.removeKeyword('multipleOf').addKeyword({
@@ -50,8 +54,8 @@ export async function compileValidator(schema: JsonSchema, guard = <T>(run: () =
 }
 
 /** Loads ajv on demand: most stores have no JSON Schema. */
-async function compilerFor(draft = '2020-12'): Promise<Ajv> {
-  const options = { strict: false, allErrors: true, logger: false } as const
+async function compilerFor(allErrors: boolean, draft = '2020-12'): Promise<Ajv> {
+  const options = { strict: false, allErrors, logger: false } as const
   if (draft === '2020-12') return new (await import('ajv/dist/2020.js')).default.default(options)
   if (draft === '2019-09') return new (await import('ajv/dist/2019.js')).default.default(options)
   if (draft === '04') return new (await import('ajv-draft-04')).default.default(options)

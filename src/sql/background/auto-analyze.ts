@@ -12,8 +12,8 @@ import { analyzeTable } from '../commands/analyze.ts'
 import { hasStatistics } from '../commands/maintenance-commands.ts'
 import { maintainIndexes } from '../ddl/index/index-definer.ts'
 import { storageSpan } from '../execute/tables.ts'
-import { type Background, inBackground } from '../session/database/background.ts'
-import { type Database, superuser } from '../session/database/database.ts'
+import { type Background, inBackground, Turns } from '../session/database/background.ts'
+import type { Database } from '../session/database/database.ts'
 import type { Session } from '../session/session.ts'
 import { SystemSettings } from '../session/settings/system-settings.ts'
 
@@ -26,6 +26,7 @@ export class AutoAnalyze {
   readonly #database: Database
   #timer: { cancel(): void } | undefined
   #stopped = false
+  readonly #turns: Turns
   /** The one job that waits for the maintenance window. Rounds go on, for index maintenance. */
   #held: Promise<void> | undefined
   /** Entries of tables, superseded versions among them, when they were read: rows alone would look outdated for ever. */
@@ -33,6 +34,7 @@ export class AutoAnalyze {
 
   constructor(database: Database) {
     this.#database = database
+    this.#turns = new Turns(database.io)
     database.jobs.register(kind, { run: (job) => this.#run(job) })
   }
 
@@ -45,6 +47,7 @@ export class AutoAnalyze {
     this.#stopped = true
     this.#timer?.cancel()
     await this.#underWay
+    await this.#turns.join()
   }
   #underWay = Promise.resolve()
 
@@ -68,10 +71,19 @@ export class AutoAnalyze {
         // Dropped while another table was read.
         if (!this.#database.knows(databaseOid)) break
         if (relation.persistence === 't') continue
-        if (hasStatistics(relation) && this.#ours(relation) && this.#outdated(databaseOid, relation))
-          await this.#analyze(databaseOid, relation)
-        await maintainIndexes(this.#background(databaseOid), relation, false)
+        await this.#turns.take(relation.oid, () => this.#maintain(databaseOid, relation))
       }
+    }
+  }
+
+  async #maintain(databaseOid: number, relation: RelationDescriptor): Promise<void> {
+    try {
+      if (hasStatistics(relation) && this.#ours(relation) && this.#outdated(databaseOid, relation))
+        await this.#analyze(databaseOid, relation)
+      await maintainIndexes(this.#background(databaseOid), relation, false)
+    } catch (error) {
+      if (!this.#stopped)
+        this.#database.io.log.warn('automatic-analyze-failed', { table: relation.name, error: String(error) })
     }
   }
 
@@ -119,7 +131,7 @@ export class AutoAnalyze {
     await awaitWindow()
     const { table } = record.payload as { table: number }
     const background = { ...this.#background(record.database), stopped: () => signal.aborted || this.#database.io.dead }
-    await inBackground(background, superuser, (session) => this.#read(session, table))
+    await inBackground(background, record.owner, (session) => this.#read(session, table))
     signal.throwIfAborted()
   }
 

@@ -246,6 +246,12 @@ export class Rights {
     return [...letters].some((letter) => held.includes(letter))
   }
 
+  /** Whether it has USAGE on the relation's schema. Functions that take an OID check it, since no name lookup has. */
+  reaches(relation: RelationDescriptor): boolean {
+    const schema = this.catalog.schema(relation.schema)
+    return schema === undefined || this.mayWith(schema, 'U')
+  }
+
   /** Whether it may do anything with it: information_schema shows nobody what they may not touch. */
   touches(object: RelationDescriptor | SchemaDescriptor): boolean {
     if (this.owns(object.kind === 'schema' ? schemaSubject(object).owner : object.owner)) return true

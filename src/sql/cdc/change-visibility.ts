@@ -1,4 +1,6 @@
 /** Applies a role's current privileges and row-level security policies to past rows of a table. */
+
+import { DbError } from '../../base/index.ts'
 import type { Column, RelationDescriptor } from '../catalog/descriptors.ts'
 import { isSecured } from '../catalog/privileges.ts'
 import { patiently } from '../execute/execution.ts'
@@ -20,6 +22,11 @@ export class ChangeVisibility {
     const { rights } = session
     this.#session = session
     this.#table = table
+    if (!rights.reaches(table))
+      throw new DbError(
+        'insufficient_privilege',
+        `permission denied for schema ${session.catalog.schema(table.schema)!.name}`,
+      )
     if (!rights.mayWith(table, 'r') && this.columnsOf(table).length === 0) throw denied(table)
     if (isSecured(rights, table))
       this.#policies = compileRowTest(session, session.transaction(), table, (scope) => rowConditions(scope, 0, table))

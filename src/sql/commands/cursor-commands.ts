@@ -7,6 +7,7 @@ import { makePlan } from '../plan/plan.ts'
 import { withKeys } from '../session/portals/current-row.ts'
 import { type Cursor, cursorNamed, openCursor, type Passage } from '../session/portals/cursor.ts'
 import type { Command, CommandTable } from '../session/portals/utility-portal.ts'
+import { requireUnrestricted } from '../session/restricted.ts'
 import type { Session } from '../session/session.ts'
 import type { Field, Portal, RowSink } from '../session-api.ts'
 
@@ -22,6 +23,7 @@ const cursorHold = 0x20
 function* declare(session: Session, node: any, text: string): Command {
   const name: string = node.portalname
   const held = (node.options & cursorHold) !== 0
+  if (held) requireUnrestricted(session, 'create a cursor WITH HOLD')
   if (!session.inBlock && !held)
     throw new DbError('no_active_sql_transaction', 'DECLARE CURSOR can only be used in transaction blocks')
   if (session.portals.has(name)) throw new DbError('duplicate_cursor', `cursor "${name}" already exists`)

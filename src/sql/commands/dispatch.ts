@@ -14,6 +14,7 @@ import type { Node } from '../parse/parser.ts'
 import { describe } from '../parse/statement-names.ts'
 import type { Variables } from '../session/modules.ts'
 import { UtilityPortal } from '../session/portals/utility-portal.ts'
+import { requireUnrestricted } from '../session/restricted.ts'
 import type { Session } from '../session/session.ts'
 import type { Field, Portal } from '../session-api.ts'
 import { cursorCommands, fetchPortal } from './cursor-commands.ts'
@@ -38,6 +39,18 @@ const commands: CommandTable = {
 /** Allowed in a read-only transaction, but not on a standby. */
 const primaryOnly: ReadonlySet<string> = new Set(['VacuumStmt', 'ReindexStmt', 'NotifyStmt', 'ListenStmt'])
 
+/** Commands whose effect on the session outlasts a restricted operation. */
+const sessionCommands: Readonly<Record<string, string>> = {
+  PrepareStmt: 'PREPARE',
+  DeallocateStmt: 'DEALLOCATE',
+  DiscardStmt: 'DISCARD',
+  ListenStmt: 'LISTEN',
+  UnlistenStmt: 'UNLISTEN',
+  ClosePortalStmt: 'CLOSE',
+  ConstraintsSetStmt: 'SET CONSTRAINTS',
+  ExecuteStmt: 'EXECUTE',
+}
+
 export function utilityPortal(
   session: Session,
   node: Node,
@@ -48,6 +61,7 @@ export function utilityPortal(
 ): Portal {
   const kind = Object.keys(node)[0]
   const inner = (node as any)[kind]
+  if (kind in sessionCommands) requireUnrestricted(session, `execute ${sessionCommands[kind]}`)
   if (kind === 'ExecuteStmt') return executePortal(session, inner, text, last)
   if (kind === 'FetchStmt') return fetchPortal(session, inner, last)
   if (kind === 'CopyStmt') return copyPortal(session, inner, whole, last)

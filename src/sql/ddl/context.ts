@@ -14,6 +14,7 @@ import type { Expr } from '../query.ts'
 import type { DdlContext } from '../session/contexts.ts'
 import { superuser } from '../session/database/database.ts'
 import type { Command, CommandTable } from '../session/portals/utility-portal.ts'
+import { requireUnrestricted } from '../session/restricted.ts'
 import { lockTable, takeTurns } from '../session/transaction/table-locks.ts'
 import { dateOid, timestampOid, timestamptzOid } from '../types/oids.ts'
 import type { Type } from '../types/type.ts'
@@ -119,6 +120,7 @@ function schemaNamed(session: DdlContext, name: string | undefined): SchemaDescr
 }
 
 function temporarySchema(session: DdlContext): SchemaDescriptor {
+  requireUnrestricted(session, 'create temporary table')
   if (!mayInDatabase(session, 'T'))
     throw new DbError(
       'insufficient_privilege',

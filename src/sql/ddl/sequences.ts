@@ -133,7 +133,7 @@ export function createSequence(
     kind: 'relation',
     oid: id,
     name,
-    owner: session.role,
+    owner: session.catalog.relation(info.ownedTable ?? 0)?.owner ?? session.role,
     schema,
     relkind: 'S',
     acl: initialAcl(session, schema, 'sequence'),

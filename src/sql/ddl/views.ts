@@ -16,6 +16,7 @@ import { makePlan } from '../plan/plan.ts'
 import type { Query, Target } from '../query.ts'
 import type { Variables } from '../session/modules.ts'
 import { relyOnWritten } from '../session/portals/plan-locks.ts'
+import { asOwner } from '../session/restricted.ts'
 import { executed } from '../session/statements/execute-arguments.ts'
 import { textOid, unknownOid } from '../types/oids.ts'
 import type { Value } from '../types/type.ts'
@@ -251,20 +252,24 @@ function* createTableAs(session: DdlContext, node: any, text: string): Command {
   return { tag: into.skipData ? what : `SELECT ${rows}` }
 }
 
-/** Runs the query and writes its rows to the table. */
-export function* fill(
+/** Runs the query and writes its rows to the table. A materialized view is filled as its owner, whoever asks. */
+export function fill(
+  session: DdlContext,
+  table: RelationDescriptor,
+  query: Query,
+  source: Omit<Source, 'node'>,
+): Generator<Step, number, void> {
+  const write = () => writeRows(session, table, query, source)
+  return table.relkind === 'm' ? asOwner(session, table.owner, write) : write()
+}
+
+function* writeRows(
   session: DdlContext,
   table: RelationDescriptor,
   query: Query,
   { text, parameters, values }: Omit<Source, 'node'>,
 ): Generator<Step, number, void> {
-  // REFRESH reads and computes the keys of indexes with the owner's rights, whoever asks for it.
-  const terms = { role: table.owner, restricted: table.relkind === 'm' }
-  const asOwner = <T>(part: () => T): T => session.actingAs(terms, part)
-  const plan = asOwner(() => {
-    const context = session.bindContext(text, parameters)
-    return makePlan(context, query, session.tables, session.tableRows)
-  })
+  const plan = makePlan(session.bindContext(text, parameters), query, session.tables, session.tableRows)
   const planned = session.catalog
   for (const { key, mode } of plan.locks) yield* lockRelation(session, Number(key), mode, planned)
   relyOnWritten(session, plan)
@@ -283,7 +288,7 @@ export function* fill(
     x.startSlice()
     let step: Step
     try {
-      step = asOwner(() => plan.operator.next(x))
+      step = plan.operator.next(x)
     } catch (error) {
       if (error !== suspended) throw error
       step = x.suspendedStep
@@ -295,12 +300,9 @@ export function* fill(
       continue
     }
     const row: Value[] = plan.outputs.map((o) => x.r[o])
-    const key = asOwner(() => writer.keyOf(writing, row))
-    if (writer.appendable) asOwner(() => writer.append(writing, row, key) || writer.put(writing, row, key))
-    else {
-      const insert = insertRow(writer, writing, row, key, undefined)
-      yield* relay(session, writing, { next: () => asOwner(() => insert.next()) })
-    }
+    const key = writer.keyOf(writing, row)
+    if (!writer.appendable) yield* relay(session, writing, insertRow(writer, writing, row, key, undefined))
+    else if (!writer.append(writing, row, key)) writer.put(writing, row, key)
     rows++
     if (session.sliceSpent) yield YIELD
   }

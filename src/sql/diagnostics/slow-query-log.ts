@@ -101,7 +101,8 @@ export class SlowQueryLog implements SlowQuerySink {
       this.#database.io.log.info('slow-query-plan-failed', { error: String(error) })
       return {}
     }
-    const redact = (text: string): string => (sensitive || mayHoldCredentials(text) ? hideStrings(text) : text)
+    const redact = (text: string): string =>
+      sensitive || mayHoldCredentials(text) ? hideStrings(text.slice(0, maxPlanLength)) : text
     const root = report.json() as PlanNode
     const json = JSON.stringify([{ Plan: root }], (_, value) => (typeof value === 'string' ? redact(value) : value))
     const source = plan.command === 'select' ? root : root.Plans?.find((n) => n['Parent Relationship'] === 'Outer')

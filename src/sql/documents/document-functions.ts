@@ -1,5 +1,5 @@
 /** The `lattice_document_*` functions. Collections are ordinary tables whose queries, indexes and checks call them. */
-import { DbError } from '../../base/index.ts'
+import { DbError, withEffort } from '../../base/index.ts'
 import { compileValidator, type JsonSchema, type Validator } from '../../model/events/json-schema.ts'
 import { suspendFor } from '../execute/awaited.ts'
 import { registerCode } from '../functions/registry.ts'
@@ -22,7 +22,8 @@ function register<A, C, E>(
     let last: { readonly argument: A; readonly compiled: C } | undefined
     return (document: Jsonb, argument: A, extra: E) => {
       if (last === undefined || last.argument !== argument) last = { argument, compiled: compile(argument) }
-      return run(document, last.compiled, extra)
+      const { compiled } = last
+      return withEffort(() => run(document, compiled, extra))
     }
   })
 }
@@ -35,7 +36,7 @@ function elementsAt(document: Jsonb, path: Path): Jsonb[] {
 }
 
 const maxCachedSchemas = 64
-const validators = new Map<string, Validator>()
+const validators = new Map<string, TextValidator>()
 
 function parseSchema(text: string): JsonSchema {
   const hint = 'Pass a JSON object, such as {"required": ["name"]}.'
@@ -49,12 +50,31 @@ function parseSchema(text: string): JsonSchema {
   return schema
 }
 
-async function loadValidator(text: string): Promise<Validator> {
-  const validate = await compileValidator(parseSchema(text), limited)
-  // Patterns and references can take exponential time.
-  const guarded: Validator = /"(pattern\w*|\$\w*[rR]ef)":/.test(text)
-    ? (value) => limited(() => validate(value))
-    : validate
+/** Takes a document as JSON text. */
+type TextValidator = (json: string) => ReturnType<Validator>
+
+/** The product of the lengths of schema and document up to which a validation is quick and reports all its errors. */
+const smallWork = 4_000_000
+const smallDocument = 4096
+
+async function loadValidator(text: string): Promise<TextValidator> {
+  const schema = parseSchema(text)
+  const normal = JSON.stringify(schema)
+  const [firstError, allErrors] = [
+    await compileValidator(schema, limited, false),
+    await compileValidator(schema, limited),
+  ]
+  // References, patterns and formats can take exponential time, and uniqueItems quadratic time.
+  const refers = /"\$\w*[rR]ef":/.test(normal)
+  const matches = /"pattern\w*":/.test(normal)
+  const isSuperlinear = /"(uniqueItems|format)":/.test(normal)
+  const guarded: TextValidator = (json) => {
+    const value = JSON.parse(json)
+    const isSmall = json.length * normal.length <= smallWork
+    const validate = isSmall && !refers ? allErrors : firstError
+    const isQuick = isSmall && !refers && !matches && !(isSuperlinear && json.length > smallDocument)
+    return isQuick ? validate(value) : limited(() => validate(value))
+  }
   if (validators.size >= maxCachedSchemas) validators.clear()
   validators.set(text, guarded)
   return guarded
@@ -64,7 +84,7 @@ function checkSchema(document: Jsonb | null, schema: string, types: TypeContext,
   const x = sessionOf(types).running!
   const cached = x?.shared.has(site) ? undefined : validators.get(schema)
   const validate = cached ?? suspendFor(x, site, () => loadValidator(schema))
-  const problems = document === null ? [] : validate(JSON.parse(formatJsonb(document)))
+  const problems = document === null ? [] : validate(formatJsonb(document))
   if (problems.length === 0) return true
   throw new DbError('check_violation', `document violates the JSON Schema: ${problems.join('; ')}`, {
     detail: `The document's _id is ${formatJsonb(fieldOrArray(document!, ['_id']) ?? jsonNull)}.`,
@@ -95,7 +115,7 @@ export function registerDocumentFunctions(): void {
       .filter((item) => typeof item === 'string')
       .join(' '),
   )
-  registerCode('document_upsert', () => upserted)
+  registerCode('document_upsert', () => (filter: Jsonb, update: Jsonb) => withEffort(() => upserted(filter, update)))
   // Only a prosrc that starts with lattice_ may suspend.
   registerCode('lattice_document_valid', () => {
     const site = {}

@@ -1,4 +1,6 @@
 /** Compiles MongoDB's query filters to predicates over jsonb. */
+
+import { charge } from '../../base/index.ts'
 import { compileRegexp } from '../regexp/regexp-match.ts'
 import { isContainer, type Jsonb, JsonObject, jsonbKey, jsonNull, kindOf, objectOf } from '../types/json/jsonb.ts'
 import { Numeric, toFloat } from '../types/number/numeric.ts'
@@ -44,11 +46,18 @@ function not(test: Predicate): Predicate {
 }
 
 function every(tests: readonly Predicate[]): Predicate {
-  return tests.length === 1 ? tests[0] : (value) => tests.every((test) => test(value))
+  if (tests.length === 1) return tests[0]
+  return (value) => {
+    charge(tests.length)
+    return tests.every((test) => test(value))
+  }
 }
 
 function some(tests: readonly Predicate[]): Predicate {
-  return (value) => tests.some((test) => test(value))
+  return (value) => {
+    charge(tests.length)
+    return tests.some((test) => test(value))
+  }
 }
 
 export function isOperatorObject(value: Jsonb): value is JsonObject {

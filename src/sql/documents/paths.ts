@@ -1,5 +1,5 @@
 /** Dotted paths into documents, and MongoDB's order of values. */
-import { DbError } from '../../base/index.ts'
+import { charge, DbError } from '../../base/index.ts'
 import { ByteWriter } from '../../encoding/index.ts'
 import {
   compareJsonb,
@@ -73,6 +73,7 @@ export type FieldTest = (field: Field, indexed?: boolean) => boolean
 
 /** Tests the fields that a path reaches until one passes. A path continues into every object of an array. */
 export function someField(value: Field, path: Path, test: FieldTest, at = 0): boolean {
+  charge(Array.isArray(value) ? 2 + value.length : 2)
   if (at === path.length) return test(value)
   if (value instanceof JsonObject) return someField(value.get(path[at]), path, test, at + 1)
   if (!Array.isArray(value)) return test(undefined)
@@ -85,7 +86,10 @@ export function someField(value: Field, path: Path, test: FieldTest, at = 0): bo
 /** The fields that a path reaches. */
 export function fieldsAt(document: Jsonb, path: Path): Field[] {
   const fields: Field[] = []
-  someField(document, path, (field) => fields.push(field) < 0)
+  someField(document, path, (field) => {
+    charge(Array.isArray(field) ? 8 + 8 * field.length : 8)
+    return fields.push(field) < 0
+  })
   return fields
 }
 
@@ -100,6 +104,7 @@ export function fieldOrArray(document: Jsonb, path: Path): Field {
 const ranks: Record<JsonKind, number> = { null: 1, number: 2, string: 3, object: 4, array: 5, boolean: 6 }
 
 function writeOrdered(value: Jsonb, out: ByteWriter, name?: string): void {
+  charge(4)
   out.u8(ranks[kindOf(value)])
   if (name !== undefined) encodeJsonbKey(name, out)
   if (Array.isArray(value)) for (const item of value) writeOrdered(item, out)

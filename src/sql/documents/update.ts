@@ -1,5 +1,5 @@
 /** Compiles MongoDB's update operators to functions from document to document. */
-import { DbError } from '../../base/index.ts'
+import { charge, DbError } from '../../base/index.ts'
 import { type Jsonb, JsonObject, jsonbKey, jsonNull, kindOf, objectOf } from '../types/json/jsonb.ts'
 import { add, checked, multiply, Numeric, numericZero } from '../types/number/numeric.ts'
 import { compilePull, equalitiesOf, isOperatorObject, type Predicate } from './filter.ts'
@@ -40,6 +40,7 @@ function changeAt(value: Field, path: Path, change: Change, at = 0): Field {
   if (next === old) return value
   if (value === undefined) return new JsonObject([part], [next!])
   if (value instanceof JsonObject) {
+    charge(4 * value.keys.length)
     if (next !== undefined) return objectOf([...value.keys, part], [...value.values, next])
     const position = value.indexOf(part)
     return new JsonObject(value.keys.toSpliced(position, 1), value.values.toSpliced(position, 1))
@@ -48,6 +49,8 @@ function changeAt(value: Field, path: Path, change: Change, at = 0): Field {
     throw mismatch(`cannot create "${path.join('.')}": "${path.slice(0, at).join('.')}" has type ${kindOf(value)}`)
   if (index > value.length + maxPadding)
     throw new DbError('program_limit_exceeded', `"${path.join('.')}" would pad an array by over ${maxPadding} elements`)
+  // Padding stays in the result, so it is charged by its bytes.
+  charge((value.length >> 3) + 16 * Math.max(0, index - value.length))
   const items = [...value]
   while (items.length < index) items.push(jsonNull)
   items[index] = next ?? jsonNull

@@ -23,7 +23,7 @@ export type Call = Generator<Step, Value, void>
 /** What a function has otherwise than who calls it: whose rights count, and settings as name=value. */
 export interface Terms {
   readonly role?: number
-  /** Nothing that runs may leave work for later, when the role is another one. */
+  /** Only session/restricted.ts sets it. */
   readonly restricted?: boolean
   readonly settings?: readonly string[]
 }

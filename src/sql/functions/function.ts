@@ -39,6 +39,8 @@ export interface CallSite {
   readonly orderedType?: Type
   /** The last argument is an array given with the word VARIADIC to a function of VARIADIC "any". */
   readonly variadicArray?: boolean
+  /** For a function in FROM: the role whose privileges count for the tables that it reads, such as a view's owner. */
+  readonly reader?: number
   /** The column definition list of a call that returns record: … AS t(a int, b text). */
   readonly columns?: readonly { readonly name: string; readonly type: number; readonly typmod: number }[]
 }

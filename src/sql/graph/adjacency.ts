@@ -7,6 +7,7 @@ import { END, ROW, type Step, YIELD } from '../../base/index.ts'
 import { ParameterTypes, type PlanWay } from '../bind/context.ts'
 import { bindSelectNode } from '../bind/select.ts'
 import type { RelationDescriptor } from '../catalog/descriptors.ts'
+import { Rights } from '../catalog/privileges.ts'
 import { replicationOf } from '../catalog/table-traits.ts'
 import { isReusable, makePlan, type Plan } from '../plan/plan.ts'
 import { lockedPlan } from '../session/portals/plan-locks.ts'
@@ -69,7 +70,10 @@ export class Adjacency {
   readonly #session: Session
   readonly #graph: Graph
 
-  constructor(session: Session, graph: Graph) {
+  readonly #reader: number
+
+  constructor(session: Session, graph: Graph, reader: number) {
+    this.#reader = reader
     this.#session = session
     this.#graph = graph
   }
@@ -117,14 +121,14 @@ export class Adjacency {
   /** Returns a plan whose rows start with their key's ordinal. The session keeps it until the catalog changes. */
   #plan(name: readonly unknown[], build: Build): Steps<Plan> {
     const session = this.#session
-    const key = JSON.stringify([this.#graph.view.oid, name])
+    const key = JSON.stringify([this.#graph.view.oid, this.#reader, name])
     const plans = plansBySession.get(session) ?? new Map()
     plansBySession.set(session, plans)
     return lockedPlan(session, () => {
       const settings = session.statementCache.settingsVersion
       const known = plans.get(key)
       if (known?.settings === settings && canRun(session, known.plan)) return known.plan
-      const plan = planBatch(session, build)
+      const plan = planBatch(session, this.#reader, build)
       if (plans.size >= maxPlans) plans.clear()
       plans.set(key, { plan, settings })
       return plan
@@ -152,12 +156,13 @@ function drain(run: PlanRun, take: (row: Value[]) => void): Step {
 }
 
 function canRun(session: Session, plan: Plan): boolean {
-  return !plan.busy && isReusable(plan, session.clock) && plan.catalog === session.catalog && plan.role === session.role
+  return !plan.busy && isReusable(plan, session.clock) && plan.catalog === session.catalog
 }
 
-function planBatch(session: Session, build: Build): Plan {
+function planBatch(session: Session, reader: number, build: Build): Plan {
   const given = session.bindContext('', new ParameterTypes([textArrayOid]))
-  const context = { ...given, planning: { ...given.planning!, disabled: fullScans } }
+  const names = { ...given.names, rights: new Rights(session.catalog, session.roleOf(reader)) }
+  const context = { ...given, names, planning: { ...given.planning!, disabled: fullScans } }
   const builder = new SqlBuilder(context)
   const select = new Select(builder)
   const parameter = builder.value({ ParamRef: { number: 1 } })

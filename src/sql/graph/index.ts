@@ -68,26 +68,39 @@ const listLabels: FunctionMaker = (_, context) => (view: number) => {
 }
 
 /** Makes a set-returning function whose first `required` arguments return no rows if they are NULL. */
-function searching(required: number, search: (session: Session, args: Value[]) => Steps<Value>): FunctionMaker {
+function searching(
+  required: number,
+  search: (session: Session, reader: number, args: Value[]) => Steps<Value>,
+): FunctionMaker {
   return (site, context) =>
     (...args: Value[]) => {
       if (args.slice(0, required).includes(null)) return []
       const session = sessionOf(context)
-      return complete(session.running!, site, () => search(session, args.slice(0, site.argTypes.length)))
+      return complete(session.running!, site, () =>
+        search(session, site.reader ?? session.role, args.slice(0, site.argTypes.length)),
+      )
     }
 }
 
-function traversalOf(session: Session, view: number, labels?: SqlArray, direction?: string, hops?: number): Traversal {
+function traversalOf(
+  session: Session,
+  reader: number,
+  view: number,
+  labels?: SqlArray,
+  direction?: string,
+  hops?: number,
+): Traversal {
   return new Traversal(session, graphOf(session, view), {
+    reader,
     edgeLabels: labels?.items.map(String) ?? [],
     direction: direction ?? 'out',
     maxHops: (hops ?? unlimitedHops) === unlimitedHops ? Number.POSITIVE_INFINITY : hops!,
   })
 }
 
-const shortestPath = searching(5, function* (session, args) {
+const shortestPath = searching(5, function* (session, reader, args) {
   const [view, sourceLabel, sourceKey, targetLabel, targetKey, labels, direction, weight, maxHops] = args
-  const traversal = traversalOf(session, view, labels, direction, maxHops)
+  const traversal = traversalOf(session, reader, view, labels, direction, maxHops)
   const steps = yield* traversal.shortestPath([sourceLabel, sourceKey], [targetLabel, targetKey], weight || undefined)
   const rows = steps.map(({ vertex, edge, cost }, i) => [
     i,
@@ -100,8 +113,11 @@ const shortestPath = searching(5, function* (session, args) {
   return records(session.types, [int4Oid, textOid, textOid, textOid, textOid, float8Oid], rows)
 })
 
-const reachable = searching(3, function* (session, [view, label, key, labels, direction, minHops, maxHops]) {
-  const found = yield* traversalOf(session, view, labels, direction, maxHops).reachable([label, key], minHops ?? 1)
+const reachable = searching(3, function* (session, reader, [view, label, key, labels, direction, minHops, maxHops]) {
+  const found = yield* traversalOf(session, reader, view, labels, direction, maxHops).reachable(
+    [label, key],
+    minHops ?? 1,
+  )
   const rows = found.map((vertex) => [vertex.label.name, String(vertex.key), vertex.hops])
   return records(session.types, [textOid, textOid, int4Oid], rows)
 })

@@ -21,6 +21,8 @@ interface Edge {
 export type VertexId = readonly [label: string, key: string]
 
 export interface TraversalOptions {
+  /** The role whose privileges and policies apply. */
+  readonly reader: number
   /** Empty for all. */
   readonly edgeLabels: readonly string[]
   readonly direction: string
@@ -44,12 +46,12 @@ export class Traversal {
   readonly #vertices: Map<VertexLabel, Map<Key, Vertex>>
   readonly #memory: Account
 
-  constructor(session: Session, graph: Graph, { edgeLabels, direction, maxHops }: TraversalOptions) {
+  constructor(session: Session, graph: Graph, { reader, edgeLabels, direction, maxHops }: TraversalOptions) {
     if (direction !== 'out' && direction !== 'in' && direction !== 'both')
       throw invalid(`direction must be out, in or both, not "${direction}"`)
     if (maxHops < 0) throw invalid('max_hops must not be negative')
     this.#graph = graph
-    this.#adjacency = new Adjacency(session, graph)
+    this.#adjacency = new Adjacency(session, graph, reader)
     this.#labels = labelsNamed(graph.edges, 'edge', edgeLabels)
     this.#direction = direction
     this.#maxHops = maxHops

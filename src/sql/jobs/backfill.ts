@@ -13,6 +13,7 @@ import type { RowWriter } from '../execute/modify/row-writer.ts'
 import { forEachPrefetched } from '../execute/prefetch.ts'
 import { isDry } from '../execute/speculation.ts'
 import { rowSpan } from '../execute/tables.ts'
+import { asOwner } from '../session/restricted.ts'
 import type { Session } from '../session/session.ts'
 import { lockTable } from '../session/transaction/table-locks.ts'
 import { backfillRow } from './backfill-row.ts'
@@ -55,18 +56,25 @@ export function* backfillBatch(
   const table = session.catalog.relationOf(tableOid)
   session.startStatement()
   session.relyOn(tableOid)
-  const owner = { role: table.owner, restricted: true }
-  const { writer, x } = session.actingAs(owner, () => writerFor(session, table))
+  return yield* asOwner(session, table.owner, () => indexBatch(session, table, index, saved))
+}
+
+function* indexBatch(
+  session: Session,
+  table: RelationDescriptor,
+  index: RelationDescriptor,
+  saved: BackfillCheckpoint | undefined,
+): Steps<BackfillCheckpoint> {
+  const { writer, x } = writerFor(session, table)
   const steps = isCheckpointOf(saved, table, index)
-    ? indexRows(x, writer, oid, saved!)
+    ? indexRows(x, writer, index.oid, saved!)
     : firstCheckpoint(x, table, index)
   try {
     return yield* relay(session, x, {
-      next: () =>
-        session.actingAs(owner, () => {
-          x.deadline = session.database.io.clock.monotonicMicros() + 5_000
-          return steps.next()
-        }),
+      next: () => {
+        x.deadline = session.database.io.clock.monotonicMicros() + 5_000
+        return steps.next()
+      },
     })
   } finally {
     steps.return(saved!)

@@ -30,9 +30,6 @@ export async function jobTransaction<T>(
       running = session
       for (const [name, value] of (record.payload as { settings: string[][] }).settings)
         session.settings.set(name, value, false)
-      const tx = session.transaction()
-      tx.isolation = 'read committed'
-      tx.readOnly = false
       const value = yield* work(session)
       running = undefined
       return { value }

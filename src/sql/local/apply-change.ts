@@ -7,6 +7,7 @@ import { quoteIdentifier } from '../bind/type-name.ts'
 import type { RelationDescriptor } from '../catalog/descriptors.ts'
 import type { Writing } from '../execute/modify/row-writer.ts'
 import { Applier, commit, drive, qualifiedName, type Values } from '../replicate/applier.ts'
+import { asOwner } from '../session/restricted.ts'
 import type { Session } from '../session/session.ts'
 import { releaseSavepoint } from '../session/transaction/savepoints.ts'
 import { parseJson } from '../types/json/json-parser.ts'
@@ -33,6 +34,7 @@ export class TableChanges {
 
   private constructor(session: Session, table: RelationDescriptor, origin: string) {
     this.#session = session
+    session.commitsRestricted = true
     this.#table = table
     this.#name = publishedName(session.catalog, table)
     this.#origin = origin
@@ -142,7 +144,12 @@ export class TableChanges {
   }
 
   #run<T>(steps: Writing<T>): Promise<T> {
-    return drive(this.#session.database, this.#session, steps)
+    const session = this.#session
+    return drive(
+      session.database,
+      session,
+      asOwner(session, this.#table.owner, () => steps),
+    )
   }
 }
 

@@ -52,3 +52,11 @@ export function redactStatement(text: string): string {
 export function redactUrls(text: string): string {
   return text.replace(/:\/\/[^\s"']+/g, (url) => url.replace(/\/\/.*@/, '//').replace(/\?.*/, '?redacted'))
 }
+
+const secretHint =
+  /\bpassword\s*(?:e?'|u&'|\$|\/\*|--)|crypt\s*\(|hmac\s*\(|secret_access_key|session_token|access_key_id|:\/\/[^\s'@]{0,1024}@/i
+
+/** The text as PostgreSQL's views show it: unchanged, unless it has a password, a key or a URL with credentials. */
+export function hideSecrets(text: string): string {
+  return secretHint.test(text) ? hideStrings(text.slice(0, maxLength)) : text
+}

@@ -123,7 +123,9 @@ class Check {
       if (isThroughView) return undefined
       for (const index of modify.conflict?.indexes ?? [])
         for (const c of rights.catalog.relationOf(index).index!.columns) if (c.column > 0) read.add(c.column)
-      return this.#ask({ relation, rights, read, reads: undefined, ...writtenBy(modify, command) }, false)
+      const written = writtenBy(modify, command)
+      // A MERGE that only does nothing still reads its target.
+      return this.#ask({ relation, rights, read, reads: written.letters === '' || undefined, ...written }, false)
     })
     const levels = [...outer, { needs: own, read: new Set<string>() }]
     const level = (up: number) => levels[levels.length - 1 - up]

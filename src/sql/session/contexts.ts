@@ -55,7 +55,14 @@ export interface DdlContext
       | 'restricted'
       | 'statements'
       | 'database'
-    > {}
+      | 'portals'
+      | 'advisory'
+      | 'cancel'
+      | 'currentValues'
+      | 'lastSequence'
+    > {
+  cancelled: Session['cancelled']
+}
 
 /** Adds cursors, cached plans and a procedure's transaction control, for PL/pgSQL. */
 export interface RoutineContext

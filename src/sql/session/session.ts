@@ -36,10 +36,11 @@ import { DiskSpill } from './database/spill-files.ts'
 import type { RoutineRuntime } from './modules.ts'
 import { currentRow } from './portals/current-row.ts'
 import { SessionPortals } from './portals/portals.ts'
+import { requireUnrestricted } from './restricted.ts'
 import { rowEstimator } from './row-estimates.ts'
 import { bindSession } from './session-lookup.ts'
 import { initializeSettings } from './settings/initial-settings.ts'
-import { actingAs, settleRoles } from './settings/roles.ts'
+import { actingAs, memoryCeiling, settleRoles } from './settings/roles.ts'
 import { reportedSettings, Settings } from './settings/settings.ts'
 import { SessionTimeouts } from './settings/timeouts.ts'
 import { settleTypes } from './settings/type-settings.ts'
@@ -104,8 +105,10 @@ export class Session implements SqlSession, ExecutionSession {
   role: number
   /** SECURITY DEFINER functions that are running. */
   acting = 0
-  /** A materialized view or an index is being filled. */
+  /** Whether a security-restricted operation is running (restricted.ts). */
   restricted = false
+  /** Set in an internal session that serves one owner, and commits as that owner. */
+  commitsRestricted = false
   temporarySchema = 0
   /** What pg_stat_activity shows. */
   currentText = ''
@@ -126,7 +129,7 @@ export class Session implements SqlSession, ExecutionSession {
   #names: NameScope | undefined
   /** The execution whose expression is being evaluated, for functions that wait. */
   running: Execution | undefined
-  readonly currentValues = new Map<number, number | bigint>()
+  currentValues = new Map<number, number | bigint>()
   lastSequence: number | undefined
   sequenceRecord: Promise<void> | undefined
   readonly #onClose = new Set<() => void>()
@@ -172,7 +175,7 @@ export class Session implements SqlSession, ExecutionSession {
     return this.database.sequences
   }
   numberSetting(name: string): number {
-    return this.settings.number(name)
+    return name === 'lattice.statement_memory' ? this.statementMemory / 1024 : this.settings.number(name)
   }
   service<T>(kind: new (...args: never[]) => T): T {
     return this.database.service(kind)
@@ -269,8 +272,8 @@ export class Session implements SqlSession, ExecutionSession {
   }
   defer(constraint: Deferrable, check: (x: Execution) => Writing): boolean {
     const deferred = this.deferred.defer(constraint, check)
-    if (deferred && this.restricted)
-      throw new DbError('insufficient_privilege', 'cannot fire deferred trigger within security-restricted operation')
+    // The commit would run the check with other privileges, unless it belongs to the same restricted operation.
+    if (deferred && !this.commitsRestricted) requireUnrestricted(this, 'fire deferred trigger')
     return deferred
   }
 
@@ -319,7 +322,9 @@ export class Session implements SqlSession, ExecutionSession {
   }
 
   #readHotSettings(): void {
-    this.statementMemory = this.settings.number('lattice.statement_memory') * 1024
+    const isExempt = this.database.catalog(this.databaseOid).role(this.authenticated)?.superuser === true
+    const ceiling = isExempt ? Number.POSITIVE_INFINITY : this.settings.number(memoryCeiling)
+    this.statementMemory = Math.min(this.settings.number('lattice.statement_memory'), ceiling) * 1024
     this.workMemory = this.settings.number('work_mem') * 1024
     this.statementTimeout = this.settings.number('statement_timeout')
     this.timeouts.lock = this.settings.number('lock_timeout')
@@ -506,7 +511,7 @@ export class Session implements SqlSession, ExecutionSession {
   #leave(): void {
     if (this.tx !== undefined && !this.tx.ended) this.abort()
     for (const participant of this.participants) participant.end()
-    this.advisory.releaseAll()
+    this.advisory.end()
     this.notifications.end()
     this.database.sessions.delete(this.processId)
     this.dropTemporary()

@@ -105,7 +105,12 @@ function waitFor(session: Session, token: string): boolean {
         hint: 'Call it before BEGIN, or under READ COMMITTED.',
       },
     )
-  ask(session, waitFor, (service, timeoutMs) => service.call('waitFor', { vector, timeoutMs }))
+  // Another role's paused table must not fail the wait.
+  const { rights, catalog } = session
+  const tables = rights.superuser
+    ? undefined
+    : [...streamTables(catalog).values()].filter((table) => rights.touches(table)).map((table) => table.streamName!)
+  ask(session, waitFor, (service, timeoutMs) => service.call('waitFor', { vector, tables, timeoutMs }))
   return true
 }
 

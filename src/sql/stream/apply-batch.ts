@@ -1,5 +1,5 @@
 /** One transaction of stream replication: rows merged into any tables, and the progress that describes them. */
-import { DbError, type Step } from '../../base/index.ts'
+import { DbError } from '../../base/index.ts'
 import {
   type Progress,
   type Section,
@@ -12,6 +12,7 @@ import type { RelationDescriptor } from '../catalog/descriptors.ts'
 import type { Writing } from '../execute/modify/row-writer.ts'
 import { type Applier, commit, drive } from '../replicate/applier.ts'
 import type { Database } from '../session/database/database.ts'
+import { asOwner, TimeLimitExceeded } from '../session/restricted.ts'
 import type { Session } from '../session/session.ts'
 import { lockTable } from '../session/transaction/table-locks.ts'
 import { type Incoming, isTransient, RowMerger } from './row-merger.ts'
@@ -24,6 +25,8 @@ export interface BatchHost {
   readonly progress: Progress
   readonly tables: ReadonlyMap<string, { readonly database: number; readonly descriptor: RelationDescriptor }>
   readonly stats: { appliedRows: number; conflicts: number }
+  /** Whether the tables have several owners, who must not delay each other. */
+  readonly isShared: boolean
   applier(databaseOid: number): Applier
 }
 
@@ -38,6 +41,11 @@ export class TableFailure extends DbError {
 }
 
 const flushRows = 4096
+/** The time that one table may take of a batch which other owners wait for, and the addition for each row. */
+const [sharedLimitMs, rowLimitMs] = [3_000, 2]
+/** A function can raise any SQLSTATE, so a table is paused after this many transient errors in a row from its functions. */
+const maxRetries = 5
+const retries = new WeakMap<RelationDescriptor, number>()
 
 export class ApplyBatch {
   readonly progress: Progress
@@ -46,9 +54,14 @@ export class ApplyBatch {
   readonly #host: BatchHost
   readonly #mergers = new Map<string, RowMerger>()
   readonly #sessions = new Set<Session>()
+  /** By stream name: the milliseconds left. */
+  readonly #allowances = new Map<string, number>()
+  readonly #limitMs: number | undefined
 
-  constructor(host: BatchHost) {
+  /** @param limitMs the time that each table may take, apart from its allowance for rows */
+  constructor(host: BatchHost, limitMs = host.isShared ? sharedLimitMs : undefined) {
     this.#host = host
+    this.#limitMs = limitMs
     this.progress = host.progress.copy()
   }
 
@@ -70,7 +83,7 @@ export class ApplyBatch {
     const { session } = applier
     this.#sessions.add(session)
     session.startStatement()
-    await drive(session.database, session, lockTable(session, descriptor.oid, rowExclusive))
+    await this.#runAsOwner(session, descriptor, lockTable(session, descriptor.oid, rowExclusive), 0)
     if (session.catalog.relation(descriptor.oid) !== descriptor)
       throw new DbError('serialization_failure', `table "${descriptor.name}" has changed`)
     session.relyOn(descriptor.oid)
@@ -118,23 +131,29 @@ export class ApplyBatch {
 
   /** Runs steps as the table's owner, whose functions they may call. Throws TableFailure. */
   async run(merger: RowMerger, steps: Writing): Promise<void> {
-    const { session } = merger
-    const { header, descriptor } = merger.table
-    const terms = { role: descriptor.owner, restricted: true }
-    function* asOwner(): Writing {
-      try {
-        for (let step: IteratorResult<Step, void>; !(step = session.actingAs(terms, () => steps.next())).done; )
-          yield step.value
-      } finally {
-        steps.return()
-      }
-    }
+    const { descriptor } = merger.table
+    await this.#runAsOwner(merger.session, descriptor, steps, merger.size)
+    retries.delete(descriptor)
+  }
+
+  async #runAsOwner(session: Session, table: RelationDescriptor, steps: Writing, rows: number): Promise<void> {
+    const { clock } = session
+    const name = table.streamName!
+    const left = this.#allowances.get(name) ?? this.#limitMs
+    const limitMs = left === undefined ? undefined : Math.max(1, Math.ceil(left + rows * rowLimitMs))
+    const began = clock.monotonicMicros()
+    const elapsedMs = (): number => (clock.monotonicMicros() - began) / 1000
     try {
-      await drive(session.database, session, asOwner())
-      // One owner's trigger must not change the settings that another's runs under.
-      session.settings.rollback()
+      await drive(
+        session.database,
+        session,
+        asOwner(session, table.owner, () => steps, limitMs),
+      )
+      if (limitMs !== undefined) this.#allowances.set(name, limitMs - elapsedMs())
     } catch (error) {
-      throw failureOf(header.name, error)
+      if (error instanceof DbError && (error instanceof TimeLimitExceeded || isCausedByTable(table, error)))
+        throw new TableFailure(name, error)
+      throw error
     }
   }
 
@@ -155,7 +174,11 @@ export class ApplyBatch {
     for (const session of sessions) {
       if (session === sessions.at(-1)) await complete(session.transaction())
       streamSession(session).onlyMerged = !mergers.some(({ table }) => table.descriptor.triggers?.length)
-      await drive(database, session, commit(session))
+      await drive(database, session, commit(session)).catch((error: unknown) => {
+        // Only a trigger can write something that the commit rejects.
+        const suspect = mergers.find((merger) => merger.session === session && merger.table.descriptor.triggers?.length)
+        throw suspect === undefined ? error : failureOf(suspect.table.header.name, error)
+      })
     }
     for (const { changed, conflicts } of mergers) {
       stats.appliedRows += changed
@@ -170,4 +193,14 @@ export class ApplyBatch {
 
 function failureOf(name: string, error: unknown): unknown {
   return error instanceof DbError && !isTransient(error) ? new TableFailure(name, error) : error
+}
+
+/** Tells errors of the table's definition, rows or functions from those of the node and of concurrent transactions. */
+function isCausedByTable(table: RelationDescriptor, error: DbError): boolean {
+  if (!isTransient(error) || error.code === 'out_of_memory' || error.code === 'object_not_in_prerequisite_state')
+    return true
+  if (error.where === undefined) return false
+  if (!error.retryable && !/^(08|40|58)/.test(error.sqlstate)) return true
+  retries.set(table, (retries.get(table) ?? 0) + 1)
+  return retries.get(table)! > maxRetries
 }

@@ -19,7 +19,7 @@ import {
   writeState,
 } from '../../replication/stream/index.ts'
 import type { Transaction } from '../../transaction/index.ts'
-import { TableFailure } from './apply-batch.ts'
+import { type ApplyBatch, TableFailure } from './apply-batch.ts'
 import type { Replica } from './replica.ts'
 import type { Incoming } from './row-merger.ts'
 import type { StreamTable } from './stream-table.ts'
@@ -29,6 +29,7 @@ const ownRange = { rows: 256, bytes: 128 * 1024 }
 const donorRange = { rows: 2048, bytes: 512 * 1024 }
 const maxRanges = 32
 const requestMs = 10_000
+const quickMicros = 1_000_000
 
 /** Keys are in base64. */
 export interface PageRequest {
@@ -101,6 +102,8 @@ export interface PullOptions {
   readonly name: string
   /** For anti-entropy: returns false for a state that a log is still to deliver. Coverage then stays as it is. */
   readonly accepts?: (vector: Vector) => boolean
+  /** Merges rows outside the batches of the log, for a table that may be slow. */
+  readonly aside?: boolean
   readonly onPage?: (rows: number) => void
 }
 
@@ -124,6 +127,7 @@ export async function pullTable(replica: Replica, options: PullOptions): Promise
     const incoming = differences(own.table, own.ranges, response, donor, replica.log.id)
     const isFirst = first === undefined
     first ??= page
+    if (options.aside) changed += await mergeAside(replica, name, oid, incoming)
     changed += await replica.change(async (batch) => {
       const { paused, covered, oid: current } = batch.progress.table(name)
       if (current !== oid) return 0
@@ -132,15 +136,7 @@ export async function pullTable(replica: Replica, options: PullOptions): Promise
         batch.progress.update(name, {
           paused: paused.filter((id) => entryOf(page.coverage, id) <= entryOf(covered, id)),
         })
-      if (incoming.length === 0) return 0
-      const merger = (await batch.open(name))!
-      for (const { suffix, ...one } of incoming) {
-        const flushing =
-          accepts?.(one.state.vector) !== false && batch.add(merger, { ...one, key: merger.table.rowKey(suffix) })
-        if (flushing) await flushing
-      }
-      await batch.flush(merger)
-      return merger.changed
+      return incoming.length === 0 || options.aside ? 0 : mergeInto(batch, name, incoming, accepts)
     })
     options.onPage?.(incoming.length)
     count = page.end === ranges[ranges.length - 1].end ? Math.min(maxRanges, 2 * count) : Math.ceil(count / 2)
@@ -148,6 +144,45 @@ export async function pullTable(replica: Replica, options: PullOptions): Promise
   }
   if (accepts === undefined) await complete(replica, options, oid, first!)
   return changed
+}
+
+/** Returns the number of rows changed. */
+async function mergeInto(
+  batch: ApplyBatch,
+  name: string,
+  rows: readonly Difference[],
+  accepts?: PullOptions['accepts'],
+): Promise<number> {
+  const merger = (await batch.open(name))!
+  for (const { suffix, ...one } of rows) {
+    const flushing =
+      accepts?.(one.state.vector) !== false && batch.add(merger, { ...one, key: merger.table.rowKey(suffix) })
+    if (flushing) await flushing
+  }
+  await batch.flush(merger)
+  return merger.changed
+}
+
+/** Starts with one row per transaction, and doubles that while it is quick, so that a slow trigger still makes progress. */
+async function mergeAside(
+  replica: Replica,
+  name: string,
+  oid: number | undefined,
+  rows: readonly Difference[],
+): Promise<number> {
+  const { clock } = replica.database.io
+  let total = 0
+  for (let at = 0, count = 1; at < rows.length; ) {
+    const began = clock.monotonicMicros()
+    let changed = 0
+    await replica.mergeAside(async (batch) => {
+      changed = batch.progress.table(name).oid === oid ? await mergeInto(batch, name, rows.slice(at, at + count)) : 0
+    })
+    total += changed
+    at += count
+    if (clock.monotonicMicros() - began < quickMicros) count *= 2
+  }
+  return total
 }
 
 async function complete(

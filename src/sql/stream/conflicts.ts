@@ -3,6 +3,7 @@ import { DbError } from '../../base/index.ts'
 import { isConflict, peerIdText, type Row, type RowState, type Version } from '../../replication/stream/index.ts'
 import { readPage, rowExclusive, settle, type Transaction, transact } from '../../transaction/index.ts'
 import type { RelationDescriptor } from '../catalog/descriptors.ts'
+import { isSecured } from '../catalog/privileges.ts'
 import { awaited, suspendFor, suspendOn } from '../execute/awaited.ts'
 import type { Writing } from '../execute/modify/row-writer.ts'
 import { jsonForm } from '../functions/json/json-output.ts'
@@ -26,8 +27,11 @@ const versionId = ({ origin, timestamp }: Version): string => `${peerIdText(orig
 
 /** Policies cannot filter the versions, so a role that is subject to them has no access. */
 function isAllowed({ rights }: Session, table: RelationDescriptor, privileges: string): boolean {
-  const bypasses = !table.rowSecurity || rights.owns(table.owner) || rights.role.bypassRls
-  return bypasses && [...privileges].every((privilege) => rights.mayWith(table, privilege))
+  return (
+    rights.reaches(table) &&
+    !isSecured(rights, table) &&
+    [...privileges].every((privilege) => rights.mayWith(table, privilege))
+  )
 }
 
 export function listConflicts(session: Session): Cells[] {

@@ -101,7 +101,7 @@ async function waitFor(
     'connection_failure',
     `stream table "${behind()}" did not catch up within ${Math.round(request.timeoutMs)} ms`,
     {
-      detail: problem && `It is paused: ${problem}.`,
+      detail: problem && 'It is paused. Its owner sees the cause in lattice_stream_tables.',
       hint: 'Check lattice_peers, or raise lattice.peer_timeout.',
     },
   )

@@ -40,6 +40,14 @@ export interface RecoveryStats {
   repairedRows: number
 }
 
+interface Attempt {
+  readonly descriptor: unknown
+  /** The earliest time of the table's next attempt, unless its descriptor changes. */
+  nextMicros: number
+  /** The holes that were replayed. */
+  replayed?: string
+}
+
 /** The recovery work of one broker connection. */
 export class Recovery {
   /** When a table last finished a checkpoint sync. */
@@ -53,8 +61,9 @@ export class Recovery {
   readonly #stats: RecoveryStats
   readonly #active = { 'checkpoint sync': 0, 'log sync': 0 }
   readonly #behind = new Map<number, { readonly position: Position; readonly sinceMicros: number }>()
-  /** By table: the earliest time of the next attempt, unless its descriptor changes, and the holes that were replayed. */
-  readonly #attempts = new Map<string, { descriptor: unknown; nextMicros: number; replayed?: string }>()
+  readonly #attempts = new Map<string, Attempt>()
+  /** The tables whose recovery is running beside that of the others. */
+  readonly #aside = new Set<string>()
 
   constructor(replica: Replica, applier: LogApplier, registry: Registry, link: Link, stats: RecoveryStats) {
     this.#replica = replica
@@ -143,21 +152,32 @@ export class Recovery {
   /** Makes one attempt for each table that misses changes. */
   async syncTables(): Promise<void> {
     for (const [name, { descriptor }] of this.#replica.tables) {
-      if (this.#holes(name).length + this.#unpulled(name).length === 0) continue
+      if (this.#holes(name).length + this.#unpulled(name).length === 0 || this.#aside.has(name)) continue
       const last = this.#attempts.get(name)
       if (last?.descriptor === descriptor && this.#now < last.nextMicros) continue
       const attempt = last?.descriptor === descriptor ? last : { descriptor, nextMicros: 0 }
       this.#attempts.set(name, attempt)
-      const started = this.#now
-      const failure = await this.#syncTable(name, attempt)
-      const done = this.#holes(name).length + this.#unpulled(name).length === 0
-      attempt.nextMicros = done ? 0 : this.#now + Math.max(retryMs * 1000, failure ? 10 * (this.#now - started) : 0)
-      if (done) this.recoveredAt = this.#replica.database.io.clock.wallMicros()
-      else if (failure !== undefined) await this.#pause(name, failure)
+      // A paused table may be slow. Other owners' tables must not wait for it.
+      if (!this.#replica.isShared || this.#replica.progress.table(name).problem === undefined)
+        await this.#attempt(name, attempt, false)
+      else {
+        this.#aside.add(name)
+        this.#link.scope.spawn(() => this.#attempt(name, attempt, true).finally(() => this.#aside.delete(name)))
+      }
     }
   }
 
-  async #syncTable(name: string, attempt: { replayed?: string }): Promise<TableFailure | undefined> {
+  async #attempt(name: string, attempt: Attempt, aside: boolean): Promise<void> {
+    const started = this.#now
+    const failure = await this.#syncTable(name, attempt, aside)
+    const done = this.#holes(name).length + this.#unpulled(name).length === 0
+    const restMicros = failure ? (aside ? 1 : 10) * (this.#now - started) : 0
+    attempt.nextMicros = done ? 0 : this.#now + Math.max(retryMs * 1000, restMicros)
+    if (done) this.recoveredAt = this.#replica.database.io.clock.wallMicros()
+    else if (failure !== undefined) await this.#pause(name, failure)
+  }
+
+  async #syncTable(name: string, attempt: Attempt, aside: boolean): Promise<TableFailure | undefined> {
     let failure: TableFailure | undefined
     const guarded = <T>(work: () => Promise<T>): Promise<T | undefined> =>
       this.#during('checkpoint sync', work, this.#replica.progress.table(name).problem !== undefined).catch(
@@ -178,7 +198,9 @@ export class Recovery {
         this.#stats.checkpointRows += rows
         if (rows > 0) this.checkpointMicros = this.#now
       }
-      if ((await guarded(() => pullTable(this.#replica, { link: this.#link, donor, name, onPage }))) !== undefined)
+      if (
+        (await guarded(() => pullTable(this.#replica, { link: this.#link, donor, name, aside, onPage }))) !== undefined
+      )
         untried.delete(donor)
     }
     const absent = this.#holes(name).filter((id) => id !== this.#replica.log.id && !this.#registry.isLive(id))
@@ -219,15 +241,21 @@ export class Recovery {
         originsOf(vector).flatMap((id) => (this.#registry.isLive(id) ? [id, entryOf(vector, id)] : [])),
       )
     let repaired = 0
+    let failure: TableFailure | undefined
     for (const name of replica.tables.keys())
       for (const { id: donor, name: peer } of this.#holes(name).length > 0 ? [] : this.#registry.live) {
-        const rows = await pullTable(replica, { link: this.#link, donor, name, accepts })
+        const rows = await pullTable(replica, { link: this.#link, donor, name, accepts }).catch((error: unknown) => {
+          if (!(error instanceof TableFailure)) throw error
+          failure ??= error
+          return 0
+        })
         if (rows === undefined)
           throw new DbError('connection_failure', `peer "${peer}" did not respond`, { hint: 'Retry.' })
         if (rows > 0) replica.database.io.log.warn('stream-rows-repaired', { table: name, peer, rows })
         repaired += rows
         this.#stats.repairedRows += rows
       }
+    if (failure !== undefined) throw failure
     return repaired
   }
 

@@ -22,7 +22,7 @@ import {
 import type { RelationDescriptor } from '../catalog/descriptors.ts'
 import { Applier, applierSession } from '../replicate/applier.ts'
 import { type Database, superuser } from '../session/database/database.ts'
-import { ApplyBatch, type BatchHost } from './apply-batch.ts'
+import { ApplyBatch, type BatchHost, TableFailure } from './apply-batch.ts'
 import { isTransient } from './row-merger.ts'
 import { type StreamTable, streamTable, streamTables } from './stream-table.ts'
 
@@ -44,6 +44,15 @@ export function placedTables(database: Database): Map<string, PlacedTable> {
     for (const descriptor of streamTables(database.catalog(oid)).values())
       tables.set(descriptor.streamName!, { database: oid, descriptor })
   return tables
+}
+
+/** Without a limit, an endless trigger would hold the lock that its owner needs to disable it. */
+const asideLimitMs = 30_000
+
+function isConflict(error: DbError): boolean {
+  return (
+    !(error instanceof TableFailure) && (error.code === 'serialization_failure' || error.code === 'deadlock_detected')
+  )
 }
 
 export class Replica implements BatchHost {
@@ -102,6 +111,13 @@ export class Replica implements BatchHost {
     return floor ?? emptyVector
   }
 
+  get isShared(): boolean {
+    let owner: number | undefined
+    for (const { descriptor } of this.tables.values())
+      if (descriptor.owner !== (owner ??= descriptor.owner)) return true
+    return false
+  }
+
   coverage(name: string): Vector {
     return this.progress.coverage(name, this.own)
   }
@@ -155,8 +171,8 @@ export class Replica implements BatchHost {
             return await this.#commit(work)
           } catch (error) {
             if (!(error instanceof DbError)) throw error
-            if (error.code !== 'serialization_failure' && error.code !== 'deadlock_detected') {
-              if (isTransient(error)) this.failure = error
+            if (!isConflict(error)) {
+              if (isTransient(error) && !(error instanceof TableFailure)) this.failure = error
               throw error
             }
             this.outdated = true
@@ -165,6 +181,34 @@ export class Replica implements BatchHost {
         }
       })
       .finally(() => this.busy--)
+  }
+
+  /**
+   * Merges rows in a transaction and session of their own, which other batches do not wait for. `work` must not change the
+   * progress. Throws TableFailure.
+   */
+  async mergeAside(work: (batch: ApplyBatch) => Promise<void>): Promise<void> {
+    for (;;) {
+      this.scope.check()
+      let own: Applier | undefined
+      const { database, log, progress, tables, stats } = this
+      const applier = (oid: number): Applier => (own ??= new Applier(applierSession(database, oid, superuser)))
+      const batch = new ApplyBatch({ database, log, progress, tables, stats, isShared: false, applier }, asideLimitMs)
+      const forget = this.scope.onEnd(() => own?.session.cancel())
+      try {
+        await work(batch)
+        return await batch.commit(async () => {})
+      } catch (error) {
+        if (!(error instanceof DbError) || !isConflict(error)) throw error
+      } finally {
+        forget()
+        batch.close()
+        own?.session.close()
+      }
+      this.outdated = true
+      await this.change(async () => {})
+      await this.scope.sleep(1)
+    }
   }
 
   async #commit<T>(work: (batch: ApplyBatch) => Promise<T>): Promise<T> {

@@ -9,19 +9,23 @@ import { DbError, ROW, WAIT } from '../../base/index.ts'
 import type { Job, JobKind, JobSpec } from '../../jobs/index.ts'
 import type { Span } from '../../storage/index.ts'
 import { keyText, rowExclusive, successor, textKey } from '../../transaction/index.ts'
+import { descriptorKey } from '../catalog/catalog-store.ts'
 import type { RelationDescriptor, TimeSeries } from '../catalog/descriptors.ts'
 import { durationOf } from '../catalog/time-series.ts'
-import { lockRelation } from '../ddl/context.ts'
+import { lockRelation, Outdated } from '../ddl/context.ts'
 import { forEachRow, relay, writerFor } from '../ddl/index/indexes.ts'
 import { withClaims } from '../ddl/object-locks.ts'
 import { awaited } from '../execute/awaited.ts'
 import { rowSpan, timeKey } from '../execute/tables.ts'
 import { jobTransaction, type Steps } from '../jobs/job-session.ts'
+import { checkRights, ownerRights } from '../plan/query-privileges.ts'
 import type { Database } from '../session/database/database.ts'
 import type { Command } from '../session/portals/utility-portal.ts'
+import { asOwner, TimeLimitExceeded } from '../session/restricted.ts'
 import type { Session } from '../session/session.ts'
-import { lockTable } from '../session/transaction/table-locks.ts'
-import type { Micros } from '../types/datetime/calendar.ts'
+import { releaseSavepoint } from '../session/transaction/savepoints.ts'
+import { lockKeys, lockTable } from '../session/transaction/table-locks.ts'
+import { dayMicros, type Micros } from '../types/datetime/calendar.ts'
 import { viewsOf } from './view-definition.ts'
 import { backlogOf, bucketsOf, recompute, timeOfKey } from './view-refresh.ts'
 
@@ -29,6 +33,9 @@ export const dropChunksKind = 'drop chunks'
 const batchRows = 1024
 /** Statements queue behind the job's table lock, so it gives up early. */
 const lockTimeout = '2s'
+/** The time that the views of each other owner get in one step, and how far one of their buckets may hold back retention. */
+const foreignLimitMs = 5_000
+const maxForeignDelayMicros = 366 * dayMicros
 
 interface Payload {
   readonly table: number
@@ -70,6 +77,55 @@ export function* firstTime(session: Session, span: Span): Steps<Micros | undefin
 }
 
 /**
+ * Runs the parts of one retention step that depend on continuous views. A view of the table's owner, or of a role with its
+ * privileges, may stop the step. Any other view is left behind if it fails or is slow.
+ */
+class ViewSteps {
+  readonly #session: Session
+  readonly #table: RelationDescriptor
+  /** By owner: the microseconds that its views have taken. */
+  readonly #spent = new Map<number, number>()
+
+  constructor(session: Session, table: RelationDescriptor) {
+    this.#session = session
+    this.#table = table
+  }
+
+  isForeign(view: RelationDescriptor): boolean {
+    return !ownerRights(this.#session.catalog, view.oid).owns(this.#table.owner)
+  }
+
+  /** Returns undefined if the view was left behind. */
+  *run<T>(view: RelationDescriptor, work: () => Steps<T>): Steps<{ value: T } | undefined> {
+    const session = this.#session
+    if (!this.isForeign(view)) return { value: yield* work() }
+    const spent = this.#spent.get(view.owner) ?? 0
+    const began = session.clock.monotonicMicros()
+    session.savepoint('view')
+    try {
+      if (spent >= foreignLimitMs * 1000) throw new TimeLimitExceeded(foreignLimitMs)
+      const value = yield* asOwner(session, view.owner, work, Math.ceil(foreignLimitMs - spent / 1000))
+      releaseSavepoint(session, 'view')
+      return { value }
+    } catch (error) {
+      const isOurs = error instanceof Outdated || !(error instanceof DbError) || session.tx!.ended
+      if (!isOurs) session.procedures.abandon()
+      if (!isOurs) session.rollbackTo('view')
+      releaseSavepoint(session, 'view')
+      if (isOurs) throw error
+      session.database.io.log.warn('retention-skipped-view', {
+        table: this.#table.name,
+        view: view.name,
+        error: error.message,
+      })
+      return undefined
+    } finally {
+      this.#spent.set(view.owner, spent + session.clock.monotonicMicros() - began)
+    }
+  }
+}
+
+/**
  * Returns the new `droppedBefore`, or undefined if no row is below it. It stops at the start of each continuous view's
  * bucket, which needs all its rows as long as it can change.
  */
@@ -77,11 +133,19 @@ export function* nextWatermark(
   session: Session,
   table: RelationDescriptor,
   olderThan: number,
+  steps = new ViewSteps(session, table),
 ): Steps<number | undefined> {
   const width = durationOf(table, 'chunk_interval', session.types)
   const chunkStart = Math.floor(olderThan / width) * width
-  const starts = viewsOf(session.catalog, table).map((view) => Number(bucketsOf(session, view)(chunkStart)[0]))
-  const watermark = Math.min(chunkStart, ...starts)
+  let watermark = chunkStart
+  for (const view of viewsOf(session.catalog, table)) {
+    const start = yield* steps.run(view, function* () {
+      checkRights(ownerRights(session.catalog, view.oid), view.view!)
+      return Number((yield* bucketsOf(session, view))(chunkStart)[0])
+    })
+    if (start !== undefined && !(steps.isForeign(view) && chunkStart - start.value > maxForeignDelayMicros))
+      watermark = Math.min(watermark, start.value)
+  }
   const oldest = yield* firstTime(session, rowSpan(table))
   return oldest !== undefined && oldest < watermark ? watermark : undefined
 }
@@ -95,18 +159,27 @@ function* hideChunks(session: Session, { table: oid, olderThan }: Payload): Comm
   const table = session.catalog.relation(oid)
   if (table?.timeSeries === undefined) return done
   const views = viewsOf(session.catalog, table)
+  const steps = new ViewSteps(session, table)
+  const locked: RelationDescriptor[] = []
   // A refresh locks its view first too.
-  for (const relation of [...views, table]) yield* lockRelation(session, relation.oid)
+  for (const view of views) {
+    const held = yield* steps.run(view, function* () {
+      yield* lockRelation(session, view.oid)
+      yield* lockKeys(session, [descriptorKey(session.databaseOid, 'relation', view.oid, 0)])
+    })
+    if (held !== undefined && !view.unpopulated) locked.push(view)
+  }
+  yield* lockRelation(session, table.oid)
   if (viewsOf(session.catalog, table).length !== views.length)
     return yield* hideChunks(session, { table: oid, olderThan })
   const indexes = table.indexes.map((index) => session.catalog.relationOf(index))
   if (indexes.some(({ index }) => index!.build !== undefined))
     throw new DbError('object_in_use', `cannot drop chunks of "${table.name}" while an index is being built`)
   session.startStatement()
-  const droppedBefore = yield* nextWatermark(session, table, olderThan)
+  const droppedBefore = yield* nextWatermark(session, table, olderThan, steps)
   if (droppedBefore === undefined) return done
-  for (const view of views.filter(({ unpopulated }) => !unpopulated)) {
-    yield* finishBuckets(session, table, view, droppedBefore)
+  for (const view of locked) {
+    yield* steps.run(view, () => finishBuckets(session, table, view, droppedBefore))
     amend(session, view, { finalBefore: droppedBefore })
   }
   const isIndexed = indexes.some(({ storage }) => storage !== table.storage)
@@ -121,7 +194,7 @@ function* finishBuckets(
   view: RelationDescriptor,
   watermark: number,
 ): Steps {
-  const limit = bucketsOf(session, view)(watermark - 1)[1]
+  const limit = (yield* bucketsOf(session, view))(watermark - 1)[1]
   const target = yield* awaited(session, session.database.store.feed.now())
   const span = { start: rowSpan(table).start, end: timeKey(table.storage, limit) }
   const { ranges } = yield* backlogOf(session, view, target, span)
@@ -148,17 +221,24 @@ function* unindexBatch(
   if (table === undefined || !hasHiddenEntries(table)) return undefined
   session.startStatement()
   session.relyOn(oid)
+  return yield* asOwner(session, table.owner, () => deleteEntries(session, table, end, from))
+}
+
+function* deleteEntries(
+  session: Session,
+  table: RelationDescriptor,
+  end: number,
+  from: Checkpoint | undefined,
+): Steps<Checkpoint | undefined> {
   const { storage } = table
-  const asOwner = <T>(part: () => T): T => session.actingAs({ role: table.owner, restricted: true }, part)
-  const { writer, x } = asOwner(() => writerFor(session, table))
+  const { writer, x } = writerFor(session, table)
   const first = timeKey(storage, table.timeSeries!.unindexedBefore ?? Number.NEGATIVE_INFINITY)
   const start = from?.storage === storage ? textKey(from.next) : first
   const cursor = session.transaction().cursor({ start, end: timeKey(storage, end) })
   let last: Uint8Array | undefined
   const visit = (key: Uint8Array, row: readonly unknown[]): Steps => {
     last = successor(key)
-    const steps = writer.deleteEntries(x, key, row)
-    return relay(session, x, { next: () => asOwner(() => steps.next()) })
+    return relay(session, x, writer.deleteEntries(x, key, row))
   }
   yield* forEachRow(session, writer.options.access, visit, cursor, batchRows)
   return last && { storage, next: keyText(last, 0, last.length) }

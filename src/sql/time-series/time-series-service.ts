@@ -2,9 +2,11 @@
  * A node's background work for time series. Every node tells its engine which tables to store by column, and discards
  * dropped chunks. The leaseholder of a relation's first key starts its retention job and refreshes it if it is a view.
  */
+
+import { DbError } from '../../base/index.ts'
 import type { Timer } from '../../io/index.ts'
 import type { ColumnarShape } from '../../storage/index.ts'
-import { rowExclusive } from '../../transaction/index.ts'
+import { type LockOwner, rowExclusive } from '../../transaction/index.ts'
 import type { Catalog, Change } from '../catalog/catalog.ts'
 import type { RelationDescriptor } from '../catalog/descriptors.ts'
 import { durationOf } from '../catalog/time-series.ts'
@@ -54,6 +56,8 @@ export class TimeSeriesService implements DatabaseService {
   #known: Inventory | undefined
   readonly #schedule = new Map<string, { readonly endMicros: number; readonly restMicros: number }>()
   readonly #running = new Map<string, Promise<void>>()
+  /** The sessions of running tasks. */
+  readonly #owners = new Map<LockOwner, Session>()
   #timer: Timer | undefined
   #active = false
 
@@ -149,6 +153,11 @@ export class TimeSeriesService implements DatabaseService {
       release().catch((error) => this.#report(task, error))
     }
     this.#known = inventory
+    // Like autovacuum, a task gives way: a slow view must not hold back retention or DDL on its source.
+    for (const [, blocker] of [...store.tables.waits()])
+      this.#owners
+        .get(blocker)
+        ?.cancel(new DbError('query_canceled', 'canceled because a statement waits for its locks'))
     const now = io.clock.monotonicMicros()
     for (const [name, task] of inventory.tasks) {
       // A new view takes its position at once. A new table has a period to be filled before its retention applies.
@@ -188,7 +197,8 @@ export class TimeSeriesService implements DatabaseService {
     const database = this.#database
     while (database.sync?.isCurrent() === false) await database.sync.renew()
     return inBackground({ database, databaseOid, restMs: 0, stopped: () => !this.#active }, table.owner, (session) => {
-      Object.assign(session.transaction(), { isolation: 'read committed', readOnly: false })
+      this.#owners.set(session.owner, session)
+      session.onClose(() => this.#owners.delete(session.owner))
       return work(session)
     })
   }

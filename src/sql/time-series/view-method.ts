@@ -18,7 +18,8 @@ export function continuousAggregateMethod(consensus: TableMethod): TableMethod {
     },
     *created(session, view) {
       // A bad width fails here, not in the background.
-      bucketsOf(session, view)(0)
+      const bucketAt = yield* bucketsOf(session, view)
+      bucketAt(0)
       if (!view.unpopulated) yield* recompute(session, view, [allTime])
     },
     *refresh(session, view, skipData) {

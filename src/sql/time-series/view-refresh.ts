@@ -14,18 +14,21 @@ import { conjunction } from '../bind/view-target.ts'
 import type { Catalog } from '../catalog/catalog.ts'
 import type { RelationDescriptor } from '../catalog/descriptors.ts'
 import { forEachRow, relay, writerFor } from '../ddl/index/indexes.ts'
-import { rowExpression } from '../ddl/table/table-rewrite.ts'
 import { fill } from '../ddl/views.ts'
 import { awaited } from '../execute/awaited.ts'
 import { lock } from '../execute/modify/row-locks.ts'
 import type { Writing } from '../execute/modify/row-writer.ts'
 import { rowSpan, storageSpan, timeKey } from '../execute/tables.ts'
 import { nextBucket } from '../functions/datetime/time-bucket.ts'
+import { codeOf, functionByOid } from '../functions/registry.ts'
 import type { Expr, Query } from '../query.ts'
 import type { DdlContext } from '../session/contexts.ts'
+import { asOwner } from '../session/restricted.ts'
+import { evaluate } from '../session/statements/execute-arguments.ts'
 import type { Micros } from '../types/datetime/calendar.ts'
 import type { Interval } from '../types/datetime/interval.ts'
 import { boolOid, timestamptzOid } from '../types/oids.ts'
+import type { Value } from '../types/type.ts'
 import { bucketOf, sourceOf } from './view-definition.ts'
 
 /** Whole buckets, from the first time up to the second. */
@@ -45,19 +48,20 @@ const comparisons = {
   ],
 } as const
 
-/** Returns the function that gives a time's bucket. */
-export function bucketsOf(session: DdlContext, view: RelationDescriptor): (time: Micros) => TimeRange {
-  const source = sourceOf(session.catalog, view)
+/** Returns the function that gives a time's bucket. It runs no user code: the other arguments are evaluated here, as the view's owner. */
+export function* bucketsOf(session: DdlContext, view: RelationDescriptor): Writing<(time: Micros) => TimeRange> {
   const call = bucketOf(view)
-  const evaluate = rowExpression(session, source, call)
-  const width: Interval = rowExpression(session, source, call.args[0])([])
-  const row: Micros[] = []
-  const startOf = (time: Micros): Micros => {
-    row[source.timeSeries!.column - 1] = time
-    const start: Micros | null = evaluate(row)
-    if (start !== null) return start
+  const args = yield* asOwner(session, view.owner, function* () {
+    const values: Value[] = []
+    for (const [i, arg] of call.args.entries()) values.push(i === 1 ? 0 : yield* evaluate(session, arg))
+    return values
+  })
+  if (args.includes(null))
     throw new DbError('invalid_parameter_value', `the time bucket of "${view.name}" has a NULL argument`)
-  }
+  const site = { argTypes: call.args.map(({ type }) => type), resultType: call.type, typmod: -1 }
+  const bucket = codeOf(functionByOid(call.func)!, site, session.types)!
+  const width: Interval = args[0]
+  const startOf = (time: Micros): Micros => bucket(...args.with(1, time), session.types)
   return (time) => {
     const start = startOf(time)
     return [start, nextBucket(startOf, width, start)]
@@ -94,7 +98,7 @@ export function* backlogOf(
   const position = yield* awaited(session, oldestProtected(store, store.wallMicros(), name))
   const unknown: Backlog = { position: Number.POSITIVE_INFINITY, ranges: [allTime] }
   if (position === unknown.position) return unknown
-  const bucketAt = bucketsOf(session, view)
+  const bucketAt = yield* bucketsOf(session, view)
   const touched = new Map<Micros, Micros>()
   let [start, end]: TimeRange = [0, 0]
   const subscription = store.feed.subscribe({ spans: [span], after: position })
@@ -132,14 +136,20 @@ function coalesced(buckets: ReadonlyMap<Micros, Micros>): TimeRange[] {
  * Replaces the view's rows in the ranges. Final buckets and those that the view's own retention has dropped stay as they
  * are. The transaction must be READ COMMITTED, unless the view is empty.
  */
-export function* recompute(session: DdlContext, view: RelationDescriptor, ranges: readonly TimeRange[]): Writing {
+export function recompute(session: DdlContext, view: RelationDescriptor, ranges: readonly TimeRange[]): Writing {
+  return asOwner(session, view.owner, () => replaceRanges(session, view, ranges))
+}
+
+function* replaceRanges(session: DdlContext, view: RelationDescriptor, ranges: readonly TimeRange[]): Writing {
   const { droppedBefore = allTime[0], finalBefore = allTime[0] } = view.timeSeries!
-  const asOwner = <T>(part: () => T): T => session.actingAs({ role: view.owner, restricted: true }, part)
-  const bucketAt = asOwner(() => bucketsOf(session, view))
+  const bucketAt = yield* bucketsOf(session, view)
   const closed = Math.max(Number(droppedBefore), Number(finalBefore))
-  const firstOpen = Number.isFinite(closed) ? asOwner(() => bucketAt(closed - 1))[1] : closed
+  let firstOpen = Number.isFinite(closed) ? bucketAt(closed - 1)[1] : closed
+  // Retention does not wait for another owner's view, so `finalBefore` may lag.
+  const dropped = sourceOf(session.catalog, view).timeSeries!.droppedBefore
+  if (dropped !== undefined && bucketAt(dropped)[0] > firstOpen) firstOpen = bucketAt(dropped)[0]
   const tx = session.transaction()
-  const { writer, x } = asOwner(() => writerFor(session, view))
+  const { writer, x } = writerFor(session, view)
   // Refreshes take turns at a key that no row has, and choose their snapshots afterwards.
   yield* relay(session, x, lock(x, storageSpan(view.storage).start, forUpdate))
   const { type } = bucketOf(view)
@@ -151,10 +161,7 @@ export function* recompute(session: DdlContext, view: RelationDescriptor, ranges
     yield* forEachRow(
       session,
       writer.options.access,
-      (key, row) => {
-        const steps = writer.delete(x, key, row)
-        return relay(session, x, { next: () => asOwner(() => steps.next()) })
-      },
+      (key, row) => relay(session, x, writer.delete(x, key, row)),
       cursor,
     )
     yield* fill(session, view, query, { text: '', parameters: new ParameterTypes([type, type]), values: [start, end] })

@@ -11,7 +11,9 @@ import { forEachPrefetched } from '../execute/prefetch.ts'
 import { isDry } from '../execute/speculation.ts'
 import { storageSpan } from '../execute/tables.ts'
 import { jobTransaction, type Steps } from '../jobs/job-session.ts'
+import { Turns } from '../session/database/background.ts'
 import type { Database } from '../session/database/database.ts'
+import { asOwner } from '../session/restricted.ts'
 import type { Session } from '../session/session.ts'
 import { lockTable } from '../session/transaction/table-locks.ts'
 import { type ExpiringWriter, isExpired } from './expiring-writer.ts'
@@ -89,23 +91,26 @@ function* reclaimBatch(session: Session, oid: number, from: Checkpoint | undefin
   if (table === undefined || expiryColumn(table) === undefined) return { deleted: 0 }
   session.startStatement()
   session.relyOn(oid)
-  const owner = { role: table.owner, restricted: true }
-  const { writer, x } = session.actingAs(owner, () => writerFor(session, table))
-  const steps = deleteExpired(x, writer as ExpiringWriter, from)
-  try {
-    return yield* relay(session, x, { next: () => session.actingAs(owner, () => steps.next()) })
-  } finally {
-    steps.return({ deleted: 0 })
-  }
+  return yield* asOwner(session, table.owner, function* () {
+    const { writer, x } = writerFor(session, table)
+    const steps = deleteExpired(x, writer as ExpiringWriter, from)
+    try {
+      return yield* relay(session, x, steps)
+    } finally {
+      steps.return({ deleted: 0 })
+    }
+  })
 }
 
 export class Reclaimer {
   readonly #database: Database
   #timer: { cancel(): void } | undefined
   #stopped = false
+  readonly #turns: Turns
 
   constructor(database: Database) {
     this.#database = database
+    this.#turns = new Turns(database.io)
     database.jobs.register(kind, { run: (job) => this.#run(job) })
   }
 
@@ -145,13 +150,15 @@ export class Reclaimer {
         const now = database.knows(oid) ? database.catalog(oid).relation(table.oid) : undefined
         return now !== undefined && Boolean(expiryColumn(now)) && this.#leads(now)
       }
-      try {
-        const id = database.newOid()
-        await jobs.run({ id, kind, description: table.name, database: oid, owner: table.owner, payload }, () => true)
-        io.problems.resolve('job', subject)
-      } catch (error) {
-        if (!this.#stopped) io.problems.report('job', subject, error, applies)
-      }
+      await this.#turns.take(table.oid, async () => {
+        try {
+          const id = database.newOid()
+          await jobs.run({ id, kind, description: table.name, database: oid, owner: table.owner, payload }, () => true)
+          io.problems.resolve('job', subject)
+        } catch (error) {
+          if (!this.#stopped) io.problems.report('job', subject, error, applies)
+        }
+      })
     }
     return Math.ceil((io.clock.monotonicMicros() - began) / 1000)
   }

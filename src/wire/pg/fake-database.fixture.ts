@@ -450,6 +450,9 @@ export class FakeDatabase implements SqlDatabase {
     return session
   }
 
+  loginOid(): number {
+    return 10
+  }
   verifier(user: string): string | undefined {
     return this.verifiers.get(user)
   }

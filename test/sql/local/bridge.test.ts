@@ -372,7 +372,8 @@ test("what applying calls has the rights of the table's owner, and can get no ot
   const [a, b] = await pair()
   await b.client.script(`create role keeper; alter table account owner to keeper;
     create function signed() returns trigger language plpgsql as $$
-      begin reset session authorization; new.name := current_user; return new; end $$;
+      begin reset session authorization; return new;
+      exception when insufficient_privilege then new.name := current_user; return new; end $$;
     create trigger signed before insert on account for each row execute function signed();
     alter table account enable replica trigger signed`)
   await a.rows(`insert into account values (1, 'ada', 0)`)

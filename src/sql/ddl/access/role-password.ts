@@ -1,10 +1,7 @@
 /** The PASSWORD clause of CREATE ROLE and ALTER ROLE. */
 import { createHash } from 'node:crypto'
-import { makeVerifier, parseVerifier, passwordMatches } from '../../../security/index.ts'
+import { makeVerifier, maxCheckedIterations, parseVerifier, passwordMatches } from '../../../security/index.ts'
 import type { DdlContext } from '../context.ts'
-
-/** Costlier verifiers are not tested for the empty password, because hashing blocks the event loop. */
-const maxCheckedIterations = 100_000
 
 /** Returns the value of pg_authid.rolpassword. Hashes are stored unchanged; an empty password, hashed or not, clears it. */
 export function storedPassword(session: DdlContext, role: string, password: string): string | undefined {

@@ -50,7 +50,10 @@ export function settingsWith(
   before: readonly string[],
   { name, args, kind }: any,
 ): readonly string[] {
-  if (kind === 'VAR_RESET_ALL') return []
+  // Only a superuser removes the limits that a superuser has set.
+  const isProtected = (v: string): boolean => settingFacts.get(v.split('=')[0].toLowerCase())?.context === 'superuser'
+  if (kind === 'VAR_RESET_ALL') return session.rights.superuser ? [] : before.filter(isProtected)
+  if (isProtected(name)) requireSettable(session, name, undefined)
   const others = before.filter((v) => !v.toLowerCase().startsWith(`${String(name).toLowerCase()}=`))
   if (kind !== 'VAR_SET_VALUE' && kind !== 'VAR_SET_CURRENT') return others
   const text = kind === 'VAR_SET_CURRENT' ? session.settings.show(name) : settingText(name, args)

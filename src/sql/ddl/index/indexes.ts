@@ -25,6 +25,7 @@ import { type IndexAccess, rowSpan, storageSpan, type TableAccess } from '../../
 import { castBetween, defaultOperatorClass, operatorClassByOid, operatorClassNamed } from '../../functions/registry.ts'
 import { standaloneWriter } from '../../plan/modify/plan-modify.ts'
 import type { Expr } from '../../query.ts'
+import { asOwner } from '../../session/restricted.ts'
 import type { Value } from '../../types/type.ts'
 import { requireCreate } from '../access/privileges.ts'
 import {
@@ -277,22 +278,13 @@ export function writerFor(session: DdlContext, relation: RelationDescriptor): { 
 }
 
 /** Puts all rows of a table into an index that is new and empty. Its functions run as the table's owner, whoever asks. */
-export function* fillIndex(
+export function fillIndex(
   session: DdlContext,
   before: RelationDescriptor,
   table: RelationDescriptor,
   oid: number,
 ): Generator<Step, void, void> {
-  const filling = fillEntries(session, before, table, oid)
-  try {
-    for (;;) {
-      const next = session.actingAs({ role: table.owner, restricted: true }, () => filling.next())
-      if (next.done) return
-      yield next.value
-    }
-  } finally {
-    filling.return()
-  }
+  return asOwner(session, table.owner, () => fillEntries(session, before, table, oid))
 }
 
 function* fillEntries(
@@ -410,7 +402,16 @@ export function* duplicateKeyError(
 }
 
 /** Copies all rows to the new form of the table, with its own keys and indexes. Old storages are dropped at commit. */
-export function* rewriteTable(
+export function rewriteTable(
+  session: DdlContext,
+  before: RelationDescriptor,
+  after: RelationDescriptor,
+  convert: (values: Value[], x: Execution) => Value[],
+): Generator<Step, void, void> {
+  return asOwner(session, after.owner, () => copyRows(session, before, after, convert))
+}
+
+function* copyRows(
   session: DdlContext,
   before: RelationDescriptor,
   after: RelationDescriptor,

@@ -25,6 +25,7 @@ import { Execution } from '../../execute/execution.ts'
 import { PartitionRouter, partitionTest, readByKey, requireHash } from '../../execute/modify/partition-router.ts'
 import { keyCompiler } from '../../plan/paths/partition-key.ts'
 import type { Expr } from '../../query.ts'
+import { asOwner } from '../../session/restricted.ts'
 import type { Value } from '../../types/type.ts'
 import { requireRelationOwner } from '../access/privileges.ts'
 import {
@@ -245,17 +246,18 @@ function renewBounds(session: DdlContext, oid: number): void {
 function* requireRows(session: DdlContext, part: RelationDescriptor, message: string): Running {
   for (const { oid } of withParts(session.catalog, part.oid)) yield* lockRelation(session, oid)
   renewBounds(session, part.oid)
-  for (const leaf of leavesOf(session.catalog, part)) {
-    const builder = session.planBuilder(contextOf(session))
-    const belongs = partitionTest(session.catalog, leaf, session.types, keyCompiler(builder))!
-    const x = new Execution(builder.registers, [], session.transaction(), session)
-    builder.running = x
-    session.running = x
-    yield* forEachRow(session, session.tables.access(session.catalog, leaf), (_key, values) => {
-      if (!belongs(x, values)) throw new DbError('check_violation', message, { table: part.name })
-      return undefined
+  for (const leaf of leavesOf(session.catalog, part))
+    yield* asOwner(session, (ancestorsOf(session.catalog, leaf).at(-1) ?? leaf).owner, function* () {
+      const builder = session.planBuilder(contextOf(session))
+      const belongs = partitionTest(session.catalog, leaf, session.types, keyCompiler(builder))!
+      const x = new Execution(builder.registers, [], session.transaction(), session)
+      builder.running = x
+      session.running = x
+      yield* forEachRow(session, session.tables.access(session.catalog, leaf), (_key, values) => {
+        if (!belongs(x, values)) throw new DbError('check_violation', message, { table: part.name })
+        return undefined
+      })
     })
-  }
 }
 
 /** ALTER TABLE … ATTACH PARTITION; of an index: it becomes a part of the other. */

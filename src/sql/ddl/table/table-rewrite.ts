@@ -3,7 +3,7 @@
  *
  * Not here: how rows move to a new storage (indexes.ts).
  */
-import { DbError, type Step } from '../../../base/index.ts'
+import { assert, DbError, type Step } from '../../../base/index.ts'
 import type { Constraint, RelationDescriptor } from '../../catalog/descriptors.ts'
 import { checkParent } from '../../execute/constraints/foreign-keys.ts'
 import { type Eval, Execution } from '../../execute/execution.ts'
@@ -11,6 +11,7 @@ import { forEachPrefetched, windowRows } from '../../execute/prefetch.ts'
 import { compile } from '../../plan/expressions/compile.ts'
 import { retarget, standaloneWriter } from '../../plan/modify/plan-modify.ts'
 import type { Expr } from '../../query.ts'
+import { asOwner } from '../../session/restricted.ts'
 import type { Value } from '../../types/type.ts'
 import { contextOf, type DdlContext } from '../context.ts'
 import { forEachRow, relay, rewriteTable } from '../index/indexes.ts'
@@ -49,15 +50,27 @@ export function* rewriteWith(
   yield* rewriteTable(session, before, { ...after, storage }, (values) => convert(values))
 }
 
-/** A function of a row's values for an expression over the table's columns. */
+/** Returns a function of a row's values. Call it inside `asOwner`: the first call compiles the expression with the current role. */
 export function rowExpression(
   session: DdlContext,
   table: RelationDescriptor,
   expr: Expr,
 ): (values: readonly Value[]) => Value {
+  let evaluate: ((values: readonly Value[]) => Value) | undefined
+  return (values) => {
+    assert(session.restricted, "a table's expression runs outside a restricted operation")
+    evaluate ??= compileOverRow(session, table, expr)
+    return evaluate(values)
+  }
+}
+
+function compileOverRow(
+  session: DdlContext,
+  table: RelationDescriptor,
+  expr: Expr,
+): (values: readonly Value[]) => Value {
   const builder = session.planBuilder(contextOf(session))
-  const bare = { ...table, constraints: [], indexes: [] }
-  const { writer, scope } = standaloneWriter(builder, { ...bare })
+  const { writer, scope } = standaloneWriter(builder, { ...table, constraints: [], indexes: [] })
   const compiled: Eval = compile(scope, retarget(expr, 0)).eval
   const x = new Execution(builder.registers + 64, [], session.transaction(), session)
   builder.running = x
@@ -82,13 +95,12 @@ export function* checkRows(session: DdlContext, table: RelationDescriptor, c: Co
   const access = session.tables.access(session.catalog, table)
   if (c.type === 'c') {
     const test = rowExpression(session, table, c.check!)
-    yield* forEachRow(session, access, (_key, values) => {
-      if (test(values) === false) {
-        throw checkViolated(table, c)
-      }
-      return undefined
-    })
-    return
+    return yield* asOwner(session, table.owner, () =>
+      forEachRow(session, access, (_key, values) => {
+        if (test(values) === false) throw checkViolated(table, c)
+        return undefined
+      }),
+    )
   }
   const x = new Execution(0, [], session.transaction(), session)
   x.deadline = Number.POSITIVE_INFINITY

@@ -20,6 +20,7 @@ import { forEachPrefetched, windowRows } from '../../execute/prefetch.ts'
 import { isDry } from '../../execute/speculation.ts'
 import { rowSpan } from '../../execute/tables.ts'
 import type { DdlContext } from '../../session/contexts.ts'
+import { asOwner } from '../../session/restricted.ts'
 import { lockTable } from '../../session/transaction/table-locks.ts'
 import type { Value } from '../../types/type.ts'
 import { lockRelation } from '../context.ts'
@@ -44,7 +45,7 @@ export function* validateRows(session: DdlContext, table: RelationDescriptor, co
   const tx = separate ? own.store.begin(new LockOwner(0), 'read committed') : own
   try {
     do tx.startStatement()
-    while (!(yield* scanSnapshot(session, tx, table, constraint)))
+    while (!(yield* asOwner(session, table.owner, () => scanSnapshot(session, tx, table, constraint))))
   } finally {
     if (separate) tx.rollback()
   }

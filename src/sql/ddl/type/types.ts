@@ -12,6 +12,7 @@ import { typeIn } from '../../catalog/names.ts'
 import { supports } from '../../catalog/table-traits.ts'
 import type { Node } from '../../parse/parser.ts'
 import type { Expr } from '../../query.ts'
+import { asOwner } from '../../session/restricted.ts'
 import { requireTypeOwner } from '../access/privileges.ts'
 import {
   arrayType,
@@ -317,7 +318,8 @@ function* checkValues(
         'feature_not_supported',
         `cannot alter type "${domain.name}" because column "${table.name}.${part.name}" uses it`,
       )
-    for (const column of held) yield* checkColumn(session, table, column, added)
+    // The checks are the code of the domain's owner, so they must not get the privileges of the table's.
+    for (const column of held) yield* asOwner(session, domain.owner, () => checkColumn(session, table, column, added))
     // Who has not heard of the change is stopped by the table's fence.
     session.change('relation', oid, table)
   }

@@ -11,7 +11,7 @@ import { sessionFunction } from '../../system/functions/session-functions.ts'
 import { stateOf, tableModes } from '../../system/views/activity.ts'
 import { type Cells, define } from '../../system/views/relation.ts'
 import { askNode, probe } from '../probe.ts'
-import { collect, hidden, namesOf, seesStatementsOf, timestampOf } from './cluster-view.ts'
+import { collect, hidden, namesOf, readsAllStats, seesStatementsOf, timestampOf } from './cluster-view.ts'
 import { relationsByStorage } from './stored-relations.ts'
 
 interface Backend {
@@ -136,7 +136,14 @@ function* lockRows(session: Session): Iterable<Cells> {
   for (const [, { waits }] of responses)
     for (const { waiter, blocker, type, mode, relation = null } of waits) {
       const blocking = Object.entries(owners.get(blocker) ?? {}).map(([name, value]) => [`blocking_${name}`, value])
-      yield { ...owners.get(waiter), locktype: type, mode, relation, ...Object.fromEntries(blocking) }
+      const isVisible = readsAllStats(session) || owners.get(waiter)?.datname === session.databaseName
+      yield {
+        ...owners.get(waiter),
+        locktype: type,
+        mode,
+        relation: isVisible ? relation : null,
+        ...Object.fromEntries(blocking),
+      }
     }
 }
 

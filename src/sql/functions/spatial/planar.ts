@@ -130,8 +130,13 @@ export function relates(relation: Relation, a: Geometry, b: Geometry): boolean {
   if (encloser && !encloses(a.box, b.box)) return false
   if ((encloser || relation === 'intersects') && b.kind === Kind.point && isPolygonal(a))
     return relation === 'contains' ? locate(a, b) === interior : locate(a, b) !== exterior
-  if (relation === 'intersects' && a.kind === Kind.collection)
-    return a.parts.some((part) => relates(relation, part.withSrid(b.srid), b))
+  if (relation === 'intersects' && a.kind === Kind.collection) {
+    jsts()
+    // Each pair of parts may be small, so the limit covers them all.
+    return timeLimited(a.pointCount * b.pointCount, () =>
+      a.parts.some((part) => relates(relation, part.withSrid(b.srid), b)),
+    )
+  }
   if (relation === 'intersects' && b.kind === Kind.collection) return relates(relation, b, a)
   requireHomogeneous(a, b)
   requireValid(a)

@@ -13,11 +13,11 @@ import { DbError, END, ROW } from '../../../base/index.ts'
 import { deferred } from '../../../transaction/index.ts'
 import { queryUsesLevel } from '../../bind/scope.ts'
 import { type Eval, type Execution, type Operator, suspended } from '../../execute/execution.ts'
-import { rowBytes } from '../../execute/row-bytes.ts'
+import { rowBytes, valueBytes } from '../../execute/row-bytes.ts'
 import { isDry, requireRealRun } from '../../execute/speculation.ts'
 import { operatorByOid } from '../../functions/registry.ts'
 import type { Expr, SubLink } from '../../query.ts'
-import { arrayOf, isTrueArray } from '../../types/container/array.ts'
+import { arrayOf, isTrueArray, mostFilled, tooLarge } from '../../types/container/array.ts'
 import type { Type, Value } from '../../types/type.ts'
 import { planQuery } from '../plan-query.ts'
 import { type PlanBuilder, type PlanScope, refersOut, type SublinkCode } from '../scope.ts'
@@ -224,17 +224,23 @@ function array(scope: PlanScope, expr: SubLink, plan: SubPlan, output: number): 
   const type = typeOf(scope, expr.query.targets.find((t) => !t.junk)!.expr.type)
   const nested = isTrueArray(type)
   const element = typeOf(scope, expr.type).element
+  let bytes = 0
   return (x) => {
     plan.run(
       x,
       () => {
         plan.partial = []
+        bytes = 0
       },
       () => {
-        plan.partial.push(x.r[output])
+        const added = 16 + valueBytes(x.r[output])
+        bytes += added
+        x.grow(added)
+        if (plan.partial.push(x.r[output]) > mostFilled) throw tooLarge(mostFilled)
         return true
       },
     )
+    x.shrink(bytes)
     if (nested && plan.partial.includes(null))
       throw new DbError('null_value_not_allowed', 'cannot accumulate null arrays')
     return nested ? stack(element, plan.partial) : arrayOf(element, plan.partial)

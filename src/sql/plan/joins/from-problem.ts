@@ -580,6 +580,7 @@ export function iterator(
     typmod: call.typmod,
     columns: record,
     variadicArray,
+    reader: scope.reader.role.oid,
   }
   const code =
     user === undefined

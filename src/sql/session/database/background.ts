@@ -1,8 +1,11 @@
 /** Work of the node's own, in slices with rests between them: clients' statements come first. */
 import { type Step, WAIT } from '../../../base/index.ts'
+import type { Io } from '../../../io/index.ts'
+import { asOwner } from '../restricted.ts'
 import type { Session } from '../session.ts'
 import type { Database } from './database.ts'
 import { ownSession } from './internal-sessions.ts'
+import { within } from './within.ts'
 
 export interface Background {
   readonly database: Database
@@ -13,7 +16,7 @@ export interface Background {
   readonly stopped: () => boolean
 }
 
-/** Does the work in a transaction of its own, as the role. Resolves to its result, or undefined when it was stopped. */
+/** Runs the work as a restricted operation of the role, in its own READ COMMITTED transaction. Resolves to undefined if it was stopped. */
 export async function inBackground<T>(
   { database, databaseOid, restMs, stopped }: Background,
   role: number,
@@ -21,8 +24,9 @@ export async function inBackground<T>(
 ): Promise<T | undefined> {
   const { tasks } = database.io
   const session = ownSession(database, databaseOid, role)
-  const steps = work(session)
+  const steps = asOwner(session, role, () => work(session))
   try {
+    Object.assign(session.transaction(), { isolation: 'read committed', readOnly: false })
     session.startStatement()
     while (!stopped()) {
       const result = steps.next()
@@ -34,9 +38,33 @@ export async function inBackground<T>(
       else if (restMs === 0) await tasks.yield()
       else await new Promise<void>((resolve) => tasks.after(restMs, resolve))
     }
-    steps.return(undefined as T)
     return undefined
   } finally {
+    steps.return(undefined as T)
     session.close()
+  }
+}
+
+const turnMs = 5_000
+
+/** Runs the work of many objects one at a time. Work that outlasts its turn goes on beside the others, so it stalls none. */
+export class Turns {
+  readonly #io: Io
+  readonly #running = new Map<number, Promise<void>>()
+
+  constructor(io: Io) {
+    this.#io = io
+  }
+
+  /** Does nothing while the object's earlier work is running. `work` must not reject. */
+  async take(oid: number, work: () => Promise<void>): Promise<void> {
+    if (this.#running.has(oid)) return
+    const running = work().finally(() => this.#running.delete(oid))
+    this.#running.set(oid, running)
+    await within(this.#io, turnMs, running)
+  }
+
+  async join(): Promise<void> {
+    await Promise.all(this.#running.values())
   }
 }

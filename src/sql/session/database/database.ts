@@ -592,6 +592,11 @@ export class Database implements SqlDatabase {
     return session
   }
 
+  loginOid(user: string): number | undefined {
+    const role = this.#catalogs.values().next().value!.roleNamed(user)
+    return role?.login ? role.oid : undefined
+  }
+
   verifier(user: string): string | undefined {
     const role = this.#catalogs.values().next().value!.roleNamed(user)
     if (role?.validUntil === undefined) return role?.password

@@ -17,13 +17,27 @@ export class SessionPortals implements Portals {
   #unnamed: Portal | undefined
   /** How many named ones there have been, for `rollbackTo`. */
   mark = 0
+  /** Inside a restricted operation: portals up to this number belong to its caller. */
+  #hidden = 0
 
   get(name: string): Portal | undefined {
-    return name === '' ? this.#unnamed : this.#named.get(name)?.portal
+    if (name === '') return this.#unnamed
+    const named = this.#named.get(name)
+    return named !== undefined && named.number > this.#hidden ? named.portal : undefined
   }
 
   has(name: string): boolean {
-    return this.get(name) !== undefined
+    return name === '' ? this.#unnamed !== undefined : this.#named.has(name)
+  }
+
+  /** Hides the existing cursors. The returned function closes the later ones, and shows the others again. */
+  isolate(): () => void {
+    const [before, mark] = [this.#hidden, this.mark]
+    this.#hidden = mark
+    return () => {
+      this.#hidden = before
+      this.rollbackTo(mark)
+    }
   }
 
   set(name: string, portal: Portal): void {

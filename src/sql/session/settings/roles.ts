@@ -12,7 +12,9 @@ import { membershipsOf } from '../../catalog/privileges.ts'
 import type { Terms } from '../../execute/session.ts'
 import type { DdlContext } from '../contexts.ts'
 import type { Session } from '../session.ts'
-import { settingFacts } from './settings.ts'
+import { checkSetting, settingFacts } from './settings.ts'
+
+export const memoryCeiling = 'lattice.max_statement_memory'
 
 /** Brings the roles in line with the settings, which have changed. */
 export function settleRoles(session: Session): void {
@@ -34,6 +36,17 @@ export function requireSettable(session: DdlContext, name: string, value: string
     const context = settingFacts.get(key)?.context
     if ((context === 'superuser' || context === 'superuser-backend') && !session.rights.superuser)
       throw new DbError('insufficient_privilege', `permission denied to set parameter "${settingFacts.get(key)!.name}"`)
+    if (
+      key === 'lattice.statement_memory' &&
+      value !== undefined &&
+      !session.rights.superuser &&
+      Number(checkSetting(key, value)) > session.settings.number(memoryCeiling)
+    )
+      throw new DbError(
+        'insufficient_privilege',
+        `permission denied to raise "${key}" above ${session.settings.show(memoryCeiling)}`,
+        { hint: `A superuser can raise ${memoryCeiling}.` },
+      )
     return
   }
   if (session.acting > 0)

@@ -186,6 +186,8 @@ function load(): void {
     own(...given)
     facts.set(given[0], { ...facts.get(given[0])!, context: 'superuser' })
   }
+  const ceiling = 'Sets the ceiling of lattice.statement_memory for roles that are not superusers.'
+  ofSuperuser('lattice.max_statement_memory', 'integer', '1048576', ceiling, '1024', '2147483647', 'kB')
   ofSuperuser('lattice.diagnostics', 'bool', 'on', 'Times statements, and samples metrics for history and alerts.')
   const slow = 'Sets the duration from which a statement enters the slow-query log. -1 turns the log off.'
   ofSuperuser('lattice.slow_query_threshold', 'integer', '100', slow, '-1', '2147483647', 'ms')

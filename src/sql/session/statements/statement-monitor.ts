@@ -111,7 +111,21 @@ export class StatementTiming {
     else monitor.failures++
     if (micros < session.slowMicros) return
     monitor.slowStatements++
-    monitor.slowQueries?.record({ session, counts, text: this.#text, micros, rows, error, plan, values: values ?? [] })
+    try {
+      monitor.slowQueries?.record({
+        session,
+        counts,
+        text: this.#text,
+        micros,
+        rows,
+        error,
+        plan,
+        values: values ?? [],
+      })
+    } catch (cause) {
+      // The statement may have committed already, and must not fail now.
+      session.database.io.log.info('slow-query-not-recorded', { error: String(cause) })
+    }
   }
 }
 

@@ -29,6 +29,8 @@ export class SessionAdvisoryLocks {
   /** How often each was taken, by `nameOf`. */
   readonly #counts = new Map<string, number>()
   #asked: Request | undefined
+  /** Inside a restricted operation: this many of `#kept` belong to its caller. */
+  #hidden = 0
 
   constructor(session: Session) {
     this.#session = session
@@ -108,7 +110,7 @@ export class SessionAdvisoryLocks {
   release(key: string, mode: number): boolean {
     this.#session.repetition.forbid()
     const at = this.#kept.findLastIndex((h) => h.key === key && h.mode === mode)
-    if (at < 0) return false
+    if (at < this.#hidden) return false
     this.#letGo(this.#kept.splice(at, 1))
     return true
   }
@@ -116,7 +118,23 @@ export class SessionAdvisoryLocks {
   /** Releases all that the session keeps. */
   releaseAll(): void {
     this.#session.repetition.forbid()
-    this.#letGo(this.#kept.splice(0))
+    this.#letGo(this.#kept.splice(this.#hidden))
+  }
+
+  /** Protects the session-level locks from release. The returned function ends that, and releases those taken since. */
+  isolate(): () => void {
+    const [before, count] = [this.#hidden, this.#kept.length]
+    this.#hidden = count
+    return () => {
+      this.#hidden = before
+      this.#letGo(this.#kept.splice(count))
+    }
+  }
+
+  /** Call it when the session ends. */
+  end(): void {
+    this.#hidden = 0
+    this.releaseAll()
   }
 
   /** How many the transaction has, for `releaseSince`. */

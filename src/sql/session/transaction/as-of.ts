@@ -22,6 +22,22 @@ interface PastView {
   keepsDropped(): boolean
 }
 
+/** Adds the present roles and databases, and gives functions their present owners and grants. */
+function withPresentPrivileges(past: Catalog, present: Catalog): Catalog {
+  const functions = Array.from(past.functions(), (f) => {
+    const now = present.function(f.oid)
+    const { owner, acl } = now ?? f
+    return {
+      ...f,
+      owner,
+      acl,
+      securityDefiner: f.securityDefiner && now?.securityDefiner === true && owner === f.owner,
+    }
+  })
+  const all = [...present.roles(), ...present.databases(), ...functions]
+  return past.with(all.map((d): Change => ({ kind: d.kind, oid: d.oid, sub: 0, descriptor: d })))
+}
+
 export class AsOf {
   readonly #session: Session
   readonly #views = new Map<string, PastView>()
@@ -29,6 +45,7 @@ export class AsOf {
   #selected: PastView | undefined
   /** The view of the current transaction. */
   #pinned: PastView | undefined
+  #merged: { readonly past: Catalog; readonly present: Catalog; readonly catalog: Catalog } | undefined
 
   constructor(session: Session) {
     this.#session = session
@@ -36,17 +53,27 @@ export class AsOf {
 
   /** Undefined in the present. */
   get catalog(): Catalog | undefined {
-    return (this.#pinned ?? this.#selected)?.catalog
+    const past = (this.#pinned ?? this.#selected)?.catalog
+    if (past === undefined) return undefined
+    const present = this.#session.database.catalog(this.#session.databaseOid)
+    if (this.#merged?.past !== past || this.#merged.present !== present)
+      this.#merged = { past, present, catalog: withPresentPrivileges(past, present) }
+    return this.#merged.catalog
   }
 
-  /** Reads the past catalog, and returns the absolute time for SET to store. */
-  async load(value: string): Promise<string> {
-    const { rights, database, databaseOid } = this.#session
-    // Past privileges and policies would otherwise let a role undo a REVOKE.
+  /** Past table privileges and policies would otherwise let a role undo a REVOKE. */
+  #requirePrivilege(): void {
+    const { rights } = this.#session
     if (!rights.superuser && !(rights.roles.has(readAllData) && rights.role.bypassRls))
       throw new DbError('insufficient_privilege', `permission denied to set parameter "${asOfSetting}"`, {
         hint: 'Use a superuser, or a member of pg_read_all_data with BYPASSRLS.',
       })
+  }
+
+  /** Reads the past catalog, and returns the absolute time for SET to store. */
+  async load(value: string): Promise<string> {
+    const { database, databaseOid } = this.#session
+    this.#requirePrivilege()
     const { store } = database
     const ago = /^-\s*(\d+(?:\.\d+)?)\s*(ms|s|min|h|d)$/.exec(value)
     const wanted = ago ? store.wallMicros() - Math.round(Number(ago[1]) * unitMicros[ago[2]]) : parseTime(value)
@@ -55,10 +82,7 @@ export class AsOf {
       throw new DbError('invalid_parameter_value', `${value} is in the future`)
     const at = Math.min(wanted, now)
     const window = await readHistoryWindow(store)
-    const past = await readCatalogAt(store, databaseOid, at)
-    const current = database.catalog(databaseOid)
-    const shared = [...current.roles(), ...current.databases()]
-    const catalog = past.with(shared.map((d): Change => ({ kind: d.kind, oid: d.oid, sub: 0, descriptor: d })))
+    const catalog = await readCatalogAt(store, databaseOid, at)
     const keepsDropped = () => window !== undefined && at >= windowStart(window, store.wallMicros())
     const time = formatTime(wanted)
     this.#views.delete(time)
@@ -80,6 +104,7 @@ export class AsOf {
       throw new DbError('feature_not_supported', `${asOfSetting} takes effect only through SET`, {
         hint: `Run SET ${asOfSetting} = '…' or SET ${asOfSetting} = ''.`,
       })
+    if (this.#session.acting === 0) this.#requirePrivilege()
     if (view === this.#pinned) return
     if (tx.statement > 0 || view === undefined)
       throw new DbError('active_sql_transaction', `${asOfSetting} cannot change after a transaction's first query`)

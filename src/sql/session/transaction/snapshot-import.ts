@@ -16,6 +16,8 @@ export function requireSnapshotImport({ tx, block, savepoints }: Session, comman
 export function* importSnapshot(session: Session, at: Timestamp): Writing {
   const catalog = yield* awaited(session, readCatalogAt(session.database.store, session.databaseOid, at))
   session.transaction().readAt(at)
+  // A write would be checked against past rows, such as the memberships that a policy reads.
+  session.transaction().readOnly = true
   session.noteSnapshotCatalog(catalog)
   session.startStatement()
 }

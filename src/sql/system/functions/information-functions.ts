@@ -6,7 +6,6 @@
  */
 
 import { DbError } from '../../../base/index.ts'
-import { redactCredentials } from '../../../io/index.ts'
 import type { Transaction } from '../../../transaction/index.ts'
 import { changesTo, takesValues } from '../../bind/view-target.ts'
 import type { RelationDescriptor } from '../../catalog/descriptors.ts'
@@ -15,6 +14,7 @@ import { ancestorsOf } from '../../catalog/partitions.ts'
 import { predefinedRoles } from '../../catalog/privileges.ts'
 import { systemRelation, systemRelationNamed } from '../../catalog/system-schema.ts'
 import { registerCode, registerSetCode } from '../../functions/registry.ts'
+import { hideSecrets } from '../../monitoring/statement-masking.ts'
 import type { Session } from '../../session/session.ts'
 import { sessionOf } from '../../session/session-lookup.ts'
 import { terminated } from '../../session/signals.ts'
@@ -345,7 +345,7 @@ function backends(): void {
   ask('pg_stat_get_backend_dbid', (o) => o.databaseOid)
   ask('pg_stat_get_backend_userid', (o) => o.sessionRole)
   ask('pg_stat_get_backend_activity', (o, s) =>
-    s.rights.owns(o.sessionRole) ? redactCredentials(o.currentText) : '<insufficient privilege>',
+    s.rights.owns(o.sessionRole) ? hideSecrets(o.currentText) : '<insufficient privilege>',
   )
   // Who waits at another node is not known here.
   sessionFunction('pg_blocking_pids', ({ database }, pid: number) => {

@@ -8,11 +8,11 @@
  * Not here: metrics for monitoring (node/metrics.ts).
  */
 
-import { redactCredentials } from '../../../io/index.ts'
 import { advisoryShare } from '../../../transaction/index.ts'
 import { extensions } from '../../catalog/extensions.ts'
 import { readAllStats } from '../../catalog/privileges.ts'
 import { storageSpan } from '../../execute/tables.ts'
+import { hideSecrets } from '../../monitoring/statement-masking.ts'
 import type { Cursor } from '../../session/portals/cursor.ts'
 import type { Session } from '../../session/session.ts'
 import type { PreparedStatement } from '../../session/statements/statements.ts'
@@ -56,7 +56,7 @@ function* activity(s: Session): Iterable<Cells> {
       wait_event_type: other.owner.waiting === undefined ? (state === 'active' ? null : 'Client') : 'Lock',
       wait_event: other.owner.waiting === undefined ? (state === 'active' ? null : 'ClientRead') : 'transactionid',
       state,
-      query: redactCredentials(other.currentText),
+      query: hideSecrets(other.currentText),
       backend_type: 'client backend',
     }
   }
@@ -330,7 +330,7 @@ export function defineActivity(): void {
         const { source, preparedMicros } = p as PreparedStatement
         yield {
           name,
-          statement: redactCredentials(source ?? p.text),
+          statement: hideSecrets(source ?? p.text),
           prepare_time: preparedMicros - microsTo2000,
           parameter_types: arrayOf(
             2206,
@@ -352,7 +352,7 @@ export function defineActivity(): void {
         if (cursor.declaredMicros === undefined) continue
         yield {
           name,
-          statement: cursor.text,
+          statement: hideSecrets(cursor.text),
           is_holdable: cursor.held,
           is_binary: false,
           is_scrollable: cursor.scroll,

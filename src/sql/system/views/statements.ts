@@ -4,9 +4,9 @@
  * Not here: counting (session/statements/statement-statistics.ts).
  */
 
-import { redactCredentials } from '../../../io/index.ts'
 import { readAllStats } from '../../catalog/privileges.ts'
 import { systemRelationNamed } from '../../catalog/system-schema.ts'
+import { hideSecrets } from '../../monitoring/statement-masking.ts'
 import type { Session } from '../../session/session.ts'
 import type { StatementCounts } from '../../session/statements/statement-statistics.ts'
 import { numericOf } from '../../types/number/numeric.ts'
@@ -34,7 +34,7 @@ function rowOf(s: Session, c: StatementCounts): Cells {
     dbid: c.database,
     toplevel: true,
     queryid: isSeen ? c.id : null,
-    query: isSeen ? redactCredentials(c.text) : '<insufficient privilege>',
+    query: isSeen ? hideSecrets(c.text) : '<insufficient privilege>',
     calls: c.calls,
     total_exec_time: c.total,
     min_exec_time: c.least,

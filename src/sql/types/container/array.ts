@@ -264,6 +264,16 @@ export class VectorType extends ArrayType {
     return new SqlArray(this.elementType.oid, [items.length], [0], items)
   }
 
+  /** A value that was cast from an array keeps that array's bounds, which do not count. */
+  override compare(a: SqlArray, b: SqlArray): number {
+    const fromZero = ({ elementOid, items }: SqlArray): SqlArray => new SqlArray(elementOid, [items.length], [0], items)
+    return super.compare(fromZero(a), fromZero(b))
+  }
+
+  override key(value: SqlArray): string {
+    return this.format(value)
+  }
+
   override format(value: SqlArray): string {
     return value.items.join(' ')
   }
@@ -281,7 +291,7 @@ export function tooLarge(most: number): DbError {
 }
 
 /** JavaScript keeps longer new arrays as dictionaries, which take minutes to fill. */
-const mostFilled = 33_554_431
+export const mostFilled = 33_554_431
 
 /** Raises program_limit_exceeded. */
 export function filledItems(count: number, value: Value): Value[] {

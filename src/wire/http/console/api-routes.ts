@@ -126,7 +126,7 @@ class ConsoleApi {
         this.#port.io.log.info('console-login-refused', { client, sqlstate: error.sqlstate })
       throw error
     }
-    const session = this.#sessions.open(identity, verifier)
+    const session = this.#sessions.open(identity, this.#credential(identity.user))
     this.#port.io.log.info('console-login', { client, user: identity.user })
     setCookie(request, reply, session.id)
     return { csrfToken: session.csrfToken }
@@ -183,6 +183,11 @@ class ConsoleApi {
     return { nodes: await control('status', 0) }
   }
 
+  #credential(user: string): string {
+    const database = this.#port.database()
+    return `${database.loginOid(user)} ${database.verifier(user)}`
+  }
+
   #needsPassword(request: FastifyRequest): boolean {
     return needsPassword(this.#port.policy, clientOf(request), request.headers)
   }
@@ -190,8 +195,7 @@ class ConsoleApi {
   #session(request: FastifyRequest): BrowserSession | undefined {
     const id = new RegExp(`(?:^|; *)${cookieName(request)}=([\\w-]+)`).exec(request.headers.cookie ?? '')?.[1]
     const session = this.#sessions.find(id ?? '', String(request.headers['x-csrf-token']))
-    if (session === undefined || session.verifier === this.#port.database().verifier(session.identity.user))
-      return session
+    if (session === undefined || session.credential === this.#credential(session.identity.user)) return session
     void this.#sessions.end(session)
     return undefined
   }

@@ -1,6 +1,6 @@
 /** Console logins under the SQL port's rules: the same roles, the same SCRAM verifiers and the same trusted clients. */
 import { DbError } from '../../../base/index.ts'
-import { parseVerifier, passwordMatches, type ScramVerifier } from '../../../security/index.ts'
+import { maxCheckedIterations, parseVerifier, passwordMatches, type ScramVerifier } from '../../../security/index.ts'
 import { isLoopback } from '../../pg/index.ts'
 
 export interface LoginPolicy {
@@ -29,9 +29,13 @@ const decoy: ScramVerifier = {
   serverKey: Buffer.alloc(32),
 }
 
-/** Raises invalid_password, also for a role that is unknown or has no password. */
+/** Raises invalid_password, also for a role that is unknown, has no password, or has a verifier too costly to check. */
 export function checkPassword(user: string, password: string, stored: string | undefined): void {
-  if (passwordMatches(password, parseVerifier(stored ?? '') ?? decoy)) return
+  const verifier = parseVerifier(stored ?? '')
+  if (
+    passwordMatches(password, verifier !== undefined && verifier.iterations <= maxCheckedIterations ? verifier : decoy)
+  )
+    return
   throw new DbError('invalid_password', `password authentication failed for user "${user.slice(0, 63)}"`, {
     hint: 'A superuser sets a password with ALTER ROLE … PASSWORD.',
   })

@@ -23,18 +23,18 @@ export class BrowserSession {
   /** Only the login response carries it, so the cookie alone is of no use. */
   readonly csrfToken: string
   readonly identity: Identity
-  /** The role's password verifier at login. The session is valid while it stays the same. */
-  readonly verifier: string | undefined
+  /** The role's OID and password verifier at login. The session is valid while it stays the same. */
+  readonly credential: string
   expiry: Timer | undefined
   readonly #io: Ports
   readonly #connections = new Map<string, { readonly connection: PagedConnection; expiry?: Timer }>()
 
-  constructor(io: Ports, identity: Identity, verifier: string | undefined) {
+  constructor(io: Ports, identity: Identity, credential: string) {
     this.#io = io
     this.id = secret(io)
     this.csrfToken = secret(io)
     this.identity = identity
-    this.verifier = verifier
+    this.credential = credential
   }
 
   /** Returns the id of the connection that `open` makes. Raises too_many_connections. */
@@ -107,10 +107,10 @@ export class BrowserSessions {
   }
 
   /** Evicts the role's least recently used session if it has too many. */
-  open(identity: Identity, verifier: string | undefined): BrowserSession {
+  open(identity: Identity, credential: string): BrowserSession {
     const own = [...this.#sessions.values()].filter((other) => other.identity.user === identity.user)
     if (own.length >= maxSessionsPerRole) void this.end(own[0])
-    return this.#renew(new BrowserSession(this.#io, identity, verifier))
+    return this.#renew(new BrowserSession(this.#io, identity, credential))
   }
 
   /** Returns the session only if both secrets match. */

@@ -1,0 +1,172 @@
+/** Roles that share a database: none reaches another's data, and none stops the node. */
+import assert from 'node:assert/strict'
+import { after, before, test } from 'node:test'
+import pg from 'pg'
+import { startTestServer, type TestServer } from '../clients/server.ts'
+
+type Run = (text: string, values?: unknown[]) => Promise<unknown[]>
+
+let server: TestServer
+const clients: pg.Client[] = []
+let su: Run
+let a: Run
+let b: Run
+
+/** The returned function gives the first column of the last statement. */
+async function connect(user: string): Promise<Run> {
+  const client = new pg.Client({ host: server.host, port: server.port, database: server.database, user })
+  clients.push(client)
+  await client.connect()
+  return async (text, values) =>
+    [await client.query({ text, values, rowMode: 'array' })]
+      .flat()
+      .at(-1)!
+      .rows.map((row) => row[0])
+}
+
+before(async () => {
+  server = await startTestServer('tenants')
+  su = await connect(server.user)
+  await su(`create role a login; create role b login; create schema a authorization a; create schema b authorization b;
+    grant usage on schema a, b to public; create extension pg_stat_statements`)
+  a = await connect('a')
+  b = await connect('b')
+  await b(`create function own(n int) returns int immutable language plpgsql as $$ begin
+    if current_user <> 'b' then raise 'runs as %', current_user; end if; return n; end $$`)
+})
+after(async () => {
+  for (const client of clients) await client.end()
+  await server.close()
+})
+
+const denied = { code: '42501' }
+const series = (name: string): string =>
+  `create table ${name} (ts timestamptz) with (time_column = 'ts'); insert into ${name} values ('2000-01-01')`
+
+test("a superuser's maintenance runs an object's functions as its owner", async () => {
+  await b(`create domain d as int check (b.own(value) > 0); create table t (id int, n int, v d); insert into t values (1, 1, 1);
+    create index on t (own(n)); alter table t add constraint c check (own(id) > 0) not valid;
+    create materialized view m as select own(id) from t`)
+  for (const text of [
+    'create index on b.t (b.own(id))',
+    'create index concurrently on b.t (b.own(id + 1))',
+    'reindex table b.t',
+    'alter table b.t validate constraint c',
+    'alter table b.t add check (b.own(n) > 0)',
+    'alter table b.t add primary key (id)',
+    'alter table b.t add s serial',
+    'alter domain b.d add check (value < 9)',
+    'refresh materialized view b.m',
+    'vacuum analyze b.t',
+  ])
+    await su(text)
+  await assert.rejects(su('select b.own(1)'), /runs as/)
+})
+
+test('a restricted operation leaves nothing in the session', async () => {
+  await b(`create table script (text text); insert into script values ('select');
+    create function act() returns int language plpgsql as $$ begin execute (select text from b.script); return 1; end $$;
+    create materialized view acting as select act()`)
+  const refresh = async (text: string): Promise<void> => {
+    await b('update script set text = $1', [text])
+    await su('refresh materialized view b.acting')
+  }
+  for (const text of [
+    'create temp table x ()',
+    'reset role',
+    'prepare p as select',
+    'listen c',
+    'set constraints all immediate',
+    'declare c cursor with hold for select',
+  ])
+    await assert.rejects(refresh(text), denied, text)
+  await refresh("select set_config('search_path', 'b', false), pg_advisory_lock(7)")
+  assert.deepEqual(await su('show search_path'), ['"$user", public'])
+  assert.deepEqual(await a('select pg_try_advisory_xact_lock(7)'), [true])
+})
+
+test("another role's continuous view neither gains privileges from retention nor stops it", async () => {
+  await a(`${series('s')}; grant select on s to b`)
+  await b(`create function width() returns interval immutable language plpgsql as
+      $$ begin for i in 1..200000 loop end loop; return b.own(1) * interval '1 hour'; end $$;
+    create materialized view v with (continuous) as select time_bucket(width(), ts), count(*) from a.s group by 1`)
+  await a("select lattice_drop_chunks('s', '2001-01-01')")
+  await a("revoke select on s from b; insert into s values ('2002-01-01')")
+  await a("select lattice_drop_chunks('s', '2003-01-01')")
+  assert.deepEqual(await a('select ts from s'), [])
+  await a('grant select on s to b')
+  assert.deepEqual(await b('select count::int from v order by time_bucket limit 1'), [1])
+})
+
+test('past snapshots are read-only, and have the present role attributes', async () => {
+  const [position] = await b('select pg_current_wal_lsn()::text')
+  await b(`begin isolation level repeatable read; set transaction snapshot '${position}'`)
+  await assert.rejects(b('delete from script'), { code: '25006' })
+  await b('rollback')
+  await su('create role c login superuser')
+  const c = await connect('c')
+  await c("set lattice.as_of = '-1ms'")
+  await su('alter role c nosuperuser')
+  await assert.rejects(c('select from pg_authid'), denied)
+  await c('reset lattice.as_of')
+})
+
+test('lattice_changes needs USAGE on the schema, and MERGE a privilege on its target', async () => {
+  await su(
+    'create schema closed; create table closed.t (id int); grant select on closed.t to b; create table a.private (id int)',
+  )
+  const [oid] = await su("select 'closed.t'::regclass::oid")
+  await assert.rejects(b(`select from lattice_changes(${oid})`), denied)
+  await assert.rejects(b('merge into a.private using (select) s on true when matched then do nothing'), denied)
+})
+
+test('views of statements hide passwords and URL credentials', async () => {
+  for (const text of ["alter role b password 'hunter2'", "do $$ begin perform 's3://id:hunter2@bucket'; end $$"]) {
+    await b(text)
+    const shown = await su('select query from pg_stat_activity union all select query from pg_stat_statements')
+    assert.doesNotMatch(String(shown), /hunter2/)
+  }
+})
+
+test('only a superuser raises the ceiling of statement memory', async () => {
+  for (const text of [
+    "set lattice.statement_memory = '2000GB'",
+    "alter role b set lattice.statement_memory = '2GB'",
+    "set lattice.max_statement_memory = '2GB'",
+  ])
+    await assert.rejects(b(text), denied, text)
+  await su("alter role a set lattice.max_statement_memory = '1MB'")
+  await assert.rejects(a('alter role a reset lattice.max_statement_memory'), denied)
+  await a('alter role a reset all')
+  const limited = await connect('a')
+  await assert.rejects(limited('select array(select generate_series(1, 100000000000))'), { code: '53200' })
+})
+
+test('document functions refuse excessive work', async () => {
+  const list = <T>(count: number, item: (i: number) => T): T[] => Array.from({ length: count }, (_, i) => item(i))
+  const json = JSON.stringify
+  const numbers = list(60_000, (i) => i)
+  for (const [name, first, second, code] of [
+    ['matches', `{"a":${'[{"0":'.repeat(48)}1${'}]'.repeat(48)}}`, json({ [`a${'.0'.repeat(96)}.x`]: 5 }), '54000'],
+    ['matches', json({ a: numbers }), json({ a: { $all: numbers } }), '54000'],
+    [
+      'update',
+      json({ a: list(4000, () => []) }),
+      json({ $set: Object.fromEntries(list(4000, (i) => [`a.${i}.99999`, 1])) }),
+      '54000',
+    ],
+    ['valid', json(list(100_000, () => 1)), json({ items: { allOf: list(300, () => ({ type: 'string' })) } }), '23514'],
+    ['valid', json(`${'a'.repeat(50)}!`), '{"pattern" :"^(a+)+$"}', '54000'],
+  ])
+    await assert.rejects(b(`select lattice_document_${name}($1, $2) is null`, [first, second]), { code }, name)
+})
+
+test('an oidvector equals the array that it was cast from', async () => {
+  assert.deepEqual(await b("select array[25::oid]::oidvector = '25'::oidvector"), [true])
+  assert.deepEqual(
+    await b(
+      "select count(*)::int from pg_proc where proname = 'lower' and proargtypes = array['text'::regtype]::oidvector",
+    ),
+    [1],
+  )
+})

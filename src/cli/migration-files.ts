@@ -31,6 +31,10 @@ const fileName = /^((\d{1,15})_.+)\.(up|down)\.sql$/
 const transactionControl =
   /^\s*(begin|start\s+transaction|commit|end|abort|prepare\s+transaction|rollback(?!\s+(work\s+|transaction\s+)?to\b))\b/i
 
+/** The comments with which dbmate, goose, sql-migrate, node-pg-migrate, Play, MyBatis and tern begin a file's second half. */
+const downSection =
+  /^[ \t]*(?:-{2,}|\/\*)[-=* \t]*(?:(?:\+?(?:migrate|goose)[: ][ \t]*|[!@+]|\/\/@)?(?:downs?|undo|rollback)(?:[ \t]+(?:migration|section|notransaction|transaction:\w+))?|create above \/ drop below)[-=*:/ \t]*$/im
+
 function invalid(message: string, hint: string): DbError {
   return new DbError('invalid_parameter_value', message, { hint })
 }
@@ -73,7 +77,7 @@ async function read(path: string): Promise<Script> {
   return { path, text }
 }
 
-/** Throws for an empty script, and for one that would end the migration's transaction. */
+/** Throws for an empty script, for one that would end the migration's transaction, and for an up file with a down section. */
 export function statementsOf({ path, text }: Script): Statement[] {
   const splitter = new StatementSplitter()
   splitter.feed(`${text}\n`)
@@ -86,6 +90,13 @@ export function statementsOf({ path, text }: Script): Statement[] {
     line += text.slice(offset, start).match(/\r\n?|\n/g)?.length ?? 0
     offset = start
     if (piece.kind === 'command') throw invalid(`${path}, line ${line}: a backslash command is not SQL`, 'Remove it.')
+    const marker = path.endsWith('.up.sql')
+      ? downSection.exec(/^(?:\s|--[^\r\n]*|\/\*.*?\*\/)*/s.exec(piece.text)![0])
+      : null
+    if (marker !== null) {
+      const hint = `Move the statements after it to ${path.replace(/up\.sql$/, 'down.sql')}. An up file runs as a whole.`
+      throw invalid(`${path}, line ${line}: "${marker[0].trim()}" begins a down section`, hint)
+    }
     if (transactionControl.test(keywordsOf(piece.text))) {
       const hint = 'Remove BEGIN, COMMIT and ROLLBACK. Each file runs in its own transaction.'
       throw invalid(`${path}, line ${line}: a migration cannot begin or end a transaction`, hint)

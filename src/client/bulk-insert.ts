@@ -8,7 +8,7 @@
 import { DbError } from '../base/index.ts'
 import { ByteWriter } from '../encoding/index.ts'
 import type { Channel } from './channel.ts'
-import type { BulkInsertOptions, BulkRow } from './client.ts'
+import type { AnyRow, BulkInsertOptions, BulkRow } from './client.ts'
 import { rowCountOf } from './rows.ts'
 import { formatCopyValue, quoteIdentifier } from './values.ts'
 
@@ -33,6 +33,8 @@ export async function copyRows(
     options.progress?.({ rows: 0, bytes: 0 })
     return 0
   }
+  // Columns that the caller names are a projection. Otherwise a later row must not have more than the first.
+  const known = options.columns === undefined ? new Set(columns) : undefined
   const list = columns.map(quoteIdentifier).join(', ')
   const types = (await channel.describe(`select ${list} from ${table}`)).map((field) => field.dataTypeID)
   const copy = await channel.copyIn(`COPY ${table} (${list}) FROM STDIN`)
@@ -50,8 +52,8 @@ export async function copyRows(
   }
   try {
     for (; !item.done; item = await iterator.next()) {
+      checkRow(item.value, ++count, columns.length, known)
       writeLine(out, item.value, columns, types)
-      count++
       if (out.length >= pieceBytes) await send()
     }
     if (out.length > 0) await send()
@@ -66,6 +68,23 @@ export async function copyRows(
 function columnsOf(row: BulkRow): readonly string[] {
   if (!Array.isArray(row)) return Object.keys(row)
   throw new DbError('invalid_parameter_value', 'rows given as arrays need the "columns" option')
+}
+
+function checkRow(row: BulkRow, number: number, width: number, known: ReadonlySet<string> | undefined): void {
+  if (Array.isArray(row)) {
+    if (row.length > width) throw badRow(number, `has ${row.length} values for ${width} columns`)
+  } else if (typeof row !== 'object' || row === null || Symbol.iterator in row)
+    throw badRow(number, 'is neither an object with columns nor an array')
+  else if (known !== undefined)
+    for (const name in row)
+      if (!known.has(name) && (row as AnyRow)[name] !== undefined)
+        throw badRow(number, `has the column "${name}", which the first row lacks`)
+}
+
+function badRow(number: number, cause: string): DbError {
+  return new DbError('invalid_parameter_value', `row ${number} ${cause}`, {
+    hint: 'List all columns in the option "columns".',
+  })
 }
 
 function writeLine(out: ByteWriter, row: BulkRow, columns: readonly string[], types: readonly number[]): void {

@@ -9,21 +9,11 @@ import { compileProjection } from '../sql/documents/projection.ts'
 import { parseJson } from '../sql/types/json/json-parser.ts'
 import { type IndexedPaths, readTextIndex } from './collection-indexes.ts'
 import type { Document, FindOptions } from './collection-types.ts'
-import {
-  checkOptions,
-  isPlainObject,
-  jsonOf,
-  type ModelTable,
-  Parameters,
-  quoteLiteral,
-  requireJson,
-  type Statement,
-} from './model-table.ts'
+import { isPlainObject, jsonOf, type Replacer, readJson, requireDefined } from './json.ts'
+import { type ModelTable, Parameters, quoteLiteral, type Statement } from './model-table.ts'
+import { checkOptions } from './options.ts'
 
-/** A dropped undefined would widen a filter, so it is an error. */
-function operandJson(this: Document, key: string, value: unknown): unknown {
-  if (value === undefined)
-    throw invalid(`${key === '' ? 'the filter' : `"${key}"`} is undefined`, 'Omit it, or use null.')
+const operandJson: Replacer = function (key, value) {
   const spelled = (regexp: RegExp): Document => ({
     $regex: regexp.source,
     $options: regexp.flags.replace(/[gud]/g, ''),
@@ -31,12 +21,12 @@ function operandJson(this: Document, key: string, value: unknown): unknown {
   if (value instanceof RegExp) return spelled(value)
   if (isPlainObject(value) && value.$regex instanceof RegExp)
     return { ...spelled(value.$regex), ...value, $regex: value.$regex.source }
-  return requireJson.call(this, key, value)
+  return requireDefined.call(this, key, value)
 }
 
 export const operandsOf = (value: unknown): string => jsonOf(value, operandJson)
 
-const isScalar = (value: unknown): boolean => ['string', 'number', 'boolean'].includes(typeof value)
+const isScalar = (value: unknown): boolean => ['string', 'number', 'bigint', 'boolean'].includes(typeof value)
 const rangeOperators = Object.entries({ $gt: '>', $gte: '>=', $lt: '<', $lte: '<=' })
 const maxIndexedPaths = 8
 const maxAlternatives = 32
@@ -46,7 +36,7 @@ const keyOf = (path: string): string => (path === '_id' ? 'id' : `lattice_docume
 /** Returns conditions of which each matching document meets one: first that for scalars, then that for arrays. */
 function pathAlternatives(path: string, operand: unknown, parameters: Parameters): string[] {
   const given = isPlainObject(operand) ? operand : { $eq: operand }
-  const json = (value: unknown): string => parameters.add(JSON.stringify(value), 'jsonb')
+  const json = (value: unknown): string => parameters.add(jsonOf(value), 'jsonb')
   const key = keyOf(path)
   const orArray = (test: string): string[] => (path === '_id' ? [test] : [test, `${key} = '[]'::jsonb`])
   const equal = given.$eq ?? (given.$all as unknown[] | undefined)?.[0]
@@ -55,7 +45,7 @@ function pathAlternatives(path: string, operand: unknown, parameters: Parameters
     return path === '_id' ? [test] : [test, `lattice_document_elements(doc, ${quoteLiteral(path)}) @> ${json([equal])}`]
   }
   if (Array.isArray(given.$in) && given.$in.every(isScalar)) {
-    const values = given.$in.map((value) => JSON.stringify(value))
+    const values = given.$in.map((value) => jsonOf(value))
     return orArray(`${key} = any (${parameters.add(values, 'jsonb[]')})`)
   }
   const bounds = rangeOperators.flatMap(([name, sign]) =>
@@ -135,7 +125,7 @@ export async function select(
   compileFilter(parseJson(filter))
   const conditions = filter === '{}' ? ['true'] : [`lattice_document_matches(doc, ${parameters.add(filter, 'jsonb')})`]
   const scalarConditions = [...conditions]
-  for (const [path, operand] of conjunctsOf(JSON.parse(filter))) {
+  for (const [path, operand] of conjunctsOf(readJson(filter))) {
     // A condition that no index serves would only lower the estimate, and make a sort look cheap.
     if (sorted !== undefined && path !== '$or' && !sorted.indexed.includes(path)) continue
     const alternatives = alternativesOf(path, operand, parameters)
@@ -175,7 +165,7 @@ function firstRows(
   const part = (where: string, by: string): string =>
     `(select doc from ${table.name} where ${where} order by ${by}${count})`
   // A bound matches only its own type, and the planner might start the other range from it.
-  const bounds = conjunctsOf(JSON.parse(selection.filter))
+  const bounds = conjunctsOf(readJson(selection.filter))
     .flatMap(([own, operand]) =>
       own === path && isPlainObject(operand) ? rangeOperators.map(([name]) => operand[name]) : [],
     )

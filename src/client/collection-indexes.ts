@@ -8,7 +8,9 @@ import { createHash } from 'node:crypto'
 import { DbError } from '../base/index.ts'
 import { invalid, parsePath } from '../sql/documents/paths.ts'
 import type { IndexKeys, IndexOptions } from './collection-types.ts'
-import { checkName, checkOptions, isPlainObject, type ModelTable, maxNameBytes, quoteLiteral } from './model-table.ts'
+import { isPlainObject } from './json.ts'
+import { checkName, type ModelTable, maxNameBytes, quoteLiteral } from './model-table.ts'
+import { checkOptions } from './options.ts'
 import { quoteIdentifier } from './values.ts'
 
 const maxAttempts = 5

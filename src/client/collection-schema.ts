@@ -5,7 +5,8 @@ import { parseJson } from '../sql/types/json/json-parser.ts'
 import { formatJsonb } from '../sql/types/json/jsonb.ts'
 import type { Queryable } from './client.ts'
 import { digest } from './collection-indexes.ts'
-import { isPlainObject, jsonOf, quoteLiteral } from './model-table.ts'
+import { isPlainObject, jsonOf } from './json.ts'
+import { quoteLiteral } from './model-table.ts'
 
 const constraints = `select conname::text as name, convalidated as validated from pg_catalog.pg_constraint
   where conrelid = pg_catalog.to_regclass($1) and conname ~ '^json_schema_[0-9a-f]{12}$'`

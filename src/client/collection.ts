@@ -18,7 +18,9 @@ import type {
   UpdateResult,
   WithId,
 } from './collection-types.ts'
-import { checkOptions, isPlainObject, jsonOf, ModelTable, Parameters, type Results, resultsOf } from './model-table.ts'
+import { isPlainObject, jsonOf, requireDefined } from './json.ts'
+import { ModelTable, Parameters, type Results, resultsOf } from './model-table.ts'
+import { checkOptions } from './options.ts'
 
 const body = `(doc jsonb not null, id jsonb generated always as (doc -> '_id') stored primary key,
   constraint id_is_not_an_array check (jsonb_typeof(doc -> '_id') <> 'array'))`
@@ -196,5 +198,8 @@ export class Collection<T extends object = Document> {
 function updateJson(update: unknown): string {
   if (!isPlainObject(update) || !Object.keys(update).some((key) => key.startsWith('$')))
     throw invalid('an update needs operators such as $set', 'Use replaceOne to replace a document.')
+  // Only $pull takes a pattern. The other operators would store it as a document.
+  const { $pull, ...stored } = update
+  jsonOf(stored, requireDefined)
   return operandsOf(update)
 }

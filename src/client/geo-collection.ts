@@ -2,7 +2,9 @@
 import { DbError } from '../base/index.ts'
 import { invalid } from '../sql/documents/paths.ts'
 import type { AnyRow, Queryable } from './client.ts'
-import { checkOptions, jsonOf, ModelTable, Parameters, type Results, resultsOf } from './model-table.ts'
+import { jsonOf, requireDefined } from './json.ts'
+import { ModelTable, Parameters, type Results, resultsOf } from './model-table.ts'
+import { checkOptions } from './options.ts'
 
 /** Degrees on WGS 84. */
 export type Position = readonly [longitude: number, latitude: number]
@@ -131,20 +133,24 @@ export class GeoCollection<P extends object = Record<string, unknown>> {
   }
 
   /**
-   * Returns features by their distance on the sphere, the nearest first.
+   * Returns features by their distance, the nearest first.
    *
    *   const closest = await cafes.near([2.35, 48.85], { radius: 2000, limit: 10 }).toArray()
    */
   near(place: Place, options: NearOptions<P> = {}): Results<NearFeature<P>> {
-    return this.#search(place, options, ['where', 'limit', 'radius'], (origin, parameters) => ({
-      extra: `, st_distance(geometry, ${origin}) as distance`,
-      test:
-        options.radius === undefined
-          ? 'true'
-          : `st_dwithin(geometry, ${origin}, ${parameters.add(options.radius, 'float8')})`,
-      // Qualified, because ORDER BY would otherwise see the GeoJSON output column.
-      order: ` order by feature.geometry <-> ${origin}`,
-    }))
+    return this.#search(place, options, ['where', 'limit', 'radius'], (origin, parameters, filter) => {
+      const { radius, limit } = options
+      const distance = `st_distance(geometry, ${origin})`
+      const within = (metres: string): string => `st_dwithin(geometry, ${origin}, ${metres})`
+      const inRadius = radius === undefined ? 'true' : within(parameters.add(radius, 'float8'))
+      // The index orders by distance on the sphere. Its first features bound the distance of the nearest on the spheroid.
+      const found = { extra: `, ${distance} as distance`, test: inRadius, order: ' order by distance' }
+      if (limit === undefined) return found
+      const nearest = `select ${distance} as metres from ${this.#table.name} where ${inRadius}${filter}
+        order by geometry <-> ${origin}${parameters.count('limit', limit)}`
+      const test = `${within('reach')} and ${distance} <= ${parameters.add(radius ?? Infinity, 'float8')}`
+      return { ...found, test, joined: `(select max(metres) + 0.001 as reach from (${nearest}) nearest) bound, ` }
+    })
   }
 
   /**
@@ -169,16 +175,21 @@ export class GeoCollection<P extends object = Record<string, unknown>> {
     place: Place,
     options: GeoQueryOptions<P>,
     known: readonly string[],
-    clauses: (operand: string, parameters: Parameters) => { test: string; extra?: string; order?: string },
+    clauses: (
+      operand: string,
+      parameters: Parameters,
+      filter: string,
+    ) => { test: string; extra?: string; order?: string; joined?: string },
   ): Results<F> {
     const plan = async () => {
       checkOptions(options, known, 'spatial query')
       const parameters = new Parameters()
       const operand = `st_geomfromgeojson(${parameters.add(geoJsonOf(place), 'text')})::geography`
-      const { test, extra = '', order = '' } = clauses(operand, parameters)
       const { where, limit } = options
-      const filter = where === undefined ? '' : ` and properties @> ${parameters.add(jsonOf(where), 'jsonb')}`
-      const text = `select ${columns}${extra} from ${this.#table.name} as feature where ${test}${filter}${order}`
+      const filter =
+        where === undefined ? '' : ` and properties @> ${parameters.add(jsonOf(where, requireDefined), 'jsonb')}`
+      const { test, extra = '', order = '', joined = '' } = clauses(operand, parameters, filter)
+      const text = `select ${columns}${extra} from ${joined}${this.#table.name} where ${test}${filter}${order}`
       return { text: text + parameters.count('limit', limit), values: parameters.values }
     }
     return resultsOf(this.#table, plan, featureOf<F>)

@@ -1,8 +1,10 @@
 /** `db.graph(name)`: a property graph over ordinary tables. Each change is one statement. See docs/reference/graphs.md. */
 import { DbError } from '../base/index.ts'
 import type { AnyRow, Queryable, QueryOptions } from './client.ts'
-import { checkOptions, isPlainObject, quoteLiteral } from './model-table.ts'
-import { quoteIdentifier } from './values.ts'
+import { isPlainObject } from './json.ts'
+import { quoteLiteral } from './model-table.ts'
+import { checkOptions } from './options.ts'
+import { bytesAsText, formatValue, quoteIdentifier } from './values.ts'
 
 export type VertexKey = string | number | bigint
 export type VertexId = readonly [label: string, key: VertexKey]
@@ -58,6 +60,11 @@ type LabelRow = Record<
 
 const tableOf = (row: LabelRow): string => `${quoteIdentifier(row.table_schema)}.${quoteIdentifier(row.table_name)}`
 
+function keyText(key: unknown): string | null {
+  const formatted = formatValue(key, 0)
+  return formatted instanceof Uint8Array ? bytesAsText(formatted) : formatted
+}
+
 /** Numbers, booleans, their arrays and objects keep their type. Other values take the type that their use implies. */
 function castOf(value: unknown): string {
   if (Array.isArray(value)) {
@@ -66,7 +73,7 @@ function castOf(value: unknown): string {
     return cast?.endsWith('8') || cast === '::bool' ? `${cast}[]` : ''
   }
   if (isPlainObject(value)) return '::jsonb'
-  if (typeof value === 'bigint' || Number.isSafeInteger(value)) return '::int8'
+  if (typeof value === 'bigint' || (Number.isInteger(value) && Math.abs(value as number) < 2 ** 63)) return '::int8'
   if (typeof value === 'number') return '::float8'
   return typeof value === 'boolean' ? '::bool' : ''
 }
@@ -219,7 +226,7 @@ export class Graph {
     const text = `with reached as materialized (
       select * from pg_catalog.graph_reachable($1::text::regclass, $2, $3, $4, $5, 0, $6) where hops > 0)
       ${branches.join(' union all ')} order by hops`
-    const values = [this.#relation, label, String(key), edges, direction, maxHops, ...vertices.map((row) => row.label)]
+    const values = [this.#relation, label, keyText(key), edges, direction, maxHops, ...vertices.map((row) => row.label)]
     return (await this.#db.query<ReachedVertex<Properties>>(text, values, { signal })).rows
   }
 
@@ -237,7 +244,7 @@ export class Graph {
     const { edges, direction, weight, maxHops, signal } = options
     const { rows } = await this.#db.query(
       'select * from pg_catalog.graph_shortest_path($1::text::regclass, $2, $3, $4, $5, $6, $7, $8, $9)',
-      [this.#relation, ...[...source, ...target].map(String), edges, direction, weight, maxHops],
+      [this.#relation, ...[...source, ...target].map(keyText), edges, direction, weight, maxHops],
       { signal },
     )
     if (rows.length === 0) return undefined

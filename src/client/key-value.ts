@@ -2,7 +2,9 @@
 import { DbError } from '../base/index.ts'
 import { invalid } from '../sql/documents/paths.ts'
 import type { ChangeOptions, ChangeStream, Client, Queryable } from './client.ts'
-import { checkOptions, jsonOf, ModelTable, Parameters, quoteLiteral, type Results, resultsOf } from './model-table.ts'
+import { jsonOf, readJson } from './json.ts'
+import { ModelTable, Parameters, quoteLiteral, type Results, resultsOf } from './model-table.ts'
+import { checkOptions } from './options.ts'
 
 /** An interval such as '30 minutes', or milliseconds. */
 export type Ttl = string | number
@@ -207,13 +209,26 @@ export class KeyValue<V = unknown> {
     await this.ready()
     this.#requireConsensus('compareAndSet')
     if (expected === undefined && value === undefined) return (await this.get(key)) === undefined
+    const json = expected === undefined ? undefined : jsonOf(expected)
+    if (await this.#swap(key, json, value, options)) return true
+    if (json === undefined || !/\d(\.\d|e-)/.test(json)) return false
+    // A stored fraction may have more digits than the number that `get` returned for it.
+    const text = `select value::text from ${this.#table.name} where key = $1`
+    const stored: string | undefined = (await this.#table.query(text, [key])).rows[0]?.value
+    if (stored === undefined) return false
+    const same = await this.#table.query('select where $1::jsonb = $2::jsonb', [jsonOf(readJson(stored)), json])
+    return same.rowCount > 0 && this.#swap(key, stored, value, options)
+  }
+
+  /** @param expected JSON text */
+  async #swap(key: string, expected: string | undefined, value: V | undefined, options: PutOptions): Promise<boolean> {
     const { name } = this.#table
     const parameters = new Parameters()
     let text: string
     if (expected === undefined)
       text = `${this.#insert([this.#row(parameters, key, value, options)])} on conflict do nothing`
     else {
-      const where = `key = ${parameters.add(checkedKey(key), 'text')} and value = ${parameters.add(jsonOf(expected), 'jsonb')}`
+      const where = `key = ${parameters.add(checkedKey(key), 'text')} and value = ${parameters.add(expected, 'jsonb')}`
       text =
         value === undefined
           ? `delete from ${name} where ${where}`

@@ -15,53 +15,6 @@ export function checkName(name: unknown, what: string): void {
   throw new DbError('invalid_name', `${what} must be a string of 1 to ${maxNameBytes} bytes without NUL`)
 }
 
-export function checkOptions(options: object, known: readonly string[], what: string): void {
-  if (typeof options !== 'object' || options === null)
-    throw new DbError('invalid_parameter_value', `the ${what} options must be an object`)
-  const unknown = Object.keys(options).find((key) => !known.includes(key))
-  if (unknown === undefined) return
-  throw new DbError('feature_not_supported', `unsupported ${what} option "${unknown}"`, {
-    hint: known.length === 0 ? 'It takes none.' : `Use ${known.join(', ')}.`,
-  })
-}
-
-export function isPlainObject(value: unknown): value is Record<string, unknown> {
-  if (typeof value !== 'object' || value === null) return false
-  const prototype = Object.getPrototypeOf(value)
-  return prototype === null || Object.getPrototypeOf(prototype) === null
-}
-
-/** Throws for a value that JSON.stringify would silently change. */
-export function requireJson(this: Record<string, unknown>, key: string, converted: unknown): unknown {
-  // A Buffer has a toJSON, which has already run.
-  const value = this[key] instanceof Uint8Array ? this[key] : converted
-  const isOpaque = typeof value === 'object' && value !== null && (value instanceof RegExp || Symbol.iterator in value)
-  const fits =
-    typeof value === 'number'
-      ? Number.isFinite(value)
-      : Array.isArray(value) || !(isOpaque || ['function', 'symbol', 'bigint'].includes(typeof value))
-  if (fits) return value
-  const shown = typeof value === 'number' ? value : (value as object).constructor.name
-  throw new DbError('invalid_parameter_value', `${key === '' ? 'the value' : `"${key}"`} is not JSON: ${shown}`, {
-    hint: 'Convert it to a string, a finite number, an array or a plain object.',
-  })
-}
-
-export function jsonOf(value: unknown, replacer = requireJson): string {
-  if (typeof value === 'string') return JSON.stringify(value)
-  let text: string | undefined
-  try {
-    text = JSON.stringify(value, replacer)
-  } catch (cause) {
-    if (cause instanceof RangeError)
-      throw new DbError('program_limit_exceeded', 'the value is too large or too deeply nested', { cause })
-    if (!(cause instanceof TypeError)) throw cause
-    throw new DbError('invalid_parameter_value', `the value is not JSON: ${cause.message}`, { cause })
-  }
-  if (text === undefined) throw new DbError('invalid_parameter_value', 'the value is undefined', { hint: 'Use null.' })
-  return text
-}
-
 export interface TableDefinition {
   /** What follows the name in CREATE TABLE. */
   readonly body: string

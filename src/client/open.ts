@@ -13,14 +13,19 @@ import type { Client } from './client.ts'
 import { isConnectionString } from './connection-string.ts'
 import { directoryOptions } from './directory-options.ts'
 import { type OpenOptions, openRemote } from './open-remote.ts'
+import { warnOfOptions } from './options.ts'
 
 const streamSettings = ['broker', 'peerName', 'publishBytesPerSecond', 'publishLogBytes', 'checksumSeconds'] as const
+const sessionSettings = ['user', 'password', 'database', 'applicationName', 'maxSessions', 'discovery']
 
 /**
  * Opens a database. Raises connection_failure, invalid_password and the like for a remote one; lock_file_exists,
  * incompatible_format, data_corrupted, insufficient_privilege for a directory.
  */
 export async function open(target: string, options: OpenOptions = {}): Promise<Client> {
+  warnOfOptions(options, [...sessionSettings, 'engine', 'compaction', ...directoryOptions, ...streamSettings], 'open')
+  if (typeof options.discovery === 'object')
+    warnOfOptions(options.discovery, ['refreshMs', 'breakerCooldownMs'], 'open')
   const local = (['engine', 'compaction', ...directoryOptions] as const).find((name) => options[name] !== undefined)
   if (local !== undefined && (target === ':memory:' || isConnectionString(target)))
     throw new DbError('invalid_parameter_value', `the option "${local}" applies only to a data directory`, {

@@ -27,11 +27,13 @@ import type {
 } from './client.ts'
 import { beginAtLevel, checkConsistency, useConsistency } from './consistency.ts'
 import { LogicalSession } from './logical-session.ts'
+import { warnOfOptions } from './options.ts'
 import { Pool } from './pool.ts'
 import { type Lease, Statements } from './statements.ts'
 import { ChannelSubscription } from './subscription.ts'
 import { beginStatement, ChannelTransaction } from './transaction.ts'
 
+const beginOptions = ['isolation', 'readOnly', 'deferrable', 'consistency']
 const defaultRetries = 5
 const failoverRetries = 10
 const firstPauseMs = 4
@@ -79,7 +81,12 @@ export class SessionClient extends Statements implements Client {
     return this.#session.lendAgain(channel)
   }
 
-  async begin(options: TransactionOptions = {}): Promise<ChannelTransaction> {
+  begin(options: TransactionOptions = {}): Promise<ChannelTransaction> {
+    warnOfOptions(options, beginOptions, 'begin')
+    return this.#begin(options)
+  }
+
+  async #begin(options: TransactionOptions): Promise<ChannelTransaction> {
     const { consistency } = options
     checkConsistency(consistency)
     if (this.#session.inBlock && this.#options.maxSessions === 1) {
@@ -101,6 +108,7 @@ export class SessionClient extends Statements implements Client {
   }
 
   async transaction<T>(body: (tx: Transaction) => Promise<T>, options: RetryOptions = {}): Promise<T> {
+    warnOfOptions(options, [...beginOptions, 'retries', 'signal'], 'transaction')
     const failsOver = this.#options.balancer !== undefined
     const retries = options.retries ?? (failsOver ? failoverRetries : defaultRetries)
     for (let attempt = 0; ; attempt++) {
@@ -111,7 +119,7 @@ export class SessionClient extends Statements implements Client {
       }
       let tx: ChannelTransaction | undefined
       try {
-        tx = await this.begin(options)
+        tx = await this.#begin(options)
         const result = await body(tx)
         if (tx.open) await tx.commit()
         return result
@@ -156,6 +164,7 @@ export class SessionClient extends Statements implements Client {
   }
 
   changes<Row = AnyRow>(table: string, options: ChangeOptions = {}): ChangeStream<Row> {
+    warnOfOptions(options, ['after', 'slot', 'signal'], 'changes')
     const connect = async (): Promise<Channel> => {
       if (this.#closing !== undefined) throw new DbError('connection_does_not_exist', 'the client is closed')
       return this.#session.configure(await this.#options.connect())

@@ -23,6 +23,7 @@ import { checkConsistency, useConsistency } from './consistency.ts'
 import { GeoCollection } from './geo-collection.ts'
 import { Graph } from './graph.ts'
 import { KeyValue, type KeyValueOptions } from './key-value.ts'
+import { warnOfOptions } from './options.ts'
 import { commandOf, rowCountOf } from './rows.ts'
 import { renderTemplate } from './sql-template.ts'
 import { endsBlock } from './statement-traits.ts'
@@ -30,6 +31,7 @@ import { TimeSeries } from './time-series.ts'
 import type { Columns, TimeSeriesOptions } from './time-series-types.ts'
 
 const defaultBatchRows = 1000
+const queryOptions = ['consistency', 'arrays', 'signal']
 
 function resultOf(result: StatementResult): QueryResult<any> {
   const { rows, fields, tag } = result
@@ -117,6 +119,7 @@ export abstract class Statements implements Queryable {
     values: readonly unknown[] = [],
     options: QueryOptions = {},
   ): Promise<QueryResult<Row>> {
+    warnOfOptions(options, queryOptions, 'query')
     return this.#with(text, values, options, async (channel) =>
       resultOf(await channel.query(text, values, options.arrays === true)),
     )
@@ -137,6 +140,7 @@ export abstract class Statements implements Queryable {
     values: readonly unknown[] = [],
     options: CursorOptions = {},
   ): AsyncIterableIterator<Row> {
+    warnOfOptions(options, [...queryOptions, 'batchRows'], 'cursor')
     checkConsistency(options.consistency)
     const batchRows = options.batchRows ?? defaultBatchRows
     const open = (channel: Channel) => channel.cursor(text, values, options.arrays === true)
@@ -186,6 +190,7 @@ export abstract class Statements implements Queryable {
     rows: Iterable<BulkRow> | AsyncIterable<BulkRow>,
     options: BulkInsertOptions = {},
   ): Promise<number> {
+    warnOfOptions(options, ['columns', 'progress', 'consistency', 'signal'], 'bulkInsert')
     return this.#with('', [], options, (channel) => copyRows(channel, namesOf(table), rows, options))
   }
 

@@ -67,7 +67,7 @@ export type Aggregates<C extends Columns> = Readonly<Record<string, Aggregate<C>
 export interface Bucketing<C extends Columns, B extends keyof C, A extends Aggregates<C>> {
   /** The width of a bucket, such as '5 minutes'. */
   readonly every: string
-  /** The zone in which days and months begin. Default: UTC. */
+  /** The zone in which days and months begin: a name, or an offset such as '+05:30' for India. Default: UTC. */
   readonly timeZone?: string
   readonly by?: readonly B[]
   readonly select: A

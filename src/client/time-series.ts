@@ -2,15 +2,8 @@
 import { DbError } from '../base/index.ts'
 import { invalid } from '../sql/documents/paths.ts'
 import type { Queryable } from './client.ts'
-import {
-  checkName,
-  checkOptions,
-  ModelTable,
-  Parameters,
-  quoteLiteral,
-  type Results,
-  resultsOf,
-} from './model-table.ts'
+import { checkName, ModelTable, Parameters, quoteLiteral, type Results, resultsOf } from './model-table.ts'
+import { checkOptions } from './options.ts'
 import {
   type Aggregates,
   type Bucket,
@@ -32,6 +25,12 @@ const fills: Readonly<Record<string, (value: string) => string>> = {
   null: (value) => value,
   locf: (value) => `pg_catalog.locf(${value})`,
   interpolate: (value) => `pg_catalog.interpolate(${value})`,
+}
+
+/** An offset is east of Greenwich, as in ISO 8601. SQL reads a bare one as POSIX does, with the opposite sign. */
+function zoneName(timeZone: string): string {
+  const [, sign, hours, minutes = '00'] = /^\s*(?:UTC|GMT)?([+-])(\d\d?)(?::?(\d\d))?\s*$/i.exec(timeZone) ?? []
+  return sign === undefined ? timeZone : `<offset>${sign === '+' ? '-' : '+'}${hours}:${minutes}`
 }
 
 function parametersOf(options: Readonly<Record<string, string | undefined>>): [name: string, value: string][] {
@@ -143,7 +142,7 @@ export class TimeSeries<C extends Columns = Columns, T extends string = 'time'> 
         throw invalid('fill needs from and to')
       const parameters = new Parameters()
       const args = [parameters.add(this.#width(every), 'interval'), this.#time]
-      if (timeZone !== undefined) args.push(parameters.add(timeZone, 'text'))
+      if (timeZone !== undefined) args.push(parameters.add(zoneName(timeZone), 'text'))
       const bucket = `pg_catalog.time_bucket${fill === undefined ? '' : '_gapfill'}(${args.join(', ')})`
       const text = this.#grouped(bucket, query, this.#where(parameters, query), fills[fill ?? 'null'])
       const order = [...(query.by ?? []).map((_, i) => i + 2), 1]
@@ -162,7 +161,7 @@ export class TimeSeries<C extends Columns = Columns, T extends string = 'time'> 
     checkOptions(options, ['every', 'timeZone', 'by', 'select', 'retention', 'refreshInterval'], 'downsample')
     const { every, timeZone, retention, refreshInterval } = options
     const args = [`${quoteLiteral(this.#width(every))}::interval`, this.#time]
-    if (timeZone !== undefined) args.push(`${quoteLiteral(timeZone)}::text`)
+    if (timeZone !== undefined) args.push(`${quoteLiteral(zoneName(timeZone))}::text`)
     const query = this.#grouped(`pg_catalog.time_bucket(${args.join(', ')})`, options, '', fills.null)
     const parameters = listOf(parametersOf({ continuous: 'true', retention, refresh_interval: refreshInterval }))
     await this.#table.query(

@@ -7,6 +7,7 @@
  */
 import { DbError } from '../base/index.ts'
 import { dateOfMillis } from '../io/node/index.ts'
+import { jsonOf, readJson } from './json.ts'
 
 export type ValueParser = (text: string) => unknown
 
@@ -25,6 +26,11 @@ function parseBytes(text: string): Uint8Array {
   return Buffer.from(raw, 'latin1')
 }
 
+/** The hidden property of a Date that was read with microseconds: its milliseconds then, and the three further digits. */
+const precise = Symbol('microseconds')
+
+type ReadDate = Date & { readonly [precise]?: readonly [millis: number, digits: string] }
+
 /** '2024-02-29 12:34:56.789012+05:30', years of any length, ' BC'. Beyond what Date can hold stays text. */
 export function parseTimestamptz(text: string): unknown {
   if (text === 'infinity') return Number.POSITIVE_INFINITY
@@ -39,7 +45,9 @@ export function parseTimestamptz(text: string): unknown {
   const seconds = Number(hour) * 3600 + Number(minute) * 60 + Number(second) - (sign === '-' ? -zone : zone)
   const millis = Number((fraction ?? '').padEnd(3, '0').slice(0, 3))
   const total = (days * 86_400 + seconds) * 1000 + millis
-  return Math.abs(total) > 8.64e15 ? text : dateOfMillis(total)
+  if (Math.abs(total) > 8.64e15) return text
+  const date = dateOfMillis(total)
+  return fraction?.length > 3 ? Object.defineProperty(date, precise, { value: [total, fraction.slice(3)] }) : date
 }
 
 /** Days since 1970-01-01 of a proleptic Gregorian date (H. Hinnant, "chrono-Compatible Low-Level Date Algorithms"). */
@@ -58,11 +66,11 @@ const scalarParsers: [oid: number, arrayOid: number, parse: ValueParser][] = [
   [21, 1005, Number],
   [23, 1007, Number],
   [26, 1028, Number],
-  [114, 199, JSON.parse],
+  [114, 199, readJson],
   [700, 1021, Number],
   [701, 1022, Number],
   [1184, 1185, parseTimestamptz],
-  [3802, 3807, JSON.parse],
+  [3802, 3807, readJson],
 ]
 
 /** Array types whose elements stay strings: char, name, text, bpchar, varchar, date, time, timestamp, interval, … */
@@ -124,14 +132,20 @@ export function parseArray(text: string, parse: ValueParser): unknown[] {
 }
 
 const jsonTypes = new Set([114, 3802])
+const floatTypes = new Set([700, 701, 1021, 1022])
+const byteaTypes = new Set([17, 1001])
 
-/** The text form of a parameter; bytes stay bytes, null and undefined are NULL. */
+const invalid = (message: string, hint: string): DbError => new DbError('invalid_parameter_value', message, { hint })
+
+/** The text form of a parameter; bytes stay bytes, null and undefined are NULL. Throws for a value that it would change. */
 export function formatValue(value: unknown, oid: number): string | Uint8Array | null {
   if (value === null || value === undefined) return null
   switch (typeof value) {
     case 'string':
-      return value
+      if (value.isWellFormed()) return value
+      throw invalid('a string contains half of a surrogate pair', 'Cut it between characters, or call toWellFormed().')
     case 'number':
+      return Object.is(value, -0) && floatTypes.has(oid) ? '-0' : String(value)
     case 'bigint':
     case 'boolean':
       return String(value)
@@ -144,21 +158,38 @@ export function formatValue(value: unknown, oid: number): string | Uint8Array | 
 
 function formatObject(value: object, oid: number): string | Uint8Array {
   if (value instanceof Uint8Array) return value
-  if (jsonTypes.has(oid)) return JSON.stringify(value)
-  if (Array.isArray(value)) return formatArray(value)
+  if (jsonTypes.has(oid)) return jsonOf(value)
+  if (Array.isArray(value)) return formatArray(value, oid)
+  if (byteaTypes.has(oid) && value instanceof ArrayBuffer) return new Uint8Array(value)
+  if (byteaTypes.has(oid) && value instanceof DataView)
+    return new Uint8Array(value.buffer, value.byteOffset, value.byteLength)
+  if (value instanceof Date) return formatDate(value)
+  // Invalid dates of libraries convert themselves to null, which jsonOf rejects.
+  const converted: unknown = 'toJSON' in value && typeof value.toJSON === 'function' ? value.toJSON() : value
+  if (converted === null) return jsonOf(value)
   if ('toISOString' in value && typeof value.toISOString === 'function') return value.toISOString()
   const tag = (value as { [Symbol.toStringTag]?: string })[Symbol.toStringTag]
   if (tag?.startsWith('Temporal.')) {
     // A zone in brackets is not understood; the instant with its offset is.
     return tag === 'Temporal.ZonedDateTime' ? String((value as Temporal.ZonedDateTime).toInstant()) : String(value)
   }
-  return JSON.stringify(value)
+  return typeof converted === 'string' ? converted : jsonOf(value)
 }
 
-function formatArray(items: readonly unknown[]): string {
-  const parts = items.map((item) => {
-    if (Array.isArray(item)) return formatArray(item)
-    const formatted = formatValue(item, 0)
+/** ISO 8601, with years as PostgreSQL writes them. A Date that was read and not changed keeps its microseconds. */
+function formatDate(date: ReadDate): string {
+  if (Number.isNaN(date.getTime()))
+    throw invalid('an invalid Date cannot be a parameter', 'Check what it was made from.')
+  const year = date.getUTCFullYear()
+  const micros = date[precise]?.[0] === date.getTime() ? date[precise][1] : ''
+  const rest = date.toISOString().slice(-20, -1)
+  return `${String(year > 0 ? year : 1 - year).padStart(4, '0')}${rest}${micros}Z${year > 0 ? '' : ' BC'}`
+}
+
+function formatArray(items: readonly unknown[], oid: number): string {
+  const parts = Array.from(items, (item) => {
+    if (Array.isArray(item)) return formatArray(item, oid)
+    const formatted = formatValue(item, oid)
     if (formatted === null) return 'NULL'
     const text = typeof formatted === 'string' ? formatted : bytesAsText(formatted)
     return typeof item === 'number' || typeof item === 'bigint' || typeof item === 'boolean'
@@ -177,6 +208,8 @@ export function bytesAsText(bytes: Uint8Array): string {
 export function formatCopyValue(value: unknown, oid: number): string {
   const formatted = formatValue(value, oid)
   if (formatted === null) return '\\N'
+  if (typeof formatted !== 'string' && !byteaTypes.has(oid))
+    throw invalid('binary data needs a bytea column', 'Decode it to a string first.')
   const text = typeof formatted === 'string' ? formatted : bytesAsText(formatted)
   return /[\\\n\r\t]/.test(text) ? text.replace(/[\\\n\r\t]/g, (c) => copyEscapes[c]) : text
 }

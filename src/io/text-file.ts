@@ -3,17 +3,40 @@
  *
  * Not here: data files (storage/).
  */
+import { DbError } from '../base/index.ts'
 import type { Disk as DiskPort } from './ports.ts'
 
 type Disk = { readonly disk: Pick<DiskPort, 'open'> }
 
 /** Raises undefined_file, insufficient_privilege. */
-export async function readText({ disk }: Disk, path: string): Promise<string> {
+export async function readText(io: Disk, path: string): Promise<string> {
+  return (await readBytes(io, path)).toString()
+}
+
+/** Reads a file that a person saved: UTF-8 or UTF-16, with or without a byte order mark. Other bytes are a config_file_error. */
+export async function readEditedText(io: Disk, path: string): Promise<string> {
+  const bytes = await readBytes(io, path)
+  const head = bytes.toString('latin1', 0, 2)
+  const encoding = /^(\xff\xfe|[^\0]\0)/.test(head) ? 'utf-16le' : /^(\xfe\xff|\0)/.test(head) ? 'utf-16be' : 'utf-8'
+  try {
+    return new TextDecoder(encoding, { fatal: true }).decode(bytes)
+  } catch {
+    const line = new TextDecoder(encoding)
+      .decode(bytes)
+      .split('\ufffd', 1)[0]
+      .split(/\r\n?|\n/).length
+    throw new DbError('config_file_error', `${path}, line ${line}: invalid byte sequence for encoding "${encoding}"`, {
+      hint: 'Save the file as UTF-8.',
+    })
+  }
+}
+
+async function readBytes({ disk }: Disk, path: string): Promise<Buffer> {
   const file = await disk.open(path, { readOnly: true })
   try {
     const bytes = Buffer.alloc(await file.size())
     const count = await file.read(bytes, 0, bytes.length, 0)
-    return bytes.toString('utf8', 0, count)
+    return bytes.subarray(0, count)
   } finally {
     await file.close()
   }

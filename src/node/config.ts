@@ -15,7 +15,7 @@ import { dirname, resolve } from 'node:path'
 import * as v from 'valibot'
 import { DbError } from '../base/index.ts'
 import { formatLocality, hostRoles, type Locality, parseLocality } from '../cluster/index.ts'
-import { type Io, isDirectoryLocation, readText } from '../io/index.ts'
+import { type Io, isDirectoryLocation, readEditedText } from '../io/index.ts'
 import { compactionStrategies, engineNames } from '../storage/index.ts'
 import { type ListenAddress, parseAddress } from './address.ts'
 import { coldLocation } from './at-rest.ts'
@@ -250,7 +250,7 @@ function seeds(given: string | readonly string[] | undefined): string[] {
 
 /** Settings of a file, with its paths made absolute. Raises undefined_file, config_file_error. */
 export async function readConfigFile(io: Io, path: string): Promise<Record<string, unknown>> {
-  const text = await readText(io, path)
+  const text = await readEditedText(io, path)
   let settings: unknown
   try {
     settings = JSON.parse(text)

@@ -11,18 +11,18 @@ export const keyBytes = 32
 export const nonceBytes = 12
 const tagBytes = 16
 
-/** Reads a file of exactly 32 bytes. */
+/** Reads a file of 32 bytes, which a line ending may follow. */
 export async function readKeyFile({ disk }: Pick<Io, 'disk'>, path: string): Promise<Uint8Array> {
   const file = await disk.open(path, { readOnly: true })
   try {
     const size = await file.size()
-    if (size !== keyBytes)
+    const bytes = new Uint8Array(Math.min(size, keyBytes + 3))
+    await file.read(bytes, 0, bytes.length, 0)
+    if (size < keyBytes || !/^(\r?\n)?$/.test(String.fromCharCode(...bytes.subarray(keyBytes))))
       throw new DbError('invalid_parameter_value', `the key file ${path} has ${size} bytes, not ${keyBytes}`, {
-        hint: `Create one with: openssl rand -out FILE ${keyBytes}`,
+        hint: `Keep this file if data was encrypted with it. Decode a hex or base64 key into another file, or create a key for new data with: openssl rand -out NEW_FILE ${keyBytes}`,
       })
-    const key = new Uint8Array(keyBytes)
-    await file.read(key, 0, keyBytes, 0)
-    return key
+    return bytes.slice(0, keyBytes)
   } finally {
     await file.close()
   }

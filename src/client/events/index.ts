@@ -17,6 +17,7 @@ import { nodeWeb as web } from '../../io/node/node-web.ts'
 import { memoryMap, openEventStore } from '../../model/events/index.ts'
 import type { InputOf, OutputOf, Schema } from '../../model/events/typed-schema.ts'
 import { meetOnce, stayInTouch } from '../../wire/sync/index.ts'
+import { warnOfOptions } from '../options.ts'
 import { type OpenedEvents, OwnEvents } from './opened-events.ts'
 import { storeHandle } from './store-handle.ts'
 import { checkOf, type SchemaOption, SyncedStore } from './synced-store.ts'
@@ -79,6 +80,7 @@ export class EventStore<Out = unknown, In = Out> extends SyncedStore<Out, In> {
   ): Promise<EventStore<OutputOf<S>, InputOf<S>>>
   static open<T = unknown>(name: string, options?: OpenOptions): Promise<EventStore<T>>
   static async open(name: string, options: OpenOptions = {}): Promise<EventStore<any>> {
+    warnOfOptions(options, ['at', 'engine', 'schema', ...directoryOptions], 'EventStore.open')
     const check = await checkOf(options)
     const { at = ':memory:' } = options
     const local = (['engine', ...directoryOptions] as const).find((option) => options[option] !== undefined)

@@ -1,7 +1,17 @@
 /** Compiles MongoDB's update operators to functions from document to document. */
 import { charge, DbError } from '../../base/index.ts'
 import { type Jsonb, JsonObject, jsonbKey, jsonNull, kindOf, objectOf } from '../types/json/jsonb.ts'
-import { add, checked, multiply, Numeric, numericZero } from '../types/number/numeric.ts'
+import {
+  add,
+  checked,
+  compareNumeric,
+  formatNumeric,
+  multiply,
+  Numeric,
+  numericZero,
+  parseNumeric,
+  trimScale,
+} from '../types/number/numeric.ts'
 import { compilePull, equalitiesOf, isOperatorObject, type Predicate } from './filter.ts'
 import {
   arrayIndex,
@@ -65,11 +75,23 @@ function requireViable(document: Jsonb, path: Path): Jsonb {
 
 type Operator = (operand: Jsonb, path: string, name: string) => Change
 
+function nearestDouble(value: Numeric): Numeric | undefined {
+  const double = Number(formatNumeric(value))
+  return Number.isFinite(double) ? parseNumeric(String(double)) : undefined
+}
+
+const isDouble = (value: Numeric): boolean => compareNumeric(nearestDouble(value) ?? numericZero, value) === 0
+
 function arithmetic(compute: (a: Numeric, b: Numeric) => Numeric): Operator {
   return (operand, path, name) => {
     if (!(operand instanceof Numeric)) throw invalid(`${name} of "${path}" needs a number, not ${kindOf(operand)}`)
     return (old = numericZero) => {
-      if (old instanceof Numeric) return checked(compute(old, operand))
+      if (old instanceof Numeric) {
+        const result = checked(compute(old, operand))
+        // Clients read a fraction as a double, and must be able to find it by that value.
+        const isRounded = trimScale(result).scale > 0 && isDouble(old) && isDouble(operand)
+        return (isRounded && nearestDouble(result)) || result
+      }
       throw mismatch(`cannot apply ${name} to "${path}", which has type ${kindOf(old)}`)
     }
   }

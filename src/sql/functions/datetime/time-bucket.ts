@@ -18,7 +18,7 @@ import { type Interval, negateInterval } from '../../types/datetime/interval.ts'
 import type { Type, Value } from '../../types/type.ts'
 import type { AggregateCode, FunctionCode } from '../function.ts'
 import { type Int8, toInt8 } from '../number/integer.ts'
-import { addToTimestamp, toLocal, toUtc, zoneNamed } from './datetime.ts'
+import { addToTimestamp, toLocal, zoneNamed } from './datetime.ts'
 
 /** Monday 2000-01-03, so that weeks start on Mondays. Months count from 2000-01-01. */
 export const bucketOrigin = 2 * dayMicros
@@ -66,13 +66,36 @@ function bucket(width: Interval, value: Micros, origin: Micros = bucketOrigin): 
   return checkTimestamp(addMicros(floorTo(addMicros(value, negateMicros(origin)), micros), origin))
 }
 
-/** A start that occurs twice on the local clock is the latest occurrence that is not after the value. */
+/**
+ * A bucket begins when the local clock reaches a bucket's start or jumps over it, so each is one range of instants.
+ * A start that occurs twice begins two buckets if they are shorter than a day, and otherwise one.
+ */
 function zonedBucket(width: Interval, value: Micros, name: string): Micros {
   const zone = zoneNamed(name)
-  const local = toLocal(value, zone)
-  const start = bucket(width, local)
-  const instant = toUtc(start, zone)
-  return instant <= value ? instant : addMicros(value, addMicros(start, negateMicros(local)))
+  if (isInfinite(value)) return bucket(width, value)
+  const offsetAt = (instant: Micros): number => Number(addMicros(toLocal(instant, zone), negateMicros(instant)))
+  const offset = offsetAt(value)
+  const start = bucket(width, addMicros(value, offset))
+  const firstOccurrence = (instant: Micros): Micros => {
+    if (fixedWidth(width) < dayMicros) return instant
+    const before = offsetAt(addMicros(instant, -dayMicros))
+    const first = addMicros(start, -before)
+    return first < instant && offsetAt(first) === before ? first : instant
+  }
+  let low = addMicros(start, -offset)
+  const earlier = offsetAt(low)
+  if (earlier === offset) return firstOccurrence(low)
+  const instant = addMicros(start, -earlier)
+  const wasReached = earlier > offset && bucket(width, addMicros(value, earlier)) > start
+  if (!wasReached && offsetAt(instant) === earlier) return firstOccurrence(instant)
+  // The clock changed near a start. A binary search finds the last instant before the change.
+  for (let span = Number(addMicros(value, negateMicros(low))); span > 1; ) {
+    const half = Math.floor(span / 2)
+    const isBefore = offsetAt(addMicros(low, half)) !== offset
+    if (isBefore) low = addMicros(low, half)
+    span = isBefore ? span - half : half
+  }
+  return toLocal(low, zone) < start ? addMicros(low, 1) : zonedBucket(width, low, name)
 }
 
 function dateBucket(width: Interval, date: number): number {
@@ -94,8 +117,16 @@ function integerBucket(width: Int8, value: Int8, least: Int8): Int8 {
 export function nextBucket(bucketOf: (time: Micros) => Micros, width: Interval, start: Micros): Micros {
   const length = width.months > 0 ? 31 * width.months * dayMicros : fixedWidth(width)
   for (let step = length; ; step += Math.ceil(length / 2)) {
-    const next = bucketOf(addMicros(start, step))
-    if (next > start) return next
+    let next = bucketOf(addMicros(start, step))
+    if (next <= start) continue
+    // A clock change can make a bucket so short that the probe skips it.
+    for (
+      let before = bucketOf(addMicros(next, -1));
+      before > start && before < next;
+      before = bucketOf(addMicros(next, -1))
+    )
+      next = before
+    return next
   }
 }
 

@@ -10,7 +10,7 @@
 import { DbError } from '../base/index.ts'
 import { LeaseBalance, type PlacedPartition, type PlacementNode } from '../cluster/index.ts'
 import type { Io } from '../io/index.ts'
-import { Changes, firstKey, readRoute } from '../replication/index.ts'
+import { Changes, firstKey, readRoute, repairReplicas } from '../replication/index.ts'
 import { balance, carryOut } from './pool/balancer.ts'
 import { ChangeRunner, movesPerNode } from './pool/change-runner.ts'
 import { HealthScores } from './pool/health-scores.ts'
@@ -50,6 +50,7 @@ export class Controller {
   #regionLeader = 0
   /** The remedy in the last under-replication warning; undefined while all partitions are fully replicated. */
   #reportedHint: string | undefined
+  #repairing = false
   #stopped = false
 
   constructor(options: ControllerOptions) {
@@ -126,6 +127,10 @@ export class Controller {
       this.#sizes.check(this.map.splitBytes, this.map.policy.splits)
     }
     if (host.full) this.#handOverLeases()
+    if (!this.#repairing) {
+      this.#repairing = true
+      this.#background(repairReplicas(host, this.changes).finally(() => (this.#repairing = false)))
+    }
     for (const replica of host.replicas.values())
       if (replica.serving && replica.merge.right !== 0) this.#background(this.changes.abandonMerge(replica))
     if (ticks % learnerTicks !== 0) return

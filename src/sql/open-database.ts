@@ -29,6 +29,7 @@ import { registerTableMethod, tableMethodServices } from './methods/table-method
 import { IndexUse } from './monitoring/index-use.ts'
 import { loadParser } from './parse/parser.ts'
 import { registerPlacement, tablePlacement } from './placement/index.ts'
+import { Scrub } from './placement/scrub.ts'
 import { Procedures } from './plpgsql/procedures.ts'
 import { registerQuorumTables } from './quorum/quorum-method.ts'
 import { Database, type DatabaseOptions } from './session/database/database.ts'
@@ -86,6 +87,7 @@ export async function openDatabase(
       (opened) => new IndexUse(opened.io.clock),
       (opened, given) => new Diagnostics(opened, given.directory),
       tablePlacement,
+      (opened) => new Scrub(opened),
       (opened) => opened.cluster && new FragmentService(opened),
       (opened) => new ReplicationSlots(opened),
       ...indexMethodServices(),

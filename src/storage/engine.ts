@@ -160,6 +160,8 @@ export interface Engine extends Resealable {
    * impossible. Nothing is `stalled` for it: what can be refused is to be refused with this.
    */
   damage(): DbError | undefined
+  /** Absent in engines without SSTables. */
+  readonly integrity?: Integrity
 
   /** Keeps versions visible at `at` from garbage collection until released. Throws when already collected. */
   protect(at: Timestamp): { release(): void }
@@ -206,6 +208,16 @@ export interface Engine extends Resealable {
   /** Lists the SSTables by level. Absent in engines without SSTables. */
   sstables?(): SSTableInfo[]
   close(): Promise<void>
+}
+
+/** Finds blocks that fail their checksum, and removes them once their keys have been restored or are not needed. */
+export interface Integrity {
+  /** The keys that unreadable blocks may hold, as far as reads, compactions and `verify` have found them. */
+  damaged(): (Span & { readonly path: string })[]
+  /** Reads every local block from disk. `pace` gets the bytes of each read, and throws to stop. */
+  verify(pace: (bytes: number) => Promise<void>): Promise<void>
+  /** Removes the span's part of the damaged keys from the damaged SSTables. Other SSTables keep their versions. */
+  dropDamaged(span: Span): Promise<void>
 }
 
 /** A write set on its way in; see `Engine.beginApply`. */

@@ -74,6 +74,7 @@ export class Changes {
     if (replica === undefined) throw notLeading(change.partition)
     if (change.kind === 'locks') {
       this.#host.clockGuard.check()
+      if (replica.damage !== undefined) throw new DbError('object_not_in_prerequisite_state', replica.damage)
       this.#host.machine.importLocks(replica, Buffer.from(change.locks, 'base64'))
       return undefined
     }

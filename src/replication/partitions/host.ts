@@ -7,11 +7,8 @@
  *                 ├─ router     where keys live
  *                 └─ snapshots  whole spans on their way to a replica that is too far behind
  *
- * Groups in which nothing is outstanding are not ticked and send nothing.
- *
- * Not here: choosing where replicas live (controller), transactions (PartitionMachine).
+ * Idle groups are not ticked and send nothing.
  */
-
 import { assert, type HybridClock, maxTimestamp, microtask, type Timestamp } from '../../base/index.ts'
 import { channelRaft, type Transport } from '../../cluster/index.ts'
 import { ByteReader, ByteWriter, beginMessage, endMessage, WriteSetBuilder } from '../../encoding/index.ts'
@@ -229,6 +226,11 @@ export class Host {
     if (this.io.dead || (this.#stopped && this.#opened)) return
     this.log.forget(stream)
     this.engine.forget(stream)
+  }
+
+  /** The last removed replica id by partition. Undefined while a replica is being created or removed. */
+  get settledTombstones(): ReadonlyMap<number, number> | undefined {
+    return this.#making.size + this.#leaving.size + this.#creating.size === 0 ? this.#tombstones : undefined
   }
 
   /** No replica has ever been here. */
@@ -704,7 +706,7 @@ export class Host {
 
   #readable(partition: number): PartitionReplica | undefined {
     const replica = this.replicas.get(partition)
-    const whole = replica?.state.initialized && !replica.installing && !replica.removed
+    const whole = replica?.state.initialized && !replica.installing && !replica.removed && !replica.damage
     return whole ? replica : undefined
   }
 
@@ -757,10 +759,7 @@ export class Host {
 
   // ---- snapshots
 
-  fetchSnapshot(
-    replica: PartitionReplica,
-    offer: { from: number; index: number; term: number; configuration: Configuration },
-  ): void {
+  fetchSnapshot(replica: PartitionReplica, offer: { from: number; index: number; term: number }): void {
     this.#receiver.receive(replica, offer)
   }
 

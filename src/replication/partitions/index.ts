@@ -8,4 +8,5 @@ export { firstMachineKind, kindSplit, type PartitionMachine } from './machine.ts
 export { mergeCommitOf } from './merge-entry.ts'
 export { nodeStream } from './node-stream.ts'
 export { type Outcome, PartitionReplica } from './partition-replica.ts'
+export { repairReplicas } from './replica-repair.ts'
 export { decodeRoute, encodeRoute, type Route, Router, readRoute } from './router.ts'

@@ -70,6 +70,10 @@ export class PartitionReplica {
   writtenBytes = 0
   /** Replaced when the lease or the span changes. */
   load = new LoadSampler()
+  /** Why its stored rows cannot be trusted. It then serves no follower reads, and takes no lease that is offered. */
+  damage: string | undefined
+  /** It is fetching a snapshot to replace damaged rows, and takes no entries, so that the snapshot covers its log. */
+  rebuilding = false
   /** A seal is proposed and not yet applied. No entry may follow it. */
   #sealing = false
   readonly #host: Host
@@ -282,7 +286,7 @@ export class PartitionReplica {
   step(message: Message): void {
     // What arrives while a snapshot is installed would go into the log that it replaces; senders repeat.
     if (this.#removed || this.installing) return
-    if (message.type === messageAppend && message.entries.length > 0 && this.#standsAside()) return
+    if (message.type === messageAppend && message.entries.length > 0 && (this.rebuilding || this.#standsAside())) return
     this.raft.step(message)
     this.schedule()
   }
@@ -563,6 +567,7 @@ export class PartitionReplica {
     this.applied = index
     this.#durable = index
     this.installing = false
+    this.damage = undefined
     this.raft.restored(index, term, configuration)
     this.#settleWaiters()
     this.process()

@@ -42,6 +42,8 @@ const chunkBytes = 512 * 1024
 /** A follower that asks for nothing for so long has given up. */
 const idleMs = 30_000
 const requestMs = 10_000
+/** The time for the leader to apply the entries that a rebuilding replica already has. */
+const catchUpMs = 100
 /** After a failure, the receiver ignores that leader's offers for a time that doubles between these bounds. */
 const minBackoffMs = 100
 const maxBackoffMs = 10_000
@@ -199,6 +201,7 @@ export class SnapshotReceiver {
         else io.log.warn('snapshot-failed', { partition: id, error: error.message, retryMs: ms })
         replica.installing = false
       } finally {
+        replica.rebuilding = false
         this.#fetching.delete(replica)
       }
     })
@@ -208,6 +211,8 @@ export class SnapshotReceiver {
     const host = this.#host
     const { transport, engine } = host
     const node = nodeOfReplica(offer.from)
+    replica.rebuilding = replica.damage !== undefined
+    if (replica.rebuilding) await new Promise<void>((done) => host.io.tasks.after(catchUpMs, done))
     const ask = new ByteWriter(8)
     ask.u8(openOperation)
     ask.u32(replica.partition.id)
@@ -218,7 +223,7 @@ export class SnapshotReceiver {
     const partition = decodeDescriptor(head)
     const configuration = decodeConfiguration(head.block())
     const machineState = head.block().slice()
-    if (index <= replica.applied) return
+    if (replica.rebuilding ? index < replica.raft.lastIndex : index <= replica.applied) return
     if (host.overlaps(partition, replica, absorbedBy(host, replica, partition))) {
       throw new DbError('object_not_in_prerequisite_state', 'a local replica still overlaps the span')
     }
@@ -269,7 +274,8 @@ export class SnapshotReceiver {
     await replica.wholeEntries()
     if (host.io.dead || replica.removed) return
     const absorbed = absorbedBy(host, replica, state.partition)
-    if (!replica.raft.acceptsSnapshot(state.baseIndex, state.baseTerm)) return
+    const rebuilds = replica.rebuilding && replica.raft.acceptsRebuild(state.baseIndex)
+    if (!rebuilds && !replica.raft.acceptsSnapshot(state.baseIndex, state.baseTerm)) return
     if (host.overlaps(state.partition, replica, absorbed) || absorbed?.installing) return
     replica.installing = true
     // The vote goes with the replica into its new stream, before anything depends on it.

@@ -31,7 +31,9 @@ export class Shortfall {
 
   /** Timeouts and temporary refusals may pass. A full disk or a sealed timestamp will not. */
   get transient(): boolean {
-    return [...this.errors.values()].some(({ retryable, code }) => retryable && code !== 'disk_full')
+    return [...this.errors.values()].some(
+      ({ retryable, code }) => retryable && code !== 'disk_full' && code !== 'snapshot_too_old',
+    )
   }
 
   error(level: Consistency, outcome: 'read' | 'maybe written'): DbError {

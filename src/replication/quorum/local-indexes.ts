@@ -49,6 +49,10 @@ export class LocalIndexes {
   readonly #stored = new Map<number, { readonly replicas: number; readonly built: boolean }>()
   #restored = false
 
+  get isEmpty(): boolean {
+    return this.#stored.size + this.#wanted.length === 0
+  }
+
   constructor(store: LocalStore, queue: WriteQueue) {
     this.#store = store
     this.#queue = queue

@@ -13,6 +13,7 @@ import type { IndexDefinition } from './local-indexes.ts'
 import { Loop } from './loop.ts'
 import { Peers, type QuorumNetwork } from './peers.ts'
 import { ReadCoordinator } from './read-coordinator.ts'
+import { refillDamaged } from './refill.ts'
 import { QuorumReplica, WrongEpoch } from './replica.ts'
 import { ReplicaService } from './replica-service.ts'
 import type { Ring } from './ring.ts'
@@ -151,6 +152,9 @@ export class QuorumNode {
     const { clock } = this.#options.io
     this.#interrupted = false
     replica.log.reclaim()
+    await refillDamaged(replica, this.reads).catch((error: unknown) => {
+      if (!(error instanceof DbError)) throw error
+    })
     for (const ring of this.rings) {
       await this.streaming.activate(ring)
       await clearLeftovers(replica, ring, this.#pause)

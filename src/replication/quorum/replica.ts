@@ -227,6 +227,20 @@ export class QuorumReplica implements LocalStore {
     return records
   }
 
+  /** Writes the rings and range states again, without reading them. */
+  async rewriteStates(): Promise<void> {
+    for (const replicas of [...this.keyspaces.keys()])
+      await this.queue.push({
+        keys: [stateKey(ringState, replicas), stateKey(rangeState, replicas)],
+        blind: true,
+        run: (changes) => {
+          const { ring, states } = this.keyspaces.get(replicas)!
+          changes[0].after = ring.encode()
+          changes[1].after = states.encode()
+        },
+      })
+  }
+
   /** Frees the space of a table that no catalog names any more. */
   async drop(table: TableSummary): Promise<void> {
     this.#dropped.add(table.id)

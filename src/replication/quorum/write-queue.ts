@@ -20,6 +20,8 @@ export interface Change {
 export interface Step<T> {
   /** The keys that `run` reads. */
   readonly keys?: readonly Uint8Array[]
+  /** The stored values are unreadable or irrelevant, and count as absent. */
+  readonly blind?: boolean
   /** Runs synchronously, and must throw before it changes anything. `changes[i]` belongs to `keys[i]`. */
   run(changes: readonly Change[]): T
   /** Runs when the batch is durable. It ends the batch, so later steps see its effect. */
@@ -105,6 +107,8 @@ export class WriteQueue {
       this.#queuedKeys -= keys.length
       try {
         const changes: Change[] = []
+        for (const key of queued.step.blind ? keys : [])
+          if (!pending.has(keyName(key))) pending.set(keyName(key), { key, before: noBytes, after: noBytes })
         while (!this.#read(keys, pending, changes)) await this.#found.ready()
         queued.result = queued.step.run(changes)
         for (const { after } of changes) bytes += after.length

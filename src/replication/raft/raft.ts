@@ -265,10 +265,18 @@ export class Raft {
     return this.#lead === undefined && index > s.commit && !s.log.matches(index, term) && !s.log.hasTail
   }
 
+  /** As `acceptsSnapshot`, for a replica whose applied state is damaged. The snapshot must cover the whole log. */
+  acceptsRebuild(index: number): boolean {
+    return this.#lead === undefined && index >= this.lastIndex && !this.#state.log.hasTail
+  }
+
   /** A snapshot is durably installed and the log view begins behind it; nothing was stepped since `acceptsSnapshot`. */
   restored(index: number, term: number, configuration: Configuration): void {
     const s = this.#state
-    assert(this.#lead === undefined && index > s.commit && !s.log.hasTail, 'a snapshot is installed where it is wanted')
+    assert(
+      this.#lead === undefined && index >= s.commit && !s.log.hasTail,
+      'a snapshot is installed where it is wanted',
+    )
     s.log.reset(index)
     assert(s.log.matches(index, term), 'the log view knows the term at the snapshot')
     // Its node may have gone on to a later term than we have heard of.

@@ -88,6 +88,7 @@ export class Outbox {
     this.#place = place
     this.#events = events
     this.#io = io
+    io.problems.watch(() => (this.#failure === undefined ? [] : [['outbox', 'local tables', this.#failure]]))
     this.#sweeps = new Loop(io, sweepMs, () => this.#sweep())
   }
 

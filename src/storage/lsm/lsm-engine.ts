@@ -52,6 +52,7 @@ import { MergeCursor } from './merge-cursor.ts'
 import { borrowKey, boundView, SearchKey } from './order.ts'
 import { Source } from './source.ts'
 import { TableFeed } from './table-feed.ts'
+import { TableIntegrity } from './table-integrity.ts'
 import { metaOf, type TableMeta } from './table-meta.ts'
 import { TableMover } from './table-mover.ts'
 import { type SetChange, TableSet } from './table-set.ts'
@@ -83,6 +84,7 @@ const memtablesKept = 6
 const tableRoom = (memtableBytes: number): number => memtableBytes + (memtableBytes >> 3)
 
 export class LsmEngine implements Engine {
+  readonly integrity: TableIntegrity
   readonly #io: Io
   readonly #settings: LsmSettings
   readonly #set: TableSet
@@ -111,6 +113,7 @@ export class LsmEngine implements Engine {
   #byHand = false
   /** What the last compaction has failed of. */
   #corruption: DbError | undefined
+  #locating: Promise<void> | undefined
   #closed = false
 
   constructor(io: Io, settings: LsmSettings, set: TableSet, cache: BlockCache) {
@@ -125,6 +128,7 @@ export class LsmEngine implements Engine {
     this.#rooms = new Arenas(io.tasks, tableRoom(settings.memtableBytes), 1)
     this.#memtables = [new Memtable(this.#arenas.take(0))]
     this.#compactor = new Compactor(io, set, settings, () => this.#retention.collected)
+    this.integrity = new TableIntegrity(set, () => this.#compacting.kick())
     this.#mover = new TableMover(io, set)
     this.#flushing = new Background(
       io,
@@ -451,7 +455,7 @@ export class LsmEngine implements Engine {
   async close(): Promise<void> {
     if (this.#closed) return
     this.#closed = true
-    await Promise.all([this.#flushing.stop(), this.#compacting.stop(), this.#mover.stop()])
+    await Promise.all([this.#flushing.stop(), this.#compacting.stop(), this.#mover.stop(), this.#locating])
     for (const kept of [this.#arenas, this.#rooms, this.#compactor.rooms]) kept.close()
     await this.#set.close()
   }
@@ -580,6 +584,16 @@ export class LsmEngine implements Engine {
     for (const done of waiters) done()
   }
 
+  /** A compaction reads in a worker, which does not tell the damaged block. */
+  #locateDamage(): void {
+    const pace = (): Promise<void> => (this.#closed ? Promise.reject(new Error('closed')) : resolved)
+    // The next failed compaction tries again.
+    this.#locating ??= this.integrity
+      .verify(pace)
+      .catch(() => {})
+      .finally(() => (this.#locating = undefined))
+  }
+
   #backgroundFailed(during: string, error: unknown): void {
     if (error instanceof ColdStoreError) {
       this.#io.log.warn('cold-store-unavailable', { during, error: error.message })
@@ -592,6 +606,7 @@ export class LsmEngine implements Engine {
       // Reads of what is sound go on; the node's health shows it.
       this.#io.log.error('storage-corrupted', { during, error: error.message, detail: error.detail })
       if (during === 'compaction') this.#corruption = error
+      if (this.integrity.damaged().length === 0) this.#locateDamage()
       this.#relieve()
       return
     }

@@ -186,7 +186,7 @@ export class TableFeed implements Feed {
       this.#loaded = await table.file.load(first, count, block)
       this.#cachedBytes += count * this.#loaded.bytes.length
       this.#fillCache = this.#cachedBytes < table.file.maxScanBytes
-    } else this.#uncached = { table, first, runs: await table.file.loadUncached(first, count) }
+    } else this.#uncached = { table, first, runs: await table.file.loadUncached(first, count, block) }
   }
 
   #uncachedBlock(table: LevelTable): Run | undefined {

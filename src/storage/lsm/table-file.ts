@@ -7,7 +7,7 @@
  */
 
 import { crc32 } from 'node:zlib'
-import { assert, checkVersion, formats, storageIds } from '../../base/index.ts'
+import { assert, checkVersion, DbError, formats, storageIds } from '../../base/index.ts'
 import { getSafe } from '../../encoding/index.ts'
 import type { File, Io } from '../../io/index.ts'
 import { ColdFile } from '../cold/cold-file.ts'
@@ -61,6 +61,8 @@ export class TableFile {
   references = 0
   /** No version names it any more: it goes with its last reference. */
   dropped = false
+  /** The blocks that failed their checksum when they were last read. */
+  readonly damagedBlocks = new Set<number>()
   readonly #io: Io
   #file: File
   /** Reads in flight on `#file`. */
@@ -228,17 +230,60 @@ export class TableFile {
     }
   }
 
-  /** Reads up to `count` blocks with one read, without adding them to the cache. Throws data_corrupted. */
-  async loadUncached(first: number, count: number): Promise<Run[]> {
+  /** Reads up to `count` blocks with one read, without adding them to the cache. Throws data_corrupted for `wanted`. */
+  async loadUncached(first: number, count: number, wanted = first): Promise<Run[]> {
     const { offset, stored } = this.index
     const end = Math.min(first + count, this.index.count)
     const bytes = await this.readStored(first, end)
     const runs: Run[] = []
     for (let i = first; i < end; i++) {
       const section = sectionOf(bytes, offset[i] - offset[first], stored[i])
-      runs.push(openOutline(decodeSection(section, 0, this.path, this.number, offset[i]), blockForScan))
+      const raw = i === wanted ? this.#decode(i, section) : this.#tryDecode(i, section)
+      if (raw !== undefined) runs[i - first] = openOutline(raw, blockForScan)
     }
     return runs
+  }
+
+  /** Checks up to `count` blocks on the disk, and updates `damagedBlocks`. Returns the bytes that it read. */
+  async verify(first: number, count: number): Promise<number> {
+    const { offset, stored } = this.index
+    const end = Math.min(first + count, this.index.count)
+    const bytes = await this.readStored(first, end).catch((error: unknown) => {
+      if (!isCorruption(error)) throw error
+    })
+    for (let i = first; i < end; i++) {
+      // An encrypted file fails the whole read, so each block is read again.
+      const section = bytes?.subarray(offset[i] - offset[first]) ?? (await this.#tryRead(i))
+      if (section === undefined) this.damagedBlocks.add(i)
+      else if (this.#tryDecode(i, section.subarray(0, stored[i])) !== undefined) this.damagedBlocks.delete(i)
+    }
+    return offset[end - 1] + stored[end - 1] - offset[first]
+  }
+
+  #tryRead(block: number): Promise<Buffer | undefined> {
+    return this.readStored(block, block + 1).catch((error: unknown) => {
+      if (!isCorruption(error)) throw error
+      return undefined
+    })
+  }
+
+  #decode(block: number, section: Uint8Array): Uint8Array {
+    try {
+      return decodeSection(section, 0, this.path, this.number, this.index.offset[block])
+    } catch (error) {
+      if (isCorruption(error)) this.damagedBlocks.add(block)
+      throw error
+    }
+  }
+
+  /** For read-ahead, which must not fail on a block that nobody asked for. */
+  #tryDecode(block: number, section: Uint8Array): Uint8Array | undefined {
+    try {
+      return this.#decode(block, section)
+    } catch (error) {
+      if (!isCorruption(error)) throw error
+      return undefined
+    }
   }
 
   /** Reads blocks [first, end) as they are stored, past the cache, into memory that `room` gives. */
@@ -276,21 +321,29 @@ export class TableFile {
 
   async #read(first: number, end: number, wanted: number): Promise<Run> {
     const { offset, stored } = this.index
-    const bytes = await this.readStored(first, end)
+    const bytes = await this.readStored(first, end).catch(async (error: unknown) => {
+      if (isCorruption(error) && this.coldObject === undefined) await this.verify(first, end - first)
+      throw error
+    })
     for (let i = first; i < end; i++) {
       if (this.slots[i] !== undefined || i === wanted) continue
-      this.#open(i, sectionOf(bytes, offset[i] - offset[first], stored[i]))
+      const raw = this.#tryDecode(i, sectionOf(bytes, offset[i] - offset[first], stored[i]))
+      if (raw !== undefined) this.#open(i, raw)
     }
     const own = end - first === 1 ? bytes : sectionOf(bytes, offset[wanted] - offset[first], stored[wanted])
-    return this.#open(wanted, own)
+    return this.#open(wanted, this.#decode(wanted, own))
   }
 
   /** Each block has memory of its own, so that they can leave one by one. */
-  #open(index: number, own: Uint8Array): Run {
-    const run = openOutline(decodeSection(own, 0, this.path, this.number, this.index.offset[index]))
+  #open(index: number, raw: Uint8Array): Run {
+    const run = openOutline(raw)
     if (this.slots[index] === undefined) this.#cache.add(run, this.slots, index)
     return run
   }
+}
+
+function isCorruption(error: unknown): boolean {
+  return error instanceof DbError && error.code === 'data_corrupted'
 }
 
 /** Returns a section of a larger read, such that its decoded block does not hold on to the others. */

@@ -97,7 +97,7 @@ export class FinalSpans {
   /** Returns the final span that has the key, if the replica still holds it. */
   find(replica: PartitionReplica | undefined, key: Uint8Array): Span | undefined {
     const spans = replica && this.#byReplica.get(replica)
-    if (spans === undefined || replica!.removed || replica!.installing) return undefined
+    if (spans === undefined || replica!.removed || replica!.installing || replica!.damage) return undefined
     for (let i = 0; i < spans.length; i++) if (covers(spans[i], key)) return spans[i]
     return undefined
   }

@@ -110,7 +110,7 @@ export class QuorumOutbox {
       if (!(await this.#isPending(key))) return timestamp + mutations.length
       const sealed = await this.#writeUnsealed(mutations, level, { timestamp, writer })
       const renewed = { key, value: entryValue(level, timestamp + mutations.length, sealed) }
-      const at = await this.#renew(renewed, committed)
+      const at = await this.#renew(renewed, value)
       if (at === undefined) return timestamp + mutations.length
       // A seal that lies in the future rejects the renewed entry too. Recovery then tries again later.
       if (sealed.length > 0 && isRenewed) throw error
@@ -139,9 +139,10 @@ export class QuorumOutbox {
    * Commits an entry again, which gives its mutations later timestamps that all nodes agree on. Returns undefined if
    * another node has renewed or deleted it first.
    */
-  async #renew({ key, value }: OutboxEntry, committed: Timestamp): Promise<Timestamp | undefined> {
+  async #renew({ key, value }: OutboxEntry, before: Uint8Array): Promise<Timestamp | undefined> {
     const renewing = await transact(this.#store, async (tx) => {
-      if ((await readForUpdate(tx, key)) === undefined || tx.found.timestamp !== committed) return undefined
+      const stored = await readForUpdate(tx, key)
+      if (stored === undefined || Buffer.compare(stored, before) !== 0) return undefined
       tx.put(key, value)
       return tx
     })

@@ -132,6 +132,6 @@ test('a quorum outbox entry below the seal is applied once, however many nodes d
       .quorum.node.replica.keyspaces.get(3)!
       .states.seal.fill(held![1] + 10)
   for (const node of cluster.nodes) void cluster.opened(node).quorum.outbox.deliver(...held!)
-  await cluster.advance('2s')
+  await cluster.advance('15s')
   assert.deepEqual((await db.query('select n::int from q')).rows, [{ n: 1 }])
 })

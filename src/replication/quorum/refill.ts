@@ -1,0 +1,83 @@
+/**
+ * Self-repair of a quorum replica. The rows of a damaged block are read at QUORUM from the other replicas and written
+ * above it. Only then is the block dropped, so it stays, and fails reads, while too few other replicas have its rows.
+ */
+import { DbError } from '../../base/index.ts'
+import { type Integrity, intersection, type Span } from '../../storage/index.ts'
+import { type Entry, hintSpace, indexSpace, keyName, rangeOf, rowSpace, spaceSpan, stateSpace } from './keys.ts'
+import { entryAt, scanLocal } from './local-scan.ts'
+import { active } from './range-states.ts'
+import type { ReadCoordinator } from './read-coordinator.ts'
+import { decodeRecord, newestOf, noBytes, sameBytes } from './record.ts'
+import type { QuorumReplica } from './replica.ts'
+import type { TableSummary } from './table-summary.ts'
+
+const pageRows = 512
+
+/** Throws connection_failure if the other replicas cannot supply some rows. */
+export async function refillDamaged(replica: QuorumReplica, reads: ReadCoordinator): Promise<void> {
+  const { integrity } = replica.engine
+  for (const damaged of integrity?.damaged() ?? []) {
+    const [rows, entries, hints, states] = [rowSpace, indexSpace, hintSpace, stateSpace].map((space) =>
+      intersection(damaged, spaceSpan(space)),
+    )
+    if (states !== undefined) await replica.rewriteStates()
+    // Anti-entropy delivers whatever the hints held.
+    for (const span of [states, hints, replica.indexes.isEmpty ? entries : undefined])
+      if (span !== undefined) await integrity!.dropDamaged(span)
+    if (rows === undefined) continue
+    for (const table of [...replica.tables.values()]) {
+      const span = intersection(rows, table.span)
+      if (span !== undefined) await refill(replica, reads, integrity!, table, span)
+    }
+    await integrity!.dropDamaged(rows)
+  }
+}
+
+async function refill(
+  replica: QuorumReplica,
+  reads: ReadCoordinator,
+  integrity: Integrity,
+  table: TableSummary,
+  span: Span,
+): Promise<void> {
+  const { states } = replica.keyspaces.get(table.replicas)!
+  const isUnreadable = ({ key }: Entry): Promise<boolean> =>
+    replica.get(states, [key]).then(
+      () => false,
+      (error: unknown) => (error instanceof DbError && error.code === 'data_corrupted') || Promise.reject(error),
+    )
+  const present = new Set<string>()
+  let rest: { start: Uint8Array; end: Uint8Array } | undefined = { start: span.start, end: span.end! }
+  while (rest !== undefined) {
+    const page = await reads.scan({ ...rest, partition: undefined, reverse: false, limit: pageRows }, 'quorum')
+    const lost: Entry[] = []
+    for (const entry of page.entries) {
+      present.add(keyName(entry.key))
+      if (states.status[rangeOf(entry.key)] === active && (await isUnreadable(entry))) lost.push(entry)
+    }
+    await replica.queue.push({
+      keys: lost.map(({ key }) => key),
+      blind: true,
+      run: (changes) => changes.forEach((change, i) => void (change.after = lost[i].record)),
+    })
+    rest = page.rest
+  }
+  await integrity.dropDamaged(span)
+  table.surveyed = false
+  // The block may have held the purge of a row that an older SSTable still has.
+  const revived: Entry[] = []
+  await scanLocal(replica, span, {}, (batch, i) => {
+    const entry = entryAt(batch, i)
+    const isSettled = newestOf(decodeRecord(entry.record)) <= states.floor[rangeOf(entry.key)]
+    if (isSettled && !present.has(keyName(entry.key))) revived.push(entry)
+    return true
+  })
+  await replica.queue.push({
+    keys: revived.map(({ key }) => key),
+    run(changes) {
+      for (const [i, change] of changes.entries())
+        if (sameBytes(change.after, revived[i].record)) change.after = noBytes
+    },
+  })
+}

@@ -1,0 +1,20 @@
+/** Set operations on key spans. */
+import type { Span } from './engine.ts'
+import { compareKeys } from './key-order.ts'
+
+/** Returns undefined if the spans are disjoint. */
+export function intersection(a: Span, b: Span): Span | undefined {
+  const start = compareKeys(a.start, b.start) > 0 ? a.start : b.start
+  const end = a.end === undefined || (b.end !== undefined && compareKeys(b.end, a.end) < 0) ? b.end : a.end
+  return end === undefined || compareKeys(start, end) < 0 ? { start, end } : undefined
+}
+
+/** Returns the parts of `span` that lie in none of the others. */
+export function difference(span: Span, others: readonly Span[]): Span[] {
+  let parts = [span]
+  for (const { start, end } of others) {
+    const outside: Span[] = [{ start: new Uint8Array(0), end: start }, ...(end ? [{ start: end, end: undefined }] : [])]
+    parts = parts.flatMap((part) => outside.flatMap((side) => intersection(part, side) ?? []))
+  }
+  return parts
+}

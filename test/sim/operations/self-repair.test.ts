@@ -1,0 +1,105 @@
+/** Flipped bits and diverged replicas: the scrub finds them, and healthy replicas replace them. */
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { WriteSetBuilder } from '../../../src/encoding/index.ts'
+import { storageSpan } from '../../../src/sql/execute/tables.ts'
+import { type SimCluster, simCluster } from '../../../src/testing/index.ts'
+
+const rows = 1500
+
+async function load(cluster: SimCluster, options: string): Promise<void> {
+  await cluster.connect(1).query(`create table t (id int primary key, pad text) ${options}`)
+  await cluster
+    .connect(1)
+    .query(`insert into t select i, md5(i::text) || md5((-i)::text) from generate_series(1, ${rows}) i`)
+  await cluster.advance('2s')
+}
+
+/** Flips a bit in every `step`th block of a node's SSTables. */
+async function flip(cluster: SimCluster, node: number, disk: Disk, step: number): Promise<void> {
+  await cluster.connect(node).query('checkpoint')
+  for (const path of disk.paths().filter((one) => one.endsWith('.table')))
+    for (let at = 40; at < disk.file(path).written * 0.8; at += step) disk.flipBit(path, at, 3)
+}
+
+type Disk = ReturnType<SimCluster['world']['disk']>
+
+async function start(nodes: number, seed: number): Promise<{ cluster: SimCluster; disks: Map<string, Disk> }> {
+  const disks = new Map<string, Disk>()
+  const cluster = await simCluster({
+    nodes,
+    seed,
+    onWorld(world) {
+      const create = world.disk.bind(world)
+      world.disk = (host = '') => disks.set(host, create(host)).get(host)!
+    },
+  })
+  return { cluster, disks }
+}
+
+const count = async (cluster: SimCluster, node: number, from = 't'): Promise<number> =>
+  (await cluster.connect(node).query<{ n: number }>(`select count(*)::int n from ${from}`)).rows[0].n
+const damaged = (cluster: SimCluster, node: number): number =>
+  cluster.opened(node).opened.engine.integrity!.damaged().length
+
+for (const [mode, finder] of [
+  ['consensus', 'a reader'],
+  ['consensus', 'the scrub'],
+  ['quorum', 'the scrub'],
+] as const)
+  test(`a damaged ${mode} replica that ${finder} finds is rebuilt`, async () => {
+    const { cluster, disks } = await start(3, 1)
+    await using _ = cluster
+    await load(cluster, mode === 'quorum' ? 'with (replication = quorum)' : '')
+    const victim = await cluster.leaderOf()
+    await flip(cluster, victim, disks.get(`node${victim}`)!, 30_000)
+    if (finder === 'a reader')
+      await assert.rejects(count(cluster, victim, "t where pad > ''"), { code: 'data_corrupted' })
+    await cluster.connect(2).query('select lattice_scrub()')
+    await cluster.advance('10s')
+    await cluster.connect(2).query('select lattice_scrub()')
+    assert.equal(damaged(cluster, victim), 0)
+    assert.equal(await count(cluster, 2, 'lattice_problems'), 0)
+    await cluster.restart(victim)
+    if (mode === 'consensus') await cluster.transferLeader('t', victim)
+    else await cluster.connect(victim).query("alter role lattice set lattice.consistency = 'one'")
+    assert.equal(await count(cluster, victim, "t where pad > ''"), rows)
+  })
+
+test('the only copy stays, and shows as a problem', async () => {
+  const { cluster, disks } = await start(1, 2)
+  await using _ = cluster
+  await load(cluster, '')
+  await cluster.connect(1).query('checkpoint')
+  const disk = disks.get('node1')!
+  const path = disk.paths().findLast((one) => one.endsWith('.table'))!
+  disk.flipBit(path, disk.file(path).written >> 1, 0)
+  await cluster.connect(1).query('select lattice_scrub()')
+  await cluster.advance('5s')
+  assert.ok((await count(cluster, 1, "lattice_problems where kind = 'storage'")) > 0)
+  await assert.rejects(count(cluster, 1, "t where pad > ''"), { code: 'data_corrupted' })
+})
+
+test('the scrub rebuilds a replica whose rows differ', async () => {
+  await using cluster = await simCluster({ nodes: 3, seed: 3 })
+  await load(cluster, '')
+  const victim = await cluster.leaderOf('t')
+  const [{ storage }] = (
+    await cluster
+      .connect(1)
+      .query<{ storage: number }>("select relfilenode::int storage from pg_class where relname = 't'")
+  ).rows
+  const { engine, host } = cluster.opened(victim).opened
+  let first: Uint8Array | undefined
+  void host.scan(storageSpan(storage), (key) => void (first ??= key.slice()))
+  await cluster.advance('10ms')
+  const set = new WriteSetBuilder()
+  set.delete(first!)
+  engine.apply(set.finish(host.clock.next()), 9, 1)
+  await cluster.advance('2s')
+  assert.equal(await count(cluster, victim), rows - 1)
+  await cluster.connect(1).query('select lattice_scrub()')
+  await cluster.advance('5s')
+  await cluster.transferLeader('t', victim)
+  assert.equal(await count(cluster, victim), rows)
+})

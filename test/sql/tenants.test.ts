@@ -13,8 +13,8 @@ let a: Run
 let b: Run
 
 /** The returned function gives the first column of the last statement. */
-async function connect(user: string): Promise<Run> {
-  const client = new pg.Client({ host: server.host, port: server.port, database: server.database, user })
+async function connect(user: string, database = server.database): Promise<Run> {
+  const client = new pg.Client({ host: server.host, port: server.port, database, user })
   clients.push(client)
   await client.connect()
   return async (text, values) =>
@@ -169,4 +169,30 @@ test('an oidvector equals the array that it was cast from', async () => {
     ),
     [1],
   )
+})
+
+test("a graph search in a view has the privileges of the view's owner", async () => {
+  await a(`create table v (id int primary key); create table e (id int primary key, s int references v, t int references v);
+    insert into v values (1), (2); insert into e values (1, 1, 2)`)
+  const edge = { table: 'e', source: { label: 'V', column: 's' }, target: { label: 'V', column: 't' } }
+  await a("select lattice_create_graph('g', $1)", [
+    JSON.stringify({ vertices: { V: { table: 'v' } }, edges: { E: edge } }),
+  ])
+  await a("create view near as select * from graph_reachable('a.g', 'V', '1'); grant select on near to b")
+  assert.deepEqual(await b('select count(*)::int from a.near'), [1])
+  await assert.rejects(b("select from graph_reachable('a.g', 'V', '1')"), denied)
+  await assert.rejects(b("select from a.near where exists (select from graph_reachable('a.g', 'V', '1'))"), denied)
+})
+
+test("lattice_lock_waits does not name another database's tables", async () => {
+  await su('create database elsewhere')
+  const outsider = await connect('b', 'elsewhere')
+  const waiter = await connect('a')
+  await a('begin; lock table e')
+  const waiting = waiter('table e')
+  let shown: unknown[] = []
+  while (shown.length === 0) shown = await outsider('select relation from lattice_lock_waits')
+  assert.deepEqual([shown, await b('select relation from lattice_lock_waits')], [[null], ['a.e']])
+  await a('rollback')
+  await waiting
 })

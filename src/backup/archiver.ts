@@ -5,9 +5,11 @@
 import { DbError, type Timestamp } from '../base/index.ts'
 import { type Observation, redactLocation } from '../io/index.ts'
 import { Loop } from '../replication/quorum/index.ts'
-import { currentFormats, prefixes } from './repository/manifest.ts'
+import { divergedArchive, markHistory, newestManifest, requireOwnArchive } from './history.ts'
+import { prefixes, writerOf } from './repository/manifest.ts'
 import { collect, partsInFlight, pipelined } from './repository/pipeline.ts'
 import { Repository, type RepositoryOptions } from './repository/repository.ts'
+import { confirmFence, isFenceRequested, replacedByStandby } from './standby/fence.ts'
 import { type Heartbeat, heartbeatName } from './standby/heartbeat.ts'
 import { sourceId, updateState } from './state.ts'
 import type { Batch } from './stream/entries.ts'
@@ -32,6 +34,8 @@ const maxUnreadMicros = (maxOutageMs / 2) * 1000
 
 export interface ArchiveOptions extends RepositoryOptions {
   readonly location: string
+  /** Stops all nodes for good, because a standby has replaced them. It calls `confirm` just before this node stops. */
+  readonly fence?: (reason: DbError, confirm: () => Promise<void>) => Promise<void>
 }
 
 export interface ArchiveState {
@@ -40,6 +44,8 @@ export interface ArchiveState {
   readonly leaseEndMicros: number
   readonly archived?: Timestamp
   readonly error?: string
+  /** The end of the last lease of release 0.0.1, or 0. Its segments have no history mark, and are ours up to here. */
+  readonly unmarkedUntil?: Timestamp
 }
 
 export interface ArchiveHost {
@@ -70,6 +76,8 @@ export class Archiver {
   /** The base backup is a job, which reports its own problems. */
   #isBackingUp = false
   #heartbeatMicros = 0
+  #fenceCheckMicros = 0
+  #unmarkedUntil: Timestamp = 0
 
   constructor(host: ArchiveHost, options: ArchiveOptions) {
     const { io } = host.stores.store
@@ -107,7 +115,8 @@ export class Archiver {
       if (stored !== undefined && stored.node !== node && stored.leaseEndMicros > now) return stored
       const archived = this.#archived ?? stored?.archived
       const error = this.#error ?? (this.#stuck()[0]?.[2] as DbError | undefined)?.message
-      return { location, node, leaseEndMicros: now + leaseMicros, archived, error }
+      const unmarkedUntil = (this.#unmarkedUntil = stored?.unmarkedUntil ?? stored?.leaseEndMicros ?? 0)
+      return { location, node, leaseEndMicros: now + leaseMicros, archived, error, unmarkedUntil }
     })
     if (!this.#hasLease) this.#currentMicros = stores.store.io.clock.monotonicMicros()
     this.#hasLease = state?.node === node
@@ -119,6 +128,7 @@ export class Archiver {
     const location = redactLocation(this.#options.location)
     const began = io.clock.monotonicMicros()
     try {
+      if (await this.#isFenceDue()) return await this.#yieldToStandby(this.#round(true))
       await this.#round(isLast)
       this.#error = undefined
       this.#currentMicros = Math.max(began, this.#currentMicros)
@@ -131,16 +141,42 @@ export class Archiver {
     }
   }
 
-  async #round(isLast: boolean): Promise<void> {
-    const { stores } = this.#host
-    const { store } = stores
-    const { location } = this.#options
-    const repository = (this.#repository ??= await Repository.open(
+  /** Fences the node if a standby was promoted while it was down. An unreachable destination is left to the rounds. */
+  async checkFence(): Promise<void> {
+    const isDue = await this.#isFenceDue().catch((error: unknown) => {
+      if (!(error instanceof DbError)) throw error
+    })
+    if (isDue) await this.#yieldToStandby(Promise.resolve())
+  }
+
+  async #isFenceDue(): Promise<boolean> {
+    const now = this.#host.stores.store.io.clock.monotonicMicros()
+    if (this.#options.fence === undefined || now < this.#fenceCheckMicros) return false
+    const isRequested = await isFenceRequested(await this.#open())
+    if (!isRequested) this.#fenceCheckMicros = now + heartbeatMicros
+    return isRequested
+  }
+
+  async #yieldToStandby(lastRound: Promise<void>): Promise<void> {
+    const repository = await this.#open()
+    await Promise.allSettled([lastRound])
+    await this.#options.fence!(replacedByStandby(repository), () => confirmFence(repository))
+  }
+
+  async #open(): Promise<Repository> {
+    const { store } = this.#host.stores
+    return (this.#repository ??= await Repository.open(
       store.io,
-      location,
+      this.#options.location,
       this.#options,
       await sourceId(store),
     ))
+  }
+
+  async #round(isLast: boolean): Promise<void> {
+    const { stores } = this.#host
+    const { store } = stores
+    const repository = await this.#open()
     const reader = (this.#reader ??= new ChangeReader(stores, await this.#findStart(repository)))
     const after = this.#archived!
     const began = store.wallMicros()
@@ -155,8 +191,8 @@ export class Archiver {
     const isDue = isLast || timestamp - after >= idleSegmentMicros
     if (timestamp === after || (parts.length === 0 && !isDue && !this.#isNewChain))
       return this.#beat(repository, { archived: after, micros: began })
-    const formats = currentFormats()
-    if (!(await repository.writeManifest({ kind: 'archive', after, timestamp, positions, formats, parts })))
+    const writer = { ...writerOf(store.versionGate), history: await markHistory(store) }
+    if (!(await repository.writeManifest({ kind: 'archive', after, timestamp, positions, ...writer, parts })))
       return this.#closeReader()
     this.#archived = timestamp
     this.#isNewChain = false
@@ -172,11 +208,9 @@ export class Archiver {
 
   /** Continues the chain if its history still exists, and otherwise starts a new one from a backup. */
   async #findStart(repository: Repository): Promise<ChangePosition> {
-    const newest = async (prefix: string) => {
-      const at = (await repository.timestamps(prefix)).at(-1)
-      return at === undefined ? undefined : repository.readManifest(prefix, at)
-    }
-    const tail = await newest(prefixes.archive)
+    const tail = await requireOwnArchive(this.#host.stores.store, repository)
+    if (tail !== undefined && tail.history === undefined && tail.timestamp > this.#unmarkedUntil)
+      throw divergedArchive(repository, tail.timestamp)
     if (tail !== undefined && (await this.#canContinue(repository, tail))) return tail
     // An older backup is no use: quorum tables may have purged tombstones since.
     await this.#protect(repository, { timestamp: await this.#host.stores.store.feed.now(), positions: {} })
@@ -185,7 +219,7 @@ export class Archiver {
       this.#isBackingUp = false
     })
     this.#currentMicros = this.#host.stores.store.io.clock.monotonicMicros()
-    const base = (await newest(prefixes.backup))!
+    const base = (await newestManifest(repository, prefixes.backup))!
     this.#archived = base.timestamp
     this.#isNewChain = true
     return base

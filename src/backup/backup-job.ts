@@ -13,9 +13,10 @@ import {
   type JobRunner,
   type JobSpec,
 } from '../jobs/index.ts'
+import { ignoreDamage, isOnHistory, markHistory, requireOwnArchive } from './history.ts'
 import type { BackupOptions } from './options.ts'
 import { diffQuorumRows } from './quorum-diff.ts'
-import { currentFormats, type Manifest, nameOf, type Part, prefixes } from './repository/manifest.ts'
+import { type Manifest, nameOf, type Part, prefixes, writerOf } from './repository/manifest.ts'
 import { collect, partsInFlight, pipelined } from './repository/pipeline.ts'
 import { Repository } from './repository/repository.ts'
 import { quorumChain, readChain } from './repository/restore-plan.ts'
@@ -141,6 +142,8 @@ class BackupRun {
   }
 
   async #write({ snapshot }: Checkpoint): Promise<Timestamp> {
+    const { store } = this.#stores
+    await requireOwnArchive(store, this.#repository).catch(ignoreDamage)
     const chain = snapshot === undefined ? await this.#findChain() : undefined
     const content = await (chain ? this.#writeIncremental(chain) : this.#writeFull(snapshot)).catch(async (error) => {
       if (!hasCode(error, 'snapshot_too_old') && !(chain && hasCode(error, 'data_corrupted'))) throw error
@@ -148,7 +151,11 @@ class BackupRun {
     })
     const rows = content.parts.reduce((sum, { count }) => sum + count, 0)
     await this.#job.save({ phase: 'finishing', rows })
-    await this.#repository.writeManifest({ ...content, formats: currentFormats() })
+    await this.#repository.writeManifest({
+      ...content,
+      ...writerOf(store.versionGate),
+      history: await markHistory(store),
+    })
     await this.#job.save({ checkpoint: { stored: content.timestamp } })
     return content.timestamp
   }
@@ -160,12 +167,12 @@ class BackupRun {
     if (full || newest === undefined) return undefined
     try {
       const chain = await readChain(this.#repository, newest)
+      if (!(await isOnHistory(this.#stores.store, chain.at(-1)!))) return undefined
       const present = new Set(await this.#repository.names(prefixes.backupPart))
       const isWhole = chain.every(({ parts }) => parts.every(({ name }) => present.has(name)))
       return isWhole && chain.length < fullEvery ? chain : undefined
     } catch (error) {
-      if (!hasCode(error, 'data_corrupted', 'undefined_file')) throw error
-      return undefined
+      return ignoreDamage(error)
     }
   }
 

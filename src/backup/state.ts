@@ -5,6 +5,7 @@
  *                 │ "schedule " name      a schedule
  *                 │ "archive " location   an archiver's lease and progress
  *                 │ "clock"               written by the archiver to advance the commit timestamp
+ *                 │ "history " run        the count of a run's history marks
  *                 │ "standby"             a standby's position
  */
 import { storageIds } from '../base/index.ts'

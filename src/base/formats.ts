@@ -45,6 +45,10 @@ export const formats = {
   metricsHistory: { title: 'metrics history', current: 1, oldest: 1, media: [] },
   /** The NODE and PEERS files. Version 3 adds a deposit of identifiers. */
   identity: { title: 'node identity', current: 3, oldest: 1, media: ['disk'] },
+  /** The HISTORY file of a cluster node. It records its own version, and earlier releases ignore it. */
+  nodeHistory: { title: 'node history', current: 1, oldest: 1, media: [] },
+  /** The history marks and the downtimes of a store. Earlier releases ignore them. */
+  storeHistory: { title: 'store history', current: 1, oldest: 1, media: ['disk'] },
   /** The FENCED and REPLACED files of recovery after quorum loss. */
   fence: { title: 'fence', current: 1, oldest: 1, media: ['disk', 'peer'] },
   /** Log entries of a standalone node, including the parts of large commits. */

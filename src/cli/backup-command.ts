@@ -71,7 +71,9 @@ export async function runInspection(
   if (action === 'list') {
     const listing = await listBackups(repository)
     const lines = [
-      ...listing.backups.map(({ time, kind, bytes }) => `${time}  ${kind.padEnd(11)}  ${formatBytes(bytes)}`),
+      ...listing.backups.map(
+        ({ time, kind, bytes, version }) => `${time}  ${kind.padEnd(11)}  ${formatBytes(bytes)}  written by ${version}`,
+      ),
       ...listing.archive.map(({ from, to }) => `archive: any time from ${from} to ${to}`),
     ]
     print(flags.json ? JSON.stringify(listing) : lines.join('\n') || 'no backups')

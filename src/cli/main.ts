@@ -125,6 +125,7 @@ program
   .description('make a standby writable, after it has replayed all of the archive that it can reach')
   .option('--url <url>', 'connection string of a superuser on the standby', defaultUrl)
   .option('--primary <url>', 'planned switchover: first wait for all that this primary has committed')
+  .option('--no-fence', 'leave the old primary running, as in a drill')
   .option('--timeout <seconds>', 'time limit of each wait', Number, 60)
   .action(async (options) => {
     const { runPromote } = await import('./promote-command.ts')

@@ -1,17 +1,18 @@
 /** `lattice promote`, which calls pg_promote(). In a switchover it first waits for the primary's last commit. */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { DbError, maxSkewMicros } from '../base/index.ts'
-import { type Client, open } from '../client/index.ts'
+import { type Client, open, RawSession } from '../client/index.ts'
 
 interface PromoteFlags {
   readonly url: string
   readonly primary?: string
+  readonly fence?: boolean
   readonly timeout: number
 }
 
 const pollMs = 100
 
-export async function runPromote({ url, primary, timeout }: PromoteFlags): Promise<void> {
+export async function runPromote({ url, primary, fence = true, timeout }: PromoteFlags): Promise<void> {
   if (!Number.isInteger(timeout) || timeout < 1)
     throw new DbError('invalid_parameter_value', '--timeout must be a whole number of seconds, at least 1')
   const db = await open(url)
@@ -19,8 +20,7 @@ export async function runPromote({ url, primary, timeout }: PromoteFlags): Promi
     if (primary !== undefined) await waitUntilCurrent(db, await primaryMicros(primary), timeout)
     const [before] = (await db.query('select error from lattice_standby')).rows
     if (before?.error) process.stderr.write(`warning: the standby is stalled and may lack commits: ${before.error}\n`)
-    const { rows } = await db.query('select pg_promote(true, $1) as done', [timeout])
-    if (!rows[0].done)
+    if (!(await promote(url, fence, timeout)))
       throw new DbError('query_canceled', `the promotion did not finish within ${timeout} s`, {
         hint: 'It continues. pg_is_in_recovery() returns false when it has finished.',
       })
@@ -28,6 +28,19 @@ export async function runPromote({ url, primary, timeout }: PromoteFlags): Promi
     process.stdout.write(`promoted${at === null ? '' : `; the last replayed transaction is from ${at}`}\n`)
   } finally {
     await db.close()
+  }
+}
+
+/** Prints the server's warnings, and returns whether the promotion has finished. */
+async function promote(url: string, fence: boolean, timeout: number): Promise<boolean> {
+  const session = await RawSession.open(url)
+  session.onNotice = (_severity, { message }) => process.stderr.write(`warning: ${message}\n`)
+  try {
+    if (!fence) await session.script('set lattice.fence_primary = off')
+    const [{ rows }] = await session.script(`select pg_promote(true, ${timeout})`)
+    return rows[0][0] === 't'
+  } finally {
+    await session.close()
   }
 }
 

@@ -79,7 +79,7 @@ export class IdentityFile {
     if (clusterId !== undefined && found.clusterId !== clusterId) {
       const message = `the directory ${directory} belongs to cluster ${found.clusterId}, not to ${clusterId}`
       throw new DbError('object_not_in_prerequisite_state', message, {
-        hint: 'Join with an empty directory, or join the cluster that the directory belongs to.',
+        hint: 'Join the cluster that the directory belongs to, or give this node a new directory.',
       })
     }
     const file = new IdentityFile(io, directory, found)
@@ -158,6 +158,6 @@ function checksumText(line: string): string {
 
 function corrupted(path: string): DbError {
   return new DbError('data_corrupted', `${path} does not contain a valid node identity`, {
-    hint: 'Restore the directory from a backup, or remove the node from the cluster and join with an empty directory.',
+    hint: 'Decommission the node and join with a new directory. Keep this one until the cluster is healthy without it.',
   })
 }

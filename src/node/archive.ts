@@ -5,7 +5,13 @@ import { type Io, isDirectoryLocation, openObjectStore } from '../io/index.ts'
 import { readKeyFile } from '../security/index.ts'
 import { backupServiceOf } from '../sql/backup/backup-service.ts'
 import type { SqlDatabase } from '../sql/index.ts'
+import type { Database } from '../sql/session/database/database.ts'
+import { within } from '../sql/session/database/within.ts'
 import type { NodeConfig } from './config.ts'
+import { fencePrimary } from './fencing.ts'
+
+/** A start waits this long for the archive to say whether a standby has been promoted. */
+const fenceCheckMs = 3_000
 
 /**
  * Rejects a malformed destination or key file. An unreachable destination does not keep the node from serving.
@@ -25,7 +31,8 @@ export async function startArchive(
   const keyFile = archiveKeyFile && resolve(archiveKeyFile)
   openObjectStore(io, location)
   if (keyFile !== undefined) await readKeyFile(io, keyFile)
-  const start = () => backupServiceOf(database).archive({ location, keyFile, compression })
-  if (promoted === undefined) start()
+  const fence = fencePrimary(io, config.data, (database as Database).cluster)
+  const start = () => backupServiceOf(database).archive({ location, keyFile, compression, fence })
+  if (promoted === undefined) await within(io, fenceCheckMs, start().checkFence())
   else void promoted.then(start)
 }

@@ -25,6 +25,7 @@ import {
   IdentityFile,
   type InfoEntry,
   isPresent,
+  isRun,
   type Locality,
   type Member,
   Membership,
@@ -35,6 +36,7 @@ import {
 } from '../cluster/index.ts'
 import type { Io } from '../io/index.ts'
 import { ClockGuard, encodeRoute, Host, readRoute } from '../replication/index.ts'
+import { refuseForeign } from '../storage/data-directory.ts'
 import { type CommitLog, type CompactionStrategy, type Engine, type EngineName, KeyRotation } from '../storage/index.ts'
 import { holdVersions, isUnfinalized } from '../storage/unfinalized.ts'
 import { ClusterStore, TransactionMachine } from '../transaction/index.ts'
@@ -51,8 +53,10 @@ import {
 import type { AtRestOptions } from './at-rest.ts'
 import { Controller } from './controller.ts'
 import { Fencing, readReplaced, refuseFenced } from './fencing.ts'
+import { type FoundingOptions, findCluster } from './founding.ts'
 import { readPeers, writePeers } from './known-peers.ts'
 import { openLogAndEngine } from './log-and-engine.ts'
+import { PeerHistory } from './peer-history.ts'
 import { Admission } from './pool/admission.ts'
 import { HostAgent } from './pool/host-agent.ts'
 import { IdentifierSupply } from './pool/identifier-supply.ts'
@@ -75,7 +79,7 @@ const forgetAfterMs = 10_000
 /** Transactions numbered out of one identifier. */
 const transactionsPerIdentifier = 0x20_0000
 
-export interface ClusterOptions extends AtRestOptions {
+export interface ClusterOptions extends AtRestOptions, Pick<FoundingOptions, 'foundingWaitMs'> {
   readonly io: Io
   readonly directory: string
   readonly peer: { readonly host: string; readonly port: number }
@@ -135,6 +139,7 @@ export interface OpenedCluster extends OpenedStore {
 /** Raises what opening a store raises, and what a seed refuses with. */
 export async function openCluster(options: ClusterOptions): Promise<OpenedCluster> {
   const { io, directory } = options
+  await refuseForeign(io, directory)
   await io.disk.makeDirectory(directory)
   const lock = await io.disk.lock(directory)
   const opened: (() => Promise<void>)[] = [() => lock.release()]
@@ -156,6 +161,7 @@ class Opening {
   #version!: ClusterVersion
   readonly #supported: VersionRange
   #fencing: Fencing | undefined
+  #history!: PeerHistory
   #peersOf: { readonly present: readonly Member[]; readonly peers: readonly number[] } | undefined
   #started = false
   #clusterId = ''
@@ -189,9 +195,10 @@ class Opening {
       Math.max(engine.newestInTables, engine.collectedBefore),
     )
     this.#membership = this.#startMembership(transport, identity, known)
-    if (!fresh) this.#search(identity)
+    if (!fresh) this.#search(identity, known)
     const fencing = this.#openFencing(identity)
     fencing.start(this.#membership)
+    this.#history.follow(this.#membership)
     this.#opened.push(async () => fencing.stop())
     const membership = this.#membership
     const supply = (this.#supply = new IdentifierSupply({
@@ -341,16 +348,23 @@ class Opening {
   ): Promise<{ file: IdentityFile; known: readonly Member[]; fresh: boolean }> {
     const { io, directory, seeds, peer, locality, certificates, insecure } = this.#options
     const found = await IdentityFile.open(io, directory)
-    if (found !== undefined) return { file: found, known: await this.#findPeers(found.identity), fresh: false }
+    if (found !== undefined) {
+      await this.#beginRun(found, false)
+      return { file: found, known: await this.#findPeers(found.identity), fresh: false }
+    }
     const standalone = log.streams().length > 0
     if (standalone && seeds.length > 0) {
       const message = `the directory ${directory} holds the data of a standalone node, which cannot join an existing cluster`
       throw new DbError('object_not_in_prerequisite_state', message, {
-        hint: 'Start it with --peer and without --join to make it the first node of a new cluster, or join with an empty directory.',
+        hint: 'Start it with --peer and without --join to make it the first node of a new cluster, or give the joining node a new directory.',
       })
     }
     const token = drawToken(io)
-    if (seeds.length === 0) {
+    const { host, port } = this.#options.advertise ?? peer
+    const attributes = { locality, node: this.#options.nodeId }
+    const joining = { token, host, port, attributes, certificates, insecure, clusterVersions: this.#supported }
+    const admission = await findCluster(this.#options, joining)
+    if (admission === undefined) {
       const first = standalone ? await prepareConversion(io, log, engine) : identifiers.first
       const identity = {
         clusterId: drawToken(io),
@@ -359,16 +373,22 @@ class Opening {
         ranges: [{ ...identifiers, first }],
         clusterVersion: this.#supported.current,
       }
-      return { file: await IdentityFile.create(io, directory, identity), known: [], fresh: true }
+      const file = await IdentityFile.create(io, directory, identity)
+      await this.#beginRun(file, !standalone)
+      return { file, known: [], fresh: true }
     }
-    const attributes = { locality, node: this.#options.nodeId }
-    const { host, port } = this.#options.advertise ?? peer
-    const joining = { token, host, port, attributes, certificates, insecure, clusterVersions: this.#supported }
-    const { clusterId, nodeId, range, members, clusterVersion } = await joinCluster(io, seeds, joining)
+    const { clusterId, nodeId, range, members, clusterVersion } = admission
     if (range === undefined) throw new DbError('protocol_violation', 'the seed node allocated no identifiers')
     const file = await IdentityFile.create(io, directory, { clusterId, nodeId, token, ranges: [range], clusterVersion })
     io.log.info('joined-cluster', { cluster: clusterId, node: nodeId })
+    await this.#beginRun(file, false)
+    await writePeers(io, directory, JSON.stringify(members.filter((m) => m.state !== 'left' && m.nodeId !== nodeId)))
     return { file, known: members, fresh: true }
+  }
+
+  async #beginRun({ identity }: IdentityFile, founded: boolean): Promise<void> {
+    this.#history = await PeerHistory.open(this.#options.io, this.#options.directory, identity, founded)
+    this.#opened.push(() => this.#history.close())
   }
 
   async #listen(identity: IdentityFile['identity']): Promise<PeerTransport> {
@@ -386,6 +406,7 @@ class Opening {
       insecure,
       join,
       clusterVersions,
+      witness: this.#history,
     })
     this.#opened.push(() => transport.close())
     return transport
@@ -469,8 +490,10 @@ class Opening {
 
   /** Whether the cluster begins here: now, or in a former life that ended before it had begun. */
   #founds(host: Host, nodeId: number, known: readonly Member[], fresh: boolean): boolean {
-    if (this.#options.seeds.length > 0) return false
-    if (fresh) return true
+    const { seeds, advertise, peer } = this.#options
+    const self = advertise ?? peer
+    if (seeds.length > 0 && (seeds[0].host !== self.host || seeds[0].port !== self.port)) return false
+    if (fresh) return nodeId === founder && known.length === 0
     const alone = [...host.replicas.values()].every((r) => r.nodes().every((node) => node === nodeId))
     return nodeId === founder && known.length === 0 && (host.unborn || (host.replicas.size > 0 && alone))
   }
@@ -509,15 +532,21 @@ class Opening {
   }
 
   /** A node that was here before looks for the cluster: whom we know, if it is ours. */
-  #recognize({ cluster, node }: JoinRequest['attributes']): JoinReply {
-    const hint = 'Join with an empty directory.'
+  #recognize({ cluster, node, history }: JoinRequest['attributes']): JoinReply {
     if (cluster !== this.#clusterId) {
       const message = `its directory belongs to cluster ${cluster}, this is cluster ${this.#clusterId}`
-      throw new DbError('object_not_in_prerequisite_state', message, { hint })
+      throw new DbError('object_not_in_prerequisite_state', message, {
+        hint: 'Check --data and --join. Keep the directory: it may hold the only copy of its data.',
+      })
     }
     const nodeId = Number(node)
     if (this.#membership.get(nodeId)?.state === 'left')
-      throw new DbError('object_not_in_prerequisite_state', `node ${nodeId} was removed from the cluster`, { hint })
+      throw new DbError('object_not_in_prerequisite_state', `node ${nodeId} was removed from the cluster`, {
+        hint: 'Join with a new directory.',
+      })
+    const isHistory = Array.isArray(history) && history.length > 0 && history.every(isRun)
+    const objection = isHistory ? this.#history.objection(nodeId, history) : undefined
+    if (objection !== undefined) throw objection
     return { clusterId: this.#clusterId, nodeId, members: this.#membership.members }
   }
 
@@ -532,9 +561,16 @@ class Opening {
       return [...members.filter((m) => m.nodeId !== identity.nodeId)]
     } catch (error) {
       // Nobody there, or nobody ready: perhaps all start at once.
-      if (!(error instanceof DbError) || !error.retryable) throw error
+      if (!(error instanceof DbError) || !(error.retryable || this.#skipsSeed(error, known))) throw error
       return known
     }
+  }
+
+  /** A seed of another cluster cannot speak for ours: its address may have been reused, or its directory lost. */
+  #skipsSeed(error: DbError, known: readonly Member[]): boolean {
+    if (known.length === 0 || !error.message.startsWith('its directory belongs to cluster')) return false
+    this.#options.io.log.warn('seed-in-another-cluster', { reason: error.message })
+    return true
   }
 
   #openFencing(identity: IdentityFile['identity']): Fencing {
@@ -550,7 +586,7 @@ class Opening {
       token,
       host,
       port,
-      attributes: { cluster: clusterId, node: nodeId },
+      attributes: { cluster: clusterId, node: nodeId, history: this.#history.runs },
       certificates,
       insecure,
       clusterVersions: this.#supported,
@@ -558,14 +594,14 @@ class Opening {
   }
 
   /** Goes on looking, while the node starts and serves, for seeds that were not there or did not know us. */
-  #search(identity: IdentityFile['identity']): void {
+  #search(identity: IdentityFile['identity'], known: readonly Member[]): void {
     const { io, seeds } = this.#options
     const search = searchSeeds(
       io,
       seeds,
       this.#greeting(identity),
       (members) => this.#membership.learn(members),
-      (error) => io.fatal(error.message, error),
+      (error) => this.#skipsSeed(error, known) || io.fatal(error.message, error),
     )
     this.#opened.push(async () => search.stop())
   }
@@ -591,6 +627,7 @@ class Opening {
       if (stopped || io.dead) return
       store.collect()
       this.#version.sync(this.#membership)
+      if (!host.log.full) void this.#history.update(`${host.log.stats().groups} ${this.#allocator.size}`)
       if (!flushing && host.log.laggards().length > 0) {
         flushing = true
         host.engine.flush().then(

@@ -13,8 +13,11 @@ import {
   type SqlStreams,
   type StreamOptions,
 } from '../sql/index.ts'
+import type { Database } from '../sql/session/database/database.ts'
+import { serveStoreCommands } from '../sql/session/database/store-commands.ts'
 import { type ClusterOptions, type OpenedCluster, openCluster } from './cluster.ts'
 import type { NodeEventDatabases } from './event-databases.ts'
+import { obeyFences } from './fencing.ts'
 import { type OpenedQuorum, openQuorum, type QuorumConfig } from './quorum.ts'
 import { NodeSqlCluster } from './sql-cluster.ts'
 import { type EventOptions, NodeSqlEvents } from './sql-events.ts'
@@ -148,6 +151,7 @@ export async function openClusterDatabase(
   try {
     const { io, directory } = options
     const cluster = new NodeSqlCluster(opened)
+    obeyFences(io, directory, cluster)
     const temporaryDirectory = `${directory}/temporary`
     const events = new NodeSqlEvents(io, opened, options, opened)
     const quorum = await openQuorum(io, opened, options.quorum, opened)
@@ -164,6 +168,7 @@ export async function openClusterDatabase(
         streams: options.streams,
       }),
     )
+    serveStoreCommands(database as SqlDatabase as Database)
     opened.started()
     const close = async () => {
       await database.close()

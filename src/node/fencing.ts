@@ -3,11 +3,13 @@
  *
  * The new cluster has a new id, so old members cannot join it. To stop them from serving each other, a starting node asks
  * its last known peers whether its cluster was replaced, and the new cluster keeps notifying the old members' addresses.
- * A node that learns of it writes FENCED, exits, and never starts again.
+ * A node that learns of it writes FENCED, exits, and never starts again. So does a primary whose standby was promoted.
  */
+import type { ArchiveOptions } from '../backup/index.ts'
 import { DbError } from '../base/index.ts'
 import type { Json, Membership } from '../cluster/index.ts'
 import { type Io, readText, type Timer, writeText } from '../io/index.ts'
+import type { SqlCluster } from '../sql/index.ts'
 import { askSeed, type JoinOptions, type JoinRequest, type SeedAddress } from '../wire/index.ts'
 import { raiseVersions } from './raise-versions.ts'
 
@@ -25,7 +27,10 @@ export interface ReplacedCluster {
 }
 
 export class Fenced extends DbError {
-  constructor(message: string, hint = 'Start it with an empty directory and --join a node of the new cluster.') {
+  constructor(
+    message: string,
+    hint = 'Start it on a new directory and --join a node of the new cluster. Keep this one: it may hold writes that the recovery lacks.',
+  ) {
     super('object_not_in_prerequisite_state', message, { hint })
   }
 }
@@ -53,6 +58,29 @@ export async function writeFence(io: Io, directory: string, { message, hint }: D
 export async function fenceMember(io: Io, directory: string, reason: DbError): Promise<void> {
   await writeFence(io, directory, reason)
   await raiseVersions(io, directory)
+}
+
+const fenceTopic = 'fence'
+type Broadcasts = Pick<SqlCluster, 'broadcast' | 'onBroadcast'>
+
+async function stopForGood(io: Io, directory: string, reason: DbError, last?: () => Promise<unknown>): Promise<void> {
+  await Promise.allSettled([writeFence(io, directory, reason)])
+  await Promise.allSettled([last?.()])
+  io.fatal(`${reason.message}. ${reason.hint}`, reason)
+}
+
+/** Lets the node that writes the archive fence this one. */
+export function obeyFences(io: Io, directory: string, cluster: Broadcasts): void {
+  cluster.onBroadcast(fenceTopic, ({ message, hint }: DbError) => stopForGood(io, directory, new Fenced(message, hint)))
+}
+
+/** Returns the action that stops this node and all other reachable members, once a standby has replaced them. */
+export function fencePrimary(io: Io, directory: string, cluster?: Broadcasts): NonNullable<ArchiveOptions['fence']> {
+  return (reason, confirm) =>
+    stopForGood(io, directory, reason, async () => {
+      await cluster?.broadcast(fenceTopic, { message: reason.message, hint: reason.hint })
+      await confirm()
+    })
 }
 
 export async function readReplaced(io: Io, directory: string): Promise<ReplacedCluster[]> {

@@ -16,6 +16,8 @@ import type { NodeConfig } from './config.ts'
 import type { QuorumConfig } from './quorum.ts'
 
 export const defaultPeer: ListenAddress = { host: '127.0.0.1', port: 7400 }
+/** Members dial a lost node at least every 2 s. */
+const foundingWaitMs = 2_200
 
 /** Raises data_corrupted when the directory's identity cannot be read. */
 export async function isMember(io: Io, { data, peer, join }: NodeConfig): Promise<boolean> {
@@ -37,6 +39,7 @@ export async function clusterOptions(
     peer: peer ?? defaultPeer,
     advertise,
     seeds: join,
+    foundingWaitMs,
     locality,
     nodeId,
     pg: { host: pg.host, port: ports.pg },

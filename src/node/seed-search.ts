@@ -38,8 +38,10 @@ export function searchSeeds(
       } catch (error) {
         if (stopped || io.dead) return
         if (!(error instanceof DbError)) throw error
-        if (error instanceof Refusal && !error.retryable) return refused(error)
-        io.log.debug('seed-silent', { ...seed, reason: error.message })
+        if (error instanceof Refusal && !error.retryable) {
+          left = left.filter((other) => other !== seed)
+          refused(error)
+        } else io.log.debug('seed-silent', { ...seed, reason: error.message })
       }
     }
     if (left.length > 0) later()

@@ -1,7 +1,7 @@
 /**
  * A standby's life cycle: it follows an archive until it is promoted.
  *
- *   replay the rest ─► commit `promoted` ─► reserve ids, store rings ─► remove STANDBY ─► accept writes
+ *   fence the primary ─► replay the rest ─► commit `promoted` ─► reserve ids, store rings ─► remove STANDBY ─► accept writes
  *
  * The commit is the point of no return. A start that finds it repeats the later steps.
  */
@@ -17,6 +17,7 @@ import type { SqlStandby, StandbyStatus } from '../sql/standby-port.ts'
 import { recordFeature } from '../storage/data-directory.ts'
 import { diskFull } from '../storage/index.ts'
 import { standbyMarker } from '../storage/select-engine.ts'
+import { recordDowntime } from '../transaction/feed/downtimes.ts'
 import type { OpenedQuorum } from './quorum.ts'
 import type { OpenedStore } from './store.ts'
 
@@ -33,7 +34,7 @@ export class Standby implements SqlStandby {
   #database!: Database
   #quorum!: OpenedQuorum
   #follower!: Follower
-  #promotion: Promise<string | undefined> | undefined
+  #promotion: Promise<string[]> | undefined
 
   constructor(opened: OpenedStore, directory: string, source: StandbySource) {
     this.#opened = opened
@@ -87,25 +88,32 @@ export class Standby implements SqlStandby {
     }
   }
 
-  promote(): Promise<string | undefined> {
+  promote(fences = true): Promise<string[]> {
     if (this.#promotion !== undefined) return this.#promotion
     if (this.#opened.store.full) throw diskFull()
-    this.#promotion = this.#promote()
+    this.#promotion = this.#promote(fences)
     // Replay has ended, and a restart either resumes it or completes the promotion.
     this.#promotion.catch((error) => this.#opened.store.io.fatal('the promotion failed', error))
     return this.#promotion
   }
 
-  async #promote(): Promise<string | undefined> {
+  async #promote(fences: boolean): Promise<string[]> {
     const { store } = this.#opened
+    const unfenced = fences ? await this.#follower.fencePrimary() : undefined
     await this.#follower.drain()
     const set = store.builder()
     set.put(positionKey, encodePosition({ ...this.#follower.position, promoted: true }))
     // In one step, so that no other local commit precedes this one.
     store.standby = false
+    const forked = store.visible
     await new Promise<void>((done) => store.commit(set, 0, done))
+    await recordDowntime(store, forked)
     await this.#finishPromotion()
-    return this.#follower.error?.message
+    const unread = this.#follower.error?.message
+    return [
+      ...(unread === undefined ? [] : [`promoted without the end of the archive: ${unread}`]),
+      ...(unfenced === undefined ? [] : [`the old primary may still accept writes: ${unfenced}`]),
+    ]
   }
 
   async #finishPromotion(): Promise<void> {

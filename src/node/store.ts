@@ -10,6 +10,7 @@ import { DbError, logStreams, type Timestamp } from '../base/index.ts'
 import { readIdentity } from '../cluster/index.ts'
 import type { Io } from '../io/index.ts'
 import { SoloReplica } from '../replication/index.ts'
+import { refuseForeign } from '../storage/data-directory.ts'
 import {
   type CommitLog,
   type CompactionStrategy,
@@ -19,6 +20,7 @@ import {
   MemoryEngine,
 } from '../storage/index.ts'
 import { releaseVersions } from '../storage/unfinalized.ts'
+import { recordDowntime } from '../transaction/feed/downtimes.ts'
 import { TransactionStore } from '../transaction/index.ts'
 import type { AtRestOptions } from './at-rest.ts'
 import type { Failpoints } from './failpoints.ts'
@@ -88,6 +90,7 @@ export function openVolatile(io: Io, engine = new MemoryEngine(), visible: Times
 async function openDurable(options: StoreOptions, directory: string): Promise<OpenedStore> {
   const { io, failpoints, standby = false } = options
   const holdFlush = failpoints?.holdFlush === true
+  await refuseForeign(io, directory)
   await io.disk.makeDirectory(directory)
   const lock = await io.disk.lock(directory)
   const opened: (() => Promise<void>)[] = [() => lock.release()]
@@ -100,6 +103,7 @@ async function openDurable(options: StoreOptions, directory: string): Promise<Op
     const { store, replica } = await recoverStandalone(io, log, engine)
     opened.push(() => replica.close())
     store.standby = standby
+    if (store.visible > 0) await recordDowntime(store, store.visible)
     const encryption = keys && new KeyRotation(io, directory, keys, options.encryption!.key, [log, engine])
     if (encryption !== undefined) opened.push(() => encryption.stop())
     const stopHousekeeping = keepHouse(io, store, engine, holdFlush ? undefined : log)

@@ -14,6 +14,6 @@ export interface SqlStandby {
   readonly lastCommit: Timestamp | undefined
   /** Returns undefined after promotion. */
   status(): StandbyStatus | undefined
-  /** Resolves when the node accepts writes, with the reason if part of the archive could not be replayed. */
-  promote(): Promise<string | undefined>
+  /** Resolves when the node accepts writes, with warnings. `fences` stops the old primary if it can be reached. */
+  promote(fences?: boolean): Promise<string[]>
 }

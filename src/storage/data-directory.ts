@@ -89,6 +89,28 @@ export async function directoryEngine(io: Io, directory: string, requested?: Eng
   )
 }
 
+/** The names that a directory can have before its FORMAT file: those of an interrupted creation, and of file systems. */
+const beforeFormat = new RegExp(
+  String.raw`^(log|store|LOCK(\..*)?|(FORMAT|VERSIONS|KEYS|COLD|UNFINALIZED|STANDBY|RESTORING|FENCED|BALLAST)(\.new)?` +
+    String.raw`|lost\+found|\.DS_Store|\.git(keep|ignore)|\.keep|\.snapshots?|\.zfs|\.nfs.*|Thumbs\.db|desktop\.ini)$`,
+)
+
+/** Throws, touching nothing, for a directory that is neither empty nor a data directory. Call it before taking the lock. */
+export async function refuseForeign(io: Io, directory: string, isOurs = beforeFormat): Promise<void> {
+  const names = await io.disk.list(directory)
+  const foreign = names.filter((name) => !beforeFormat.test(name) && !isOurs.test(name)).sort()
+  if (names.includes('FORMAT') || foreign.length === 0) return
+  if (String(foreign) === 'temporary' && (await io.disk.list(`${directory}/temporary`)).length === 0) return
+  throw new DbError(
+    'object_not_in_prerequisite_state',
+    `the directory ${directory} is neither empty nor a data directory`,
+    {
+      detail: `It has no FORMAT file, and holds "${foreign[0]}"${foreign.length > 1 ? ` and ${foreign.length - 1} more` : ''}.`,
+      hint: `Name a new or empty directory, such as ${directory}/data.`,
+    },
+  )
+}
+
 /** Returns undefined for a new directory. */
 export async function findVersions(io: Io, directory: string): Promise<DirectoryVersions | undefined> {
   return (await io.disk.list(directory)).includes('FORMAT') ? checkFormat(io, directory) : undefined

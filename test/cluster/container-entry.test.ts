@@ -1,33 +1,21 @@
-/** The containers' start script decides between founding a cluster and joining one. */
+/** The containers' start script leaves the choice between founding and joining to the node. */
 import assert from 'node:assert/strict'
-import { execFile } from 'node:child_process'
-import { once } from 'node:events'
+import { execFileSync } from 'node:child_process'
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
-import { type AddressInfo, createServer } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { test } from 'node:test'
-import { promisify } from 'node:util'
 
 const script = resolve(import.meta.dirname, '../../deploy/docker/lattice-member')
 
-test('only the first seed founds a cluster, and only while no other seed listens', async (t) => {
+test('every member gets all seeds, unless it is the only one', (t) => {
   const directory = mkdtempSync(join(tmpdir(), 'lattice-entry-'))
   t.after(() => rmSync(directory, { recursive: true }))
   writeFileSync(join(directory, 'lattice'), '#!/bin/sh\necho "$@"\n', { mode: 0o755 })
-  const server = createServer((socket) => socket.destroy()).listen(0, '127.0.0.1')
-  await once(server.unref(), 'listening')
-  const [first, second] = ['first:7400', `127.0.0.1:${(server.address() as AddressInfo).port}`]
-  const joins = async (self: string) => {
-    const env = {
-      PATH: `${directory}:${process.env.PATH}`,
-      LATTICE_ADVERTISE: self,
-      LATTICE_SEEDS: `${first},${second}`,
-    }
-    return (await promisify(execFile)(script, [], { env })).stdout.includes(`--join ${first},${second}`)
+  const flags = (self: string, seeds: string) => {
+    const env = { PATH: `${directory}:${process.env.PATH}`, LATTICE_ADVERTISE: self, LATTICE_SEEDS: seeds }
+    return execFileSync(script, [], { env, encoding: 'utf8' })
   }
-  assert.equal(await joins(first), true)
-  await once(server.close(), 'close')
-  assert.equal(await joins(first), false)
-  assert.equal(await joins(second), true)
+  for (const self of ['a:7400', 'b:7400']) assert.match(flags(self, 'a:7400,b:7400'), /--join a:7400,b:7400/)
+  assert.doesNotMatch(flags('a:7400', 'a:7400'), /--join/)
 })

@@ -12,6 +12,8 @@ export interface BackupSummary {
   readonly kind: Manifest['kind']
   readonly bytes: number
   readonly entries: number
+  /** The release that wrote it. */
+  readonly version: string
 }
 
 export interface Listing {
@@ -22,7 +24,8 @@ export interface Listing {
 
 export function summarize(manifest: Manifest): BackupSummary {
   const entries = manifest.parts.reduce((sum, { count }) => sum + count, 0)
-  return { time: formatTime(manifest.timestamp), kind: manifest.kind, bytes: storedBytes(manifest), entries }
+  const { kind, version = '0.0.1' } = manifest
+  return { time: formatTime(manifest.timestamp), kind, bytes: storedBytes(manifest), entries, version }
 }
 
 async function* readManifests(repository: Repository, prefix: string): AsyncGenerator<Manifest> {

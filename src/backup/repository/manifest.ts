@@ -1,5 +1,12 @@
 /** Manifests and object names (docs/formats/backup.md). A manifest is written last, so it proves that its parts exist. */
-import { checkVersion, formatsOn, type Timestamp } from '../../base/index.ts'
+import {
+  checkVersion,
+  formatsOn,
+  previousRelease,
+  type Timestamp,
+  type VersionGate,
+  version,
+} from '../../base/index.ts'
 import type { Section } from '../stream/entries.ts'
 import type { Positions } from '../stream/source.ts'
 
@@ -23,6 +30,9 @@ export interface Manifest {
   readonly quorumRows?: 'all' | 'changed'
   /** The versions of the disk formats that the writer used. */
   readonly formats: Readonly<Record<string, number>>
+  /** The writer's release, and the place in its store's history (history.ts). Release 0.0.1 wrote neither. */
+  readonly version?: string
+  readonly history?: readonly [run: string, position: number]
   readonly parts: readonly Part[]
 }
 
@@ -39,8 +49,13 @@ export function manifestName({ kind, after, timestamp }: Manifest): string {
 /** The formats of the keys and values in a backup. */
 const contentFormats = [...formatsOn('disk')].filter(([, { media }]) => media.length > 1)
 
-export function currentFormats(): Record<string, number> {
-  return Object.fromEntries(contentFormats.map(([name, { current }]) => [name, current]))
+/** Until an upgrade is finalized, the data has the previous release's formats, and that release can restore it. */
+export function writerOf({ finalized }: VersionGate): Pick<Manifest, 'formats' | 'version'> {
+  const versions = contentFormats.map(([name, { current }]) => [
+    name,
+    finalized ? current : previousRelease.diskFormats[name],
+  ])
+  return { formats: Object.fromEntries(versions), version }
 }
 
 /** Throws incompatible_format unless this release reads the manifest's data. */

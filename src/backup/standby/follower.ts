@@ -14,6 +14,7 @@ import { applyQuorumEntries } from '../stream/quorum-entries.ts'
 import type { EventStores, QuorumTables } from '../stream/source.ts'
 import { formatTime } from '../time-text.ts'
 import { CommitReplayer, type ReplayTarget } from './commit-replayer.ts'
+import { requestFence } from './fence.ts'
 import { type Heartbeat, heartbeatName } from './heartbeat.ts'
 import { encodePosition, positionKey, type StandbyPosition } from './position.ts'
 
@@ -22,8 +23,11 @@ const pollMs = 200
 const gapCheckMicros = 5_000_000
 /** A promotion or a shutdown gives up on an archive that makes no progress for this long. */
 const patienceMs = 10_000
+/** A promotion waits this long for a primary that was recently alive to stop. */
+const fenceMs = 4_000
 
-export const reseedHint = 'Start a standby on an empty directory.'
+export const reseedHint =
+  'Start a standby on a new, empty directory. Keep this one if it may be the only copy of its data.'
 
 export interface StandbySource {
   readonly location: string
@@ -88,6 +92,22 @@ export class Follower {
   async stop(): Promise<void> {
     this.#stopped = true
     await this.#loop.stop()
+  }
+
+  /** Asks the primary to stop. Returns the reason if it may still accept writes. */
+  async fencePrimary(): Promise<string | undefined> {
+    const { store } = this.#target
+    await this.stop()
+    const seemsAlive = store.wallMicros() - this.currentAsOf < patienceMs * 1000
+    try {
+      const confirmed = this.#open().then((repository) => requestFence(store.io, repository, seemsAlive ? fenceMs : 0))
+      return (await this.#read(confirmed))
+        ? undefined
+        : 'it has not confirmed, and stops when it next reaches its archive'
+    } catch (error) {
+      if (!(error instanceof DbError)) throw error
+      return `${error.message}. Stop it`
+    }
   }
 
   /** Stops polling and replays the segments that exist now. Leaves `error` set if some could not be read. */

@@ -18,6 +18,13 @@ export interface StoreExit {
   readonly failure: StartFailure | undefined
 }
 
+/** Divides the heap's share of the machine's memory among the stores. */
+export function storeFlags(flags: readonly string[], stores: number): string[] {
+  return flags.map((flag) =>
+    flag.replace(/(?<=^--max-old-space-size-percentage=).*/, (percent) => (Number(percent) / stores).toFixed(2)),
+  )
+}
+
 export class StoreProcess {
   state: StoreState = 'loading'
   readonly child: ChildProcess
@@ -30,7 +37,7 @@ export class StoreProcess {
 
   constructor(start: StoreStart, events: StoreEvents) {
     this.#events = events
-    const command = [...process.execArgv, process.argv[1], 'store', start.config.data]
+    const command = [...storeFlags(process.execArgv, start.stores), process.argv[1], 'store', start.config.data]
     this.child = spawn(process.execPath, command, { stdio: ['ignore', 'inherit', 'inherit', 'ipc'] })
     this.child.on('message', (message) => this.#receive(message as FromStore))
     this.exited = new Promise((done) => {

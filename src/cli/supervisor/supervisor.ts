@@ -12,6 +12,7 @@ import type { Io, Listener } from '../../io/index.ts'
 import { nodeIo } from '../../io/node/index.ts'
 import { NodeNetwork, type TcpSocket } from '../../io/node/node-network.ts'
 import { checkExposure, explainTakenPort, type NodeConfig } from '../../node/index.ts'
+import { refuseForeign } from '../../storage/data-directory.ts'
 import { listenForClients, localAddress } from '../../wire/index.ts'
 import { reloadsOnHangup } from '../serve-node.ts'
 import { hasJoined, planStores, type StorePlan } from './store-plan.ts'
@@ -29,6 +30,7 @@ const maxBacklog = 4_096
 export async function supervise(config: NodeConfig, stop: Promise<void>): Promise<void> {
   checkExposure(config)
   const io = nodeIo({ logLevel: config.log })
+  await refuseForeign(io, config.data, /^store-\d+$/)
   await io.disk.makeDirectory(config.data)
   const lock = await io.disk.lock(config.data)
   try {

@@ -1,6 +1,7 @@
 /**
  * Holds a directory for one process. Node has no flock, so the lock is a listening Unix domain socket in the
- * directory, whose name is taken over from dead processes only (unix-socket.ts).
+ * directory, whose name is taken over from dead processes only (unix-socket.ts). Claim files cover other mounts and machines
+ * (lock-claims.ts).
  *
  * Not here: locks of rows or tables.
  */
@@ -8,6 +9,7 @@ import * as fs from 'node:fs'
 import { createServer } from 'node:net'
 import { DbError } from '../../base/index.ts'
 import type { DirectoryLock } from '../ports.ts'
+import { claimDirectory, thisProcess } from './lock-claims.ts'
 import { systemError } from './system-error.ts'
 import { listen, listenAtName } from './unix-socket.ts'
 
@@ -16,10 +18,20 @@ const name = 'LOCK'
 export async function lockDirectory(directory: string): Promise<DirectoryLock> {
   if (process.platform === 'win32') return lockPipe(directory)
   const server = createServer((socket) => socket.destroy())
-  let release: () => void
+  let releaseName: (() => void) | undefined
+  let releaseClaim: () => void
   try {
-    release = await listenAtName(server, directory, name, 0o700, () => taken(directory))
+    const self = thisProcess(directory)
+    releaseClaim = await claimDirectory(directory, self, async () => {
+      releaseName = await listenAtName(server, directory, name, 0o700, () => taken(directory)).catch((error) => {
+        if (self.local || error instanceof DbError) throw error
+        // The file system has no sockets or no hard links.
+        return undefined
+      })
+    })
   } catch (error) {
+    releaseName?.()
+    server.close()
     throw systemError(error, `lock the directory ${directory}`)
   }
   server.unref()
@@ -28,7 +40,8 @@ export async function lockDirectory(directory: string): Promise<DirectoryLock> {
     async release() {
       if (!held) return
       held = false
-      release()
+      releaseClaim()
+      releaseName?.()
       await new Promise<void>((done) => server.close(() => done()))
     },
   }

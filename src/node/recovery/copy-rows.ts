@@ -33,14 +33,14 @@ export async function copySpan(
   engine: Engine,
   span: Span,
   at: Timestamp,
-  write: (entries: { key: Uint8Array; record: Uint8Array }[]) => Promise<unknown>,
+  write: (entries: { key: Uint8Array; record: Uint8Array; timestamp: Timestamp }[]) => Promise<unknown>,
 ): Promise<void> {
   for (let start = span.start, done = false; !done; ) {
     const entries: Parameters<typeof write>[0] = []
     let bytes = 0
     done = await scanLocal({ engine, tasks: io.tasks }, { start, end: span.end }, { at }, (batch, i) => {
       const entry = entryAt(batch, i)
-      entries.push(entry)
+      entries.push({ ...entry, timestamp: batch.timestamps[i] })
       bytes += entry.key.length + entry.record.length
       return bytes < batchBytes
     })
@@ -50,7 +50,7 @@ export async function copySpan(
   }
 }
 
-/** Writes all rows at one timestamp, so a later write of a key replaces an earlier one. */
+/** Every row keeps its commit timestamp: stream tables rank their versions by it. */
 export class RowCopier {
   readonly #io: Io
   readonly #engine: Engine
@@ -58,6 +58,7 @@ export class RowCopier {
   readonly #set = new WriteSetBuilder()
   #index = 0
 
+  /** @param timestamp of the records that the recovery itself writes */
   constructor(io: Io, engine: Engine, timestamp: Timestamp) {
     this.#io = io
     this.#engine = engine
@@ -66,31 +67,40 @@ export class RowCopier {
 
   async copyRange(range: RecoveredRange, cut: Cut): Promise<void> {
     const { survivor, replica } = range.source
-    await this.#copy(survivor.engine, range, cut.at)
     // A sequence must not go back with the cut: clients have seen its values.
     const sequences = withinStorage(range, storageIds.sequences)
-    if (sequences !== undefined) await this.#copy(survivor.engine, sequences, maxTimestamp)
+    if (sequences === undefined) await this.#copy(survivor.engine, range, cut.at)
+    else {
+      await this.#copy(survivor.engine, { start: range.start, end: sequences.start }, cut.at)
+      await this.#copy(survivor.engine, sequences, maxTimestamp)
+      await this.#copy(survivor.engine, { start: sequences.end!, end: range.end }, cut.at)
+    }
     for (const { transaction, writes, chunked } of range.state.prepared.values()) {
-      if ((cut.commits.get(transaction) ?? Number.POSITIVE_INFINITY) > cut.at) continue
+      const committed = cut.commits.get(transaction)
+      if (committed === undefined || committed > cut.at) continue
       this.#addWrites(range, writes)
       for (let number = 0; number < (chunked?.parts.size ?? 0); number++) {
         await survivor.machine.readChunk(replica, chunked!, number, (chunk) => this.#addWrites(range, chunk))
-        await this.#apply()
+        await this.#apply(committed)
       }
-      await this.#apply()
+      await this.#apply(committed)
     }
   }
 
   putRing(ring: Ring): Promise<void> {
     this.#set.put(Uint8Array.of(0, 0, 0, storageIds.rings, ring.replicas), ring.encode())
-    return this.#apply()
+    return this.#apply(this.#timestamp)
   }
 
-  #copy(from: Engine, span: Span, at: Timestamp): Promise<void> {
-    return copySpan(this.#io, from, span, at, (entries) => {
-      for (const { key, record } of entries) if (!droppedStorages.includes(storageOf(key))) this.#set.put(key, record)
-      return this.#apply()
+  async #copy(from: Engine, span: Span, at: Timestamp): Promise<void> {
+    if (span.end !== undefined && compareKeys(span.start, span.end) >= 0) return
+    const writer = this.#engine.versionWriter()
+    await copySpan(this.#io, from, span, at, async (entries) => {
+      for (const { key, record, timestamp } of entries)
+        if (!droppedStorages.includes(storageOf(key))) writer.add(key, timestamp, record)
+      if (writer.full) await writer.drain()
     })
+    await this.#engine.ingest(await writer.finish(), [], { stream: logStreams.restore, index: ++this.#index })
   }
 
   #addWrites(range: Span, writes: Uint8Array): void {
@@ -102,10 +112,10 @@ export class RowCopier {
     }
   }
 
-  async #apply(): Promise<void> {
+  async #apply(timestamp: Timestamp): Promise<void> {
     if (this.#set.count === 0) return
     if (this.#engine.stalled) await this.#engine.unstalled()
-    this.#engine.apply(new Uint8Array(this.#set.finish(this.#timestamp)), logStreams.restore, ++this.#index)
+    this.#engine.apply(new Uint8Array(this.#set.finish(timestamp)), logStreams.restore, ++this.#index)
     this.#set.reset()
   }
 }

@@ -60,10 +60,11 @@ export class BackupService implements DatabaseService {
   }
 
   /** Starts continuous archiving from this node. */
-  archive(options: ArchiveOptions): void {
+  archive(options: ArchiveOptions): Archiver {
     const { location, keyFile, compression } = options
     const backUp = () => this.#backUp(location, { keyFile, compression, full: true, historySeconds: 0 })
     this.archiver = new Archiver({ stores: this.stores, nodeId: this.#database.cluster?.nodeId ?? 0, backUp }, options)
+    return this.archiver
   }
 
   async stop(): Promise<void> {

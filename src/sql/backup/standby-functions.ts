@@ -21,12 +21,11 @@ async function promote(session: Session, wait: boolean, waitSeconds: number): Pr
       hint: 'Only a standby can be promoted.',
     })
   if (waitSeconds <= 0) throw new DbError('numeric_value_out_of_range', '"wait_seconds" must be positive')
-  const promoted = standby!.promote()
+  const promoted = standby!.promote(session.settings.on('lattice.fence_primary'))
   if (!wait) return true
   const settled = Promise.allSettled([promoted])
   if ((await within(io, Math.min(maxWaitMs, waitSeconds * 1000), settled)) === undefined) return false
-  const reason = await promoted
-  if (reason !== undefined) session.notice(`promoted without the end of the archive: ${reason}`, 'WARNING')
+  for (const warning of await promoted) session.notice(warning, 'WARNING')
   return true
 }
 

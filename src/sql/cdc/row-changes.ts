@@ -6,6 +6,7 @@
  * value before it is reused.
  */
 import { DbError, storageIds, type Timestamp } from '../../base/index.ts'
+import { requireOnHistory } from '../../transaction/feed/downtimes.ts'
 import type { FeedSubscription, KeyChange, TransactionStore } from '../../transaction/index.ts'
 import type { Catalog, Change } from '../catalog/catalog.ts'
 import {
@@ -160,6 +161,7 @@ export class RowChanges {
   async #subscribe(): Promise<FeedSubscription> {
     const { store, database, tables } = this.#options
     const after = this.#resolved
+    if (this.#catalog === undefined) await requireOnHistory(store, after)
     if (this.#catalog === undefined) this.#adopt(await readCatalogAt(store, database, after))
     const catalogSpan = databaseCatalogSpan(database)
     const storages = new Set(this.#tables.keys())

@@ -5,10 +5,12 @@ import { formatLocality } from '../../cluster/index.ts'
 import { type QuorumNode, type ReplicaSets, repairStatus } from '../../replication/quorum/index.ts'
 import { readAllStats } from '../catalog/privileges.ts'
 import { suspendFor } from '../execute/awaited.ts'
+import { storeCommand } from '../session/database/store-commands.ts'
 import type { Session } from '../session/session.ts'
 import { microsTo2000 } from '../session/type-context.ts'
 import { sessionFunction } from '../system/functions/session-functions.ts'
 import { type Cells, define } from '../system/views/relation.ts'
+import { QuorumService } from './quorum-service.ts'
 import { quorumSession } from './quorum-session.ts'
 import { isQuorumTable } from './quorum-table.ts'
 
@@ -61,15 +63,18 @@ function tombstones(session: Session): Cells[] {
     })
 }
 
+const dropAllHints = storeCommand('lattice_drop_hints', async (database) => {
+  const { hints: store, stats } = database.service(QuorumService).quorum.node
+  const before = stats.hintsDropped
+  await store.discard()
+  return stats.hintsDropped - before
+})
+
 /** Returns the number of hints deleted. */
 function dropHints(session: Session): number {
   if (!session.rights.superuser) throw new DbError('insufficient_privilege', 'must be superuser to drop hints')
-  return suspendFor(session.running!, dropHints, async () => {
-    const { hints: store, stats } = nodeOf(session)
-    const before = stats.hintsDropped
-    await store.discard()
-    return stats.hintsDropped - before
-  })
+  const counts = suspendFor(session.running!, dropHints, () => dropAllHints(session.database))
+  return counts.reduce((sum, count) => sum + count)
 }
 
 export function registerAdministration(): void {

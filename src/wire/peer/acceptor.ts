@@ -4,6 +4,7 @@
  *   stranger     another cluster, or a certificate that is none of ours
  *   protocol     no version in common
  *   identity     the node id is in use by another node, or by a later start of this one
+ *   history      its directory is an old copy
  *   duplicate    both dialled at once: the dial of the lower id wins
  *   garbage      not our protocol: closed without a word, and counted
  *
@@ -15,6 +16,7 @@ import { checkNodeCertificate } from '../../security/index.ts'
 import type { PeerTls } from './credentials.ts'
 import {
   agreeOnProtocol,
+  checkHistory,
   checkPeerVersions,
   encodePacket,
   encodeRefusal,
@@ -22,6 +24,7 @@ import {
   type Introduction,
   malformed,
   type Packet,
+  type PeerWitness,
   packetHello,
   packetJoin,
   packetJoined,
@@ -44,6 +47,7 @@ export interface AcceptorContext {
   readonly tls: PeerTls | undefined
   readonly handshakeMs: number
   readonly join: JoinHandler | undefined
+  readonly witness: PeerWitness | undefined
   introduction(): Introduction
   stateOf(node: number): PeerState
   accepted(opening: Opening, hello: Hello): void
@@ -84,7 +88,9 @@ export async function accept(context: AcceptorContext, raw: Socket): Promise<voi
 function welcome(context: AcceptorContext, opening: Opening, packet: Packet, version: number): void {
   const hello = readHello(packet.body)
   const self = context.introduction()
+  if (hello.cluster !== self.cluster) context.witness?.mistakenFor(hello.cluster, hello.expects)
   checkStranger(opening, hello, self)
+  checkHistory(context.witness, hello)
   checkIdentity(hello, self, context.stateOf(hello.node))
   opening.socket.write(encodePacket(packetWelcome, self, version, version))
   context.accepted(opening, hello)
@@ -106,7 +112,8 @@ function checkStranger(opening: Opening, hello: Hello, self: Introduction): void
 
 function checkIdentity(hello: Hello, self: Introduction, state: PeerState): void {
   const inUse = (by: string) => {
-    const hint = 'A copy of a data directory cannot join: start with an empty directory.'
+    const hint =
+      'A copy of a data directory cannot run beside its original. Add a node with a new directory and --join.'
     return new Refusal('identity', 'object_in_use', `node id ${hello.node} is in use by ${by}`, undefined, hint)
   }
   if (hello.node === self.node) throw inUse('this node')

@@ -14,7 +14,7 @@
  * Not here: who is let in (acceptor.ts), joining (join.ts).
  */
 import { DbError, type ErrorCode, formats, formatsOn, isErrorCode, type VersionRange } from '../../base/index.ts'
-import { checksum } from '../../cluster/index.ts'
+import { checksum, isRun, type Run } from '../../cluster/index.ts'
 import { get32 } from './frame.ts'
 
 /** Versions of the protocol between nodes that this program speaks. */
@@ -56,6 +56,31 @@ export interface Introduction {
   readonly port: number
   /** Checked by the acceptor and not kept afterwards. */
   readonly versions?: PeerVersions
+  /** The history of its directory, ending with this run. Release 0.0.1 sends none. */
+  readonly history?: readonly Run[]
+}
+
+/** Checks the histories of peers, and hears what they think of ours. */
+export interface PeerWitness {
+  readonly runs: readonly Run[]
+  /** Returns the reason to refuse a peer with this history, if any. */
+  objection(node: number, runs: readonly Run[]): DbError | undefined
+  connected(node: number, run: Run): void
+  /** A peer objects to our history. */
+  refused(reason: DbError): void
+  /** A member of another cluster expected that cluster's `node` at our address. */
+  mistakenFor(cluster: string, node: number | undefined): void
+}
+
+export function historyOf({ history, incarnation, run }: Introduction): readonly Run[] {
+  return history ?? [[incarnation, run, 0]]
+}
+
+/** Throws the refusal to send to a peer whose directory is an old copy. */
+export function checkHistory(witness: PeerWitness | undefined, peer: Introduction): void {
+  const objection = witness?.objection(peer.node, historyOf(peer))
+  if (objection !== undefined)
+    throw new Refusal('history', objection.code, objection.message, undefined, objection.hint)
 }
 
 export interface Hello extends Introduction {
@@ -63,6 +88,8 @@ export interface Hello extends Introduction {
   readonly connection: number
   /** The last connection to that peer that the dialler has lost; 0 for none. */
   readonly lost: number
+  /** The node that the dialler expects. Release 0.0.1 does not send it. */
+  readonly expects?: number
 }
 
 /** Why a dialler is sent away. */
@@ -70,6 +97,7 @@ export type RefusalReason =
   | 'cluster'
   | 'protocol'
   | 'identity'
+  | 'history'
   | 'duplicate'
   | 'certificate'
   | 'malformed'
@@ -146,7 +174,7 @@ export function throwRefusal(packet: Packet): void {
 
 /** Checks the shape of an introduction; raises the refusal to send. */
 export function readIntroduction(body: Record<string, unknown>): Introduction {
-  const { cluster, node, token, incarnation, run, host, port } = body
+  const { cluster, node, token, incarnation, run, host, port, history } = body
   const hex = /^[0-9a-f]{32}$/
   const sound =
     hex.test(String(cluster)) &&
@@ -155,15 +183,30 @@ export function readIntroduction(body: Record<string, unknown>): Introduction {
     whole(incarnation, 1, Number.MAX_SAFE_INTEGER) &&
     /^[0-9a-f]{16}$/.test(String(run)) &&
     typeof host === 'string' &&
-    whole(port, 0, 65535)
+    whole(port, 0, 65535) &&
+    (history === undefined || (Array.isArray(history) && history.length > 0 && history.every(isRun)))
   if (!sound) throw malformed('invalid node identity')
-  return { cluster, node, token, incarnation, run, host, port } as Introduction
+  return {
+    cluster,
+    node,
+    token,
+    incarnation,
+    run,
+    host,
+    port,
+    ...(history !== undefined && { history }),
+  } as Introduction
 }
 
 export function readHello(body: Record<string, unknown>): Hello {
   const { connection, lost } = body
   if (!whole(connection, 1, 0xffff_ffff) || !whole(lost, 0, 0xffff_ffff)) throw malformed('the connection')
-  return { ...readIntroduction(body), connection: connection as number, lost: lost as number }
+  return {
+    ...readIntroduction(body),
+    connection: connection as number,
+    lost: lost as number,
+    expects: body.expects as number | undefined,
+  }
 }
 
 export function malformed(what: string): Refusal {

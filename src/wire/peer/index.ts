@@ -1,7 +1,8 @@
 export type { PeerCertificates } from './credentials.ts'
-export { Refusal, type RefusalReason } from './handshake.ts'
+export { type PeerWitness, Refusal, type RefusalReason } from './handshake.ts'
 export {
   askSeed,
+  isFinalRefusal,
   type JoinHandler,
   type JoinOptions,
   type JoinReply,

@@ -33,7 +33,7 @@ export interface JoinReply {
   /** Absent for a node that asks again, having its part already. */
   readonly range?: IdentifierRange
   readonly members: readonly Member[]
-  /** The active cluster version. The previous release does not send it. */
+  /** The active cluster version. */
   readonly clusterVersion?: number
 }
 
@@ -71,7 +71,7 @@ export async function joinCluster(io: Io, seeds: readonly SeedAddress[], options
       try {
         return await askSeed(io, seed, options)
       } catch (error) {
-        if (isFinal(error)) throw error
+        if (isFinalRefusal(error)) throw error
         last = error
         io.log.info('join-attempt-failed', { ...seed, reason: (error as Error).message })
       }
@@ -100,7 +100,7 @@ export async function askSeed(io: Io, seed: SeedAddress, options: JoinOptions): 
 }
 
 /** Whether neither time nor another seed helps. */
-function isFinal(error: unknown): boolean {
+export function isFinalRefusal(error: unknown): boolean {
   if (error instanceof Refusal) return error.reason !== 'unavailable' || !error.retryable
   return !(error instanceof DbError) || error.code === 'config_file_error'
 }

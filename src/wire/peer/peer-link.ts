@@ -13,7 +13,7 @@ import type { Io, Timer } from '../../io/index.ts'
 import { type DialOptions, dial } from './dial.ts'
 import { decodeFailure } from './failure.ts'
 import { maxPayloadBytes } from './frame.ts'
-import { type Introduction, Refusal } from './handshake.ts'
+import { historyOf, type Introduction, type PeerWitness, Refusal } from './handshake.ts'
 import { maxQueuedBytes } from './outbox.ts'
 import { type ConnectionOwner, PeerConnection } from './peer-connection.ts'
 import { type Pending, PendingRequests } from './pending.ts'
@@ -26,6 +26,7 @@ const maxPending = 65_536
 export interface LinkContext extends DialOptions {
   readonly io: Io
   readonly owner: ConnectionOwner
+  readonly witness: PeerWitness | undefined
   introduction(): Introduction
   up(peer: NodeId, incarnation: number): void
   down(peer: NodeId, incarnation: number): void
@@ -133,6 +134,7 @@ export class PeerLink {
     this.#pauseMs = firstPauseMs
     this.#duplicates = 0
     this.#connection = connection
+    this.#context.witness?.connected(this.node, historyOf(connection.peer).at(-1)!)
     // Until membership knows better, the node is where it says it is.
     if (this.#host === '') {
       this.#host = connection.peer.host
@@ -203,15 +205,21 @@ export class PeerLink {
   }
 
   #dial(): void {
-    const { io, owner } = this.#context
+    const { io, owner, witness } = this.#context
     const number = io.random.below(0xffff_fffe) + 1
     this.#dialling = number
-    const hello = { ...this.#context.introduction(), connection: number, lost: this.#lost }
+    const hello = { ...this.#context.introduction(), connection: number, lost: this.#lost, expects: this.node }
     dial(this.#context, this.#host, this.#port, hello, this.node).then(
       ({ opening, peer }) => {
         // Another connection was adopted meanwhile, or we are stopping.
         if (io.dead || this.#dialling !== number) opening.socket.destroy()
-        else this.adopt(new PeerConnection(opening, peer, false, number, owner))
+        else if (witness?.objection(peer.node, historyOf(peer)) === undefined)
+          this.adopt(new PeerConnection(opening, peer, false, number, owner))
+        else {
+          // The peer learns the reason when it dials.
+          opening.socket.destroy()
+          this.#dialFailed(new Error('its directory is an old copy'))
+        }
       },
       (error) => {
         if (!io.dead && this.#dialling === number) this.#dialFailed(error as Error)
@@ -230,6 +238,7 @@ export class PeerLink {
     this.#duplicates = 0
     const { log } = this.#context.io
     const fields = { node: this.node, host: this.#host, port: this.#port, reason: error.message }
+    if (error instanceof Refusal && error.reason === 'history') this.#context.witness?.refused(error)
     if (error instanceof Refusal) log.warn('peer-refused-us', fields)
     else log.debug('peer-unreachable', fields)
     this.#pause()

@@ -9,7 +9,7 @@ import type { NodeId, NodeIdentity, Transport } from '../../cluster/index.ts'
 import type { Io, Listener, Socket, Timer } from '../../io/index.ts'
 import { type AcceptorContext, accept } from './acceptor.ts'
 import { checkPeerExposure, type PeerCertificates, peerTls } from './credentials.ts'
-import { type Hello, type Introduction, peerVersions } from './handshake.ts'
+import { type Hello, type Introduction, type PeerWitness, peerVersions } from './handshake.ts'
 import type { JoinHandler } from './join.ts'
 import type { Opening } from './opening.ts'
 import { type ConnectionOwner, PeerConnection, reported } from './peer-connection.ts'
@@ -30,6 +30,7 @@ export interface PeerServerOptions {
   readonly join?: JoinHandler
   /** Returns the cluster versions that a peer must support one of. Default: those of the format registry. */
   readonly clusterVersions?: () => VersionRange
+  readonly witness?: PeerWitness
   /** For each step of a handshake. Default 5,000. */
   readonly handshakeMs?: number
 }
@@ -90,6 +91,7 @@ export class PeerTransport implements Transport {
     const shared = {
       io: options.io,
       tls,
+      witness: options.witness,
       handshakeMs: options.handshakeMs ?? 5000,
       introduction: () => this.#introduction(),
     }
@@ -217,6 +219,7 @@ export class PeerTransport implements Transport {
       host: advertise?.host ?? host,
       port: advertise?.port ?? this.port,
       versions: peerVersions(this.#options.clusterVersions?.()),
+      history: this.#options.witness?.runs,
     }
   }
 

@@ -139,6 +139,7 @@ function load(): void {
     'quorum',
     'Sets how many replicas of a quorum table, or peers of a stream table, must respond.',
   )
+  own('lattice.fence_primary', 'bool', 'on', 'Makes pg_promote() stop the old primary.')
   own(
     'lattice.peer_timeout',
     'integer',

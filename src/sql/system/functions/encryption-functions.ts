@@ -1,44 +1,51 @@
-/** Key rotation and its progress. The functions act on the node that the session is connected to. */
+/** Key rotation and its progress. The functions act on the node that the session is connected to, or on all stores of its host. */
 
 import { DbError } from '../../../base/index.ts'
 import type { KeyRotation } from '../../../storage/index.ts'
 import { readAllStats } from '../../catalog/privileges.ts'
 import { suspendFor } from '../../execute/awaited.ts'
+import type { Database } from '../../session/database/database.ts'
+import { storeCommand } from '../../session/database/store-commands.ts'
 import type { Session } from '../../session/session.ts'
 import { sessionFunction } from './session-functions.ts'
 
-function rotationOf({ rights, database }: Session): KeyRotation {
-  if (!rights.superuser) throw new DbError('insufficient_privilege', 'must be superuser to rotate encryption keys')
-  if (database.encryption !== undefined) return database.encryption
+function rotationOf({ encryption }: Database): KeyRotation {
+  if (encryption !== undefined) return encryption
   throw new DbError('object_not_in_prerequisite_state', 'this node is not encrypted', {
     hint: 'Start it with --key-file and --encrypt-existing.',
   })
 }
 
-function rotateMasterKey(session: Session): string {
-  const rotation = rotationOf(session)
-  return suspendFor(session.running!, rotateMasterKey, () => rotation.rotateMasterKey())
+const rewrapAll = storeCommand('lattice_rotate_master_key', (database) => rotationOf(database).rotateMasterKey())
+const rotateAll = storeCommand('lattice_rotate_data_key', (database) => rotationOf(database).rotateDataKey())
+const allStatuses = storeCommand('lattice_encryption_status', ({ encryption }) => encryption?.status())
+
+function rotate<T>(session: Session, command: (database: Database) => Promise<T[]>): T {
+  if (!session.rights.superuser)
+    throw new DbError('insufficient_privilege', 'must be superuser to rotate encryption keys')
+  return suspendFor(session.running!, command, () => command(session.database))[0]
 }
 
-function rotateDataKey(session: Session): number {
-  const rotation = rotationOf(session)
-  return suspendFor(session.running!, rotateDataKey, () => rotation.rotateDataKey())
-}
+const rotateMasterKey = (session: Session): string => rotate(session, rewrapAll)
+const rotateDataKey = (session: Session): number => rotate(session, rotateAll)
 
-function encryptionStatus({ rights, database }: Session): string {
+/** Of several stores, it reports one that has not finished, with the files of all. */
+function encryptionStatus({ rights, database, running }: Session): string {
   if (!rights.superuser && !rights.roles.has(readAllStats))
     throw new DbError('insufficient_privilege', 'permission denied for function lattice_encryption_status', {
       hint: 'Use a superuser or a member of pg_read_all_stats.',
     })
-  const status = database.encryption?.status()
+  const all = suspendFor(running!, allStatuses, () => allStatuses(database)).flatMap((one) => one ?? [])
+  const status = all.find(({ error }) => error) ?? all.find(({ state }) => state !== 'encrypted') ?? all[0]
   if (status === undefined) return JSON.stringify({ state: 'plaintext' })
-  const { state, masterKey, dataKey, filesDone, filesTotal, error } = status
+  const { state, masterKey, dataKey, error } = status
+  const total = (count: 'filesDone' | 'filesTotal'): number => all.reduce((sum, one) => sum + one[count], 0)
   return JSON.stringify({
     state,
     master_key: masterKey,
     data_key: dataKey,
-    files_done: filesDone,
-    files_total: filesTotal,
+    files_done: total('filesDone'),
+    files_total: total('filesTotal'),
     error,
   })
 }

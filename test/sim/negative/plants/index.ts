@@ -3,6 +3,7 @@
  */
 import type { Plant } from '../plant.ts'
 import { feedPlants } from './feed.ts'
+import { historyPlants } from './history.ts'
 import { leasePlants } from './leases.ts'
 import { operationPlants } from './operations.ts'
 import { partitionPlants } from './partitions.ts'
@@ -29,6 +30,7 @@ export const plants: readonly Plant[] = [
   ...feedPlants,
   ...streamPlants,
   ...operationPlants,
+  ...historyPlants,
   ...toolPlants,
   ...timeSeriesPlants,
   ...queryPlants,

@@ -1,5 +1,6 @@
 /** The simulations that `--workload` runs instead of the swarm. */
 import { runBackupSeed } from './backup/run.ts'
+import { runEverythingSeed } from './operations/everything.ts'
 import { runQuorumLossSeed } from './operations/quorum-loss.ts'
 import { runVersionGateSeed } from './operations/version-gate.ts'
 import { runQuorumSeed } from './quorum/run.ts'
@@ -7,6 +8,7 @@ import { runStandbySeed } from './standby/run.ts'
 import { runStreamSeed } from './stream/run.ts'
 
 export const simulations = {
+  everything: runEverythingSeed,
   quorum: runQuorumSeed,
   stream: runStreamSeed,
   backup: runBackupSeed,

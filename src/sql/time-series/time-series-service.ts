@@ -206,7 +206,7 @@ export class TimeSeriesService implements DatabaseService {
   async #retain(task: Task): Promise<void> {
     const database = this.#database
     const { table } = task
-    const nowMicros = database.io.clock.wallMicros()
+    const nowMicros = database.store.wallMicros()
     if (!database.jobs.window(nowMicros)) return
     const retention = durationOf(table, 'retention', this.#sessions.of(task.database).types)
     const olderThan = Math.max(nowMicros - unixEpochSeconds * 1e6 - retention, Number.MIN_SAFE_INTEGER / 2)

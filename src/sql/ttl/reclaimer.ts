@@ -23,6 +23,7 @@ const periodMs = 60_000
 /** A simulated cluster notices that it is blocked only after its last timer. */
 const maxTimerMs = 10_000
 const batchRows = 512
+const microsTo2000 = 946_684_800_000_000
 /** A round is followed by a rest of this many times its duration, if that is longer than the period. */
 const restFactor = 20
 
@@ -74,6 +75,8 @@ function* scan(
 function* deleteExpired(x: Execution, writer: ExpiringWriter, from: Checkpoint | undefined): Steps<Batch> {
   const { storage } = writer.options.access.descriptor
   const [keys, last] = yield* scan(x, writer, from?.storage === storage ? textKey(from.next) : undefined)
+  // The scan waits while this node's clock is wrong, so the statement's time may lie in the future.
+  x.types.statementMicros = Math.min(x.types.statementMicros, x.tx.store.wallMicros() - microsTo2000)
   let deleted = 0
   yield* forEachPrefetched(x, keys, function* (key) {
     const row = (yield* lock(x, key, forUpdate, 'skip')) ? yield* writer.expiredRow(x, key) : undefined

@@ -139,7 +139,7 @@ function copyTree(from: SimDisk, source: string, to: SimDisk, target: string): v
   }
 }
 
-function removeTree(disk: SimDisk, root: string): void {
+export function removeTree(disk: SimDisk, root: string): void {
   for (const path of pathsUnder(disk, root)) {
     disk.remove(path)
     disk.syncDirectory(dirname(path))

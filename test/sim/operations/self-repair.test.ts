@@ -62,8 +62,9 @@ for (const [mode, finder] of [
     assert.equal(await count(cluster, 2, 'lattice_problems'), 0)
     await cluster.restart(victim)
     if (mode === 'consensus') await cluster.transferLeader('t', victim)
-    else await cluster.connect(victim).query("alter role lattice set lattice.consistency = 'one'")
-    assert.equal(await count(cluster, victim, "t where pad > ''"), rows)
+    const db = cluster.connect(victim)
+    await db.query("set lattice.consistency = 'one'")
+    assert.deepEqual((await db.query("select count(*)::int n from t where pad > ''")).rows, [{ n: rows }])
   })
 
 test('the only copy stays, and shows as a problem', async () => {

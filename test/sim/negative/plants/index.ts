@@ -11,6 +11,7 @@ import { poolPlants } from './pool.ts'
 import { queryPlants } from './queries.ts'
 import { quorumPlants } from './quorum.ts'
 import { raftPlants } from './raft.ts'
+import { repairPlants } from './repair.ts'
 import { sqlPlants } from './sql.ts'
 import { storagePlants } from './storage.ts'
 import { streamPlants } from './stream.ts'
@@ -31,6 +32,7 @@ export const plants: readonly Plant[] = [
   ...streamPlants,
   ...operationPlants,
   ...historyPlants,
+  ...repairPlants,
   ...toolPlants,
   ...timeSeriesPlants,
   ...queryPlants,

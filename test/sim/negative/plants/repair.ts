@@ -1,0 +1,74 @@
+/** Planted bugs of self-repair, the scrub, placement rules and the outboxes. */
+import type { Plant } from '../plant.ts'
+
+const plantOf =
+  (test: string) =>
+  (name: string, breaks: string, guards: RegExp, file: string, find: string, replace: string): Plant => ({
+    name,
+    breaks,
+    guards,
+    edits: [{ file, find, replace }],
+    wishes: {},
+    test,
+  })
+const repairPlant = plantOf('test/sim/operations/self-repair.test.ts')
+const lossPlant = plantOf('test/sim/operations/lost-nodes.test.ts')
+
+export const repairPlants: readonly Plant[] = [
+  repairPlant(
+    'repair-keeps-lease',
+    'a damaged leaseholder keeps its lease',
+    /a reader finds/,
+    'replication/partitions/replica-repair.ts',
+    'replica.serving && heirs.length > 0',
+    'false',
+  ),
+  repairPlant(
+    'repair-drops-only-copy',
+    'a damaged block is dropped although a replica owns it',
+    /only copy/,
+    'replication/partitions/replica-repair.ts',
+    'difference(one, owned)',
+    'one',
+  ),
+  repairPlant(
+    'repair-skips-refill',
+    'a quorum replica drops a block without restoring its rows',
+    /damaged quorum/,
+    'replication/quorum/refill.ts',
+    'lost.push(entry)',
+    ';',
+  ),
+  repairPlant(
+    'scrub-ignores-digests',
+    'the scrub misses a diverged replica',
+    /rows differ/,
+    'sql/placement/scrub.ts',
+    'groups.length < 2',
+    'true',
+  ),
+  lossPlant(
+    'placement-inherited',
+    'new storage inherits replicas = 1',
+    /inherit/,
+    'cluster/span-rules.ts',
+    '(replicas ?? regions) === undefined ||',
+    'true ||',
+  ),
+  lossPlant(
+    'outbox-deleted-early',
+    'an outbox entry is deleted while only its gateway has the events',
+    /stays whole/,
+    'node/sql-events.ts',
+    'if (this.#cluster === undefined) done()',
+    'if (true) done()',
+  ),
+  lossPlant(
+    'outbox-renewed-twice',
+    'each node gives a sealed outbox entry new timestamps',
+    /below the seal/,
+    'transaction/quorum/quorum-outbox.ts',
+    'stored === undefined || Buffer.compare(stored, before) !== 0',
+    'false',
+  ),
+]

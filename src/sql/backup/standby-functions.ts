@@ -6,6 +6,7 @@ import type { Session } from '../session/session.ts'
 import { microsTo2000 } from '../session/type-context.ts'
 import { sessionFunction } from '../system/functions/session-functions.ts'
 import { type Cells, define } from '../system/views/relation.ts'
+import { endLsn } from '../types/commit-lsn.ts'
 
 /** The longest delay of a timer. */
 const maxWaitMs = 2 ** 31 - 1
@@ -47,6 +48,11 @@ export function registerStandbyFunctions(): void {
     const at = database.standby?.lastCommit
     return at === undefined ? null : at - microsTo2000
   })
+  for (const name of ['pg_last_wal_receive_lsn', 'pg_last_wal_replay_lsn'])
+    sessionFunction(name, ({ database }) => {
+      const at = database.standby?.lastCommit
+      return at === undefined ? null : endLsn(at)
+    })
   sessionFunction('pg_promote', (session, wait = true, waitSeconds = 60) =>
     suspendFor(session.running!, promote, () => promote(session, wait, waitSeconds)),
   )

@@ -6,7 +6,7 @@ import { leavesOf } from '../catalog/partitions.ts'
 import { CatalogTypes } from '../catalog/type-lookup.ts'
 import type { Session } from '../session/session.ts'
 import { microsTo2000 } from '../session/type-context.ts'
-import { changeLsn, commitLsn, endLsn } from '../types/commit-lsn.ts'
+import { changeLsnStep, commitLsn, endLsn, firstChangeLsn } from '../types/commit-lsn.ts'
 import { firstUserOid } from '../types/oids.ts'
 import type { TypeContext, Value } from '../types/type.ts'
 import type { PgoutputOptions } from './pgoutput-options.ts'
@@ -33,20 +33,21 @@ export class Pgoutput {
   /** The commit that has begun, or 0. */
   #open: Timestamp = 0
   #lsn = 0n
+  /** The commit whose changes are being read, and an upper bound on their number. */
+  #reading: Timestamp = 0
+  #bound = 0
   #catalog: Catalog | undefined
   #types: TypeContext
 
   constructor(session: Session, options: PgoutputOptions, after: Timestamp, sink: MessageSink) {
-    const { database, databaseOid, types } = session
+    const { types } = session
     const tables = new PublishedTables(session, options.publications)
     this.#session = session
     this.#binary = options.binary
     this.#tables = tables
     this.#changes = new RowChanges({
-      store: database.store,
-      database: databaseOid,
+      session,
       after,
-      types,
       tables: (c) => tables.leaves(c),
     })
     this.#sink = sink
@@ -61,6 +62,12 @@ export class Pgoutput {
     for (let i = 0; i < changes.length; i++) {
       const change = changes[i]
       if (change.timestamp > this.#open) this.#commit()
+      if (change.timestamp !== this.#reading) {
+        let end = i
+        while (changes[end]?.timestamp === change.timestamp) end++
+        this.#reading = change.timestamp
+        this.#bound = end - i + (change.timestamp > batch.resolved ? batch.pending : 0)
+      }
       if (change.catalog !== this.#catalog) this.#adopt(change.catalog)
       if (change.action !== 'truncate') this.#row(change)
       else {
@@ -96,7 +103,7 @@ export class Pgoutput {
   #begin(timestamp: Timestamp): void {
     if (this.#open !== 0) return
     this.#open = timestamp
-    this.#lsn = changeLsn(timestamp)
+    this.#lsn = firstChangeLsn(timestamp, this.#bound)
     const out = this.#start('B')
     out.bigint64(commitLsn(timestamp))
     out.i64(timestamp - microsTo2000)
@@ -156,7 +163,14 @@ export class Pgoutput {
   /** An update that moves a row into or out of the filter becomes an insert or a delete. */
   #row(change: RowChange): void {
     const plan = this.#tables.planOf(change.catalog, change.table.descriptor.oid)
-    const filter = plan.filters.get(change.action)
+    const { splitFrom } = change
+    // A publication that omits deletes or inserts would lose a split update, so it gets the update itself.
+    if (
+      splitFrom !== undefined &&
+      !(['insert', 'update', 'delete'] as const).every((action) => plan.filters.has(action))
+    )
+      return change.action === 'insert' ? this.#row(splitFrom) : undefined
+    const filter = plan.filters.get(splitFrom?.action ?? change.action)
     const row = change.row !== undefined && filter?.(change.row) ? change.row : undefined
     const old = change.old !== undefined && filter?.(change.old) ? change.old : undefined
     if (row === undefined && old === undefined) return
@@ -172,6 +186,7 @@ export class Pgoutput {
     }
     if (row !== undefined) this.#tuple('N', change, plan, row)
     this.#send()
+    this.#lsn += changeLsnStep
   }
 
   /** @param only the other columns are sent as NULL */
@@ -217,6 +232,7 @@ export class Pgoutput {
     out.u8(0)
     for (const { shown } of plans) out.u32(shown.oid)
     this.#send()
+    this.#lsn += changeLsnStep
   }
 }
 

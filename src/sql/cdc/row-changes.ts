@@ -3,11 +3,12 @@
  * decoded with the descriptor that it was committed under.
  *
  * Within a commit the order is: catalog, truncations, deletes, updates, inserts. A consumer with unique indexes then frees a
- * value before it is reused.
+ * value before it is reused. update-order.ts orders the updates among themselves.
  */
 import { DbError, storageIds, type Timestamp } from '../../base/index.ts'
+
 import { requireOnHistory } from '../../transaction/feed/downtimes.ts'
-import type { FeedSubscription, KeyChange, TransactionStore } from '../../transaction/index.ts'
+import type { FeedSubscription, KeyChange } from '../../transaction/index.ts'
 import type { Catalog, Change } from '../catalog/catalog.ts'
 import {
   catalogAfter,
@@ -19,7 +20,9 @@ import {
 import type { PublicationAction, RelationDescriptor } from '../catalog/descriptors.ts'
 import { CatalogTypes } from '../catalog/type-lookup.ts'
 import { storageOfKey, storageSpan, TableAccess } from '../execute/tables.ts'
-import { plainContext, type TypeContext, type Value } from '../types/type.ts'
+import type { Session } from '../session/session.ts'
+import { plainContext, type Value } from '../types/type.ts'
+import { UpdateOrder } from './update-order.ts'
 
 export interface RowChange {
   readonly timestamp: Timestamp
@@ -30,6 +33,8 @@ export interface RowChange {
   /** By attribute number − 1. */
   readonly row?: readonly Value[]
   readonly old?: readonly Value[]
+  /** The update that this delete or insert is a half of. */
+  readonly splitFrom?: RowChange
 }
 
 export interface RowBatch {
@@ -38,13 +43,13 @@ export interface RowBatch {
   readonly resolved: Timestamp
   /** Whether the feed had nothing more to deliver. */
   readonly idle: boolean
+  /** An upper bound on the changes that later batches have of a commit above `resolved`. */
+  readonly pending: number
 }
 
 export interface RowChangeOptions {
-  readonly store: TransactionStore
-  readonly database: number
+  readonly session: Session
   readonly after: Timestamp
-  readonly types: TypeContext
   /** Selects the tables to follow. */
   tables(catalog: Catalog): readonly RelationDescriptor[]
 }
@@ -61,6 +66,7 @@ function decodeRow(table: TableAccess, bytes: Uint8Array): Value[] {
 
 export class RowChanges {
   readonly #options: RowChangeOptions
+  readonly #order: UpdateOrder
   #resolved: Timestamp
   #catalog: Catalog | undefined
   /** The followed tables of `#catalog` by storage, and their decoders. */
@@ -76,6 +82,7 @@ export class RowChanges {
 
   constructor(options: RowChangeOptions) {
     this.#options = options
+    this.#order = new UpdateOrder(options.session)
     this.#resolved = options.after
   }
 
@@ -87,15 +94,19 @@ export class RowChanges {
     for (const change of batch.changes) {
       const storage = storageOfKey(change.key)
       const isCatalog = storage === storageIds.catalog
+      if (change.timestamp > this.#commit) this.#order.flush(changes)
       if ((!isCatalog || change.timestamp > this.#commit) && !this.#applyPending(changes)) return this.#restart(changes)
       if (change.timestamp > this.#commit && this.#copies.size > 0) this.#copies.clear()
       this.#commit = change.timestamp
       if (isCatalog) this.#pending.push(...[decodeCatalogChange(change.key, change.value) ?? []].flat())
       else if (this.#tables.has(storage) && !this.#copies.has(storage)) this.#decode(storage, change, changes)
     }
+    if (batch.resolved >= this.#commit) this.#order.flush(changes)
     if (batch.resolved >= this.#commit && !this.#applyPending(changes)) return this.#restart(changes)
     this.#resolved = batch.resolved
-    return { changes, resolved: batch.resolved, idle: batch.changes.length === 0 }
+    // Each update may be split in two.
+    const pending = 2 * ((batch.pending ?? 0) + this.#order.size)
+    return { changes, resolved: batch.resolved, idle: batch.changes.length === 0, pending }
   }
 
   close(): void {
@@ -109,7 +120,8 @@ export class RowChanges {
     const table = this.#access(storage)
     const action = value === undefined ? 'delete' : previous === undefined ? 'insert' : 'update'
     const [row, old] = [value && decodeRow(table, value), previous && decodeRow(table, previous)]
-    out.push({ timestamp, action, catalog: this.#catalog!, table, row, old })
+    const bytes = (value?.length ?? 0) + (previous?.length ?? 0)
+    this.#order.add({ timestamp, action, catalog: this.#catalog!, table, row, old }, bytes, out)
   }
 
   #access(storage: number): TableAccess {
@@ -117,7 +129,7 @@ export class RowChanges {
     if (access === undefined) {
       const catalog = this.#catalog!
       const types = new CatalogTypes(() => catalog)
-      const context = plainContext({ ...this.#options.types, types })
+      const context = plainContext({ ...this.#options.session.types, types })
       access = new TableAccess(catalog, this.#tables.get(storage)!, types, {
         parse: (type, text) => type.parse(text, -1, context),
       })
@@ -154,12 +166,13 @@ export class RowChanges {
     this.#subscription!.close()
     this.#subscription = undefined
     this.#resolved = this.#commit - 1
-    return { changes, resolved: this.#resolved, idle: false }
+    return { changes, resolved: this.#resolved, idle: false, pending: 0 }
   }
 
   /** Reads the catalog's changes ahead, so that a backlog with many truncations is scanned only once. */
   async #subscribe(): Promise<FeedSubscription> {
-    const { store, database, tables } = this.#options
+    const { session, tables } = this.#options
+    const [{ store }, database] = [session.database, session.databaseOid]
     const after = this.#resolved
     if (this.#catalog === undefined) await requireOnHistory(store, after)
     if (this.#catalog === undefined) this.#adopt(await readCatalogAt(store, database, after))

@@ -64,16 +64,13 @@ class TableCursor {
   constructor(session: Session, table: number, position: string) {
     const [, lsn, skip = '0'] = /^(.*?)(?:\+(\d{1,15}))?$/s.exec(position)!
     const after = parseLsn(lsn, 'position')
-    const { database, databaseOid, types } = session
     this.table = table
     this.position = position
     this.#session = session
     this.#start = { after, skip: Number(skip) }
     this.#changes = new RowChanges({
-      store: database.store,
-      database: databaseOid,
+      session,
       after,
-      types,
       tables: (catalog) => (catalog.relation(table) === undefined ? [] : leavesOf(catalog, catalog.relationOf(table))),
     })
     this.#forget = session.onClose(() => this.close())

@@ -1,13 +1,25 @@
 /**
  * Log sequence numbers. There is no cluster-wide log, so an LSN is a commit timestamp T scaled by 16:
  *
- *   16T − 4   the commit's changes      16T   the commit      16T + 4   its end
+ *   odd numbers up to 16T − 3   the commit's changes      16T   the commit      16T + 4   its end
  *
  * The gaps are for clients that acknowledge one more than the LSN that they received.
  */
 import { DbError, type Timestamp } from '../../base/index.ts'
 
-export const changeLsn = (commit: Timestamp): bigint => BigInt(commit) * 16n - 4n
+export const changeLsnStep = 2n
+
+/**
+ * Returns the LSN of the first change of a commit that has at most `bound` changes. Consumers such as Debezium resume after
+ * the change whose LSN they stored. The bound is rounded up to a power of two, so that two readings of a commit give its
+ * changes either the same LSNs or disjoint ones. As in PostgreSQL, they may lie below the end of an earlier commit.
+ */
+export function firstChangeLsn(commit: Timestamp, bound: number): bigint {
+  let slots = 1
+  while (slots < bound) slots *= 2
+  return BigInt(commit) * 16n - 1n - changeLsnStep * BigInt(slots)
+}
+
 export const commitLsn = (commit: Timestamp): bigint => BigInt(commit) * 16n
 export const endLsn = (commit: Timestamp): bigint => BigInt(commit) * 16n + 4n
 

@@ -30,6 +30,8 @@ export interface FeedBatch {
    * large commit, which the next batch continues.
    */
   readonly resolved: Timestamp
+  /** Set if further changes are ready: an upper bound on the rest of such a commit. */
+  readonly pending?: number
 }
 
 export interface FeedOptions {

@@ -16,6 +16,8 @@ interface Run {
 }
 
 export class ChangeSorter {
+  /** The changes added and not yet taken. */
+  size = 0
   readonly #space: SpillSpace | undefined
   readonly #runBytes: number
   readonly #compare: (a: KeyChange, b: KeyChange) => number
@@ -41,6 +43,7 @@ export class ChangeSorter {
   }
 
   async add(changes: readonly KeyChange[]): Promise<void> {
+    this.size += changes.length
     for (const change of changes) {
       this.#changes.push(change)
       this.#bytes += changeBytes(change)
@@ -79,6 +82,7 @@ export class ChangeSorter {
       run.head = readChange(run.reader)
       this.#insert(run)
     }
+    this.size -= out.length
     return out
   }
 

@@ -106,7 +106,7 @@ export class Subscription implements FeedSubscription {
     }
     const sorter = this.#sorter!
     const changes = await sorter.take(batchBytes)
-    if (sorter.head !== undefined) return { changes, resolved: sorter.head.timestamp - 1 }
+    if (sorter.head !== undefined) return { changes, resolved: sorter.head.timestamp - 1, pending: sorter.size }
     this.#dropSorter()
     return { changes, resolved: this.position }
   }

@@ -1,0 +1,99 @@
+/** Embedded Debezium, from Maven, killed inside a large commit. */
+import assert from 'node:assert/strict'
+import { execFileSync, spawn, spawnSync } from 'node:child_process'
+import { once } from 'node:events'
+import { existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { createInterface } from 'node:readline'
+import { test } from 'node:test'
+import { open } from '../../src/client/index.ts'
+import { startMember } from '../clients/server.ts'
+
+const skip =
+  ['javac', 'mvn'].some((tool) => spawnSync(tool, ['-version']).status !== 0) && 'debezium needs Java and Maven'
+const rows = 5000
+
+function classPath(version: string): string {
+  const directory = join(import.meta.dirname, '../../.tmp/debezium', version)
+  if (!existsSync(join(directory, 'complete'))) {
+    const dependencies = [
+      ['io.debezium', 'debezium-embedded', `${version}.Final`],
+      ['io.debezium', 'debezium-connector-postgres', `${version}.Final`],
+      ['org.slf4j', 'slf4j-simple', '1.7.36'],
+    ].map((names) => `<dependency>${coordinates(names)}</dependency>`)
+    const pom = `<modelVersion>4.0.0</modelVersion>${coordinates(['local', 'peer', '1'])}<dependencies>${dependencies.join('')}</dependencies>`
+    mkdirSync(directory, { recursive: true })
+    writeFileSync(join(directory, 'pom.xml'), `<project>${pom}</project>`)
+    execFileSync(
+      'mvn',
+      ['-q', '-B', 'dependency:copy-dependencies', '-DincludeScope=runtime', '-DoutputDirectory=lib'],
+      { cwd: directory },
+    )
+    writeFileSync(join(directory, 'complete'), '')
+  }
+  return join(directory, 'lib/*')
+}
+
+function coordinates([group, artifact, version]: string[]): string {
+  return `<groupId>${group}</groupId><artifactId>${artifact}</artifactId><version>${version}</version>`
+}
+
+for (const version of ['3.4.3', '3.7.1'])
+  test(`Debezium ${version} receives every row of a commit that it was killed in`, {
+    skip,
+    timeout: 900_000,
+  }, async (t) => {
+    const libraries = classPath(version)
+    const directory = mkdtempSync(join(tmpdir(), 'lattice-debezium-'))
+    const server = await startMember()
+    const db = await open(server.url)
+    t.after(async () => {
+      await db.close()
+      await server.close()
+      rmSync(directory, { recursive: true })
+    })
+    await db.script("create table t (id int primary key, note text); insert into t values (0, 'snapshot')")
+    /** Returns the ids up to `last`, at which it kills the reader. */
+    async function readUntil(last: number, onRow?: (id: number) => Promise<unknown> | undefined): Promise<number[]> {
+      const program = [
+        join(import.meta.dirname, 'DebeziumReader.java'),
+        String(server.port),
+        't',
+        join(directory, 'offsets'),
+        String(last),
+      ]
+      const child = spawn('java', ['-Xmx512m', '-XX:TieredStopAtLevel=1', '-cp', libraries, ...program], {
+        timeout: 240_000,
+        killSignal: 'SIGKILL',
+      })
+      const closed = once(child, 'close')
+      let log = ''
+      child.stderr.on('data', (text) => (log += text))
+      const ids: number[] = []
+      try {
+        for await (const line of createInterface(child.stdout)) {
+          ids.push(Number(line))
+          if (ids.at(-1) === last) return ids
+          await onRow?.(Number(line))
+        }
+        assert.fail(
+          `Debezium ended after ${ids.length} rows:\n${log
+            .match(/^.*(ERROR|WARN|error|Exception).*$/gm)
+            ?.slice(0, 12)
+            .join('\n')}`,
+        )
+      } finally {
+        child.kill('SIGKILL')
+        await closed
+      }
+    }
+    const insert = (from: number, to: number) =>
+      db.query("insert into t select g, repeat('x', 400) from generate_series($1::int, $2::int) g", [from, to])
+    const first = await readUntil(1300, (id) => (id === 0 ? insert(1, 1).then(() => insert(2, rows)) : undefined))
+    await insert(rows + 1, rows + 1)
+    const second = await readUntil(3700)
+    const third = await readUntil(rows + 1)
+    assert.equal(new Set([...first, ...second, ...third]).size, rows + 2)
+    assert.ok(second[0] > 2 && third[0] > second[0], `it resumed inside the commit, at ${second[0]} and ${third[0]}`)
+  })

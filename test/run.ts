@@ -109,6 +109,9 @@ const files = asked.flatMap(filesOf)
 console.log(`${asked.join(', ')}: ${files.length} files`)
 mkdirSync(join(root, '.tmp'), { recursive: true })
 process.env.NODE_NO_WARNINGS = '1'
+// An S3 location without credentials must not reach a metadata service.
+process.env.AWS_EC2_METADATA_DISABLED = 'true'
+for (const kind of ['RELATIVE', 'FULL']) delete process.env[`AWS_CONTAINER_CREDENTIALS_${kind}_URI`]
 // Most files load most of the sources: half a second less for each.
 process.env.NODE_COMPILE_CACHE = join(root, '.tmp', 'compile-cache')
 

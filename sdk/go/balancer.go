@@ -50,6 +50,10 @@ func (n *node) breaker() Breaker {
 	}
 }
 
+func (n *node) usable() bool {
+	return (n.serving || n.seed) && (n.breaker() == Closed || (n.breaker() == HalfOpen && n.active == 0))
+}
+
 func (n *node) preferredTo(other *node) bool {
 	if n.serving != other.serving {
 		return n.serving
@@ -74,8 +78,7 @@ func (b *balancer) pick(tried []*node) *node {
 	defer b.Unlock()
 	var best *node
 	for _, n := range b.nodes {
-		admits := n.breaker() == Closed || (n.breaker() == HalfOpen && n.active == 0)
-		if (n.serving || n.seed) && admits && !slices.Contains(tried, n) && (best == nil || n.preferredTo(best)) {
+		if n.usable() && !slices.Contains(tried, n) && (best == nil || n.preferredTo(best)) {
 			best = n
 		}
 	}
@@ -85,6 +88,13 @@ func (b *balancer) pick(tried []*node) *node {
 		best.active++
 	}
 	return best
+}
+
+// hasOther reports whether pick could return a node after this one.
+func (b *balancer) hasOther(current *node, tried []*node) bool {
+	b.Lock()
+	defer b.Unlock()
+	return slices.ContainsFunc(b.nodes, func(n *node) bool { return n != current && n.usable() && !slices.Contains(tried, n) })
 }
 
 func (b *balancer) release(n *node, failed bool) {

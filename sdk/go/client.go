@@ -139,7 +139,15 @@ func (c *Client) acquire(ctx context.Context) (*node, *pgxpool.Conn, error) {
 		pool, err := c.pool(n)
 		if err == nil {
 			var conn *pgxpool.Conn
-			if conn, err = pool.Acquire(ctx); err == nil {
+			attempt, cancel := ctx, func() {}
+			// A silent address must not use up the deadline, or no other node would ever be tried.
+			deadline, bounded := ctx.Deadline()
+			if stat := pool.Stat(); bounded && stat.AcquiredConns() == 0 && c.balancer.hasOther(n, tried) {
+				attempt, cancel = context.WithTimeout(ctx, time.Until(deadline)/2)
+			}
+			conn, err = pool.Acquire(attempt)
+			cancel()
+			if err == nil {
 				return n, conn, nil
 			}
 		}

@@ -40,6 +40,7 @@ export const packages: Record<string, readonly string[]> = {
     'node:*',
     'pino',
     's3mini',
+    '@aws-sdk/credential-provider-node',
     'ws',
     '@platformatic/kafka',
     'amqplib',

@@ -106,9 +106,13 @@ impl Client {
             let Some((address, pool)) = lock(&self.balancer).pick(&tried, &self.open_pool) else {
                 return Err(Error::Unavailable(cause));
             };
-            let mut reservation = Reservation { client: self, address, failed: None };
+            // A caller's timeout drops this future. That counts against a node that has no connection, so that the
+            // breaker of a silent address opens and the seeds get their turn.
+            let failed = (pool.status().size == 0).then_some(true);
+            let mut reservation = Reservation { client: self, address, failed };
             match pool.get().await {
                 Ok(connection) => {
+                    reservation.failed = None;
                     self.discover(&reservation.address, &connection).await;
                     return Ok((reservation, connection));
                 }

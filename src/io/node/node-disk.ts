@@ -10,6 +10,7 @@
 import * as fs from 'node:fs'
 import { dirname, resolve } from 'node:path'
 import type { DirectoryLock, Disk, File, OpenOptions } from '../ports.ts'
+import { blockBytes } from './block-size.ts'
 import { lockDirectory } from './directory-lock.ts'
 import { InlineReads, maxInlineBytes } from './inline-reads.ts'
 import { systemError } from './system-error.ts'
@@ -90,14 +91,14 @@ export class NodeDisk implements Disk {
     const found = await fs.promises.statfs(path).catch((error) => {
       throw systemError(error, `find the free space of ${path}`)
     })
-    return found.bavail * found.bsize
+    return found.bavail * (await blockBytes(path, found))
   }
 
   async totalBytes(path: string): Promise<number> {
     const found = await fs.promises.statfs(path).catch((error) => {
       throw systemError(error, `find the size of the file system of ${path}`)
     })
-    return (found.blocks - found.bfree + found.bavail) * found.bsize
+    return (found.blocks - found.bfree + found.bavail) * (await blockBytes(path, found))
   }
 
   lock(directory: string): Promise<DirectoryLock> {

@@ -6,6 +6,7 @@ import { join } from 'node:path'
 import { after, test } from 'node:test'
 import { DbError } from '../../base/index.ts'
 import type { CpuJob, Socket } from '../ports.ts'
+import { blockBytes } from './block-size.ts'
 import { nodeIo, nodeLog } from './index.ts'
 import { WorkerPool } from './worker-pool.ts'
 
@@ -183,4 +184,9 @@ test('a job that finds no file descriptor for its worker or its module says so, 
   const fixture = join(import.meta.dirname, 'starved-pool.fixture.ts')
   const codes = execFileSync('sh', ['-c', 'ulimit -n 128 && exec "$0" "$1"', process.execPath, fixture])
   assert.equal(String(codes), 'insufficient_resources data_corrupted insufficient_resources data_corrupted')
+})
+
+test('free space is counted in fragments, not in transfer sizes', async () => {
+  assert.equal(await blockBytes('/', { bsize: 1 << 30, frsize: 512 }), 512)
+  if (process.platform === 'linux') assert.ok((await blockBytes('/', { bsize: 1 << 30 })) < 1 << 30)
 })

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
-import { mkdtempSync, rmSync } from 'node:fs'
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { tmpdir } from 'node:os'
@@ -12,6 +12,14 @@ import { objectStoreConformance } from '../object-store.conformance.ts'
 import { nodeIo } from './node-io.ts'
 import { parseS3Location } from './s3-location.ts'
 import { S3ObjectStore } from './s3-object-store.ts'
+
+// The provider chain must see neither this machine's settings nor a metadata service.
+for (const name of Object.keys(process.env)) if (name.startsWith('AWS_')) delete process.env[name]
+Object.assign(process.env, {
+  AWS_EC2_METADATA_DISABLED: 'true',
+  AWS_CONFIG_FILE: '/dev/null',
+  AWS_SHARED_CREDENTIALS_FILE: '/dev/null',
+})
 
 objectStoreConformance('directory', async (body) => {
   const directory = mkdtempSync(join(tmpdir(), 'lattice-objects-'))
@@ -27,7 +35,11 @@ for (const location of ['/objects', 's3://bucket/prefix'])
   })
 
 /** An S3 store with no backoff delay, whose server plays the responses in order. Status 0 drops the connection. */
-async function scripted(t: test.TestContext, responses: [status: number, body: string][], parameters = '') {
+async function scripted(
+  t: test.TestContext,
+  responses: [status: number, body: string][],
+  parameters = '&access_key_id=a&secret_access_key=b',
+) {
   const requests: Record<string, unknown>[] = []
   const server = createServer((request, response) => {
     requests.push(request.headers)
@@ -48,7 +60,7 @@ async function scripted(t: test.TestContext, responses: [status: number, body: s
   }
   const random = { below: (bound: number) => bound, bytes: () => new Uint8Array() }
   const endpoint = `http://127.0.0.1:${(server.address() as AddressInfo).port}`
-  const location = `s3://bucket?endpoint=${endpoint}&access_key_id=a&secret_access_key=b${parameters}`
+  const location = `s3://bucket?endpoint=${endpoint}${parameters}`
   return { store: new S3ObjectStore({ tasks: { after }, random }, location, {}), delays, requests }
 }
 
@@ -67,6 +79,7 @@ test('S3: throttling and transient errors are retried with growing delays', asyn
 
 test('S3: a conditional write recognizes its own object after a lost response', async (t) => {
   const { store } = await scripted(t, [
+    [412, 'PreconditionFailed'],
     [0, ''],
     [412, 'PreconditionFailed'],
     [200, 'x'],
@@ -75,19 +88,82 @@ test('S3: a conditional write recognizes its own object after a lost response', 
 })
 
 test('S3: a session token is signed, and a denied request is not retried', async (t) => {
-  const { store, requests } = await scripted(t, [[403, 'AccessDenied']], '&session_token=token')
+  const { store, requests } = await scripted(
+    t,
+    [[403, 'AccessDenied']],
+    '&access_key_id=a&secret_access_key=b&session_token=token',
+  )
   await assert.rejects(store.delete('a'), { code: 'insufficient_privilege' })
   assert.equal(requests.length, 1)
   assert.equal(requests[0]['x-amz-security-token'], 'token')
   assert.match(String(requests[0].authorization), /SignedHeaders=[^,]*x-amz-security-token/)
 })
 
+test('S3: uploads carry a checksum, and a service that ignores conditions is refused before any object is written', async (t) => {
+  const { store, requests } = await scripted(t, Array(3).fill([200, '']))
+  await assert.rejects(store.putIfAbsent('a', Uint8Array.of(120)), /ignores conditional writes/)
+  assert.equal(requests.length, 2)
+  await store.put('a', Uint8Array.of(120))
+  assert.equal(requests[2]['content-md5'], 'ndTkYSaMgDT1yFZOFVxnpg==')
+})
+
+const keyOf = ({ authorization }: Record<string, unknown>) => /Credential=(\w+)/.exec(String(authorization))![1]
+
+test('S3: a credentials file is read again when its key has expired', async (t) => {
+  const directory = mkdtempSync(join(tmpdir(), 'lattice-aws-'))
+  const { store, requests } = await scripted(
+    t,
+    [
+      [200, ''],
+      [400, 'ExpiredToken'],
+      [200, ''],
+    ],
+    '',
+  )
+  await assert.rejects(store.get('a'), { code: 'insufficient_privilege', message: /no AWS credentials/ })
+  process.env.AWS_SHARED_CREDENTIALS_FILE = join(directory, 'credentials')
+  t.after(() => {
+    process.env.AWS_SHARED_CREDENTIALS_FILE = '/dev/null'
+    rmSync(directory, { recursive: true })
+  })
+  for (const key of ['first', 'second']) {
+    writeFileSync(join(directory, 'credentials'), `[default]\naws_access_key_id = ${key}\naws_secret_access_key = s\n`)
+    await store.get('a')
+  }
+  assert.deepEqual(requests.map(keyOf), ['first', 'first', 'second'])
+})
+
+test('S3: the credentials of a container role are renewed when they expire', async (t) => {
+  let issued = 0
+  const agent = createServer((_request, response) => {
+    const Expiration = issued === 0 ? '2001-01-01T00:00:00Z' : '2999-01-01T00:00:00Z'
+    response.end(JSON.stringify({ AccessKeyId: `key${++issued}`, SecretAccessKey: 's', Token: 't', Expiration }))
+  }).listen(0, '127.0.0.1')
+  await once(agent, 'listening')
+  process.env.AWS_CONTAINER_CREDENTIALS_FULL_URI = `http://127.0.0.1:${(agent.address() as AddressInfo).port}/`
+  t.after(() => {
+    delete process.env.AWS_CONTAINER_CREDENTIALS_FULL_URI
+    agent.close().closeAllConnections()
+  })
+  const { store, requests } = await scripted(t, Array(3).fill([200, '']), '')
+  for (let i = 0; i < 3; i++) await store.get('a')
+  assert.deepEqual(requests.map(keyOf), ['key1', 'key2', 'key2'])
+})
+
 test('S3: locations', () => {
   const environment = { AWS_ACCESS_KEY_ID: 'id', AWS_SECRET_ACCESS_KEY: 'secret', AWS_REGION: 'eu-west-1' }
   const { bucketUrl, prefix } = parseS3Location('s3://bucket/a/b', environment)
   assert.deepEqual([bucketUrl, prefix], ['https://bucket.s3.eu-west-1.amazonaws.com', 'a/b/'])
-  assert.equal(parseS3Location('s3://bucket?access_key_id=a&secret_access_key=b+c/d', {}).secretAccessKey, 'b+c/d')
-  for (const bad of ['s3://bucket', 's3://a:hidden@bucket', 's3://bucket?secret=hidden', 's3://bucket/../a'])
+  assert.equal(
+    parseS3Location('s3://bucket?access_key_id=a&secret_access_key=b+c/d', {}).credentials?.secretAccessKey,
+    'b+c/d',
+  )
+  for (const bad of [
+    's3://bucket?access_key_id=a',
+    's3://a:hidden@bucket',
+    's3://bucket?secret=hidden',
+    's3://bucket/../a',
+  ])
     assert.throws(
       () => parseS3Location(bad, {}),
       (error: Error) => /invalid location/.test(error.message) && !error.message.includes('hidden'),

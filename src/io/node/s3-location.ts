@@ -1,15 +1,15 @@
 /** Parses `s3://bucket/prefix?parameter=…`. The AWS environment variables supply what the URL omits. */
 import { DbError } from '../../base/index.ts'
 import { redactLocation } from '../object-store.ts'
+import type { S3Credentials } from './s3-credentials.ts'
 
 export interface S3Location {
   readonly bucketUrl: string
   /** Empty, or ends with a slash. */
   readonly prefix: string
   readonly region: string
-  readonly accessKeyId: string
-  readonly secretAccessKey: string
-  readonly sessionToken: string | undefined
+  /** Undefined if neither the URL nor the environment has any. */
+  readonly credentials: S3Credentials | undefined
 }
 
 const variables = {
@@ -36,11 +36,9 @@ export function parseS3Location(location: string, environment: NodeJS.ProcessEnv
   const credential = (name: keyof typeof variables) =>
     parameters.has('access_key_id') ? (parameters.get(name) ?? undefined) : setting(name)
   const [accessKeyId, secretAccessKey] = [credential('access_key_id'), credential('secret_access_key')]
-  if (!accessKeyId || !secretAccessKey)
-    throw invalid(
-      'no credentials',
-      'Set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or the parameters access_key_id and secret_access_key.',
-    )
+  const isComplete = accessKeyId && secretAccessKey
+  if (!isComplete && (parameters.has('access_key_id') || parameters.has('secret_access_key')))
+    throw invalid('incomplete credentials', 'Give both access_key_id and secret_access_key, or neither.')
   const bucket = parts[1]
   const region = setting('region') ?? 'us-east-1'
   if (!/^[\w-]+$/.test(region)) throw invalid('malformed region', 'Write a region such as eu-west-1.')
@@ -53,8 +51,6 @@ export function parseS3Location(location: string, environment: NodeJS.ProcessEnv
     bucketUrl: pathStyle === undefined ? `https://${bucket}.s3.${region}.amazonaws.com` : `${pathStyle}/${bucket}`,
     prefix: path.map((segment) => `${segment}/`).join(''),
     region,
-    accessKeyId,
-    secretAccessKey,
-    sessionToken: credential('session_token'),
+    credentials: isComplete ? { accessKeyId, secretAccessKey, sessionToken: credential('session_token') } : undefined,
   }
 }

@@ -4,6 +4,7 @@
  * As the S3 user guide prescribes, these are retried with exponential backoff and full jitter: 5xx responses (503 SlowDown
  * is throttling), 429, RequestTimeout, 409 ConditionalRequestConflict and broken connections.
  */
+import { createHash } from 'node:crypto'
 import type { S3mini } from 's3mini'
 import { DbError } from '../../base/index.ts'
 import {
@@ -16,11 +17,16 @@ import {
   redactLocation,
 } from '../object-store.ts'
 import type { Random, Tasks } from '../ports.ts'
+import { CredentialSource, type S3Credentials } from './s3-credentials.ts'
 import { parseS3Location, type S3Location } from './s3-location.ts'
 
 const maxAttempts = 7
 const firstBackoffMs = 100
 const requestTimeoutMs = 60_000
+/** Not a valid object name, so listings omit it. */
+const probeName = '_conditional-write-probe'
+const ifAbsent = { 'if-none-match': '*' }
+const staleCredentials = /^(ExpiredToken|InvalidToken|TokenRefreshRequired|InvalidAccessKeyId|SignatureDoesNotMatch)$/
 
 /** The fields of s3mini's errors. `status` is absent when no response arrived. */
 interface S3Failure {
@@ -38,21 +44,39 @@ export class S3ObjectStore implements ObjectStore {
   readonly location: string
   readonly #ports: { readonly tasks: Pick<Tasks, 'after'>; readonly random: Random }
   readonly #s3: S3Location
-  #client: Promise<S3mini> | undefined
+  readonly #credentials: CredentialSource
+  #client: { readonly credentials: S3Credentials; readonly connected: Promise<S3mini> } | undefined
+  #probed: Promise<void> | undefined
 
   constructor(ports: { tasks: Pick<Tasks, 'after'>; random: Random }, location: string, environment = process.env) {
     this.#ports = ports
     this.#s3 = parseS3Location(location, environment)
+    this.#credentials = new CredentialSource(this.#s3.credentials, this.#s3.region)
     this.location = redactLocation(location).replace(/\/+$/, '')
   }
 
   async put(name: string, bytes: Uint8Array): Promise<void> {
-    await this.#upload(name, bytes, {})
+    await this.#upload(checkObjectName(name), bytes, {})
   }
 
   /** A retry after a lost response finds its own object, so 412 alone does not mean that another writer won. */
   async putIfAbsent(name: string, bytes: Uint8Array): Promise<boolean> {
-    return (await this.#upload(name, bytes, { 'if-none-match': '*' })) || holdsBytes(this, name, bytes)
+    checkObjectName(name)
+    this.#probed ??= this.#requireConditionalWrites().catch((error) => {
+      this.#probed = undefined
+      throw error
+    })
+    await this.#probed
+    return (await this.#upload(name, bytes, ifAbsent)) || holdsBytes(this, name, bytes)
+  }
+
+  /** Some services accept If-None-Match and ignore it. The probe stays, since a bucket may forbid deletes. */
+  async #requireConditionalWrites(): Promise<void> {
+    for (let i = 0; i < 2; i++) if (!(await this.#upload(probeName, Uint8Array.of(1), ifAbsent))) return
+    throw new DbError('feature_not_supported', `${this.location} ignores conditional writes`, {
+      detail: "Two writers could overwrite each other's objects.",
+      hint: 'Use a service that supports If-None-Match on PUT, or a directory.',
+    })
   }
 
   get(name: string): Promise<Uint8Array | undefined> {
@@ -86,8 +110,10 @@ export class S3ObjectStore implements ObjectStore {
   }
 
   /** Returns false if a precondition failed. */
-  async #upload(name: string, bytes: Uint8Array, headers: Record<string, string>): Promise<boolean> {
-    const key = this.#key(name)
+  async #upload(name: string, bytes: Uint8Array, conditions: Record<string, string>): Promise<boolean> {
+    const key = this.#s3.prefix + name
+    // Buckets with Object Lock require a checksum, and this is the one that all services know.
+    const headers = { ...conditions, 'content-md5': createHash('md5').update(bytes).digest('base64') }
     return this.#request(`write ${name}`, async (client) => {
       try {
         await (await client.putObject(key, bytes, undefined, undefined, headers)).arrayBuffer()
@@ -114,15 +140,21 @@ export class S3ObjectStore implements ObjectStore {
   }
 
   async #request<T>(action: string, send: (client: S3mini) => Promise<T>): Promise<T> {
-    this.#client ??= connect(this.#s3)
-    const client = await this.#client
     const { tasks, random } = this.#ports
-    for (let attempt = 1; ; attempt++) {
+    for (let attempt = 1, isRenewed = false; ; attempt++) {
+      const credentials = await this.#credentials.current(this.location)
+      if (this.#client?.credentials !== credentials)
+        this.#client = { credentials, connected: connect(this.#s3, credentials) }
+      const client = await this.#client.connected
       try {
         return await send(client)
       } catch (error) {
         const failure = error as S3Failure
-        if (!isTransient(failure) || attempt === maxAttempts) throw this.#describe(action, failure)
+        if (!isRenewed && staleCredentials.test(failure.code ?? '') && this.#credentials.forget()) {
+          isRenewed = true
+          continue
+        }
+        if (!isTransient(failure) || attempt >= maxAttempts) throw this.#describe(action, failure)
         await new Promise<void>((done) => tasks.after(random.below(firstBackoffMs * 2 ** (attempt - 1)), done))
       }
     }
@@ -135,7 +167,7 @@ export class S3ObjectStore implements ObjectStore {
     const message = `could not ${action} in ${this.location}: ${cause}`
     if (isTransient(failure))
       return new DbError('connection_failure', message, { hint: 'Check the endpoint and the network, then retry.' })
-    if (status === 403)
+    if (status === 403 || staleCredentials.test(code ?? ''))
       return new DbError('insufficient_privilege', message, { hint: 'Check the credentials and the bucket policy.' })
     if (status === 404) return new DbError('undefined_file', message, { hint: 'Create the bucket first.' })
     return new DbError('io_error', message, { hint: "Check the endpoint and the bucket's region." })
@@ -144,9 +176,10 @@ export class S3ObjectStore implements ObjectStore {
 
 type Sign = (method: string, key: string, query: object, headers: object) => unknown
 
-async function connect({ bucketUrl: endpoint, sessionToken, ...identity }: S3Location): Promise<S3mini> {
+async function connect({ bucketUrl: endpoint, region }: S3Location, credentials: S3Credentials): Promise<S3mini> {
+  const { accessKeyId, secretAccessKey, sessionToken } = credentials
   const { S3mini } = await import('s3mini')
-  const client = new S3mini({ ...identity, endpoint, requestAbortTimeout: requestTimeoutMs })
+  const client = new S3mini({ accessKeyId, secretAccessKey, region, endpoint, requestAbortTimeout: requestTimeoutMs })
   if (sessionToken === undefined) return client
   // s3mini has no option for temporary credentials, and S3 requires their header to be signed.
   const signer = client as unknown as { _sign: Sign }

@@ -7,7 +7,7 @@ import { forUpdate } from '../../transaction/index.ts'
 import { ParameterTypes } from '../bind/context.ts'
 import { quoteIdentifier } from '../bind/type-name.ts'
 import type { Catalog } from '../catalog/catalog.ts'
-import type { RelationDescriptor } from '../catalog/descriptors.ts'
+import type { Column, RelationDescriptor } from '../catalog/descriptors.ts'
 import { Execution } from '../execute/execution.ts'
 import { lock } from '../execute/modify/row-locks.ts'
 import type { RowWriter, Writing } from '../execute/modify/row-writer.ts'
@@ -70,6 +70,12 @@ export function qualifiedName(catalog: Catalog, object: { readonly schema: numbe
   return `${quoteIdentifier(catalog.schema(object.schema)?.name ?? '')}.${quoteIdentifier(object.name)}`
 }
 
+/** Booleans, bytes, integers, text, dates, timestamps and UUIDs. */
+const singleSpellingTypes = new Set([16, 17, 20, 21, 23, 25, 1043, 1082, 1114, 1184, 2950])
+
+/** Whether equal values of a column can differ, as 1.0 and 1.00 do. The winning version's spelling must then be written. */
+const hasSpellings = ({ type, collation }: Column): boolean => !singleSpellingTypes.has(type) || (collation ?? 0) > 100
+
 /** Its steps run in the session's transaction, and set the session's blocker. */
 export class Applier {
   readonly session: Session
@@ -98,7 +104,9 @@ export class Applier {
   upsert(table: RelationDescriptor, columns: readonly number[], rows: readonly Values[]): Writing {
     return this.#write(table, 'upsert', columns, rows, (values) => {
       const key = keyOf(table)
-      const others = table.columns.filter((c) => !c.dropped && c.generated === undefined && !key.includes(c.number))
+      const others = table.columns.filter(
+        (c) => !c.dropped && c.generated === undefined && (!key.includes(c.number) || hasSpellings(c)),
+      )
       const assignments = others.map(({ name }) => `${quoteIdentifier(name)} = excluded.${quoteIdentifier(name)}`)
       return `INSERT INTO ${qualifiedName(this.session.catalog, table)} (${namesOf(table, columns)})
         OVERRIDING SYSTEM VALUE ${values} ON CONFLICT (${namesOf(table, key)})

@@ -276,3 +276,21 @@ test(
     assert.ok(await world.until(async () => (await alone.versionKeys('stock')) === 0, 30_000))
   }),
 )
+
+test(
+  'peers agree on the spelling of equal keys',
+  scenario(async (world) => {
+    const tables = [
+      'n (k numeric primary key, v int)',
+      'i (k interval primary key)',
+      'j (a int, k jsonb, primary key (a, k))',
+    ]
+    const [a, b] = await world.peers('ab', tables.map((t) => `create table ${t} with (replication = stream)`).join(';'))
+    await world.apart(async () => {
+      await a.rows("insert into n values (1.0, 0); insert into i values ('1 day'); insert into j values (1, '[2.0]')")
+      await a.rows('select pg_sleep(1)')
+      await b.rows("insert into n values (1.00, 1); insert into i values ('24 hours'); insert into j values (1, '[2]')")
+    })
+    await world.expect([a, b], "select concat_ws(' ', n.k, i.k, j.k) from n, i, j", ['1.00 24:00:00 [2]'])
+  }),
+)

@@ -34,17 +34,27 @@ export interface DriverTopic {
   read(after: number | 'first' | 'next', buffer: ReadAhead, scope: CallScope): Promise<void>
 }
 
-/** Connects to the first host that accepts the connection. */
-export async function openBroker(driver: Driver, root: CallScope): Promise<Broker> {
+/** The index of the host that a connector tries first. */
+export interface HostRotation {
+  next: number
+}
+
+/**
+ * Connects to the first host that accepts the connection, starting after the one that was used last. A host may accept
+ * connections and yet not serve the topic, as a RabbitMQ node without a replica of the stream does.
+ */
+export async function openBroker(driver: Driver, root: CallScope, rotation: HostRotation): Promise<Broker> {
   const { hosts, group, tls: paths } = root.url
   const read = async (path: string | undefined) => (path === undefined ? undefined : readFile(path, 'utf8'))
   const tls = await root.run(
     async () => paths && { ca: await read(paths.ca), cert: await read(paths.cert), key: await read(paths.key) },
   )
-  for (let at = 0; ; at++) {
+  for (let at = 0, first = rotation.next; ; at++) {
+    const index = (first + at) % hosts.length
     const scope = root.child()
     try {
-      const open = await scope.run(() => driver.connect(scope, hosts[at], tls))
+      const open = await scope.run(() => driver.connect(scope, hosts[index], tls))
+      rotation.next = index + 1
       return {
         topic: (name, retentionMs) =>
           scope.run(async () => topicOf(await open(`${group}-${name}`, retentionMs), scope)),

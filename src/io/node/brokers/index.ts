@@ -3,7 +3,7 @@ import { DbError } from '../../../base/index.ts'
 import type { Broker, BrokerConnector } from '../../broker.ts'
 import { type BrokerKind, type BrokerUrl, parseBrokerUrl } from './broker-url.ts'
 import { CallScope } from './call-scope.ts'
-import { type Driver, openBroker } from './driver.ts'
+import { type Driver, type HostRotation, openBroker } from './driver.ts'
 
 /** Each driver imports its client packages, which are optional peer dependencies. */
 const drivers: Record<BrokerKind, { readonly packages: string; load(): Promise<{ driver: Driver }> }> = {
@@ -20,7 +20,8 @@ const drivers: Record<BrokerKind, { readonly packages: string; load(): Promise<{
  */
 export function brokerConnector(text: string): BrokerConnector {
   const url = parseBrokerUrl(text)
-  return { address: url.address, connect: () => connect(url) }
+  const rotation = { next: 0 }
+  return { address: url.address, connect: () => connect(url, rotation) }
 }
 
 /** Rejects with feature_not_supported, naming the install command, if the URL's client package is missing. */
@@ -28,9 +29,9 @@ export async function checkBrokerClient(text: string): Promise<void> {
   await loadDriver(parseBrokerUrl(text))
 }
 
-async function connect(url: BrokerUrl): Promise<Broker> {
+async function connect(url: BrokerUrl, rotation: HostRotation): Promise<Broker> {
   const driver = await loadDriver(url)
-  return openBroker(driver, new CallScope(url, driver.classify))
+  return openBroker(driver, new CallScope(url, driver.classify), rotation)
 }
 
 async function loadDriver({ kind }: BrokerUrl): Promise<Driver> {

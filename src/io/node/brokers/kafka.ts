@@ -4,6 +4,7 @@
  */
 import { setTimeout as sleep } from 'node:timers/promises'
 import {
+  apiVersionsV3,
   ConfigResourceTypes,
   Connection,
   createTopicsV7,
@@ -11,7 +12,11 @@ import {
   fetchV12,
   listOffsetsV7,
   metadataV9,
+  produceV7,
+  produceV8,
   produceV9,
+  produceV10,
+  produceV11,
   type SASLOptions,
 } from '@platformatic/kafka'
 import type { BrokerHost } from './broker-url.ts'
@@ -83,12 +88,13 @@ async function openTopic(
     try {
       const leader = await findLeader(admin, name, scope)
       const producer = await dial(attempt, leader, tls)
+      const produce = await negotiateProduce(producer, scope)
       await listOffset(producer, name, latest, scope)
       return {
         maxMessageBytes: (await batchLimit(producer, name, scope)) - batchOverheadBytes,
         async append(batch) {
           const records = batch.map((value) => ({ topic: name, partition: 0, value }))
-          await scope.call(() => produceV9.api.async(producer, allReplicas, scope.url.timeoutMs, records, {}))
+          await scope.call(() => produce.async(producer, allReplicas, scope.url.timeoutMs, records, {}))
         },
         read: async (after, buffer, reading) => read(await dial(reading, leader, tls), name, after, buffer, reading),
       }
@@ -100,6 +106,16 @@ async function openTopic(
       created = true
     }
   }
+}
+
+/** Returns the newest version of Produce that both sides know. */
+async function negotiateProduce(connection: Connection, scope: CallScope): Promise<typeof produceV9.api> {
+  const { apiKeys } = await scope.call(() => apiVersionsV3.api.async(connection, 'latticedb', '1'))
+  const { minVersion = 0, maxVersion = -1 } = apiKeys.find(({ apiKey }) => apiKey === produceV9.api.key) ?? {}
+  const known = [produceV11, produceV10, produceV9, produceV8, produceV7].map(({ api }) => api)
+  const api = known.find(({ version }) => version >= minVersion && version <= maxVersion)
+  if (api !== undefined) return api as typeof produceV9.api
+  throw new Error(`the broker supports Produce versions ${minVersion} to ${maxVersion}, and the client 7 to 11`)
 }
 
 async function findLeader(admin: Connection, name: string, scope: CallScope): Promise<BrokerHost> {

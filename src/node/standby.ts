@@ -17,7 +17,7 @@ import type { SqlStandby, StandbyStatus } from '../sql/standby-port.ts'
 import { recordFeature } from '../storage/data-directory.ts'
 import { diskFull } from '../storage/index.ts'
 import { standbyMarker } from '../storage/select-engine.ts'
-import { recordDowntime } from '../transaction/feed/downtimes.ts'
+import { recordDowntime } from '../transaction/downtimes.ts'
 import type { OpenedQuorum } from './quorum.ts'
 import type { OpenedStore } from './store.ts'
 

@@ -20,7 +20,7 @@ import {
   MemoryEngine,
 } from '../storage/index.ts'
 import { releaseVersions } from '../storage/unfinalized.ts'
-import { recordDowntime } from '../transaction/feed/downtimes.ts'
+import { recordDowntime } from '../transaction/downtimes.ts'
 import { TransactionStore } from '../transaction/index.ts'
 import type { AtRestOptions } from './at-rest.ts'
 import type { Failpoints } from './failpoints.ts'

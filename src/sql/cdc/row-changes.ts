@@ -7,7 +7,7 @@
  */
 import { DbError, storageIds, type Timestamp } from '../../base/index.ts'
 
-import { requireOnHistory } from '../../transaction/feed/downtimes.ts'
+import { requireOnHistory } from '../../transaction/downtimes.ts'
 import type { FeedSubscription, KeyChange } from '../../transaction/index.ts'
 import type { Catalog, Change } from '../catalog/catalog.ts'
 import {

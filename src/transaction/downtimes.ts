@@ -2,8 +2,8 @@
  * The periods in which a standalone store made no commit because it was not running. It hands out only the timestamps of
  * its commits, so a position inside one comes from another history: the directory is a copy, a restore or a promoted standby.
  */
-import { DbError, storageIds, type Timestamp } from '../../base/index.ts'
-import type { TransactionStore } from '../store.ts'
+import { DbError, storageIds, type Timestamp } from '../base/index.ts'
+import type { TransactionStore } from './store.ts'
 
 /** The key is the start in decimal, and the value the end. They sort before the protected timestamps. */
 const prefix = Uint8Array.of(0, 0, 0, storageIds.feed, 0, 1)

@@ -160,12 +160,12 @@ function eventRoutes(): string {
 
 // ---- command line
 
+/** The commands that `lattice --help` lists, so that none can be missed. */
 export function commandNames(): string[] {
-  return [
-    ...(read('src/cli/main.ts') + read('src/cli/diagnose-commands.ts') + read('src/cli/backup-commands.ts')).matchAll(
-      /program\s*\.command\('(\w+)'\)/g,
-    ),
-  ].map((m) => m[1])
+  const env = { ...process.env, NO_COLOR: '1' }
+  const { stdout } = spawnSync(process.execPath, [join(root, 'src/cli/main.ts'), '--help'], { encoding: 'utf8', env })
+  const names = [...stdout.split('Commands:')[1].matchAll(/^ {2}(\w+)/gm)].map(([, name]) => name)
+  return names.filter((name) => name !== 'help')
 }
 
 function commands(): string {

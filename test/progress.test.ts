@@ -25,3 +25,17 @@ test('each file gets a line with its time, and failures show their cause', (t) =
   assert.match(stdout, /FAIL bad\.cjs: fails\nError: planted failure[\s\S]*planted crash/)
   assert.match(stdout, /1 passed, 2 failed, 0 skipped\n$/)
 })
+
+test('a skip fails the run unless it is listed', (t) => {
+  const cwd = mkdtempSync(join(tmpdir(), 'lattice-progress-'))
+  t.after(() => rmSync(cwd, { recursive: true }))
+  const main = `import { run } from 'node:test'
+    import { allowedSkips, progress } from '${new URL('./progress.ts', import.meta.url)}'
+    run({ files: ['one.cjs'] }).compose(progress(process.cwd(), ['one.cjs'], allowedSkips())).pipe(process.stdout)`
+  writeFileSync(join(cwd, 'main.mjs'), main)
+  const statusOf = (skip: string | true) => {
+    writeFileSync(join(cwd, 'one.cjs'), `require('node:test')('skips', { skip: ${JSON.stringify(skip)} }, () => {})`)
+    return spawnSync(process.execPath, ['main.mjs'], { cwd, env: {} }).status
+  }
+  assert.deepEqual([statusOf('chromium is not installed'), statusOf('too slow'), statusOf(true)], [0, 1, 1])
+})

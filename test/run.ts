@@ -3,13 +3,15 @@
  * are skipped by name. The full report is in .tmp/tests.log.
  *
  *   node test/run.ts            tidy, suites and unit
- *   node test/run.ts unit       the named groups
+ *   node test/run.ts unit       the named groups or files
+ *   node test/run.ts changed    the tests nearest to the uncommitted changes, or to those since the commit $BASE
  */
 import { createWriteStream, globSync, mkdirSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { run } from 'node:test'
 import { spec } from 'node:test/reporters'
-import { progress } from './progress.ts'
+import { testsForChanges } from './nearest.ts'
+import { allowedSkips, progress } from './progress.ts'
 
 const root = resolve(import.meta.dirname, '..')
 
@@ -95,6 +97,8 @@ const groups: Record<string, readonly string[]> = {
 }
 
 function filesOf(group: string): string[] {
+  if (group === 'changed') return testsForChanges(root, process.env.BASE ?? 'HEAD')
+  if (group.endsWith('.test.ts')) return [group]
   const patterns = groups[group]
   if (patterns === undefined) throw new Error(`unknown group '${group}': choose from ${Object.keys(groups).join(', ')}`)
   return patterns.flatMap((pattern) => {
@@ -107,6 +111,7 @@ function filesOf(group: string): string[] {
 const asked = process.argv.length > 2 ? process.argv.slice(2) : ['tidy', 'suites', 'unit']
 const files = asked.flatMap(filesOf)
 console.log(`${asked.join(', ')}: ${files.length} files`)
+if (files.length === 0) process.exit(0)
 mkdirSync(join(root, '.tmp'), { recursive: true })
 process.env.NODE_NO_WARNINGS = '1'
 // An S3 location without credentials must not reach a metadata service.
@@ -117,9 +122,13 @@ process.env.NODE_COMPILE_CACHE = join(root, '.tmp', 'compile-cache')
 
 // The timeout makes a hanging test fail by name.
 const events = run({ files, cwd: root, concurrency: 2, timeout: 300_000 })
-events.compose(progress(root, files)).pipe(process.stdout)
+// Against PostgreSQL itself, the tests of our own features skip themselves.
+events.compose(progress(root, files, process.env.PGURL === undefined ? allowedSkips() : undefined)).pipe(process.stdout)
 events.compose(spec).pipe(createWriteStream(join(root, '.tmp', 'tests.log')))
-process.exitCode = 1
+let succeeded = false
 events.on('test:summary', ({ file, success }) => {
-  if (file === undefined && success) process.exitCode = 0
+  if (file === undefined) succeeded = success
+})
+process.on('exit', () => {
+  if (!succeeded) process.exitCode = 1
 })

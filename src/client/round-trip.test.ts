@@ -5,6 +5,8 @@ import fc from 'fast-check'
 import { jsonOf, readJson } from './json.ts'
 import { open } from './open.ts'
 
+fc.configureGlobal({ seed: Number(process.env.SEED ?? 1) })
+
 const db = await open(':memory:')
 after(() => db.close())
 await db.query('create table cells (id serial, j jsonb)')

@@ -5,6 +5,8 @@ import { RowMaker } from './rows.ts'
 import { fragment, identifier, renderTemplate } from './sql-template.ts'
 import { formatCopyValue, formatValue, parseArray, parserOf } from './values.ts'
 
+fc.configureGlobal({ seed: Number(process.env.SEED ?? 1) })
+
 test('integers of any size, floats, bytes, json', () => {
   const int8 = parserOf(20)
   assert.equal(int8('9007199254740991'), 9007199254740991)

@@ -6,6 +6,8 @@ import { MemoryEngine } from './memory.ts'
 import { streamsConformance } from './streams.conformance.ts'
 import { visitAll } from './visit.ts'
 
+fc.configureGlobal({ seed: Number(process.env.SEED ?? 1) })
+
 engineConformance('memory engine', async () => new MemoryEngine())
 streamsConformance('memory engine', async () => new MemoryEngine())
 

@@ -13,6 +13,8 @@ import {
   tableConflicts,
 } from './lock-table.ts'
 
+fc.configureGlobal({ seed: Number(process.env.SEED ?? 1) })
+
 const cancelled = new DbError('query_canceled', 'cancelled')
 
 function setUp(): { locks: LockTable; owners: LockOwner[] } {

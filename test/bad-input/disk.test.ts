@@ -59,7 +59,7 @@ test('a full disk: writes fail with 53100, reads go on, and with room again writ
 }, async (t) => {
   const path = mount('full', 'size=96m')
   if (path === undefined) {
-    t.skip('mounting needs root')
+    t.skip('tmpfs: mounting needs root')
     return
   }
   const node = await start(join(path, 'data'))
@@ -109,7 +109,7 @@ test('a node starts on a full disk: reads go on, deletions with a little room, r
 }, async (t) => {
   const path = mount('start', 'size=112m')
   if (path === undefined) {
-    t.skip('mounting needs root')
+    t.skip('tmpfs: mounting needs root')
     return
   }
   const data = join(path, 'data')
@@ -174,7 +174,7 @@ test('a disk that turns read-only stops the node, with the reason; what was ackn
   const run = (program: string, ...args: string[]) => spawnSync(program, args).status === 0
   mkdirSync(path)
   if (!run('mkfs.ext4', '-q', image, '256m') || !run('mount', '-o', 'loop', image, path))
-    return t.skip('mounting needs root')
+    return t.skip('tmpfs: mounting needs root')
   mounts.push(path)
   const node = await start(join(path, 'data'))
   const client = await connect(node)

@@ -194,7 +194,7 @@ const openWay = (from: number, to: number) =>
   must('ip', '-n', `lattice-${from}`, 'route', 'del', 'blackhole', `${network(to)}/32`)
 
 test('the leader cannot be heard, or cannot hear: others lead, and it serves nothing old', {
-  skip: netns ? false : 'no network namespaces here',
+  skip: netns ? false : 'netns: no network namespaces here',
   timeout: 60_000 + cuts * 30_000,
 }, async (t) => {
   buildNetwork()

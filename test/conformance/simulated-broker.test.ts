@@ -98,4 +98,17 @@ const plants: [fault: string, check: CheckName, plant: Plant][] = [
   ],
 ]
 
-for (const [fault, check, plant] of plants) test(`planted: ${fault}`, () => assert.rejects(run(check, plant)))
+const blocked = { message: /the run is blocked/ }
+/** The other faults fail an assertion of their check. */
+const symptoms: Record<string, object> = {
+  loss: blocked,
+  'clamping to the end': blocked,
+  'an overstated limit': { message: /exceeds 1048576 bytes/ },
+  'a close that does nothing': blocked,
+  'a hang after a deletion': blocked,
+  'a hang after a kill': blocked,
+  'an acknowledgement before the write': blocked,
+}
+
+for (const [fault, check, plant] of plants)
+  test(`planted: ${fault}`, () => assert.rejects(run(check, plant), symptoms[fault] ?? { code: 'ERR_ASSERTION' }))

@@ -12,9 +12,9 @@ import { runFile } from './sqllogictest.ts'
 
 const data = process.env.LATTICE_TEST_DATA ?? resolve(import.meta.dirname, '../../../shared/data')
 const directory = join(data, 'sqllogictest')
-const skip = existsSync(directory) ? false : `no files in ${directory}`
+const skip = existsSync(directory) ? false : `sample data: no files in ${directory}`
 const long = process.env.LATTICE_LONG !== undefined
-const seed = Number(process.env.SEED ?? Math.floor(Date.now() / 1000) % 1000)
+const seed = Number(process.env.SEED ?? 1)
 
 let server: TestServer
 before(async () => {

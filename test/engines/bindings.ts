@@ -10,10 +10,9 @@ process.env.NODE_PATH = join(import.meta.dirname, 'node_modules')
 
 export const adapters = ['sqlite', 'rocksdb', 'lmdb'] as const
 
-/** The long tests run one backend a day. ENGINES=sqlite,lmdb or ENGINES=all chooses others. */
-export const todaysAdapters = adapters.filter((name, i) => {
-  const { ENGINES } = process.env
-  if (ENGINES === undefined) return Math.floor(Date.now() / 86_400_000) % adapters.length === i
+/** ENGINES=sqlite,lmdb chooses some of the backends. */
+export const chosenAdapters = adapters.filter((name) => {
+  const { ENGINES = 'all' } = process.env
   return ENGINES === 'all' || ENGINES.split(',').includes(name)
 })
-if (todaysAdapters.length === 0) throw new Error(`ENGINES must be all, or some of ${adapters}`)
+if (chosenAdapters.length === 0) throw new Error(`ENGINES must be all, or some of ${adapters}`)

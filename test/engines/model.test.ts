@@ -87,7 +87,7 @@ async function compare(name: BackendName, seed: number, wrap: Wrap = (backend) =
   await inspectBackend(io, directory, name)
 }
 
-const seed = Number(process.env.SEED ?? Math.floor(Date.now() / 86_400_000))
+const seed = Number(process.env.SEED ?? 1)
 const rows = (prefix: string, count: number, value: string | undefined) =>
   Object.fromEntries(Array.from({ length: count }, (_, i) => [`${prefix}${100_000 + i}`, value]))
 

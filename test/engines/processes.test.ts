@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import { test } from 'node:test'
 import { open } from '../../src/client/index.ts'
 import { startNode, statusOf } from '../cluster/node-process.ts'
-import { todaysAdapters } from './bindings.ts'
+import { chosenAdapters } from './bindings.ts'
 import { newDirectory } from './open-engine.ts'
 
 const reused = [
@@ -15,7 +15,7 @@ const reused = [
   ['cluster/failover.test.ts', 'kill -9 of the leader'],
 ]
 
-for (const engine of todaysAdapters) {
+for (const engine of chosenAdapters) {
   for (const [file, pattern] of reused) {
     test(`${engine}: ${pattern}`, (t) => {
       const args = [

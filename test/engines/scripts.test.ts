@@ -6,10 +6,10 @@ import { test } from 'node:test'
 import { openDatabase } from '../../src/node/index.ts'
 import { PgServer } from '../../src/wire/index.ts'
 import { answersTo, scripts } from '../sql/scripts/run-script.ts'
-import { todaysAdapters } from './bindings.ts'
+import { chosenAdapters } from './bindings.ts'
 import { io, newDirectory } from './open-engine.ts'
 
-for (const engine of todaysAdapters) {
+for (const engine of chosenAdapters) {
   for (const name of scripts) {
     test(`${engine}: ${name}`, async (t) => {
       const { database, opened, close } = await openDatabase({ io, directory: newDirectory(), engine })

@@ -11,7 +11,7 @@ import { restoreDirectory } from '../../src/node/restore.ts'
 import { SimRandom } from '../../src/testing/sim-random.ts'
 import { ProcessCluster, until } from '../cluster/process-cluster.ts'
 
-const seed = process.env.SEED ?? String(Date.now())
+const seed = process.env.SEED ?? '1'
 const accounts = 2_000
 const state = `select sum(balance)::int as total, md5(string_agg(balance::text, ',' order by id)) as digest,
   (select count(*)::int from transfer) as transfers from account`

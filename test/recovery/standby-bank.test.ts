@@ -10,7 +10,7 @@ import { SimRandom } from '../../src/testing/sim-random.ts'
 import { startNode } from '../cluster/node-process.ts'
 import { ProcessCluster, until } from '../cluster/process-cluster.ts'
 
-const seed = process.env.SEED ?? String(Date.now())
+const seed = process.env.SEED ?? '1'
 const accounts = 200
 const state = `select sum(balance)::int as total, md5(string_agg(balance::text, ',' order by id)) as digest,
   (select count(*)::int from transfer) as transfers from account`

@@ -35,7 +35,7 @@ test('clocks advance and the wall clock is now', () => {
   }
 })
 
-test("files and directories are their owner's alone", { skip: process.platform === 'win32' }, async () => {
+test("files and directories are their owner's alone", { skip: process.platform === 'win32' && 'posix' }, async () => {
   const directory = join(home, 'own', 'data')
   await io.disk.makeDirectory(directory)
   await (await io.disk.open(join(directory, 'file'), { create: true })).close()

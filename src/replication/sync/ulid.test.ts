@@ -5,6 +5,8 @@ import { DbError } from '../../base/index.ts'
 import { SimRandom } from '../../testing/sim-random.ts'
 import { compareBytes, formatUlid, maxUlidMs, parseUlid, putUlidTime, UlidSource, ulidTimeMs } from './index.ts'
 
+fc.configureGlobal({ seed: Number(process.env.SEED ?? 1) })
+
 const bytes16 = fc.uint8Array({ minLength: 16, maxLength: 16 })
 
 test('text and bytes say the same, and sort alike', () => {

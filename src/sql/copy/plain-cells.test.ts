@@ -3,6 +3,8 @@ import { test } from 'node:test'
 import fc from 'fast-check'
 import { open } from '../../client/index.ts'
 
+fc.configureGlobal({ seed: Number(process.env.SEED ?? 1) })
+
 const spellings = {
   float8: ['0', '-0', '12.5', '-99.99', '5.', '0.1', '123456789.12345', '9007199254740993'],
   'numeric(6,2)': ['0', '-0.00', '12.5', '-9999.99', '5.', '1.005'],

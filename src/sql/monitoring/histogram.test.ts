@@ -3,6 +3,8 @@ import { test } from 'node:test'
 import fc from 'fast-check'
 import { Histogram } from './histogram.ts'
 
+fc.configureGlobal({ seed: Number(process.env.SEED ?? 1) })
+
 test('quantiles are within 12.5 %, and counts below a power of two are exact', () => {
   const durations = fc.array(fc.oneof(fc.nat(100), fc.nat(2 ** 32 - 1)), { minLength: 1 })
   fc.assert(

@@ -11,6 +11,8 @@ import { stemEnglish } from './english.ts'
 import { matches } from './match.ts'
 import { readTokens } from './tokens.ts'
 
+fc.configureGlobal({ seed: Number(process.env.SEED ?? 1) })
+
 const vectorType = builtinType(3614)
 const queryType = builtinType(3615)
 

@@ -4,6 +4,8 @@ import zlib from 'node:zlib'
 import fc from 'fast-check'
 import { zstdCompress, zstdDecompress } from './zstd.ts'
 
+fc.configureGlobal({ seed: Number(process.env.SEED ?? 1) })
+
 const { zstdCompressSync, zstdDecompressSync } = zlib
 
 test('reused contexts read and write the frames of the public functions, without calling them', (t) => {

@@ -5,6 +5,8 @@ import { KeyTable } from './key-table.ts'
 import { keyText, textKey } from './key-text.ts'
 import { type KeyWalk, SortedKeys } from './sorted-keys.ts'
 
+fc.configureGlobal({ seed: Number(process.env.SEED ?? 1) })
+
 function rest(walk: KeyWalk): string[] {
   const out: string[] = []
   for (; walk.id >= 0; walk.advance())

@@ -3,6 +3,8 @@ import { test } from 'node:test'
 import fc from 'fast-check'
 import { elementsOf } from './json-slices.ts'
 
+fc.configureGlobal({ seed: Number(process.env.SEED ?? 1) })
+
 test('elements are cut as they were written', () => {
   assert.deepEqual(elementsOf(' [ {"a": [1, 2]} , 12345678901234567890,"x,]\\"[" ] '), [
     '{"a": [1, 2]}',

@@ -194,7 +194,7 @@ export function coverage(words: Vocabulary): string {
 if (process.argv[1] === import.meta.filename) {
   const args = process.argv.slice(2)
   const option = (name: string): string | undefined => (args.includes(name) ? args[args.indexOf(name) + 1] : undefined)
-  const seed = Number(option('--seed') ?? Math.floor(Date.now() / 1000) % 1_000_000)
+  const seed = Number(option('--seed') ?? 1)
   const only = option('--case')
   const comparison = await Comparison.open(seed)
   let found = 0

@@ -6,6 +6,8 @@ import { numericOid } from '../oids.ts'
 import { builtinType } from '../registry.ts'
 import { Numeric, parseNumeric } from './numeric.ts'
 
+fc.configureGlobal({ seed: Number(process.env.SEED ?? 1) })
+
 const coefficients = fc
   .tuple(fc.maxSafeInteger(), fc.nat(15), fc.nat(8))
   .map(([digits, dropped, zeros]) => Math.trunc(digits / 10 ** (dropped + zeros)) * 10 ** zeros + 0)

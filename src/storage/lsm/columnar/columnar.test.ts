@@ -9,6 +9,8 @@ import { openOutline, openRows } from './columnar-block.ts'
 import { encodeColumnar } from './columnar-encoder.ts'
 import { decodeNumbers, encodeNumbers, maxColumnarEntries, numberCodecs } from './number-codec.ts'
 
+fc.configureGlobal({ seed: Number(process.env.SEED ?? 1) })
+
 function roundTrip(values: readonly number[], single = false) {
   const out = new ByteWriter()
   encodeNumbers(Float64Array.from(values), values.length, single, out)

@@ -1,10 +1,9 @@
 /**
- * A share of the long suites, bounded in time: each suite's long form gets the seed and its part of the seconds.
+ * Repeats the random suites in their long forms, with a new seed in each round. No suite starts after the duration.
  *
- *   node test/long.ts --seed 20260101 --seconds 120 [--share 2]      every second suite, others the next day
+ *   npm run test:soak -- --seed 7 --seconds 3600
  */
 import { spawnSync } from 'node:child_process'
-import { existsSync } from 'node:fs'
 import { resolve } from 'node:path'
 
 const root = resolve(import.meta.dirname, '..')
@@ -12,17 +11,19 @@ const argument = (name: string, fallback: number): number => {
   const at = process.argv.indexOf(`--${name}`)
   return at < 0 ? fallback : Number(process.argv[at + 1])
 }
-const seed = argument('seed', 1)
-const seconds = argument('seconds', 120)
-const share = argument('share', 1)
+const firstSeed = argument('seed', 1)
+const duration = argument('seconds', 600)
+if (!Number.isInteger(firstSeed) || !(duration > 0)) throw new Error('--seed and --seconds take positive numbers')
+/** The share of one suite that runs by time. */
+const seconds = Math.min(duration, 120)
 
 interface Suite {
   readonly file: string
-  /** What makes it long, and other than yesterday. */
+  /** Selects its long form and its seed. */
   readonly env: Record<string, string>
 }
 
-const all: readonly Suite[] = [
+const suitesFor = (seed: number): readonly Suite[] => [
   { file: 'test/torture/storage.test.ts', env: { TORTURE_SEED: `storage ${seed}` } },
   { file: 'test/bad-input/sql-fuzz.test.ts', env: { SEED: String(seed), STATEMENTS: '100000' } },
   { file: 'test/cluster/kill.test.ts', env: { SEED: String(seed), KILLS: '20' } },
@@ -44,19 +45,20 @@ const all: readonly Suite[] = [
     env: { SEED: String(seed), LONG_SECONDS: String(Math.floor(seconds / 4)) },
   },
 ]
-const suites = all.filter((s, i) => (i + seed) % share === 0 && existsSync(`${root}/${s.file}`))
 
-let failed = 0
-for (const suite of suites) {
+const { length } = suitesFor(firstSeed)
+let [started, failed] = [0, 0]
+for (; performance.now() < duration * 1000; started++) {
+  const suite = suitesFor(firstSeed + Math.floor(started / length))[(firstSeed + started) % length]
   const words = Object.entries(suite.env).map(([k, v]) => `${k}='${v}'`)
   console.log(`${words.join(' ')} node --test ${suite.file}`)
   const run = spawnSync(process.execPath, ['--test', '--test-reporter=dot', `${root}/${suite.file}`], {
     cwd: root,
     stdio: 'inherit',
-    timeout: (seconds + 180) * 1000,
+    timeout: 1_800_000,
     env: { ...process.env, ...suite.env, NODE_NO_WARNINGS: '1' },
   })
   if (run.status !== 0) failed++
 }
-console.log(`${suites.length - failed} passed, ${failed} failed`)
+console.log(`${started - failed} passed, ${failed} failed`)
 process.exit(failed === 0 ? 0 : 1)

@@ -80,7 +80,7 @@ export class Decommissioning {
       throw new DbError('object_not_in_prerequisite_state', `node ${node} cannot be decommissioned`, {
         detail: problems.join('\n'),
         hint: problems.some((problem) => /lost its majority|no live replica/.test(problem))
-          ? 'Start the nodes that are down. If a table with replicas = 1 is lost for good, drop or truncate it first.'
+          ? 'Start the nodes that are down. If a table with replicas = 1 is lost for good, drop it first.'
           : this.#problems(node, true).length > 0
             ? 'Add another node on a separate host first.'
             : 'A node that could take the replicas is not ready. Try again when lattice_nodes shows it in the state "write".',

@@ -35,6 +35,17 @@ export class LostPartitions {
     return this.isLost(span.start) && map.areRulesCurrent() && !map.spanRules.holdsData(span)
   }
 
+  /**
+   * Returns keys whose partition may be lost although its route names a live node: the leader may have died before it
+   * published the removal of that replica. A request for the key is redirected with the newer route.
+   */
+  doubtfulKeys(): Uint8Array[] {
+    const isGone = (node: number): boolean => this.#membership.get(node)?.state === 'dead'
+    return this.#host.router.routes
+      .filter(({ nodes }) => nodes.some((node) => !isGone(node)) && 2 * nodes.filter(isGone).length >= nodes.length)
+      .map(({ partition }) => partition.start)
+  }
+
   /** Runs on the controller. */
   async replace(): Promise<void> {
     const host = this.#host

@@ -35,7 +35,7 @@ test('new storage does not inherit replicas = 1, and a lost table can be dropped
   await cluster.advance('20s')
   const db = cluster.connect(cluster.alive[0])
   await db.script('create table later (id int primary key); insert into later values (1)')
-  await assert.rejects(cluster.decommission(lost), { hint: /drop or truncate/ })
+  await assert.rejects(cluster.decommission(lost), { hint: /drop it first/ })
   await db.query('drop table scratch')
   await db.query("select lattice_backup('s3://sim/b')")
   await cluster.decommission(lost)
@@ -134,4 +134,16 @@ test('a quorum outbox entry below the seal is applied once, however many nodes d
   for (const node of cluster.nodes) void cluster.opened(node).quorum.outbox.deliver(...held!)
   await cluster.advance('15s')
   assert.deepEqual((await db.query('select n::int from q')).rows, [{ n: 1 }])
+})
+
+test('a table whose node dies just as it becomes the only replica can be dropped', async () => {
+  await using cluster = await simCluster({ nodes: 4, seed: 1 })
+  await cluster
+    .connect(1)
+    .script('create table t (id int primary key); create table s (id int primary key) with (replicas = 1)')
+  await cluster.until(async () => (await cluster.replicasOf('s')).length === 1, '60s')
+  await cluster.crash((await cluster.replicasOf('s'))[0])
+  await cluster.advance('20s')
+  await cluster.connect(cluster.alive[0]).query('drop table s')
+  assert.equal(await count(cluster, cluster.alive[0], "pg_class where relname = 's'"), 0)
 })

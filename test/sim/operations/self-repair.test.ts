@@ -51,6 +51,8 @@ for (const [mode, finder] of [
     const { cluster, disks } = await start(3, 1)
     await using _ = cluster
     await load(cluster, mode === 'quorum' ? 'with (replication = quorum)' : '')
+    // Above the floor, anti-entropy would deliver the rows again.
+    if (mode === 'quorum') await cluster.advance('25s')
     const victim = await cluster.leaderOf()
     await flip(cluster, victim, disks.get(`node${victim}`)!, 30_000)
     if (finder === 'a reader')

@@ -1,10 +1,15 @@
 /** `lattice backup`: runs or schedules backups on a server, and reads destinations directly. */
+import { rmSync } from 'node:fs'
+import { mkdtemp } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
 import { listBackups, Repository, verifyBackups } from '../backup/index.ts'
 import { absoluteLocation, type BackupOptions, backupOptionsJson } from '../client/backup.ts'
 import { type Client, open } from '../client/index.ts'
-import { redactLocation } from '../io/index.ts'
+import { type Io, redactLocation } from '../io/index.ts'
 import { nodeIo } from '../io/node/index.ts'
 import { formatBytes } from './format-bytes.ts'
+import type { RestoreCheck } from './restore-check.ts'
 
 const progressMs = 2_000
 
@@ -62,9 +67,19 @@ export function runBackup({ url, to, schedule, name, ...options }: BackupFlags):
   })
 }
 
+async function restoreAndCheck(io: Io, { from, keyFile }: { from: string; keyFile?: string }): Promise<RestoreCheck> {
+  const { checkRestore } = await import('./restore-check.ts')
+  const scratch = await mkdtemp(join(tmpdir(), 'lattice-verify-'))
+  // The copy is not encrypted, so it must not outlive an interrupted command.
+  const remove = (): void => rmSync(scratch, { recursive: true, force: true })
+  process.once('exit', remove)
+  for (const signal of ['SIGINT', 'SIGTERM'] as const) process.once(signal, () => process.exit(1))
+  return checkRestore(io, { from: absoluteLocation(from), keyFile }, join(scratch, 'data')).finally(remove)
+}
+
 export async function runInspection(
   action: 'list' | 'verify',
-  flags: { from: string; keyFile?: string; json?: boolean },
+  flags: { from: string; keyFile?: string; json?: boolean; restore?: boolean },
 ) {
   const io = nodeIo({ logLevel: 'silent' })
   const repository = await Repository.open(io, absoluteLocation(flags.from), flags)
@@ -79,8 +94,11 @@ export async function runInspection(
     print(flags.json ? JSON.stringify(listing) : lines.join('\n') || 'no backups')
   } else {
     const report = progressPrinter()
-    const result = await verifyBackups(repository, ({ bytes }) => report(() => `${formatBytes(bytes)} verified`))
-    const total = `${result.objects} objects, ${formatBytes(result.bytes)}, ${result.problems.length} problems`
+    const verified = await verifyBackups(repository, ({ bytes }) => report(() => `${formatBytes(bytes)} verified`))
+    const restored = flags.restore && verified.problems.length === 0 ? await restoreAndCheck(io, flags) : undefined
+    const result = { ...verified, ...restored }
+    const tables = restored === undefined ? '' : `${restored.tables} tables restored and checked, `
+    const total = `${result.objects} objects, ${formatBytes(result.bytes)}, ${tables}${result.problems.length} problems`
     print(flags.json ? JSON.stringify(result) : [...result.problems, total].join('\n'))
     if (result.problems.length > 0) process.exitCode = 1
   }

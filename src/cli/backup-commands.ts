@@ -25,14 +25,17 @@ export function addBackupCommands(program: Command): void {
   for (const [name, description] of [
     ['list', 'list the backups and the restorable times of a destination'],
     ['verify', 'read and check every object of a destination'],
-  ] as const)
-    backup
+  ] as const) {
+    const command = backup
       .command(name)
       .description(description)
       .requiredOption('--from <destination>', 'directory or s3://bucket/prefix')
       .option('--key-file <file>', keyHelp)
       .option('--json', 'print JSON')
       .action(async (options) => (await import('./backup-command.ts')).runInspection(name, options))
+    if (name === 'verify')
+      command.option('--restore', 'also restore it to a temporary directory, and check its indexes and constraints')
+  }
   program
     .command('restore')
     .description('restore a backup to a new data directory, or one database or table into a running cluster')

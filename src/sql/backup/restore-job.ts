@@ -165,7 +165,10 @@ function* define(session: Session, { record }: Job, source: RestoreSource, backu
   }
   const [from, to] = [qualified(tableName), qualified(as)]
   const table = backup.relationNamed(backup.schemaNamed(from.schema ?? 'public')?.oid ?? 0, from.name)
-  if (table === undefined || (table.relkind !== 'r' && tableRestorers.of(table).restore === undefined))
+  if (
+    table === undefined ||
+    (table.relkind !== 'r' && table.relkind !== 'm' && tableRestorers.of(table).restore === undefined)
+  )
     throw notInBackup('undefined_table', `table "${tableName}"`, source)
   const schemaName = to.schema ?? from.schema ?? 'public'
   const schema = catalog.schemaNamed(schemaName)?.oid

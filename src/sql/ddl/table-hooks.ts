@@ -30,6 +30,8 @@ export interface TableHooks {
     names: readonly string[],
     options: readonly string[],
   ): readonly string[]
+  /** Returns text that precedes a materialized view's query when pg_dump reads it. */
+  dumpedClause?(session: DdlContext, view: RelationDescriptor): Writing<string>
   ownerChanged?(session: DdlContext, table: RelationDescriptor, owner: number): void
   dropping?(session: DdlContext, table: RelationDescriptor): void
   /** Runs before CREATE DATABASE copies the table from a template. */

@@ -10,6 +10,7 @@ import type { Writing } from '../execute/modify/row-writer.ts'
 import type { DdlContext } from '../session/contexts.ts'
 import { timestampOid, timestamptzOid } from '../types/oids.ts'
 import { viewOptions } from './view-definition.ts'
+import { historyClause } from './view-history.ts'
 
 function conflictingFeature(table: RelationDescriptor): string | undefined {
   if (replicationOf(table) !== 'consensus') return `replication = ${replicationOf(table)}`
@@ -109,6 +110,7 @@ function* applyOptions(session: DdlContext, table: RelationDescriptor, before: R
 export const timeSeriesHooks: TableHooks = {
   acceptsOption: (name) => name === 'time_column' || name === 'retention' || name === 'chunk_interval',
   viewOptions,
+  dumpedClause: historyClause,
   *created(session, table) {
     checkOptions(session, table)
     if (optionOf(table, 'time_column') === undefined || table.timeSeries !== undefined) return

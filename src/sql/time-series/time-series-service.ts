@@ -4,7 +4,7 @@
  */
 
 import { DbError } from '../../base/index.ts'
-import type { Timer } from '../../io/index.ts'
+import type { Observation, Timer } from '../../io/index.ts'
 import type { ColumnarShape } from '../../storage/index.ts'
 import { type LockOwner, rowExclusive } from '../../transaction/index.ts'
 import type { Catalog, Change } from '../catalog/catalog.ts'
@@ -58,6 +58,8 @@ export class TimeSeriesService implements DatabaseService {
   readonly #running = new Map<string, Promise<void>>()
   /** The sessions of running tasks. */
   readonly #owners = new Map<LockOwner, Session>()
+  /** The errors of the tasks whose last run failed. */
+  readonly #failures = new Map<string, unknown>()
   #timer: Timer | undefined
   #active = false
 
@@ -65,6 +67,16 @@ export class TimeSeriesService implements DatabaseService {
     this.#database = database
     this.#sessions = new OwnSessions(database)
     database.jobs.register(dropChunksKind, dropChunks(database))
+    database.io.problems.watch(() => this.#problems())
+  }
+
+  *#problems(): Iterable<Observation> {
+    for (const [name, error] of this.#failures) {
+      const task = this.#known?.tasks.get(name)
+      if (task === undefined || this.#database.cluster?.leads(storageSpan(task.table.storage).start) === false)
+        this.#failures.delete(name)
+      else yield ['job', `${task.kind} of ${task.table.name} (${task.table.oid})`, error]
+    }
   }
 
   startFromCopy(): void {
@@ -174,8 +186,12 @@ export class TimeSeriesService implements DatabaseService {
   async #run(name: string, task: Task): Promise<void> {
     const { clock } = this.#database.io
     const began = clock.monotonicMicros()
-    await (task.kind === 'refresh' ? this.#refresh(name, task) : this.#retain(task)).catch((error) =>
-      this.#report(task, error),
+    await (task.kind === 'refresh' ? this.#refresh(name, task) : this.#retain(task)).then(
+      () => this.#failures.delete(name),
+      (error) => {
+        this.#failures.set(name, error)
+        this.#report(task, error)
+      },
     )
     const endMicros = clock.monotonicMicros()
     this.#schedule.set(name, {

@@ -13,6 +13,9 @@ import { parseBool } from '../types/bool.ts'
 /** The overloads of time_bucket for timestamps. */
 const [firstBucketOid, lastBucketOid] = [14400, 14407]
 
+/** The CTE in which a dump holds a view's final buckets (view-history.ts). */
+export const historyName = /^lattice_history (-?\d{1,16})$/
+
 export function isContinuousAggregate(relation: Pick<RelationDescriptor, 'relkind' | 'options'>): boolean {
   return relation.relkind === 'm' && optionOf(relation, 'time_column') !== undefined
 }
@@ -38,7 +41,7 @@ function unsupported(feature: string): DbError {
 }
 
 function unsupportedClause(query: Query): string | undefined {
-  if (query.ctes.length > 0) return 'WITH'
+  if (query.ctes.some(({ name }, i) => i > 0 || !historyName.test(name))) return 'WITH'
   if (query.entries.length !== 1) return 'a join'
   if (query.entries[0].kind === 'relation' && query.entries[0].sample !== undefined) return 'TABLESAMPLE'
   if (query.windows.length > 0) return 'a window function'

@@ -6,6 +6,7 @@ import { awaited } from '../execute/awaited.ts'
 import type { TableMethod } from '../methods/table-method.ts'
 import { withTimeSeries } from './time-series-hooks.ts'
 import { isContinuousAggregate } from './view-definition.ts'
+import { adoptHistory } from './view-history.ts'
 import { allTime, backlogOf, bucketsOf, recompute } from './view-refresh.ts'
 
 export function continuousAggregateMethod(consensus: TableMethod): TableMethod {
@@ -16,7 +17,8 @@ export function continuousAggregateMethod(consensus: TableMethod): TableMethod {
     *define(_session, view) {
       return withTimeSeries(view)
     },
-    *created(session, view) {
+    *created(session, defined) {
+      const view = yield* adoptHistory(session, defined)
       // A bad width fails here, not in the background.
       const bucketAt = yield* bucketsOf(session, view)
       bucketAt(0)

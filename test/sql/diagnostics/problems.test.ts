@@ -106,7 +106,7 @@ test(
     await node.advance(20)
     const cause = 'no progress for 10 minutes in phase "scanning"'
     assert.equal(await problems(node), `job | job 99999 (planted of t) | ${cause}`)
-    assert.deepEqual(await node.rows('select error from lattice_jobs'), [{ error: cause }])
+    assert.deepEqual(await node.rows('select error from lattice_jobs where id = 99999'), [{ error: cause }])
     await node.advance(320)
     assert.match(await firing(node), /^job_failing: .*two equal keys$/)
   }),
@@ -132,5 +132,21 @@ test(
     }
     const listed = await collect(listObjects(openObjectStore({ ...io, disk: { list } } as never, '/archive'), 'a-'))
     assert.deepEqual([listed, reads], [names, 1])
+  }),
+)
+
+test(
+  'a continuous view that cannot be refreshed is a problem until its source is corrected',
+  observed(async (node) => {
+    await node.run(
+      "create table r (ts timestamptz, n int) with (time_column = 'ts')",
+      "create materialized view d with (continuous) as select time_bucket('1 day', ts), sum(1 / n) from r group by 1",
+      "insert into r values ('2026-01-01', 0)",
+    )
+    await node.advance(20)
+    assert.match(await problems(node), /^job \| refresh of d \(\d+\) \| division by zero$/)
+    await node.run('update r set n = 1')
+    await node.advance(20)
+    assert.equal(await problems(node), '')
   }),
 )

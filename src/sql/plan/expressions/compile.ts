@@ -512,7 +512,7 @@ function buildCall(scope: PlanScope, expr: Func, sub: Build, c: Collector): Node
   if (row.volatility === 'v') c.volatile = true
   // Waits inside the expression.
   if (
-    /^(pg_(try_)?advisory|lattice_(?!token)|pg_crypt|pg_promote|pg_sleep|nextval|setval|pg_\w*replication_slot)/.test(
+    /^(pg_(try_)?advisory|lattice_(?!token)|pg_crypt|pg_get_viewdef$|pg_promote|pg_sleep|nextval|setval|pg_\w*replication_slot)/.test(
       row.source,
     )
   )

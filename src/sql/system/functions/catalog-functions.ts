@@ -3,6 +3,7 @@
  *
  * Not here: privileges (privilege-functions.ts), relations of pg_catalog (system/views).
  */
+
 import { DbError } from '../../../base/index.ts'
 import { candidatesNamed, functionRow } from '../../bind/calls.ts'
 import { ParameterTypes } from '../../bind/context.ts'
@@ -24,6 +25,7 @@ import { predefinedRoles } from '../../catalog/privileges.ts'
 import { isPublishable, replicaIdentityIndex } from '../../catalog/publications.ts'
 import { systemRelation } from '../../catalog/system-schema.ts'
 import { statisticsVisible } from '../../ddl/table/statistics.ts'
+import { sharedTableHooks } from '../../ddl/table-hooks.ts'
 import {
   columnList,
   constraintDefinition,
@@ -41,6 +43,7 @@ import {
 } from '../../deparse/definitions.ts'
 import { deparse } from '../../deparse/expression.ts'
 import { partitionConstraint, partitionKey } from '../../deparse/partitions.ts'
+import { suspendOn } from '../../execute/awaited.ts'
 import { storageSpan } from '../../execute/tables.ts'
 import { aggregateRow, functionByOid, operatorByOid, registerCode } from '../../functions/registry.ts'
 import { splitName } from '../../session/reg-names.ts'
@@ -56,6 +59,23 @@ import { derivedOid } from '../views/relations.ts'
 import { sessionFunction } from './session-functions.ts'
 
 const contextOf = (s: Session) => s.bindContext('', new ParameterTypes([], false))
+
+/** pg_dump dumps no rows of a materialized view, so its definition carries those that cannot be recomputed. */
+function dumpedDefinition(s: Session, oid: number, pretty: boolean): string | null {
+  const [view, text] = [s.catalog.relation(oid), viewDefinition(s, oid, pretty) ?? null]
+  const clause = [...sharedTableHooks].find((hooks) => hooks.dumpedClause)?.dumpedClause
+  if (view?.relkind !== 'm' || clause === undefined || s.settings.get('application_name') !== 'pg_dump') return text
+  const x = s.running!
+  const prefix = suspendOn(x, view, function* () {
+    const steps = clause(s, view)
+    for (let step = steps.next(); ; step = steps.next()) {
+      if (step.done) return step.value
+      x.blocker = s.blocker
+      yield step.value
+    }
+  })
+  return prefix + text
+}
 
 export function registerCatalogFunctions(): void {
   definitions()
@@ -82,7 +102,7 @@ function definitions(): void {
       `pg_get_constraintdef${suffix}`,
       (s, oid: number, p?: boolean) => constraintDefinition(s, oid, flag(p)) ?? systemKeyDefinition(oid) ?? null,
     )
-    sessionFunction(`pg_get_viewdef${suffix}`, (s, oid: number, p?: boolean) => viewDefinition(s, oid, flag(p)) ?? null)
+    sessionFunction(`pg_get_viewdef${suffix}`, (s, oid: number, p?: boolean) => dumpedDefinition(s, oid, flag(p)))
     sessionFunction(
       `pg_get_viewdef_name${suffix}`,
       (s, name: string, p?: boolean) => viewDefinition(s, s.types.names.lookup('regclass', name), flag(p)) ?? null,

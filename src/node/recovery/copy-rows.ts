@@ -52,6 +52,8 @@ export async function copySpan(
 
 /** Every row keeps its commit timestamp: stream tables rank their versions by it. */
 export class RowCopier {
+  /** The storage ids and the OIDs of the copied rows. */
+  readonly usedIds = new Set<number>()
   readonly #io: Io
   readonly #engine: Engine
   readonly #timestamp: Timestamp
@@ -96,8 +98,11 @@ export class RowCopier {
     if (span.end !== undefined && compareKeys(span.start, span.end) >= 0) return
     const writer = this.#engine.versionWriter()
     await copySpan(this.#io, from, span, at, async (entries) => {
-      for (const { key, record, timestamp } of entries)
-        if (!droppedStorages.includes(storageOf(key))) writer.add(key, timestamp, record)
+      for (const { key, record, timestamp } of entries) {
+        const storage = storageOf(key)
+        if (!droppedStorages.includes(storage)) writer.add(key, timestamp, record)
+        this.usedIds.add(storage === storageIds.catalog && key.length >= 13 ? storageOf(key.subarray(9)) : storage)
+      }
       if (writer.full) await writer.drain()
     })
     await this.#engine.ingest(await writer.finish(), [], { stream: logStreams.restore, index: ++this.#index })

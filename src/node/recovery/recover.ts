@@ -19,6 +19,7 @@ import { chooseRanges } from './key-ranges.ts'
 import { mergeEventStores, mergeQuorumTables, openQuorumReplicas } from './leaderless-data.ts'
 import { type Findings, type LossReport, reportLosses } from './loss-report.ts'
 import { type Closers, openSurvivor, type Survivor, type SurvivorAccess } from './survivor.ts'
+import { withoutUsed } from './unused-ids.ts'
 
 export interface RecoverOptions extends SurvivorAccess {
   readonly io: Io
@@ -129,26 +130,28 @@ async function recoverInto(options: RecoverOptions, originals: Original[], close
   const { clusterId: cluster } = originals[0].identity
   const clusterId = drawToken(io)
   for (const { directory } of originals) await fenceMember(io, directory, replacedBy(cluster, clusterId))
-  await writeData(options, findings, closers)
+  const usedIds = await writeData(options, findings, closers)
   const earlier = await readReplaced(io, originals[0].directory)
   await writeReplaced(io, target, [...earlier, { cluster, lost: await lostAddresses(io, originals) }])
-  // No other node has handed out the identifiers that the survivors own.
   const identity = {
     clusterId,
     nodeId: 1,
     token: drawToken(io),
-    ranges: originals.flatMap((one) => one.identity.ranges),
+    ranges: withoutUsed(
+      originals.flatMap((one) => one.identity.ranges),
+      usedIds,
+    ),
   }
   await IdentityFile.create(io, target, { ...identity, clusterVersion: formats.cluster.current })
   return true
 }
 
-/** The first start creates one partition over these rows, as for a converted standalone directory. */
+/** The first start creates one partition over these rows, as for a converted standalone directory. Returns the ids in use. */
 async function writeData(
   { io, target, progress, masterKeys }: RecoverOptions,
   findings: Findings,
   closers: Closers,
-): Promise<void> {
+): Promise<ReadonlySet<number>> {
   const { survivors, ranges, quorum, cut } = findings
   const { engine: wanted } = await checkFormat(io, survivors[0].directory)
   const master = masterKeys?.[0]
@@ -166,6 +169,7 @@ async function writeData(
   // Readers of the old history get snapshot_too_old instead of an empty past.
   engine.collectBefore(timestamp)
   await engine.flush()
+  return rows.usedIds
 }
 
 async function lostAddresses(io: Io, originals: readonly Original[]): Promise<SeedAddress[]> {

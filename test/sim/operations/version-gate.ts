@@ -12,6 +12,11 @@ const released = [
   "alter system set work_mem = '8MB'",
   "create view reached as select time_bucket('1 day', now()), lattice_document_valid('1', '{}')",
 ]
+const added = [
+  'select lattice_scrub()',
+  'create view troubles as table lattice_problems',
+  "alter system set lattice.max_statement_memory = '1GB'",
+]
 const finalize = 'select lattice_finalize_upgrade()'
 
 export function runVersionGateSeed({ seed }: { readonly seed: string }) {
@@ -78,6 +83,7 @@ async function tryFeatures({ cluster, counts }: Scenario): Promise<Map<string, s
   const key = Buffer.concat([storageEnd(storageIds.firstUser - 2), Buffer.of(1)])
   void outcomeOf(transact(store, (tx) => tx.put(key, key))).then((outcome) => outcomes.set('a new storage id', outcome))
   await cluster.until(() => outcomes.size > 0)
+  for (const sql of added) outcomes.set(sql, await outcomeOf(cluster.connect(anyNode()).query(sql)))
   counts.committed += outcomes.size
   return outcomes
 }

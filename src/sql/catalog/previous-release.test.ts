@@ -23,7 +23,10 @@ test('anything that the previous release lacks is found without being listed', (
   assert.match(featureOf({ ...table, options: ['ttl=1', 'future=1'] })!, /parameter future/)
   assert.match(featureOf({ ...table, index: { method: 'future' } })!, /future index/)
   assert.match(featureOf({ kind: 'extension', name: 'future' })!, /future extension/)
-  assert.match(featureOf({ kind: 'setting', oid: 1, values: ['lattice.future=1'] })!, /setting lattice.future/)
+  assert.match(
+    featureOf({ kind: 'setting', oid: 1, values: ['work_mem=1', 'lattice.future=1'] })!,
+    /setting lattice.future/,
+  )
   assert.match(featureOf({ kind: 'future' })!, /kind is "future"/)
   assert.match(newBuiltinOf({ tests: [{ ...call, func: 16_002 }] })!, /OID 16002/)
 })

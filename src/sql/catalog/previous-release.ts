@@ -67,8 +67,9 @@ export function newFeatureOf(descriptor: Descriptor): string | undefined {
   if (descriptor.kind === 'extension' && !known.extensions.includes(descriptor.name))
     return `the ${descriptor.name} extension`
   if (descriptor.kind === 'setting' && descriptor.oid === systemSettingsOid) {
-    const name = descriptor.values.map((value) => value.split('=')[0]).find((one) => !known.settings.includes(one))
-    if (name?.startsWith('lattice.')) return `the setting ${name}`
+    const names = descriptor.values.map((value) => value.split('=')[0])
+    const name = names.find((one) => one.startsWith('lattice.') && !known.settings.includes(one))
+    if (name !== undefined) return `the setting ${name}`
   }
   return search(descriptor, '', newField)
 }

@@ -57,7 +57,7 @@ export async function openQuorum(
   const leads = (): boolean => controller?.leads ?? !store.standby
   const loops = [
     new Loop(io, 1_000, async () => void (leads() && (await controller?.run()))),
-    new Loop(io, 5_000, async () => void (leads() && (await outbox.recover()))),
+    new Loop(io, 5_000, async () => void (leads() && (await outbox.recover(leads)))),
   ]
   node.onActive = () => {
     for (const loop of loops) loop.wake()

@@ -44,7 +44,7 @@ export class Loop {
       await this.#work()
     } catch (error) {
       if (!(error instanceof DbError)) return this.#io.fatal('maintenance failed', error)
-      if (!error.retryable) this.#io.log.warn('maintenance-failed', { reason: error.message })
+      if (!error.retryable) this.#io.log.warn('quorum-maintenance-failed', { reason: error.message })
     }
     this.#running = undefined
     this.#schedule()

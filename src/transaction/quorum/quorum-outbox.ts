@@ -157,17 +157,25 @@ export class QuorumOutbox {
     return found
   }
 
-  /** Delivers the entries whose gateway has failed to. */
-  async recover(): Promise<void> {
+  /**
+   * Delivers the entries whose gateway has failed to, and reports a problem while one cannot be delivered.
+   * @param leads whether recovery is still this node's work
+   */
+  async recover(leads: () => boolean): Promise<void> {
     const abandoned: [OutboxEntry, Timestamp][] = []
     const before = this.#store.io.clock.wallMicros() - abandonedMicros
     await this.#store.scan(span, (key, value, committed) => {
       if (committed < before && abandoned.length < 256) abandoned.push([{ key, value }, committed])
     })
+    const { problems } = this.#store.io
+    let isStuck = false
     for (const [entry, committed] of abandoned) {
       await this.deliver(entry, committed).catch((error) => {
         if (!(error instanceof DbError)) throw error
+        if (!isStuck) problems.report('outbox', 'quorum tables', error, leads)
+        isStuck = true
       })
     }
+    if (!isStuck) problems.resolve('outbox', 'quorum tables')
   }
 }

@@ -136,6 +136,27 @@ test('a quorum outbox entry below the seal is applied once, however many nodes d
   assert.deepEqual((await db.query('select n::int from q')).rows, [{ n: 1 }])
 })
 
+test('a quorum outbox entry is a problem until it can be delivered', async () => {
+  await using cluster = await simCluster({ nodes: 3, seed: 8 })
+  const db = cluster.connect(1)
+  await db.script(
+    'create table t (id int primary key); create table q (id int primary key) with (replication = quorum)',
+  )
+  await db.query("set lattice.consistency = 'all'")
+  const { outbox } = cluster.opened(1).quorum
+  const deliver = outbox.deliver
+  outbox.deliver = async (_entry, committed) => committed
+  await db.script('insert into t values (1); insert into q values (1)')
+  outbox.deliver = deliver
+  await cluster.crash(3)
+  await cluster.advance('20s')
+  const problems = "lattice_problems where kind = 'outbox' and subject = 'quorum tables'"
+  assert.equal(await count(cluster, 2, problems), 1)
+  await cluster.restart(3)
+  await cluster.advance('12s')
+  assert.deepEqual([await count(cluster, 2, problems), await count(cluster, 2, 'q')], [0, 1])
+})
+
 test('a table whose node dies just as it becomes the only replica can be dropped', async () => {
   await using cluster = await simCluster({ nodes: 4, seed: 1 })
   await cluster

@@ -1,6 +1,6 @@
 /**
  * Failpoints: what a test or benchmark asks a node to hold back. The command line reads them once, at the start, from
- * the environment (docs/operating/failpoints.md); below it they are ordinary options.
+ * the environment (docs/contributing/failpoints.md); below it they are ordinary options.
  *
  * Not here: faults of disks, networks and clocks, which the simulated ports inject (testing/).
  */

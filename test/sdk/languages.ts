@@ -51,6 +51,7 @@ export const languages: readonly Language[] = [
       ['sh', '-c', '! gofmt -l . | grep .'],
       ['go', 'build', '-buildvcs=false', '-o', `${out}/go/`, './...'],
       ['go', 'vet', './...'],
+      ['go', 'test', '.'],
     ],
     command: (program, url) => [join(out, 'go', program), url],
   },

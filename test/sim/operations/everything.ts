@@ -1,9 +1,16 @@
 /**
  * Every table kind, TTL, a continuous view, a change feed, backups and DDL together, under operator faults.
  *
- *   rounds of: writes and DDL during one fault ─► a backup ─► all tables agree ─► the backup restores to the same rows
+ *   rounds of: writes and DDL during one fault, then a backup ─► all tables agree
+ *     ─► perhaps `lattice recover` or a promotion, more writes, and all tables agree ─► the backup restores to the same rows
  */
-import { removeTree } from './quorum-loss.ts'
+import { nodeLocalSpaces } from '../../../src/base/index.ts'
+import { fencePrimary } from '../../../src/node/fencing.ts'
+import { backupServiceOf } from '../../../src/sql/backup/backup-service.ts'
+import type { Database } from '../../../src/sql/session/database/database.ts'
+import { difference, type Span } from '../../../src/storage/index.ts'
+import { archive, StandbySite } from '../standby/site.ts'
+import { copyTree, recover, removeTree } from './quorum-loss.ts'
 import { outcomeOf, runScenario, type Scenario } from './scenario.ts'
 
 const schema = `create table ledger (id int primary key, n int);
@@ -16,7 +23,16 @@ const schema = `create table ledger (id int primary key, n int);
     select time_bucket('1 hour', ts) as hour, count(*) as points from reading group by 1`
 const tables = ['ledger', 'shared', 'hit', 'note', 'reading']
 const rounds = 3
-const backup = "select lattice_backup('s3://sim/everything')"
+/** Damage in event stores is only reported. */
+const eventSpace = {
+  start: Uint8Array.of(0, 0, 0, 0, nodeLocalSpaces.events),
+  end: Uint8Array.of(0, 0, 0, 0, nodeLocalSpaces.events + 1),
+}
+
+type Row = Record<string, any>
+
+const idsOf = (table: string): string => `select id from ${table} order by id`
+const listed = (rows: readonly Row[]): string => rows.map(({ id }) => id).join()
 
 export function runEverythingSeed({ seed }: { readonly seed: string }) {
   return runScenario({ seed, encrypted: true, callTimeout: '180s' }, (scenario) => new Run(scenario).play())
@@ -29,6 +45,12 @@ class Run {
   readonly #fed = new Set<number>()
   #position: unknown
   #next = 1
+  #destination = 's3://sim/everything'
+  /** The databases that run an archiver, one for each incarnation of a node. */
+  readonly #archiving = new WeakSet<object>()
+  #standby: StandbySite | undefined
+  /** Once set, it runs all statements. */
+  #promoted: StandbySite | undefined
 
   constructor(scenario: Scenario) {
     this.#scenario = scenario
@@ -62,26 +84,66 @@ class Run {
       removeTree(this.#scenario.diskOf(node), '/data')
       await this.#replace(node)
     },
+    oldCopy: async (node) => {
+      const { cluster, diskOf, expect } = this.#scenario
+      const disk = diskOf(node)
+      await cluster.crash(node)
+      copyTree(disk, '/data', disk, '/copy')
+      await cluster.restart(node)
+      await cluster.advance('2s')
+      await cluster.crash(node)
+      removeTree(disk, '/data')
+      copyTree(disk, '/copy', disk, '/data')
+      await outcomeOf(cluster.restart(node))
+      await cluster.advance('5s')
+      const outcome = cluster.alive.includes(node) ? 'it runs' : await outcomeOf(cluster.restart(node))
+      expect(/this node is fenced/.test(outcome), 'unfenced-copy', `node ${node} on an old copy: ${outcome}`)
+      await this.#replace(node)
+    },
     bitFlip: async (node) => {
-      const { cluster } = this.#scenario
+      const { cluster, events, expect } = this.#scenario
       await cluster.connect(node).query('checkpoint')
-      cluster.disk(node).corrupt(/\.table$/)
-      await outcomeOf(this.#rows('select lattice_scrub()'))
-      await cluster.advance('3s')
-      // The runbook's remedy, for damage in event stores and outside of blocks.
-      const restarted = await outcomeOf(cluster.restart(node))
-      const scrubbed =
-        restarted === 'succeeded' && (await outcomeOf(this.#rows('select lattice_scrub()'))) === 'succeeded'
-      const isSound =
-        scrubbed && cluster.alive.includes(node) && cluster.opened(node).opened.engine.integrity!.damaged().length === 0
-      if (!isSound) await this.#replace(node)
+      const { path } = cluster.disk(node).corrupt(/\.table$/)
+      // The remedy for event stores, and for an SSTable's index or footer, is to replace the node.
+      if (!(await this.#selfRepair(node))) return this.#replace(node)
+      const outcome = await outcomeOf(cluster.restart(node))
+      if (outcome === 'succeeded' && (await this.#selfRepair(node))) return
+      events.push(`restart: ${outcome}`)
+      expect(outcome === 'succeeded' || outcome.includes(path), 'not-restarted', `node ${node}: ${outcome}`)
+      await this.#replace(node)
+    },
+  }
+
+  /** By name. Each follows a quiet period, so it may lose no write. */
+  readonly #endings: Record<string, () => Promise<void>> = {
+    recover: async () => {
+      const { cluster, expect } = this.#scenario
+      const survivor = cluster.random.pick(cluster.alive)
+      for (const node of cluster.alive) await cluster.crash(node)
+      const { inconsistency } = await recover(this.#scenario, [survivor], [new Uint8Array(32).fill(survivor)])
+      expect(inconsistency === undefined, 'recovery-inconsistent', String(inconsistency))
+      await cluster.restart(survivor)
+      await cluster.add()
+      await cluster.add()
+    },
+    promote: async () => {
+      const { cluster, expect } = this.#scenario
+      const site = this.#standby!
+      await site.caughtUp()
+      await site.rows('select pg_promote()')
+      expect(cluster.alive.length === 0, 'unfenced-primary', `nodes ${cluster.alive} run after the promotion`)
+      this.#promoted = site
     },
   }
 
   async play(): Promise<void> {
     const { cluster, counts, events } = this.#scenario
+    const ending = cluster.random.pick([undefined, ...Object.keys(this.#endings)])
     await cluster.boot()
     await cluster.connect(1).script(schema)
+    if (ending === 'promote') this.#standby = new StandbySite(cluster)
+    this.#archive()
+    await this.#standby?.start()
     await this.#follow()
     await this.#write()
     for (let round = 0; round < rounds; round++) {
@@ -89,10 +151,49 @@ class Run {
       events.push(`${fault} ${node}`)
       await Promise.all([this.#write(), this.#alter(round), this.#faults[fault](node)])
       counts.faults++
-      await this.#rows(backup)
+      this.#archive()
+      await this.#backUp()
       await this.#follow()
     }
-    await this.#check()
+    let committed = await this.#checkTables()
+    await this.#checkFeed(committed)
+    if (ending !== undefined) {
+      events.push(ending)
+      await this.#endings[ending]()
+      counts.faults++
+      this.#destination = 's3://sim/successor'
+      await this.#backUp()
+      const before = this.#acknowledged.length
+      await this.#write()
+      this.#scenario.expect(this.#acknowledged.length > before, 'unavailable', `no write succeeds after ${ending}`)
+      committed = await this.#checkTables()
+    }
+    await this.#checkRestore(committed)
+  }
+
+  /** If there is a standby, starts an archiver on each node that has none. */
+  #archive(): void {
+    const { cluster } = this.#scenario
+    for (const node of this.#standby ? cluster.alive : []) {
+      const database = cluster.opened(node).database as Database
+      if (this.#archiving.has(database)) continue
+      this.#archiving.add(database)
+      const fence = fencePrimary(database.io, '/data', database.cluster)
+      backupServiceOf(database).archive({ location: archive, fence })
+    }
+  }
+
+  /** Scrubs, and expects the node to repair all damage outside its event stores. Returns whether none is left at all. */
+  async #selfRepair(node: number): Promise<boolean> {
+    const { cluster, events, expect } = this.#scenario
+    const damaged = (): Span[] => cluster.opened(node).opened.engine.integrity!.damaged()
+    const repairable = (): Span[] => damaged().flatMap((span) => difference(span, [eventSpace]))
+    await this.#rows('select lattice_scrub()')
+    events.push(`${damaged().length} damaged spans`)
+    for (let seconds = 0; seconds < 30 && repairable().length > 0; seconds++) await cluster.advance('1s')
+    const left = repairable().map(({ start }) => Buffer.from(start).toString('hex'))
+    expect(left.length === 0, 'not-repaired', `node ${node} still has damage at keys ${left}`)
+    return damaged().length === 0
   }
 
   async #replace(node: number): Promise<void> {
@@ -103,9 +204,15 @@ class Run {
     await cluster.decommission(node)
   }
 
-  async #rows(text: string, values?: unknown[]): Promise<Record<string, any>[]> {
-    const { cluster } = this.#scenario
-    return (await cluster.connect(cluster.alive.at(-1)!).query<Record<string, any>>(text, values)).rows
+  /** Runs a statement on a node of the cluster, or on the promoted standby. */
+  async #rows(text: string, node = this.#scenario.cluster.alive.at(-1)!): Promise<Row[]> {
+    const site = this.#promoted
+    const result = site ? site.drive(site.db.query<Row>(text)) : this.#scenario.cluster.connect(node).query<Row>(text)
+    return (await result).rows
+  }
+
+  async #backUp(): Promise<void> {
+    await this.#rows(`select lattice_backup('${this.#destination}')`)
   }
 
   async #write(): Promise<void> {
@@ -116,7 +223,11 @@ class Run {
         (table) => `insert into ${table} (id) values (${id});`,
       )
       const script = `${inserts.join(' ')} insert into reading values (now(), ${id})`
-      if ((await outcomeOf(cluster.connect(cluster.random.pick(cluster.alive)).script(script))) === 'succeeded') {
+      const site = this.#promoted
+      const writing = site
+        ? site.drive(site.db.script(script))
+        : cluster.connect(cluster.random.pick(cluster.alive)).script(script)
+      if ((await outcomeOf(writing)) === 'succeeded') {
         this.#acknowledged.push(id)
         counts.committed++
       }
@@ -143,30 +254,40 @@ class Run {
     }
   }
 
-  async #check(): Promise<void> {
+  /** Returns the committed ids, joined by commas. */
+  async #checkTables(): Promise<string> {
     const { cluster, expect } = this.#scenario
-    const idsOf = (table: string): string => `select id from ${table} order by id`
-    const listed = (rows: readonly Record<string, any>[]): string => rows.map(({ id }) => id).join()
     await cluster.advance('15s')
     const committed = (await this.#rows(idsOf('ledger'))).map(({ id }) => id as number)
     const lost = this.#acknowledged.filter((id) => !committed.includes(id))
     expect(lost.length === 0, 'lost-write', `ledger lacks ${lost}`)
-    for (const node of cluster.alive)
+    for (const node of this.#promoted ? [0] : cluster.alive)
       for (const table of tables) {
-        const found = listed((await cluster.connect(node).query<Record<string, any>>(idsOf(table))).rows)
+        const found = listed(await this.#rows(idsOf(table), node))
         expect(found === committed.join(), 'not-atomic', `${table} on node ${node} has ${found}, not ${committed}`)
       }
     expect((await this.#rows(idsOf('token'))).length === 0, 'not-expired', 'expired rows are visible')
     const [{ points }] = await this.#rows('select sum(points)::int as points from hourly')
     expect(points === committed.length, 'view-differs', `the view counts ${points} of ${committed.length} rows`)
+    return committed.join()
+  }
+
+  async #checkFeed(committed: string): Promise<void> {
     await this.#follow()
     const fed = [...this.#fed].sort((a, b) => a - b).join()
-    expect(fed === committed.join(), 'feed-differs', `the feed delivered ${fed}, not ${committed}`)
-    await this.#rows(backup)
+    this.#scenario.expect(fed === committed, 'feed-differs', `the feed delivered ${fed}, not ${committed}`)
+  }
+
+  async #checkRestore(committed: string): Promise<void> {
+    await this.#backUp()
     for (const table of tables) {
-      await this.#rows(`select lattice_restore('s3://sim/everything', '{"table": "${table}", "as": "${table}_copy"}')`)
+      await this.#rows(`select lattice_restore('${this.#destination}', '{"table": "${table}", "as": "${table}_copy"}')`)
       const found = listed(await this.#rows(idsOf(`${table}_copy`)))
-      expect(found === committed.join(), 'restore-differs', `${table} is restored as ${found}, not ${committed}`)
+      this.#scenario.expect(
+        found === committed,
+        'restore-differs',
+        `${table} is restored as ${found}, not ${committed}`,
+      )
     }
   }
 }

@@ -88,20 +88,23 @@ async function loseQuorum({ cluster, counts, events }: Scenario, survivors: read
   return staysUp
 }
 
-/** Recovers on the disk of node 1, which ends with the result in /data. */
+/** Recovers on the disk of the first survivor, which ends with the result in /data. */
 export async function recover(
   { cluster, diskOf, counts, events }: Scenario,
   survivors: readonly number[],
+  masterKeys: readonly Uint8Array[] = [],
 ): Promise<LossReport> {
-  const disk = diskOf(1)
+  const [first] = survivors
+  const disk = diskOf(first)
   for (const node of survivors) copyTree(diskOf(node), '/data', disk, `/old${node}`)
   let report!: LossReport
   for (let cuts = 2, outcome = ''; outcome === ''; cuts--) {
-    const io = cluster.world.node(disk, 'node1')
+    const io = cluster.world.node(disk, `node${first}`)
     const recovering = recoverCluster({
       io,
       survivors: survivors.map((node) => `/old${node}`),
       target: '/new',
+      masterKeys,
       trees: {
         copy: async (from, to) => copyTree(disk, from, disk, to),
         remove: async (path) => removeTree(disk, path),
@@ -118,7 +121,7 @@ export async function recover(
   events.push(`cut ${report.cut ?? 'none'}, unresolved ${JSON.stringify(report.unresolved)}`)
   for (const node of survivors) {
     removeTree(diskOf(node), '/data')
-    copyTree(disk, node === 1 ? '/new' : `/old${node}`, diskOf(node), '/data')
+    copyTree(disk, node === first ? '/new' : `/old${node}`, diskOf(node), '/data')
   }
   return report
 }
@@ -126,7 +129,7 @@ export async function recover(
 const pathsUnder = (disk: SimDisk, root: string): string[] =>
   disk.paths().filter((path) => `${path}/`.startsWith(`${root}/`))
 
-function copyTree(from: SimDisk, source: string, to: SimDisk, target: string): void {
+export function copyTree(from: SimDisk, source: string, to: SimDisk, target: string): void {
   for (const path of pathsUnder(from, source).filter((one) => !one.endsWith('/BALLAST'))) {
     const copy = target + path.slice(source.length)
     const bytes = Buffer.alloc(from.file(path).length)

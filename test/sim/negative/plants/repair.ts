@@ -71,4 +71,38 @@ export const repairPlants: readonly Plant[] = [
     'stored === undefined || Buffer.compare(stored, before) !== 0',
     'false',
   ),
+  lossPlant(
+    'stale-read-trusts-clock',
+    'a stale read takes its snapshot from a wall clock that has stepped',
+    /clock step/,
+    'transaction/partitions/cluster-transaction.ts',
+    '!store.host.clockGuard.trusted || sinceMicros > store.wallMicros()',
+    'false',
+  ),
+  lossPlant(
+    'dropped-quorum-table-discarded',
+    'a dropped quorum table is discarded although a backup has yet to read it',
+    /resumed backup/,
+    'sql/quorum/quorum-service.ts',
+    ' || needed < since.at',
+    '',
+  ),
+  lossPlant(
+    'lost-partition-stays',
+    'the lost partition of a dropped table is never replaced',
+    /a lost table can be dropped/,
+    'node/pool/lost-partitions.ts',
+    'await host.createPartition(span, generation)',
+    '',
+  ),
+  {
+    name: 'repair-never-starts',
+    breaks: 'no replica is rebuilt after the scrub finds a damaged block',
+    guards: /^not-repaired/,
+    edits: [
+      { file: 'replication/partitions/replica-repair.ts', find: 'replica.damage === undefined ||', replace: 'true ||' },
+    ],
+    wishes: {},
+    simulation: 'everything',
+  },
 ]

@@ -207,3 +207,22 @@ async function bank(seed: number): Promise<void> {
 
 for (const seed of [1, 2, 3])
   test(`what is read in the past is whole, never too old and never goes backwards, seed ${seed}`, () => bank(seed))
+
+test('a row-security policy with a subquery reads the present rows', async () => {
+  await using cluster = await withCounter(1)
+  await cluster
+    .connect(1)
+    .script(`create role b; create table member as select 'b' as name; create table other as select 1;
+    grant select on all tables in schema public to b; alter table counter enable row level security;
+    create policy p on counter using (current_user in (table member));
+    create function peek() returns int stable language plpgsql as 'begin return (select v from counter); end'`)
+  await cluster.advance('3s')
+  const leader = await cluster.leaderOf('member')
+  const follower = cluster.nodes.find((n) => n !== leader)!
+  await cluster.connect(leader).query('delete from member')
+  const asB = async (sql: string) =>
+    (await cluster.connect(follower).script(`set local role b; set local lattice.max_staleness = '5s'; ${sql}`))[2].rows
+  assert.deepEqual(await asB('table member'), [{ name: 'b' }])
+  await assert.rejects(asB('select peek() from other'), code('feature_not_supported'))
+  assert.deepEqual(await asB('table counter'), [])
+})

@@ -80,6 +80,8 @@ export interface Transaction {
    * No effect once it has written or has a snapshot, or on a standalone node.
    */
   boundStaleness(sinceMicros: number, floor: Timestamp, spans: readonly Span[]): void
+  /** Whether `boundStaleness` chose the current snapshot. Absent on a standalone node. */
+  readonly readsStale?: boolean
 
   /** Reads a key at the snapshot, with earlier statements' writes. ROW: the value is in `found`. */
   get(key: Uint8Array): Step

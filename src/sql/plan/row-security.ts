@@ -108,6 +108,16 @@ function checkTests(rights: Rights, table: RelationDescriptor, tests: readonly E
   tests.forEach(visit)
 }
 
+/** Whether a test has a subquery, or calls a user's function that may have one. */
+function mayReadRows(rights: Rights, test: Expr): boolean {
+  const called = 'func' in test ? rights.catalog.function(test.func) : undefined
+  let found = test.kind === 'sublink' || (called !== undefined && called.volatility !== 'i')
+  forEachChild(test, (child) => {
+    found ||= mayReadRows(rights, child)
+  })
+  return found
+}
+
 /** The conditions under which rows of an entry are there for the query. */
 export function rowConditions(scope: PlanScope, entry: number, table: RelationDescriptor): Expr[] {
   const { modify, command, marks } = scope.query
@@ -122,6 +132,7 @@ export function rowConditions(scope: PlanScope, entry: number, table: RelationDe
   if (!isTarget || command === 'merge' || readsTarget(scope.query)) commands.push('r')
   const tests = commands.flatMap((c) => rulesFor(rights, table, c, false).map((r) => r.test))
   checkTests(rights, table, tests)
+  if (tests.some((test) => mayReadRows(rights, test))) scope.builder.policyReadsRows = table.name
   return tests.map((test) => over(table, entry, test))
 }
 

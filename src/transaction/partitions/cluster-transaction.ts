@@ -119,6 +119,10 @@ export class ClusterTransaction extends TransactionState<ClusterStore> implement
     current.choose(followers.snapshotFor(routes, sinceMicros, floor), store.nodeId)
   }
 
+  get readsStale(): boolean {
+    return this.current.stale
+  }
+
   require(key: Uint8Array, at: Timestamp): void {
     const text = keyText(key, 0, key.length)
     // The first definition that the transaction used is the one that must still hold.

@@ -1,10 +1,12 @@
 /** Table locks, read-only checks and schema fences for a plan that is about to run. */
-import { type Step, WAIT } from '../../../base/index.ts'
+
+import { DbError, type Step, WAIT } from '../../../base/index.ts'
 import { accessShare, rowExclusive } from '../../../transaction/index.ts'
 import { readOnlyStandby } from '../../../transaction/store.ts'
 import { admitStatement } from '../../execute/participant.ts'
 import type { Plan } from '../../plan/plan.ts'
 import type { StatementContext } from '../contexts.ts'
+import { hasImportedSnapshot } from '../transaction/snapshot-import.ts'
 
 /**
  * A plan whose tables are locked, for work that is no portal's. It is made again when a lock was waited for: what was
@@ -15,6 +17,7 @@ export function* lockedPlan(session: StatementContext, make: () => Plan): Genera
     const plan = make()
     const tx = session.transaction()
     requireWritable(session, plan)
+    requirePresentPolicies(session, plan)
     let waited = false
     for (const { key, mode } of plan.locks) {
       while (tx.lockTable(key, mode) === WAIT) {
@@ -39,6 +42,22 @@ export function requireWritable(session: StatementContext, plan: Plan): void {
     if (mode >= rowExclusive) session.requireWritable(plan.command.toUpperCase(), session.catalog.relation(Number(key)))
   if (session.tx!.store.standby && plan.locks.some(({ mode }) => mode > accessShare))
     throw readOnlyStandby('SELECT with a locking clause')
+}
+
+/** Throws if a policy would read past rows, which would still admit a member who has been removed. */
+export function requirePresentPolicies(session: StatementContext, plan: Plan): void {
+  const table = plan.builder.policyReadsRows
+  if (table === undefined) return
+  const tx = session.tx!
+  if (tx.readsStale || hasImportedSnapshot(tx) || session.asOf.catalog !== undefined)
+    throw new DbError(
+      'feature_not_supported',
+      `row-level security policy of "${table}" cannot be checked in the past`,
+      {
+        detail: 'The policy has a subquery or calls a function, which would read past rows.',
+        hint: 'Read the table in a transaction without SET TRANSACTION SNAPSHOT, lattice.as_of and lattice.max_staleness, or as a role with BYPASSRLS.',
+      },
+    )
 }
 
 /** The transaction's work relies on the definitions of the tables that the plan writes to, as they are known now. */

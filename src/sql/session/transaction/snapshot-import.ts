@@ -1,9 +1,17 @@
 /** Gives a transaction the snapshot at a position of the change feed, to copy tables before following their changes. */
+
 import { DbError, type Timestamp } from '../../../base/index.ts'
+import type { Transaction } from '../../../transaction/index.ts'
 import { readCatalogAt } from '../../catalog/catalog-history.ts'
 import { awaited } from '../../execute/awaited.ts'
 import type { Writing } from '../../execute/modify/row-writer.ts'
 import type { Session } from '../session.ts'
+
+const imported = new WeakSet<Transaction>()
+
+export function hasImportedSnapshot(tx: Transaction): boolean {
+  return imported.has(tx)
+}
 
 export function requireSnapshotImport({ tx, block, savepoints }: Session, command: string): void {
   if (block !== 'explicit' || tx?.isolation !== 'repeatable read')
@@ -16,6 +24,7 @@ export function requireSnapshotImport({ tx, block, savepoints }: Session, comman
 export function* importSnapshot(session: Session, at: Timestamp): Writing {
   const catalog = yield* awaited(session, readCatalogAt(session.database.store, session.databaseOid, at))
   session.transaction().readAt(at)
+  imported.add(session.transaction())
   // A write would be checked against past rows, such as the memberships that a policy reads.
   session.transaction().readOnly = true
   session.noteSnapshotCatalog(catalog)

@@ -8,7 +8,7 @@
  * The lease only avoids duplicate work: a paused node may run on briefly, so a kind's steps must be idempotent.
  */
 import { DbError } from '../base/index.ts'
-import type { Io, Observation, Timer } from '../io/index.ts'
+import { type Io, type Observation, redactCredentials, redactLocation, type Timer } from '../io/index.ts'
 import { type Transaction, type TransactionStore, transact } from '../transaction/index.ts'
 import type { MaintenanceWindow } from './maintenance-window.ts'
 import {
@@ -317,7 +317,11 @@ export class JobRunner {
 
   async #finish(lease: Lease, state: JobRecord['state']): Promise<void> {
     const end = { state, finishedMicros: this.#io.clock.wallMicros(), checkpoint: undefined, phase: undefined }
-    await this.#update(lease, ({ error }) => ({ ...end, error: state === 'succeeded' ? undefined : error }))
+    await this.#update(lease, ({ error, payload }) => ({
+      ...end,
+      payload: withoutCredentials(payload),
+      error: state === 'succeeded' ? undefined : error,
+    }))
     this.#reportUnseenFailure(lease.record)
     const history = (await this.list()).filter((record) => record.kind === lease.record.kind && isFinished(record))
     const expired = history.sort((a, b) => b.finishedMicros! - a.finishedMicros!).slice(historyLength)
@@ -337,6 +341,12 @@ export class JobRunner {
       this.#io.clock.wallMicros() - finishedMicros! < unseenFailureMicros && !this.#listed.some(isRedone)
     this.#io.problems.report(kind, subject, new DbError(error!.code, error!.message, error), applies)
   }
+}
+
+/** Only a running job needs the credentials of its `location`. */
+function withoutCredentials(payload: unknown): unknown {
+  const location = (payload as { location?: unknown } | undefined)?.location
+  return typeof location === 'string' ? { ...(payload as object), location: redactLocation(location) } : payload
 }
 
 const isSameWork = (a: JobRecord, b: JobRecord): boolean =>
@@ -371,7 +381,15 @@ function ignoreTransient(error: unknown): undefined {
 }
 
 function describeError(error: unknown): JobError {
-  if (!(error instanceof DbError)) return { code: 'internal_error', message: String(error) }
+  if (!(error instanceof DbError)) return { code: 'internal_error', message: redactCredentials(String(error)) }
   const { code, message, detail, hint, schema, table, constraint } = error
-  return { code, message, detail, hint, schema, table, constraint }
+  return {
+    code,
+    message: redactCredentials(message),
+    detail: detail && redactCredentials(detail),
+    hint,
+    schema,
+    table,
+    constraint,
+  }
 }

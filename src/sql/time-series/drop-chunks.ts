@@ -95,6 +95,21 @@ class ViewSteps {
     return !ownerRights(this.#session.catalog, view.oid).owns(this.#table.owner)
   }
 
+  /** The problem stays for a day, or until the view is dropped: a later success does not bring back the dropped rows. */
+  #report(view: RelationDescriptor, error: DbError): void {
+    const { database, databaseOid, databaseName, clock } = this.#session
+    const cause = new DbError(error.code, `retention of "${this.#table.name}" skipped the view: ${error.message}`, {
+      hint: "The view may lack the last changes to dropped chunks. Fix its query or its owner's privileges, or drop it.",
+    })
+    const until = clock.wallMicros() + dayMicros
+    const applies = (): boolean =>
+      clock.wallMicros() < until &&
+      database.knows(databaseOid) &&
+      database.catalog(databaseOid).relation(view.oid) !== undefined
+    const schema = this.#session.catalog.schema(view.schema)!.name
+    database.io.problems.report('job', `continuous view ${databaseName}.${schema}.${view.name}`, cause, applies)
+  }
+
   /** Returns undefined if the view was left behind. */
   *run<T>(view: RelationDescriptor, work: () => Steps<T>): Steps<{ value: T } | undefined> {
     const session = this.#session
@@ -113,11 +128,7 @@ class ViewSteps {
       if (!isOurs) session.rollbackTo('view')
       releaseSavepoint(session, 'view')
       if (isOurs) throw error
-      session.database.io.log.warn('retention-skipped-view', {
-        table: this.#table.name,
-        view: view.name,
-        error: error.message,
-      })
+      this.#report(view, error)
       return undefined
     } finally {
       this.#spent.set(view.owner, spent + session.clock.monotonicMicros() - began)

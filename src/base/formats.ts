@@ -58,8 +58,8 @@ export const formats = {
   rows: { title: 'row', current: 1, oldest: 1, media: ['disk', 'peer'] },
   /** The entries of spatial indexes, and of hash indexes that store hashes. */
   indexEntries: { title: 'spatial or hash index entry', current: 1, oldest: 1, media: ['disk', 'peer'] },
-  /** Descriptors as JSON, with their bound queries and statistics. Version 3 adds publications, stream tables and system settings. */
-  catalog: { title: 'catalog', current: 3, oldest: 1, media: ['disk', 'peer'] },
+  /** Descriptors as JSON, with their bound queries and statistics. Version 3 adds publications, stream tables and system settings, and 4 privileges on built-in functions. */
+  catalog: { title: 'catalog', current: 4, oldest: 1, media: ['disk', 'peer'] },
   /** The CATALOG file of a cluster node. Its descriptors have the catalog format. */
   catalogCopy: { title: 'catalog copy', current: 1, oldest: 1, media: ['disk'] },
   /** Version 2 adds merges. */

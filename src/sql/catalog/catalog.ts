@@ -113,7 +113,7 @@ export class Catalog {
   /** Whether roles and schemas are as they were in the other snapshot: what a role may do depends on them. */
   sameRoles(other: Catalog): boolean {
     const { role, schema } = this.#tables
-    if (role !== other.#tables.role) return false
+    if (role !== other.#tables.role || this.builtinAcls() !== other.builtinAcls()) return false
     const [grants, otherGrants] = [this.systemGrants(), other.systemGrants()]
     if (grants.length !== otherGrants.length || grants.some((r, i) => r !== otherGrants[i])) return false
     if (schema === other.#tables.schema) return true
@@ -163,6 +163,9 @@ export class Catalog {
   /** Copies of system relations, stored for the access lists that GRANT and REVOKE gave them. Not among `relations`. */
   systemGrants(): readonly RelationDescriptor[] {
     return this.relationsWhere(isSystem)
+  }
+  builtinAcls(): DatabaseDescriptor['builtinAcls'] {
+    return this.database(this.databaseOid)?.builtinAcls
   }
   /** Returns the descriptor that holds a relation's access lists. */
   withGrants(relation: RelationDescriptor): RelationDescriptor {

@@ -39,6 +39,8 @@ export interface DatabaseDescriptor extends Named {
   /** Sessions at one node, superusers apart; undefined: any number. */
   readonly connectionLimit?: number
   readonly acl?: readonly string[]
+  /** The access lists that GRANT and REVOKE gave to built-in and extension functions in this database. */
+  readonly builtinAcls?: readonly { readonly oid: number; readonly acl: readonly string[] }[]
 }
 
 /** Records the owner; see local/event-owners.ts. */

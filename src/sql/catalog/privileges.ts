@@ -113,6 +113,11 @@ export function grantsOn(catalog: Catalog, { kind, owner, acl, everybody }: Subj
   return everybody === undefined ? [...entry(0, initial.everybody), ...own] : [...own, ...entry(0, everybody)]
 }
 
+/** A built-in or extension function. The bootstrap superuser owns it. */
+export function builtinSubject(catalog: Catalog, func: number): Subject {
+  return { kind: 'function', owner: 10, acl: catalog.builtinAcls()?.find(({ oid }) => oid === func)?.acl }
+}
+
 /** The schema public belongs to whoever owns the database, unless it was given to somebody. */
 export function schemaSubject({ oid, owner, acl }: SchemaDescriptor): Subject {
   const isPublic = oid === 2200

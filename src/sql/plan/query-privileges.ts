@@ -17,8 +17,9 @@ import { forEachChild, forEachQueryExpr, rowCtid, rowKey } from '../bind/scope.t
 import { isInvoker, openView, type ViewEvent } from '../bind/view-target.ts'
 import type { Catalog } from '../catalog/catalog.ts'
 import type { FunctionDescriptor, RelationDescriptor } from '../catalog/descriptors.ts'
-import { Rights } from '../catalog/privileges.ts'
+import { builtinSubject, Rights } from '../catalog/privileges.ts'
 import { systemRelation } from '../catalog/system-schema.ts'
+import type { FunctionRow } from '../functions/function.ts'
 import type { Entry, Expr, Modify, Query } from '../query.ts'
 import { tablePlanners } from './table-planner.ts'
 
@@ -59,6 +60,15 @@ const routineWords = { f: 'function', p: 'procedure', a: 'aggregate' }
 export function requireExecute(rights: Rights, f: FunctionDescriptor): void {
   if (!rights.may({ kind: 'function', owner: f.owner, acl: f.acl }, 'X'))
     throw new DbError('insufficient_privilege', `permission denied for ${routineWords[f.prokind]} ${f.name}`)
+}
+
+/** Throws insufficient_privilege if EXECUTE on a built-in function was revoked from the role. */
+export function requireBuiltinExecute(rights: Rights, { oid, name, kind }: FunctionRow): void {
+  if (rights.catalog.builtinAcls() !== undefined && !rights.may(builtinSubject(rights.catalog, oid), 'X'))
+    throw new DbError(
+      'insufficient_privilege',
+      `permission denied for ${kind === 'a' ? 'aggregate' : 'function'} ${name}`,
+    )
 }
 
 /** Raises insufficient_privilege. What rules ask for, their relations' owners must be allowed to do. */

@@ -7,9 +7,15 @@
  */
 import { DbError } from '../../../base/index.ts'
 import { lookUpRelation } from '../../bind/from.ts'
-import { nameParts } from '../../bind/type-name.ts'
-import type { DefaultKind, Descriptor, RelationDescriptor, RoleDescriptor } from '../../catalog/descriptors.ts'
+import type {
+  DatabaseDescriptor,
+  DefaultKind,
+  Descriptor,
+  RelationDescriptor,
+  RoleDescriptor,
+} from '../../catalog/descriptors.ts'
 import {
+  builtinSubject,
   formatAcl,
   type Grant,
   grantsOn,
@@ -19,12 +25,12 @@ import {
   type Subject,
   schemaSubject,
 } from '../../catalog/privileges.ts'
-import { functionsByName } from '../../functions/registry.ts'
+import type { FunctionRow } from '../../functions/function.ts'
 import { relationWords } from '../../plan/query-privileges.ts'
 import { type Command, type CommandTable, columnNamed, contextOf, type DdlContext } from '../context.ts'
 import { databaseOf } from '../database/databases.ts'
 import { schemaOf } from '../database/schemas.ts'
-import { partNamed, routineOf } from '../routine/routines.ts'
+import { builtinNamed, routineOf } from '../routine/routines.ts'
 import { saved } from '../table/constraints.ts'
 import { requireMember } from './privileges.ts'
 import { granteeOf, roleOf } from './roles.ts'
@@ -215,11 +221,12 @@ function* grant(session: DdlContext, node: any): Command {
     case 'OBJECT_FUNCTION':
     case 'OBJECT_PROCEDURE':
     case 'OBJECT_ROUTINE': {
-      const found = all
-        ? [...catalog.functions()].filter((f) => schemas.has(f.schema))
-        : objects
-            .filter((o) => !isBuiltin(session, o.ObjectWithArgs, node))
-            .map((o) => routineOf(session, o.ObjectWithArgs, node.objtype))
+      const found = all ? [...catalog.functions()].filter((f) => schemas.has(f.schema)) : []
+      for (const { ObjectWithArgs: object } of all ? [] : objects) {
+        const builtin = builtinNamed(session, object)
+        if (builtin === undefined) found.push(routineOf(session, object, node.objtype))
+        else grantOnBuiltin(session, builtin, change)
+      }
       for (const f of found) {
         const subject: Subject = { kind: 'function', owner: f.owner, acl: f.acl }
         const acl = change.of(subject, change.rights('function', 'function')!, `function ${f.name}`)
@@ -261,13 +268,18 @@ function grantOnRelation(session: DdlContext, relation: RelationDescriptor, chan
   saved(session, change.ofColumns(next, revoked))
 }
 
-/** Functions of the system and of extensions are everybody's. */
-function isBuiltin(session: DdlContext, object: any, node: any): boolean {
-  const name = nameParts(object.objname).at(-1)!
-  const own = session.catalog.functionsNamed(name).length === 0 && functionsByName(name).length > 0
-  if (!own && partNamed(session, object) === undefined) return false
-  refuseRevoke(node, 'built-in functions')
-  return true
+function grantOnBuiltin(session: DdlContext, { oid, name }: FunctionRow, change: Change): void {
+  const { catalog } = session
+  const subject = builtinSubject(catalog, oid)
+  const acl = change.of(subject, change.rights('function', 'function')!, `function ${name}`)
+  if (acl.join() === formatAcl(grantsOn(catalog, subject)).join()) return
+  const others = (catalog.builtinAcls() ?? []).filter((entry) => entry.oid !== oid)
+  setBuiltinAcls(session, isInitial(session, subject.owner, 0, 'function', acl) ? others : [...others, { oid, acl }])
+}
+
+export function setBuiltinAcls(session: DdlContext, acls: NonNullable<DatabaseDescriptor['builtinAcls']>): void {
+  const database = session.catalog.database(session.databaseOid)!
+  session.change('database', database.oid, { ...database, builtinAcls: acls.length === 0 ? undefined : acls })
 }
 
 /** What everybody may do with them is not recorded. */
@@ -402,6 +414,12 @@ export function withoutGrants(session: DdlContext, role: RoleDescriptor): void {
     if (f.owner !== oid && granted(f.acl)) session.change('function', f.oid, { ...f, acl: others(f.acl) })
   for (const d of [...catalog.databases()])
     if (d.owner !== oid && granted(d.acl)) session.change('database', d.oid, { ...d, acl: others(d.acl) })
+  const builtins = catalog.builtinAcls() ?? []
+  if (builtins.some(({ acl }) => granted(acl)))
+    setBuiltinAcls(
+      session,
+      builtins.map((entry) => ({ ...entry, acl: others(entry.acl)! })),
+    )
   for (const owner of [...catalog.roles()]) {
     const defaults = owner.defaultAcls?.filter((d) => d.database === session.databaseOid && granted(d.acl)) ?? []
     if (owner.oid === oid || defaults.length === 0) continue

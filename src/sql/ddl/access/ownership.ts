@@ -133,6 +133,8 @@ export function refuseDependents(session: DdlContext, role: RoleDescriptor): voi
     if (r.relkind !== 'i') note(r, describeRelation(session, r), onColumns(r))
   for (const s of catalog.schemas()) note(s, `schema ${s.name}`)
   for (const f of catalog.functions()) note(f, `function ${session.types.names.display('regprocedure', f.oid)}`)
+  for (const { oid, acl } of catalog.builtinAcls() ?? [])
+    note({ oid, owner: 0, acl }, `function ${session.types.names.display('regprocedure', oid)}`)
   for (const p of catalog.publications()) note(p, `publication ${p.name}`)
   for (const d of catalog.databases()) note(d, `database ${d.name}`)
   for (const r of catalog.roles())
@@ -146,6 +148,7 @@ export function refuseDependents(session: DdlContext, role: RoleDescriptor): voi
     const count =
       relations.filter((r) => r.owner === role.oid || granted(r.acl) || onColumns(r)).length +
       [...other.functions(), ...other.schemas()].filter((o) => o.owner === role.oid || granted(o.acl)).length +
+      (d.builtinAcls ?? []).filter(({ acl }) => granted(acl)).length +
       [...other.publications()].filter((p) => p.owner === role.oid).length
     if (count > 0) detail.push(`${count} object${count === 1 ? '' : 's'} in database ${d.name}`)
   }

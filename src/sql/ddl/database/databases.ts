@@ -99,8 +99,14 @@ function* create(session: DdlContext, node: any): Command {
   if (owner === undefined) throw new DbError('undefined_object', `role "${options.get('owner')}" does not exist`)
   requireMember(session, owner.oid)
   const oid = session.newOid()
+  const { builtinAcls } = template
   for (const { descriptor: d, ...change } of newDatabase(oid, node.dbname, owner.oid))
-    session.changeIn(change.database, change.kind, change.oid, d?.kind === 'database' ? withOptions(d, options) : d)
+    session.changeIn(
+      change.database,
+      change.kind,
+      change.oid,
+      d?.kind === 'database' ? withOptions({ ...d, builtinAcls }, options) : d,
+    )
   yield* copyDatabase(session, template.oid, oid)
   return { tag: 'CREATE DATABASE' }
 }

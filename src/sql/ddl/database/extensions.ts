@@ -1,8 +1,10 @@
 /** CREATE, ALTER and DROP EXTENSION: the extension's row, its comment. What it brings is there with it. */
+
 import { DbError, type Step } from '../../../base/index.ts'
 import { type Extension, extensionOf, extensions } from '../../catalog/extensions.ts'
 import { functionsByName } from '../../functions/registry.ts'
 import { builtinTypeNamed } from '../../types/registry.ts'
+import { setBuiltinAcls } from '../access/grants.ts'
 import { mayInDatabase, requireOwner } from '../access/privileges.ts'
 import type { Command, CommandTable, DdlContext } from '../context.ts'
 import { targetSchema } from '../context.ts'
@@ -94,6 +96,9 @@ export function* dropExtension(
   yield* dropExtensionUsers(session, extension, cascade)
   for (const { oid } of session.catalog.systemGrants())
     if (extensionOf(oid) === name) session.change('relation', oid, undefined)
+  const acls = session.catalog.builtinAcls() ?? []
+  const kept = acls.filter(({ oid }) => extensionOf(oid) !== name)
+  if (kept.length < acls.length) setBuiltinAcls(session, kept)
   if (session.catalog.comment(extension.oid) !== undefined) session.change('comment', extension.oid, undefined)
   session.change('extension', extension.oid, undefined)
 }

@@ -1,10 +1,12 @@
 /** Which function, procedure or aggregate a command means: by name and arguments, or by name alone when there is one. */
+
 import { DbError } from '../../../base/index.ts'
 import { candidatesNamed, signature } from '../../bind/calls.ts'
 import { nameParts, resolveTypeName } from '../../bind/type-name.ts'
 import type { FunctionDescriptor } from '../../catalog/descriptors.ts'
 import { extensionOf } from '../../catalog/extensions.ts'
 import { effectivePath, requireSchema } from '../../catalog/names.ts'
+import type { FunctionRow } from '../../functions/function.ts'
 import { requireOwner } from '../access/privileges.ts'
 import { contextOf, type DdlContext } from '../context.ts'
 
@@ -69,6 +71,21 @@ export function partNamed(session: DdlContext, node: any): number | undefined {
   return candidatesNamed(contextOf(session), nameParts(node.objname)).find(
     (f) => extensionOf(f.oid) !== undefined && (types === undefined || String(f.args) === types),
   )?.oid
+}
+
+/** Returns the built-in or extension function that a command names, unless a user's function comes first in the path. */
+export function builtinNamed(session: DdlContext, node: any): FunctionRow | undefined {
+  const parts = nameParts(node.objname)
+  const types = node.args_unspecified ? undefined : String(argumentTypes(session, node))
+  const found = candidatesNamed(contextOf(session), parts).filter(
+    (f) => types === undefined || String(f.args) === types,
+  )
+  if (found.length === 0 || session.catalog.function(found[0].oid) !== undefined) return undefined
+  if (types === undefined && found.length > 1)
+    throw new DbError('ambiguous_function', `function name "${parts.join('.')}" is not unique`, {
+      hint: 'Specify the argument list to select the function unambiguously.',
+    })
+  return found[0]
 }
 
 /** Undefined when there is none. Raises ambiguous_function, wrong_object_type. */

@@ -23,6 +23,7 @@ import { compile, computeBelow, typeOf } from '../expressions/compile.ts'
 import { exprText } from '../expressions/expr-text.ts'
 import { userAggregate } from '../expressions/routine.ts'
 import { registerTypes, sortKeys } from '../plan-query.ts'
+import { requireBuiltinExecute } from '../query-privileges.ts'
 import { RemoteWork } from '../remote-program.ts'
 import type { PlanScope } from '../scope.ts'
 import { aggregateProgram } from './batch-plan.ts'
@@ -229,6 +230,7 @@ export function planCall(scope: PlanScope, a: Aggregate, waiting: Computation[])
   const { context } = scope.builder
   const row = functionRow(context, a.func)!
   const user = context.names.catalog.function(a.func)
+  if (user === undefined) requireBuiltinExecute(context.names.rights, row)
   const code = user === undefined ? aggregateOf(row) : userAggregate(scope, user, a)
   if (code === undefined) throw new DbError('feature_not_supported', `aggregate function ${row.name} is not supported`)
   const uses = new Set<number>()

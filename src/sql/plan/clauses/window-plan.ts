@@ -12,6 +12,7 @@ import { minMaxType } from '../expressions/collation.ts'
 import { callable, compile, computeBelow, typeOf } from '../expressions/compile.ts'
 import { userAggregate } from '../expressions/routine.ts'
 import { computeOnce, planSort, sortKeys } from '../plan-query.ts'
+import { requireBuiltinExecute } from '../query-privileges.ts'
 import type { PlanScope } from '../scope.ts'
 
 export function planWindows(scope: PlanScope, input: Operator): Operator {
@@ -82,6 +83,7 @@ function planFunction(scope: PlanScope, call: WindowCall, below: Computation[]):
   const { context } = scope.builder
   const row = functionRow(context, call.func)!
   const user = context.names.catalog.function(call.func)
+  if (user === undefined) requireBuiltinExecute(context.names.rights, row)
   const window = call.aggregate ? undefined : windowOf(row)
   const aggregate = call.aggregate
     ? user === undefined

@@ -51,7 +51,7 @@ import { listLookup } from '../paths/list-lookup.ts'
 import { memberPaths } from '../paths/member-paths.ts'
 import { membersOf } from '../paths/members.ts'
 import { planQuery } from '../plan-query.ts'
-import { ownerRights } from '../query-privileges.ts'
+import { ownerRights, requireBuiltinExecute } from '../query-privileges.ts'
 import { rowConditions, viewReader } from '../row-security.ts'
 import { PlanScope, refersOut } from '../scope.ts'
 import { tablePlanners } from '../table-planner.ts'
@@ -582,6 +582,7 @@ export function iterator(
     variadicArray,
     reader: scope.reader.role.oid,
   }
+  if (user === undefined) requireBuiltinExecute(context.names.rights, row)
   const code =
     user === undefined
       ? setCodeOf(row, site, context.types)

@@ -9,6 +9,7 @@ import { DbError } from '../../../base/index.ts'
 import type { RelationDescriptor, RoleDescriptor } from '../../catalog/descriptors.ts'
 import { findRelation, schemaName } from '../../catalog/names.ts'
 import {
+  builtinSubject,
   isSecured,
   membershipsOf,
   predefinedRoles,
@@ -121,8 +122,9 @@ const tests: Record<string, (s: Session, object: Named) => Test> = {
   schema: schemaTest,
   database: databaseTest,
   function: (s, object) => {
-    const f = s.catalog.function(typeof object === 'number' ? object : s.types.names.lookup('regprocedure', object))
-    return f === undefined ? fixed('X') : on({ kind: 'function', owner: f.owner, acl: f.acl })
+    const oid = typeof object === 'number' ? object : s.types.names.lookup('regprocedure', object)
+    const f = s.catalog.function(oid)
+    return on(f === undefined ? builtinSubject(s.catalog, oid) : { kind: 'function', owner: f.owner, acl: f.acl })
   },
   type: () => fixed('U'),
   language: () => fixed('U'),

@@ -161,6 +161,13 @@ function* ofExtensions(s: Session, name: string, columns: readonly Column[], fac
     }
 }
 
+function withBuiltinAcls(s: Session, columns: readonly Column[], rows: readonly (readonly Value[])[]): typeof rows {
+  const acls = new Map(s.catalog.builtinAcls()?.map(({ oid, acl }) => [oid, aclArray(s, acl)]))
+  if (acls.size === 0) return rows
+  const at = columns.findIndex(({ name }) => name === 'proacl')
+  return rows.map((row) => (acls.has(row[0]) ? row.with(at, acls.get(row[0])) : row))
+}
+
 /** Catalogs whose data file is not simply their rows: the maker does it all. */
 const madeWhole = new Set([
   'pg_class',
@@ -246,7 +253,8 @@ function register(fact: Fact, columns: readonly Column[]): void {
     if (facts.length === 0) return own
     own.push(...Array.from(ofExtensions(session, name, columns, facts), (cells) => rowOf(columns, cells)))
     const base = builtins(name, columns, facts)
-    return own.length === 0 ? base : [...base, ...own]
+    const all = own.length === 0 ? base : [...base, ...own]
+    return name === 'pg_proc' ? withBuiltinAcls(session, columns, all) : all
   }
   // Catalogs say the same to every session; views may depend on who asks and on the search path.
   const stable = definition === undefined || definition.stable

@@ -1,11 +1,24 @@
 /**
- * How much one call of a function may do. Meanwhile the event loop stands: nobody is answered, and neither a cancel request
- * nor a timeout is seen. So what may take steps in the square of its input counts them, and is refused in the end.
+ * The effort budget of a built-in call. The call blocks the event loop, so no timer fires until it returns. Loops whose
+ * length a user controls `charge` their steps, and allocations `reserve` their bytes first. The budget enforces a fixed
+ * number of steps, the statement's memory limit and its timeout.
  */
 import { DbError } from './error.ts'
 
 /** A few seconds. */
-const most = 50_000_000
+const maxCallSteps = 50_000_000
+/** A few milliseconds. */
+const stepsPerCheck = 100_000
+
+/** The limits of the running statement. */
+export interface CallLimits {
+  /** Bytes that one call may allocate. */
+  memory(): number
+  /** Throws if the statement is canceled or past its timeout. */
+  checkInterrupt(): void
+  /** The time until the statement's timeout, or Infinity. */
+  remainingMs(): number
+}
 
 export function tooMuchForOneCall(): DbError {
   return new DbError('program_limit_exceeded', 'function call exceeds the work limit', {
@@ -14,30 +27,99 @@ export function tooMuchForOneCall(): DbError {
   })
 }
 
-export class Effort {
-  #left = most
+let current: Effort | undefined
 
-  /** Raises program_limit_exceeded once all is used up. */
+export class Effort {
+  readonly limits: CallLimits | undefined
+  #steps = 0
+  #bytes = 0
+  /** Carries over between calls, so that many short ones are interrupted too. */
+  #untilCheck = stepsPerCheck
+
+  constructor(limits?: CallLimits) {
+    this.limits = limits
+  }
+
+  /** Returns the budget of the running call. Outside a call, returns a new one that limits only steps. */
+  static current(): Effort {
+    return current ?? new Effort()
+  }
+
+  /** The steps that the running call has spent. */
+  get steps(): number {
+    return this.#steps
+  }
+
+  /** Starts a call, which `leave` ends. Returns false inside another call, whose budget is then shared. */
+  enter(): boolean {
+    if (current !== undefined) return false
+    current = this
+    this.#steps = 0
+    this.#bytes = 0
+    return true
+  }
+
+  leave(): void {
+    current = undefined
+  }
+
+  /** Throws program_limit_exceeded above `maxCallSteps`, and query_canceled. */
   spend(steps: number): void {
-    this.#left -= steps
-    if (this.#left < 0) throw tooMuchForOneCall()
+    this.#steps += steps
+    if (this.#steps > maxCallSteps) throw tooMuchForOneCall()
+    this.progress(steps)
+  }
+
+  /** Counts work that is linear in the input, and so has no step limit. Throws query_canceled. */
+  progress(steps: number): void {
+    this.#untilCheck -= steps
+    if (this.#untilCheck > 0) return
+    this.limits?.checkInterrupt()
+    this.#untilCheck = stepsPerCheck
+  }
+
+  /** Throws out_of_memory. */
+  reserve(bytes: number): void {
+    this.#bytes += bytes
+    this.requireFit(this.#bytes)
+    this.progress(bytes / 32)
+  }
+
+  /** Throws out_of_memory for a size above the limit. */
+  requireFit(bytes: number): void {
+    // No limit is below 1 MiB.
+    if (bytes <= 1 << 20 || this.limits === undefined) return
+    const limit = this.limits.memory()
+    if (bytes > limit)
+      throw new DbError('out_of_memory', "function call exceeds the statement's memory limit", {
+        detail: `Limit: ${limit} bytes (lattice.statement_memory, or half of the node's heap).`,
+        hint: 'Use shorter arguments, or raise lattice.statement_memory.',
+      })
   }
 }
 
-let current: Effort | undefined
-
-/** Runs a call whose helpers count their steps with `charge`. */
+/** Runs code that charges its steps and may be called outside a built-in call. */
 export function withEffort<T>(call: () => T): T {
-  const outer = current
-  current ??= new Effort()
+  const effort = Effort.current()
+  if (!effort.enter()) return call()
   try {
     return call()
   } finally {
-    current = outer
+    effort.leave()
   }
 }
 
-/** Counts steps of the running `withEffort` call. Raises program_limit_exceeded once all are used up. */
+/** Counts steps of the running call, if there is one. See `Effort.spend`. */
 export function charge(steps: number): void {
   current?.spend(steps)
+}
+
+/** Counts linear work of the running call, if there is one. See `Effort.progress`. */
+export function progress(steps: number): void {
+  current?.progress(steps)
+}
+
+/** Counts bytes that the running call is about to allocate. A value that appears several times counts each time. */
+export function reserve(bytes: number): void {
+  current?.reserve(bytes)
 }

@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict'
 import { after, before, test } from 'node:test'
 import { type Client, open } from '../../src/client/index.ts'
+import { SlowQueryLog } from '../../src/sql/diagnostics/slow-query-log.ts'
 
 let db: Client
 before(async () => {
@@ -39,3 +40,34 @@ for (const sql of [
     await assert.rejects(db.query(sql), { sqlstate: '54000' })
   })
 }
+
+test('a regular expression that is too large to compile is refused', async () => {
+  await assert.rejects(db.query("select 'a' ~ repeat('a', 100000)"), { sqlstate: '2201B' })
+})
+
+test('uniqueItems over many objects ends', async () => {
+  const items = "(select jsonb_agg(jsonb_build_object('a', g)) from generate_series(1, 100000) g)"
+  const valid = (document: string) => db.query(`select lattice_document_valid(${document}, '{"uniqueItems": true}') ok`)
+  assert.deepEqual((await valid(`'[{"a": 1}, {"a": 2}]'`)).rows, [{ ok: true }])
+  // The only duplicate is in the middle. The time limit may come first.
+  await assert.rejects(valid(`jsonb_insert(${items}, '{50000}', '{"a": 50000}')`), { sqlstate: /^(23514|54000)$/ })
+})
+
+test('the limit of a geometry operation covers all parts of its collections', async () => {
+  await db.query('create extension postgis')
+  const [a, b] = [0, 1].map((shift) => {
+    const lines = Array.from({ length: 10_000 }, (_, i) => `LINESTRING(0 ${2 * i + shift},1e5 ${1e5 + 2 * i + shift})`)
+    return `GEOMETRYCOLLECTION(${lines})`
+  })
+  await assert.rejects(db.query('select st_intersects($1::geometry, $2::geometry)', [a, b]), { sqlstate: '54000' })
+})
+
+test('a slow-query log that fails does not fail a committed statement', async (t) => {
+  const record = t.mock.method(SlowQueryLog.prototype, 'record', () => {
+    throw new RangeError('Maximum call stack size exceeded')
+  })
+  await db.query('create table logged (id int)')
+  await db.script('set lattice.slow_query_threshold = 0; insert into logged values (1); reset all')
+  assert.ok(record.mock.callCount() > 0)
+  assert.deepEqual((await db.query('table logged')).rows, [{ id: 1 }])
+})

@@ -11,11 +11,11 @@ import type {
 import { supports } from '../catalog/table-traits.ts'
 import { gatherValues } from '../execute/batch/column-vectors.ts'
 import { GradualSort } from '../execute/operators/incremental-sort.ts'
-import { valueBytes } from '../execute/row-bytes.ts'
 import { rowSpan, type TableAccess } from '../execute/tables.ts'
 import type { Session } from '../session/session.ts'
 import { abbreviatorOf } from '../types/abbreviation.ts'
 import { plainContext, type Type, type Value } from '../types/type.ts'
+import { valueBytes } from '../types/value-bytes.ts'
 import { jointStatistics, type SampledColumn } from './multicolumn-statistics.ts'
 
 const sampleRows = 30_000

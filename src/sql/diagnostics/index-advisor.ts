@@ -2,13 +2,13 @@
 import { YIELD } from '../../base/index.ts'
 import type { Catalog } from '../catalog/catalog.ts'
 import type { RelationDescriptor } from '../catalog/descriptors.ts'
-import { rowBytes } from '../execute/row-bytes.ts'
 import { quoteIdentifier } from '../functions/string/quote.ts'
 import { inBackground } from '../session/database/background.ts'
 import type { Database } from '../session/database/database.ts'
 import type { Session } from '../session/session.ts'
 import type { SlowExecution } from '../session/statements/statement-monitor.ts'
 import type { StatementCounts } from '../session/statements/statement-statistics.ts'
+import { rowBytes } from '../types/value-bytes.ts'
 import { type CostedCandidate, missingIndexes, type PlannedQuery } from './what-if.ts'
 
 const maxExamples = 100

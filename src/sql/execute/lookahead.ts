@@ -4,9 +4,9 @@
  */
 import { DbError, END, ROW, type Step } from '../../base/index.ts'
 import type { Value } from '../types/type.ts'
+import { rowBytes } from '../types/value-bytes.ts'
 import { type Eval, type Execution, type NodeDescription, Operator, patiently } from './execution.ts'
 import { type DryRun, Prefetcher, windowBytes, windowRows } from './prefetch.ts'
-import { rowBytes } from './row-bytes.ts'
 import { type Draws, speculationOf } from './speculation.ts'
 
 /** Expressions that may read tables for each row. The planner marks them in a cluster. */

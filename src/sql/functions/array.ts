@@ -4,10 +4,12 @@
  * Not here: subscripts and slices in expressions (plan/expressions/compile-composite.ts), unnest (sets.ts), comparison
  * (comparisons.ts).
  */
-import { DbError } from '../../base/index.ts'
+
+import { DbError, reserve } from '../../base/index.ts'
 import { arrayOf, filledItems, maxArrayItems, requireDimensions, SqlArray, tooLarge } from '../types/container/array.ts'
 import { textOid } from '../types/oids.ts'
 import type { Type, TypeContext, Value } from '../types/type.ts'
+import { rowBytes, valueBytes } from '../types/value-bytes.ts'
 import type { CallSite, FunctionCode, FunctionMaker } from './function.ts'
 import { int4Range } from './number/integer.ts'
 
@@ -43,6 +45,7 @@ function concatenate(a: SqlArray | null, b: SqlArray | null): SqlArray | null {
   const depthB = b.dimensions.length
   if (depthA === 0) return b
   if (depthB === 0) return a
+  reserve(rowBytes(a.items) + rowBytes(b.items))
   const items = [...a.items, ...b.items]
   if (depthA === depthB) {
     for (let i = 1; i < depthA; i++) {
@@ -109,7 +112,12 @@ function remove(array: SqlArray | null, item: Value, type: Type): SqlArray | nul
 
 function replace(array: SqlArray | null, from: Value, to: Value, type: Type): SqlArray | null {
   if (array === null) return null
-  const items = array.items.map((value) => (same(type, value, from) ? to : value))
+  const bytes = valueBytes(to)
+  const items = array.items.map((value) => {
+    if (!same(type, value, from)) return value
+    reserve(bytes)
+    return to
+  })
   return new SqlArray(array.elementOid, array.dimensions, array.lowerBounds, items)
 }
 
@@ -157,7 +165,8 @@ function fill(value: Value, sizes: SqlArray | null, bounds: SqlArray | null | un
   if (count === 0) return arrayOf(element, [])
   if (count < 0 || count > maxArrayItems) throw tooLarge(maxArrayItems)
   const lower = bounds === undefined ? dimensions.map(() => 1) : (bounds.items as number[])
-  return new SqlArray(element, dimensions, lower, filledItems(count, value))
+  const items = filledItems(count, value, 8 + valueBytes(value))
+  return new SqlArray(element, dimensions, lower, items)
 }
 
 function trimEnd(array: SqlArray, count: number): SqlArray {

@@ -12,6 +12,7 @@ import type { TypeContext } from '../types/type.ts'
 import { aggregateKey } from './aggregate/aggregates.ts'
 import { builtinAggregates, builtinCode, builtinMakers, builtinSetMakers, builtinWindows } from './builtin-code.ts'
 import type { AggregateCode, CallSite, FunctionCode, FunctionMaker, FunctionRow, WindowCode } from './function.ts'
+import { meterFunction } from './metering.ts'
 
 export * from './catalog-rows.ts'
 export { setJsonbPath } from './json/jsonb-change.ts'
@@ -50,12 +51,14 @@ function makerOf({ source, result }: FunctionRow): FunctionMaker | undefined {
 /** The code for one call site, or undefined when the function is not implemented. */
 export function codeOf(row: FunctionRow, site: CallSite, context: TypeContext): FunctionCode | undefined {
   const maker = makerOf(row)
-  return maker === undefined ? plain.get(row.source) : maker(site, context)
+  const code = maker === undefined ? plain.get(row.source) : maker(site, context)
+  return code && meterFunction(row, site, context, code)
 }
 
 /** The code of a set-returning function: it returns an iterable of values. */
 export function setCodeOf(row: FunctionRow, site: CallSite, context: TypeContext): FunctionCode | undefined {
-  return setMakers.get(row.source)?.(site, context)
+  const code = setMakers.get(row.source)?.(site, context)
+  return code && meterFunction(row, site, context, code)
 }
 
 /** Aggregates go by name and argument types ("sum(int4)"), or by name where all overloads share the code. */

@@ -11,6 +11,7 @@
  *
  * Not here: syntax (regexp-translate.ts), JavaScript's engine (regexp-match.ts). Back references have no such automaton.
  */
+import { charge, progress } from '../../base/index.ts'
 import { type Part, parseRegexp } from './regexp-parts.ts'
 
 const char = 0
@@ -26,6 +27,8 @@ const moved = 7
 
 /** Counted repetitions are written out; what gets longer than this has no automaton. */
 const maxStates = 20_000
+/** Up to this many active states, a search has no step limit. */
+const linearStates = 64
 
 /** States times places that the search for groups keeps in mind. */
 const mostTried = 1 << 28
@@ -113,6 +116,7 @@ export class Automaton {
   groups(text: string, start: number, end: number): Int32Array | undefined {
     const length = end - start + 1
     if (this.#codes.length * length > mostTried) return undefined
+    progress(this.#codes.length * length)
     const tried = new Uint32Array(Math.ceil((this.#codes.length * length) / 32))
     const places = new Int32Array(this.#slots).fill(-1)
     // What is to be tried next: a state and a place, or, with its number turned round, a slot and what it held.
@@ -169,6 +173,9 @@ export class Automaton {
       if (!found && (at === from || !only)) this.#enter(this.#now, 0, at, text, at)
       const { states, starts, count } = this.#now
       const last = this.#codes.length - 1
+      // A search with few states is linear, unless each of its matches looks far ahead.
+      if (count > linearStates || (found && at > this.end + linearStates)) charge(count)
+      else if ((at & 1023) === 0) progress(1024 * count)
       for (let i = 0; i < count; i++) {
         if (states[i] !== last || (found && starts[i] > this.start)) continue
         if (found && starts[i] === this.start && prefers === 'short') continue

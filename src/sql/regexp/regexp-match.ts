@@ -7,7 +7,7 @@
  * without end.
  * Not here: SQL functions (regexp.ts), syntax (regexp-translate.ts), the automaton (regexp-automaton.ts).
  */
-import { DbError, TextCache } from '../../base/index.ts'
+import { charge, DbError, progress, TextCache } from '../../base/index.ts'
 import { Automaton } from './regexp-automaton.ts'
 import { parseRegexp } from './regexp-parts.ts'
 import { applyFlags, type RegexpOptions, type Translated, translateRegexp } from './regexp-translate.ts'
@@ -24,6 +24,14 @@ export interface Match {
 const mostTries = 1e9
 /** Up to this length of a text the ways of nested quantifiers are few. */
 const shortText = 16
+
+const maxPatternLength = 1 << 20
+
+function tooComplex(): DbError {
+  return new DbError('invalid_regular_expression', 'invalid regular expression: regular expression is too complex', {
+    hint: 'Split it into shorter expressions.',
+  })
+}
 
 export class Regexp {
   readonly groups: number
@@ -52,10 +60,20 @@ export class Regexp {
       }
       throw error
     }
+    if (source.length > 1000) this.#compile()
     const { states, nested, stars, looks } = parseRegexp(source)
     this.states = states
     this.#looks = looks
     this.#longest = nested ? shortText : mostTries ** (1 / (stars + 1))
+  }
+
+  /** V8 compiles at the first search, separately for one-byte and two-byte texts, and only then finds an expression too large. */
+  #compile(): void {
+    try {
+      limited(() => ['', 'ā'].map((text) => this.#test.test(text)))
+    } catch (error) {
+      throw error instanceof SyntaxError ? tooComplex() : error
+    }
   }
 
   test(text: string): boolean {
@@ -83,6 +101,7 @@ export class Regexp {
     for (let n = 0; n < most && at <= text.length; n++) {
       const match = this.#exec(text, at)
       if (match === null) return
+      progress(8 + match.groups.length)
       yield match
       at = match.index + match.text.length
       if (match.text === '') at += text.codePointAt(at)! > 0xffff ? 2 : 1
@@ -170,6 +189,8 @@ export function compileRegexp(pattern: string, flags: string): Regexp {
   const key = `${flags}/${pattern}`
   const known = cache.get(key)
   if (known !== undefined) return known
+  if (pattern.length > maxPatternLength) throw tooComplex()
+  if (pattern.length > 1000) charge(25 * pattern.length)
   const options = defaults()
   applyFlags(flags, options)
   const made = new Regexp(translateRegexp(pattern, options))

@@ -48,6 +48,7 @@ import { EarlyLocks } from './statements/early-locks.ts'
 import { Reading } from './statements/parse-queue.ts'
 import { EarlyWait } from './statements/statement-monitor.ts'
 import { Repetition } from './statements/statement-retry.ts'
+import { StatementTimeout } from './statements/statement-timeout.ts'
 import { type PreparedStatement, StatementCache } from './statements/statements.ts'
 import { admission } from './transaction/admission.ts'
 import { SessionAdvisoryLocks } from './transaction/advisory-locks.ts'
@@ -215,6 +216,7 @@ export class Session implements SqlSession, ExecutionSession {
   statementMemory = 0
   workMemory = 0
   statementTimeout = 0
+  readonly timeout: StatementTimeout = new StatementTimeout(this)
   planCache = true
   monitored = true
   slowMicros = Number.POSITIVE_INFINITY
@@ -463,10 +465,7 @@ export class Session implements SqlSession, ExecutionSession {
   }
   /** Begins a statement's time limit, if there is one; the statement cancels it at its end. */
   limitStatement(): Timer | undefined {
-    if (this.statementTimeout === 0) return undefined
-    return this.database.io.tasks.after(this.repetition.leftOf(this.statementTimeout), () => {
-      this.cancel(new DbError('query_canceled', 'canceling statement due to statement timeout'))
-    })
+    return this.statementTimeout === 0 ? undefined : this.timeout.start(this.repetition.leftOf(this.statementTimeout))
   }
   cancel(error = new DbError('query_canceled', 'canceling statement due to user request')): void {
     this.cancelled = error

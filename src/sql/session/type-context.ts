@@ -24,6 +24,11 @@ export function typeContextOf(session: Session): TypeContext {
     clockMicros: () => session.clock.wallMicros() - microsTo2000,
     random: () => session.database.io.random.below(0x1_0000_0000) / 0x1_0000_0000,
     randomBytes: (n) => session.database.io.random.bytes(n),
+    limits: {
+      memory: () => Math.min(session.statementMemory, session.database.io.tasks.heapBytes / 2),
+      checkInterrupt: () => session.timeout.check(),
+      remainingMs: () => session.timeout.remainingMs(),
+    },
     names: new RegNames(session),
     types: new CatalogTypes(() => session.catalog),
   }

@@ -65,7 +65,7 @@ export class Excerpts {
   readonly #last: number
   readonly #wordSums: Int32Array
   readonly #hitSums: Int32Array
-  readonly #effort = new Effort()
+  readonly #effort = Effort.current()
 
   /** @param tokens at least one */
   constructor(tokens: readonly Token[], limits: Limits) {

@@ -5,7 +5,7 @@
  *
  * This file reads the options, tokenizes and renders. excerpts.ts selects the tokens.
  */
-import { DbError } from '../../base/index.ts'
+import { charge, DbError, reserve } from '../../base/index.ts'
 import { utf8Length } from '../types/string/code-points.ts'
 import type { TsQuery, WordNode } from '../types/string/tsquery.ts'
 import { type Configuration, configurationOf } from './dictionaries.ts'
@@ -97,6 +97,8 @@ function tokenize(configuration: Configuration, text: string, terms: WordNode[],
     const lexeme = dictionary?.(written)
     const matching =
       lexeme === undefined ? [] : terms.filter((t) => (t.prefix ? lexeme.startsWith(t.text) : lexeme === t.text))
+    charge(terms.length >> 1)
+    reserve(100 * matching.length)
     const highlighted = matching.length > 0
     const isWord = !compounds.has(kind) && !tags.has(kind) && !blanks.has(kind)
     const isEdge = isWord && !symbols.has(kind) && utf8Length(written) > options.shortWord

@@ -2,6 +2,7 @@
  * The occurrences of a query's terms in a document, in document order. Ranking and headlines both ask whether a run of
  * consecutive hits satisfies the query on its own.
  */
+import { charge } from '../../base/index.ts'
 import { nodesOf, type QueryNode, type WordNode } from '../types/string/tsquery.ts'
 import { type Document, matchesNode } from './match.ts'
 
@@ -13,7 +14,9 @@ export interface Hit {
 }
 
 export function termsOf(root: QueryNode | undefined): WordNode[] {
-  return nodesOf(root).filter((node): node is WordNode => node.kind === 'word')
+  const nodes = nodesOf(root)
+  charge(nodes.length)
+  return nodes.filter((node): node is WordNode => node.kind === 'word')
 }
 
 /** Returns how many items of an ascending list are below `bound`. */
@@ -53,6 +56,7 @@ export class HitIndex implements Document {
   }
 
   has(term: WordNode): boolean {
+    charge(1)
     const { places } = this.#postings.get(term)!
     const at = countBelow(places, this.#first)
     return at < places.length && places[at] <= this.#last
@@ -60,6 +64,8 @@ export class HitIndex implements Document {
 
   positions(term: WordNode): readonly number[] {
     const { places, positions } = this.#postings.get(term)!
-    return positions.slice(countBelow(places, this.#first), countBelow(places, this.#last + 1))
+    const within = positions.slice(countBelow(places, this.#first), countBelow(places, this.#last + 1))
+    charge(1 + within.length)
+    return within
   }
 }

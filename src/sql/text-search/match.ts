@@ -8,6 +8,7 @@
  *
  * Not here: ranks (rank.ts), which rows to look at (indexes/inverted/tokens.ts).
  */
+import { charge } from '../../base/index.ts'
 import { compareText } from '../types/string/code-points.ts'
 import type { JoinNode, QueryNode, TsQuery, WordNode } from '../types/string/tsquery.ts'
 import { type Places, positionOf, type TsVector, weightOf } from '../types/string/tsvector.ts'
@@ -28,6 +29,7 @@ export function someWord(vector: TsVector, word: WordNode, take: (index: number)
   const { words } = vector
   for (let i = vector.find(word.text); i < words.length; i++) {
     if (word.prefix ? !words[i].startsWith(word.text) : words[i] !== word.text) return false
+    charge(1)
     if (take(i)) return true
     if (!word.prefix) return false
   }
@@ -56,6 +58,7 @@ class VectorDocument implements Document {
       return places === undefined
     })
     if (unknown) return undefined
+    for (const places of found) charge(4 * places.length)
     if (found.length === 1) return found[0].map(positionOf)
     return [...new Set(found.flat().map(positionOf))].sort((a, b) => a - b)
   }
@@ -70,6 +73,7 @@ interface Ends {
 
 /** Both of two ascending lists, or what only the first has. */
 function merge(a: readonly number[], b: readonly number[], how: 'both' | 'either' | 'first'): number[] {
+  charge(2 * (a.length + b.length))
   if (how === 'either') return [...new Set([...a, ...b])].sort((x, y) => x - y)
   const other = new Set(b)
   return a.filter((x) => other.has(x) === (how === 'both'))

@@ -10,7 +10,7 @@
  * The manual gives no formulas. The constants and the single-precision rounding reproduce PostgreSQL's digits, which
  * test/sql/scripts/ranking.sql checks.
  */
-import { DbError } from '../../base/index.ts'
+import { charge, DbError, reserve } from '../../base/index.ts'
 import type { SqlArray } from '../types/container/array.ts'
 import { compareText } from '../types/string/code-points.ts'
 import type { QueryNode, TsQuery, WordNode } from '../types/string/tsquery.ts'
@@ -40,6 +40,7 @@ export function weightsOf(array: SqlArray | undefined): Weights {
 function lexemesOf(vector: TsVector, term: WordNode): number[] {
   const found: number[] = []
   someWord(vector, term, (lexeme) => {
+    charge(4 + (vector.places[lexeme]?.length ?? 0))
     found.push(lexeme)
     return false
   })
@@ -104,6 +105,7 @@ function withPairs(
   one: Occurrences,
   other: Occurrences,
 ): number | undefined {
+  charge((one?.length ?? 1) * (other?.length ?? 1))
   let combined = score
   for (const a of one ?? stripped)
     for (const b of other ?? stripped) {
@@ -154,6 +156,7 @@ function matchingWords(vector: TsVector, root: QueryNode): { readonly words: Wor
       for (const place of vector.places[lexeme] ?? []) {
         const position = positionOf(place)
         const label = weightOf(place)
+        reserve(200)
         if (hasWeight(place, term))
           found.push({ term, position, label, key: (position * 4 + label) * vector.words.length + lexeme })
       }
@@ -173,6 +176,7 @@ function coversOf(words: readonly Word[], index: HitIndex): (readonly Word[])[] 
     if (!index.satisfies(start, end)) continue
     let first = end
     while (!index.satisfies(first, end)) first--
+    reserve(8 * (end - first))
     covers.push(words.slice(first, end + 1))
     // With negation, a cover that begins later may end earlier, so the end starts over too.
     start = first + 1

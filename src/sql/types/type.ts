@@ -27,7 +27,7 @@
  *   composite, record             SqlRecord { types, values }
  *   void                          ''
  */
-import type { ErrorCode } from '../../base/index.ts'
+import type { CallLimits, ErrorCode } from '../../base/index.ts'
 import type { ByteWriter } from '../../encoding/index.ts'
 import { type DateStyle, isoStyle } from './datetime/date-styles.ts'
 
@@ -62,6 +62,8 @@ export interface TypeContext {
   random(): number
   /** Cryptographically fit bytes in the real node: gen_random_uuid(). */
   randomBytes(length: number): Uint8Array
+  /** Absent outside a session. */
+  readonly limits?: CallLimits
   /** Names of catalog objects for regclass and the like; see names.ts. */
   names: CatalogNames
   /** Type lookup for arrays, records, enums and casts at run time. */

@@ -14,7 +14,7 @@
  * Not here: what a key is (Type.key), how much a table may hold (hash-join.ts).
  */
 import type { Value } from '../../types/type.ts'
-import { valueBytes } from '../row-bytes.ts'
+import { valueBytes } from '../../types/value-bytes.ts'
 
 const none = -1
 

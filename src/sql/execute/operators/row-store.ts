@@ -12,8 +12,8 @@ import { END, ROW, type Step, WAIT, YIELD } from '../../../base/index.ts'
 import { ByteWriter } from '../../../encoding/index.ts'
 import type { File } from '../../../io/index.ts'
 import type { Type, Value } from '../../types/type.ts'
+import { rowBytes } from '../../types/value-bytes.ts'
 import { type Account, type Execution, type NodeDescription, Operator } from '../execution.ts'
-import { rowBytes } from '../row-bytes.ts'
 import { RowSerializer, type SpillSpace } from '../spill.ts'
 
 /** Thrown by `get` where a row's block must be read first. */

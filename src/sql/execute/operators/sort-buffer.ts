@@ -2,7 +2,7 @@
 import { END, type Step, YIELD } from '../../../base/index.ts'
 import type { Abbreviate } from '../../types/abbreviation.ts'
 import type { Value } from '../../types/type.ts'
-import { rowBytes } from '../row-bytes.ts'
+import { rowBytes } from '../../types/value-bytes.ts'
 import { KeySort } from './incremental-sort.ts'
 import type { CellOrder } from './sort-order.ts'
 

@@ -3,7 +3,7 @@
  *
  * Not here: the type (types/extensions/hstore.ts), h['key'] (plan/expressions/compile-composite.ts).
  */
-import { DbError } from '../../../base/index.ts'
+import { DbError, reserve } from '../../../base/index.ts'
 import { arrayOf, SqlArray } from '../../types/container/array.ts'
 import { CompositeType, SqlRecord } from '../../types/container/record.ts'
 import { Hstore, hstoreOf, textsOf } from '../../types/extensions/hstore.ts'
@@ -111,6 +111,11 @@ export const hstoreMakers: Record<string, FunctionMaker> = {
   hstore_populate_record: populateRecord,
 }
 
+function reserved(text: string | null): string | null {
+  reserve(text?.length ?? 0)
+  return text
+}
+
 export const hstoreCode: Record<string, FunctionCode> = {
   hstore_fetchval: (a: Hstore, key: string) => a.get(key) ?? null,
   hstore_slice_to_array: (a: Hstore, { dimensions, lowerBounds, items }: SqlArray) =>
@@ -118,7 +123,7 @@ export const hstoreCode: Record<string, FunctionCode> = {
       textOid,
       dimensions,
       lowerBounds,
-      items.map((key) => (key === null ? null : (a.get(key) ?? null))),
+      items.map((key) => (key === null ? null : (a.get(key) ?? null))).map(reserved),
     ),
   hstore_slice_to_hstore: (a: Hstore, keys: SqlArray) => {
     const wanted = new Set(keysIn(keys))

@@ -8,6 +8,7 @@
  *
  * Not here: what patterns ask of trigrams (trigram-patterns.ts), indexes (indexes/inverted/tokens.ts).
  */
+import { charge } from '../../../base/index.ts'
 import { arrayOf } from '../../types/container/array.ts'
 import { textOid } from '../../types/oids.ts'
 import { lowerCase } from '../../types/string/letter-case.ts'
@@ -120,6 +121,7 @@ function extentSimilarity(wanted: Int32Array, { trigrams, begins, ends }: Placed
   let floor = 0
   for (let end = 0; end < trigrams.length; end++) {
     if (strict ? !ends.has(end) : !isWanted[end]) continue
+    charge((end - floor) >> 1)
     let best = 0
     // The extent grows to the left, and counts each trigram at its last occurrence. Ties go to the longer extent.
     for (let start = end, lowest = floor, distinct = 0, common = 0; start >= lowest; start--) {

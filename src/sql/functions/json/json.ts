@@ -3,7 +3,7 @@
  *
  * Not here: changes (jsonb-change.ts), sets (json-sets.ts), records (json-record.ts), building (json-output.ts).
  */
-import { DbError, Effort } from '../../../base/index.ts'
+import { charge, DbError, Effort } from '../../../base/index.ts'
 import type { SqlArray } from '../../types/container/array.ts'
 import {
   compareJsonb,
@@ -132,7 +132,7 @@ function atPath(a: Jsonb, path: SqlArray): Jsonb | undefined {
 /** a @> b: every member of b is in a, containers deeply; an array also contains a bare scalar. */
 function containsJsonb(a: Jsonb, b: Jsonb): boolean {
   if (Array.isArray(a) && !isContainer(b)) return a.some((item) => !isContainer(item) && compareJsonb(item, b) === 0)
-  return containsInner(a, b, new Effort())
+  return containsInner(a, b, Effort.current())
 }
 
 /** So many items are looked for one by one sooner than by a set. */
@@ -163,8 +163,9 @@ function containsInner(a: Jsonb, b: Jsonb, effort: Effort): boolean {
 /** Whether a key of the object, or a string of the array (or the string itself), is this text. */
 function exists(a: Jsonb, key: string): boolean {
   if (a instanceof JsonObject) return a.indexOf(key) >= 0
-  if (Array.isArray(a)) return a.includes(key)
-  return a === key
+  if (!Array.isArray(a)) return a === key
+  charge(a.length >> 3)
+  return a.includes(key)
 }
 
 function castError(a: Jsonb, title: string): DbError {

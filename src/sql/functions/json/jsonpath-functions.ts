@@ -3,9 +3,11 @@
  *
  * Not here: running a path (jsonpath.ts).
  */
-import { DbError } from '../../../base/index.ts'
+
+import { DbError, reserve } from '../../../base/index.ts'
 import { type Jsonb, JsonNull, JsonObject, objectOf } from '../../types/json/jsonb.ts'
 import type { JsonPath } from '../../types/json/jsonpath.ts'
+import { valueBytes } from '../../types/value-bytes.ts'
 import type { FunctionMaker } from '../function.ts'
 import { type Item, isSuppressed, PathRun, pathError } from './jsonpath.ts'
 import { DateTimeItem } from './jsonpath-datetime.ts'
@@ -85,6 +87,12 @@ function queryAll(search: Search): Jsonb[] {
   return results(search).map(asJsonb)
 }
 
+function queryArray(search: Search): Jsonb[] {
+  const items = queryAll(search)
+  for (const item of items) reserve(valueBytes(item))
+  return items
+}
+
 export const jsonPathMakers: Record<string, FunctionMaker> = {
   jsonb_path_exists_opr: making(false, true, exists),
   jsonb_path_match_opr: making(false, true, match),
@@ -96,7 +104,7 @@ for (const [suffix, zoned] of [
 ] as const) {
   jsonPathMakers[`jsonb_path_exists${suffix}`] = making(zoned, false, exists)
   jsonPathMakers[`jsonb_path_match${suffix}`] = making(zoned, false, match)
-  jsonPathMakers[`jsonb_path_query_array${suffix}`] = making(zoned, false, queryAll)
+  jsonPathMakers[`jsonb_path_query_array${suffix}`] = making(zoned, false, queryArray)
   jsonPathMakers[`jsonb_path_query_first${suffix}`] = making(zoned, false, (search) => queryAll(search)[0] ?? null)
   jsonPathSetMakers[`jsonb_path_query${suffix}`] = making(zoned, false, queryAll)
 }

@@ -54,7 +54,7 @@ export class PathRun {
   readonly #zoned: boolean
   /** What `last` means: the length of the array being subscripted. */
   #length = -1
-  readonly #effort = new Effort()
+  readonly #effort = Effort.current()
 
   constructor(path: JsonPath, root: Jsonb, variables: JsonObject | undefined, context: TypeContext, zoned: boolean) {
     this.#strict = path.strict

@@ -3,7 +3,7 @@
  *
  * Not here: encode and decode (encoding.ts).
  */
-import { DbError } from '../../../base/index.ts'
+import { DbError, reserve } from '../../../base/index.ts'
 import { builtinType } from '../../types/registry.ts'
 import type { FunctionCode } from '../function.ts'
 import { substring } from './text.ts'
@@ -17,6 +17,7 @@ function slice(bytes: Uint8Array, start: number, length?: number): Uint8Array {
 }
 
 function concatenate(a: Uint8Array, b: Uint8Array): Uint8Array {
+  reserve(a.length + b.length)
   const out = new Uint8Array(a.length + b.length)
   out.set(a)
   out.set(b, a.length)
@@ -34,10 +35,11 @@ function positionOf(a: Uint8Array, part: Uint8Array): number {
 }
 
 function trim(a: Uint8Array, set: Uint8Array, start: boolean, end: boolean): Uint8Array {
+  const members = new Set(set)
   let from = 0
   let to = a.length
-  while (start && from < to && set.includes(a[from])) from++
-  while (end && to > from && set.includes(a[to - 1])) to--
+  while (start && from < to && members.has(a[from])) from++
+  while (end && to > from && members.has(a[to - 1])) to--
   return a.slice(from, to)
 }
 
@@ -95,7 +97,10 @@ function overlayBits(a: string, b: string, start: number, length: number): strin
 /** An integer in `size` bits, the last ones; wider results repeat the sign. */
 function fromInteger(value: number | bigint, size: number): string {
   const bits = size < 1 ? 1 : size
-  return BigInt.asUintN(bits, BigInt(value)).toString(2).padStart(bits, '0')
+  reserve(bits)
+  return BigInt.asUintN(Math.min(bits, 64), BigInt(value))
+    .toString(2)
+    .padStart(bits, value < 0 ? '1' : '0')
 }
 
 function toInteger(bits: string, size: 32 | 64): number | bigint {

@@ -5,7 +5,7 @@
  * no matching machine, the rest is matched with backtracking over % only.
  * Not here: regular expressions (regexp*.ts) — SIMILAR TO becomes one.
  */
-import { DbError } from '../../../base/index.ts'
+import { charge, DbError } from '../../../base/index.ts'
 import { utf8Length } from '../../types/string/code-points.ts'
 import { lowerCase } from '../../types/string/letter-case.ts'
 import type { FunctionCode, FunctionMaker } from '../function.ts'
@@ -16,7 +16,7 @@ export type TextTest = (text: string) => boolean
 function compileLike(pattern: string): TextTest {
   if (!/[%_\\]/.test(pattern)) return (text) => text === pattern
   if (!/[_\\]/.test(pattern)) {
-    const body = pattern.replace(/^%+|%+$/g, '')
+    const body = pattern.replace(/^%+|(?<!%)%+$/g, '')
     if (!body.includes('%')) {
       const open = pattern.startsWith('%')
       const close = pattern.endsWith('%')
@@ -77,6 +77,7 @@ function checkDangling(steps: readonly number[], text: string): void {
   if (steps[at] !== anyRun) return
   const before = steps.slice(0, at + 1)
   for (let end = text.length; end >= 0; end--) {
+    charge(text.length)
     if ([...text.slice(end)].length < Math.max(steps.length - 2 - at, 1)) continue
     if (matchSteps(before, text.slice(0, end))) throw danglingEscape()
   }
@@ -104,6 +105,7 @@ function matchSteps(steps: readonly number[], text: string): boolean {
       continue
     }
     if (resumeStep < 0) return false
+    if (at - resumeAt > 16) charge((at - resumeAt) >> 2)
     resumeAt += text.codePointAt(resumeAt)! > 0xffff ? 2 : 1
     at = resumeAt
     step = resumeStep
@@ -194,7 +196,7 @@ export function similarPattern(pattern: string, escapeChar: string): string {
       after = true
     } else if (depth > 0) {
       if (c === '[') depth++
-      else if (c === ']' && !/^\^?$/.test(out.slice(members))) depth--
+      else if (c === ']' && (out.length > members + 1 || !/^\^?$/.test(out.slice(members)))) depth--
       out += c === '\\' ? '\\\\' : c
     } else if (c === '[') {
       out += c

@@ -3,7 +3,7 @@
  *
  * Not here: the expressions themselves (regexp-translate.ts, regexp-match.ts).
  */
-import { DbError } from '../../../base/index.ts'
+import { DbError, progress, reserve } from '../../../base/index.ts'
 import { compileRegexp, type Match, type Regexp } from '../../regexp/regexp-match.ts'
 import { arrayOf, type SqlArray } from '../../types/container/array.ts'
 import { textOid } from '../../types/oids.ts'
@@ -40,6 +40,7 @@ function splitFlags(flags: string, name: string | undefined, hint?: string): { f
 /** Captured groups as an array, or the whole match when there are none. */
 function captures(match: Match): SqlArray {
   const items = match.groups.length > 0 ? match.groups.map((group) => group ?? null) : [match.text]
+  for (const item of items) reserve(item?.length ?? 0)
   return arrayOf(textOid, items)
 }
 
@@ -73,10 +74,14 @@ function* split(text: string, pattern: string, flags: string, name: string | und
 
 /** \1 … \9 groups, \& the match, \\ a backslash; other backslashes stay. */
 function expand(replacement: string, match: Match): string {
+  progress(replacement.length >> 4)
   if (!replacement.includes('\\')) return replacement
+  reserve(replacement.length)
   return replacement.replace(/\\([1-9&\\])/g, (_all, c: string) => {
     if (c === '\\') return '\\'
-    return c === '&' ? match.text : (match.groups[Number(c) - 1] ?? '')
+    const text = c === '&' ? match.text : (match.groups[Number(c) - 1] ?? '')
+    reserve(text.length)
+    return text
   })
 }
 

@@ -3,7 +3,7 @@
  *
  * Not here: patterns (like.ts, regexp.ts), formatting (text-format.ts), bytes (bytea.ts).
  */
-import { DbError } from '../../../base/index.ts'
+import { charge, DbError, reserve } from '../../../base/index.ts'
 import { codePointLength, isPlain, slicePoints, unitIndex, utf8Length } from '../../types/string/code-points.ts'
 import { lowerCase, upperCase } from '../../types/string/letter-case.ts'
 import { trimBlanks, truncateName } from '../../types/string/text.ts'
@@ -49,13 +49,13 @@ function pad(text: string, length: number, fill: string, left: boolean): string 
   const missing = wanted - codePointLength(text)
   if (missing <= 0) return slicePoints(text, 0, wanted)
   if (fill === '') return text
+  reserve(2 * missing)
   let padding: string
   if (isPlain(fill)) {
     padding = fill.repeat(Math.ceil(missing / fill.length)).slice(0, missing)
   } else {
     const points = [...fill]
-    padding = ''
-    for (let i = 0; i < missing; i++) padding += points[i % points.length]
+    padding = fill.repeat(Math.floor(missing / points.length)) + points.slice(0, missing % points.length).join('')
   }
   return left ? padding + text : text + padding
 }
@@ -64,6 +64,7 @@ function trimStart(text: string, set: string): string {
   let at = 0
   while (at < text.length) {
     const c = String.fromCodePoint(text.codePointAt(at)!)
+    charge(set.length >> 6)
     if (!set.includes(c)) break
     at += c.length
   }
@@ -75,6 +76,7 @@ function trimEnd(text: string, set: string): string {
   while (end > 0) {
     const low = (text.charCodeAt(end - 1) & 0xfc00) === 0xdc00 && end > 1
     const c = text.slice(low ? end - 2 : end - 1, end)
+    charge(set.length >> 6)
     if (!set.includes(c)) break
     end -= c.length
   }
@@ -234,7 +236,13 @@ export const textCode: Record<string, FunctionCode> = {
   split_part: splitPart,
   translate,
   repeat,
-  replace_text: (a: string, from: string, to: string) => (from === '' ? a : a.replaceAll(from, () => to)),
+  replace_text: (a: string, from: string, to: string) =>
+    from === ''
+      ? a
+      : a.replaceAll(from, () => {
+          reserve(to.length)
+          return to
+        }),
   text_reverse: (a: string) => [...a].reverse().join(''),
   text_left: left,
   text_right: right,

@@ -21,6 +21,7 @@ import { readingExpressions } from '../../execute/lookahead.ts'
 import type { Computation } from '../../execute/operators/basic.ts'
 import { checkedInput } from '../../execute/user-calls.ts'
 import type { CallSite, FunctionCode } from '../../functions/function.ts'
+import { meter } from '../../functions/metering.ts'
 import { castBetween, codeOf, operatorByOid, slowCode } from '../../functions/registry.ts'
 import type { Case, Const, CurrentRow, Expr, Func } from '../../query.ts'
 import type { SqlArray } from '../../types/container/array.ts'
@@ -29,6 +30,7 @@ import { isRelativeTime } from '../../types/datetime/datetime-types.ts'
 import { recordOid } from '../../types/oids.ts'
 import type { Type, Value } from '../../types/type.ts'
 import { readsPerRow, volatileCall } from '../cluster-planning.ts'
+import { requireBuiltinExecute } from '../query-privileges.ts'
 import { type PlanScope, rowPresence } from '../scope.ts'
 import { collatedCode, orderedType, withInputCollation } from './collation.ts'
 import { callNode, checkingDomains, compileChain, routineCall } from './compile-call.ts'
@@ -482,6 +484,7 @@ export function callable(
   // A constructor of a range type is the system's code.
   if (user !== undefined && user.language !== 'internal')
     return compileRoutine(scope, withInputCollation(scope, user, more?.args ?? []), argTypes, more?.columns)
+  requireBuiltinExecute(context.names.rights, row)
   const code =
     (more?.args && collatedCode(scope, row.source, more.args)) ??
     codeOf(row, { argTypes, resultType, typmod, ...more }, context.types)
@@ -581,8 +584,9 @@ function buildViaText(scope: PlanScope, expr: Expr & { kind: 'viatext' }, c: Col
   const { typmod } = expr
   const toText = to.category === 'S' && typmod < 0 && to.oid !== 1042 && to.oid !== 18 && to.oid !== 19
   if (toText) return mapped(arg, (v, x) => from.format(v, x.types))
+  const parse = meter(scope.builder.context.types, (text, types) => to.parse(text, -1, types))
   const read = (v: Value, x: Execution) => {
-    const parsedValue = to.parse(from.format(v, x.types), -1, x.types)
+    const parsedValue = parse(from.format(v, x.types), x.types)
     return typmod < 0 ? parsedValue : to.coerce(parsedValue, typmod, expr.form === 'cast')
   }
   if (!inputSuspends(scope.builder.context, to.oid)) return mapped(arg, read)

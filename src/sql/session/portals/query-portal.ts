@@ -8,17 +8,17 @@ import { rerunStatement } from '../../../transaction/index.ts'
 import { runChecks } from '../../execute/constraints/checks.ts'
 import { Execution, suspended } from '../../execute/execution.ts'
 import { admitStatement } from '../../execute/participant.ts'
-import { rowBytes } from '../../execute/row-bytes.ts'
 import type { Plan } from '../../plan/plan.ts'
 import type { Field, Portal, RowSink } from '../../session-api.ts'
 import type { Value } from '../../types/type.ts'
+import { rowBytes } from '../../types/value-bytes.ts'
 import type { Session } from '../session.ts'
 import { StatementTiming } from '../statements/statement-monitor.ts'
 import type { PreparedStatement } from '../statements/statements.ts'
 import { boundStaleness } from '../transaction/staleness.ts'
 import { Effects } from '../transaction/statement-undo.ts'
 import { commitOptimistically, needsNormalRun, runsOptimistically } from './optimistic-run.ts'
-import { relyOnWritten, requireWritable } from './plan-locks.ts'
+import { relyOnWritten, requirePresentPolicies, requireWritable } from './plan-locks.ts'
 
 /** Characters of a statement that takes so long to bind and to plan that others are served in between. */
 const longStatement = 10_000
@@ -285,7 +285,8 @@ export class QueryPortal implements Portal {
     const session = this.#session
     const plan = this.#plan!
     session.startStatement()
-    if (session.maxStaleness > 0 && !plan.writes) boundStaleness(session, plan.locks)
+    if (plan.builder.policyReadsRows !== undefined) requirePresentPolicies(session, plan)
+    else if (session.maxStaleness > 0 && !plan.writes) boundStaleness(session, plan.locks)
     session.refreshCache()
     const tx = session.transaction()
     relyOnWritten(session, plan)

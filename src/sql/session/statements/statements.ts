@@ -417,14 +417,16 @@ export class StatementCache {
     parameters.values = values
     // A literal may say 'now'.
     session.transaction()
-    const plan = makePlan(
-      session.bindContext(statement.text, parameters),
-      statement.query!,
-      session.tables,
-      session.tableRows,
-    )
-    if (known === undefined && !own && isReusable(plan, session.clock)) statement.plan = plan
-    return plan
+    // Constant folding calls functions, possibly before the portal has started its timer.
+    const timer = session.limitStatement()
+    try {
+      const context = session.bindContext(statement.text, parameters)
+      const plan = makePlan(context, statement.query!, session.tables, session.tableRows)
+      if (known === undefined && !own && isReusable(plan, session.clock)) statement.plan = plan
+      return plan
+    } finally {
+      timer?.cancel()
+    }
   }
 }
 

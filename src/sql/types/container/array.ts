@@ -8,7 +8,7 @@
  * Not here: operators and functions (functions/array*.ts).
  */
 
-import { DbError } from '../../../base/index.ts'
+import { DbError, reserve, withEffort } from '../../../base/index.ts'
 import { ByteWriter } from '../../../encoding/index.ts'
 import { BaseType, readI32, type TypeFacts } from '../base-type.ts'
 import { keyInt32 } from '../key-encoding.ts'
@@ -137,7 +137,7 @@ export class ArrayType extends BaseType {
   parse(text: string, typmod: number, context: TypeContext): SqlArray {
     const element = this.elementType
     const { dimensions, lowerBounds, items } = readArray(text, element.delimiter)
-    const values = items.map((item) => (item === null ? null : element.parse(item, typmod, context)))
+    const values = withEffort(() => items.map((item) => (item === null ? null : element.parse(item, typmod, context))))
     return new SqlArray(element.oid, dimensions, lowerBounds, values)
   }
 
@@ -294,8 +294,9 @@ export function tooLarge(most: number): DbError {
 export const mostFilled = 33_554_431
 
 /** Raises program_limit_exceeded. */
-export function filledItems(count: number, value: Value): Value[] {
+export function filledItems(count: number, value: Value, itemBytes = 8): Value[] {
   if (count > mostFilled) throw tooLarge(count > maxArrayItems ? maxArrayItems : mostFilled)
+  reserve(count * itemBytes)
   return Array(count).fill(value)
 }
 

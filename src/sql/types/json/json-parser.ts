@@ -4,7 +4,7 @@
  *
  * Not here: the document's form in memory (jsonb.ts).
  */
-import { DbError } from '../../../base/index.ts'
+import { DbError, withEffort } from '../../../base/index.ts'
 import { type Numeric, parseNumeric } from '../number/numeric.ts'
 import { type Jsonb, jsonNull, objectOf } from './jsonb.ts'
 
@@ -272,7 +272,8 @@ function isNumber(token: string): boolean {
 
 /** Raises invalid_text_representation, untranslatable_character (\u0000). */
 export function parseJson(text: string): Jsonb {
-  return new JsonReader(text, true).document()
+  // A short number such as 1e100000 takes long to expand.
+  return withEffort(() => new JsonReader(text, true).document())
 }
 
 /** Raises invalid_text_representation when the text is no JSON. */

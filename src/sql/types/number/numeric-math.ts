@@ -11,7 +11,7 @@
  * The scales are checked against PostgreSQL's results (functions/golden/numeric.json).
  * Not here: the four operations (numeric.ts).
  */
-import { DbError } from '../../../base/index.ts'
+import { charge, DbError } from '../../../base/index.ts'
 import {
   big,
   bigAt,
@@ -84,6 +84,7 @@ function artanhInverse(n: bigint, digits: number): bigint {
   let power = pow10(digits) / n
   let sum = power
   for (let k = 3n; power !== 0n; k += 2n) {
+    charge(digits >> 5)
     power /= square
     sum += power / k
   }
@@ -97,10 +98,8 @@ let ln10 = 0n
 /** ln 2 and ln 10 to at least `digits` decimals, at the scale `constantDigits`. */
 function prepareConstants(digits: number): void {
   if (constantDigits >= digits) return
+  const [a, b, c] = [31n, 49n, 161n].map((n) => artanhInverse(n, digits + 20))
   constantDigits = digits + 20
-  const a = artanhInverse(31n, constantDigits)
-  const b = artanhInverse(49n, constantDigits)
-  const c = artanhInverse(161n, constantDigits)
   ln2 = 14n * a + 10n * b + 6n * c
   ln10 = 46n * a + 34n * b + 20n * c
 }
@@ -125,6 +124,7 @@ function lnFixed(a: Numeric, digits: number): bigint {
   let power = z
   let sum = z
   for (let k = 3n; power !== 0n; k += 2n) {
+    charge(work)
     power = (power * square) / unit
     sum += power / k
   }
@@ -363,7 +363,11 @@ export function greatestDivisor(a: Numeric, b: Numeric): Numeric {
   const scale = Math.max(a.scale, b.scale)
   let x = bigAt(a, scale)
   let y = bigAt(b, scale)
-  while (y !== 0n) [x, y] = [y, x % y]
+  const cost = 1 + (y.toString(16).length >> 6)
+  while (y !== 0n) {
+    charge(cost)
+    ;[x, y] = [y, x % y]
+  }
   return numericOf(x < 0n ? -x : x, scale)
 }
 

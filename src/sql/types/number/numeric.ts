@@ -9,7 +9,7 @@
  *
  * Not here: roots, logarithms and powers (numeric-math.ts), the SQL type (numeric-type.ts).
  */
-import { DbError } from '../../../base/index.ts'
+import { charge, DbError } from '../../../base/index.ts'
 
 const safe = Number.MAX_SAFE_INTEGER
 const bigSafe = BigInt(safe)
@@ -22,7 +22,10 @@ export const maxScale = 16383
 
 /** 10^n as a bigint, remembered while small. */
 export function pow10(n: number): bigint {
-  if (n > 400) return 10n ** BigInt(n)
+  if (n > 400) {
+    charge(n)
+    return 10n ** BigInt(n)
+  }
   for (let i = big10.length; i <= n; i++) big10.push(big10[i - 1] * 10n)
   return big10[n]
 }

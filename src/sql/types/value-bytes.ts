@@ -1,8 +1,8 @@
 /** About how many bytes kept values take: what a statement's memory counts. */
-import { SqlArray } from '../types/container/array.ts'
-import { SqlRecord } from '../types/container/record.ts'
-import { JsonObject } from '../types/json/jsonb.ts'
-import type { Value } from '../types/type.ts'
+import { SqlArray } from './container/array.ts'
+import { SqlRecord } from './container/record.ts'
+import { JsonObject } from './json/jsonb.ts'
+import type { Value } from './type.ts'
 
 export function rowBytes(row: readonly Value[]): number {
   let bytes = 40 + 16 * row.length

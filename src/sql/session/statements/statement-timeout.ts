@@ -1,0 +1,44 @@
+/** statement_timeout: a timer for statements that yield, and a deadline for built-in calls, which do not. */
+import { DbError } from '../../../base/index.ts'
+import type { Timer } from '../../../io/index.ts'
+import type { Session } from '../session.ts'
+
+const timedOut = (): DbError => new DbError('query_canceled', 'canceling statement due to statement timeout')
+
+export class StatementTimeout {
+  readonly #session: Session
+  /** The deadlines of the running timers, on the monotonic clock. A nested statement has its own. */
+  readonly #deadlines = new Set<{ readonly micros: number }>()
+
+  constructor(session: Session) {
+    this.#session = session
+  }
+
+  start(ms: number): Timer {
+    const session = this.#session
+    const deadline = { micros: session.clock.monotonicMicros() + ms * 1000 }
+    this.#deadlines.add(deadline)
+    const timer = session.database.io.tasks.after(ms, () => {
+      this.#deadlines.delete(deadline)
+      session.cancel(timedOut())
+    })
+    return {
+      cancel: () => {
+        this.#deadlines.delete(deadline)
+        timer.cancel()
+      },
+    }
+  }
+
+  /** Throws query_canceled after a deadline, or after a cancel request that has already arrived. */
+  check(): void {
+    if (this.#session.cancelled !== undefined) throw this.#session.cancelled
+    if (this.remainingMs() <= 0) throw timedOut()
+  }
+
+  remainingMs(): number {
+    let left = Number.POSITIVE_INFINITY
+    for (const { micros } of this.#deadlines) left = Math.min(left, micros - this.#session.clock.monotonicMicros())
+    return left / 1000
+  }
+}

@@ -110,6 +110,21 @@ test('a session has only its role, and ends with a new password or a logout', as
   assert.equal((await post('query', { sql: 'select 1' }, again.headers)).status, 401)
 })
 
+test('a login refuses a verifier with too many iterations, without computing them', async () => {
+  const key = Buffer.alloc(32).toString('base64')
+  await admin.query(`create role costly login password 'SCRAM-SHA-256$2000000000:AAAA$${key}:${key}'`)
+  const response = await post('login', { user: 'costly', password: 'x', database: 'lattice' }, proxied)
+  assert.equal((await response.json()).code, 'invalid_password')
+})
+
+test('a session does not pass to a new role with the name of a dropped one', async () => {
+  await admin.query('create role reused login')
+  const session = await logIn('reused')
+  await admin.query('drop role reused')
+  await admin.query('create role reused login superuser')
+  assert.equal((await post('query', { sql: 'show is_superuser' }, session.headers)).status, 401)
+})
+
 test('a request needs the cookie, the token, JSON and the same origin', async () => {
   const { cookie, ...token } = admin.headers
   const status = async (headers: Record<string, string>) => (await post('query', { sql: 'select 1' }, headers)).status

@@ -2,6 +2,10 @@
 import assert from 'node:assert/strict'
 import { after, before, test } from 'node:test'
 import pg from 'pg'
+import { open } from '../../src/client/index.ts'
+import { type JobKind, JobRunner } from '../../src/jobs/runner.ts'
+import type { Terms } from '../../src/sql/execute/session.ts'
+import { Session } from '../../src/sql/session/session.ts'
 import { startTestServer, type TestServer } from '../clients/server.ts'
 
 type Run = (text: string, values?: unknown[]) => Promise<unknown[]>
@@ -63,6 +67,19 @@ test("a superuser's maintenance runs an object's functions as its owner", async 
   await assert.rejects(su('select b.own(1)'), /runs as/)
 })
 
+test('planted bug: maintenance that keeps the role of its caller is caught', async (t) => {
+  const { actingAs } = Session.prototype
+  t.mock.method(Session.prototype, 'actingAs', function (this: Session, terms: Terms, step: () => unknown) {
+    return actingAs.call(this, terms.restricted ? { ...terms, role: this.role } : terms, step)
+  })
+  for (const text of [
+    'create index on b.t (b.own(id))',
+    'refresh materialized view b.m',
+    'alter table b.t add check (b.own(n) > 0)',
+  ])
+    await assert.rejects(su(text), /runs as/, text)
+})
+
 test('a restricted operation leaves nothing in the session', async () => {
   await b(`create table script (text text); insert into script values ('select');
     create function act() returns int language plpgsql as $$ begin execute (select text from b.script); return 1; end $$;
@@ -94,6 +111,8 @@ test("another role's continuous view neither gains privileges from retention nor
   await a("revoke select on s from b; insert into s values ('2002-01-01')")
   await a("select lattice_drop_chunks('s', '2003-01-01')")
   assert.deepEqual(await a('select ts from s'), [])
+  const problems = await su("select cause from lattice_problems where subject like 'continuous view %.b.v'")
+  assert.match(String(problems), /retention of "s" skipped the view: permission denied/)
   await a('grant select on s to b')
   assert.deepEqual(await b('select count::int from v order by time_bucket limit 1'), [1])
 })
@@ -109,6 +128,66 @@ test('past snapshots are read-only, and have the present role attributes', async
   await su('alter role c nosuperuser')
   await assert.rejects(c('select from pg_authid'), denied)
   await c('reset lattice.as_of')
+})
+
+test('a policy does not admit a removed member under a past snapshot', async () => {
+  await a(`create table member (name text); insert into member values ('b'); grant select on member to b;
+    create function is_member() returns boolean stable language sql as 'select current_user in (table a.member)'`)
+  const policies = { by_query: 'current_user in (table a.member)', by_function: 'a.is_member()', by_row: 'n = 1' }
+  for (const [name, using] of Object.entries(policies))
+    await a(`create table ${name} as select 1 n; alter table ${name} enable row level security;
+      create policy p on ${name} using (${using}); grant select on ${name} to b`)
+  await b("create function peek() returns int language plpgsql as 'begin return (table a.by_query); end'")
+  const [position] = await b('select pg_current_wal_lsn()::text')
+  await a('delete from member')
+  const past = `rollback; begin isolation level repeatable read; set transaction snapshot '${position}'`
+  for (const text of [
+    'table a.by_query',
+    'table a.by_function',
+    'select peek()',
+    'copy a.by_query to stdout',
+    'declare c cursor for table a.by_query; fetch c',
+  ]) {
+    await b('rollback')
+    await b(past)
+    await assert.rejects(b(text), { code: '0A000', hint: /BYPASSRLS/ }, text)
+  }
+  await b('rollback')
+  await b(past)
+  assert.deepEqual(await b('table a.by_row'), [1])
+  await b('rollback')
+  assert.deepEqual(await b('table a.by_query'), [])
+})
+
+test('a superuser revokes built-in functions from PUBLIC', async () => {
+  const calls = {
+    'md5(text)': "select md5('a')",
+    'int2mod(int2, int2)': 'select 5::int2 % 2::int2',
+    'regexp_split_to_table(text, text)': "select regexp_split_to_table('a', 'b')",
+    'bit_xor(int4)': 'select bit_xor(1)',
+    'cume_dist()': 'select cume_dist() over ()',
+  }
+  for (const [signature, call] of Object.entries(calls)) {
+    await b(`revoke execute on function ${signature} from public; prepare p as ${call}; execute p`)
+    await su(`revoke execute on function ${signature} from public; grant execute on function ${signature} to a`)
+    for (const text of [call, 'execute p']) await assert.rejects(b(text), denied, call)
+    await b('deallocate p')
+    await a(call)
+    assert.deepEqual(await b("select has_function_privilege($1, 'execute')", [signature]), [false])
+  }
+  await b("select md5('a'::bytea)")
+  assert.match(String(await b("select proacl::text from pg_proc where oid = 'md5(text)'::regprocedure")), /,a=X\//)
+  await assert.rejects(su('revoke execute on function md5 from public'), { code: '42725' })
+  await su('create role d; grant execute on function md5(text) to d')
+  await assert.rejects(su('drop role d'), { detail: 'privileges for function md5(text)' })
+  await su('drop owned by d; drop role d')
+  await su(`create database copied template template0`)
+  await (await connect(server.user, 'copied'))('revoke execute on function sqrt(float8) from public')
+  await su('create database copy template copied')
+  await assert.rejects((await connect('b', 'copy'))('select sqrt(2::float8)'), denied)
+  await b('select sqrt(2::float8)')
+  await su(`grant execute on function ${Object.keys(calls)} to public`)
+  for (const call of Object.values(calls)) await b(call)
 })
 
 test('lattice_changes needs USAGE on the schema, and MERGE a privilege on its target', async () => {
@@ -128,6 +207,35 @@ test('views of statements hide passwords and URL credentials', async () => {
   }
 })
 
+test('a finished job keeps no credentials', async (t) => {
+  const { register } = JobRunner.prototype
+  const running: unknown[] = []
+  let jobs!: JobRunner
+  t.mock.method(JobRunner.prototype, 'register', function (this: JobRunner, name: string, kind: JobKind) {
+    jobs = this
+    register.call(this, name, kind)
+  })
+  await using db = await open(':memory:')
+  jobs.register('leaky', {
+    async run({ record }) {
+      running.push(record.payload)
+      if (record.id === 2) throw new Error(`cannot reach ${JSON.stringify(record.payload)}`)
+    },
+  })
+  const payload = { location: 's3://bucket/a?access_key_id=id&secret_access_key=hunter2' }
+  for (const id of [1, 2])
+    await jobs.run({ id, kind: 'leaky', description: '', database: 0, owner: 10, payload }, () => true).catch(() => {})
+  const records = (await jobs.list()).filter(({ kind }) => kind === 'leaky')
+  assert.deepEqual(
+    [running, records.map(({ state }) => state)],
+    [
+      [payload, payload],
+      ['succeeded', 'failed'],
+    ],
+  )
+  assert.doesNotMatch(JSON.stringify([records, (await db.query('table lattice_jobs')).rows]), /hunter2/)
+})
+
 test('only a superuser raises the ceiling of statement memory', async () => {
   for (const text of [
     "set lattice.statement_memory = '2000GB'",
@@ -140,6 +248,25 @@ test('only a superuser raises the ceiling of statement memory', async () => {
   await a('alter role a reset all')
   const limited = await connect('a')
   await assert.rejects(limited('select array(select generate_series(1, 100000000000))'), { code: '53200' })
+})
+
+test('statement_timeout and statement memory reach into a built-in call', async () => {
+  // Without the timeout, the call runs into its step limit: 54000.
+  const slow = "select repeat('a', 1000000) like '%_' || repeat('a', 100000) || 'b'"
+  await assert.rejects(b(`set local statement_timeout = 5; ${slow}`), { code: '57014' })
+  const backtracking = "select repeat('a', 100000) ~ '(a+)+\\1b'"
+  await assert.rejects(b(`set local statement_timeout = 5; ${backtracking}`), { code: '57014' })
+  for (const call of [
+    "array_fill(repeat('a', 10000), array[10000])",
+    "replace(repeat('a', 10000), 'a', repeat('b', 10000))",
+    "reverse(repeat('a', 1000000))",
+    "('[' || repeat('1,', 1000000) || '1]')::jsonb",
+  ])
+    await assert.rejects(
+      b(`set local lattice.statement_memory = '8MB'; select ${call} is null`),
+      { code: '53200' },
+      call,
+    )
 })
 
 test('document functions refuse excessive work', async () => {

@@ -1,0 +1,55 @@
+/** Every descriptor field that can hold a user's expression or function states which role runs it. */
+import assert from 'node:assert/strict'
+import { readFileSync } from 'node:fs'
+import { test } from 'node:test'
+import previous from '../../src/sql/catalog/data/previous-release.json' with { type: 'json' }
+
+const source = readFileSync(new URL('../../src/sql/catalog/descriptors.ts', import.meta.url), 'utf8')
+
+/**
+ * `owner`: the system also runs it, through `asOwner`. Add a case to tenants.test.ts or stream/owners.test.ts.
+ * `caller`: only a statement that names the object runs it. `none`: the field holds no code.
+ */
+const runsAs: Readonly<Record<string, 'owner' | 'caller' | 'none'>> = {
+  'Column.default': 'owner',
+  'Column.generated': 'owner',
+  'Constraint.check': 'owner',
+  'DatabaseDescriptor.builtinAcls': 'none',
+  'FunctionDescriptor.default': 'caller',
+  'FunctionDescriptor.final': 'caller',
+  'FunctionDescriptor.step': 'caller',
+  'IndexColumn.expr': 'owner',
+  'IndexInfo.predicate': 'owner',
+  'Partitioning.exprs': 'owner',
+  'Policy.check': 'caller',
+  'Policy.using': 'caller',
+  'PublishedTable.where': 'caller',
+  'RelationDescriptor.view': 'owner',
+  'Rule.query': 'caller',
+  'SqlBody.statements': 'caller',
+  'TriggerDescriptor.func': 'owner',
+  'TriggerDescriptor.when': 'owner',
+  'TypeDescriptor.check': 'owner',
+  'TypeDescriptor.default': 'owner',
+}
+
+/** Lists the fields with an expression, a query or a function's OID, and those whose names the previous release lacks. */
+function candidates(text: string): string[] {
+  const found = new Set<string>()
+  for (const [, owner, body] of text.matchAll(/^(?:export )?(?:interface|type) (\w+)(.*(?:\n[ }].*)*)/gm))
+    for (const [, name, type] of body.matchAll(/readonly (\w+)\??: ([^;{\n]*)/g))
+      if (/\b(Expr|Query)\b/.test(type) || /^(funcs?|step|final|procedure)$/.test(name) || !(name in previous.fields))
+        found.add(`${owner}.${name}`)
+  return [...found].sort()
+}
+
+test('each field that can hold code has an entry', () => {
+  assert.deepEqual(candidates(source), Object.keys(runsAs).sort())
+})
+
+test('planted bugs: a new expression, function or unknown field is found', () => {
+  for (const field of ['check?: Expr', 'func: number', 'validator: number']) {
+    const planted = source.replace('export interface TimeSeries {', `$&\n  readonly ${field}`)
+    assert.equal(candidates(planted).filter((name) => !(name in runsAs)).length, 1, field)
+  }
+})

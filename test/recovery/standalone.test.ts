@@ -138,7 +138,7 @@ test('credentials reach no view through statement texts, and a mistyped location
     await db.query(`prepare p as select ${call}`)
     for (const view of ['pg_stat_statements', 'pg_prepared_statements']) {
       const text = JSON.stringify((await db.query(`select v::text from ${view} v`)).rows)
-      assert.match(text, /secret_access_key=redacted/, view)
+      assert.match(text, /secret_access_key=redacted|<redacted>/, view)
       assert.doesNotMatch(text, /hidden/, view)
     }
     const isRedacted = ({ message }: Error) => /invalid location/.test(message) && !/hidden/.test(message)

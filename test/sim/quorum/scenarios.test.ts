@@ -1,6 +1,7 @@
 /** Sequences of faults that random seeds rarely produce. */
 import assert from 'node:assert/strict'
-import { test } from 'node:test'
+import { mock, test } from 'node:test'
+import { RingController } from '../../../src/node/ring-controller.ts'
 import { SimNodes } from '../swarm/sim-nodes.ts'
 
 async function scenario(count: number, body: (nodes: SimNodes) => Promise<void>): Promise<void> {
@@ -36,8 +37,11 @@ async function interruptDecommission(nodes: SimNodes): Promise<() => Promise<num
   await first.client!.query("create table t (id int primary key) with (replication = 'quorum', replicas = 1)")
   await first.client!.query('insert into t select generate_series(1, 100)')
   leaving.leaving = true
+  // The rows must not move before the node is cut off.
+  const held = mock.method(RingController.prototype, 'run', async () => {})
   await first.decommissioning!.start(leaving.id)
   for (const { host } of nodes.nodes.slice(0, 3)) nodes.world.internet.cut(host, leaving.host)
+  held.mock.restore()
   await nodes.sleep(20_000)
   assert.equal(first.opened!.opened.membership.get(leaving.id)!.state, 'dead')
   return async () => {

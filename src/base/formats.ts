@@ -190,6 +190,8 @@ export const logStreams = {
   quorum: 4,
   /** Numbers the write sets that a restore applies to a new engine. It has no log entries. */
   restore: 5,
+  /** Numbers the write sets with which self-repair rewrites replica records. It has no log entries. */
+  repair: 6,
   /** Partition replicas have streams from here on. */
   firstReplica: 16,
 } as const

@@ -18,9 +18,6 @@ import {
 import type { Host } from './host.ts'
 import type { PartitionReplica } from './partition-replica.ts'
 
-/** Follows the streams of `logStreams`. It has a position in the manifest, but no log entries. */
-const repairStream = 5
-
 /** How many values the byte after each mode's prefix takes. */
 const subspaces = { events: 2, quorum: 4 }
 
@@ -70,7 +67,7 @@ function isSettled({ settledTombstones, replicas, engine, log }: Host): boolean 
 async function rewriteStates(host: Host, integrity: Integrity): Promise<void> {
   const { engine, clock } = host
   const apply = (set: WriteSetBuilder): Promise<void> => {
-    engine.apply(set.finish(clock.next()), repairStream, engine.applied(repairStream) + 1)
+    engine.apply(set.finish(clock.next()), logStreams.repair, engine.applied(logStreams.repair) + 1)
     return engine.flush()
   }
   const tombstones = new Map(host.settledTombstones)
@@ -79,7 +76,7 @@ async function rewriteStates(host: Host, integrity: Integrity): Promise<void> {
   for (const { stream, state } of host.replicas.values())
     current.put(replicaStateKey(stream), encodeReplicaState(state))
   await apply(current)
-  if (engine.flushed(repairStream) < engine.applied(repairStream)) return
+  if (engine.flushed(logStreams.repair) < engine.applied(logStreams.repair)) return
   await integrity.dropDamaged(replicaStates)
   // The block may have held the deletion of a removed replica's record.
   const revived = new WriteSetBuilder()

@@ -4,7 +4,7 @@
  *   rounds of: writes and DDL during one fault, then a backup ─► all tables agree
  *     ─► perhaps `lattice recover` or a promotion, more writes, and all tables agree ─► the backup restores to the same rows
  */
-import { nodeLocalSpaces } from '../../../src/base/index.ts'
+import { type DbError, nodeLocalSpaces } from '../../../src/base/index.ts'
 import { fencePrimary } from '../../../src/node/fencing.ts'
 import { backupServiceOf } from '../../../src/sql/backup/backup-service.ts'
 import type { Database } from '../../../src/sql/session/database/database.ts'
@@ -106,10 +106,13 @@ class Run {
       const { path } = cluster.disk(node).corrupt(/\.table$/)
       // The remedy for event stores, and for an SSTable's index or footer, is to replace the node.
       if (!(await this.#selfRepair(node))) return this.#replace(node)
-      const outcome = await outcomeOf(cluster.restart(node))
-      if (outcome === 'succeeded' && (await this.#selfRepair(node))) return
-      events.push(`restart: ${outcome}`)
-      expect(outcome === 'succeeded' || outcome.includes(path), 'not-restarted', `node ${node}: ${outcome}`)
+      const refusal = await cluster.restart(node).catch((error: DbError) => error)
+      if (!refusal && (await this.#selfRepair(node))) return
+      if (refusal) {
+        const cause = `${refusal.message} ${refusal.detail}`
+        events.push(`restart refused: ${cause}`)
+        expect(refusal.code === 'data_corrupted' && cause.includes(path), 'not-restarted', `node ${node}: ${cause}`)
+      }
       await this.#replace(node)
     },
   }

@@ -56,7 +56,6 @@ export class HitIndex implements Document {
   }
 
   has(term: WordNode): boolean {
-    charge(1)
     const { places } = this.#postings.get(term)!
     const at = countBelow(places, this.#first)
     return at < places.length && places[at] <= this.#last

@@ -94,6 +94,7 @@ const opposite = (ends: Ends): Ends => ({ ...ends, except: !ends.except })
 
 /** Undefined when a position that it takes is not known. */
 function endsOf(node: QueryNode, document: Document): Ends | undefined {
+  charge(1)
   if (node.kind === 'word') {
     const at = document.positions(node)
     return at && { at, except: false, width: 0 }
@@ -122,6 +123,7 @@ function phraseMatches(node: JoinNode, document: Document): boolean {
 }
 
 export function matchesNode(node: QueryNode, document: Document): boolean {
+  charge(1)
   switch (node.kind) {
     case 'word':
       return document.has(node)

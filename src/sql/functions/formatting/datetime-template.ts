@@ -5,7 +5,7 @@
  * written decides the case of the result. Templates are remembered.
  * Not here: writing (to-char.ts), reading (to-timestamp.ts), templates of numbers (number-template.ts).
  */
-import { TextCache } from '../../../base/index.ts'
+import { charge, TextCache } from '../../../base/index.ts'
 
 export type DatePattern =
   | 'HH24'
@@ -151,6 +151,7 @@ const cache = new TextCache<readonly TemplateNode[]>(256, 65_536)
 export function dateTemplate(template: string): readonly TemplateNode[] {
   let nodes = cache.get(template)
   if (nodes === undefined) {
+    charge(25 * template.length)
     nodes = parse(template)
     cache.set(template, nodes)
   }

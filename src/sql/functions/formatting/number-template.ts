@@ -3,7 +3,7 @@
  *
  * A template is tokenized, checked against a table of patterns that exclude each other, and summarized by counting.
  */
-import { DbError, TextCache } from '../../../base/index.ts'
+import { charge, DbError, TextCache } from '../../../base/index.ts'
 
 const marks = ['9', '0', '.', ',', 'L', 'MI', 'PL', 'SG', 'TH', 'th', 'RN', 'rn', 'literal'] as const
 /** A pattern that takes up room in the text. */
@@ -134,6 +134,7 @@ const cache = new TextCache<NumberTemplate>(256, 65_536)
 export function numberTemplate(text: string): NumberTemplate {
   let template = cache.get(text)
   if (template === undefined) {
+    charge(25 * text.length)
     const tokens = tokenize(text)
     validate(tokens)
     template = summarize(tokens)

@@ -1,0 +1,50 @@
+/** Built-in functions return or are refused within the effort budget, whatever their arguments. */
+import assert from 'node:assert/strict'
+import { spawnSync } from 'node:child_process'
+import { join } from 'node:path'
+import { test } from 'node:test'
+
+const seed = process.env.SEED ?? '1'
+
+/** Returns the bad calls, and the number of all calls. A process that dies is restarted at the next function. */
+function callAll(pattern: string, planted = ''): { failures: string[]; calls: number } {
+  const failures: string[] = []
+  let calls = 0
+  for (let first = 0; ; ) {
+    const args = [
+      '--max-old-space-size=512',
+      join(import.meta.dirname, 'call-all.ts'),
+      seed,
+      `${first}`,
+      pattern,
+      planted,
+    ]
+    const { stdout, stderr, status } = spawnSync(process.execPath, args, { encoding: 'utf8', maxBuffer: 1 << 26 })
+    let call: string | undefined
+    for (const line of stdout.split('\n')) {
+      if (line === 'done') return { failures, calls }
+      if (line.startsWith('fail')) failures.push(`${call}: ${line.slice(5)}`)
+      if (!line.startsWith('call')) continue
+      call = line
+      calls++
+    }
+    assert.ok(call !== undefined, stderr)
+    if (status !== 0)
+      failures.push(`${call}: ${/out of memory/.test(stderr) ? 'exhausts the heap' : stderr.slice(0, 300)}`)
+    first = Number(call.split(' ')[1]) + 1
+  }
+}
+
+test('every function takes huge, deep and repetitive arguments under a 512 MiB heap', () => {
+  const { failures, calls } = callAll(process.env.FUNCTIONS ?? '')
+  assert.deepEqual(failures, [], `Replay: SEED=${seed} FUNCTIONS=name node --test test/sql/effort/effort.test.ts`)
+  assert.ok(calls > (process.env.FUNCTIONS === undefined ? 5000 : 0), `${calls} calls`)
+})
+
+test('a function that does not reserve its result is caught', () => {
+  assert.match(callAll('^string_to_array$', 'unreserved-result').failures.join(), /returns \d+ bytes/)
+})
+
+test('a function that does not reserve its working memory is caught', () => {
+  assert.match(callAll('^upper$', 'unreserved-allocation').failures.join(), /exhausts the heap/)
+})

@@ -17,6 +17,7 @@ const root = resolve(import.meta.dirname, '..')
 
 /** Files that would take `npm test` past ten minutes. CI runs them every time. */
 const extended = [
+  'test/sql/effort/effort.test.ts',
   'test/sql/differential/differential.test.ts',
   'test/sim/swarm.test.ts',
   'test/sql/batch.test.ts',

@@ -136,7 +136,7 @@ const own: Readonly<Record<string, readonly string[]>> = {
     '15003\tlattice_cancel_job\t11\t12\t1\t0\t0\t-\tf\tf\tf\tt\tf\tv\tu\t1\t0\t16\t20\t\\N\t\\N\t\\N\t\\N\tlattice_cancel_job',
     '15005\ttoken\t11\t12\t1\t0\t2276\t-\tf\tf\tf\tt\tf\ti\ts\t1\t0\t20\t2276\t2276\tv\t\\N\t\\N\tlattice_token',
     '15006\tlattice_drop_hints\t11\t12\t1\t0\t0\t-\tf\tf\tf\tt\tf\tv\tu\t0\t0\t20\t\t\\N\t\\N\t\\N\t\\N\tlattice_drop_hints',
-    '15180\tlattice_scrub\t11\t12\t1\t0\t0\t-\tf\tf\tf\tt\tf\tv\tu\t0\t0\t20\t\t\\N\t\\N\t\\N\t\\N\tlattice_scrub',
+    '14700\tlattice_scrub\t11\t12\t1\t0\t0\t-\tf\tf\tf\tt\tf\tv\tu\t0\t0\t20\t\t\\N\t\\N\t\\N\t\\N\tlattice_scrub',
     '15095\tlattice_finalize_upgrade\t11\t12\t1\t0\t0\t-\tf\tf\tf\tt\tf\tv\tu\t0\t0\t23\t\t\\N\t\\N\t\\N\t\\N\tlattice_finalize_upgrade',
     '15020\tlattice_changes\t11\t12\t1\t1000\t0\t-\tf\tf\tf\tf\tt\tv\tu\t3\t2\t2249\t2205 25 23\t2205 25 23 25 1184 25 16 25 114 114 114\ti i i o o o o o o o o\trelation after wait_ms position committed_at operation ends_commit table_name new_row old_row column_types\tNULL::text, 0\tlattice_changes',
     '15045\tlattice_cancel_backend\t11\t12\t1\t0\t0\t-\tf\tf\tf\tt\tf\tv\tu\t2\t0\t16\t23 23\t\\N\t\\N\tnode_id pid\t\\N\tlattice_cancel_backend',

@@ -58,9 +58,10 @@ test('the commands of the standby runbook work', async (t) => {
 
   assert.match(await bash(take('Fail over')), /^promoted/)
   assert.equal((await put()).status, 201)
-  await east.query("insert into t (site) values ('split brain')")
+  await until('the old primary to exit', 60_000, async () => primary.child.exitCode !== null)
+  assert.match(primary.log(), /this node is fenced/)
+  await assert.rejects(east.query("insert into t (site) values ('split brain')"))
   await west.query("insert into t (site) values ('west')")
-  await primary.end()
   const reuse = 'lattice start --data "$DATA/east" --pg 127.0.0.1:0 --http 127.0.0.1:0 --standby-of "$ARCHIVES/west"'
   await assert.rejects(bash(reuse), /diverged.*empty directory/s)
 

@@ -33,7 +33,7 @@ test('every node serves the same rows, and simulated time stands still between c
   assert.equal(cluster.now, before)
   assert.equal(cluster.traceHash, hash)
   await cluster.advance('3s')
-  assert.equal(cluster.now, before + 3000)
+  assert.equal(Math.round((cluster.now - before) * 1000), 3_000_000)
   assert.notEqual(cluster.traceHash, hash)
   assert.ok(cluster.log.some((entry) => entry.event === 'node-up' && entry.node === 3))
 })

@@ -20,12 +20,11 @@ const recording = await isRecording()
 const data = process.env.LATTICE_TEST_DATA ?? resolve(import.meta.dirname, '../../../shared/data')
 const expectedFile = join(import.meta.dirname, 'analytical.expected.json')
 const psqlIsHere = spawnSync('psql', ['--version']).status === 0
-const skip =
-  !existsSync(join(data, 'northwind.sql')) && 'sample data'
-    ? `no northwind.sql in ${data}`
-    : psqlIsHere
-      ? false
-      : 'psql is not installed'
+const skip = !existsSync(join(data, 'northwind.sql'))
+  ? `sample data: no northwind.sql in ${data}`
+  : psqlIsHere
+    ? false
+    : 'psql is not installed'
 
 interface Answer {
   readonly columns: readonly string[]

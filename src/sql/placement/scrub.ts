@@ -20,7 +20,9 @@ import { sessionFunction } from '../system/functions/session-functions.ts'
 
 const kind = 'scrub'
 const intervalMicros = 7 * 86_400e6
-const checkMs = 600_000
+const checkMicros = 600e6
+/** A longer timer would keep a blocked simulation from being recognized as idle. */
+const tickMs = 10_000
 const bytesPerSecond = 16 * 1024 * 1024
 const digestMs = 600_000
 const pollMs = 200
@@ -43,11 +45,13 @@ export class Scrub implements DatabaseService {
   readonly #schedule: Loop
   /** This node's checksum pass for a job. */
   #pass: { readonly job: number; done: boolean; error?: unknown } | undefined
+  #nextCheckMicros: number
   #stopped = false
 
   constructor(database: Database) {
     this.#database = database
-    this.#schedule = new Loop(database.io, checkMs, () => this.#startIfDue())
+    this.#nextCheckMicros = database.io.clock.monotonicMicros() + checkMicros
+    this.#schedule = new Loop(database.io, tickMs, () => this.#startIfDue())
     database.jobs.register(kind, { run: (job) => this.#run(job) })
     database.cluster?.onBroadcast(kind, (request: Request) => this.#serve(request))
     database.io.problems.watch(() => this.#findings())
@@ -77,8 +81,9 @@ export class Scrub implements DatabaseService {
 
   /** A short-lived process starts none. */
   async #startIfDue(): Promise<void> {
-    const { cluster, io, jobs, store, startedMicros } = this.#database
-    if (io.clock.wallMicros() - startedMicros < (checkMs * 1000) / 2 || !store.versionGate.finalized) return
+    const { cluster, io, jobs, store } = this.#database
+    if (io.clock.monotonicMicros() < this.#nextCheckMicros || !store.versionGate.finalized) return
+    this.#nextCheckMicros = io.clock.monotonicMicros() + checkMicros
     if (cluster?.leads(storageSpan(1).start) === false) return
     const isRecent = (job: Parameters<typeof isFinished>[0]): boolean =>
       job.kind === kind && (!isFinished(job) || store.wallMicros() - job.finishedMicros! < intervalMicros)

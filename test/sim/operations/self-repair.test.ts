@@ -106,3 +106,13 @@ test('the scrub rebuilds a replica whose rows differ', async () => {
   await cluster.transferLeader('t', victim)
   assert.equal(await count(cluster, victim), rows)
 })
+
+test('a scrub starts by itself, once', async () => {
+  await using cluster = await simCluster({ nodes: 1, seed: 1 })
+  const states = async () =>
+    (await cluster.connect(1).query("select state from lattice_jobs where kind = 'scrub'")).rows
+  await cluster.advance('500s')
+  assert.deepEqual(await states(), [])
+  for (let i = 0; i < 2; i++) await cluster.advance('400s')
+  assert.deepEqual(await states(), [{ state: 'succeeded' }])
+})

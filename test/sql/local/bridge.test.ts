@@ -351,8 +351,11 @@ async function lives(seed: number | string): Promise<string[]> {
   return problems
 }
 
+/** About one seed in five cuts the power between a commit and its delivery. */
+const crashSeeds = Array.from({ length: 16 }, (_, i) => i + 1)
+
 test('through crashes whatever was committed is published, once', async () => {
-  for (const seed of process.env.SEED === undefined ? [1, 2, 3, 4] : [process.env.SEED])
+  for (const seed of process.env.SEED === undefined ? crashSeeds : [process.env.SEED])
     assert.deepEqual(await lives(seed), [], `replay: SEED=${seed} node --test test/sql/local/bridge.test.ts`)
 })
 
@@ -361,7 +364,7 @@ test('changes that a crash left in the outbox and nobody delivers are found', as
   Outbox.prototype.drain = async () => {}
   try {
     let found = 0
-    for (let seed = 1; seed <= 4 && found === 0; seed++) found = (await lives(seed)).length
+    for (const seed of crashSeeds) found ||= (await lives(seed)).length
     assert.ok(found > 0)
   } finally {
     Outbox.prototype.drain = drain

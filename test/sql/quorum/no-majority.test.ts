@@ -2,7 +2,9 @@
 import assert from 'node:assert/strict'
 import { type TestContext, test } from 'node:test'
 import pg from 'pg'
+import { storageIds } from '../../../src/base/index.ts'
 import type { Queryable } from '../../../src/client/index.ts'
+import { storageOfKey } from '../../../src/cluster/index.ts'
 import { JobRunner } from '../../../src/jobs/runner.ts'
 import { CatalogCopy } from '../../../src/sql/session/database/catalog-copy.ts'
 import { CatalogSync } from '../../../src/sql/session/database/catalog-sync.ts'
@@ -177,7 +179,14 @@ async function rowsAfterStaleCopy(t: TestContext, plant?: () => { restore(): voi
   const noJobs = t.mock.method(JobRunner.prototype, 'list', async () => [])
   const bug = plant?.()
   await cluster.restart(1)
+  // So does reading the protected timestamps of backups.
+  const { store } = cluster.opened(1).opened
+  const scan = store.scan.bind(store)
+  const noBackups = t.mock.method(store, 'scan', async (...[span, visit]: Parameters<typeof scan>) => {
+    if (storageOfKey(span.start) !== storageIds.feed) await scan(span, visit)
+  })
   await cluster.advance('30s')
+  noBackups.mock.restore()
   bug?.restore()
   noJobs.mock.restore()
   await restartRest(cluster)

@@ -73,7 +73,7 @@ test('a restored disk is refused, and its replacement does not bring back purged
     (node) => node.ended.then(() => node.log()),
     (error: Error) => error.message,
   )
-  assert.match(refusal, /has lost durable log entries/)
+  assert.match(refusal, /its directory is an old copy/)
 
   await cluster.start(4, [1])
   await until('node 3 to count as dead', 60_000, async () => {

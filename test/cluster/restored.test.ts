@@ -40,8 +40,8 @@ test('a node with an older copy of its directory is refused by the others, who g
     },
     (error: Error) => error.message,
   )
-  assert.match(refused, /has lost durable log entries/)
-  assert.match(refused, /lattice decommission/)
+  assert.match(refused, /its directory is an old copy/)
+  assert.match(refused, /decommission node 3/)
   await more(100)
   await writers.stop()
   await writers.check(client)

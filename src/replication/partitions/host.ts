@@ -687,7 +687,7 @@ export class Host {
   #outdated(): void {
     this.io.fatal(
       'this node has lost durable log entries: was its disk restored from a backup? ' +
-        'Decommission the node (lattice decommission) and join with an empty directory',
+        'Decommission the node (lattice decommission) and join a new one. Keep this directory until the cluster is healthy',
     )
   }
 

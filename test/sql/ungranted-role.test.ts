@@ -20,7 +20,7 @@ const entries = new Map<string, Entry>([
     ['allowed'],
   ),
   ...each(
-    'drop_hints encryption_status finalize_upgrade rotate_data_key rotate_master_key stream_check stream_join stream_leave',
+    'drop_hints scrub encryption_status finalize_upgrade rotate_data_key rotate_master_key stream_check stream_join stream_leave',
     ['denied', ''],
   ),
   ...each('backup stream_remove unschedule_backup', ['denied', "'memory://none'"]),

@@ -8,9 +8,9 @@ import { readFileSync, rmSync } from 'node:fs'
 import { createServer, request as httpRequest, type Server } from 'node:http'
 import { createRequire } from 'node:module'
 import { type AddressInfo, connect, createServer as createTcpServer } from 'node:net'
+import { openEventDirectory } from '../src/events/store/directory.harness.ts'
+import { answerSync, openEventStore, type SyncExchange, type SyncStore } from '../src/events/store/index.ts'
 import { nodeIo } from '../src/io/node/index.ts'
-import { openEventDirectory } from '../src/model/events/directory.harness.ts'
-import { answerSync, openEventStore, type SyncExchange, type SyncStore } from '../src/model/events/index.ts'
 import { formatUlid, UlidSource } from '../src/replication/sync/index.ts'
 
 const peers = createRequire(new URL('./package.json', import.meta.url))

@@ -13,7 +13,7 @@
  */
 import { mkdirSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
-import { type SyncStore, syncWith } from '../src/model/events/index.ts'
+import { type SyncStore, syncWith } from '../src/events/store/index.ts'
 import { ByteOutput, headKeyAt, recordHead, writeRecord } from '../src/replication/sync/index.ts'
 import { type EventTable, openOurs, openPouch, openSqlite, reopenOurs, serve } from './event-stores.ts'
 import { Options, Report } from './report.ts'

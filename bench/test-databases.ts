@@ -47,7 +47,7 @@ export async function compareTestDatabases(report: Report, runs: number, rows: n
   const ours = await open(':memory:')
   const peer = await PGlite.create()
   for (const [name, script] of [
-    ['fork-chinook', readFileSync(new URL('../src/cli/data/chinook.sql', import.meta.url), 'utf8')],
+    ['fork-chinook', readFileSync(new URL('../src/cli/server/data/chinook.sql', import.meta.url), 'utf8')],
     [
       `fork-plus-${rows}-rows`,
       `create table big as select i, md5(i::text) from generate_series(1, ${rows}) i; analyze`,

@@ -5,7 +5,7 @@
  * `start` and `demo` restart Node with the flags in ./node-flags, because V8 sizes its heap before any script runs:
  *
  *   --max-semi-space-size          short-lived objects of busy sessions outlive a smaller nursery
- *   --expose-gc                    idle nodes release memory (src/cli/idle-collection.ts)
+ *   --expose-gc                    idle nodes release memory (src/cli/server/idle-collection.ts)
  *   --fast-properties-soft-limit   see docs/decisions/private-fields.md
  *
  * The heap may take half of the memory, unless NODE_OPTIONS sets a limit: it holds large transactions.

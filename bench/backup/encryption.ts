@@ -2,7 +2,7 @@
 import { randomBytes } from 'node:crypto'
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { open } from '../../src/client/open.ts'
+import { open } from '../../src/client/open/open.ts'
 import type { Topic } from '../backup-load.ts'
 
 const clients = 16

@@ -117,7 +117,7 @@ export const formats = {
   streamMessage: { title: 'stream message', current: 1, oldest: 1, media: ['disk', 'sync'] },
 
   eventStore: { title: 'event store', current: 3, oldest: 3, media: ['disk', 'browser'] },
-  /** The log stream and key prefix of embedded event stores; node/event-migration.ts migrates version 1. */
+  /** The log stream and key prefix of embedded event stores; node/events/event-migration.ts migrates version 1. */
   eventPlacement: { title: 'event store placement', current: 2, oldest: 1, media: ['disk'] },
   /** The settings of event databases, stored and gossiped. Version 2 adds `bySql`. */
   eventRegister: { title: 'event database register', current: 2, oldest: 1, media: ['disk', 'peer'] },

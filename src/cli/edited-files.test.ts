@@ -5,9 +5,9 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, test } from 'node:test'
 import { nodeIo } from '../io/node/index.ts'
-import { readConfigFile } from '../node/config.ts'
+import { readConfigFile } from '../node/config/config.ts'
 import { readKeyFile } from '../security/index.ts'
-import { statementsOf } from './migration-files.ts'
+import { statementsOf } from './migrate/migration-files.ts'
 
 const io = nodeIo()
 const directory = mkdtempSync(join(tmpdir(), 'lattice-edited-'))

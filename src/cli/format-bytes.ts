@@ -1,7 +1,7 @@
 /**
  * Sizes for people, in binary units.
  *
- * Not here: reading sizes (node/config.ts).
+ * Not here: reading sizes (node/config/config.ts).
  */
 const units = ['B', 'KiB', 'MiB', 'GiB', 'TiB']
 

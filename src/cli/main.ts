@@ -6,9 +6,9 @@
 import './own-modules.ts'
 import { Argument, Command, CommanderError, Option } from 'commander'
 import { version } from '../base/index.ts'
-import { addBackupCommands, append, defaultUrl } from './backup-commands.ts'
-import { addDiagnoseCommands } from './diagnose-commands.ts'
-import { addMigrateCommands } from './migrate-command.ts'
+import { addBackupCommands, append, defaultUrl } from './backup/backup-commands.ts'
+import { addDiagnoseCommands } from './diagnose/diagnose-commands.ts'
+import { addMigrateCommands } from './migrate/migrate-command.ts'
 import { explain } from './terminal.ts'
 
 const program = new Command('lattice')
@@ -56,7 +56,7 @@ program
   .option('--insecure', 'accept remote connections without TLS or passwords')
   .addOption(new Option('--log <level>', 'minimum log level').choices(['debug', 'info', 'warn', 'error', 'silent']))
   .action(async (options) => {
-    const { runStart } = await import('./start-command.ts')
+    const { runStart } = await import('./server/start-command.ts')
     await runStart(options)
   })
 
@@ -77,7 +77,7 @@ program
   .option('--empty', 'do not load the sample data')
   .option('--no-shell', 'do not open the SQL shell')
   .action(async (options) => {
-    const { runDemo } = await import('./demo-command.ts')
+    const { runDemo } = await import('./demo/demo-command.ts')
     await runDemo(options)
   })
 
@@ -92,7 +92,7 @@ program
   .option('-q, --quiet', 'do not print command tags')
   .option('--continue', 'continue after an error')
   .action(async (url, options) => {
-    const { runSql } = await import('./sql-command.ts')
+    const { runSql } = await import('./shell/sql-command.ts')
     process.exitCode = await runSql(url, options)
   })
 
@@ -102,7 +102,7 @@ program
   .option('--http <host:port>', 'HTTP address of the node', '127.0.0.1:7480')
   .option('--json', 'print JSON')
   .action(async (options) => {
-    const { runStatus } = await import('./status-command.ts')
+    const { runStatus } = await import('./admin/status-command.ts')
     process.exitCode = await runStatus(options.http, options.json === true, (text) => void process.stdout.write(text))
   })
 
@@ -112,7 +112,7 @@ program
   .argument('<node>', 'node id', Number)
   .option('--http <host:port>', 'HTTP address of any node', '127.0.0.1:7480')
   .action(async (node, options) => {
-    const { runDecommission } = await import('./decommission-command.ts')
+    const { runDecommission } = await import('./admin/decommission-command.ts')
     await runDecommission(node, options.http, (text) => void process.stdout.write(text))
   })
 
@@ -128,7 +128,7 @@ program
   .option('--no-fence', 'leave the old primary running, as in a drill')
   .option('--timeout <seconds>', 'time limit of each wait', Number, 60)
   .action(async (options) => {
-    const { runPromote } = await import('./promote-command.ts')
+    const { runPromote } = await import('./admin/promote-command.ts')
     await runPromote(options)
   })
 
@@ -141,7 +141,7 @@ program
   .option('--cold <location>', 'cold store of the survivors')
   .option('--yes', 'recover without asking')
   .action(async (options) => {
-    const { runRecover } = await import('./recover-command.ts')
+    const { runRecover } = await import('./admin/recover-command.ts')
     await runRecover(options)
   })
 
@@ -151,7 +151,7 @@ program
   .addArgument(new Argument('<action>').choices(['finalize']))
   .option('--url <url>', 'connection string of a superuser', defaultUrl)
   .action(async (_action, options) => {
-    const { runFinalize } = await import('./upgrade-command.ts')
+    const { runFinalize } = await import('./admin/upgrade-command.ts')
     await runFinalize(options.url)
   })
 
@@ -164,7 +164,7 @@ program
   .option('--cold <location>', 'directory or s3:// location of old SSTables')
   .option('--json', 'print JSON')
   .action(async (options) => {
-    const { runStorage } = await import('./storage-command.ts')
+    const { runStorage } = await import('./admin/storage-command.ts')
     const write = (text: string) => void process.stdout.write(text)
     process.exitCode = await runStorage(options.data, options.json === true, write, options)
   })
@@ -184,7 +184,7 @@ program
     if (name === undefined && options.id === undefined && kind !== 'authority') {
       command.error(`error: a ${kind} certificate needs a name`)
     }
-    const { runCert } = await import('./cert-command.ts')
+    const { runCert } = await import('./admin/cert-command.ts')
     for (const path of await runCert(kind, name, options)) process.stdout.write(`${path}\n`)
   })
 

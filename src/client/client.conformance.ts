@@ -5,8 +5,8 @@
 import assert from 'node:assert/strict'
 import { after, before, describe, test } from 'node:test'
 import { type Client, DbError } from './client.ts'
-import { sessionConformance } from './session.conformance.ts'
-import { fragment, identifier } from './sql-template.ts'
+import { sessionConformance } from './session/session.conformance.ts'
+import { fragment, identifier } from './values/sql-template.ts'
 
 export function clientConformance(name: string, open: () => Promise<Client>): void {
   describe(name, () => suites(open))

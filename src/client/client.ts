@@ -16,14 +16,14 @@
  * Not here: how a statement gets to the database (remote-channel.ts, embedded-channel.ts).
  */
 
-import type { BackupOptions, BackupResult } from './backup.ts'
-import type { Collection } from './collection.ts'
-import type { CollectionOptions, Document } from './collection-types.ts'
-import type { GeoCollection } from './geo-collection.ts'
-import type { Graph } from './graph.ts'
-import type { KeyValue, KeyValueOptions } from './key-value.ts'
-import type { TimeSeries } from './time-series.ts'
-import type { Columns, TimeSeriesOptions } from './time-series-types.ts'
+import type { Collection } from './models/collection.ts'
+import type { CollectionOptions, Document } from './models/collection-types.ts'
+import type { GeoCollection } from './models/geo-collection.ts'
+import type { Graph } from './models/graph.ts'
+import type { KeyValue, KeyValueOptions } from './models/key-value.ts'
+import type { TimeSeries } from './models/time-series.ts'
+import type { Columns, TimeSeriesOptions } from './models/time-series-types.ts'
+import type { BackupOptions, BackupResult } from './session/backup.ts'
 
 export type { ErrorCode } from '../base/index.ts'
 export { DbError } from '../base/index.ts'

@@ -8,8 +8,8 @@ import { nodeIo } from '../io/node/index.ts'
 import { openDatabase } from '../node/index.ts'
 import { PgServer } from '../wire/index.ts'
 import { clientConformance } from './client.conformance.ts'
-import { EmbeddedChannel } from './embedded-channel.ts'
-import { open } from './open.ts'
+import { EmbeddedChannel } from './connection/embedded-channel.ts'
+import { open } from './open/open.ts'
 
 const directory = mkdtempSync(join(tmpdir(), 'lattice-embedded-'))
 const cleanups: (() => Promise<void>)[] = []

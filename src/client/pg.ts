@@ -3,7 +3,7 @@ import type { Duplex } from 'node:stream'
 import pg from 'pg'
 import { DbError } from '../base/index.ts'
 import type { Client } from './client.ts'
-import { endpointOf } from './pg-endpoint.ts'
+import { endpointOf } from './open/pg-endpoint.ts'
 
 /** The options of `pg.Pool`, without those that locate a server. */
 export type PoolOptions = Omit<pg.PoolConfig, 'connectionString' | 'host' | 'port' | 'ssl' | 'stream'>

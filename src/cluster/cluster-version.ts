@@ -2,7 +2,7 @@
  * The cluster version, which lets nodes of two releases run side by side during a rolling upgrade.
  *
  * Each node advertises the highest version that it supports in its member record. Only an operator raises the active
- * version (node/finalize-upgrade.ts). It spreads by gossip, and every node persists it before opening its version gate.
+ * version (node/cluster/finalize-upgrade.ts). It spreads by gossip, and every node persists it before opening its version gate.
  * It never decreases, and the handshake refuses nodes that do not support it.
  */
 import { formats, VersionGate, type VersionRange } from '../base/index.ts'

@@ -5,25 +5,25 @@
  */
 import type { StandbySource } from '../backup/standby/follower.ts'
 import { DbError } from '../base/index.ts'
-import type { Io } from '../io/index.ts'
 import {
   openDatabase as openSql,
   type SqlDatabase,
   type SqlDiagnostics,
   type SqlStreams,
   type StreamOptions,
-} from '../sql/index.ts'
+} from '../database/index.ts'
+import type { Io } from '../io/index.ts'
 import type { Database } from '../sql/session/database/database.ts'
 import { serveStoreCommands } from '../sql/session/database/store-commands.ts'
-import { type ClusterOptions, type OpenedCluster, openCluster } from './cluster.ts'
-import type { NodeEventDatabases } from './event-databases.ts'
-import { obeyFences } from './fencing.ts'
-import { type OpenedQuorum, openQuorum, type QuorumConfig } from './quorum.ts'
-import { NodeSqlCluster } from './sql-cluster.ts'
-import { type EventOptions, NodeSqlEvents } from './sql-events.ts'
-import { Standby } from './standby.ts'
-import { prepareStandby } from './standby-directory.ts'
-import { type OpenedStore, openStore, type StoreOptions } from './store.ts'
+import { type ClusterOptions, type OpenedCluster, openCluster } from './cluster/cluster.ts'
+import { type OpenedQuorum, openQuorum, type QuorumConfig } from './cluster/quorum.ts'
+import { NodeSqlCluster } from './cluster/sql-cluster.ts'
+import type { NodeEventDatabases } from './events/event-databases.ts'
+import { type EventOptions, NodeSqlEvents } from './events/sql-events.ts'
+import { obeyFences } from './identity/fencing.ts'
+import { Standby } from './standby/standby.ts'
+import { prepareStandby } from './standby/standby-directory.ts'
+import { type OpenedStore, openStore, type StoreOptions } from './store/store.ts'
 
 interface ModeOptions {
   readonly quorum?: QuorumConfig

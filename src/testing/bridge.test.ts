@@ -1,7 +1,7 @@
 /** Bridged tables in a cluster: every gateway publishes what it commits, and one node applies what comes from elsewhere. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { Outbox } from '../sql/local/outbox.ts'
+import { Outbox } from '../modes/local/outbox.ts'
 import { simCluster } from './index.ts'
 
 /** Every entry is delivered twice: as after a crash, by what is stored, and as after a commit. */

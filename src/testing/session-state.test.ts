@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { after, test } from 'node:test'
-import { sessionConformance } from '../client/session.conformance.ts'
+import { sessionConformance } from '../client/session/session.conformance.ts'
 import { simCluster } from './index.ts'
 
 const cluster = await simCluster({ nodes: 3 })

@@ -2,11 +2,11 @@
  * A client's session on a simulated node. It stalls while the node is paused, and is lost when the node goes down: what
  * was under way then may or may not have happened, as with a broken connection.
  *
- * Not here: the session itself (client/embedded-channel.ts), nodes' lives (sim-node.ts).
+ * Not here: the session itself (client/connection/embedded-channel.ts), nodes' lives (sim-node.ts).
  */
 import { DbError } from '../base/index.ts'
-import type { Channel, ChannelCopyIn, ChannelCursor, StatementResult } from '../client/channel.ts'
 import type { FieldInfo, Message } from '../client/client.ts'
+import type { Channel, ChannelCopyIn, ChannelCursor, StatementResult } from '../client/connection/channel.ts'
 
 /** One life of a node, as its sessions see it. */
 export interface Life {

@@ -6,7 +6,7 @@
 import assert from 'node:assert/strict'
 import { type TestContext, test } from 'node:test'
 import { DbError } from '../base/index.ts'
-import { NodeSqlCluster } from '../node/sql-cluster.ts'
+import { NodeSqlCluster } from '../node/cluster/sql-cluster.ts'
 import { ClusterStore } from '../transaction/index.ts'
 import { type SimCluster, simCluster } from './index.ts'
 

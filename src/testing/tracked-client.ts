@@ -24,14 +24,14 @@ import type {
   Transaction,
   TransactionOptions,
 } from '../client/client.ts'
-import { Collection } from '../client/collection.ts'
-import type { CollectionOptions, Document } from '../client/collection-types.ts'
-import { GeoCollection } from '../client/geo-collection.ts'
-import { Graph } from '../client/graph.ts'
 import type { BackupOptions, BackupResult } from '../client/index.ts'
-import { KeyValue, type KeyValueOptions } from '../client/key-value.ts'
-import { TimeSeries } from '../client/time-series.ts'
-import type { Columns, TimeSeriesOptions } from '../client/time-series-types.ts'
+import { Collection } from '../client/models/collection.ts'
+import type { CollectionOptions, Document } from '../client/models/collection-types.ts'
+import { GeoCollection } from '../client/models/geo-collection.ts'
+import { Graph } from '../client/models/graph.ts'
+import { KeyValue, type KeyValueOptions } from '../client/models/key-value.ts'
+import { TimeSeries } from '../client/models/time-series.ts'
+import type { Columns, TimeSeriesOptions } from '../client/models/time-series-types.ts'
 import type { Outside, Pump } from './pump.ts'
 
 /** Statement text in errors; characters. */

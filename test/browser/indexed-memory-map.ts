@@ -1,10 +1,11 @@
 /**
- * Stands in for model/events/memory-map.ts in a page, so that tests that were written over memory run over IndexedDB: each
+ * Stands in for events/store/memory-map.ts in a page, so that tests that were written over memory run over IndexedDB: each
  * map is a database of its own, opened when it is first used.
  */
+
+import { openIndexedDbMap } from '../../src/events/store/indexed-db-map.ts'
+import type { OrderedMap } from '../../src/events/store/ordered-map.ts'
 import { indexedFactory } from '../../src/io/browser/index.ts'
-import { openIndexedDbMap } from '../../src/model/events/indexed-db-map.ts'
-import type { OrderedMap } from '../../src/model/events/ordered-map.ts'
 
 let maps = 0
 

@@ -11,11 +11,11 @@ import type { Result } from './node-test.ts'
 
 const suites: readonly (readonly [path: string, on: 'indexeddb' | 'memory'])[] = [
   ['/test/browser/indexed-db.page.ts', 'indexeddb'],
-  ['/src/model/events/mapped-event-store.test.ts', 'indexeddb'],
-  ['/src/model/events/sync.test.ts', 'memory'],
-  ['/src/model/events/views/views.test.ts', 'memory'],
-  ['/src/model/events/views/views-work.test.ts', 'memory'],
-  ['/src/model/events/views/definition.test.ts', 'memory'],
+  ['/src/events/store/mapped-event-store.test.ts', 'indexeddb'],
+  ['/src/events/store/sync.test.ts', 'memory'],
+  ['/src/events/store/views/views.test.ts', 'memory'],
+  ['/src/events/store/views/views-work.test.ts', 'memory'],
+  ['/src/events/store/views/definition.test.ts', 'memory'],
   ['/src/client/events/shared-events.test.ts', 'indexeddb'],
 ]
 
@@ -27,7 +27,7 @@ const imports = {
   'fast-check': '/packages/fast-check/lib/fast-check.js',
   'pure-rand/': '/packages/pure-rand/lib/esm/',
 }
-const onIndexedDb = { ...imports, '/src/model/events/memory-map.ts': '/test/browser/indexed-memory-map.ts' }
+const onIndexedDb = { ...imports, '/src/events/store/memory-map.ts': '/test/browser/indexed-memory-map.ts' }
 const html = (map: object) =>
   `<!doctype html><title>tests</title><link rel="icon" href="data:,"><script type="importmap">${JSON.stringify({ imports: map })}</script>`
 const pages: Record<string, string> = { '/memory': html(imports), '/indexeddb': html(onIndexedDb) }

@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, before, test } from 'node:test'
 import { nodeIo } from '../../src/io/node/index.ts'
-import { consoleLoginPolicy } from '../../src/node/exposure.ts'
+import { consoleLoginPolicy } from '../../src/node/config/exposure.ts'
 import { checkConfig, type RunningNode, startNode } from '../../src/node/index.ts'
 import { needsPassword } from '../../src/wire/http/console/authentication.ts'
 

@@ -6,8 +6,8 @@ import { join } from 'node:path'
 import { after, test } from 'node:test'
 import { type Client, open } from 'latticedb'
 import { simCluster } from 'latticedb/testing'
-import { readMigrations } from '../../src/cli/migration-files.ts'
-import { Migrator } from '../../src/cli/migrator.ts'
+import { readMigrations } from '../../src/cli/migrate/migration-files.ts'
+import { Migrator } from '../../src/cli/migrate/migrator.ts'
 
 const root = mkdtempSync(join(tmpdir(), 'lattice-migrate-'))
 after(() => rmSync(root, { recursive: true }))

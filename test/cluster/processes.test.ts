@@ -8,7 +8,7 @@ import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { after, test } from 'node:test'
 import pg from 'pg'
-import { runCert } from '../../src/cli/cert-command.ts'
+import { runCert } from '../../src/cli/admin/cert-command.ts'
 
 const launcher = resolve(import.meta.dirname, '../../bin/lattice')
 const directory = mkdtempSync(join(tmpdir(), 'lattice-processes-'))

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { request } from 'node:http'
 import { after, before, test } from 'node:test'
 import { gunzipSync, gzipSync } from 'node:zlib'
-import type { memoryMap } from '../../src/model/events/index.ts'
+import type { memoryMap } from '../../src/events/store/index.ts'
 import { ask, openTestPort, post, put, type TestPort } from './port.ts'
 
 let port: TestPort

@@ -17,8 +17,8 @@ import { gunzipSync } from 'node:zlib'
 import pg from 'pg'
 import { EventStore } from '../../src/client/events/index.ts'
 import { nodeIo } from '../../src/io/node/index.ts'
-import { allowedPeers, checkExposure } from '../../src/node/exposure.ts'
-import { openPages } from '../../src/node/http-pages.ts'
+import { allowedPeers, checkExposure } from '../../src/node/config/exposure.ts'
+import { openPages } from '../../src/node/http/http-pages.ts'
 import { checkConfig, startNode } from '../../src/node/index.ts'
 import { issueAuthority, issueCertificate } from '../../src/security/index.ts'
 import type { EventPort } from '../../src/wire/index.ts'
@@ -158,7 +158,7 @@ test('sync and the command line work over HTTPS', async (t) => {
   await assert.rejects(untrusting.sync(`${url}/db/orders`), /certificate/)
   const program = `
     import { EventStore } from '${import.meta.resolve('../../src/client/events/index.ts')}'
-    import { runDecommission } from '${import.meta.resolve('../../src/cli/decommission-command.ts')}'
+    import { runDecommission } from '${import.meta.resolve('../../src/cli/admin/decommission-command.ts')}'
     const store = await EventStore.open('orders')
     await store.append(1)
     console.log('sent ' + (await store.sync('${url}/db/orders', { token: 'app' })).sent)

@@ -6,9 +6,9 @@ import type { AddressInfo } from 'node:net'
 import { type TestContext, test } from 'node:test'
 import { gzipSync } from 'node:zlib'
 import { WebSocketServer } from 'ws'
+import { answerSync, memoryMap, openEventStore } from '../../src/events/store/index.ts'
 import { type Web, web, webIo } from '../../src/io/browser/index.ts'
 import { nodeWeb } from '../../src/io/node/node-web.ts'
-import { answerSync, memoryMap, openEventStore } from '../../src/model/events/index.ts'
 import { type LiveStatus, meetOnce, stayInTouch } from '../../src/wire/sync/index.ts'
 
 const newStore = () => openEventStore({ name: 'x', map: memoryMap(), ...webIo() })

@@ -3,11 +3,11 @@
  * heartbeat comes when the test says so.
  */
 import { fastify } from 'fastify'
+import { memoryMap, type OrderedMap } from '../../src/events/store/index.ts'
 import type { Tasks } from '../../src/io/index.ts'
 import { nodeIo } from '../../src/io/node/index.ts'
 import { nodeWeb as web } from '../../src/io/node/node-web.ts'
-import { memoryMap, type OrderedMap } from '../../src/model/events/index.ts'
-import { NodeEventDatabases } from '../../src/node/event-databases.ts'
+import { NodeEventDatabases } from '../../src/node/events/event-databases.ts'
 import { type EventPort, eventPort } from '../../src/wire/http/index.ts'
 
 export interface TestPort {

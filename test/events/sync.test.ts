@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { createHash } from 'node:crypto'
 import { connect, createServer, type Socket } from 'node:net'
 import { after, test } from 'node:test'
-import type { OrderedMap } from '../../src/model/events/index.ts'
+import type { OrderedMap } from '../../src/events/store/index.ts'
 import { ask, openTestPort, post, put, type TestPort } from './port.ts'
 
 const closing: (() => Promise<void>)[] = []

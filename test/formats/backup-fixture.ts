@@ -1,7 +1,7 @@
 /** Writes the fixture of an encrypted backup destination: `node test/formats/backup-fixture.ts NAME`. */
 import assert from 'node:assert/strict'
 import { writeText } from '../../src/io/index.ts'
-import { backupServiceOf } from '../../src/sql/backup/backup-service.ts'
+import { backupServiceOf } from '../../src/operations/backup/backup-service.ts'
 import { simIo } from '../../src/testing/index.ts'
 import { openSimulated } from '../sim/backup/standalone.ts'
 import { readSimDisk, saveFixture } from './archive.ts'

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { listBackups, Repository } from '../../src/backup/index.ts'
-import { restoreDirectory } from '../../src/node/restore.ts'
+import { restoreDirectory } from '../../src/node/recovery/restore.ts'
 import { simIo } from '../../src/testing/index.ts'
 import { openSimulated } from '../sim/backup/standalone.ts'
 import { afterFixturesMicros, fixtureNames, loadFixture, writeSimDisk } from './archive.ts'

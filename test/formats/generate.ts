@@ -1,6 +1,6 @@
 /** Writes a set of fixtures with the code of a checkout: `node test/formats/generate.ts NAME [CHECKOUT]`. */
 import assert from 'node:assert/strict'
-import { mkdtempDisposableSync } from 'node:fs'
+import { existsSync, mkdtempDisposableSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { setImmediate } from 'node:timers/promises'
@@ -16,7 +16,9 @@ const root = resolve(checkout)
 const { open }: typeof import('../../src/client/index.ts') = await import(`${root}/src/client/index.ts`)
 const { simCluster }: typeof import('../../src/testing/index.ts') = await import(`${root}/src/testing/index.ts`)
 const { sizes }: typeof import('../../src/testing/sim-node.ts') = await import(`${root}/src/testing/sim-node.ts`)
-const { Outbox }: typeof import('../../src/sql/local/outbox.ts') = await import(`${root}/src/sql/local/outbox.ts`)
+// Up to f3f60ba8 the replication modes were in src/sql.
+const modes = existsSync(`${root}/src/modes`) ? `${root}/src/modes` : `${root}/src/sql`
+const { Outbox }: typeof import('../../src/modes/local/outbox.ts') = await import(`${modes}/local/outbox.ts`)
 
 async function writeUnflushed(db: Client): Promise<void> {
   for (const statement of unflushed) await db.query(statement)

@@ -1,6 +1,6 @@
 /** Writes the fixture of the pool: `node test/formats/pool-fixture.ts NAME`. */
 import assert from 'node:assert/strict'
-import { replacedBy, writeFence, writeReplaced } from '../../src/node/fencing.ts'
+import { replacedBy, writeFence, writeReplaced } from '../../src/node/identity/fencing.ts'
 import { simCluster } from '../../src/testing/index.ts'
 import type { SimDisk } from '../../src/testing/sim-disk.ts'
 import { readSimDisk, saveFixture } from './archive.ts'

@@ -2,9 +2,9 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { formats } from '../../src/base/index.ts'
-import { type OpenedCluster, openCluster } from '../../src/node/cluster.ts'
+import { type OpenedCluster, openCluster } from '../../src/node/cluster/cluster.ts'
+import { NodeSqlCluster } from '../../src/node/cluster/sql-cluster.ts'
 import { bookedNodes } from '../../src/node/pool/node-ids.ts'
-import { NodeSqlCluster } from '../../src/node/sql-cluster.ts'
 import { sizes } from '../../src/testing/sim-node.ts'
 import { SimWorld } from '../../src/testing/sim-world.ts'
 

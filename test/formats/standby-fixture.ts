@@ -1,7 +1,7 @@
 /** Writes the fixture of a standby and its archive: `node test/formats/standby-fixture.ts NAME`. */
 import assert from 'node:assert/strict'
 import { openDatabase } from '../../src/node/database.ts'
-import { backupServiceOf } from '../../src/sql/backup/backup-service.ts'
+import { backupServiceOf } from '../../src/operations/backup/backup-service.ts'
 import { simIo } from '../../src/testing/index.ts'
 import { openSimulated } from '../sim/backup/standalone.ts'
 import { readSimDisk, saveFixture } from './archive.ts'

@@ -1,7 +1,7 @@
 /** Writes the fixture of broker topics alone: `node test/formats/topics-fixture.ts NAME`. */
 import assert from 'node:assert/strict'
-import { TopicStore } from '../../src/model/topics/topic-store.ts'
-import { openStore } from '../../src/node/store.ts'
+import { TopicStore } from '../../src/events/topics/topic-store.ts'
+import { openStore } from '../../src/node/store/store.ts'
 import { simIo } from '../../src/testing/index.ts'
 import { readSimDisk, saveFixture } from './archive.ts'
 

@@ -1,8 +1,8 @@
 /** Stored broker topics keep their messages, offsets and retention. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { TopicStore } from '../../src/model/topics/topic-store.ts'
-import { openStore } from '../../src/node/store.ts'
+import { TopicStore } from '../../src/events/topics/topic-store.ts'
+import { openStore } from '../../src/node/store/store.ts'
 import { SimWorld } from '../../src/testing/index.ts'
 import { fixtureNames, loadFixture, writeSimDisk } from './archive.ts'
 

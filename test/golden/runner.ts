@@ -14,9 +14,9 @@
  */
 import { readFileSync, writeFileSync } from 'node:fs'
 import { DbError, END, WAIT } from '../../src/base/index.ts'
+import type { SqlDatabase, SqlSession } from '../../src/database/index.ts'
 import { nodeIo, turn } from '../../src/io/node/index.ts'
 import { openDatabase } from '../../src/node/database.ts'
-import type { SqlDatabase, SqlSession } from '../../src/sql/index.ts'
 
 interface Step {
   readonly session: string

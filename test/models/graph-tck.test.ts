@@ -7,7 +7,7 @@ import { existsSync, globSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { DbError, open, type Queryable } from '../../src/client/index.ts'
-import { parseGraphQuery } from '../../src/sql/graph/pattern/parser.ts'
+import { parseGraphQuery } from '../../src/models/graph/pattern/parser.ts'
 
 const directory = process.env.TCK ?? join(import.meta.dirname, '../../.tmp/tck')
 const clausesOf = (text: string): readonly any[] => parseGraphQuery(text).parts[0]

@@ -7,7 +7,7 @@ import { test } from 'node:test'
 import { formatTime, listBackups, parseTime, Repository } from '../../src/backup/index.ts'
 import { type Client, open } from '../../src/client/index.ts'
 import { nodeIo } from '../../src/io/node/index.ts'
-import { restoreDirectory } from '../../src/node/restore.ts'
+import { restoreDirectory } from '../../src/node/recovery/restore.ts'
 import { SimRandom } from '../../src/testing/sim-random.ts'
 import { ProcessCluster, until } from '../cluster/process-cluster.ts'
 

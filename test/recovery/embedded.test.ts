@@ -8,7 +8,7 @@ import { after, test } from 'node:test'
 import { listBackups, parseTime, Repository, verifyBackups } from '../../src/backup/index.ts'
 import { type Client, open } from '../../src/client/index.ts'
 import { nodeIo } from '../../src/io/node/index.ts'
-import { type DirectoryRestore, restoreDirectory } from '../../src/node/restore.ts'
+import { type DirectoryRestore, restoreDirectory } from '../../src/node/recovery/restore.ts'
 
 const root = mkdtempSync(join(tmpdir(), 'lattice-backup-'))
 const io = nodeIo({ logLevel: 'error' })

@@ -4,7 +4,7 @@ import { copyFileSync, existsSync, readFileSync, rmSync, writeFileSync } from 'n
 import { basename } from 'node:path'
 import { test } from 'node:test'
 import { EventStore } from '../../src/client/events/index.ts'
-import { open } from '../../src/client/open.ts'
+import { open } from '../../src/client/open/open.ts'
 import { decodeSegmentHeader, groupChecksum } from '../../src/storage/commit-log/layout.ts'
 import {
   countRows,

@@ -1,7 +1,7 @@
 /** Quorum tables, local tables and continuous views are restored under new names into a running cluster. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { backupServiceOf } from '../../src/sql/backup/backup-service.ts'
+import { backupServiceOf } from '../../src/operations/backup/backup-service.ts'
 import { simCluster, simIo } from '../../src/testing/index.ts'
 import { openSimulated } from '../sim/backup/standalone.ts'
 

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'
 import { test } from 'node:test'
-import { open } from '../../src/client/open.ts'
+import { open } from '../../src/client/open/open.ts'
 import { listObjects, openObjectStore } from '../../src/io/index.ts'
 import { nodeIo } from '../../src/io/node/index.ts'
 import { inspectStorage } from '../../src/storage/index.ts'

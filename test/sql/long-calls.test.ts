@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { after, before, test } from 'node:test'
 import { type Client, open } from '../../src/client/index.ts'
-import { SlowQueryLog } from '../../src/sql/diagnostics/slow-query-log.ts'
+import { SlowQueryLog } from '../../src/operations/diagnostics/slow-query-log.ts'
 
 let db: Client
 before(async () => {

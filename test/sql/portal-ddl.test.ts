@@ -7,9 +7,9 @@
 import assert from 'node:assert/strict'
 import { after, before, beforeEach, test } from 'node:test'
 import { DbError, END, WAIT } from '../../src/base/index.ts'
+import type { Portal, SqlSession } from '../../src/database/index.ts'
 import { nodeIo } from '../../src/io/node/index.ts'
 import { openDatabase } from '../../src/node/index.ts'
-import type { Portal, SqlSession } from '../../src/sql/index.ts'
 
 let opened: Awaited<ReturnType<typeof openDatabase>>
 let ours: SqlSession

@@ -16,7 +16,7 @@ test('a planted cycle is found, type imports included', () => {
   for (const text of [
     "import type { Session } from '../session/session.ts'",
     "type S = import('../session/session.ts').Session",
-    "export * from '../index.ts'",
+    "export * from '../../database/index.ts'",
   ]) {
     const cycles = folderCycles([...imports, ...fileImports('src/sql/catalog/planted.ts', text)])
     assert.match(cycles.join(), /planted\.ts/, text)
@@ -28,6 +28,6 @@ test('only the composition root imports a replication mode', () => {
 })
 
 test('a planted import of a mode is found', () => {
-  const planted = fileImports('src/node/planted.ts', "import { isLocalTable } from '../sql/local/local-table.ts'")
+  const planted = fileImports('src/node/planted.ts', "import { isLocalTable } from '../modes/local/local-table.ts'")
   assert.equal(modeImports(planted).length, 1)
 })

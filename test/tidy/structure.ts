@@ -5,20 +5,18 @@ import { importsOf } from './rules.ts'
 export type Import = readonly [from: string, to: string]
 
 /** Each of these counts as one folder: its subfolders group files by topic and may import each other. */
-const groupedByTopic = ['ddl', 'execute', 'plan', 'session', 'types'].map((name) => `src/sql/${name}`)
+const groupedByTopic = [
+  ...['ddl', 'execute', 'plan', 'session', 'types'].map((name) => `src/sql/${name}`),
+  'src/node',
+  'src/client',
+  'src/cli',
+]
 
-const compositionRoot = 'src/sql/open-database.ts'
+const compositionRoot = 'src/database/open-database.ts'
 const modes = [
-  'consensus',
-  'local',
-  'quorum',
-  'stream',
-  'indexes/btree',
-  'indexes/hash',
-  'indexes/inverted',
-  'indexes/spatial',
-  'indexes/vector',
-].map((name) => `src/sql/${name}/`)
+  ...['consensus', 'local', 'quorum', 'stream'].map((name) => `src/modes/${name}/`),
+  ...['btree', 'hash', 'inverted', 'spatial', 'vector'].map((name) => `src/sql/indexes/${name}/`),
+]
 
 /** Data files import nothing, so they are left out. */
 export function fileImports(file: string, text: string): Import[] {

@@ -20,7 +20,7 @@ test('files are short and named for what they hold', () => {
 })
 
 test('a planted upward import is found, type imports included', () => {
-  assert.equal(checkImports('src/storage/x.ts', "import { a } from '../sql/index.ts'\n").length, 1)
+  assert.equal(checkImports('src/storage/x.ts', "import { a } from '../sql/query.ts'\n").length, 1)
   assert.equal(checkImports('src/base/x.ts', "import type {\n  A,\n} from '../storage/engine.ts'\n").length, 1)
   assert.equal(checkImports('src/sql/x.ts', "export * from '../wire/index.ts'\n").length, 1)
   assert.equal(checkImports('src/sql/x.ts', "const m = await import('../node/index.ts')\n").length, 1)

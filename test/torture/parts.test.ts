@@ -7,7 +7,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { WAIT } from '../../src/base/index.ts'
-import { type OpenedStore, openStore } from '../../src/node/store.ts'
+import { type OpenedStore, openStore } from '../../src/node/store/store.ts'
 import { visitAll } from '../../src/storage/index.ts'
 import { type SimIo, SimRandom, SimWorld } from '../../src/testing/index.ts'
 import { LockOwner } from '../../src/transaction/index.ts'

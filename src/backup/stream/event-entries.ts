@@ -5,8 +5,8 @@
  *   1 │ store name  →  a record, as sync sends it
  */
 import { crc32 } from 'node:zlib'
-import type { SyncStore } from '../../model/events/index.ts'
-import { viewFromDefinition } from '../../model/events/views/index.ts'
+import type { SyncStore } from '../../events/store/index.ts'
+import { viewFromDefinition } from '../../events/store/views/index.ts'
 import { readRecord } from '../../replication/sync/index.ts'
 import { type Batch, BatchBuilder, EntryReader } from './entries.ts'
 import type { EventSettings, EventStores, NodeStores, Positions } from './source.ts'

@@ -1,7 +1,7 @@
 /** The stores of a node that together hold a database, and the part of their keys that a copy includes. */
 import { storageIds, type Timestamp } from '../../base/index.ts'
-import type { SyncStore } from '../../model/events/index.ts'
-import type { Views } from '../../model/events/views/index.ts'
+import type { SyncStore } from '../../events/store/index.ts'
+import type { Views } from '../../events/store/views/index.ts'
 import type { QuorumNode, Ring } from '../../replication/quorum/index.ts'
 import type { Span } from '../../storage/index.ts'
 import { storageEnd, type TransactionStore } from '../../transaction/index.ts'

@@ -8,7 +8,7 @@ import { join } from 'node:path'
 import { DbError } from '../../base/index.ts'
 import type { Io } from '../../io/index.ts'
 import { defaultPeer, type ListenAddress, type NodeConfig } from '../../node/index.ts'
-import { freePort } from '../free-port.ts'
+import { freePort } from '../server/free-port.ts'
 
 export interface StorePlan {
   readonly number: number

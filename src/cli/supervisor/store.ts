@@ -7,7 +7,7 @@ import { nodeIo } from '../../io/node/index.ts'
 import { nodeLog } from '../../io/node/node-log.ts'
 import { TcpSocket } from '../../io/node/node-network.ts'
 import type { RunningNode, Supervision } from '../../node/index.ts'
-import { serveNode } from '../serve-node.ts'
+import { serveNode } from '../server/serve-node.ts'
 import { type FromStore, PendingCancels, type StoreStart, type ToStore } from './messages.ts'
 
 export async function runStore(): Promise<void> {

@@ -14,7 +14,7 @@ import { NodeNetwork, type TcpSocket } from '../../io/node/node-network.ts'
 import { checkExposure, explainTakenPort, type NodeConfig } from '../../node/index.ts'
 import { refuseForeign } from '../../storage/data-directory.ts'
 import { listenForClients, localAddress } from '../../wire/index.ts'
-import { reloadsOnHangup } from '../serve-node.ts'
+import { reloadsOnHangup } from '../server/serve-node.ts'
 import { hasJoined, planStores, type StorePlan } from './store-plan.ts'
 import { type StoreExit, StoreProcess } from './store-process.ts'
 

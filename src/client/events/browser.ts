@@ -3,10 +3,11 @@
  *
  * Not here: what a store does (synced-store.ts), which of the tabs has it open (shared-events.ts).
  */
+
+import { memoryMap, openEventStore } from '../../events/store/index.ts'
+import { deleteIndexedDbMap, openIndexedDbMap } from '../../events/store/indexed-db-map.ts'
+import type { InputOf, OutputOf, Schema } from '../../events/store/typed-schema.ts'
 import { indexedFactory, requestPersistence, sharedTabs, web, webIo } from '../../io/browser/index.ts'
-import { memoryMap, openEventStore } from '../../model/events/index.ts'
-import { deleteIndexedDbMap, openIndexedDbMap } from '../../model/events/indexed-db-map.ts'
-import type { InputOf, OutputOf, Schema } from '../../model/events/typed-schema.ts'
 import { OwnEvents } from './opened-events.ts'
 import { openSharedEvents } from './shared-events.ts'
 import { checkOf, type SchemaOption, SyncedStore } from './synced-store.ts'

@@ -1,7 +1,7 @@
 /** What both entries of `latticedb/events` have besides the store itself. */
 export { DbError } from '../../base/index.ts'
-export type { PeerStatus, StoreIdentity, SyncReport } from '../../model/events/index.ts'
-export type { InputOf, JsonSchema, OutputOf, Schema, StandardSchema } from '../../model/events/typed-schema.ts'
+export type { PeerStatus, StoreIdentity, SyncReport } from '../../events/store/index.ts'
+export type { InputOf, JsonSchema, OutputOf, Schema, StandardSchema } from '../../events/store/typed-schema.ts'
 export type {
   AppendOptions,
   ChangesOptions,
@@ -9,7 +9,7 @@ export type {
   RangeOptions,
   TypedConflict,
   TypedEvent,
-} from '../../model/events/typed-store.ts'
+} from '../../events/store/typed-store.ts'
 export {
   type AsOf,
   join,
@@ -21,6 +21,6 @@ export {
   type Views,
   view,
   viewFromDefinition,
-} from '../../model/events/views/index.ts'
+} from '../../events/store/views/index.ts'
 export type { LiveStatus } from '../../wire/sync/index.ts'
 export { type LiveCallOptions, type OnceOptions, SyncedStore, ViewHandle } from './synced-store.ts'

@@ -8,14 +8,14 @@
  *
  * Not here: what a store does (synced-store.ts), browsers (browser.ts).
  */
-import { type DirectoryOptions, directoryOptions } from '../directory-options.ts'
+import { type DirectoryOptions, directoryOptions } from '../open/directory-options.ts'
 import '../../io/node/node-version.ts'
 
 import { DbError } from '../../base/index.ts'
+import { memoryMap, openEventStore } from '../../events/store/index.ts'
+import type { InputOf, OutputOf, Schema } from '../../events/store/typed-schema.ts'
 import { type NodeIo, nodeIo } from '../../io/node/index.ts'
 import { nodeWeb as web } from '../../io/node/node-web.ts'
-import { memoryMap, openEventStore } from '../../model/events/index.ts'
-import type { InputOf, OutputOf, Schema } from '../../model/events/typed-schema.ts'
 import { meetOnce, stayInTouch } from '../../wire/sync/index.ts'
 import { warnOfOptions } from '../options.ts'
 import { type OpenedEvents, OwnEvents } from './opened-events.ts'
@@ -54,7 +54,7 @@ async function openInMemory(name: string): Promise<Backend> {
 /** Opens the directory's event database of that name, which SQL and a node's HTTP port also use. */
 async function openInDirectory(name: string, path: string, options: OpenOptions): Promise<Backend> {
   // Loaded only here: a store in memory has no use for storage.
-  const { acquireDirectory } = await import('../shared-directory.ts')
+  const { acquireDirectory } = await import('../open/shared-directory.ts')
   const { io, events, release } = await acquireDirectory(path, 'events', options)
   const { store, views } = await events.open(name, false).catch(async (error: unknown) => {
     await release()

@@ -5,8 +5,8 @@
  * Not here: values and types (event-store.ts).
  */
 
-import type { EventStore, OrderedMap, SyncReport, SyncStore } from '../../model/events/index.ts'
-import type { Views } from '../../model/events/views/index.ts'
+import type { EventStore, OrderedMap, SyncReport, SyncStore } from '../../events/store/index.ts'
+import type { Views } from '../../events/store/views/index.ts'
 import { type LiveOptions, type LivePorts, type MeetingOptions, meetOnce, stayInTouch } from '../../wire/sync/index.ts'
 
 export interface OpenedEvents {

@@ -8,7 +8,7 @@
  * A view is made once, outside of components: it is known by its identity. Not here: React itself, an optional peer.
  */
 import { useEffect, useState } from 'react'
-import type { View } from '../../model/events/views/index.ts'
+import type { View } from '../../events/store/views/index.ts'
 import type { SyncedStore, ViewHandle } from './synced-store.ts'
 
 export interface ViewState<A> {

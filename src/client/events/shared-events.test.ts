@@ -1,9 +1,9 @@
 /** Tabs that share one store: one has it open, the others ask; when it goes, what was asked is done all the same. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { memoryMap, type OrderedMap, openEventStore } from '../../events/store/index.ts'
 import type { Tabs } from '../../io/browser/index.ts'
 import { web, webIo } from '../../io/browser/index.ts'
-import { memoryMap, type OrderedMap, openEventStore } from '../../model/events/index.ts'
 import { OwnEvents } from './opened-events.ts'
 import { openSharedEvents } from './shared-events.ts'
 import { SyncedStore } from './synced-store.ts'

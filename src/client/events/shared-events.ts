@@ -9,12 +9,12 @@
  * What was asked of a tab that went away is asked again of its successor. That is safe: the same key with the same value is
  * appended once.
  *
- * Not here: locks and channels (io/browser/tabs.ts), what is said (tab-messages.ts), the store (model/events).
+ * Not here: locks and channels (io/browser/tabs.ts), what is said (tab-messages.ts), the store (events/store).
  */
 import { DbError } from '../../base/index.ts'
+import { memoryMap, type OrderedMap, type SyncReport } from '../../events/store/index.ts'
 import type { TabChannel, Tabs } from '../../io/browser/index.ts'
 import type { Clock, Random } from '../../io/index.ts'
-import { memoryMap, type OrderedMap, type SyncReport } from '../../model/events/index.ts'
 import type { LiveOptions, LiveStatus, MeetingOptions } from '../../wire/sync/index.ts'
 import type { OpenedEvents } from './opened-events.ts'
 import { SharedStore } from './shared-store.ts'

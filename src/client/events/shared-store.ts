@@ -6,7 +6,7 @@
  *
  * Not here: who is asked (shared-events.ts).
  */
-import type { Clock, Random } from '../../io/index.ts'
+
 import type {
   ChangesPage,
   ConflictsPage,
@@ -16,7 +16,8 @@ import type {
   RangePage,
   StoredEvent,
   StoreIdentity,
-} from '../../model/events/index.ts'
+} from '../../events/store/index.ts'
+import type { Clock, Random } from '../../io/index.ts'
 import { formatUlid, ulidBytes } from '../../replication/sync/ulid.ts'
 import { UlidSource } from '../../replication/sync/ulid-source.ts'
 import type { Calls, News } from './tab-messages.ts'

@@ -1,6 +1,6 @@
 /** A handle on an event store that has several users. Closing the handle leaves the store open. */
 import { DbError } from '../../base/index.ts'
-import type { EventStore } from '../../model/events/index.ts'
+import type { EventStore } from '../../events/store/index.ts'
 
 export function storeHandle(store: EventStore): EventStore {
   const subscriptions = new Set<() => void>()

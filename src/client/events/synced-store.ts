@@ -1,14 +1,14 @@
 /**
  * A typed store that meets others and keeps views: what programs get in Node and in browsers alike.
  *
- * Not here: where its bytes are (event-store.ts, browser.ts), values and types (model/events/typed-store.ts).
+ * Not here: where its bytes are (event-store.ts, browser.ts), values and types (events/store/typed-store.ts).
  */
 import { DbError } from '../../base/index.ts'
+import type { PeerStatus, SyncReport } from '../../events/store/index.ts'
+import { compileSchema, type Schema, type ValueCheck } from '../../events/store/typed-schema.ts'
+import { TypedStore } from '../../events/store/typed-store.ts'
+import { openViews, type View, type ViewStatus, type Views } from '../../events/store/views/index.ts'
 import type { Clock, Tasks } from '../../io/index.ts'
-import type { PeerStatus, SyncReport } from '../../model/events/index.ts'
-import { compileSchema, type Schema, type ValueCheck } from '../../model/events/typed-schema.ts'
-import { TypedStore } from '../../model/events/typed-store.ts'
-import { openViews, type View, type ViewStatus, type Views } from '../../model/events/views/index.ts'
 import type { LiveStatus } from '../../wire/sync/index.ts'
 import type { OpenedEvents } from './opened-events.ts'
 

@@ -17,7 +17,7 @@ import type {
   StoredEvent,
   StoreIdentity,
   SyncReport,
-} from '../../model/events/index.ts'
+} from '../../events/store/index.ts'
 import type { LiveStatus } from '../../wire/sync/index.ts'
 
 /** What every tab knows of the store. */

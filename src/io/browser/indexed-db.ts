@@ -1,7 +1,7 @@
 /**
  * The part of IndexedDB that is used here, as types: the compiler has none of browsers'.
  *
- * Source: w3.org/TR/IndexedDB. Not here: what is kept in it (model/events/indexed-db-map.ts).
+ * Source: w3.org/TR/IndexedDB. Not here: what is kept in it (events/store/indexed-db-map.ts).
  */
 import { DbError } from '../../base/index.ts'
 

@@ -1,6 +1,6 @@
 /** Evens out load, leases and disks. A region leader does so within its region, and the controller between regions. */
 import { type LeaseAction, LeaseBalance, type PlacementNode } from '../../cluster/index.ts'
-import type { PlacementPolicy } from '../../sql/cluster-port.ts'
+import type { PlacementPolicy } from '../../sql/ports/cluster.ts'
 import { type ChangeRunner, movesPerNode } from './change-runner.ts'
 import type { PlannedPartition, PlanningView } from './planning-view.ts'
 

@@ -20,7 +20,7 @@ import {
   storageKey,
 } from '../../cluster/index.ts'
 import { firstKey, type Host, type Route } from '../../replication/index.ts'
-import type { PlacementPolicy } from '../../sql/cluster-port.ts'
+import type { PlacementPolicy } from '../../sql/ports/cluster.ts'
 import { healthOf } from './health-scores.ts'
 
 export interface PoolMapOptions {

@@ -1,7 +1,7 @@
 /** The data of the views `lattice_nodes` and `lattice_partitions`. */
 import { formatLocality, identifierCount, isPresent, type Membership } from '../../cluster/index.ts'
 import type { Host } from '../../replication/index.ts'
-import type { NodeRow, PartitionRow } from '../../sql/cluster-port.ts'
+import type { NodeRow, PartitionRow } from '../../sql/ports/cluster.ts'
 import { healthOf } from './health-scores.ts'
 import type { PoolMap } from './pool-map.ts'
 

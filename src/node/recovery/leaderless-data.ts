@@ -1,13 +1,13 @@
 /** Merges the survivors' quorum tables and event stores, which replicate without Raft, into the new node. */
 import { logStreams, maxTimestamp, nodeLocalSpaces } from '../../base/index.ts'
 import { WriteSetBuilder } from '../../encoding/index.ts'
+import { answerSync, openEventStore, syncWith } from '../../events/store/index.ts'
 import type { Io } from '../../io/index.ts'
-import { answerSync, openEventStore, syncWith } from '../../model/events/index.ts'
 import { firstRing, Ring, rangeCount, rangeOf } from '../../replication/quorum/index.ts'
 import { active } from '../../replication/quorum/range-states.ts'
 import { QuorumReplica } from '../../replication/quorum/replica.ts'
 import type { CommitLog, Engine } from '../../storage/index.ts'
-import { openNodeMaps } from '../event-databases.ts'
+import { openNodeMaps } from '../events/event-databases.ts'
 import { copySpan } from './copy-rows.ts'
 import type { Survivor } from './survivor.ts'
 

@@ -10,9 +10,17 @@ import { drawToken, IdentityFile, readIdentity } from '../../cluster/index.ts'
 import { type Io, readText } from '../../io/index.ts'
 import { checkFormat, readKeyring } from '../../storage/index.ts'
 import type { SeedAddress } from '../../wire/index.ts'
-import { Fenced, fenceFile, fenceMember, readReplaced, replacedBy, writeFence, writeReplaced } from '../fencing.ts'
-import { readPeers } from '../known-peers.ts'
-import { openLogAndEngine } from '../log-and-engine.ts'
+import {
+  Fenced,
+  fenceFile,
+  fenceMember,
+  readReplaced,
+  replacedBy,
+  writeFence,
+  writeReplaced,
+} from '../identity/fencing.ts'
+import { readPeers } from '../identity/known-peers.ts'
+import { openLogAndEngine } from '../store/log-and-engine.ts'
 import { examineRange, findCut, type RecoveredRange } from './consistent-cut.ts'
 import { RowCopier } from './copy-rows.ts'
 import { chooseRanges } from './key-ranges.ts'

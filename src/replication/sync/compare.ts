@@ -8,7 +8,7 @@
  *
  * So each round cuts twice, and what travels is about the logarithm of the store for each difference.
  *
- * Not here: bytes (message.ts), who sends the events then (model/events/sync.ts).
+ * Not here: bytes (message.ts), who sends the events then (events/store/sync.ts).
  */
 import { compareBytes, sameBytes } from './key-bytes.ts'
 import { fingerprintBytes, type KeyRange, type RangeIndex, type RangePart } from './range-index.ts'

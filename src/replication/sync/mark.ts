@@ -11,7 +11,7 @@
  * The stamp is drawn at random by each write that gives positions out. A store that was restored from a copy and went on
  * gives the same numbers again, with other stamps: whoever holds a mark of the history that is gone can tell.
  *
- * Not here: who keeps which marks (model/events/peers.ts).
+ * Not here: who keeps which marks (events/store/peers.ts).
  */
 import type { ByteInput } from './byte-input.ts'
 import type { ByteOutput } from './byte-output.ts'

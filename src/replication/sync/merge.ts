@@ -11,7 +11,7 @@
  *
  * A value that was refused at one store (record.ts) is kept there among the others, behind all that are events.
  *
- * Shapiro et al., "Conflict-free replicated data types" (2011). Not here: where cells are kept (model/events).
+ * Shapiro et al., "Conflict-free replicated data types" (2011). Not here: where cells are kept (events/store).
  */
 import { digestInto } from './digest.ts'
 import { compareBytes, sameBytes } from './key-bytes.ts'

@@ -14,7 +14,7 @@
  *
  *   byte 0  version 1 │ byte 1  kind │ body (docs/formats/events.md) │ CRC-32 of all before it
  *
- * Not here: the conversation (model/events/sync.ts, answer-sync.ts).
+ * Not here: the conversation (events/store/sync.ts, answer-sync.ts).
  */
 import { DbError, type ErrorCode, formats, isErrorCode } from '../../base/index.ts'
 import { ByteInput, getU32, malformed } from './byte-input.ts'

@@ -10,7 +10,7 @@
  * Input may be in lower case, and I, L and O are read as 1, 1 and 0, as Crockford has it; output is the one canonical
  * text. U is no digit. A first character above 7 would be a time above 2^48 - 1: refused.
  *
- * Source: github.com/ulid/spec, crockford.com/base32.html. Not here: who makes keys when (model/events).
+ * Source: github.com/ulid/spec, crockford.com/base32.html. Not here: who makes keys when (events/store).
  */
 import { DbError } from '../../base/index.ts'
 

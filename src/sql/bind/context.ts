@@ -3,8 +3,8 @@
  */
 import type { DbError } from '../../base/index.ts'
 import type { NameScope } from '../catalog/names.ts'
-import type { SqlCluster } from '../cluster-port.ts'
 import { characterPosition } from '../parse/parser.ts'
+import type { SqlCluster } from '../ports/cluster.ts'
 import type { Expr } from '../query.ts'
 import { unknownOid } from '../types/oids.ts'
 import type { Type, TypeContext, Value } from '../types/type.ts'

@@ -1,7 +1,7 @@
 /** Names in WITH (…): PostgreSQL's and ours are known, each where it belongs; others are refused. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { registerBuiltinMethods } from '../open-database.ts'
+import { registerBuiltinMethods } from '../../database/open-database.ts'
 import { checkParameters } from './storage-parameters.ts'
 
 registerBuiltinMethods()

@@ -4,7 +4,7 @@
  *
  * PostgreSQL's own are kept for pg_dump and its clients to find; they change nothing here.
  *
- * Not here: what ours mean (sql/local), their values.
+ * Not here: what ours mean (modes/local), their values.
  */
 
 import { DbError } from '../../base/index.ts'

@@ -5,7 +5,6 @@ import { findRelation } from '../catalog/names.ts'
 import type { Database } from '../session/database/database.ts'
 import type { Command } from '../session/portals/utility-portal.ts'
 import type { Session } from '../session/session.ts'
-import { registerAdministration } from './administration.ts'
 import { constraintValidation, validateAsJob, validationKind } from './constraint-validation.ts'
 import { serveDrains } from './drain.ts'
 import { createIndexConcurrently, indexBuild, indexBuildKind } from './index-build.ts'
@@ -34,7 +33,6 @@ function alterTable(session: Session, node: Statement): Command | undefined {
 }
 
 export function registerJobs(database: Database): void {
-  registerAdministration()
   serveDrains(database)
   database.jobs.register(indexBuildKind, indexBuild(database))
   database.jobs.register(validationKind, constraintValidation(database))

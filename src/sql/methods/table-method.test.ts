@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { after, test } from 'node:test'
 import { DbError, END, ROW, type Step } from '../../base/index.ts'
-import { EmbeddedChannel } from '../../client/embedded-channel.ts'
+import { EmbeddedChannel } from '../../client/connection/embedded-channel.ts'
 import { nodeIo } from '../../io/node/index.ts'
 import { openDatabase } from '../../node/index.ts'
 import { replicationOf } from '../catalog/table-traits.ts'

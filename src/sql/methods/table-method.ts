@@ -1,12 +1,12 @@
 /** Table methods: one for each replication mode. The rest of the SQL layer asks the method and never tests for a mode. */
 
 import { DbError } from '../../base/index.ts'
-import { type TableRestorer, tableRestorers } from '../backup/table-restorer.ts'
 import { tableTraits } from '../catalog/table-traits.ts'
 import { type TableExplainer, tableExplainers } from '../commands/explain-consistency.ts'
 import { type TableDefiner, tableDefiners } from '../ddl/table-hooks.ts'
 import { type TablePlanner, tablePlanners } from '../plan/table-planner.ts'
 import type { ServiceFactory } from '../session/modules.ts'
+import { type TableRestorer, tableRestorers } from './table-restorer.ts'
 
 export interface TableMethod extends TablePlanner, TableDefiner, TableExplainer, TableRestorer {
   /** Creates the method's state on a node. The service supplies each session's transaction participant. */

@@ -5,7 +5,7 @@
  * nothing about any of them. Without tokens everybody who reaches the port may read and write; then it listens on
  * loopback, where web pages reach it too: what changes something is refused to pages of other origins that are not listed.
  *
- * Not here: what listens where (node/exposure.ts).
+ * Not here: what listens where (node/config/exposure.ts).
  */
 import { createHash, timingSafeEqual } from 'node:crypto'
 import { DbError } from '../../base/index.ts'

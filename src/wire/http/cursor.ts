@@ -6,10 +6,10 @@
  *
  * A position belongs to one incarnation of one store: at another it would skip or repeat events, so it is refused there.
  *
- * Not here: what is at a position (model/events).
+ * Not here: what is at a position (events/store).
  */
 import { DbError } from '../../base/index.ts'
-import type { EventStore, StoreIdentity } from '../../model/events/event-store.ts'
+import type { EventStore, StoreIdentity } from '../../events/store/event-store.ts'
 
 const pattern = /^(?:([0-9a-f]{32})\.([0-9a-f]{16})\.)?([0-9]{1,16})$/
 

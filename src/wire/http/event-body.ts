@@ -15,7 +15,7 @@
 
 import type { Readable } from 'node:stream'
 import { DbError } from '../../base/index.ts'
-import { type NewEvent, tooManyEvents, usualBatchEvents } from '../../model/events/event-store.ts'
+import { type NewEvent, tooManyEvents, usualBatchEvents } from '../../events/store/event-store.ts'
 import type { BatchCheck } from './event-databases.ts'
 import { elementsOf, losslessJson, memberOf } from './json-slices.ts'
 import { envelopeLines, envelopes, isJson, isNdjson, mediaType } from './media-type.ts'

@@ -2,11 +2,11 @@
  * The event databases that an HTTP port shows. Whoever builds the port brings them: a node has durable ones, a test keeps
  * its own in memory.
  *
- * Not here: routes (event-routes.ts and beside), where stores keep their bytes (model/events).
+ * Not here: routes (event-routes.ts and beside), where stores keep their bytes (events/store).
  */
 import { DbError } from '../../base/index.ts'
-import type { SyncReport, SyncStore } from '../../model/events/index.ts'
-import type { Views } from '../../model/events/views/index.ts'
+import type { SyncReport, SyncStore } from '../../events/store/index.ts'
+import type { Views } from '../../events/store/views/index.ts'
 
 export interface DatabaseSettings {
   /** JSON Schema that JSON values must satisfy. */

@@ -11,8 +11,8 @@
  *
  * Not here: reading events that clients send (event-body.ts).
  */
-import type { ChangesPage, Conflict, StoredEvent, StoreIdentity } from '../../model/events/event-store.ts'
-import { timeOfKey } from '../../model/events/key-time.ts'
+import type { ChangesPage, Conflict, StoredEvent, StoreIdentity } from '../../events/store/event-store.ts'
+import { timeOfKey } from '../../events/store/key-time.ts'
 import { formatCursor } from './cursor.ts'
 import { isJson, mediaType } from './media-type.ts'
 

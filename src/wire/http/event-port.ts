@@ -6,7 +6,7 @@
  *
  * It lives in a scope of its own: parsers, hooks and error handlers do not reach the port's other pages.
  *
- * Not here: the server (node/http-server.ts), what stores do (model/events).
+ * Not here: the server (node/http/http-server.ts), what stores do (events/store).
  */
 
 import compress from '@fastify/compress'

@@ -1,7 +1,7 @@
 import { strict as assert } from 'node:assert'
 import { test } from 'node:test'
+import type { EventStore } from '../../events/store/event-store.ts'
 import type { Tasks } from '../../io/index.ts'
-import type { EventStore } from '../../model/events/event-store.ts'
 import { PageTurns, serverSentEvents } from './feed.ts'
 
 test('readers who are all behind get one page a turn of the loop', async () => {

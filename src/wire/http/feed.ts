@@ -9,8 +9,9 @@
  *
  * Not here: pages (event-routes.ts).
  */
+
+import type { EventStore } from '../../events/store/event-store.ts'
 import type { Tasks } from '../../io/index.ts'
-import type { EventStore } from '../../model/events/event-store.ts'
 import { formatCursor } from './cursor.ts'
 import { eventJson } from './event-json.ts'
 

@@ -9,13 +9,13 @@
  *                          upgraded to a WebSocket: messages of the protocol, answered in order; "changed" as text
  *                          whenever there is something new to ask for; before it ends for an error, that as JSON
  *
- * Not here: the messages (model/events).
+ * Not here: the messages (events/store).
  */
 import type { Readable } from 'node:stream'
 import type { FastifyInstance } from 'fastify'
 import type { WebSocket } from 'ws'
 import { DbError } from '../../base/index.ts'
-import { answerSync, type SyncStore } from '../../model/events/index.ts'
+import { answerSync, type SyncStore } from '../../events/store/index.ts'
 import { syncMessage, withoutCredentials } from '../sync/peer-address.ts'
 import { type DatabasePath, readJsonObject } from './database-routes.ts'
 import { readWhole } from './event-body.ts'

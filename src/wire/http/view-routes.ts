@@ -2,7 +2,7 @@
  * Views of a database's events.
  *
  *   GET    /db/{name}/v                    which there are, and how they are
- *   PUT    /db/{name}/v/{view}             adds one, or another version of it: a definition (model/events/views/definition.ts)
+ *   PUT    /db/{name}/v/{view}             adds one, or another version of it: a definition (events/store/views/definition.ts)
  *   DELETE /db/{name}/v/{view}             forgets it
  *   POST   /db/{name}/v/{view}/resume      goes on after its code threw
  *   GET    /db/{name}/v/{view}             what it answers; also as /{name}/{view}
@@ -10,13 +10,13 @@
  *            ?at=, ?lc=                    as of an event time, a position
  *   GET    /db/{name}/v/{view}/changes     ?after=&limit=: which answers changed, also as Server-Sent Events
  *
- * Not here: views (model/events/views).
+ * Not here: views (events/store/views).
  */
 import { Readable } from 'node:stream'
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify'
 import { DbError } from '../../base/index.ts'
+import { type AsOf, type Views, viewFromDefinition } from '../../events/store/views/index.ts'
 import type { Tasks } from '../../io/index.ts'
-import { type AsOf, type Views, viewFromDefinition } from '../../model/events/views/index.ts'
 import { readCursor } from './cursor.ts'
 import { readJsonObject } from './database-routes.ts'
 import { readWhole } from './event-body.ts'

@@ -1,7 +1,7 @@
 /**
  * Writers of the client's messages, and readers of what a server reports: used by our own client and by tests.
  *
- * Not here: when to send what (client/remote-channel.ts).
+ * Not here: when to send what (client/connection/remote-channel.ts).
  */
 import { codeOfSqlstate, DbError, type ErrorFields } from '../../base/index.ts'
 import type { ByteWriter } from '../../encoding/index.ts'

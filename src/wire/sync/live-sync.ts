@@ -8,12 +8,12 @@
  *
  * One message is under way at a time, which is the back-pressure: the next one is made when the answer is stored.
  *
- * Not here: the messages (model/events).
+ * Not here: the messages (events/store).
  */
 import { DbError } from '../../base/index.ts'
+import { type SyncReport, type SyncStore, syncWith } from '../../events/store/index.ts'
 import type { LiveSocket } from '../../io/browser/index.ts'
 import type { Random } from '../../io/index.ts'
-import { type SyncReport, type SyncStore, syncWith } from '../../model/events/index.ts'
 import { tokenProtocol } from './bearer-token.ts'
 import { errorOf, postMessage, responseTimeoutMs, type SyncPorts, timedOut } from './one-sync.ts'
 import { peerAddress, syncProtocol } from './peer-address.ts'

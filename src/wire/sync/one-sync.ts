@@ -2,12 +2,12 @@
  * Meeting another store once, over HTTP: each message of the sync protocol is the body of a request, each answer that of
  * its response.
  *
- * Not here: the messages (model/events), staying in touch (live-sync.ts).
+ * Not here: the messages (events/store), staying in touch (live-sync.ts).
  */
 
 import { DbError, isErrorCode } from '../../base/index.ts'
+import { type SyncReport, type SyncStore, syncWith } from '../../events/store/index.ts'
 import type { Web, WebAnswer, WebTasks } from '../../io/browser/index.ts'
-import { type SyncReport, type SyncStore, syncWith } from '../../model/events/index.ts'
 import { cleanToken } from './bearer-token.ts'
 import { peerAddress, syncMessage } from './peer-address.ts'
 

@@ -11,7 +11,7 @@ import { brotliCompressSync } from 'node:zlib'
 
 const { open } = await import(resolve(process.argv[2], 'src/client/index.ts'))
 const { EventStore } = await import(resolve(process.argv[2], 'src/client/events/index.ts'))
-const { viewFromDefinition } = await import(resolve(process.argv[2], 'src/model/events/views/index.ts'))
+const { viewFromDefinition } = await import(resolve(process.argv[2], 'src/events/store/views/index.ts'))
 
 const scripts = {
   broken: 'select 1',
@@ -37,7 +37,7 @@ for (const [name, script] of Object.entries(scripts)) {
   if (name === 'skipped') {
     // A small memtable flushes as 32 MiB of events would.
     const io = (await import(resolve(process.argv[2], 'src/io/node/index.ts'))).nodeIo()
-    const { openEventDirectory } = await import(resolve(process.argv[2], 'src/model/events/directory.ts'))
+    const { openEventDirectory } = await import(resolve(process.argv[2], 'src/events/store/directory.ts'))
     const directory = await openEventDirectory(io, at, { memtableBytes: 1 << 18 })
     const map = await directory.openMap('views/filler')
     for (let i = 0; i < 40; i++) await map.write([{ key: Uint8Array.of(i), value: new Uint8Array(100_000) }])

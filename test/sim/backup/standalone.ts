@@ -1,6 +1,6 @@
 /** A standalone database with a client, on simulated ports. */
-import { EmbeddedChannel } from '../../../src/client/embedded-channel.ts'
-import { SessionClient } from '../../../src/client/session-client.ts'
+import { EmbeddedChannel } from '../../../src/client/connection/embedded-channel.ts'
+import { SessionClient } from '../../../src/client/session/session-client.ts'
 import type { Io } from '../../../src/io/index.ts'
 import { openDatabase } from '../../../src/node/database.ts'
 

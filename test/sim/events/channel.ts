@@ -4,7 +4,7 @@
  * Not here: what travels.
  */
 import { DbError } from '../../../src/base/index.ts'
-import { answerSync, type SyncExchange } from '../../../src/model/events/index.ts'
+import { answerSync, type SyncExchange } from '../../../src/events/store/index.ts'
 import type { SimRandom } from '../../../src/testing/sim-random.ts'
 import type { LiveStore } from './live-store.ts'
 

@@ -4,7 +4,7 @@
  *
  * Not here: pages over HTTP.
  */
-import type { EventStore } from '../../../src/model/events/index.ts'
+import type { EventStore } from '../../../src/events/store/index.ts'
 import type { SimRandom } from '../../../src/testing/sim-random.ts'
 import { conflicts, contents, signature } from './model.ts'
 

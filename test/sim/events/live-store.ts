@@ -3,9 +3,10 @@
  *
  * Not here: what happens to it when (run.ts).
  */
+
+import { type OrderedMap, openEventStore, type StoreLimits, type SyncStore } from '../../../src/events/store/index.ts'
+import { openViews, recompute, type View, type Views, view } from '../../../src/events/store/views/index.ts'
 import type { Clock } from '../../../src/io/index.ts'
-import { type OrderedMap, openEventStore, type StoreLimits, type SyncStore } from '../../../src/model/events/index.ts'
-import { openViews, recompute, type View, type Views, view } from '../../../src/model/events/views/index.ts'
 import type { SimRandom } from '../../../src/testing/sim-random.ts'
 import { FeedReader } from './feed-reader.ts'
 import { contents } from './model.ts'

@@ -4,7 +4,7 @@
  *
  * Not here: one store's own promises (feed-reader.ts).
  */
-import type { EventStore, StoredEvent } from '../../../src/model/events/index.ts'
+import type { EventStore, StoredEvent } from '../../../src/events/store/index.ts'
 
 const decoder = new TextDecoder()
 

@@ -3,8 +3,8 @@
  *
  * Not here: what stores do there (run.ts).
  */
-import { openEventDirectory } from '../../../src/model/events/directory.harness.ts'
-import { type Change, type Entry, memoryMap, type OrderedMap } from '../../../src/model/events/index.ts'
+import { openEventDirectory } from '../../../src/events/store/directory.harness.ts'
+import { type Change, type Entry, memoryMap, type OrderedMap } from '../../../src/events/store/index.ts'
 import type { SimDisk, SimIo, SimWorld } from '../../../src/testing/index.ts'
 import type { SimRandom } from '../../../src/testing/sim-random.ts'
 

@@ -3,7 +3,7 @@
  *
  * Not here: the promises' checks (run.ts, model.ts, feed-reader.ts).
  */
-import type { SyncStore } from '../../../src/model/events/index.ts'
+import type { SyncStore } from '../../../src/events/store/index.ts'
 import { formatUlid, RangeIndex } from '../../../src/replication/sync/index.ts'
 import type { Plant } from './live-store.ts'
 

@@ -11,7 +11,7 @@
  */
 import { isDeepStrictEqual } from 'node:util'
 import { DbError } from '../../../src/base/index.ts'
-import { type NewEvent, type StoredEvent, type SyncReport, syncWith } from '../../../src/model/events/index.ts'
+import { type NewEvent, type StoredEvent, type SyncReport, syncWith } from '../../../src/events/store/index.ts'
 import { SimWorld } from '../../../src/testing/index.ts'
 import { SimRandom } from '../../../src/testing/sim-random.ts'
 import { Channel, type Faults } from './channel.ts'

@@ -5,8 +5,8 @@
  *     ─► perhaps `lattice recover` or a promotion, more writes, and all tables agree ─► the backup restores to the same rows
  */
 import { type DbError, nodeLocalSpaces } from '../../../src/base/index.ts'
-import { fencePrimary } from '../../../src/node/fencing.ts'
-import { backupServiceOf } from '../../../src/sql/backup/backup-service.ts'
+import { fencePrimary } from '../../../src/node/identity/fencing.ts'
+import { backupServiceOf } from '../../../src/operations/backup/backup-service.ts'
 import type { Database } from '../../../src/sql/session/database/database.ts'
 import { difference, type Span } from '../../../src/storage/index.ts'
 import { archive, StandbySite } from '../standby/site.ts'

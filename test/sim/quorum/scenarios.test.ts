@@ -1,7 +1,7 @@
 /** Sequences of faults that random seeds rarely produce. */
 import assert from 'node:assert/strict'
 import { mock, test } from 'node:test'
-import { RingController } from '../../../src/node/ring-controller.ts'
+import { RingController } from '../../../src/node/cluster/ring-controller.ts'
 import { SimNodes } from '../swarm/sim-nodes.ts'
 
 async function scenario(count: number, body: (nodes: SimNodes) => Promise<void>): Promise<void> {

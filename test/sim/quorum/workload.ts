@@ -1,6 +1,6 @@
 /** Runs random SQL on quorum tables and records it. */
 import { DbError } from '../../../src/base/index.ts'
-import { EmbeddedChannel } from '../../../src/client/embedded-channel.ts'
+import { EmbeddedChannel } from '../../../src/client/connection/embedded-channel.ts'
 import type { Consistency } from '../../../src/replication/quorum/index.ts'
 import type { SimRandom } from '../../../src/testing/sim-random.ts'
 import { NodeDied, type SimNode, type SimNodes } from '../swarm/sim-nodes.ts'

@@ -1,9 +1,9 @@
 /** A standby's machine in the world of a simulated cluster. */
-import { EmbeddedChannel } from '../../../src/client/embedded-channel.ts'
-import { SessionClient } from '../../../src/client/session-client.ts'
+import { EmbeddedChannel } from '../../../src/client/connection/embedded-channel.ts'
+import { SessionClient } from '../../../src/client/session/session-client.ts'
 import type { ObjectStore } from '../../../src/io/index.ts'
 import { type OpenedDatabase, openDatabase } from '../../../src/node/database.ts'
-import { backupServiceOf } from '../../../src/sql/backup/backup-service.ts'
+import { backupServiceOf } from '../../../src/operations/backup/backup-service.ts'
 import type { SimCluster } from '../../../src/testing/index.ts'
 import type { SimDisk } from '../../../src/testing/sim-disk.ts'
 import type { SimIo } from '../../../src/testing/sim-io.ts'

@@ -5,10 +5,10 @@
  * Not here: what is done to it (nemesis.ts), what it is asked (workloads/), what must always hold in it (watch.ts).
  */
 import { AssertionError, DbError } from '../../../src/base/index.ts'
-import { EmbeddedChannel } from '../../../src/client/embedded-channel.ts'
-import { SessionClient } from '../../../src/client/session-client.ts'
+import { EmbeddedChannel } from '../../../src/client/connection/embedded-channel.ts'
+import { SessionClient } from '../../../src/client/session/session-client.ts'
+import { Decommissioning } from '../../../src/node/cluster/decommission.ts'
 import { type OpenedClusterDatabase, openClusterDatabase } from '../../../src/node/database.ts'
-import { Decommissioning } from '../../../src/node/decommission.ts'
 import type { SimDisk } from '../../../src/testing/sim-disk.ts'
 import type { SimIo } from '../../../src/testing/sim-io.ts'
 import { SimWorld } from '../../../src/testing/sim-world.ts'

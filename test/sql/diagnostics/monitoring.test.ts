@@ -2,8 +2,8 @@ import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
 import { test } from 'node:test'
 import { writeText } from '../../../src/io/index.ts'
-import { decodeHistory, writeHistory } from '../../../src/sql/monitoring/history-file.ts'
-import { MetricsHistory } from '../../../src/sql/monitoring/metrics-history.ts'
+import { decodeHistory, writeHistory } from '../../../src/monitoring/history-file.ts'
+import { MetricsHistory } from '../../../src/monitoring/metrics-history.ts'
 import { observed } from './observed-node.ts'
 
 const cpu =

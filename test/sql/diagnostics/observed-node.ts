@@ -1,7 +1,7 @@
 /** A standalone node on simulated time and disk, with a machine whose usage the test controls. */
 
-import { EmbeddedChannel } from '../../../src/client/embedded-channel.ts'
-import { SessionClient } from '../../../src/client/session-client.ts'
+import { EmbeddedChannel } from '../../../src/client/connection/embedded-channel.ts'
+import { SessionClient } from '../../../src/client/session/session-client.ts'
 import type { LogLine, Machine } from '../../../src/io/index.ts'
 import { type OpenedDatabase, openDatabase } from '../../../src/node/database.ts'
 import type { SimIo } from '../../../src/testing/sim-io.ts'

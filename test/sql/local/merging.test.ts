@@ -1,7 +1,7 @@
 /** Tables whose rows are changed at places that do not see each other, and merge when they meet. */
 import assert from 'node:assert/strict'
 import { after, before, test } from 'node:test'
-import { rowEvent } from '../../../src/model/local-tables/row-event.ts'
+import { rowEvent } from '../../../src/events/local-tables/row-event.ts'
 import { insertRow } from '../../../src/replication/sync/index.ts'
 import { SimRandom, SimWorld } from '../../../src/testing/index.ts'
 import { meet, openHere, openOn, type TestDatabase } from './open.ts'

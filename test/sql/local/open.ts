@@ -1,12 +1,12 @@
 /** Databases with local tables for these tests: in memory, on a simulated disk, two of them that meet. */
 import assert from 'node:assert/strict'
-import { EmbeddedChannel } from '../../../src/client/embedded-channel.ts'
-import { SessionClient } from '../../../src/client/session-client.ts'
+import { EmbeddedChannel } from '../../../src/client/connection/embedded-channel.ts'
+import { SessionClient } from '../../../src/client/session/session-client.ts'
+import type { LocalStore } from '../../../src/database/index.ts'
+import { answerSync, type SyncReport, type SyncStore, syncWith } from '../../../src/events/store/index.ts'
 import type { Io } from '../../../src/io/index.ts'
 import { nodeIo } from '../../../src/io/node/index.ts'
-import { answerSync, type SyncReport, type SyncStore, syncWith } from '../../../src/model/events/index.ts'
 import { type OpenedDatabase, openDatabase } from '../../../src/node/database.ts'
-import type { LocalStore } from '../../../src/sql/index.ts'
 
 export interface TestDatabase {
   readonly client: SessionClient

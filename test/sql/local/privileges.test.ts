@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { after, test } from 'node:test'
 import type { DbError } from '../../../src/base/index.ts'
-import { EmbeddedChannel } from '../../../src/client/embedded-channel.ts'
+import { EmbeddedChannel } from '../../../src/client/connection/embedded-channel.ts'
 import { nodeIo } from '../../../src/io/node/index.ts'
 import type { Database } from '../../../src/sql/session/database/database.ts'
 import { sim } from '../../../src/testing/index.ts'

@@ -1,8 +1,8 @@
 /** What a transaction writes to local tables: seen by itself, undone with it, and atomic with what it writes elsewhere. */
 import assert from 'node:assert/strict'
 import { after, before, test } from 'node:test'
-import { LocalTables } from '../../../src/sql/local/local-tables.ts'
-import { Outbox } from '../../../src/sql/local/outbox.ts'
+import { LocalTables } from '../../../src/modes/local/local-tables.ts'
+import { Outbox } from '../../../src/modes/local/outbox.ts'
 import { SimWorld } from '../../../src/testing/index.ts'
 import { openHere, openOn, type TestDatabase } from './open.ts'
 

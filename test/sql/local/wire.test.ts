@@ -6,7 +6,7 @@ import { join } from 'node:path'
 import { test } from 'node:test'
 import pg from 'pg'
 import { nodeIo } from '../../../src/io/node/index.ts'
-import { checkConfig } from '../../../src/node/config.ts'
+import { checkConfig } from '../../../src/node/config/config.ts'
 import { startNode } from '../../../src/node/index.ts'
 import { sim } from '../../../src/testing/index.ts'
 

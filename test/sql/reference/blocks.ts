@@ -10,10 +10,10 @@
 import { spawnSync } from 'node:child_process'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { checkConfig } from '../../../src/node/config.ts'
+import { metricDescriptions } from '../../../src/monitoring/metric-names.ts'
+import { checkConfig } from '../../../src/node/config/config.ts'
 import { planWays } from '../../../src/sql/bind/context.ts'
 import { systemRelations } from '../../../src/sql/catalog/system-schema.ts'
-import { metricDescriptions } from '../../../src/sql/monitoring/metric-names.ts'
 import { Settings, settingFacts } from '../../../src/sql/session/settings/settings.ts'
 import { registerSystemCatalogs } from '../../../src/sql/system/views/index.ts'
 import { openApi } from '../../../src/wire/http/openapi.ts'
@@ -99,14 +99,14 @@ export function documentedSettings(): Set<string> {
 
 /** Keys of a node's configuration with the comment above each, as config.ts has them. */
 function configuration(): string {
-  const source = read('src/node/config.ts')
+  const source = read('src/node/config/config.ts')
   const body = source.slice(source.indexOf('const schema = '), source.indexOf('export type ConfigInput'))
   const defaults = checkConfig({ data: 'DIRECTORY' }, 'the reference') as unknown as Record<string, any>
   const said = ['pg', 'http', 'locality', 'join', 'data', 'socket', 'peer', 'advertise', 'tls', 'peerTls', 'nodeId']
   const addresses: Record<string, string> = { pg: '127.0.0.1:7432', http: '127.0.0.1:7480' }
   const rows = [...body.matchAll(/(?: {2}\/\*\* (.*?) \*\/\n)?^ {2}(\w+): /gm)].map(([, comment = '', key]) => {
     const value = said.includes(key) ? (addresses[key] ?? '') : (JSON.stringify(defaults[key]) ?? '')
-    return [code(key), code(value), comment]
+    return [code(key), code(value), comment.replaceAll('../../../docs/', '../../docs/')]
   })
   return table(['Key', 'Default', 'Meaning'], rows)
 }
@@ -115,7 +115,7 @@ function configuration(): string {
 
 function metrics(): string {
   const source = ['node', 'diagnostics', 'at-rest', 'quorum', 'stream', 'backup', 'standby', 'cluster']
-    .map((name) => read(`src/node/${name}-metrics.ts`))
+    .map((name) => read(`src/node/metrics/${name}-metrics.ts`))
     .join('')
   const calls = source.matchAll(
     /metrics\.(counter|gauges?|histogram)\(\s*'(\w+)',\s*'((?:[^'\\]|\\.)*)',\s*(?:'(\w+)',)?/g,
@@ -140,7 +140,7 @@ function liveRelations(): string {
 // ---- HTTP
 
 function pages(): string {
-  const head = read('src/node/http-server.ts') + read('src/node/http-pages.ts')
+  const head = read('src/node/http/http-server.ts') + read('src/node/http/http-pages.ts')
   const rows = [...head.matchAll(/^ \* {3}(GET|POST) +(\S+) {2,}(.*)$/gm)].map(([, method, path, what]) => [
     code(`${method} ${path}`),
     what,

@@ -43,7 +43,9 @@ test('links lead somewhere', () => {
 
 test('settings that are read somewhere are in a table', () => {
   const documented = documentedSettings()
-  const sources = globSync('src/sql/**/*.ts', { cwd: root }).map((f) => readFileSync(join(root, f), 'utf8'))
+  const sources = globSync('src/{sql,operations,models,modes}/**/*.ts', { cwd: root }).map((f) =>
+    readFileSync(join(root, f), 'utf8'),
+  )
   for (const source of sources) {
     for (const [, name] of source.matchAll(/settings\s*\.(?:get|on|number)\('([\w.]+)'/g))
       assert.ok(documented.has(name.toLowerCase()), name)
@@ -54,12 +56,14 @@ test('settings that are read somewhere are in a table', () => {
 test('metrics that a node exposes, and commands, are in a table', () => {
   const monitoring = text('monitoring.md')
   const source = ['node-metrics', 'cluster-metrics', 'quorum-metrics'].map((f) =>
-    readFileSync(join(root, `src/node/${f}.ts`), 'utf8'),
+    readFileSync(join(root, `src/node/metrics/${f}.ts`), 'utf8'),
   )
   const names = source.join('\n').match(/'lattice_\w+'/g)!
   assert.ok(names.length > 25)
   for (const name of names) assert.ok(monitoring.includes(name.slice(1, -1)), name)
   assert.ok(commandNames().length >= 7)
-  const routes = readFileSync(join(root, 'src/node/http-pages.ts'), 'utf8').matchAll(/app\.(?:get|post)\('(\/\w+)'/g)
+  const routes = readFileSync(join(root, 'src/node/http/http-pages.ts'), 'utf8').matchAll(
+    /app\.(?:get|post)\('(\/\w+)'/g,
+  )
   for (const [, path] of routes) assert.ok(text('http.md').includes(path), path)
 })

@@ -1,6 +1,6 @@
 /** Scenarios with standalone peers in simulated time. */
 import assert from 'node:assert/strict'
-import type { StreamOptions } from '../../../src/sql/index.ts'
+import type { StreamOptions } from '../../../src/database/index.ts'
 import { type Peer, PeerWorld } from '../../sim/stream/peer.ts'
 
 export const stock = 'create table stock (sku text primary key, count int) with (replication = stream)'

@@ -7,7 +7,7 @@
 import { DbError, formats } from '../../../base/index.ts'
 import { ByteReader, ByteWriter } from '../../../encoding/index.ts'
 import type { Tasks } from '../../../io/index.ts'
-import type { SqlCluster } from '../../cluster-port.ts'
+import type { SqlCluster } from '../../ports/cluster.ts'
 import type { Fragment, FragmentSummary, StreamAddress } from './fragment.ts'
 
 /** A pull returns after this long even without rows, so that a silent node is known to be lost. */

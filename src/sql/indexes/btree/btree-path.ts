@@ -1,11 +1,11 @@
 /** Range scans of an ordered index or of the primary key. */
 
+import { IndexUse, isAdaptiveIndexName } from '../../../monitoring/index-use.ts'
 import { conjuncts } from '../../bind/scope.ts'
 import type { Eval } from '../../execute/execution.ts'
 import { type IndexRange, IndexScan, nullKey } from '../../execute/scan/index-scan.ts'
 import type { KeyScan } from '../../execute/scan/key-scan.ts'
 import type { IndexAccess, TableAccess } from '../../execute/tables.ts'
-import { IndexUse, isAdaptiveIndexName } from '../../monitoring/index-use.ts'
 import { batchFilter } from '../../plan/clauses/batch-plan.ts'
 import { remoteCost } from '../../plan/cluster-planning.ts'
 import { listLength, selectivity } from '../../plan/cost/estimate.ts'

@@ -2,8 +2,8 @@
 import type { Span } from '../../../storage/index.ts'
 import type { Catalog } from '../../catalog/catalog.ts'
 import type { RelationDescriptor } from '../../catalog/descriptors.ts'
-import type { ReplicatedSpan, SqlCluster } from '../../cluster-port.ts'
 import { after, present, storageSpan } from '../../execute/tables.ts'
+import type { ReplicatedSpan, SqlCluster } from '../../ports/cluster.ts'
 import type { Type } from '../../types/type.ts'
 
 export interface Share {

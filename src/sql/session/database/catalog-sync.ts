@@ -23,8 +23,8 @@ import {
   type StoredChange,
 } from '../../catalog/catalog-store.ts'
 import type { RelationDescriptor } from '../../catalog/descriptors.ts'
-import type { SqlCluster } from '../../cluster-port.ts'
 import { storageSpan } from '../../execute/tables.ts'
+import type { SqlCluster } from '../../ports/cluster.ts'
 import type { CatalogCopy } from './catalog-copy.ts'
 import type { Database } from './database.ts'
 import { within } from './within.ts'

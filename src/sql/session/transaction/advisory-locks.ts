@@ -2,7 +2,7 @@
  * The advisory locks of a session: those that it keeps until it releases them or ends, and those of its transaction. In a
  * cluster they are asked for, and the statement waits for the answer.
  *
- * Not here: the functions that take them (session-functions.ts), who else has them (LockTable, node/advisory-locks.ts).
+ * Not here: the functions that take them (session-functions.ts), who else has them (LockTable, node/cluster/advisory-locks.ts).
  */
 import { WAIT } from '../../../base/index.ts'
 import type { ClusterStore } from '../../../transaction/index.ts'

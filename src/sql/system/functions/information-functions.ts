@@ -6,6 +6,7 @@
  */
 
 import { DbError } from '../../../base/index.ts'
+import { hideSecrets } from '../../../monitoring/statement-masking.ts'
 import type { Transaction } from '../../../transaction/index.ts'
 import { changesTo, takesValues } from '../../bind/view-target.ts'
 import type { RelationDescriptor } from '../../catalog/descriptors.ts'
@@ -14,7 +15,6 @@ import { ancestorsOf } from '../../catalog/partitions.ts'
 import { predefinedRoles } from '../../catalog/privileges.ts'
 import { systemRelation, systemRelationNamed } from '../../catalog/system-schema.ts'
 import { registerCode, registerSetCode } from '../../functions/registry.ts'
-import { hideSecrets } from '../../monitoring/statement-masking.ts'
 import type { Session } from '../../session/session.ts'
 import { sessionOf } from '../../session/session-lookup.ts'
 import { terminated } from '../../session/signals.ts'

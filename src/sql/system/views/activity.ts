@@ -5,14 +5,14 @@
  * Counters that this database does not keep are zero; relations about features that it does not have
  * (archiving, vacuum progress, …) have no rows.
  *
- * Not here: metrics for monitoring (node/metrics.ts).
+ * Not here: metrics for monitoring (node/metrics/metrics.ts).
  */
 
+import { hideSecrets } from '../../../monitoring/statement-masking.ts'
 import { advisoryShare } from '../../../transaction/index.ts'
 import { extensions } from '../../catalog/extensions.ts'
 import { readAllStats } from '../../catalog/privileges.ts'
 import { storageSpan } from '../../execute/tables.ts'
-import { hideSecrets } from '../../monitoring/statement-masking.ts'
 import type { Cursor } from '../../session/portals/cursor.ts'
 import type { Session } from '../../session/session.ts'
 import type { PreparedStatement } from '../../session/statements/statements.ts'

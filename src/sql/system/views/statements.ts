@@ -4,9 +4,9 @@
  * Not here: counting (session/statements/statement-statistics.ts).
  */
 
+import { hideSecrets } from '../../../monitoring/statement-masking.ts'
 import { readAllStats } from '../../catalog/privileges.ts'
 import { systemRelationNamed } from '../../catalog/system-schema.ts'
-import { hideSecrets } from '../../monitoring/statement-masking.ts'
 import type { Session } from '../../session/session.ts'
 import type { StatementCounts } from '../../session/statements/statement-statistics.ts'
 import { numericOf } from '../../types/number/numeric.ts'

@@ -25,7 +25,7 @@ export const historyPlants: readonly Plant[] = [
   bug(
     'downtime-not-recorded',
     'A change feed resumes from an abandoned position.',
-    'node/store.ts',
+    'node/store/store.ts',
     'if (store.visible > 0)',
     'if (false)',
     /abandoned history/,
@@ -33,7 +33,7 @@ export const historyPlants: readonly Plant[] = [
   bug(
     'peer-run-forgotten',
     'A restarted peer accepts an old copy of a node.',
-    'node/peer-history.ts',
+    'node/identity/peer-history.ts',
     'return history\n',
     'return { ...history, seen: {} }\n',
     /old stopped copy/,
@@ -49,7 +49,7 @@ export const historyPlants: readonly Plant[] = [
   bug(
     'silent-seed-has-no-cluster',
     'The first seed founds a cluster while the others are down.',
-    'node/founding.ts',
+    'node/identity/founding.ts',
     'message !== unjoined || !isFirst',
     '!isFirst',
     /first of the seeds/,
@@ -57,7 +57,7 @@ export const historyPlants: readonly Plant[] = [
   bug(
     'fence-stops-one-node',
     'A promotion stops only the node that writes the archive.',
-    'node/fencing.ts',
+    'node/identity/fencing.ts',
     'await cluster?.broadcast(',
     'void (',
     /stops every node/,

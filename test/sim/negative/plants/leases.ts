@@ -26,7 +26,7 @@ export const leasePlants: readonly Plant[] = [
         find: 'if (!this.#host.clockGuard.trusted) return false',
         replace: '',
       },
-      { file: 'node/cluster.ts', find: 'host().dropLeases()', replace: '{}' },
+      { file: 'node/cluster/cluster.ts', find: 'host().dropLeases()', replace: '{}' },
     ],
     wishes: { nodes: 3, faults: ['wrongClock', 'transfer', 'split'], workloads: ['registers', 'sessions'] },
     guards: /^skewed-lease/,

@@ -63,7 +63,7 @@ export const sqlPlants: readonly Plant[] = [
   {
     name: 'catalog-lease-not-outwaited',
     breaks: 'DDL is acknowledged while a node that was not told of it still goes by what it knows',
-    edits: [{ file: 'node/sql-cluster.ts', find: 'if (leftMs > 0) await', replace: 'if (leftMs < 0) await' }],
+    edits: [{ file: 'node/cluster/sql-cluster.ts', find: 'if (leftMs > 0) await', replace: 'if (leftMs < 0) await' }],
     wishes: exiled,
     guards: /^old-definition/,
   },
@@ -93,7 +93,7 @@ export const sqlPlants: readonly Plant[] = [
     breaks: 'notifications reach listeners at the gateway that said them only',
     edits: [
       {
-        file: 'node/sql-cluster.ts',
+        file: 'node/cluster/sql-cluster.ts',
         find: 'host.peers().map((node) =>',
         replace: "host.peers().filter(() => topic === 'catalog').map((node) =>",
       },
@@ -106,12 +106,12 @@ export const sqlPlants: readonly Plant[] = [
     breaks: 'every node grants advisory locks by itself',
     edits: [
       {
-        file: 'node/advisory-locks.ts',
+        file: 'node/cluster/advisory-locks.ts',
         find: 'if (node === this.#nodeId) return this.#serve(node, request)',
         replace: 'if (node >= 0) return this.#serve(this.#nodeId, request)',
       },
       {
-        file: 'node/advisory-locks.ts',
+        file: 'node/cluster/advisory-locks.ts',
         find: 'host.replicaFor(place)?.holdsLease(host.clock.last) !== true',
         replace: 'false',
       },
@@ -150,7 +150,7 @@ export const sqlPlants: readonly Plant[] = [
     breaks: 'a graph search reads from a newer snapshot than the rest of its statement',
     edits: [
       {
-        file: 'sql/graph/adjacency.ts',
+        file: 'models/graph/adjacency.ts',
         find: '    const run = new PlanRun(',
         replace: '    this.#session.transaction().startStatement()\n    const run = new PlanRun(',
       },

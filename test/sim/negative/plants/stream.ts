@@ -40,12 +40,12 @@ export const streamPlants: readonly Plant[] = [
     'a duplicated message is applied again',
     /^stream-applied-twice/,
     [
-      'sql/stream/log-applier.ts',
+      'modes/stream/log-applier.ts',
       "if (arrival === 'duplicate') continue",
       "if (arrival === 'duplicate' && (message.more || message.part > 0 || message.timestamp < progress.position(origin).timestamp)) continue",
     ],
     [
-      'sql/stream/apply-batch.ts',
+      'modes/stream/apply-batch.ts',
       'state: reader.state(section.commit), floor',
       'state: reader.state(section.commit), floor, rewrite: true',
     ],
@@ -54,12 +54,12 @@ export const streamPlants: readonly Plant[] = [
     'stream-parts-applied-early',
     'each part of a large transaction is applied when it arrives',
     /^stream-torn/,
-    ['sql/stream/log-applier.ts', 'if (!message.more && !attempts.malformed', 'if (!attempts.malformed'],
+    ['modes/stream/log-applier.ts', 'if (!message.more && !attempts.malformed', 'if (!attempts.malformed'],
   ),
   streamPlant(
     'stream-fork-ignored',
     'peers do not offer a restored peer the writes that it has lost',
     /^stream-(lost|diverged)/,
-    ['sql/stream/log-applier.ts', 'progress.generation = this.#replica.database.store.clock.next()', 'void progress'],
+    ['modes/stream/log-applier.ts', 'progress.generation = this.#replica.database.store.clock.next()', 'void progress'],
   ),
 ]

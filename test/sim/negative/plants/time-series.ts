@@ -81,7 +81,7 @@ export const timeSeriesPlants: readonly Plant[] = [
   bug(
     'chunks-dropped-before-the-last-refresh',
     'A view misses the last writes to a dropped chunk.',
-    'sql/time-series/drop-chunks.ts',
+    'models/time-series/drop-chunks.ts',
     'yield* steps.run(view, () => finishBuckets(session, table, view, droppedBefore))',
     ';',
     finalBuckets,
@@ -89,7 +89,7 @@ export const timeSeriesPlants: readonly Plant[] = [
   bug(
     'final-buckets-recomputed',
     'A refresh deletes the buckets whose source rows were dropped.',
-    'sql/time-series/drop-chunks.ts',
+    'models/time-series/drop-chunks.ts',
     'amend(session, view, { finalBefore: droppedBefore })',
     '',
     finalBuckets,
@@ -97,7 +97,7 @@ export const timeSeriesPlants: readonly Plant[] = [
   bug(
     'chunks-dropped-under-an-open-bucket',
     'Retention drops rows of a bucket that can still change.',
-    'sql/time-series/drop-chunks.ts',
+    'models/time-series/drop-chunks.ts',
     'Math.min(watermark, start.value)',
     'chunkStart',
     finalBuckets,
@@ -105,7 +105,7 @@ export const timeSeriesPlants: readonly Plant[] = [
   bug(
     'position-moves-before-the-refresh',
     'A failed refresh loses its changes.',
-    'sql/time-series/time-series-service.ts',
+    'models/time-series/time-series-service.ts',
     'if (ranges.length > 0) yield* recompute(',
     'yield* awaited(session, feed.protect(name, target, protectionMs))\nif (ranges.length > 0) yield* recompute(',
     tables(/retries a failed refresh/),

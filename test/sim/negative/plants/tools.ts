@@ -7,7 +7,7 @@ export const toolPlants: readonly Plant[] = [
     breaks: 'Diagnostics show the strings of a statement that holds a password.',
     edits: [
       {
-        file: 'sql/monitoring/statement-masking.ts',
+        file: 'monitoring/statement-masking.ts',
         find: 'mayHoldCredentials(text) ? hideStrings(shown) : shown',
         replace: 'shown',
       },
@@ -21,7 +21,7 @@ export const toolPlants: readonly Plant[] = [
     breaks: 'Every role sees every statement.',
     edits: [
       {
-        file: 'sql/diagnostics/views/cluster-view.ts',
+        file: 'operations/diagnostics/views/cluster-view.ts',
         find: 'readsAllStats(session) || session.rights.owns(role)',
         replace: 'true',
       },
@@ -35,7 +35,7 @@ export const toolPlants: readonly Plant[] = [
     breaks: "Adaptive indexing drops a user's index whose name looks like its own.",
     edits: [
       {
-        file: 'sql/diagnostics/adaptive-indexing.ts',
+        file: 'operations/diagnostics/adaptive-indexing.ts',
         find: '&& isAdaptiveIndexName(name)',
         replace: "&& name.startsWith('lattice_auto_')",
       },
@@ -49,7 +49,7 @@ export const toolPlants: readonly Plant[] = [
     breaks: 'Adaptive indexing does not count the indexes that it has built.',
     edits: [
       {
-        file: 'sql/diagnostics/adaptive-indexing.ts',
+        file: 'operations/diagnostics/adaptive-indexing.ts',
         find: 'relation === undefined ? 0 : indexBytes(session, relation, numbers)',
         replace: '0',
       },
@@ -71,7 +71,7 @@ export const toolPlants: readonly Plant[] = [
     breaks: "A fork appends to its source's list of row versions.",
     edits: [{ file: 'storage/memory-map.ts', find: 'row.versions.slice()', replace: 'row.versions' }],
     wishes: {},
-    test: 'src/client/fork.test.ts',
+    test: 'src/client/open/fork.test.ts',
     guards: /do not see each other's changes/,
   },
   {
@@ -81,14 +81,18 @@ export const toolPlants: readonly Plant[] = [
       { file: 'sql/catalog/catalog-store.ts', find: 'entry?.timestamp !== timestamp', replace: 'entry === undefined' },
     ],
     wishes: {},
-    test: 'src/client/fork.test.ts',
+    test: 'src/client/open/fork.test.ts',
     guards: /follows its source's DDL/,
   },
   {
     name: 'migration-edit-unnoticed',
     breaks: 'An edited migration counts as applied.',
     edits: [
-      { file: 'cli/migrator.ts', find: "file.checksum === checksum ? 'applied' : 'edited'", replace: "'applied'" },
+      {
+        file: 'cli/migrate/migrator.ts',
+        find: "file.checksum === checksum ? 'applied' : 'edited'",
+        replace: "'applied'",
+      },
     ],
     wishes: {},
     test: 'test/clients/migrate.test.ts',

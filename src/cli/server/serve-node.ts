@@ -1,0 +1,42 @@
+/** Runs one node as the whole of this process. */
+import { setFlagsFromString } from 'node:v8'
+import type { NodeIo } from '../../io/node/index.ts'
+import { type NodeConfig, type NodeOptions, type RunningNode, readFailpoints, startNode } from '../../node/index.ts'
+import { collectWhenIdle } from './idle-collection.ts'
+import { initialization } from './initialization.ts'
+
+/**
+ * V8 lets the heap grow to four times its live size between collections. That is cheap for a small heap, but thousands
+ * of sessions make a large one, so a node that admits them collects sooner.
+ */
+const manyConnections = 2_000
+const heapGrowthPercent = 10
+
+export interface ServeOptions extends Pick<NodeOptions, 'supervision' | 'demo'> {
+  readonly io: NodeIo
+  readonly stop: Promise<void>
+  readonly onReady?: (node: RunningNode) => void
+}
+
+/** Resolves when the node has stopped. Throws if it cannot start. */
+export async function serveNode(config: NodeConfig, { io, stop, onReady, ...options }: ServeOptions): Promise<void> {
+  if (config.limits.connections > manyConnections) setFlagsFromString(`--heap-growing-percent=${heapGrowthPercent}`)
+  const failpoints = readFailpoints(process.env.LATTICE_FAILPOINTS)
+  if (failpoints !== undefined) io.log.warn('failpoints', { ...failpoints })
+  // A stop during startup does not wait: the next start resumes the work.
+  let serving = false
+  void stop.then(() => serving || process.exit(0))
+  const node = await startNode(config, { ...options, io, failpoints, prepare: initialization(io, config.init) })
+  serving = true
+  if (reloadsOnHangup(config)) process.on('SIGHUP', () => void node.reloadCertificates())
+  onReady?.(node)
+  collectWhenIdle()
+  await stop
+  await node.stop()
+  await io.stop()
+}
+
+/** Without TLS, a hangup ends the process as usual. */
+export function reloadsOnHangup({ tls, httpTls, peerTls }: NodeConfig): boolean {
+  return (tls ?? httpTls ?? peerTls) !== undefined
+}

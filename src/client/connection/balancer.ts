@@ -1,0 +1,179 @@
+/**
+ * Node discovery and least-connections load balancing, with a circuit breaker for each node.
+ * The SDKs in other languages follow the same rules: docs/reference/sdks.md.
+ */
+import { DbError } from '../../base/index.ts'
+import type { Io } from '../../io/index.ts'
+import type { NodeStatus } from '../client.ts'
+import type { Channel } from './channel.ts'
+import type { Host, RemoteAddress } from './connection-string.ts'
+import { RemoteChannel } from './remote-channel.ts'
+
+export interface DiscoveryOptions {
+  /** Time between reads of the node list. Default 5,000. 0 uses only the hosts of the connection string. */
+  readonly refreshMs?: number
+  /** How long a breaker first stays open. Default 1,000. */
+  readonly breakerCooldownMs?: number
+}
+
+const failuresToOpen = 3
+const maxDoublings = 5
+
+/** Loopback addresses count only if the client reached this node by one. Through a tunnel they name other servers. */
+const members = String.raw`select sql_address, liveness = 'alive' and state in ('write', 'read')
+  from pg_catalog.lattice_nodes where liveness <> 'left' and sql_address is not null
+  and (sql_address !~ '^(127\.|localhost:|\[::1?\]|0\.0\.0\.0:)'
+    or replace($1, 'localhost:', '127.0.0.1:') in (select sql_address from pg_catalog.lattice_nodes))`
+
+interface Node {
+  readonly address: string
+  readonly host: Host
+  readonly seed: boolean
+  serving: boolean
+  /** Open sessions, and those being opened. */
+  sessions: number
+  requests: number
+  /** Consecutive refused or lost connections. */
+  failures: number
+  openUntilMs: number
+}
+
+export class Balancer {
+  readonly #io: Io
+  readonly #address: RemoteAddress
+  readonly #refreshMs: number
+  readonly #cooldownMs: number
+  readonly #nodes = new Map<string, Node>()
+  readonly #nodeOf = new WeakMap<Channel, Node>()
+  #nextRefreshMs = 0
+  #refreshing: Promise<void> | undefined
+
+  constructor(io: Io, address: RemoteAddress, { refreshMs = 5000, breakerCooldownMs = 1000 }: DiscoveryOptions) {
+    this.#io = io
+    this.#address = address
+    this.#refreshMs = refreshMs
+    this.#cooldownMs = breakerCooldownMs
+    for (const host of address.hosts) this.#add(host, true)
+  }
+
+  /** Opens a session on the least loaded node that accepts one. Seeds are the last resort. */
+  async connect(): Promise<Channel> {
+    const tried: Node[] = []
+    let failure = new DbError('connection_failure', 'no node is available: all circuit breakers are open')
+    for (let node = this.#pick(tried); node !== undefined; node = this.#pick(tried)) {
+      tried.push(node)
+      try {
+        return await this.#connectTo(node)
+      } catch (error) {
+        if (!(error instanceof DbError) || !error.retryable) throw error
+        failure = error
+      }
+    }
+    throw failure
+  }
+
+  /** Call when a session has completed a request. Returns true if another node should have the session instead. */
+  completed(channel: Channel): boolean {
+    const node = this.#nodeOf.get(channel)!
+    node.requests++
+    node.failures = 0
+    void this.refresh().catch(() => {})
+    const best = this.#pick([])
+    return best?.serving === true && (!node.serving || node.sessions > best.sessions + 1)
+  }
+
+  /** Reads the node list if that is due, on a session of its own. Without the view, the known nodes stay. */
+  async refresh(): Promise<void> {
+    if (this.#refreshMs <= 0 || this.#refreshing !== undefined || this.#nowMs() < this.#nextRefreshMs) return
+    this.#nextRefreshMs = this.#nowMs() + this.#refreshMs
+    this.#refreshing = this.#readMembers().finally(() => (this.#refreshing = undefined))
+    await this.#refreshing
+  }
+
+  status(): NodeStatus[] {
+    return [...this.#nodes.values()].map((n) => ({
+      address: n.address,
+      breaker: this.#breaker(n),
+      requests: n.requests,
+    }))
+  }
+
+  async close(): Promise<void> {
+    this.#nextRefreshMs = Number.POSITIVE_INFINITY
+    await this.#refreshing?.catch(() => {})
+  }
+
+  async #readMembers(): Promise<void> {
+    const channel = await this.connect()
+    const result = await channel.query(members, [this.#nodeOf.get(channel)!.address], true).catch(() => undefined)
+    await channel.close()
+    const listed = new Map<string, boolean>(result?.rows)
+    if (listed.size === 0) return
+    for (const address of listed.keys()) {
+      const [, host, port] = /^\[?(.+?)\]?:(\d+)$/.exec(address) ?? []
+      if (host !== undefined && !this.#nodes.has(address)) this.#add({ host, port: Number(port) }, false)
+    }
+    for (const node of this.#nodes.values()) {
+      node.serving = listed.get(node.address) === true
+      if (!listed.has(node.address) && !node.seed) this.#nodes.delete(node.address)
+    }
+  }
+
+  #add(host: Host, seed: boolean): void {
+    const address = `${host.host.includes(':') ? `[${host.host}]` : host.host}:${host.port}`
+    this.#nodes.set(address, {
+      address,
+      host,
+      seed,
+      serving: true,
+      sessions: 0,
+      requests: 0,
+      failures: 0,
+      openUntilMs: 0,
+    })
+  }
+
+  #pick(tried: readonly Node[]): Node | undefined {
+    const all = [...this.#nodes.values()]
+    // Ties are broken at random, so that clients with one session do not all choose the same node.
+    const first = this.#io.random.below(all.length)
+    let best: Node | undefined
+    for (let i = 0; i < all.length; i++) {
+      const node = all[(first + i) % all.length]
+      const breaker = this.#breaker(node)
+      if (breaker === 'open' || (breaker === 'half-open' && node.sessions > 0)) continue
+      if (!(node.serving || node.seed) || tried.includes(node)) continue
+      if (best === undefined || (node.serving === best.serving ? node.sessions < best.sessions : node.serving))
+        best = node
+    }
+    return best
+  }
+
+  async #connectTo(node: Node): Promise<Channel> {
+    node.sessions++
+    const channel = await RemoteChannel.connect(this.#io, { ...this.#address, hosts: [node.host] }).catch((error) => {
+      this.#ended(node, true)
+      throw error
+    })
+    node.failures = 0
+    channel.onEnd = (lost) => this.#ended(node, lost)
+    this.#nodeOf.set(channel, node)
+    return channel
+  }
+
+  #ended(node: Node, failed: boolean): void {
+    node.sessions--
+    if (!failed || this.#breaker(node) === 'open') return
+    const doublings = Math.min(Math.max(0, ++node.failures - failuresToOpen), maxDoublings)
+    node.openUntilMs = this.#nowMs() + this.#cooldownMs * 2 ** doublings
+  }
+
+  #breaker(node: Node): NodeStatus['breaker'] {
+    if (node.failures < failuresToOpen) return 'closed'
+    return this.#nowMs() < node.openUntilMs ? 'open' : 'half-open'
+  }
+
+  #nowMs(): number {
+    return this.#io.clock.monotonicMicros() / 1000
+  }
+}

@@ -1,0 +1,436 @@
+/**
+ * A session of a database in this process. The driver of its steps: END is the end, WAIT awaits, YIELD gives the loop a
+ * turn.
+ *
+ * Not here: values' meaning (values.ts), opening the database (open.ts).
+ */
+
+import { asDbError, DbError, END, ROW, type Step, TextCache, WAIT } from '../../base/index.ts'
+import type { Io } from '../../io/index.ts'
+import {
+  type Field,
+  type Portal,
+  type Prepared,
+  type RowSink,
+  type SqlDatabase,
+  type SqlSession,
+  shortText,
+} from '../../sql/session-api.ts'
+import { nulInText } from '../../sql/types/string/client-text.ts'
+import type { Type, Value } from '../../sql/types/type.ts'
+import type { FieldInfo, Message } from '../client.ts'
+import { RowMaker } from '../values/rows.ts'
+import { formatValue, parserOf } from '../values/values.ts'
+import { type Channel, type ChannelCopyIn, type ChannelCursor, isStale, type StatementResult } from './channel.ts'
+
+/** COPY output collected before it is handed out; bytes. */
+const copyBytes = 64 * 1024
+
+const nothing = new Uint8Array(0)
+
+const plainNumbers = new Set([20, 21, 23, 26, 700, 701])
+const plainStrings = new Set([25, 1043, 19, 705])
+
+function fieldInfo(field: Field): FieldInfo {
+  return {
+    name: field.name,
+    tableID: field.tableOid,
+    columnID: field.columnNumber,
+    dataTypeID: field.type.oid,
+    dataTypeSize: field.type.length,
+    dataTypeModifier: field.typmod,
+  }
+}
+
+/** Takes rows out of registers as the caller wants them. */
+class RowCollector implements RowSink {
+  rows: any[] = []
+  readonly copied: Uint8Array[] = []
+  #copiedBytes = 0
+  readonly fields: FieldInfo[]
+  readonly #maker: RowMaker
+  readonly #columns: { slot: number; read: (value: Value) => unknown }[]
+
+  constructor(fields: readonly Field[], session: SqlSession, arrays: boolean) {
+    this.fields = fields.map(fieldInfo)
+    this.#maker = new RowMaker(this.fields, arrays ? 'arrays' : 'objects')
+    this.#columns = fields.map((field) => ({ slot: field.slot, read: reader(field.type, session) }))
+  }
+
+  row(registers: readonly Value[]): boolean {
+    const columns = this.#columns
+    const values = new Array<unknown>(columns.length)
+    for (let i = 0; i < columns.length; i++) {
+      const value = registers[columns[i].slot]
+      values[i] = value === null ? null : columns[i].read(value)
+    }
+    this.rows.push(this.#maker.make(values))
+    return true
+  }
+
+  copyOut(bytes: Uint8Array): boolean {
+    this.copied.push(Uint8Array.from(bytes))
+    this.#copiedBytes += bytes.length
+    return this.#copiedBytes < copyBytes
+  }
+
+  takeCopied(): Uint8Array[] {
+    this.#copiedBytes = 0
+    return this.copied.splice(0)
+  }
+}
+
+/** What JavaScript shares with a type goes as it is; the rest through the text form, so that both clients agree. */
+function reader(type: Type, session: SqlSession): (value: Value) => unknown {
+  let base = type
+  while (base.kind === 'd') base = session.types.types.type(base.base)
+  if (plainNumbers.has(base.oid) || base.oid === 16) return (value) => value
+  if (plainStrings.has(base.oid)) return (value) => value
+  if (base.oid === 17) return (value: Uint8Array) => Buffer.from(value)
+  const parse = parserOf(base.oid)
+  return (value) => parse(type.format(value, session.types))
+}
+
+export class EmbeddedChannel implements Channel {
+  readonly #io: Io
+  readonly #session: SqlSession
+  readonly #prepared = new TextCache<Prepared>(200, 500_000)
+  broken = false
+  /** Why the session is over. */
+  #reason: DbError | undefined
+  /** What a statement has waited for last. */
+  #wait: Promise<void> | undefined
+  onMessage: (message: Message) => void = () => {}
+  onBroken: (error: Error) => void = () => {}
+
+  constructor(io: Io, database: SqlDatabase, user: string, databaseName: string, applicationName: string) {
+    this.#io = io
+    this.#session = database.connect({
+      user,
+      database: databaseName,
+      parameters: new Map([['application_name', applicationName]]),
+      client: '',
+    })
+    this.#session.events = {
+      notice: () => {},
+      parameter: () => {},
+      notification: (processId, channel, payload) => this.onMessage({ processId, channel, payload }),
+      terminate: (error) => {
+        if (this.broken) return
+        this.broken = true
+        this.#reason = error
+        // Perhaps a statement of its own asks for that.
+        void io.tasks.yield().then(() => this.#end())
+        this.onBroken(error)
+      },
+    }
+  }
+
+  get status(): 'I' | 'T' | 'E' {
+    return this.#session.status
+  }
+
+  /** Awaits what a step says. */
+  async #settle(step: Step, ready: () => Promise<void>): Promise<void> {
+    if (step === WAIT) {
+      this.#wait = ready()
+      await this.#wait
+    } else if (step !== END && step !== ROW) await this.#io.tasks.yield()
+    this.#requireLive()
+  }
+
+  /** Raises what has ended the session. */
+  #requireLive(): void {
+    if (this.#reason !== undefined) throw this.#reason
+  }
+
+  /** Runs a portal to its end, or to its row limit. */
+  async #run(portal: Portal, sink: RowSink, maxRows: number): Promise<Step> {
+    this.#requireLive()
+    for (;;) {
+      const step = portal.run(sink, maxRows)
+      if (step === END || step === ROW) return step
+      await this.#settle(step, () => portal.ready())
+    }
+  }
+
+  async #sync(): Promise<void> {
+    this.#requireLive()
+    for (;;) {
+      const step = this.#session.sync()
+      if (step === END) return
+      await this.#settle(step, () => this.#session.ready())
+    }
+  }
+
+  /**
+   * Whatever fails aborts what the session was doing, as the protocol does. A body that is a single statement is run again
+   * when the session can repeat it.
+   */
+  async #guarded<T>(body: () => Promise<T>, single = false): Promise<T> {
+    if (this.broken) throw new DbError('connection_does_not_exist', 'the session is closed')
+    const repeats = single && this.status === 'I'
+    for (let waits = false; ; ) {
+      try {
+        if (waits) await this.#session.ready()
+        this.#session.syncFollows = repeats
+        const result = await body()
+        await this.#sync()
+        return result
+      } catch (error) {
+        waits = repeats && this.#session.repeat(error)
+        if (waits) continue
+        this.#session.fail()
+        await this.#sync()
+        throw asDbError(error)
+      }
+    }
+  }
+
+  /** Whether `#parsed` must be awaited before `#bind`. A long text is not parsed again for that. */
+  #waitsToBind(text: string): boolean {
+    if (text.length > shortText && this.#prepared.get(text) !== undefined) return false
+    return this.#waits(text)
+  }
+
+  /** Long texts are parsed beside the loop, and queries wait for DDL on their tables. */
+  #waits(text: string): boolean {
+    this.#requireLive()
+    return this.#session.parse(text) !== END
+  }
+
+  async #parsed(text: string): Promise<void> {
+    do await this.#settle(WAIT, () => this.#session.ready())
+    while (this.#waits(text))
+  }
+
+  #prepare(text: string): Prepared {
+    const known = this.#prepared.use(text)
+    if (known !== undefined) return known
+    const made = this.#session.prepare(text, [])
+    this.#prepared.set(text, made)
+    return made
+  }
+
+  #bind(text: string, values: readonly unknown[]): Portal {
+    this.#requireLive()
+    try {
+      return this.#bindTo(this.#prepare(text), values)
+    } catch (error) {
+      // Its columns have changed, and nobody was told of the old ones.
+      if (!isStale(error) || !this.#prepared.delete(text)) throw error
+      return this.#bindTo(this.#prepare(text), values)
+    }
+  }
+
+  #bindTo(prepared: Prepared, values: readonly unknown[]): Portal {
+    const types = prepared.parameterTypes
+    if (values.length !== types.length) {
+      throw new DbError(
+        'protocol_violation',
+        `bind message supplies ${values.length} parameters, but prepared statement "" requires ${types.length}`,
+      )
+    }
+    return this.#session.bind(
+      prepared,
+      values.map((value, i) => this.#value(value, types[i])),
+    )
+  }
+
+  #value(value: unknown, type: Type): Value {
+    const formatted = formatValue(value, type.oid)
+    if (formatted === null) {
+      if (type.kind === 'd') this.#session.types.checkDomain?.(type.oid, null)
+      return null
+    }
+    if (typeof formatted !== 'string') return type.decode(formatted, 0, formatted.length, this.#session.types)
+    if (formatted.includes('\0')) throw nulInText()
+    return type.parse(formatted, -1, this.#session.types)
+  }
+
+  #collector(portal: Portal, arrays: boolean): RowCollector {
+    return new RowCollector(portal.fields ?? [], this.#session, arrays)
+  }
+
+  query(text: string, values: readonly unknown[], arrays: boolean): Promise<StatementResult> {
+    const run = async () => {
+      if (this.#waitsToBind(text)) await this.#parsed(text)
+      const portal = this.#bind(text, values)
+      try {
+        return await this.#collect(portal, arrays)
+      } finally {
+        portal.close()
+      }
+    }
+    return this.#guarded(run, true)
+  }
+
+  async #collect(portal: Portal, arrays: boolean): Promise<StatementResult> {
+    if (portal.copy?.direction === 'in') {
+      portal.copyFail('use copyIn for COPY FROM STDIN')
+    }
+    const collector = this.#collector(portal, arrays)
+    await this.#run(portal, collector, 0)
+    return { rows: collector.rows, fields: collector.fields, tag: portal.tag, returnsRows: portal.fields !== undefined }
+  }
+
+  script(text: string): Promise<StatementResult[]> {
+    return this.#guarded(async () => {
+      if (this.#waits(text)) await this.#parsed(text)
+      const script = this.#session.script(text)
+      const results: StatementResult[] = []
+      for (let portal = script.next(); portal !== undefined; portal = script.next()) {
+        try {
+          results.push(await this.#collect(portal, false))
+        } finally {
+          portal.close()
+        }
+      }
+      return results
+    })
+  }
+
+  describe(text: string): Promise<FieldInfo[]> {
+    return this.#guarded(async () => {
+      if (this.#waits(text)) await this.#parsed(text)
+      return (this.#session.prepare(text, []).fields ?? []).map(fieldInfo)
+    })
+  }
+
+  async cursor(text: string, values: readonly unknown[], arrays: boolean): Promise<ChannelCursor> {
+    let portal: Portal | undefined
+    let collector: RowCollector | undefined
+    let over = false
+    const fail = async (error: unknown) => {
+      over = true
+      this.#session.fail()
+      await this.#sync()
+      throw asDbError(error)
+    }
+    return {
+      detached: this.status === 'T',
+      next: async (count) => {
+        if (over) return []
+        try {
+          if (portal === undefined && this.#waitsToBind(text)) await this.#parsed(text)
+          portal ??= this.#bind(text, values)
+          collector ??= this.#collector(portal, arrays)
+          if ((await this.#run(portal, collector, count)) === END) over = true
+        } catch (error) {
+          return fail(error)
+        }
+        const rows = collector.rows
+        collector.rows = []
+        return rows
+      },
+      close: async () => {
+        portal?.close()
+        await this.#sync().catch(fail)
+      },
+    }
+  }
+
+  async #copy(text: string, direction: 'in' | 'out'): Promise<Portal> {
+    const portal = this.#bind(text, [])
+    if (portal.copy?.direction === direction) return portal
+    portal.close()
+    throw new DbError(
+      'wrong_object_type',
+      `the statement is not COPY ${direction === 'in' ? 'FROM STDIN' : 'TO STDOUT'}`,
+    )
+  }
+
+  /** Starts a COPY; an error ends the implicit transaction as always. */
+  async #startCopy(text: string, direction: 'in' | 'out'): Promise<Portal> {
+    try {
+      return await this.#copy(text, direction)
+    } catch (error) {
+      this.#session.fail()
+      await this.#sync()
+      throw asDbError(error)
+    }
+  }
+
+  async copyIn(text: string): Promise<ChannelCopyIn> {
+    const portal = await this.#startCopy(text, 'in')
+    const feed = async (take: () => Step) => {
+      for (let step = take(); step !== END; step = portal.copyIn(nothing)) {
+        await this.#settle(step, () => portal.ready())
+      }
+    }
+    let over = false
+    const guarded = async <T>(body: () => Promise<T>): Promise<T> => {
+      try {
+        this.#requireLive()
+        return await body()
+      } catch (error) {
+        over = true
+        portal.close()
+        this.#session.fail()
+        await this.#sync()
+        throw asDbError(error)
+      }
+    }
+    return {
+      write: (chunk) => guarded(() => feed(() => portal.copyIn(chunk))),
+      finish: () =>
+        guarded(async () => {
+          for (let step = portal.copyDone(); step !== END; step = portal.copyDone()) {
+            await this.#settle(step, () => portal.ready())
+          }
+          await this.#run(portal, new RowCollector([], this.#session, false), 0)
+          await this.#sync()
+          over = true
+          return portal.tag
+        }),
+      abort: async (reason) => {
+        if (!over) await guarded(async () => portal.copyFail(reason)).catch(() => {})
+      },
+    }
+  }
+
+  async copyOut(text: string): Promise<ChannelCursor> {
+    const portal = await this.#startCopy(text, 'out')
+    const collector = new RowCollector([], this.#session, false)
+    let over = false
+    return {
+      detached: false,
+      next: async () => {
+        while (!over && collector.copied.length === 0) {
+          try {
+            const step = portal.run(collector, 0)
+            if (step === END) over = true
+            else await this.#settle(step, () => portal.ready())
+          } catch (error) {
+            over = true
+            this.#session.fail()
+            throw asDbError(error)
+          }
+        }
+        return collector.takeCopied()
+      },
+      close: async () => {
+        portal.close()
+        await this.#sync()
+      },
+    }
+  }
+
+  cancel(): void {
+    this.#session.cancel()
+  }
+
+  async close(): Promise<void> {
+    if (this.broken) return
+    this.broken = true
+    this.#reason = new DbError('connection_does_not_exist', 'the session is closed')
+    await this.#end()
+  }
+
+  /** A commit on its way to the log cannot be taken back, and is waited for; other waits are cancelled. */
+  async #end(): Promise<void> {
+    this.#session.cancel()
+    await this.#wait?.catch(() => {})
+    this.#session.close()
+  }
+}

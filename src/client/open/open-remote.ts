@@ -1,0 +1,86 @@
+/**
+ * The client of a database over the network.
+ *
+ * Not here: the protocol (remote-channel.ts), addresses (connection-string.ts).
+ */
+
+import { nodeIo } from '../../io/node/index.ts'
+import type { Client } from '../client.ts'
+import { Balancer, type DiscoveryOptions } from '../connection/balancer.ts'
+import { parseConnectionString } from '../connection/connection-string.ts'
+import { RemoteChannel } from '../connection/remote-channel.ts'
+import { SessionClient } from '../session/session-client.ts'
+import type { DirectoryOptions } from './directory-options.ts'
+
+export interface OpenOptions extends DirectoryOptions {
+  /** Default: as the connection string says, or 'lattice'. */
+  readonly user?: string
+  readonly password?: string
+  readonly database?: string
+  /** Shown in pg_stat_activity. */
+  readonly applicationName?: string
+  /** Sessions at once; calls beyond it wait for their turn. Default 10. */
+  readonly maxSessions?: number
+  /**
+   * Spreads sessions over the cluster's nodes, and retries transactions when a node fails.
+   *
+   *   await open('postgres://db1,db2/shop', { discovery: true })
+   */
+  readonly discovery?: boolean | DiscoveryOptions
+  /** The storage engine of a new data directory. Default 'lsm'. An existing directory keeps its own. */
+  readonly engine?: 'lsm' | 'sqlite' | 'rocksdb' | 'lmdb'
+  /** The compaction strategy of a data directory. Default 'leveled'. Other targets reject it. */
+  readonly compaction?: 'leveled' | 'size-tiered'
+  /**
+   * The broker URL of an embedded database's stream tables.
+   *
+   *   await open('./data', { broker: 'nats://hub:4222', peerName: 'till-1' })
+   */
+  readonly broker?: string
+  /** This database's name in `lattice_peers`. Default: a random id. */
+  readonly peerName?: string
+  /** Limits the data that it sends to the broker. Default: no limit. */
+  readonly publishBytesPerSecond?: number
+  /** The size of its log of stream changes. Default 1 GiB. */
+  readonly publishLogBytes?: number
+  /** Seconds between the checksums that compare its stream tables with other peers. Default 600. */
+  readonly checksumSeconds?: number
+}
+
+export const defaultSessions = 10
+
+/** A library has no business on the standard error of the program that uses it. */
+const silent = { debug() {}, info() {}, warn() {}, error() {}, child: () => silent }
+
+/** Connects. Raises connection_failure, invalid_password, invalid_catalog_name and the like. */
+export async function openRemote(target: string, options: OpenOptions = {}): Promise<Client> {
+  const parsed = parseConnectionString(target)
+  const parameters = new Map(parsed.parameters)
+  if (options.applicationName !== undefined) parameters.set('application_name', options.applicationName)
+  const address = {
+    ...parsed,
+    parameters,
+    user: options.user ?? parsed.user,
+    password: options.password ?? parsed.password,
+    database: options.database ?? parsed.database,
+  }
+  const io = nodeIo({ log: silent })
+  const { discovery } = options
+  const balancer = discovery ? new Balancer(io, address, discovery === true ? {} : discovery) : undefined
+  const connect = () => balancer?.connect() ?? RemoteChannel.connect(io, address)
+  const onClose = async (): Promise<void> => {
+    await balancer?.close()
+    await io.stop()
+  }
+  const maxSessions = options.maxSessions ?? defaultSessions
+  const client = new SessionClient({ io, connect, maxSessions, onClose, balancer })
+  try {
+    // Whatever is wrong with the address shows now and not at the first statement.
+    await balancer?.refresh()
+    await client.query('')
+  } catch (error) {
+    await client.close()
+    throw error
+  }
+  return client
+}

@@ -1,0 +1,47 @@
+/**
+ * Where a database is, and how to get at it:
+ *
+ *   ':memory:'                          in this process, gone when closed
+ *   'postgres://user@host:port/name'    over the network
+ *   anything else                       a directory, in this process; one process at a time
+ *
+ * Not here: sessions (the channels), building the database (node/).
+ */
+
+import { DbError } from '../../base/index.ts'
+import type { Client } from '../client.ts'
+import { isConnectionString } from '../connection/connection-string.ts'
+import { warnOfOptions } from '../options.ts'
+import { directoryOptions } from './directory-options.ts'
+import { type OpenOptions, openRemote } from './open-remote.ts'
+
+const streamSettings = ['broker', 'peerName', 'publishBytesPerSecond', 'publishLogBytes', 'checksumSeconds'] as const
+const sessionSettings = ['user', 'password', 'database', 'applicationName', 'maxSessions', 'discovery']
+
+/**
+ * Opens a database. Raises connection_failure, invalid_password and the like for a remote one; lock_file_exists,
+ * incompatible_format, data_corrupted, insufficient_privilege for a directory.
+ */
+export async function open(target: string, options: OpenOptions = {}): Promise<Client> {
+  warnOfOptions(options, [...sessionSettings, 'engine', 'compaction', ...directoryOptions, ...streamSettings], 'open')
+  if (typeof options.discovery === 'object')
+    warnOfOptions(options.discovery, ['refreshMs', 'breakerCooldownMs'], 'open')
+  const local = (['engine', 'compaction', ...directoryOptions] as const).find((name) => options[name] !== undefined)
+  if (local !== undefined && (target === ':memory:' || isConnectionString(target)))
+    throw new DbError('invalid_parameter_value', `the option "${local}" applies only to a data directory`, {
+      hint: `For a server, use lattice start --${local.replace(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`)}.`,
+    })
+  const embedded = streamSettings.find((name) => options[name] !== undefined)
+  if (embedded !== undefined && isConnectionString(target))
+    throw new DbError('invalid_parameter_value', `the option "${embedded}" applies only to an embedded database`, {
+      hint: "Set it in the server's configuration.",
+    })
+  if (isConnectionString(target)) return openRemote(target, options)
+  if (options.discovery)
+    throw new DbError('invalid_parameter_value', 'the option "discovery" applies only to a connection string')
+  // Loaded only here: a remote client has no use for a whole node.
+  const { openEmbedded } = await import('./open-embedded.ts')
+  const { acquireDirectory } = await import('./shared-directory.ts')
+  const streams = embedded && (await (await import('../../node/config/streams.ts')).streamOptions(options))
+  return openEmbedded(await acquireDirectory(target, 'sql', options), options, { streams })
+}

@@ -1,0 +1,232 @@
+/**
+ * Everything a `Queryable` does, on whatever channel it is given: the database takes one from its pool for each call, a
+ * transaction has its own.
+ *
+ * Not here: transactions' beginning and end (transaction.ts), the pool (pool.ts).
+ */
+
+import { DbError } from '../../base/index.ts'
+import type {
+  AnyRow,
+  BulkInsertOptions,
+  BulkRow,
+  CursorOptions,
+  Queryable,
+  QueryOptions,
+  QueryResult,
+} from '../client.ts'
+import type { Channel, ChannelCursor, StatementResult } from '../connection/channel.ts'
+import { Collection } from '../models/collection.ts'
+import type { CollectionOptions, Document } from '../models/collection-types.ts'
+import { GeoCollection } from '../models/geo-collection.ts'
+import { Graph } from '../models/graph.ts'
+import { KeyValue, type KeyValueOptions } from '../models/key-value.ts'
+import { TimeSeries } from '../models/time-series.ts'
+import type { Columns, TimeSeriesOptions } from '../models/time-series-types.ts'
+import { warnOfOptions } from '../options.ts'
+import { commandOf, rowCountOf } from '../values/rows.ts'
+import { renderTemplate } from '../values/sql-template.ts'
+import { copyRows, namesOf } from './bulk-insert.ts'
+import { checkConsistency, useConsistency } from './consistency.ts'
+import { endsBlock } from './statement-traits.ts'
+
+const defaultBatchRows = 1000
+const queryOptions = ['consistency', 'arrays', 'signal']
+
+function resultOf(result: StatementResult): QueryResult<any> {
+  const { rows, fields, tag } = result
+  return { rows, fields, rowCount: rowCountOf(tag), command: commandOf(tag) }
+}
+
+/** ORMs that take the client for node-postgres pass a configuration object, and would misread the result. */
+function checkText(text: unknown): void {
+  if (typeof text === 'string') return
+  throw new DbError('invalid_parameter_value', `the statement must be a string, not ${typeof text}`, {
+    hint: "For an ORM or a query object of node-postgres, use createPool(db) from 'latticedb/pg'.",
+  })
+}
+
+/** Cancels on the signal while the body runs. Raises the statement's query_canceled, or at once when already aborted. */
+export async function withSignal<T>(
+  channel: Channel,
+  signal: AbortSignal | undefined,
+  body: () => Promise<T>,
+): Promise<T> {
+  if (signal === undefined) return body()
+  if (signal.aborted)
+    throw new DbError('query_canceled', 'the statement was canceled before it started', { cause: signal.reason })
+  const abort = () => channel.cancel()
+  signal.addEventListener('abort', abort, { once: true })
+  try {
+    return await body()
+  } finally {
+    signal.removeEventListener('abort', abort)
+  }
+}
+
+/** Exclusive use of a channel, until `release` is called once. */
+export interface Lease {
+  readonly channel: Channel
+  release(): Promise<void> | void
+}
+
+export abstract class Statements implements Queryable {
+  protected readonly reportsUnknownOutcome: boolean
+
+  /** @param reportsUnknownOutcome whether a lost connection that may have committed is statement_completion_unknown */
+  constructor(reportsUnknownOutcome: boolean) {
+    this.reportsUnknownOutcome = reportsUnknownOutcome
+  }
+
+  /** Runs `send`, which sends `text` on the channel. */
+  protected sending<T>(channel: Channel, text: string, send: () => Promise<T>): Promise<T> {
+    if (!this.reportsUnknownOutcome || channel.broken || (channel.status !== 'I' && !endsBlock.test(text)))
+      return send()
+    return send().catch((cause: unknown) => {
+      if (!channel.broken) throw cause
+      throw new DbError('statement_completion_unknown', 'the connection was lost, and the outcome is unknown', {
+        hint: 'Check whether a write committed before repeating it.',
+        cause,
+      })
+    })
+  }
+
+  /** A channel for one call, which will run this text. */
+  protected abstract lend(text: string, values: readonly unknown[]): Promise<Lease>
+  /** The channel of an open cursor, between batches. Throws when the cursor's transaction has ended. */
+  protected abstract lendAgain(channel: Channel): Promise<Lease>
+
+  async #with<T>(
+    text: string,
+    values: readonly unknown[],
+    { signal, consistency }: QueryOptions,
+    body: (channel: Channel) => Promise<T>,
+  ): Promise<T> {
+    checkText(text)
+    checkConsistency(consistency)
+    const lease = await this.lend(text, values)
+    try {
+      const changing = useConsistency(lease.channel, text, consistency)
+      if (changing !== undefined) await changing
+      return await withSignal(lease.channel, signal, () => this.sending(lease.channel, text, () => body(lease.channel)))
+    } finally {
+      await lease.release()
+    }
+  }
+
+  async query<Row = AnyRow>(
+    text: string,
+    values: readonly unknown[] = [],
+    options: QueryOptions = {},
+  ): Promise<QueryResult<Row>> {
+    warnOfOptions(options, queryOptions, 'query')
+    return this.#with(text, values, options, async (channel) =>
+      resultOf(await channel.query(text, values, options.arrays === true)),
+    )
+  }
+
+  async sql<Row = AnyRow>(strings: TemplateStringsArray, ...values: readonly unknown[]): Promise<Row[]> {
+    const rendered = renderTemplate(strings, values)
+    const { rows } = await this.query<Row>(rendered.text, rendered.values)
+    return rows
+  }
+
+  async script(text: string): Promise<QueryResult<AnyRow>[]> {
+    return this.#with(text, [], {}, async (channel) => (await channel.script(text)).map(resultOf))
+  }
+
+  async *cursor<Row = AnyRow>(
+    text: string,
+    values: readonly unknown[] = [],
+    options: CursorOptions = {},
+  ): AsyncIterableIterator<Row> {
+    warnOfOptions(options, [...queryOptions, 'batchRows'], 'cursor')
+    checkConsistency(options.consistency)
+    const batchRows = options.batchRows ?? defaultBatchRows
+    const open = (channel: Channel) => channel.cursor(text, values, options.arrays === true)
+    for await (const rows of this.#batches(await this.lend(text, values), open, batchRows, options)) yield* rows
+  }
+
+  async *copyOut(text: string): AsyncIterableIterator<Uint8Array> {
+    const open = (channel: Channel) => channel.copyOut(text)
+    for await (const pieces of this.#batches(await this.lend(text, []), open, 0, {})) yield* pieces
+  }
+
+  async *#batches(
+    first: Lease,
+    open: (channel: Channel) => Promise<ChannelCursor>,
+    count: number,
+    { signal, consistency }: QueryOptions,
+  ): AsyncIterableIterator<any[]> {
+    const { channel } = first
+    let lease: Lease | undefined = first
+    try {
+      await useConsistency(channel, '', consistency)
+      const cursor = await open(channel)
+      try {
+        for (;;) {
+          lease ??= await this.lendAgain(channel)
+          await useConsistency(channel, '', consistency)
+          const batch = await withSignal(channel, signal, () => cursor.next(count))
+          if (batch.length === 0) return
+          if (cursor.detached) {
+            await lease.release()
+            lease = undefined
+          }
+          yield batch
+        }
+      } finally {
+        // A transaction that has ended has closed its cursors.
+        lease ??= await this.lendAgain(channel).catch(() => undefined)
+        if (lease !== undefined) await cursor.close()
+      }
+    } finally {
+      await lease?.release()
+    }
+  }
+
+  bulkInsert(
+    table: string,
+    rows: Iterable<BulkRow> | AsyncIterable<BulkRow>,
+    options: BulkInsertOptions = {},
+  ): Promise<number> {
+    warnOfOptions(options, ['columns', 'progress', 'consistency', 'signal'], 'bulkInsert')
+    return this.#with('', [], options, (channel) => copyRows(channel, namesOf(table), rows, options))
+  }
+
+  collection<T extends object = Document>(name: string, options?: CollectionOptions): Collection<T> {
+    return new Collection(this, name, options)
+  }
+
+  geo<P extends object = Record<string, unknown>>(name: string): GeoCollection<P> {
+    return new GeoCollection(this, name)
+  }
+
+  kv<V = unknown>(namespace: string, options?: KeyValueOptions): KeyValue<V> {
+    return new KeyValue(this, namespace, options)
+  }
+
+  graph(name: string): Graph {
+    return new Graph(this, name)
+  }
+
+  timeSeries<const C extends Columns, T extends string = 'time'>(
+    name: string,
+    options: TimeSeriesOptions<C, T>,
+  ): TimeSeries<C, T> {
+    return new TimeSeries(this, name, options)
+  }
+
+  copyIn(text: string, source: Iterable<Uint8Array> | AsyncIterable<Uint8Array>): Promise<number> {
+    return this.#with(text, [], {}, async (channel) => {
+      const copy = await channel.copyIn(text)
+      try {
+        for await (const chunk of source) await copy.write(chunk)
+      } catch (error) {
+        await copy.abort(error instanceof Error ? error.message : String(error))
+        throw error
+      }
+      return rowCountOf(await copy.finish())
+    })
+  }
+}

@@ -1,0 +1,122 @@
+/** The composition root of a database, and the only file that imports a table or index method. */
+
+import { registerDocumentFunctions } from '../models/documents/document-functions.ts'
+import { registerGraphs } from '../models/graph/index.ts'
+import { registerTimeSeries, TimeSeriesService } from '../models/time-series/index.ts'
+import { Reclaimer } from '../models/ttl/reclaimer.ts'
+import { ttlHooks } from '../models/ttl/ttl-hooks.ts'
+import { consensusMethod } from '../modes/consensus/consensus-method.ts'
+import { registerLocalTables } from '../modes/local/local-method.ts'
+import { registerQuorumTables } from '../modes/quorum/quorum-method.ts'
+import { registerStreamTables } from '../modes/stream/stream-method.ts'
+import { StreamService } from '../modes/stream/stream-service.ts'
+import { IndexUse } from '../monitoring/index-use.ts'
+import { registerBackupFunctions } from '../operations/backup/backup-functions.ts'
+import { BackupService } from '../operations/backup/backup-service.ts'
+import { registerStandbyFunctions } from '../operations/backup/standby-functions.ts'
+import { ReplicationSlots, registerChangeDataCapture, replicationPortal } from '../operations/cdc/index.ts'
+import { Diagnostics } from '../operations/diagnostics/diagnostics.ts'
+import { registerDiagnostics } from '../operations/diagnostics/views/index.ts'
+import { registerAdministration } from '../operations/jobs/administration.ts'
+import { registerPlacement, tablePlacement } from '../operations/placement/index.ts'
+import { Scrub } from '../operations/placement/scrub.ts'
+import { AutoAnalyze } from '../sql/background/auto-analyze.ts'
+import { tableCompression } from '../sql/background/table-compression.ts'
+import { utilityFields, utilityPortal } from '../sql/commands/dispatch.ts'
+import { endTemporaryTables } from '../sql/commands/on-commit.ts'
+import { endWithin } from '../sql/commands/transaction-commands.ts'
+import { sharedTableHooks } from '../sql/ddl/table-hooks.ts'
+import { FragmentService } from '../sql/distributed/fragment-service.ts'
+import { btreeMethod } from '../sql/indexes/btree/btree-method.ts'
+import { hashMethod } from '../sql/indexes/hash/hash-method.ts'
+import { invertedMethod } from '../sql/indexes/inverted/inverted-method.ts'
+import { spatialMethod } from '../sql/indexes/spatial/spatial-method.ts'
+import { vectorMethod } from '../sql/indexes/vector/vector-method.ts'
+import { registerJobs } from '../sql/jobs/index.ts'
+import { indexMethodServices, registerIndexMethod } from '../sql/methods/index-method.ts'
+import { registerTableMethod, tableMethodServices } from '../sql/methods/table-method.ts'
+import { loadParser } from '../sql/parse/parser.ts'
+import { Procedures } from '../sql/plpgsql/procedures.ts'
+import type { SqlDiagnostics } from '../sql/ports/diagnostics.ts'
+import type { SqlStreams } from '../sql/ports/stream.ts'
+import { Database, type DatabaseOptions } from '../sql/session/database/database.ts'
+import { clearTemporaryFiles } from '../sql/session/database/spill-files.ts'
+import { SystemSettings } from '../sql/session/settings/system-settings.ts'
+import type { SqlDatabase } from '../sql/session-api.ts'
+import { registerCatalogFunctions } from '../sql/system/functions/catalog-functions.ts'
+import { registerEncryptionFunctions } from '../sql/system/functions/encryption-functions.ts'
+import { registerInformationFunctions } from '../sql/system/functions/information-functions.ts'
+import { registerPrivilegeFunctions } from '../sql/system/functions/privilege-functions.ts'
+import { registerSessionFunctions } from '../sql/system/functions/session-functions.ts'
+import { registerTypeFacts } from '../sql/system/functions/type-facts.ts'
+import { registerUpgradeFunctions } from '../sql/system/functions/upgrade-functions.ts'
+import { registerSystemCatalogs } from '../sql/system/views/index.ts'
+
+/** `close` ends background work; the store is the caller's to close after it. */
+export async function openDatabase(
+  options: DatabaseOptions,
+): Promise<
+  SqlDatabase & { readonly streams: SqlStreams; readonly diagnostics: SqlDiagnostics; close(): Promise<void> }
+> {
+  await loadParser()
+  registerSessionFunctions()
+  registerCatalogFunctions()
+  registerPrivilegeFunctions()
+  registerInformationFunctions()
+  registerEncryptionFunctions()
+  registerTypeFacts()
+  registerUpgradeFunctions()
+  registerDocumentFunctions()
+  sharedTableHooks.add(ttlHooks)
+  registerPlacement()
+  registerSystemCatalogs()
+  registerChangeDataCapture()
+  registerBackupFunctions()
+  registerStandbyFunctions()
+  registerDiagnostics()
+  registerAdministration()
+  registerGraphs()
+  registerBuiltinMethods()
+  if (options.temporaryDirectory !== undefined) await clearTemporaryFiles(options.io, options.temporaryDirectory)
+  const database = new Database(options, {
+    services: [
+      (opened, given) => new BackupService(opened, given),
+      (opened) => new SystemSettings(opened),
+      (opened) => new AutoAnalyze(opened),
+      (opened) => new Reclaimer(opened),
+      (opened) => new TimeSeriesService(opened),
+      tableCompression,
+      (opened) => new IndexUse(opened.io.clock),
+      (opened, given) => new Diagnostics(opened, given.directory),
+      tablePlacement,
+      (opened) => new Scrub(opened),
+      (opened) => opened.cluster && new FragmentService(opened),
+      (opened) => new ReplicationSlots(opened),
+      ...indexMethodServices(),
+      ...tableMethodServices(),
+    ],
+    routines: (session) => new Procedures(session),
+    utilityPortal,
+    utilityFields,
+    replicationPortal,
+    endWithin,
+    endTemporaryTables,
+  })
+  registerJobs(database)
+  await database.load()
+  if (options.forkOf instanceof Database) database.sequences.inherit(options.forkOf.sequences)
+  return Object.assign(database, {
+    streams: database.service(StreamService),
+    diagnostics: database.service(Diagnostics),
+  })
+}
+
+export function registerBuiltinMethods(): void {
+  for (const method of [btreeMethod, hashMethod, invertedMethod, spatialMethod, vectorMethod])
+    registerIndexMethod(method)
+  registerTableMethod(consensusMethod)
+  registerTimeSeries(consensusMethod)
+  registerQuorumTables()
+  registerLocalTables()
+  registerStreamTables()
+}

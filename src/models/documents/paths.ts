@@ -1,0 +1,149 @@
+/** Dotted paths into documents, and MongoDB's order of values. */
+import { charge, DbError } from '../../base/index.ts'
+import { ByteWriter } from '../../encoding/index.ts'
+import {
+  compareJsonb,
+  encodeJsonbKey,
+  formatJsonb,
+  isContainer,
+  type Jsonb,
+  type JsonKind,
+  JsonObject,
+  jsonNull,
+  kindOf,
+} from '../../sql/types/json/jsonb.ts'
+import { Numeric, toFloat } from '../../sql/types/number/numeric.ts'
+
+export type Path = readonly string[]
+/** Undefined stands for a missing field. */
+export type Field = Jsonb | undefined
+
+const maxPathParts = 100
+
+export function invalid(message: string, hint?: string): DbError {
+  return new DbError('invalid_parameter_value', message, { hint })
+}
+
+export function unsupported(what: string, name: string, supported: readonly string[]): DbError {
+  return new DbError('feature_not_supported', `unsupported ${what} "${name}"`, { hint: `Use ${supported.join(', ')}.` })
+}
+
+export function parsePath(text: string): Path {
+  const path = text.split('.')
+  if (path.includes('')) throw invalid(`the path "${text}" has an empty field name`)
+  if (path.length > maxPathParts) throw invalid(`a path has more than ${maxPathParts} parts`)
+  const operator = path.find((part) => part.startsWith('$'))
+  if (operator !== undefined)
+    throw new DbError('feature_not_supported', `unsupported operator "${operator}" in the path "${text}"`, {
+      hint: 'Name an array element by its index, as in "items.0.price".',
+    })
+  return path
+}
+
+/** Throws if a path equals or contains another. */
+export function requireDisjoint(paths: readonly string[]): void {
+  const sorted = paths.map((path) => `${path}.`).sort()
+  const at = sorted.findIndex((path, i) => i > 0 && path.startsWith(sorted[i - 1]))
+  if (at > 0) throw invalid(`the paths "${sorted[at - 1].slice(0, -1)}" and "${sorted[at].slice(0, -1)}" conflict`)
+}
+
+export function entriesOf(value: Jsonb, what: string): [string, Jsonb][] {
+  if (!(value instanceof JsonObject)) throw invalid(`${what} must be an object, not ${kindOf(value)}`)
+  return value.keys.map((key, i) => [key, value.values[i]])
+}
+
+export function listOf(value: Jsonb, operator: string): Jsonb[] {
+  if (!Array.isArray(value)) throw invalid(`${operator} needs an array, not ${kindOf(value)}`)
+  return value
+}
+
+export function integerOf(value: Jsonb, operator: string): number {
+  const number = value instanceof Numeric ? toFloat(value) : Number.NaN
+  if (!Number.isInteger(number)) throw invalid(`${operator} needs an integer, not ${formatJsonb(value)}`)
+  return number
+}
+
+/** Returns -1 unless the part is an array index. */
+export function arrayIndex(part: string): number {
+  return /^(0|[1-9]\d*)$/.test(part) ? Number(part) : -1
+}
+
+/** `indexed` is true for an array element that the path's last part selects. */
+export type FieldTest = (field: Field, indexed?: boolean) => boolean
+
+/** Tests the fields that a path reaches until one passes. A path continues into every object of an array. */
+export function someField(value: Field, path: Path, test: FieldTest, at = 0): boolean {
+  charge(Array.isArray(value) ? 2 + value.length : 2)
+  if (at === path.length) return test(value)
+  if (value instanceof JsonObject) return someField(value.get(path[at]), path, test, at + 1)
+  if (!Array.isArray(value)) return test(undefined)
+  for (const item of value) if (item instanceof JsonObject && someField(item, path, test, at)) return true
+  const item: Field = value[arrayIndex(path[at])]
+  if (item === undefined) return false
+  return at + 1 === path.length ? test(item, true) : isContainer(item) && someField(item, path, test, at + 1)
+}
+
+/** The fields that a path reaches. */
+export function fieldsAt(document: Jsonb, path: Path): Field[] {
+  const fields: Field[] = []
+  someField(document, path, (field) => {
+    charge(Array.isArray(field) ? 8 + 8 * field.length : 8)
+    return fields.push(field) < 0
+  })
+  return fields
+}
+
+/** Follows a path through objects, and stops at the first array. */
+export function fieldOrArray(document: Jsonb, path: Path): Field {
+  let value: Field = document
+  for (let i = 0; i < path.length && !Array.isArray(value); i++)
+    value = value instanceof JsonObject ? value.get(path[i]) : undefined
+  return value
+}
+
+const ranks: Record<JsonKind, number> = { null: 1, number: 2, string: 3, object: 4, array: 5, boolean: 6 }
+
+function writeOrdered(value: Jsonb, out: ByteWriter, name?: string): void {
+  charge(4)
+  out.u8(ranks[kindOf(value)])
+  if (name !== undefined) encodeJsonbKey(name, out)
+  if (Array.isArray(value)) for (const item of value) writeOrdered(item, out)
+  else if (value instanceof JsonObject)
+    for (let i = 0; i < value.keys.length; i++) writeOrdered(value.values[i], out, value.keys[i])
+  else encodeJsonbKey(value, out)
+  if (isContainer(value)) out.u8(0)
+}
+
+function orderedBytes(value: Jsonb): Uint8Array {
+  const out = new ByteWriter(32)
+  writeOrdered(value, out)
+  return out.copy()
+}
+
+export function compareValues(a: Jsonb, b: Jsonb): number {
+  const byKind = ranks[kindOf(a)] - ranks[kindOf(b)]
+  if (byKind !== 0) return byKind
+  return isContainer(a) ? Buffer.compare(orderedBytes(a), orderedBytes(b)) : compareJsonb(a, b)
+}
+
+export function equalValues(a: Jsonb, b: Jsonb): boolean {
+  return compareJsonb(a, b) === 0
+}
+
+/** Unlike a filter, a sort counts an array's other elements as missing the field. */
+function sortFields(value: Field, path: Path, at: number): Field[] {
+  if (at === path.length) return [value]
+  if (value instanceof JsonObject) return sortFields(value.get(path[at]), path, at + 1)
+  if (!Array.isArray(value)) return [undefined]
+  if (arrayIndex(path[at]) >= 0) return fieldsAt(value, path.slice(at))
+  return value.flatMap((item) => (item instanceof JsonObject ? sortFields(item, path, at) : [undefined]))
+}
+
+/** An array sorts by its least element, or its greatest if descending. An empty one sorts before null. */
+export function sortKey(document: Jsonb, path: Path, descending: boolean): Uint8Array {
+  const keys = sortFields(document, path, 0).flatMap((field = jsonNull) => {
+    if (!Array.isArray(field)) return [orderedBytes(field)]
+    return field.length === 0 ? [Uint8Array.of(0)] : field.map(orderedBytes)
+  })
+  return keys.sort(Buffer.compare).at(descending ? -1 : 0) ?? orderedBytes(jsonNull)
+}

@@ -1,0 +1,73 @@
+/** The writer of a table with a TTL. It deletes an expired row that holds a unique key which another row needs. */
+import { ROW } from '../../base/index.ts'
+import { expiryColumn } from '../../sql/catalog/expiry.ts'
+import { type Execution, patiently } from '../../sql/execute/execution.ts'
+import { latest, lock } from '../../sql/execute/modify/row-locks.ts'
+import {
+  type ConflictingRow,
+  equalBytes,
+  RowWriter,
+  type WriterOptions,
+  type Writing,
+} from '../../sql/execute/modify/row-writer.ts'
+import { requireRealRun } from '../../sql/execute/speculation.ts'
+import type { Value } from '../../sql/types/type.ts'
+import { forUpdate } from '../../transaction/index.ts'
+
+export function isExpired(x: Execution, expiry: Value): boolean {
+  return expiry !== null && expiry <= x.types.statementMicros
+}
+
+export class ExpiringWriter extends RowWriter {
+  /** The attribute number of `expires_at`. */
+  readonly column: number
+
+  constructor(options: WriterOptions) {
+    super(options)
+    this.column = expiryColumn(options.access.descriptor)!.number
+  }
+
+  /** The caller has locked the row. Returns it if its newest version is expired. */
+  *expiredRow(x: Execution, key: Uint8Array): Writing<Value[] | undefined> {
+    if ((yield* latest(x, key)) !== ROW) return undefined
+    const row = this.options.access.readRow(x.tx.found)
+    return isExpired(x, row[this.column - 1]) ? row : undefined
+  }
+
+  override *findConflict(
+    x: Execution,
+    values: readonly Value[],
+    key: Uint8Array,
+    only: ReadonlySet<number> | undefined,
+    toChange = false,
+  ): Writing<ConflictingRow | undefined> {
+    for (;;) {
+      const locks = x.tx.lockCount
+      const conflict = yield* super.findConflict(x, values, key, only, true)
+      if (conflict === undefined) return undefined
+      const expired = yield* this.expiredRow(x, conflict.key)
+      if (expired === undefined) {
+        if (!toChange) x.tx.unlockSince(locks)
+        return conflict
+      }
+      requireRealRun(x)
+      yield* lock(x, conflict.key, forUpdate)
+      yield* this.delete(x, conflict.key, expired)
+    }
+  }
+
+  override *update(x: Execution, oldKey: Uint8Array, old: readonly Value[], values: readonly Value[]): Writing {
+    const { access, indexes } = this.options
+    const key = access.keyColumns.length === 0 ? oldKey : this.keyOf(x, values)
+    const moved = equalBytes(key, oldKey) ? [] : [access.primary!]
+    for (const index of indexes) {
+      if (!index.access.info.unique) continue
+      const entry = (row: readonly Value[]) => patiently(x, () => this.indexEntry(x, index, row, oldKey))
+      const [before, after] = [yield* entry(old), yield* entry(values)]
+      if (after?.unique && (before === undefined || !equalBytes(before.key, after.key))) moved.push(index.access)
+    }
+    // A live row that is found here makes the update fail below.
+    for (const { descriptor } of moved) yield* this.findConflict(x, values, key, new Set([descriptor.oid]))
+    yield* super.update(x, oldKey, old, values)
+  }
+}

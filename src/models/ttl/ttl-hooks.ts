@@ -1,0 +1,61 @@
+/** DDL for `WITH (ttl = …)` on consensus tables. The parameter maintains the column `expires_at` and its default. */
+import { DbError } from '../../base/index.ts'
+import type { RelationDescriptor } from '../../sql/catalog/descriptors.ts'
+import { expiryColumn, expiryColumnName, hasRowTtl, refuseWithTtl } from '../../sql/catalog/expiry.ts'
+import { optionOf, replicationOf } from '../../sql/catalog/table-traits.ts'
+import { ttlMicros } from '../../sql/catalog/time-to-live.ts'
+import { actionWithOthers } from '../../sql/ddl/table/alter-table.ts'
+import type { TableHooks } from '../../sql/ddl/table-hooks.ts'
+import type { Writing } from '../../sql/execute/modify/row-writer.ts'
+import { parse } from '../../sql/parse/parser.ts'
+import type { DdlContext } from '../../sql/session/contexts.ts'
+import { timestamptzOid } from '../../sql/types/oids.ts'
+
+function conflictingFeature(table: RelationDescriptor): string | undefined {
+  if (table.persistence === 't') return 'TEMPORARY'
+  if (table.partitioning ?? table.partitionOf) return 'partitioning'
+  if (table.parents?.length || table.heirs?.length) return 'inheritance'
+  if (table.constraints.some((c) => c.type === 'x')) return 'an exclusion constraint'
+  if (table.constraints.some((c) => c.type !== 'f' && c.deferrable)) return 'a deferrable unique constraint'
+  return undefined
+}
+
+function check(table: RelationDescriptor, needsColumn: boolean): void {
+  if (!hasRowTtl(table)) return
+  const feature = conflictingFeature(table)
+  if (feature !== undefined) refuseWithTtl(table, feature)
+  const column = expiryColumn(table)
+  if (column === undefined ? needsColumn : column.type !== timestamptzOid || column.generated !== undefined)
+    throw new DbError('invalid_table_definition', `the ttl of "${table.name}" needs the column ${expiryColumnName}`, {
+      hint: 'It must be a timestamptz that is not generated. Run ALTER TABLE … RESET (ttl) before changing it.',
+    })
+}
+
+function* applyTtl(session: DdlContext, table: RelationDescriptor): Writing {
+  if (!hasRowTtl(table)) return
+  check(table, false)
+  for (const { constraints } of session.catalog.relations())
+    if (constraints.some((c) => c.foreign?.table === table.oid))
+      refuseWithTtl(table, 'a foreign key that references it')
+  const isInfinite = optionOf(table, 'ttl')!.toLowerCase() === 'infinity'
+  const expiry = isInfinite
+    ? 'null'
+    : `pg_catalog.statement_timestamp() operator(pg_catalog.+) interval '${ttlMicros(table, session.types)} microseconds'`
+  const action =
+    expiryColumn(table) === undefined
+      ? `add ${expiryColumnName} pg_catalog.timestamptz default (${expiry})`
+      : `alter ${expiryColumnName} set default (${expiry})`
+  const { node } = parse(`alter table t ${action}`)[0] as {
+    node: { AlterTableStmt: { cmds: { AlterTableCmd: unknown }[] } }
+  }
+  yield* actionWithOthers(session, table.oid, node.AlterTableStmt.cmds[0].AlterTableCmd, true)
+}
+
+export const ttlHooks: TableHooks = {
+  acceptsOption: (name, options) => name === 'ttl' && replicationOf({ relkind: 'r', options }) === 'consensus',
+  created: applyTtl,
+  *optionsSet(session, table, before) {
+    if (optionOf(table, 'ttl') !== optionOf(before, 'ttl')) yield* applyTtl(session, table)
+  },
+  checkChange: (before, after) => check(after, expiryColumn(before) !== undefined),
+}

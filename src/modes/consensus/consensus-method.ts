@@ -1,0 +1,21 @@
+/** The default table method: rows and indexes are in the transactional store, which Raft replicates. */
+
+import { ExpiringWriter } from '../../models/ttl/expiring-writer.ts'
+import { expiryColumn } from '../../sql/catalog/expiry.ts'
+import { replicationOf, tableCapabilities } from '../../sql/catalog/table-traits.ts'
+import { RowWriter } from '../../sql/execute/modify/row-writer.ts'
+import type { TableMethod } from '../../sql/methods/table-method.ts'
+import { relationPaths } from '../../sql/plan/paths/access-path.ts'
+import { consensusReport } from './consensus-report.ts'
+
+export const consensusMethod: TableMethod = {
+  name: 'consensus',
+  description: 'is replicated by consensus',
+  capabilities: new Set(tableCapabilities.filter((capability) => capability !== 'offline')),
+  owns: (relation) => replicationOf(relation) === 'consensus',
+  estimateRows: (context, table) => context.storedRows(table),
+  paths: ({ rel, table, conditions, available, order, nearest }) =>
+    relationPaths(rel, conditions, available, rel.scope.builder.tableAccess(table.oid), order, nearest),
+  consistency: consensusReport,
+  writer: (options) => (expiryColumn(options.access.descriptor) ? new ExpiringWriter(options) : new RowWriter(options)),
+}

@@ -1,0 +1,173 @@
+/**
+ * What a local table may be, and what may be done to it: only what stays true when stores that have not seen each other's
+ * changes merge.
+ *
+ * Not here: continuous views (continuous-views.ts), CREATE TABLE itself (ddl/table/tables.ts).
+ */
+import { DbError } from '../../base/index.ts'
+import type { RelationDescriptor } from '../../sql/catalog/descriptors.ts'
+import { declaresKey, keyConstraint, pendingKey } from '../../sql/ddl/table/pending-key.ts'
+import { parse } from '../../sql/parse/parser.ts'
+import type { Query } from '../../sql/query.ts'
+import { int2Oid, int4Oid, int8Oid, textOid } from '../../sql/types/oids.ts'
+import type { TypeLookup } from '../../sql/types/type.ts'
+import { isLocalTable, isMerging, keyColumn, mergeKind } from './local-table.ts'
+
+const mergeKinds = ['lww', 'counter', 'set']
+const integers = [int2Oid, int4Oid, int8Oid]
+
+function refused(what: string, hint: string): DbError {
+  return new DbError('feature_not_supported', what, { hint })
+}
+
+/**
+ * The elements of a local table: with a key when none is written, the last, so that INSERT … VALUES without names means
+ * the columns that were written. Raises feature_not_supported for what no store can see to by itself.
+ */
+export function localElements(elements: readonly any[], temporary: boolean, key: string | undefined): any[] {
+  if (temporary) throw refused('a temporary table cannot be replicated', 'Omit TEMPORARY or the replication option.')
+  checkElements(elements)
+  if (declaresKey(elements)) return [...elements]
+  if (key === undefined) return [...elements, ...keyElements()]
+  return [...elements, keyConstraint([key])]
+}
+
+function constraintsOf(elements: readonly any[]): any[] {
+  return elements.flatMap((e) => [
+    ...(e.Constraint === undefined ? [] : [e.Constraint]),
+    ...((e.ColumnDef?.constraints ?? []) as any[]).map((c) => c.Constraint),
+  ])
+}
+
+/** The constraints among the elements. */
+function checkElements(elements: readonly any[]): any[] {
+  const constraints = constraintsOf(elements)
+  for (const { contype } of constraints) {
+    const what = beyondOneStore[contype]
+    if (what !== undefined) {
+      throw refused(
+        `${what} is not supported in a table WITH (replication = local)`,
+        'The constraint needs coordination between stores. Omit it, or use replication = consensus.',
+      )
+    }
+  }
+  for (const { ColumnDef: column } of elements) {
+    const name = column?.typeName?.names.at(-1).String.sval
+    if (/^(small|big)?serial\d?$/.test(name ?? '')) {
+      throw refused(
+        `column "${column.colname}" cannot be serial in a table WITH (replication = local)`,
+        'Generate keys with ulid() or gen_random_uuid().',
+      )
+    }
+  }
+  return constraints
+}
+
+const beyondOneStore: Record<string, string | undefined> = {
+  CONSTR_UNIQUE: 'UNIQUE',
+  CONSTR_FOREIGN: 'a foreign key',
+  CONSTR_EXCLUSION: 'an exclusion constraint',
+  CONSTR_IDENTITY: 'an identity column',
+}
+
+function keyElements(): any[] {
+  const [{ node }] = parse('CREATE TABLE t (key text PRIMARY KEY DEFAULT ulid())')
+  return (node as any).CreateStmt.tableElts
+}
+
+/** Raises feature_not_supported or invalid_parameter_value for a finished table that cannot merge as its options say. */
+export function checkLocalTable(table: RelationDescriptor, types: TypeLookup): void {
+  const primary = table.constraints.find((c) => c.type === 'p')!
+  if (primary.columns.length !== 1)
+    throw refused(
+      'a local table must have a single-column primary key',
+      'Concatenate the columns into one text key, or use a ULID or UUID.',
+    )
+  const key = keyColumn(table)
+  if (isMerging(table)) checkMerging(table, types)
+  else if (key.type !== textOid || key.typmod !== -1) {
+    throw refused(
+      `the key "${key.name}" of a grow-only local table must be text`,
+      'Its rows are events, whose keys are ULIDs: use key text PRIMARY KEY DEFAULT ulid(), or "merge.COLUMN" options.',
+    )
+  }
+}
+
+function checkMerging(table: RelationDescriptor, types: TypeLookup): void {
+  const key = keyColumn(table)
+  for (const option of table.options ?? []) {
+    const [, name, kind] = /^merge\.([^=]*)=(.*)$/.exec(option) ?? []
+    if (name === undefined) continue
+    const wrong = (what: string, hint: string) => new DbError('invalid_parameter_value', what, { hint })
+    const column = table.columns.find((c) => c.name === name && !c.dropped)
+    // A dump keeps the options of dropped columns.
+    if (column === undefined && pendingKey(table) !== undefined) continue
+    if (column === undefined)
+      throw wrong(`"merge.${name}": column "${name}" does not exist`, 'Name a column of the table.')
+    if (column === key) throw wrong(`"merge.${name}": the primary key is immutable`, 'Omit the option.')
+    if (!mergeKinds.includes(kind))
+      throw wrong(`invalid merge strategy "merge.${name}" = '${kind}'`, `Valid strategies: ${mergeKinds.join(', ')}.`)
+    const type = types.type(column.type)
+    if (kind === 'counter' && !integers.includes(type.oid))
+      throw wrong(
+        `column "${name}" of type ${type.name} cannot be a counter`,
+        'Counters are smallint, integer or bigint.',
+      )
+    if (kind === 'set' && type.category !== 'A')
+      throw wrong(`column "${name}" of type ${type.name} cannot be a set`, 'A set column must be an array.')
+  }
+  const counted = table.columns.filter((c) => !c.dropped && c !== key && mergeKind(table, c) !== 'lww')
+  for (const { name, type, columns } of table.constraints) {
+    const column = type === 'c' ? counted.find((c) => columns.includes(c.number)) : undefined
+    if (column === undefined) continue
+    throw refused(
+      `CHECK "${name}" cannot be enforced: "${column.name}" merges as a ${mergeKind(table, column)}`,
+      'Values that pass in each store can violate it once merged. Check only lww columns.',
+    )
+  }
+  const generated = table.columns.find((c) => !c.dropped && c.generated !== undefined)
+  if (generated !== undefined)
+    throw refused(
+      `column "${generated.name}" cannot be generated in a table with merge options`,
+      'Compute it in a view.',
+    )
+}
+
+/** Raises feature_not_supported for statements that a local table cannot carry out. */
+export function checkLocalChange(table: RelationDescriptor, { command, modify }: Query): void {
+  if (modify!.conflict?.action === 'update')
+    throw refused(
+      `ON CONFLICT DO UPDATE is not supported on local table "${table.name}"`,
+      'Use ON CONFLICT DO NOTHING, then UPDATE.',
+    )
+  if (isMerging(table) || command === 'insert') return
+  throw refused(
+    `rows of "${table.name}" cannot be ${command === 'delete' ? 'deleted' : 'updated'}: the table is grow-only`,
+    `Create the table with merge options ("merge.COLUMN" = 'lww'), append another row, or erase the event over HTTP.`,
+  )
+}
+
+/** What ALTER TABLE may do to a table whose rows are in other stores as well. */
+const alterations = [
+  'AT_AddColumn',
+  'AT_DropColumn',
+  'AT_ColumnDefault',
+  'AT_DropNotNull',
+  'AT_ChangeOwner',
+  'AT_DisableTrigAll',
+  'AT_EnableTrigAll',
+]
+
+/** Raises feature_not_supported. @param command an AlterTableCmd, as parsed. */
+export function checkLocalAlteration(table: RelationDescriptor, { subtype, def, name }: any): void {
+  if (def?.Constraint?.contype === 'CONSTR_PRIMARY' && pendingKey(table) !== undefined) return
+  const dropsKey = subtype === 'AT_DropColumn' && isLocalTable(table) && name === keyColumn(table).name
+  if (alterations.includes(subtype) && !dropsKey) {
+    const constraints = subtype === 'AT_AddColumn' ? checkElements([{ ColumnDef: def }]) : []
+    if (!constraints.some((c) => c.contype === 'CONSTR_CHECK' || c.contype === 'CONSTR_PRIMARY')) return
+  }
+  throw refused(
+    `this form of ALTER TABLE is not supported on local table "${table.name}"`,
+    'You can add and drop columns and change defaults. Otherwise, create another table and use INSERT … SELECT.',
+  )
+}

@@ -1,0 +1,45 @@
+/** The table method of quorum tables: leaderless replication with a consistency level per request. */
+import { findParticipant } from '../../sql/execute/participant.ts'
+import { registerTableMethod, type TableMethod } from '../../sql/methods/table-method.ts'
+import { registerAdministration } from './administration.ts'
+import { quorumDefinition } from './definition.ts'
+import { quorumPaths } from './quorum-paths.ts'
+import { quorumReport } from './quorum-report.ts'
+import { QuorumService } from './quorum-service.ts'
+import { QuorumSession } from './quorum-session.ts'
+import { hasQuorumMode, replicasOfTable } from './quorum-table.ts'
+import { QuorumWriter } from './quorum-writer.ts'
+import { quorumRestore } from './restore.ts'
+import { checkQuorumModify } from './statement-rules.ts'
+import { registerTokenFunction } from './token-function.ts'
+
+/** Plans are cached, and a table that is small now may not stay so. */
+const minEstimate = 1000
+
+const quorumMethod: TableMethod = {
+  ...quorumDefinition,
+  name: 'quorum',
+  description: 'is replicated by quorum',
+  capabilities: new Set(['insert', 'update', 'delete', 'truncate', 'indexes', 'primaryKey', 'alter', 'offline']),
+  needsCatalogCopy: true,
+  owns: hasQuorumMode,
+  service: (database, { quorum }) => quorum && new QuorumService(database, quorum),
+  estimateRows(context, table) {
+    const replica = findParticipant(context, QuorumSession)?.quorum.node.replica
+    const replicas = replicasOfTable(table)
+    const nodes = replica?.ring(replicas)?.state.nodes.length ?? 1
+    return Math.max(minEstimate, (replica?.tables.get(table.storage)?.rows ?? 0) * Math.max(1, nodes / replicas))
+  },
+  paths: quorumPaths,
+  consistency: quorumReport,
+  checkModify: checkQuorumModify,
+  restore: quorumRestore,
+  writer: (options) => new QuorumWriter(options),
+}
+
+/** Call this before registering local tables: a commit that writes both must put the quorum outbox first. */
+export function registerQuorumTables(): void {
+  registerTableMethod(quorumMethod)
+  registerTokenFunction()
+  registerAdministration()
+}

@@ -1,0 +1,169 @@
+/**
+ * A session's transaction participant for quorum tables. Mutations are buffered until the commit:
+ *
+ *   only quorum writes       prepare: send them to the replicas              (needs no Raft majority)
+ *   other writes as well     prepare: add outbox entries ─► the transaction commits ─► commit: deliver them
+ */
+import { DbError, END, type Step, type Timestamp } from '../../base/index.ts'
+import { type Consistency, type Mutation, replicasOf } from '../../replication/quorum/index.ts'
+import { awaited } from '../../sql/execute/awaited.ts'
+import type { Execution } from '../../sql/execute/execution.ts'
+import type { Writing } from '../../sql/execute/modify/row-writer.ts'
+import { findParticipant, type Participating, type TransactionParticipant } from '../../sql/execute/participant.ts'
+import type { SqlQuorum } from '../../sql/ports/quorum.ts'
+import type { Session } from '../../sql/session/session.ts'
+import { type MutationRun, type OutboxEntry, putOutbox, type Transaction } from '../../transaction/index.ts'
+import { WriteBuffer } from './write-buffer.ts'
+
+/** A statement outside a transaction block sends its mutations whenever they reach this size. */
+const flushBytes = 32 * 1024 * 1024
+
+export class QuorumSession implements TransactionParticipant {
+  readonly quorum: SqlQuorum
+  readonly writes = new WriteBuffer()
+  blocker: { ready(): Promise<void> } | undefined
+  /** The newest timestamp that the session has read or written. Its writes get later ones. */
+  seen: Timestamp = 0
+  /** The newest base and the oldest open counter shard among the rows that the transaction has read. */
+  newestBase: Timestamp = 0
+  oldestShard: Timestamp = 0
+  /** The storage ids of the tables that the transaction has read. */
+  readonly tablesRead = new Set<number>()
+  /** A DELETE whose scan has written tombstones for its whole key ranges. */
+  rangeDelete: { readonly statement: number; readonly table: number } | undefined
+  readonly #session: Session
+  #outbox: OutboxEntry[] | undefined
+  #preparing: Writing | undefined
+  #delivering: Writing | undefined
+
+  constructor(quorum: SqlQuorum, session: Session) {
+    this.quorum = quorum
+    this.#session = session
+  }
+
+  get level(): Consistency {
+    return this.#session.settings.get('lattice.consistency') as Consistency
+  }
+
+  /** Throws program_limit_exceeded when the buffer is full. */
+  add(x: Execution, mutation: Mutation): void {
+    const limit = this.#session.database.io.tasks.heapBytes / 4
+    if (this.writes.bytes > limit)
+      throw new DbError(
+        'program_limit_exceeded',
+        `the transaction's writes to quorum tables exceed ${Math.floor(limit / 2 ** 20)} MiB of memory`,
+        {
+          hint: 'Write in smaller transactions. COPY and INSERT outside a transaction block have no limit.',
+        },
+      )
+    this.writes.add(mutation, x.tx.statement, this.level)
+  }
+
+  /** Returns whether a bulk insert should send its rows now. It must not be able to read them back. */
+  shouldFlush(x: Execution, table: number): boolean {
+    return (
+      this.writes.bytes > flushBytes &&
+      !this.#session.inBlock &&
+      !this.tablesRead.has(table) &&
+      !this.#writesElsewhere(x.tx)
+    )
+  }
+
+  *flush(x: Execution): Writing {
+    this.#session.repetition.forbid()
+    const runs = this.writes.runs()
+    this.writes.truncate(0)
+    yield* awaited(x, this.#send(runs))
+    this.#flushed = true
+  }
+  #flushed = false
+
+  savepoint(): number {
+    return this.writes.length
+  }
+
+  rollbackTo(mark: number): void {
+    this.writes.truncate(mark)
+    this.rangeDelete = undefined
+  }
+
+  hasWork(): boolean {
+    return this.writes.length > 0
+  }
+
+  prepare(tx: Transaction): Step {
+    if (this.writes.length === 0 || tx.ended) return END
+    this.#preparing ??= awaited(this, this.#writesElsewhere(tx) ? this.#stage(tx) : this.#send(this.writes.runs()))
+    return this.#preparing.next().value ?? END
+  }
+
+  commit(): Step {
+    if (this.#outbox === undefined) return END
+    this.#delivering ??= awaited(this, this.#deliver(this.#outbox, this.#session.tx!.commitTimestamp))
+    return this.#delivering.next().value ?? END
+  }
+
+  end(): void {
+    this.writes.truncate(0)
+    if (this.tablesRead.size > 0) this.tablesRead.clear()
+    this.newestBase = this.oldestShard = 0
+    this.#flushed = false
+    this.rangeDelete = this.blocker = this.#outbox = this.#preparing = this.#delivering = undefined
+  }
+
+  #writesElsewhere(tx: Transaction): boolean {
+    return !tx.overlay.empty || this.#session.participants.some((other) => other !== this && other.hasWork(tx))
+  }
+
+  /** Throws, before anything is written, unless the live replicas can meet every level. */
+  async #checkAvailable(runs: readonly MutationRun[]): Promise<void> {
+    const { node } = this.quorum
+    for (const { mutations, level } of runs) {
+      for (const { key } of mutations)
+        if (node.replica.ring(replicasOf(key)) === undefined) await this.quorum.loadRing(replicasOf(key))
+      node.writes.checkAvailable(mutations, level)
+    }
+  }
+
+  async #send(runs: readonly MutationRun[]): Promise<void> {
+    let written = this.#flushed
+    try {
+      await this.#checkAvailable(runs)
+      for (const { mutations, level } of runs) {
+        this.seen = await this.quorum.node.writes.write(mutations, level, this.seen)
+        written = true
+      }
+    } catch (error) {
+      if (!written || !(error instanceof DbError)) throw error
+      throw new DbError('statement_completion_unknown', error.message, {
+        detail: 'Some of the rows have been written.',
+        hint: error.hint,
+      })
+    }
+  }
+
+  async #stage(tx: Transaction): Promise<void> {
+    const runs = this.writes.runs()
+    await this.#checkAvailable(runs)
+    if (!tx.ended) this.#outbox = putOutbox(tx, runs, Math.max(this.seen, this.quorum.node.clock.next()))
+  }
+
+  async #deliver(entries: readonly OutboxEntry[], committed: Timestamp): Promise<void> {
+    try {
+      for (const entry of entries) this.seen = Math.max(this.seen, await this.quorum.outbox.deliver(entry, committed))
+    } catch (error) {
+      if (!(error instanceof DbError)) throw error
+      this.#session.notice(
+        'the transaction has committed, but its writes to quorum tables are still being delivered',
+        'WARNING',
+        { detail: error.message },
+      )
+    }
+  }
+}
+
+export function quorumSession(session: Participating): QuorumSession {
+  const participant = findParticipant(session, QuorumSession)
+  if (participant !== undefined) return participant
+  throw new DbError('feature_not_supported', 'quorum tables are not available in this database')
+}

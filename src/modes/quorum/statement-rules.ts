@@ -1,0 +1,81 @@
+/** Rejects writes to a quorum table that depend on the row's current values: without a leader, they would race. */
+import { DbError } from '../../base/index.ts'
+import { forEachChild, forEachQueryExpr, forEachSubquery } from '../../sql/bind/scope.ts'
+import type { RelationDescriptor } from '../../sql/catalog/descriptors.ts'
+import { operatorByOid } from '../../sql/functions/registry.ts'
+import type { Expr, Query } from '../../sql/query.ts'
+import { quorumTable } from './quorum-table.ts'
+
+export function unsupported(message: string, hint: string): DbError {
+  return new DbError('feature_not_supported', message, { hint })
+}
+
+const useConsensus = 'Use a consensus table for conditional writes.'
+
+export function checkQuorumModify(descriptor: RelationDescriptor, { modify, command, where, targets }: Query): void {
+  const { key, counters } = quorumTable(descriptor)
+  const { target, columns, conflict } = modify!
+  const table = `quorum table "${descriptor.name}"`
+  const nameOf = (column: number): string => descriptor.columns[column - 1]?.name ?? descriptor.name
+  const valueRead = (expr: Expr | undefined): number | undefined =>
+    expr && columnsRead(expr, target).find((column) => !key.includes(column))
+  if (conflict !== undefined)
+    throw unsupported(
+      `ON CONFLICT is not supported on ${table}`,
+      `A plain INSERT replaces the row with the same key. ${useConsensus}`,
+    )
+  if (command === 'insert') return
+  const tested = valueRead(where)
+  if (tested !== undefined)
+    throw unsupported(
+      `${command.toUpperCase()} of ${table} cannot depend on "${nameOf(tested)}", which is not in the primary key`,
+      `${useConsensus} If races are acceptable, select the keys in a subquery.`,
+    )
+  for (const [i, column] of columns.entries()) {
+    const { expr } = targets[i]
+    const name = nameOf(column)
+    if (key.includes(column))
+      throw unsupported(
+        `primary key column "${name}" of ${table} cannot be updated`,
+        'Delete the row and insert a new one.',
+      )
+    if (counters.has(column)) {
+      const delta = deltaOf(expr, target, column)
+      if (delta === undefined || valueRead(delta) !== undefined)
+        throw unsupported(
+          `counter "${name}" of ${table} can only be incremented or decremented`,
+          `Write SET ${name} = ${name} + amount. INSERT sets a counter's value.`,
+        )
+    } else if (valueRead(expr) !== undefined)
+      throw unsupported(
+        `the new value of "${name}" in ${table} cannot depend on the row's current values`,
+        `To add to a bigint column, create the table WITH ("merge.${name}" = 'counter'). Otherwise use a consensus table.`,
+      )
+  }
+}
+
+/** Returns `amount` of `column + amount`, `amount + column` or `column - amount`. */
+function deltaOf(expr: Expr, entry: number, column: number): Expr | undefined {
+  if (expr.kind !== 'func' || expr.operator === undefined || expr.args.length !== 2) return undefined
+  const name = operatorByOid(expr.operator)?.name
+  const side = expr.args.findIndex(
+    (arg) => arg.kind === 'var' && arg.up === 0 && arg.entry === entry && arg.column === column,
+  )
+  return (name === '+' && side >= 0) || (name === '-' && side === 0) ? expr.args[1 - side] : undefined
+}
+
+/** Returns the columns of a range table entry that an expression reads, in subqueries too. */
+function columnsRead(expr: Expr, entry: number): number[] {
+  const columns: number[] = []
+  const visitQuery = (query: Query, level: number): void => {
+    forEachQueryExpr(query, (inner) => visit(inner, level))
+    forEachSubquery(query, (inner) => visitQuery(inner, level + 1))
+  }
+  const visit = (e: Expr, level: number): void => {
+    if (e.kind === 'var' && e.up === level && e.entry === entry) columns.push(e.column)
+    if (e.kind === 'sublink') visitQuery(e.query, level + 1)
+    forEachChild(e, (child) => visit(child, level))
+  }
+  visit(expr, 0)
+  return columns
+}

@@ -1,0 +1,91 @@
+/**
+ * The publisher that bridges and stream tables share. At commit it derives each row's net change from the write buffer,
+ * so cascades, COPY and savepoints need no hooks. A sink puts the changes in an outbox, in the same transaction.
+ */
+import { ROW, type Step, WAIT, YIELD } from '../../base/index.ts'
+import { copyOf } from '../../encoding/index.ts'
+import type { RelationDescriptor } from '../../sql/catalog/descriptors.ts'
+import type { Writing } from '../../sql/execute/modify/row-writer.ts'
+import type { TableAccess } from '../../sql/execute/tables.ts'
+import type { Value } from '../../sql/types/type.ts'
+import type { Found } from '../../storage/index.ts'
+import { LockOwner, type Transaction } from '../../transaction/index.ts'
+
+const windowRows = 1024
+
+export interface ChangeSink {
+  readonly access: TableAccess
+  /** Returns another key that `change` reads for a row, to be fetched in the same request. */
+  companionKey?(key: Uint8Array): Uint8Array
+  /** `after` is undefined for a deletion. The key may also have had no row before. */
+  change(key: Uint8Array, after: Value[] | undefined, publisher: Publisher): Writing
+}
+
+/** Returns those of the tables, given by storage id, that the transaction has written. */
+export function writtenTables(tables: ReadonlyMap<number, RelationDescriptor>, tx: Transaction): RelationDescriptor[] {
+  const written: RelationDescriptor[] = []
+  if (tables.size > 0) for (const id of tx.overlay.storages()) if (tables.has(id)) written.push(tables.get(id)!)
+  return written
+}
+
+export class Publisher {
+  /** Set at each WAIT. */
+  blocker: { ready(): Promise<void> } | undefined
+  readonly #tx: Transaction
+  /** Reads committed data. The row locks of `#tx` keep the written rows unchanged in it. */
+  readonly #committed: Transaction
+
+  /** Call `close` afterwards. */
+  constructor(tx: Transaction) {
+    this.#tx = tx
+    this.#committed = tx.store.begin(new LockOwner(0), 'read committed', true)
+    this.#committed.startStatement()
+  }
+
+  close(): void {
+    this.#committed.rollback()
+  }
+
+  /** Gives the sink each written key of its table, in key order. */
+  *publish(sink: ChangeSink): Writing {
+    const tx = this.#tx
+    const { storage } = sink.access.descriptor
+    for (const walk = tx.overlay.walk(storage); walk !== undefined && walk.id >= 0; ) {
+      const keys: Uint8Array[] = []
+      for (; walk.id >= 0 && keys.length < windowRows; walk.advance()) {
+        const [start, end] = [walk.keys.start(walk.id), walk.keys.end(walk.id)]
+        // The bare storage id is the table's fence.
+        if (end - start > 4 && tx.overlay.versionOf(storage, walk.id) >= 0)
+          keys.push(copyOf(walk.keys.bytes, start, end))
+      }
+      if (this.#committed.batch?.remote) yield* this.#prefetch(keys, sink)
+      for (const key of keys) {
+        let step: Step
+        while ((step = tx.getLatest(key)) === WAIT) yield this.#wait(tx)
+        yield* sink.change(key, step === ROW ? sink.access.readRow(tx.found) : undefined, this)
+      }
+      if (walk.id >= 0) yield YIELD
+    }
+  }
+
+  /** Reads a key as it was before the transaction. The result is valid until the next read. */
+  *before(key: Uint8Array): Writing<Found | undefined> {
+    let step: Step
+    while ((step = this.#committed.get(key)) === WAIT) yield this.#wait(this.#committed)
+    return step === ROW ? this.#committed.found : undefined
+  }
+
+  *#prefetch(keys: readonly Uint8Array[], sink: ChangeSink): Writing {
+    const batch = this.#committed.batch!
+    for (const key of keys) {
+      batch.wantRead(key)
+      if (sink.companionKey !== undefined) batch.wantRead(sink.companionKey(key))
+    }
+    while (batch.flush() === WAIT) yield this.#wait(this.#committed)
+  }
+
+  #wait(tx: Transaction): Step {
+    this.blocker = tx.blocker
+    return WAIT
+  }
+}

@@ -1,0 +1,169 @@
+/** DDL for stream tables. It allows only what stays true when peers write independently. */
+import type { AlterTableCmd, Node } from '@pgsql/types'
+import { DbError } from '../../base/index.ts'
+import type { IndexInfo, RelationDescriptor } from '../../sql/catalog/descriptors.ts'
+import { optionOf } from '../../sql/catalog/table-traits.ts'
+import { saved } from '../../sql/ddl/table/constraints.ts'
+import {
+  declaresKey,
+  dropsKeyInRestore,
+  isRestoring,
+  keyConstraint,
+  keyNames,
+  pendingKey,
+  settleKey,
+  withKeyOption,
+  withoutPendingKey,
+} from '../../sql/ddl/table/pending-key.ts'
+import type { TableDefiner } from '../../sql/ddl/table-hooks.ts'
+import type { DdlContext } from '../../sql/session/contexts.ts'
+import type { Session } from '../../sql/session/session.ts'
+import { firstUserOid } from '../../sql/types/oids.ts'
+import type { Type } from '../../sql/types/type.ts'
+import { mergeFunctionOf } from './merge-function.ts'
+import { placedTables } from './replica.ts'
+import { streamSession } from './stream-session.ts'
+import { conflictPolicy, streamTables, usesFunction } from './stream-table.ts'
+
+const recreate = 'Create another table and fill it with INSERT … SELECT.'
+
+function unsupported(what: string, table: RelationDescriptor, hint: string): DbError {
+  return new DbError('feature_not_supported', `${what} is not supported on stream table "${table.name}"`, { hint })
+}
+
+export const streamDefinition = {
+  acceptsOption: (name) => ['conflict', 'stream_name', 'primary_key'].includes(name),
+  draft(_session, draft) {
+    const key = pendingKey(draft)
+    const hasLike = draft.elements.some((element) => 'TableLikeClause' in (element as object))
+    return key === undefined || hasLike || declaresKey(draft.elements)
+      ? draft
+      : { ...draft, elements: [...draft.elements, keyConstraint(key.split(','))] }
+  },
+  *define(session, table) {
+    return { ...table, streamName: streamNameOf(session, table), versionStorage: session.newOid() }
+  },
+  *created(session, table, elements) {
+    session.transaction().makeStorage(table.versionStorage!)
+    checkKey(session, table)
+    checkPolicy(session, table)
+    if (pendingKey(table) !== undefined && (declaresKey(elements) || !isRestoring(session)))
+      saved(session, withoutPendingKey(table))
+    if (streamSession(session).service.options.broker === undefined)
+      session.notice(`stream table "${table.name}" is not replicated until this database has a broker`, 'WARNING', {
+        hint: 'Start it with --broker URL, or pass the option broker to open().',
+      })
+  },
+  checkIndex(table, { unique, primary }: IndexInfo) {
+    if (unique && !primary)
+      throw unsupported('a unique index', table, 'Uniqueness needs coordination. Use a consensus table.')
+  },
+  alter(session, table, action) {
+    if (settleKey(session, table, action)) return streamSession(session).restored.add(table.oid) !== undefined
+    if (dropsKeyInRestore(session, table, action)) return saved(session, withKeyOption(table)) !== undefined
+    checkAlteration(session, table, action)
+    return false
+  },
+  checkChange(before, after) {
+    if (keyNames(before) !== '' && keyNames(after) !== keyNames(before))
+      throw unsupported('changing the primary key', before, recreate)
+    if (
+      optionOf(before, 'stream_name') !== optionOf(after, 'stream_name') ||
+      optionOf(after, 'replication') !== 'stream'
+    )
+      throw unsupported('changing stream_name or the replication mode', before, recreate)
+    if (optionOf(after, 'publish.to') ?? optionOf(after, 'apply.from'))
+      throw unsupported('a bridge', before, 'Bridge a consensus table.')
+    if (after.storage !== before.storage && after.columns.length > before.columns.length)
+      throw unsupported(
+        'adding a column whose values are computed for each row',
+        before,
+        'Add it without a default, then SET DEFAULT.',
+      )
+  },
+  *optionsSet(session, table) {
+    checkPolicy(session, table)
+  },
+  // A parallel pg_restore truncates each table that it has just created.
+  truncating: (_session, table) => pendingKey(table) !== undefined,
+  dumpedOptions: (table) => withKeyOption(table).options,
+  copying(_session, table): never {
+    throw unsupported('CREATE DATABASE … TEMPLATE', table, 'Create the table in the new database.')
+  },
+} satisfies Partial<TableDefiner>
+
+function streamNameOf(session: DdlContext, table: RelationDescriptor): string {
+  const { catalog, rights, databaseName } = session
+  const given = optionOf(table, 'stream_name')
+  if (given !== undefined && !rights.superuser)
+    throw new DbError('insufficient_privilege', 'must be superuser to set stream_name', {
+      detail: "The name gives access to other peers' rows.",
+    })
+  const quoted = (part: string): string => (/[."]/.test(part) ? `"${part.replaceAll('"', '""')}"` : part)
+  const name = given ?? [databaseName, catalog.schema(table.schema)!.name, table.name].map(quoted).join('.')
+  const elsewhere = placedTables(session.database).get(name)
+  const taken = [...streamTables(catalog).values()].some(({ streamName }) => streamName === name)
+  if (name === '' || taken || (elsewhere !== undefined && elsewhere.database !== session.databaseOid))
+    throw new DbError('duplicate_object', `stream name "${name}" is empty or already in use`, {
+      hint: 'Choose another with the option stream_name.',
+    })
+  return name
+}
+
+function checkKey(session: DdlContext, table: RelationDescriptor): void {
+  const key = table.constraints.find(({ type }) => type === 'p')
+  if (key === undefined)
+    throw new DbError('invalid_table_definition', `stream table "${table.name}" needs a primary key`, {
+      hint: 'Peers identify rows by it.',
+    })
+  if (key.deferrable) throw unsupported('a deferrable primary key', table, 'Remove DEFERRABLE.')
+  if (table.persistence === 'u') throw unsupported('UNLOGGED', table, 'Remove UNLOGGED.')
+  const columns = key.columns.map((number) => table.columns[number - 1])
+  const isPortable = (type: Type): boolean =>
+    type.base !== 0
+      ? isPortable(session.types.types.type(type.base))
+      : type.oid < firstUserOid && !/^_?reg|^_?oid$/.test(type.name)
+  for (const { name, type, generated } of columns) {
+    if (generated !== undefined) throw unsupported(`generated key column "${name}"`, table, 'Use a plain column.')
+    if (name.includes(','))
+      throw unsupported(`a comma in the name of key column "${name}"`, table, 'Rename the column.')
+    if (!isPortable(session.types.types.type(type)))
+      throw unsupported(
+        `the type of key column "${name}"`,
+        table,
+        'Use a built-in type, such as text, or a domain over one.',
+      )
+  }
+  const counts = ({ sequence }: RelationDescriptor): boolean =>
+    sequence?.ownedTable === table.oid &&
+    sequence.ownedColumn === key.columns[0] &&
+    Math.abs(Number(sequence.increment)) === 1
+  if (columns.length === 1 && [...session.catalog.relations()].some(counts))
+    throw unsupported(
+      'a serial primary key',
+      table,
+      'All peers would generate the same keys. Use gen_random_uuid(), or an identity column with INCREMENT BY 100 and a different START on each peer.',
+    )
+}
+
+/** A dump may create the function after the table. */
+function checkPolicy(session: DdlContext, table: RelationDescriptor): void {
+  if (usesFunction(conflictPolicy(table)) && !isRestoring(session)) mergeFunctionOf(session.catalog, table)
+}
+
+function checkAlteration(session: DdlContext, table: RelationDescriptor, { subtype, name, def }: AlterTableCmd): void {
+  if (subtype === 'AT_ForceRowSecurity')
+    throw unsupported('FORCE ROW LEVEL SECURITY', table, "Other peers' rows are applied as the table's owner.")
+  const retypes = subtype === 'AT_AlterColumnType'
+  if (retypes && keyNames(table).split(',').includes(name!))
+    throw unsupported('changing the type of a key column', table, recreate)
+  const column = def !== undefined && 'ColumnDef' in def ? def.ColumnDef : undefined
+  if (retypes && (session as Session).inBlock)
+    throw new DbError(
+      'active_sql_transaction',
+      'ALTER COLUMN … TYPE of a stream table cannot run inside a transaction block',
+    )
+  const isUnique = (node: Node): boolean => 'Constraint' in node && node.Constraint.contype === 'CONSTR_UNIQUE'
+  if (column?.constraints?.some(isUnique))
+    throw unsupported('UNIQUE', table, 'Uniqueness needs coordination. Use a consensus table.')
+}

@@ -1,0 +1,72 @@
+/** The table method of stream tables: ordinary tables whose changes reach independent peers through a broker. */
+import { replicationOf, type TableCapability } from '../../sql/catalog/table-traits.ts'
+import { RowWriter } from '../../sql/execute/modify/row-writer.ts'
+import { registerTableMethod, type TableMethod } from '../../sql/methods/table-method.ts'
+import { registerAdministration } from './administration.ts'
+import { streamDefinition } from './definition.ts'
+import { neededPeers } from './operations.ts'
+import { streamPaths } from './peer-fallback.ts'
+import { StreamService } from './stream-service.ts'
+import { streamSession } from './stream-session.ts'
+
+const coordination = 'The constraint needs coordination between peers. Use a consensus table.'
+
+const streamMethod: TableMethod = {
+  ...streamDefinition,
+  name: 'stream',
+  description: 'is replicated through a broker',
+  capabilities: new Set<TableCapability>([
+    'insert',
+    'update',
+    'delete',
+    'upsert',
+    'merge',
+    'rowLocks',
+    'currentOf',
+    'sampling',
+    'statistics',
+    'indexes',
+    'primaryKey',
+    'triggers',
+    'rowSecurity',
+    'alter',
+    'rewrite',
+    'changeFeed',
+  ]),
+  hints: {
+    unique: coordination,
+    exclusion: coordination,
+    foreignKeys: coordination,
+    truncate: 'Use DELETE, which other peers can order against their own writes.',
+  },
+  // Release 0.0.1 stored the option on partitions and ignored it. Such a table has no stream name.
+  owns: (relation) => ('oid' in relation ? 'streamName' in relation : replicationOf(relation) === 'stream'),
+  service: (database, { streams }) => new StreamService(database, streams),
+  estimateRows: (context, table) => context.storedRows(table),
+  paths: streamPaths,
+  writer: (options) => new RowWriter(options),
+  consistency(session, _table, use) {
+    const { level, service } = streamSession(session)
+    const replicas = service.peerCount
+    const needed = neededPeers(level ?? 'one', replicas)
+    return {
+      level: level ?? 'eventual',
+      replicas,
+      asked: needed > 1 ? replicas : 1,
+      needed,
+      latencyMs: needed > 1 ? undefined : 0,
+      anomalies:
+        use === 'read'
+          ? ['stale read']
+          : [
+              'concurrent writes conflict',
+              ...(needed > 1 ? [] : ["write lost with this peer's disk until it is published"]),
+            ],
+    }
+  },
+}
+
+export function registerStreamTables(): void {
+  registerTableMethod(streamMethod)
+  registerAdministration()
+}

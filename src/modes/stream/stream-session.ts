@@ -1,0 +1,187 @@
+/** A session's participant for stream tables. It publishes the transaction's rows and enforces `lattice.consistency`. */
+import { DbError, END, type Step, WAIT } from '../../base/index.ts'
+import { ByteWriter } from '../../encoding/index.ts'
+import type { Consistency } from '../../replication/quorum/index.ts'
+import type { RelationDescriptor } from '../../sql/catalog/descriptors.ts'
+import { awaited } from '../../sql/execute/awaited.ts'
+import type { Writing } from '../../sql/execute/modify/row-writer.ts'
+import { findParticipant, type Participating, type TransactionParticipant } from '../../sql/execute/participant.ts'
+import type { Session } from '../../sql/session/session.ts'
+import type { Transaction } from '../../transaction/index.ts'
+import { Publisher, writtenTables } from '../replicate/publisher.ts'
+import { LocalWrites } from './local-writes.ts'
+import type { StreamService } from './stream-service.ts'
+import { streamTable, streamTables } from './stream-table.ts'
+
+const cancelCheckMs = 50
+const entryCapacity = 1024
+
+export class StreamSession implements TransactionParticipant {
+  readonly service: StreamService
+  blocker: { ready(): Promise<void> } | undefined
+  /** The transaction has only merged other peers' rows, so there is nothing to publish. */
+  onlyMerged = false
+  /** Tables whose restore from a dump this transaction completes. */
+  readonly restored = new Set<number>()
+  readonly #session: Session
+  #entry: ByteWriter | undefined
+  #written: readonly RelationDescriptor[] | undefined
+  /** The stream names of the tables whose rows the transaction put in the outbox. */
+  #published: string[] = []
+  #publisher: Publisher | undefined
+  #publishing: Writing | undefined
+  #replicating: Writing | undefined
+  #reading: Writing | undefined
+
+  constructor(service: StreamService, session: Session) {
+    this.service = service
+    this.#session = session
+  }
+
+  /** The level that was set, if any. Without one, stream tables use this peer alone, as the node's own sessions always do. */
+  get level(): Consistency | undefined {
+    if (this.#session.processId === 0) return undefined
+    return this.#session.settings.explicit('lattice.consistency') as Consistency | undefined
+  }
+
+  get timeoutMs(): number {
+    return this.#session.settings.number('lattice.peer_timeout')
+  }
+
+  /** Returns the promise's result, or rejects soon after the statement is cancelled. */
+  cancellable<T>(promise: Promise<T>): Promise<T> {
+    const session = this.#session
+    const { tasks } = session.database.io
+    return new Promise((resolve, reject) => {
+      const check = (): void => {
+        if (session.cancelled === undefined && !session.closed) timer = tasks.after(cancelCheckMs, check)
+        else reject(session.cancelled ?? new DbError('query_canceled', 'session closed'))
+      }
+      let timer = tasks.after(cancelCheckMs, check)
+      promise.then(resolve, reject).finally(() => timer.cancel())
+    })
+  }
+
+  /** Waits for the changes that the level's peers have, before the statement takes its snapshot. */
+  admit(tx: Transaction, locks: readonly { readonly key: string }[]): Step {
+    if (this.#reading === undefined) {
+      const tables = this.service.inUse ? this.#tablesToSync(tx, locks) : undefined
+      if (!tables?.length) return END
+      const request = { level: this.level!, tables, timeoutMs: this.timeoutMs }
+      this.#reading = this.#waiting(this.service.call('readBarrier', request))
+    }
+    let step: Step = END
+    try {
+      step = this.#reading.next().value ?? END
+    } finally {
+      if (step !== WAIT) this.#reading = undefined
+    }
+    return step
+  }
+
+  #tablesToSync(tx: Transaction, locks: readonly { readonly key: string }[]): string[] | undefined {
+    const { level } = this
+    const { catalog } = this.#session
+    if (level === undefined || level === 'one') return undefined
+    // A transaction with one snapshot may read any of the tables later.
+    if (tx.isolation !== 'read committed')
+      return tx.statement > 0 ? undefined : [...streamTables(catalog).values()].map((table) => table.streamName!)
+    return locks.flatMap(({ key }) => catalog.relation(Number(key))?.streamName ?? [])
+  }
+
+  *#waiting(promise: Promise<unknown>): Writing {
+    yield* awaited(this, this.cancellable(promise))
+  }
+
+  savepoint(): number {
+    return 0
+  }
+
+  rollbackTo(): void {
+    this.#reading = undefined
+  }
+
+  hasWork(tx: Transaction): boolean {
+    return this.service.inUse && writtenTables(streamTables(this.#session.catalog), tx).length > 0
+  }
+
+  prepare(tx: Transaction): Step {
+    if (this.#written === undefined) {
+      if (tx.overlay.empty || tx.ended || this.onlyMerged) return END
+      const tables = streamTables(this.#session.catalog)
+      if (tables.size === 0) return END
+      this.#written = writtenTables(tables, tx)
+      if (this.#written.length > 0) this.#publishing = this.#publish(tx, this.#written)
+    }
+    const step = this.#publishing?.next().value
+    if (step === undefined) return END
+    const { tasks } = this.#session.database.io
+    this.blocker = step === WAIT ? this.#publisher!.blocker : { ready: () => tasks.yield() }
+    return WAIT
+  }
+
+  *#publish(tx: Transaction, tables: readonly RelationDescriptor[]): Writing {
+    const session = this.#session
+    const { cluster } = session.database
+    const committed = session.database.catalog(session.databaseOid)
+    this.#entry ??= new ByteWriter(entryCapacity)
+    this.#publisher = new Publisher(tx)
+    for (const descriptor of tables) {
+      // A rewrite by ALTER COLUMN … TYPE changes no version. It runs alone in its transaction.
+      if ((committed.relation(descriptor.oid) ?? descriptor).storage !== descriptor.storage) continue
+      const table = streamTable(session, descriptor)
+      const sink = new LocalWrites(table, tx, cluster?.nodeId ?? 0, this.#entry, this.restored.has(descriptor.oid))
+      yield* this.#publisher.publish(sink)
+      sink.flush()
+      if (sink.rows > 0) this.#published.push(table.header.name)
+    }
+    this.#closePublisher()
+  }
+
+  commit(): Step {
+    if (this.#published.length === 0) return END
+    const { level } = this
+    if (level === undefined || level === 'one') return END
+    this.#replicating ??= this.#replicate(level)
+    return this.#replicating.next().value ?? END
+  }
+
+  *#replicate(level: Consistency): Writing {
+    const request = {
+      level,
+      tables: this.#published,
+      timeoutMs: this.timeoutMs,
+      commit: this.#session.tx!.commitTimestamp,
+    }
+    try {
+      yield* this.#waiting(this.service.call('writeBarrier', request))
+    } catch (error) {
+      if (!(error instanceof DbError)) throw error
+      this.#session.notice(
+        'the transaction has committed on this peer, but too few other peers have confirmed it',
+        'WARNING',
+        {
+          detail: `${error.message}.`,
+        },
+      )
+    }
+  }
+
+  end(): void {
+    this.#closePublisher()
+    if (this.restored.size > 0) this.restored.clear()
+    if (this.#published.length > 0) this.#published = []
+    if (this.#entry !== undefined && this.#entry.buffer.length > 16 * entryCapacity) this.#entry = undefined
+    this.onlyMerged = false
+    this.blocker = this.#written = this.#publishing = this.#replicating = this.#reading = undefined
+  }
+
+  #closePublisher(): void {
+    this.#publisher?.close()
+    this.#publisher = undefined
+  }
+}
+
+export function streamSession(session: Participating): StreamSession {
+  return findParticipant(session, StreamSession)!
+}

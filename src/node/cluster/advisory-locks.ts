@@ -1,0 +1,290 @@
+/**
+ * Advisory locks of a whole cluster: held in the memory of the node that leads their place in the keyspace.
+ *
+ *   session at gateway G ── lock ──► leader L of the place        L sweeps: what does G still want?
+ *                        ◄─ granted                               G sweeps: tells whoever leads what it holds
+ *
+ * A node that begins to lead knows of no locks, and grants nothing new until gateways have had time to tell it. Answers
+ * that are lost are found by the sweeps on either side.
+ *
+ * Not here: locks of rows and tables (transaction/).
+ */
+import { DbError } from '../../base/index.ts'
+import { serviceAdvisory } from '../../cluster/index.ts'
+import { LockOwner } from '../../transaction/index.ts'
+import type { OpenedCluster } from './cluster.ts'
+
+const requestMs = 10_000
+const sweepMs = 500
+const pauseMs = 20
+/** Time for gateways to take their locks again after the lead has moved. */
+const graceMicros = 1_500_000
+/** Where in the keyspace they all are, so that one node finds their deadlocks: a storage that no table has. */
+const place = Uint8Array.of(0, 0, 0, 4)
+
+interface Lock {
+  readonly session: number
+  readonly key: string
+  readonly mode: number
+}
+
+/** The answer has a truth for each lock: it is held; for 'wanted', it is still wanted. */
+interface Request {
+  readonly act: 'lock' | 'try' | 'again' | 'unlock' | 'wanted'
+  readonly locks: readonly Lock[]
+}
+
+interface Held {
+  readonly lock: Lock
+  /** How often the session has taken it. */
+  count: number
+  /** Requests under way. */
+  pending: number
+  leader: number
+  /** Another session has got it meanwhile. */
+  lost: boolean
+}
+
+export class AdvisoryLocks {
+  readonly #opened: OpenedCluster
+  readonly #nodeId: number
+  /** As leader: the sessions that hold or wait, by "node:session". */
+  readonly #owners = new Map<string, LockOwner>()
+  /** As gateway: what our sessions hold or ask for, by "session mode key". */
+  readonly #wanted = new Map<string, Held>()
+  /** As leader: what was asked for since the sweep began. An answer about these may be of the past. */
+  readonly #renewed = new Set<string>()
+  #ledSince = 0
+  /** In which this node leads; 0: it does not. */
+  #term = 0
+  #timer: { cancel(): void } | undefined
+  #stopped = false
+
+  constructor(opened: OpenedCluster) {
+    this.#opened = opened
+    this.#nodeId = opened.host.nodeId
+    opened.host.transport.onRequest(serviceAdvisory, async (from, body) =>
+      Buffer.from(JSON.stringify(await this.#serve(from, JSON.parse(Buffer.from(body).toString())))),
+    )
+    opened.membership.onChange((member, previous) => {
+      const restarted = previous !== undefined && member.incarnation > previous.incarnation
+      if (restarted || member.state === 'dead' || member.state === 'left') this.#forgetNode(member.nodeId)
+    })
+    this.#later()
+  }
+
+  stop(): void {
+    this.#stopped = true
+    this.#timer?.cancel()
+  }
+
+  // ---- as gateway
+
+  /** See `SqlCluster.lockAdvisory`. */
+  async lock(session: number, key: string, mode: number, wait: boolean, signal: AbortSignal): Promise<boolean> {
+    const lock = { session, key, mode }
+    const name = nameOf(lock)
+    let held = this.#wanted.get(name)
+    if (held === undefined) this.#wanted.set(name, (held = { lock, count: 0, pending: 0, leader: 0, lost: false }))
+    const withdraw = () => this.#letGo(held)
+    signal.addEventListener('abort', withdraw)
+    held.pending++
+    try {
+      const granted = (await this.#askLeader(held, wait, signal)) && !signal.aborted
+      if (granted) held.count++
+      return granted
+    } finally {
+      signal.removeEventListener('abort', withdraw)
+      held.pending--
+      this.#tidy(name, held)
+    }
+  }
+
+  unlock(session: number, key: string, mode: number): void {
+    const name = nameOf({ session, key, mode })
+    const held = this.#wanted.get(name)
+    if (held === undefined || held.count === 0) return
+    held.count--
+    this.#letGo(held)
+    this.#tidy(name, held)
+  }
+
+  #letGo({ count, leader, lock }: Held): void {
+    if (count === 0 && leader !== 0) this.#ask(leader, { act: 'unlock', locks: [lock] }).catch(() => {})
+  }
+
+  #tidy(name: string, held: Held): void {
+    if (held.count === 0 && held.pending === 0) this.#wanted.delete(name)
+  }
+
+  async #askLeader(held: Held, wait: boolean, signal: AbortSignal): Promise<boolean> {
+    const { host, store } = this.#opened
+    const deadline = host.now() + requestMs * 1000
+    for (let first = true; !signal.aborted; first = false) {
+      // Taken by this session already: the lock is one at its leader, counted here.
+      if (held.count > 0) return true
+      try {
+        const leader = (first && store.routing.leaderOf(place)) || (await store.findLeader(place))
+        if (signal.aborted) break
+        held.leader = leader
+        const [granted] = await this.#ask(leader, { act: wait ? 'lock' : 'try', locks: [held.lock] })
+        return granted
+      } catch (error) {
+        if (!(error instanceof DbError) || !passing(error)) throw error
+        if (!wait && host.now() > deadline) throw error
+      }
+      await new Promise<void>((done) => store.io.tasks.after(pauseMs, done))
+    }
+    return false
+  }
+
+  async #ask(node: number, request: Request, timeoutMs = requestMs): Promise<boolean[]> {
+    if (node === this.#nodeId) return this.#serve(node, request)
+    const body = Buffer.from(JSON.stringify(request))
+    return JSON.parse(
+      Buffer.from(await this.#opened.host.transport.request(node, serviceAdvisory, body, timeoutMs)).toString(),
+    )
+  }
+
+  // ---- as leader
+
+  #serve(from: number, { act, locks }: Request): Promise<boolean[]> {
+    return Promise.all(locks.map((lock) => this.#serveOne(from, act, lock)))
+  }
+
+  async #serveOne(from: number, act: Request['act'], lock: Lock): Promise<boolean> {
+    if (act === 'wanted') return this.#wanted.has(nameOf(lock))
+    const { host, store } = this.#opened
+    const { advisory } = store
+    const { session, key, mode } = lock
+    this.#noteLead()
+    const owner = this.#owner(`${from}:${session}`)
+    const waitsForIt = owner.waiting?.lock.key === key && owner.waiting.mode === mode
+    // A session waits for one thing at a time: who asks for another has given the first up.
+    if (act === 'unlock' ? waitsForIt : act !== 'again' && !waitsForIt) endWait(owner, 'the lock wait was canceled')
+    if (act === 'unlock') {
+      advisory.release(owner, key, mode)
+      return false
+    }
+    if (host.replicaFor(place)?.holdsLease(host.clock.last) !== true)
+      throw new DbError('object_not_in_prerequisite_state', 'this node is not the advisory lock leader')
+    this.#renewed.add(nameOf(lock))
+    if (advisory.holds(owner, key, mode)) return true
+    if (act === 'again') return advisory.tryAcquire(owner, key, mode)
+    if (host.now() - this.#ledSince < graceMicros && this.#opened.membership.members.length > 1)
+      throw new DbError('object_not_in_prerequisite_state', 'sessions are reacquiring their advisory locks')
+    if (act === 'try') return advisory.tryAcquire(owner, key, mode)
+    if (advisory.acquire(owner, key, mode)) return true
+    // Requests that were repeated share it.
+    const wait = owner.waiting!
+    await wait.promise
+    if (owner.waiting === wait) owner.waiting = undefined
+    if (wait.error !== undefined) throw wait.error
+    return true
+  }
+
+  #owner(name: string): LockOwner {
+    let owner = this.#owners.get(name)
+    if (owner === undefined) this.#owners.set(name, (owner = new LockOwner(Number(name.split(':')[1]))))
+    return owner
+  }
+
+  #noteLead(): void {
+    const { host } = this.#opened
+    const replica = host.replicaFor(place)
+    const term = replica?.serving ? replica.raft.term : 0
+    if (term === this.#term) return
+    this.#term = term
+    this.#ledSince = host.now()
+    for (const name of [...this.#owners.keys()]) this.#forget(name, 'the advisory lock leader has changed')
+  }
+
+  #forgetNode(node: number): void {
+    for (const name of [...this.#owners.keys()])
+      if (name.startsWith(`${node}:`)) this.#forget(name, 'the session’s node is down')
+  }
+
+  #forget(name: string, why: string): void {
+    const owner = this.#owners.get(name)
+    if (owner === undefined) return
+    this.#owners.delete(name)
+    endWait(owner, why)
+    this.#opened.store.advisory.releaseAll(owner)
+  }
+
+  // ---- sweeps
+
+  #later(): void {
+    const { io } = this.#opened.store
+    this.#timer = io.tasks.after(sweepMs, () => {
+      if (this.#stopped || io.dead) return
+      this.#noteLead()
+      Promise.all([this.#sweepOwners(), this.#takeAgain()]).then(
+        () => this.#later(),
+        (error) => io.fatal('advisory lock maintenance failed', error),
+      )
+    })
+  }
+
+  /** Asks gateways what their sessions still want, and releases the rest. */
+  async #sweepOwners(): Promise<void> {
+    const { advisory } = this.#opened.store
+    const byNode = new Map<number, { lock: Lock; owner: LockOwner }[]>()
+    this.#renewed.clear()
+    for (const [name, owner] of this.#owners) {
+      const node = Number(name.split(':')[0])
+      const list = byNode.get(node) ?? []
+      const before = list.length
+      for (const { key, mode } of advisory.heldBy(owner)) list.push({ lock: { session: owner.id, key, mode }, owner })
+      if (list.length > before) byNode.set(node, list)
+      else if (owner.waiting === undefined) this.#owners.delete(name)
+    }
+    for (const [node, list] of byNode) {
+      try {
+        const wanted = await this.#ask(node, { act: 'wanted', locks: list.map(({ lock }) => lock) })
+        for (const [i, { lock, owner }] of list.entries())
+          if (!wanted[i] && !this.#renewed.has(nameOf(lock))) advisory.release(owner, lock.key, lock.mode)
+      } catch (error) {
+        if (!(error instanceof DbError)) throw error
+      }
+    }
+  }
+
+  /** Takes what our sessions hold again. Also at the same leader: it may have restarted, or not have led in between. */
+  async #takeAgain(): Promise<void> {
+    if (this.#wanted.size === 0) return
+    const { store } = this.#opened
+    try {
+      const leader = await store.findLeader(place)
+      const all = [...this.#wanted.values()].filter(({ count }) => count > 0)
+      for (const held of all) held.leader = leader
+      // Who does not answer may be followed by another, which does not wait for long.
+      const kept = await this.#ask(leader, { act: 'again', locks: all.map(({ lock }) => lock) }, sweepMs)
+      for (const [i, held] of all.entries()) {
+        if (!kept[i] && !held.lost) store.io.log.warn('advisory-lock-lost', { ...held.lock })
+        held.lost = !kept[i]
+      }
+    } catch (error) {
+      if (!(error instanceof DbError)) throw error
+    }
+  }
+}
+
+function endWait(owner: LockOwner, why: string): void {
+  owner.waiting?.abort(new DbError('object_not_in_prerequisite_state', why))
+  owner.waiting = undefined
+}
+
+/** Whether asking again a little later can help. */
+function passing(error: DbError): boolean {
+  return (
+    error.code === 'connection_failure' ||
+    error.code === 'object_not_in_prerequisite_state' ||
+    error.code === 'query_canceled'
+  )
+}
+
+/** Sessions of different nodes have different numbers. */
+function nameOf({ session, key, mode }: Lock): string {
+  return `${session} ${mode} ${key}`
+}

@@ -1,0 +1,250 @@
+/**
+ * What SQL needs of the cluster: broadcasts between gateways, identifiers, sizes, cluster-wide advisory locks.
+ *
+ * Not here: rows (transaction/), what is broadcast (sql/).
+ */
+import { DbError } from '../../base/index.ts'
+import { type IdentifierAllocator, type SpanRules, serviceBroadcast, serviceExchange } from '../../cluster/index.ts'
+import type { SqlCluster } from '../../database/index.ts'
+import type { Timer } from '../../io/index.ts'
+import { firstKey } from '../../replication/index.ts'
+import type { NodeRow, PartitionRow, PlacementPolicy, ReplicatedSpan } from '../../sql/ports/cluster.ts'
+import type { Span } from '../../storage/index.ts'
+import { catalogLeaseMs, grantOperation, leaseLeftOperation } from '../../transaction/index.ts'
+import { LostPartitions } from '../pool/lost-partitions.ts'
+import { bookedNodes } from '../pool/node-ids.ts'
+import { nodeRows, partitionRows } from '../pool/pool-rows.ts'
+import { AdvisoryLocks } from './advisory-locks.ts'
+import type { OpenedCluster } from './cluster.ts'
+import { UpgradeFinalizer } from './finalize-upgrade.ts'
+
+const broadcastMs = 2_000
+/** How much less of a lease its holder counts on, for clocks that drift apart. */
+const marginMs = catalogLeaseMs / 10
+/** Row ids numbered out of one identifier. */
+const rowsPerIdentifier = 0x20_0000
+
+/** Identifiers that DDL leaves for transactions and replicas, which cannot wait for more. */
+const keptIdentifiers = 32
+
+export class NodeSqlCluster implements SqlCluster {
+  readonly nodeId: number
+  readonly #opened: OpenedCluster
+  readonly #identifiers: IdentifierAllocator
+  readonly #handlers = new Map<string, (message: any, from: number) => unknown>()
+  readonly #advisory: AdvisoryLocks
+  readonly #finalizer: UpgradeFinalizer
+  #exchangeHandler: ((body: Uint8Array) => Promise<Uint8Array>) | undefined
+  #rowBlock = 0
+  #rows = rowsPerIdentifier
+
+  constructor(opened: OpenedCluster) {
+    this.#opened = opened
+    this.#identifiers = opened.identifiers
+    this.nodeId = opened.host.nodeId
+    const { transport } = opened
+    transport.onRequest(serviceBroadcast, async (from, body) => {
+      const { topic, message } = JSON.parse(Buffer.from(body).toString())
+      const answer = await this.#handlers.get(topic)?.(message, from)
+      return Buffer.from(JSON.stringify(answer ?? null))
+    })
+    transport.onRequest(serviceExchange, async (_from, body) => {
+      if (this.#exchangeHandler === undefined)
+        throw new DbError('connection_failure', `node ${this.nodeId} is starting`)
+      return this.#exchangeHandler(body)
+    })
+    this.#advisory = new AdvisoryLocks(opened)
+    this.#finalizer = new UpgradeFinalizer(opened, this)
+  }
+
+  finalizeUpgrade(): Promise<number> {
+    return this.#finalizer.finalize()
+  }
+
+  setPlacementPolicy(policy: PlacementPolicy): void {
+    this.#opened.controller.map.policy = policy
+  }
+
+  setSpanRules(rules: () => SpanRules, areCurrent: () => boolean): void {
+    this.#opened.controller.map.rules = rules
+    this.#opened.controller.map.areRulesCurrent = areCurrent
+  }
+
+  isLost(key: Uint8Array): boolean {
+    const { host, membership, controller } = this.#opened
+    return new LostPartitions(host, membership, controller.map).isLost(key)
+  }
+
+  placementObstacle({ replicas, regions }: { replicas?: number; regions?: readonly string[] }): string | undefined {
+    const { map } = this.#opened.controller
+    if ((replicas ?? regions) === undefined) return undefined
+    return map.placement().obstacle({ id: 0, replicas: [], wanted: replicas ?? map.defaultReplicas, regions })
+  }
+
+  nodes(): NodeRow[] {
+    const { host, membership, controller } = this.#opened
+    return nodeRows(host, membership, controller.map)
+  }
+
+  partitions(): PartitionRow[] {
+    const { host, membership, controller } = this.#opened
+    return partitionRows(host, membership, controller.map)
+  }
+
+  stop(): void {
+    this.#advisory.stop()
+  }
+
+  newObjectId(): number {
+    const id = this.#identifiers.next(keptIdentifiers)
+    if (id === undefined) throw new DbError('program_limit_exceeded', 'no object identifiers are available; try again')
+    return id
+  }
+
+  newRowId(): number {
+    if (this.#rows === rowsPerIdentifier) {
+      this.#rowBlock = this.newObjectId()
+      this.#rows = 0
+    }
+    return this.#rowBlock * rowsPerIdentifier + this.#rows++
+  }
+
+  async broadcast(topic: string, message: unknown): Promise<Map<number, unknown>> {
+    const { host, transport, store } = this.#opened
+    const body = Buffer.from(JSON.stringify({ topic, message }))
+    const told = new Map<number, unknown>()
+    await Promise.all(
+      host.peers().map((node) =>
+        transport.request(node, serviceBroadcast, body, broadcastMs).then(
+          (answer) => told.set(node, JSON.parse(Buffer.from(answer).toString())),
+          (error) => {
+            if (!(error instanceof DbError)) throw error
+            store.io.log.info('broadcast-missed', { topic, node, reason: error.message })
+          },
+        ),
+      ),
+    )
+    return told
+  }
+
+  otherNodes(): { nodeId: number; up: boolean }[] {
+    return this.#opened.membership.members
+      .filter(({ nodeId, state }) => nodeId !== this.nodeId && state !== 'left')
+      .map(({ nodeId, state }) => ({ nodeId, up: state !== 'dead' }))
+  }
+
+  async askNode(node: number, topic: string, message: unknown, timeoutMs: number): Promise<unknown> {
+    const body = Buffer.from(JSON.stringify({ topic, message }))
+    const response = await this.#opened.transport.request(node, serviceBroadcast, body, timeoutMs)
+    return JSON.parse(Buffer.from(response).toString())
+  }
+
+  async askLeader(key: Uint8Array, topic: string, message: unknown, timeoutMs: number): Promise<unknown> {
+    const { host, store } = this.#opened
+    const node = store.routing.leaderOf(key)
+    if (node === this.nodeId || !host.liveness.hears(node)) return null
+    const answered = this.askNode(node, topic, message, timeoutMs).catch((error: unknown) =>
+      error instanceof DbError ? null : Promise.reject(error),
+    )
+    let timer: Timer | undefined
+    const silent = new Promise<null>((resolve) => {
+      const check = (): void => {
+        if (host.liveness.hears(node, broadcastMs * 1000)) timer = store.io.tasks.after(broadcastMs / 4, check)
+        else resolve(null)
+      }
+      check()
+    })
+    return Promise.race([answered, silent]).finally(() => timer?.cancel())
+  }
+
+  announce(topic: string, message: unknown): Promise<void> {
+    return new Promise((done, fail) => {
+      // By then all leases are over, also when nobody can be asked about them.
+      const longest = this.#opened.store.io.tasks.after(catalogLeaseMs, done)
+      this.#outwait(this.broadcast(topic, message)).then(
+        () => {
+          longest.cancel()
+          done()
+        },
+        (error) => {
+          if (!(error instanceof DbError)) fail(error)
+        },
+      )
+    })
+  }
+
+  async #outwait(telling: Promise<Map<number, unknown>>): Promise<void> {
+    const { store, controller } = this.#opened
+    const [told, all] = await Promise.all([telling, bookedNodes(store)])
+    const untold = all.filter((node) => node !== this.nodeId && !told.has(node) && !controller.map.hasLongLeft(node))
+    const left = await Promise.all(untold.map((node) => store.routing.ask(leaseLeftOperation, firstKey, node)))
+    const leftMs = Math.max(0, ...left)
+    if (leftMs > 0) await new Promise<void>((done) => store.io.tasks.after(leftMs, done))
+  }
+
+  async lease(): Promise<number> {
+    const { host, store } = this.#opened
+    const asked = host.now()
+    await store.routing.ask(grantOperation, firstKey, this.nodeId)
+    return asked + (catalogLeaseMs - marginMs) * 1000
+  }
+
+  onBroadcast(topic: string, handler: (message: any, from: number) => unknown): void {
+    this.#handlers.set(topic, handler)
+  }
+
+  exchange(node: number, body: Uint8Array, timeoutMs: number): Promise<Uint8Array> {
+    return this.#opened.transport.request(node, serviceExchange, body, timeoutMs)
+  }
+
+  onExchange(handler: (body: Uint8Array) => Promise<Uint8Array>): void {
+    this.#exchangeHandler = handler
+  }
+
+  replicasOver(span: Span): ReplicatedSpan[] {
+    const { host, store } = this.#opened
+    return store.splitSpan(span).map((part) => {
+      const { nodes = [], leader = 0, bytes = 0 } = host.router.find(part.start) ?? {}
+      const reachable = nodes.filter((node) => node === this.nodeId || host.liveness.hears(node))
+      return { ...part, nodes: reachable.sort((a, b) => Number(b === leader) - Number(a === leader)), bytes }
+    })
+  }
+
+  roundTripMs(node: number): number | undefined {
+    return node === this.nodeId ? 0 : this.#opened.membership.roundTripMs(node)
+  }
+
+  estimate(span: Span): { bytes: number; entries: number } {
+    const { host, engine } = this.#opened
+    const own = engine.estimate(span)
+    // A partition without a replica here: what its leader has said of it.
+    for (const part of this.#opened.store.splitSpan(span)) {
+      const route = host.router.find(part.start)
+      if (route === undefined || host.replicas.has(route.partition.id)) continue
+      own.bytes += route.bytes
+      own.entries += route.entries
+    }
+    return own
+  }
+
+  holds(span: Span): boolean {
+    const { host, store } = this.#opened
+    return store.splitSpan(span).every(({ start }) => host.replicaFor(start)?.state.initialized)
+  }
+
+  checkClock(): void {
+    this.#opened.host.clockGuard.check()
+  }
+
+  leads(key: Uint8Array): boolean {
+    return this.#opened.host.replicaFor(key)?.serving === true
+  }
+
+  lockAdvisory(session: number, key: string, mode: number, wait: boolean, signal: AbortSignal): Promise<boolean> {
+    return this.#advisory.lock(session, key, mode, wait, signal)
+  }
+
+  unlockAdvisory(session: number, key: string, mode: number): void {
+    this.#advisory.unlock(session, key, mode)
+  }
+}

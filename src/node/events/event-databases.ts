@@ -1,0 +1,234 @@
+/**
+ * The event databases of a node: a register of names and settings, and a store with its views for each, opened when
+ * somebody asks, or at once when it stays in touch with others.
+ *
+ *   register      name → {"schema"?, "bySql"?, "peers"?: [{"peer", "token"?}]}
+ *   events/NAME   the store         views/NAME   what its views keep
+ *
+ * Not here: routes (wire/http), where spaces are kept (the caller's `openMap`).
+ */
+
+import { DbError, logStreams, nodeLocalSpaces } from '../../base/index.ts'
+import { EngineMaps } from '../../events/store/engine-map.ts'
+import { type OrderedMap, openEventStore, type SyncReport, type SyncStore } from '../../events/store/index.ts'
+import { openViews } from '../../events/store/views/index.ts'
+import type { Io, Timer } from '../../io/index.ts'
+import type { CommitLog, Engine } from '../../storage/index.ts'
+import type { DatabaseSettings, EventDatabase, EventDatabases } from '../../wire/index.ts'
+import { checkPeer, cleanToken, type LivePorts, meetOnce, withoutCredentials } from '../../wire/sync/index.ts'
+import type { OpenedStore } from '../store/store.ts'
+import { EventLinks } from './event-links.ts'
+import { checkNewSchema, compileBatchCheck } from './event-schema.ts'
+import type { EventOptions } from './sql-events.ts'
+
+export interface EventDatabasesOptions extends EventOptions {
+  readonly io: Pick<Io, 'clock' | 'random' | 'tasks' | 'log'>
+  readonly web: LivePorts['web']
+  /** The space of that name; the same name gives the same bytes, also after a restart. */
+  readonly openMap: (space: string) => Promise<OrderedMap>
+  /** Called at the end. */
+  readonly onClose?: () => void
+}
+
+interface Peer {
+  readonly peer: string
+  readonly token?: string
+}
+
+export interface Registered extends DatabaseSettings {
+  /** SQL created it, rather than HTTP or `EventStore.open()`. */
+  readonly bySql?: boolean
+  readonly peers?: readonly Peer[]
+}
+
+interface Opened {
+  readonly database: EventDatabase
+  readonly links: EventLinks
+}
+
+const housekeepingMs = 5_000
+const encoder = new TextEncoder()
+const decoder = new TextDecoder()
+/** Above every name, which is UTF-8. */
+const end = new Uint8Array([255])
+
+export class NodeEventDatabases implements EventDatabases {
+  readonly #options: EventDatabasesOptions
+  readonly #register: OrderedMap
+  readonly #registered: Map<string, Registered>
+  readonly #opened = new Map<string, Promise<Opened>>()
+  /** Told of every name that is registered, or registered with other settings. */
+  onRegistered: ((name: string, settings: Registered) => void) | undefined
+  /** Told of views that clients have added by definition here, or removed: undefined. */
+  onView: ((name: string, view: string, definition: unknown) => void) | undefined
+  /** Changes of the register, one after the other. */
+  #turn: Promise<unknown> = Promise.resolve()
+
+  private constructor(options: EventDatabasesOptions, register: OrderedMap, registered: Map<string, Registered>) {
+    this.#options = options
+    this.#register = register
+    this.#registered = registered
+  }
+
+  static async open(options: EventDatabasesOptions): Promise<NodeEventDatabases> {
+    const register = await options.openMap('register')
+    const entries = await register.scan({ from: new Uint8Array(0), to: end, limit: Number.MAX_SAFE_INTEGER })
+    const registered = entries.map(({ key, value }) => [decoder.decode(key), readRegistered(value)] as const)
+    const databases = new NodeEventDatabases(options, register, new Map(registered))
+    for (const [name, { peers = [] }] of registered) {
+      if (peers.length > 0) await databases.#find(name)
+    }
+    return databases
+  }
+
+  registered(): ReadonlyMap<string, Registered> {
+    return this.#registered
+  }
+
+  async list(): Promise<string[]> {
+    return [...this.#registered.keys()].sort()
+  }
+
+  create(name: string, { schema, bySql }: Registered): Promise<boolean> {
+    return this.#inTurn(async () => {
+      const present = this.#registered.get(name)
+      if (present !== undefined && schema === undefined) return false
+      if (schema !== undefined) await checkNewSchema(schema)
+      await this.#write(name, { ...(present ?? { bySql }), schema })
+      const opened = this.#opened.get(name)
+      if (opened !== undefined)
+        this.#opened.set(
+          name,
+          opened.then((o) => withSchema(o, schema, this.#options.io)),
+        )
+      return present === undefined
+    })
+  }
+
+  async open(name: string): Promise<EventDatabase | undefined> {
+    return (await this.#find(name))?.database
+  }
+
+  #find(name: string): Promise<Opened> | undefined {
+    const registered = this.#registered.get(name)
+    if (registered === undefined) return undefined
+    let opened = this.#opened.get(name)
+    if (opened === undefined) {
+      opened = this.#open(name, registered)
+      this.#opened.set(name, opened)
+      opened.catch(() => this.#opened.delete(name))
+    }
+    return opened
+  }
+
+  async #open(name: string, { schema, peers = [] }: Registered): Promise<Opened> {
+    const { io, web, openMap } = this.#options
+    const { clock, random, tasks, log } = io
+    const store = await openEventStore({ name, map: await openMap(`events/${name}`), clock, random })
+    const views = await openViews({ map: await openMap(`views/${name}`), stores: [store], clock, tasks })
+    const links = new EventLinks(store, { web, tasks, random }, log, this.#options.syncPeers)
+    const viewChanged = (view: string) => this.onView?.(name, view, views.definitions().get(view))
+    const opened = { database: { store, views, settings: {}, links: () => links.list(), viewChanged }, links }
+    const complete = await withSchema(opened, schema, io)
+    for (const { peer, token } of peers) links.join(peer, token)
+    return complete
+  }
+
+  async meet(store: SyncStore, peer: string, options: { token?: string; signal: AbortSignal }): Promise<SyncReport> {
+    const { web, io, syncPeers } = this.#options
+    checkPeer(peer, syncPeers)
+    return meetOnce(store, { web, tasks: io.tasks }, peer, options)
+  }
+
+  async join(name: string, address: string, token: string | undefined): Promise<void> {
+    checkPeer(address, this.#options.syncPeers)
+    if (token !== undefined) cleanToken(token)
+    const peer = withoutCredentials(address)
+    const opened = await this.#find(name)
+    await this.#setPeers(name, (peers) => [...peers.filter((p) => p.peer !== peer), { peer, token }])
+    opened?.links.join(peer, token)
+  }
+
+  async part(name: string, address: string): Promise<void> {
+    const peer = withoutCredentials(address)
+    const opened = await this.#find(name)
+    await this.#setPeers(name, (peers) => {
+      if (peers.some((p) => p.peer === peer)) return peers.filter((p) => p.peer !== peer)
+      throw new DbError('undefined_object', `"${name}" has no live sync with ${peer.slice(0, 200)}`)
+    })
+    await opened?.links.part(peer)
+  }
+
+  #setPeers(name: string, change: (peers: readonly Peer[]) => readonly Peer[]): Promise<void> {
+    return this.#inTurn(async () => {
+      const registered = this.#registered.get(name)!
+      await this.#write(name, { ...registered, peers: change(registered.peers ?? []) })
+    })
+  }
+
+  async #write(name: string, registered: Registered): Promise<void> {
+    await this.#register.write([{ key: encoder.encode(name), value: encoder.encode(JSON.stringify(registered)) }])
+    this.#registered.set(name, registered)
+    this.onRegistered?.(name, registered)
+  }
+
+  #inTurn<T>(run: () => Promise<T>): Promise<T> {
+    const result = this.#turn.then(run)
+    this.#turn = result.catch(() => {})
+    return result
+  }
+
+  async close(): Promise<void> {
+    this.#options.onClose?.()
+    await this.#turn
+    for (const opening of this.#opened.values()) {
+      const opened = await opening.catch(() => undefined)
+      await opened?.links.close()
+      await opened?.database.views.close()
+      await opened?.database.store.close()
+    }
+    await this.#register.close()
+  }
+}
+
+function readRegistered(value: Uint8Array): Registered {
+  const registered: Registered = JSON.parse(decoder.decode(value))
+  // Release 0.0.1 stored addresses with their credentials.
+  return { ...registered, peers: registered.peers?.map((link) => ({ ...link, peer: withoutCredentials(link.peer) })) }
+}
+
+async function withSchema(
+  { database, links }: Opened,
+  schema: object | undefined,
+  { tasks }: Pick<Io, 'tasks'>,
+): Promise<Opened> {
+  if (schema === undefined) return { database, links }
+  const check = await compileBatchCheck(schema, tasks)
+  return { database: { ...database, settings: { schema }, check }, links }
+}
+
+/** Among the machinery's keys that are the node's own (replication/partitions/descriptor.ts). */
+const prefix = Uint8Array.of(0, 0, 0, 0, nodeLocalSpaces.events)
+
+export function openNodeMaps(io: Io, log: CommitLog | undefined, engine: Engine): Promise<EngineMaps> {
+  return EngineMaps.open({ log, engine, stream: logStreams.events, prefix, tasks: io.tasks })
+}
+
+/** Those of a node: durable where its storage is. */
+export async function openEventDatabases(
+  io: Io,
+  { log, engine }: OpenedStore,
+  { syncPeers }: EventOptions = {},
+): Promise<NodeEventDatabases> {
+  const { nodeWeb: web } = await import('../../io/node/node-web.ts')
+  const maps = await openNodeMaps(io, log, engine)
+  const openMap = (space: string) => maps.map(space)
+  let housekeeping: Timer | undefined
+  const keepHouse = () => {
+    maps.reclaim()
+    housekeeping = io.tasks.after(housekeepingMs, keepHouse)
+    housekeeping.unref?.()
+  }
+  if (log !== undefined) keepHouse()
+  return NodeEventDatabases.open({ io, web, openMap, syncPeers, onClose: () => housekeeping?.cancel() })
+}

@@ -1,0 +1,99 @@
+/**
+ * The node's event databases as SQL asks for them, opened when first asked for. On a node of a cluster they are opened as
+ * soon as there are any, here or at another node, and kept alike.
+ *
+ * Not here: tables (modes/local), the databases (event-databases.ts), keeping them alike (event-mesh.ts).
+ */
+import { logStreams } from '../../base/index.ts'
+import type { SqlEvents } from '../../database/index.ts'
+import type { Io } from '../../io/index.ts'
+import { checkName, type EventDatabase } from '../../wire/http/event-databases.ts'
+import type { OpenedCluster } from '../cluster/cluster.ts'
+import type { OpenedStore } from '../store/store.ts'
+import type { NodeEventDatabases } from './event-databases.ts'
+import type { EventMesh } from './event-mesh.ts'
+
+/** The stream of the log that all event databases of a node share: replicas have higher numbers, the node itself has 1. */
+export const eventStream = logStreams.events
+/** Before the names of event databases in what the cluster's nodes tell each other. */
+export const eventTopic = 'events '
+
+export interface EventOptions {
+  /** Origins that outbound sync may reach; '*' allows all, the default. */
+  readonly syncPeers?: readonly string[]
+}
+
+export class NodeSqlEvents implements SqlEvents {
+  readonly #io: Io
+  readonly #opened: OpenedStore
+  readonly #options: EventOptions
+  readonly #cluster: OpenedCluster | undefined
+  #databases: Promise<NodeEventDatabases> | undefined
+  #mesh: EventMesh | undefined
+  #closed = false
+
+  constructor(io: Io, opened: OpenedStore, options: EventOptions = {}, cluster?: OpenedCluster) {
+    this.#options = options
+    this.#io = io
+    this.#opened = opened
+    this.#cluster = cluster
+    const { log, engine } = opened
+    const last = log?.lastIndex(eventStream) ?? 0
+    // Whether anybody asks for them or not: the log has to get rid of what is not in tables yet.
+    if (last > engine.applied(eventStream)) this.#wake()
+    if (cluster === undefined) return
+    const { membership } = cluster
+    membership.onInfo(({ key }) => {
+      if (key.startsWith(eventTopic)) this.#wake()
+    })
+    if (engine.applied(eventStream) > 0 || membership.infoEntries(eventTopic).length > 0) this.#wake()
+  }
+
+  #wake(): void {
+    if (this.#databases !== undefined || this.#closed) return
+    this.databases().catch((error) => this.#io.fatal('the event databases could not be opened', error))
+  }
+
+  databases(): Promise<NodeEventDatabases> {
+    this.#databases ??= this.#open()
+    return this.#databases
+  }
+
+  async #open(): Promise<NodeEventDatabases> {
+    const { openEventDatabases } = await import('./event-databases.ts')
+    const databases = await openEventDatabases(this.#io, this.#opened, this.#options)
+    if (this.#cluster === undefined) return databases
+    const { EventMesh } = await import('./event-mesh.ts')
+    if (!this.#closed) this.#mesh = new EventMesh(databases, this.#cluster)
+    return databases
+  }
+
+  checkName(name: string): void {
+    checkName(name)
+  }
+
+  async isUnused(name: string): Promise<boolean> {
+    const databases = await this.databases()
+    const found = await databases.open(name)
+    return found === undefined || (found.store.count === 0 && databases.registered().get(name)?.bySql === true)
+  }
+
+  async open(name: string, bySql = true): Promise<EventDatabase> {
+    const databases = await this.databases()
+    const there = await databases.open(name)
+    if (there !== undefined) return there
+    await databases.create(name, { bySql })
+    return (await databases.open(name))!
+  }
+
+  whenReplicated(name: string, id: string, done: () => void): void {
+    if (this.#cluster === undefined) done()
+    else this.#mesh?.whenReplicated(name, id, done)
+  }
+
+  async close(): Promise<void> {
+    this.#closed = true
+    this.#mesh?.stop()
+    await (await this.#databases?.catch(() => undefined))?.close()
+  }
+}

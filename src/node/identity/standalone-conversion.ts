@@ -1,0 +1,29 @@
+/**
+ * Converts a standalone directory into that of a cluster's first node. No row is rewritten.
+ *
+ *   replay the standalone log ─► flush to SSTables ─► write NODE ─► create the first partition over the existing keys
+ *
+ * Writing NODE (cluster.ts) is the commit point: before it the directory is still a valid standalone one, and after it
+ * each start repeats the remaining step. Other nodes receive the data as Raft snapshots.
+ */
+import { logStreams } from '../../base/index.ts'
+import { firstUnusedOid } from '../../database/index.ts'
+import type { Io } from '../../io/index.ts'
+import type { CommitLog, Engine } from '../../storage/index.ts'
+import { recoverStandalone } from '../store/store.ts'
+
+/** Leaves no standalone log entry to replay. Returns the first object id that the cluster may allocate. Idempotent. */
+export async function prepareConversion(io: Io, log: CommitLog, engine: Engine): Promise<number> {
+  const { store, replica } = await recoverStandalone(io, log, engine)
+  const firstOid = await firstUnusedOid(store)
+  await replica.close()
+  await engine.flush()
+  io.log.info('converting-to-cluster', { firstOid })
+  return firstOid
+}
+
+/** The parts of standalone commits are all flushed, and would otherwise pin their log segments. */
+export function releaseStandaloneLog(log: CommitLog): void {
+  const last = log.lastIndex(logStreams.commitParts)
+  if (last > 0) log.release(logStreams.commitParts, last)
+}

@@ -1,0 +1,270 @@
+/**
+ * Runs the pool. Every node has a controller, and does the work of its place in the hierarchy:
+ *
+ *   any node        reports; splits large partitions, hands over leases on a full disk, ends abandoned changes
+ *   region leader   balances load and disks among the nodes of its region
+ *   controller      the leader of the first partition: repairs, placement rules, merges, balance between regions
+ *
+ * The decisions are pure (cluster/placement.ts, cluster/lease-balance.ts), and partition leaders carry them out.
+ */
+import { DbError } from '../../base/index.ts'
+import { LeaseBalance, type PlacedPartition, type PlacementNode } from '../../cluster/index.ts'
+import type { Io } from '../../io/index.ts'
+import { Changes, firstKey, readRoute, repairReplicas } from '../../replication/index.ts'
+import { balance, carryOut } from './balancer.ts'
+import { ChangeRunner, movesPerNode } from './change-runner.ts'
+import { HealthScores } from './health-scores.ts'
+import { align, MergePlanner, requiredBoundaries, splitAtBoundaries } from './layout.ts'
+import { PartitionSizes } from './partition-sizes.ts'
+import { type PlannedPartition, type PlanningView, PlanningViews } from './planning-view.ts'
+import { PoolMap, type PoolMapOptions } from './pool-map.ts'
+import type { PoolRpc } from './pool-rpc.ts'
+import { Reports } from './reports.ts'
+import { type UnderReplication, underReplication } from './under-replication.ts'
+
+export interface ControllerOptions extends PoolMapOptions {
+  readonly io: Io
+  readonly rpc: PoolRpc
+}
+
+const tickMs = 500
+/** Periods in ticks. */
+const reportTicks = 2
+const balanceTicks = 4
+const learnerTicks = 20
+const warningTicks = 10
+
+export class Controller {
+  readonly changes: Changes
+  readonly map: PoolMap
+  readonly #options: ControllerOptions
+  readonly #runner: ChangeRunner
+  readonly #sizes: PartitionSizes
+  readonly #reports: Reports
+  readonly #views: PlanningViews
+  readonly #merges: MergePlanner
+  readonly #health: HealthScores
+  #timer: { cancel(): void } | undefined
+  #ticks = 0
+  /** The region leader that this node last chose. */
+  #regionLeader = 0
+  /** The remedy in the last under-replication warning; undefined while all partitions are fully replicated. */
+  #reportedHint: string | undefined
+  #repairing = false
+  #stopped = false
+
+  constructor(options: ControllerOptions) {
+    const { host, membership, rpc } = options
+    this.#options = options
+    this.changes = new Changes(host)
+    this.map = new PoolMap(options)
+    this.#runner = new ChangeRunner(host, this.changes)
+    this.#sizes = new PartitionSizes(host, this.changes)
+    this.#reports = new Reports(host, membership, rpc, this.#sizes, () => this.leads)
+    this.#views = new PlanningViews(host, membership, this.map)
+    this.#merges = new MergePlanner(membership)
+    this.#health = new HealthScores(membership)
+    this.#later()
+  }
+
+  /** Whether this is the cluster's controller. */
+  get leads(): boolean {
+    return this.#options.host.replicaFor(firstKey)?.serving === true
+  }
+
+  stop(): void {
+    this.#stopped = true
+    this.#timer?.cancel()
+  }
+
+  partitions(): PlacedPartition[] {
+    return this.map.partitions()
+  }
+
+  underReplication(): UnderReplication | undefined {
+    const { host, membership } = this.#options
+    const rules = this.map.spanRules
+    return underReplication(host.router.routes, membership.members, {
+      ...this.#options,
+      replicasOf: (route) => this.map.configuredReplicas(route, rules, false),
+    })
+  }
+
+  #later(): void {
+    this.#timer = this.#options.io.tasks.after(tickMs, () => {
+      if (this.#stopped || this.#options.io.dead) return
+      this.#tick(++this.#ticks)
+      this.#later()
+    })
+  }
+
+  #tick(ticks: number): void {
+    const { host, membership } = this.#options
+    this.map.tick()
+    this.#tendReplicas(ticks)
+    if (ticks % warningTicks === 0) this.#reportReplication()
+    if (ticks % learnerTicks === 0 || membership.get(this.#regionLeader)?.state !== 'alive' || this.leads)
+      this.#chooseRegionLeader()
+    const leadsRegion = this.#regionLeader === host.nodeId
+    if (ticks % reportTicks === 0) this.#background(this.#report(leadsRegion))
+    // Without the tables' parameters, a planner would undo them.
+    if (this.map.rules === undefined || !(this.leads || (leadsRegion && ticks % balanceTicks === 0))) return
+    this.#remindLeaders()
+    if (ticks % balanceTicks === 0) this.#runner.dropQueued()
+    const view = this.#views.next(this.#reports.partitions(), this.#runner)
+    if (this.leads) this.#control(view, ticks % balanceTicks === 0)
+    const directive = this.leads ? this.#reports.issued : this.#reports.directive
+    if (directive !== undefined && ticks % balanceTicks === 0) this.#balanceRegion(view, directive.reserved)
+  }
+
+  // ---- every node
+
+  #tendReplicas(ticks: number): void {
+    const { host } = this.#options
+    if (ticks % balanceTicks === 0) {
+      host.publishSizes()
+      host.collectMerged()
+      this.#sizes.check(this.map.splitBytes, this.map.policy.splits)
+    }
+    if (host.full) this.#handOverLeases()
+    if (!this.#repairing) {
+      this.#repairing = true
+      this.#background(repairReplicas(host, this.changes).finally(() => (this.#repairing = false)))
+    }
+    for (const replica of host.replicas.values())
+      if (replica.serving && replica.merge.right !== 0) this.#background(this.changes.abandonMerge(replica))
+    if (ticks % learnerTicks !== 0) return
+    host.publishProgress()
+    const withLearners = [...host.replicas.values()].filter(
+      (r) => r.serving && r.raft.configuration.learners.length > 0,
+    )
+    const readers = withLearners.length > 0 ? readReplicas(this.map.nodes()) : []
+    for (const replica of withLearners) {
+      const { regions } = this.map.spanRules.at(replica.partition.start)
+      const kept = readers.filter(({ locality }) => regions?.includes(locality.region) ?? true)
+      this.#background(this.changes.dropLearners(replica, (node) => kept.some(({ nodeId }) => nodeId === node)))
+    }
+  }
+
+  /** A node without free space hands its leases to nodes that have some. */
+  #handOverLeases(): void {
+    const { host, membership, io } = this.#options
+    for (const replica of host.replicas.values()) {
+      if (!replica.serving || replica.frozen) continue
+      const nodes = replica
+        .voterNodes()
+        .filter((node) => membership.get(node)?.state === 'alive' && host.liveness.hasRoom(node))
+      if (nodes.length === 0) continue
+      const change = {
+        kind: 'transfer',
+        partition: replica.partition.id,
+        to: nodes[this.#ticks % nodes.length],
+      } as const
+      const { partition, to } = change
+      this.#background(this.changes.run(change).then(() => io.log.info('leadership-left-full-disk', { partition, to })))
+    }
+  }
+
+  #chooseRegionLeader(): void {
+    const { host } = this.#options
+    const nodes = this.leads ? [] : this.map.nodes()
+    const region = nodes.find(({ nodeId }) => nodeId === host.nodeId)?.locality.region
+    this.#regionLeader = this.map.regionLeaders(nodes).get(region) ?? host.nodeId
+  }
+
+  async #report(leadsRegion: boolean): Promise<void> {
+    await this.#reports.reportTo(this.#regionLeader)
+    const { controller } = this.map
+    if (leadsRegion && !this.leads && controller !== 0) await this.#reports.reportRegionTo(controller)
+  }
+
+  #reportReplication(): void {
+    const found = this.underReplication()
+    if (found?.hint === this.#reportedHint) return
+    this.#reportedHint = found?.hint
+    const { log } = this.#options.io
+    if (found === undefined) log.info('fully-replicated')
+    else log.warn('under-replicated', { reason: found.message, hint: found.hint })
+  }
+
+  #background(work: Promise<unknown>): void {
+    const { io } = this.#options
+    work.catch((error) => {
+      if (!(error instanceof DbError) && !io.dead) io.fatal('partition maintenance failed', error)
+    })
+  }
+
+  // ---- region leaders
+
+  /** A leader that a request did not find was forgotten and says nothing new of itself: take what it said last. */
+  #remindLeaders(): void {
+    const { host, membership } = this.#options
+    for (const { partition, leader } of host.router.routes) {
+      const said = leader === 0 ? membership.info(`partition ${partition.id}`) : undefined
+      const route = typeof said === 'string' ? readRoute(said) : undefined
+      if (route !== undefined) host.learn(route)
+    }
+  }
+
+  #balanceRegion(view: PlanningView, reserved: readonly number[]): void {
+    const { region } = view.placement.node(this.#options.host.nodeId)!.locality
+    const isOurs = ({ locality }: PlacementNode): boolean => locality.region === region
+    const allows = (from: PlacementNode, to: PlacementNode): boolean => isOurs(from) && isOurs(to)
+    const scope = { nodes: view.nodes.filter(isOurs), allows, reserved: new Set(reserved), splits: true }
+    balance(view, scope, this.map.policy, this.#runner)
+  }
+
+  // ---- the controller
+
+  #control(view: PlanningView, balances: boolean): void {
+    const { host } = this.#options
+    const { placement, nodes, partitions } = view
+    const { policy, splitBytes } = this.map
+    const runner = this.#runner
+    const isFree = ({ id, leader }: PlannedPartition): boolean => leader !== 0 && !runner.isBusy(id)
+    const limit = (): number => movesPerNode * nodes.length - runner.moves.length
+    const boundaries = requiredBoundaries(view.rules, host.router.routes, this.map.keepsCatalogApart(nodes))
+    const mixed = splitAtBoundaries(host.router, boundaries, runner)
+    const byId = new Map(partitions.map((partition) => [partition.id, partition]))
+    for (const follower of partitions)
+      if (follower.anchor !== undefined && !mixed.has(follower.id))
+        align(view, follower, byId.get(follower.anchor)!, runner)
+    const anchors = partitions.filter(({ anchor }) => anchor === undefined)
+    // The rule of a mixed partition's first table must not take copies from the others.
+    const repairable = anchors.filter((one) => isFree(one) && !(mixed.has(one.id) && one.replicas.length > one.wanted))
+    for (const move of placement.repairs(repairable, limit())) runner.move(move)
+    if (!balances) return
+    this.#health.update(this.#reports.observations(), host.now())
+    const settled = (): PlannedPartition[] => anchors.filter((one) => isFree(one) && !mixed.has(one.id))
+    for (const move of placement.rebalance(settled(), limit(), (_from, _to, required) => required)) runner.move(move)
+    const leases = new LeaseBalance(placement, nodes, anchors)
+    carryOut(view, leases.misplaced(policy.rebalances), runner)
+    this.#addReadReplicas(
+      view,
+      partitions.filter((one) => isFree(one) && !mixed.has(one.id)),
+    )
+    const rules = { splitBytes, meanLoad: leases.meanLoad, boundaries }
+    const merging = policy.merges ? this.#merges.plan(view, rules, runner) : []
+    const reserved = new Set([...mixed, ...merging])
+    const allows = (from: PlacementNode, to: PlacementNode): boolean => from.locality.region !== to.locality.region
+    if (nodes.some((node) => allows(node, nodes[0])))
+      balance(view, { nodes, allows, reserved, splits: false }, policy, runner)
+    this.#reports.issued = { reserved: [...reserved, ...runner.running] }
+  }
+
+  /** A read replica holds a learner of every partition that its region and its disk allow. */
+  #addReadReplicas({ nodes }: PlanningView, partitions: readonly PlannedPartition[]): void {
+    for (const { nodeId, state, unsettled, full, locality } of readReplicas(nodes)) {
+      if (state !== 'alive' || unsettled || full) continue
+      for (const { id, route, regions } of partitions) {
+        if ([...route.nodes, ...route.learners].includes(nodeId) || regions?.includes(locality.region) === false)
+          continue
+        this.#runner.move({ partition: id, add: nodeId, remove: undefined }, { learner: true })
+      }
+    }
+  }
+}
+
+function readReplicas(nodes: PlanningView['nodes']): PlanningView['nodes'] {
+  return nodes.filter(({ role, state }) => role === 'read_replica' && state !== 'dead' && state !== 'draining')
+}

@@ -1,0 +1,138 @@
+/** Selects the descriptors of one database or table from a backup's catalog, and adapts them to the running cluster. */
+import { DbError } from '../../base/index.ts'
+import { usesOf } from '../../sql/bind/dependencies.ts'
+import type { Catalog, Change } from '../../sql/catalog/catalog.ts'
+import type { Descriptor, RelationDescriptor } from '../../sql/catalog/descriptors.ts'
+import { formatAcl, parseAcl } from '../../sql/catalog/privileges.ts'
+import { objectsOf } from '../../sql/ddl/database/copy-database.ts'
+import { tableRestorers } from '../../sql/methods/table-restorer.ts'
+import { firstUserOid } from '../../sql/types/oids.ts'
+
+export type RestoredObject = Change & { readonly descriptor: Descriptor }
+
+export const fullRestoreHint = 'Restore the backup to a directory, and copy from there with pg_dump.'
+
+/** A copy must not exchange changes with the original's peers, so stream and bridge options are dropped. */
+const linkOption = /^(replication|conflict|stream_name|publish\.to|apply\.from)=/
+
+function detached(relation: RelationDescriptor): RelationDescriptor {
+  if (tableRestorers.of(relation).restore !== undefined) return relation
+  const options = relation.options?.filter((option) => !linkOption.test(option))
+  const unlinked = { streamName: undefined, versionStorage: undefined, options: options?.length ? options : undefined }
+  return { ...relation, ...unlinked }
+}
+
+export function databaseObjects(backup: Catalog): RestoredObject[] {
+  const temporary = [...backup.schemas()].filter(({ name }) => name.startsWith('pg_temp_')).map(({ oid }) => oid)
+  return [...objectsOf(backup, new Set(temporary))].map((object) =>
+    object.descriptor.kind === 'relation' ? { ...object, descriptor: detached(object.descriptor) } : object,
+  )
+}
+
+/** The table with its partitions, companions, indexes, owned sequences and row types. Foreign keys, triggers and rules are omitted. */
+export function tableObjects(
+  backup: Catalog,
+  table: RelationDescriptor,
+  target: { readonly catalog: Catalog; readonly schema: number; readonly name: string },
+): RestoredObject[] {
+  const withParts = (r: RelationDescriptor): RelationDescriptor[] => [
+    r,
+    ...(r.partitioning?.parts ?? []).flatMap((part) => withParts(backup.relationOf(part))),
+  ]
+  const tables = [...withParts(table), ...(tableRestorers.of(table).restore?.companions?.(table, backup) ?? [])]
+  const sequences = [...backup.relations()].filter((r) => tables.some(({ oid }) => oid === r.sequence?.ownedTable))
+  const types = tables.flatMap(({ rowType }) => [rowType, backup.type(rowType)?.array])
+  const oids = new Set([...[...tables, ...sequences].flatMap((r) => [r.oid, ...r.indexes]), ...types])
+  const constraints = new Set(tables.flatMap((r) => r.constraints.map(({ oid }) => oid)))
+  const rename = (name: string): string =>
+    (name.startsWith(table.name) ? target.name + name.slice(table.name.length) : `${target.name}_${name}`).slice(0, 63)
+  const adapt = (d: Descriptor): Descriptor => {
+    if (d.kind === 'type') {
+      const name = d.element === undefined ? rename(d.name) : `_${rename(backup.type(d.element)!.name)}`
+      return { ...d, schema: target.schema, name }
+    }
+    if (d.kind !== 'relation') return d
+    const relation: RelationDescriptor = {
+      ...(d.relkind === 'm' ? restoredView(backup, target.catalog, d) : detached(d)),
+      ...{ triggers: undefined, rules: undefined, parents: undefined, heirs: undefined, statisticsObjects: undefined },
+      schema: target.schema,
+      name: rename(d.name),
+      partitionOf: oids.has(d.partitionOf?.parent) ? d.partitionOf : undefined,
+      index: d.index && { ...d.index, partOf: oids.has(d.index.partOf) ? d.index.partOf : undefined },
+      constraints: d.constraints
+        .filter(({ type }) => type !== 'f')
+        .map((c) => ({
+          ...c,
+          name: c.index === undefined ? c.name : rename(c.name),
+          partOf: constraints.has(c.partOf ?? 0) ? c.partOf : undefined,
+        })),
+    }
+    requireDependencies(backup, target.catalog, relation, oids)
+    return relation
+  }
+  return [...objectsOf(backup, new Set())]
+    .filter(({ oid }) => oids.has(oid))
+    .map((object) => ({ ...object, descriptor: adapt(object.descriptor) }))
+}
+
+/** A materialized view stays one if the relations that it reads are still the same. Otherwise its rows become a table. */
+function restoredView(backup: Catalog, now: Catalog, view: RelationDescriptor): RelationDescriptor {
+  if (tableRestorers.of(view).restore !== undefined) return view
+  const sources = [...usesOf(view.view, undefined).relations].filter(([oid]) => oid >= firstUserOid)
+  const isIntact = sources.every(([oid, columns]) => {
+    const [was, is] = [backup.relation(oid), now.relation(oid)]
+    const hasColumn = (n: number): boolean =>
+      n <= 0 || (is?.columns[n - 1]?.dropped !== true && is?.columns[n - 1]?.type === was?.columns[n - 1].type)
+    return is !== undefined && is.name === was?.name && is.storage === was.storage && [...columns].every(hasColumn)
+  })
+  const { timeSeries } = view
+  if (!isIntact) {
+    const options = view.options?.filter((option) => !/^(continuous|refresh_interval)(=|$)/.test(option))
+    const table = {
+      relkind: 'r',
+      view: undefined,
+      unpopulated: undefined,
+      options: options?.length ? options : undefined,
+    } as const
+    return { ...view, ...table, timeSeries: timeSeries && { ...timeSeries, finalBefore: undefined } }
+  }
+  // Buckets whose source rows were dropped since the backup must not be recomputed.
+  const dropped = timeSeries && now.relation(sources[0][0])?.timeSeries?.droppedBefore
+  if (dropped === undefined || view.unpopulated) return view
+  return { ...view, timeSeries: { ...timeSeries!, finalBefore: Math.max(dropped, timeSeries!.finalBefore ?? dropped) } }
+}
+
+/** Rows and bound expressions name other objects by OID, so those must still be the same objects. */
+function requireDependencies(backup: Catalog, now: Catalog, relation: RelationDescriptor, own: ReadonlySet<unknown>) {
+  const { relations, functions, types } = usesOf(relation, undefined)
+  const find = (catalog: Catalog, oid: number) => catalog.relation(oid) ?? catalog.type(oid) ?? catalog.function(oid)
+  const layoutOf = (catalog: Catalog, oid: number) => catalog.relation(catalog.type(oid)?.relation ?? 0)?.layouts
+  for (const oid of [...relations.keys(), ...functions, ...types, relation.ofType ?? 0]) {
+    const then = oid < firstUserOid || own.has(oid) ? undefined : find(backup, oid)
+    if (then === undefined) continue
+    if (find(now, oid)?.name === then.name && String(layoutOf(now, oid)) === String(layoutOf(backup, oid))) continue
+    throw new DbError('undefined_object', `the table needs ${then.kind} "${then.name}", which is gone or has changed`, {
+      hint: 'Restore the whole database under a new name.',
+    })
+  }
+}
+
+/** Matches roles by name. Objects of a role that is gone pass to `fallback`, and its privileges are dropped. */
+export function withCurrentRoles(descriptor: Descriptor, backup: Catalog, now: Catalog, fallback: number): Descriptor {
+  const role = (oid: number): number | undefined => {
+    const then = backup.role(oid)
+    return then === undefined ? oid : now.roleNamed(then.name)?.oid
+  }
+  return JSON.parse(JSON.stringify(descriptor), (key, value) => {
+    if (key === 'owner' && typeof value === 'number') return role(value) ?? fallback
+    if (key === 'roles' && Array.isArray(value)) return value.flatMap((oid) => role(oid) ?? [])
+    if (key !== 'acl') return value
+    const owner = 'owner' in descriptor ? descriptor.owner : undefined
+    return formatAcl(
+      parseAcl(backup, value).flatMap(({ grantee: was, grantor, rights }) => {
+        const grantee = role(was) ?? (was === owner ? fallback : undefined)
+        return grantee === undefined ? [] : { grantee, grantor: role(grantor) ?? fallback, rights }
+      }),
+    )
+  })
+}

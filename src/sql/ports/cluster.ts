@@ -1,0 +1,114 @@
+/**
+ * What SQL asks of the cluster that its node belongs to; absent on a node of its own.
+ *
+ * Not here: where rows are (the transaction layer finds them).
+ */
+import type { HostRole, HostState, HostStatus, MemberState, SpanRules } from '../../cluster/index.ts'
+import type { Span } from '../../storage/index.ts'
+
+export interface PlacementPolicy {
+  readonly splits: boolean
+  readonly rebalances: boolean
+  readonly merges: boolean
+  readonly fillsInOrder: boolean
+  /** The requests per second in a region from which its hot partitions split. 0 means never. */
+  readonly splitLoad: number
+  /** Overrides the node's configuration. */
+  readonly splitBytes?: number
+}
+
+export interface NodeRow {
+  readonly nodeId: number
+  readonly address?: string
+  readonly sqlAddress?: string
+  readonly httpAddress?: string
+  readonly locality: string
+  readonly region?: string
+  readonly liveness: MemberState
+  readonly state: HostState
+  readonly role: HostRole
+  readonly isRegionLeader: boolean
+  readonly replicas: number
+  readonly leases: number
+  readonly status?: HostStatus
+  readonly identifiers?: number
+  readonly coordinates?: readonly number[]
+  readonly roundTripMs?: number
+  readonly unreliability: number
+  readonly history: readonly number[]
+  readonly startedMicros: number
+}
+
+export interface PartitionRow extends Span {
+  readonly id: number
+  /** 0 if unknown. */
+  readonly leader: number
+  readonly replicas: readonly number[]
+  readonly learners: readonly number[]
+  readonly wanted: number
+  readonly bytes: number
+  readonly load?: number
+  readonly problem?: string
+}
+
+/** The part of a span that lies in one partition. */
+export interface ReplicatedSpan extends Span {
+  /** The reachable nodes with a replica, the leaseholder first. */
+  readonly nodes: readonly number[]
+  /** Of the whole partition. */
+  readonly bytes: number
+}
+
+export interface SqlCluster {
+  readonly nodeId: number
+  /** An id that no object of the cluster has had: of objects and of storages. */
+  newObjectId(): number
+  /** A number that no row of any table has had; they ascend on one node. */
+  newRowId(): number
+  /** Tells every other node that can be reached; resolves with the answers, by node, of those that have handled it in time. */
+  broadcast(topic: string, message: unknown): Promise<Map<number, unknown>>
+  /** Sends a message to the handler on the leaseholder of a key. Resolves to null if that node is unknown or unreachable. */
+  askLeader(key: Uint8Array, topic: string, message: unknown, timeoutMs: number): Promise<unknown>
+  /** The other nodes that have not left, and whether gossip still counts them as up. */
+  otherNodes(): readonly { readonly nodeId: number; readonly up: boolean }[]
+  /** Sends a message to the handler on one node. Resolves to null if it has none. Throws if the node does not respond in time. */
+  askNode(node: number, topic: string, message: unknown, timeoutMs: number): Promise<unknown>
+  /** Broadcasts, and resolves when every node has handled it or holds no lease any more that was granted before. */
+  announce(topic: string, message: unknown): Promise<void>
+  /** Until when no later announcement resolves without this node. Monotonic microseconds. Raises connection_failure. */
+  lease(): Promise<number>
+  /** One handler per topic. What it returns, or resolves with, is its answer. */
+  onBroadcast(topic: string, handler: (message: any, from: number) => unknown): void
+  /** Sends a request of distributed execution. Throws connection_failure if the node does not respond in time. */
+  exchange(node: number, body: Uint8Array, timeoutMs: number): Promise<Uint8Array>
+  onExchange(handler: (body: Uint8Array) => Promise<Uint8Array>): void
+  replicasOver(span: Span): ReplicatedSpan[]
+  /** Undefined until it is measured. */
+  roundTripMs(node: number): number | undefined
+  /** Approximate size of a span, wherever its replicas are. */
+  estimate(span: Span): { bytes: number; entries: number }
+  /** Whether this node has replicas of the whole span. */
+  holds(span: Span): boolean
+  setPlacementPolicy(policy: PlacementPolicy): void
+  /** @param rules returns the current rules, cheaply */
+  setSpanRules(rules: () => SpanRules, areCurrent: () => boolean): void
+  /** Whether every replica of the key's partition is on a dead node. */
+  isLost(key: Uint8Array): boolean
+  /** Why the nodes cannot satisfy a table's parameters now, if so. */
+  placementObstacle(parameters: {
+    readonly replicas?: number
+    readonly regions?: readonly string[]
+  }): string | undefined
+  nodes(): NodeRow[]
+  /** In the order of keys. */
+  partitions(): PartitionRow[]
+  /** Ends a rolling upgrade. Returns the active cluster version. */
+  finalizeUpgrade(): Promise<number>
+  /** Throws cannot_connect_now while this node's clock is out of bounds. */
+  checkClock(): void
+  /** Whether this node is the one to look after what begins at the key, such as its statistics. */
+  leads(key: Uint8Array): boolean
+  /** Takes a cluster-wide advisory lock for a session. False when it is not free and `wait` is false, or `signal` has given it up. */
+  lockAdvisory(session: number, key: string, mode: number, wait: boolean, signal: AbortSignal): Promise<boolean>
+  unlockAdvisory(session: number, key: string, mode: number): void
+}

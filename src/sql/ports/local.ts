@@ -1,0 +1,28 @@
+/**
+ * What SQL asks of the event databases of its node, for tables WITH (replication = 'local'); absent where there are none.
+ *
+ * Not here: how tables become events (local/), who keeps the stores (node/events/event-databases.ts).
+ */
+import type { EventStores } from '../../backup/index.ts'
+import type { EventStore } from '../../events/store/index.ts'
+import type { Views } from '../../events/store/views/index.ts'
+
+export interface LocalStore {
+  readonly store: EventStore
+  readonly views: Views
+  /** Of a database with a schema, as it is now: raises event_schema_violation. */
+  check?(values: readonly unknown[]): Promise<void>
+}
+
+export interface SqlEvents {
+  /** Raises invalid_name or reserved_name. */
+  checkName(name: string): void
+  /** True when there is no such event database, or only an empty one that SQL created, as a rollback leaves it. */
+  isUnused(name: string): Promise<boolean>
+  /** The event database of that name, made when it is not there; the same one for as long as the node runs. */
+  open(name: string): Promise<LocalStore>
+  /** Calls `done` once another node has the database's present events, or at once without a cluster. One call per id. */
+  whenReplicated(name: string, id: string, done: () => void): void
+  /** All event databases, for backups. */
+  databases(): Promise<EventStores>
+}

@@ -1,7 +1,7 @@
 /**
  * What SQL asks of the event databases of its node, for tables WITH (replication = 'local'); absent where there are none.
  *
- * Not here: how tables become events (local/), who keeps the stores (node/events/event-databases.ts).
+ * Not here: how tables become events (modes/local), who keeps the stores (node/events/event-databases.ts).
  */
 import type { EventStores } from '../../backup/index.ts'
 import type { EventStore } from '../../events/store/index.ts'

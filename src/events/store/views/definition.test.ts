@@ -6,7 +6,7 @@ import { aggregates } from './aggregate.ts'
 import { viewFromDefinition } from './index.ts'
 import { json, openBench } from './views.fixture.ts'
 
-fc.configureGlobal({ seed: Number(process.env.SEED ?? 1) })
+fc.configureGlobal({ seed: Number(globalThis.process?.env.SEED ?? 1) })
 
 test('a definition groups and aggregates by pointers; what an aggregate cannot use is passed over', async () => {
   const { clock, store, views } = await openBench()

@@ -1,20 +1,37 @@
 /**
- * Reads what `ByteWriter` writes, front to back. Raises data_corrupted where the bytes end too soon.
- *
- * Not here: checksums (whoever frames the bytes has checked them).
+ * A bounds-checked reader of the big-endian formats that `ByteWriter` writes. The bytes may come from a disk, a node or a
+ * sync peer. Browsers load this module, so it does not use Buffer.
  */
 import { DbError } from '../base/index.ts'
 
+const decoder = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true })
+const scratch = new DataView(new ArrayBuffer(8))
+
+function corrupted(cause: string): DbError {
+  return new DbError('data_corrupted', `malformed message: ${cause}`)
+}
+
+export function getU32(b: Uint8Array, at: number): number {
+  return ((b[at] << 24) | (b[at + 1] << 16) | (b[at + 2] << 8) | b[at + 3]) >>> 0
+}
+
 export class ByteReader {
   readonly bytes: Uint8Array
+  /** Offset of the next byte. */
   at: number
-  readonly #view: DataView
+  readonly #malformed: (cause: string) => DbError
 
-  constructor(bytes: Uint8Array, at = 0) {
-    // A Buffer's slice is a view of it, where others' is a copy.
-    this.bytes = Buffer.isBuffer(bytes) ? new Uint8Array(bytes.buffer, bytes.byteOffset, bytes.length) : bytes
+  /** @param malformed makes the error for truncated or invalid input; by default data_corrupted */
+  constructor(bytes: Uint8Array, at = 0, malformed: (cause: string) => DbError = corrupted) {
+    // Callers rely on `slice` to copy, and a Buffer's returns a view.
+    const isPlain = bytes.constructor === Uint8Array
+    this.bytes = isPlain ? bytes : new Uint8Array(bytes.buffer, bytes.byteOffset, bytes.length)
     this.at = at
-    this.#view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length)
+    this.#malformed = malformed
+  }
+
+  get left(): number {
+    return this.bytes.length - this.at
   }
 
   get done(): boolean {
@@ -25,33 +42,63 @@ export class ByteReader {
     return this.bytes[this.#take(1)]
   }
 
+  /** A byte that must be 0 or 1. */
+  flag(): boolean {
+    const byte = this.u8()
+    if (byte > 1) throw this.#malformed('invalid boolean')
+    return byte === 1
+  }
+
   u16(): number {
-    return this.#view.getUint16(this.#take(2))
+    const at = this.#take(2)
+    return (this.bytes[at] << 8) | this.bytes[at + 1]
   }
 
   u32(): number {
-    return this.#view.getUint32(this.#take(4))
+    return getU32(this.bytes, this.#take(4))
   }
 
-  /** A safe integer that `i64` wrote. */
+  /** Eight bytes of two's complement. Exact for safe integers. */
   i64(): number {
     const at = this.#take(8)
-    return this.#view.getInt32(at) * 0x1_0000_0000 + this.#view.getUint32(at + 4)
+    return (getU32(this.bytes, at) | 0) * 0x1_0000_0000 + getU32(this.bytes, at + 4)
+  }
+
+  /** Eight bytes that must hold a non-negative safe integer. */
+  safe(): number {
+    const value = this.i64()
+    if (value < 0 || value > Number.MAX_SAFE_INTEGER) throw this.#malformed('number out of range')
+    return value
   }
 
   f64(): number {
-    return this.#view.getFloat64(this.#take(8))
+    const at = this.#take(8)
+    scratch.setUint32(0, getU32(this.bytes, at))
+    scratch.setUint32(4, getU32(this.bytes, at + 4))
+    return scratch.getFloat64(0)
   }
 
+  /** Unsigned LEB128 that must hold a safe integer. */
   varint(): number {
     let value = 0
     let scale = 1
-    for (;;) {
+    for (let i = 0; i < 8; i++) {
       const byte = this.u8()
       value += (byte & 0x7f) * scale
-      if (byte < 0x80) return value
+      if (byte < 0x80) {
+        if (value > Number.MAX_SAFE_INTEGER) break
+        return value
+      }
       scale *= 128
     }
+    throw this.#malformed('number out of range')
+  }
+
+  /** The varint length of a list, checked against the remaining bytes before the caller allocates for it. */
+  count(minItemBytes = 1): number {
+    const count = this.varint()
+    if (count * minItemBytes > this.left) throw this.#malformed('length exceeds the remaining bytes')
+    return count
   }
 
   /** A view of the next bytes, not a copy. */
@@ -60,24 +107,34 @@ export class ByteReader {
     return this.bytes.subarray(at, at + length)
   }
 
-  /** Bytes behind their varint length; a view. */
+  /** A view of bytes that follow their varint length. */
   block(): Uint8Array {
     return this.raw(this.varint())
   }
 
+  /** A block that must hold UTF-8. */
   text(): string {
     const block = this.block()
-    return Buffer.from(block.buffer, block.byteOffset, block.length).toString()
+    try {
+      return decoder.decode(block)
+    } catch {
+      throw this.#malformed('invalid UTF-8')
+    }
   }
 
-  /** What is left, as a view. */
+  /** A view of the remaining bytes. */
   rest(): Uint8Array {
-    return this.raw(this.bytes.length - this.at)
+    return this.raw(this.left)
+  }
+
+  /** Throws unless all bytes have been read. */
+  end(): void {
+    if (!this.done) throw this.#malformed(`${this.left} trailing bytes`)
   }
 
   #take(count: number): number {
     const { at } = this
-    if (at + count > this.bytes.length) throw new DbError('data_corrupted', 'truncated message')
+    if (at + count > this.bytes.length) throw this.#malformed('truncated input')
     this.at = at + count
     return at
   }

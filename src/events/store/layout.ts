@@ -14,7 +14,6 @@
  */
 import { DbError, formats } from '../../base/index.ts'
 import {
-  ByteInput,
   ByteOutput,
   getSafe64,
   getU32,
@@ -24,6 +23,7 @@ import {
   putU32,
   stampBytes,
   storeBytes,
+  syncReader,
   ulidBytes,
 } from '../../replication/sync/index.ts'
 
@@ -174,7 +174,7 @@ export function writeLife(life: Life): Uint8Array {
 }
 
 export function readLife(bytes: Uint8Array): Life {
-  const input = new ByteInput(bytes)
+  const input = syncReader(bytes)
   const format = input.u8()
   if (format !== lifeFormat) {
     throw new DbError('incompatible_format', `the event store has format ${format}, not ${lifeFormat}`, {

@@ -8,12 +8,12 @@
  * covers, in one batch. Not here: talking to them (sync.ts).
  */
 import {
-  ByteInput,
   ByteOutput,
   type Mark,
   readMark,
   type Stretch,
   sameMark,
+  syncReader,
   toHex,
   writeMark,
 } from '../../replication/sync/index.ts'
@@ -83,7 +83,7 @@ export function writePeer(peer: Peer): Uint8Array {
 }
 
 export function readPeer(bytes: Uint8Array): Peer {
-  const input = new ByteInput(bytes)
+  const input = syncReader(bytes)
   const number = input.u32()
   const received = readMark(input)
   const position = input.safe()

@@ -14,8 +14,7 @@
  * Not here: how majorities are counted (quorum.ts), when a change may be proposed (leadership.ts).
  */
 import { assert } from '../../base/index.ts'
-import { ByteWriter } from '../../encoding/index.ts'
-import { ByteReader } from './byte-reader.ts'
+import { ByteReader, ByteWriter } from '../../encoding/index.ts'
 
 export interface Configuration {
   readonly voters: readonly number[]

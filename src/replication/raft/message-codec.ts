@@ -13,8 +13,8 @@
  *
  * Not here: which group a message belongs to, frames and checksums (the transport adds them).
  */
-import type { ByteWriter } from '../../encoding/index.ts'
-import { ByteReader, corrupted } from './byte-reader.ts'
+import { DbError } from '../../base/index.ts'
+import { ByteReader, type ByteWriter } from '../../encoding/index.ts'
 import { readConfiguration, writeConfiguration } from './configuration.ts'
 import type { Entry, EntryKind } from './entry.ts'
 import {
@@ -79,7 +79,7 @@ export function encodeMessage(w: ByteWriter, m: Message): void {
 
 /** Payloads are views of `bytes`, which the caller leaves as they are. Raises data_corrupted. */
 export function decodeMessage(bytes: Uint8Array): Message {
-  const r = new ByteReader(bytes)
+  const r = new ByteReader(bytes, 0, corrupted)
   const message = readMessage(r)
   r.end()
   return message
@@ -131,5 +131,9 @@ function readEntry(r: ByteReader, index: number): Entry {
   const kind = r.u8()
   if (kind > 2) throw corrupted(`entry kind ${kind}`)
   const transactionId = r.varint()
-  return { index, term, kind: kind as EntryKind, transactionId, payload: r.bytes(r.varint()) }
+  return { index, term, kind: kind as EntryKind, transactionId, payload: r.block() }
+}
+
+function corrupted(cause: string): DbError {
+  return new DbError('data_corrupted', `malformed Raft message: ${cause}`)
 }

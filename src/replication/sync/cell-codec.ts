@@ -11,11 +11,13 @@
  *
  * Not here: what cells mean (cells.ts, cell-row.ts).
  */
+
 import { DbError, formats } from '../../base/index.ts'
-import { ByteInput } from './byte-input.ts'
+import type { ByteReader } from '../../encoding/byte-reader.ts'
 import { ByteOutput } from './byte-output.ts'
 import type { CellRow } from './cell-row.ts'
 import type { CellTime, Count, Presence, RowCell } from './cells.ts'
+import { syncReader } from './sync-reader.ts'
 
 const format = formats.mergedRow.current
 const registerTag = 1
@@ -35,7 +37,7 @@ export function encodeCellRow({ life, cells }: CellRow): Uint8Array {
 
 /** Errors: incompatible_format, protocol_violation (malformed). */
 export function decodeCellRow(bytes: Uint8Array): CellRow {
-  const input = new ByteInput(bytes)
+  const input = syncReader(bytes)
   const found = input.u8()
   if (found !== format) {
     throw new DbError('incompatible_format', `the row has format ${found}, not ${format}`, {
@@ -55,7 +57,7 @@ function writeTime(out: ByteOutput, { timestamp, origin }: CellTime): void {
   out.safe(timestamp)
   out.text(origin)
 }
-function readTime(input: ByteInput): CellTime {
+function readTime(input: ByteReader): CellTime {
   return { timestamp: input.safe(), origin: input.text() }
 }
 
@@ -66,7 +68,7 @@ function writeMap<V>(out: ByteOutput, map: ReadonlyMap<string, V>, write: (out: 
     write(out, value)
   }
 }
-function readMap<V>(input: ByteInput, least: number, read: () => V): Map<string, V> {
+function readMap<V>(input: ByteReader, least: number, read: () => V): Map<string, V> {
   const out = new Map<string, V>()
   let last: string | undefined
   for (let left = input.count(least); left > 0; left--) {
@@ -99,7 +101,7 @@ function writeCell(out: ByteOutput, cell: RowCell): void {
   }
 }
 
-function readCell(input: ByteInput): RowCell {
+function readCell(input: ByteReader): RowCell {
   const tag = input.u8()
   if (tag === registerTag) return { kind: 'register', at: readTime(input), value: input.block().slice() }
   if (tag === counterTag) {
@@ -116,7 +118,7 @@ function writeCount(out: ByteOutput, { plus, minus }: Count): void {
   writeBig(out, plus)
   writeBig(out, minus)
 }
-function readCount(input: ByteInput): Count {
+function readCount(input: ByteReader): Count {
   return { plus: readBig(input), minus: readBig(input) }
 }
 
@@ -124,7 +126,7 @@ function writePresence(out: ByteOutput, { added, removed }: Presence): void {
   out.safe(added)
   out.safe(removed)
 }
-function readPresence(input: ByteInput): Presence {
+function readPresence(input: ByteReader): Presence {
   return { added: input.safe(), removed: input.safe() }
 }
 
@@ -133,7 +135,7 @@ function writeBig(out: ByteOutput, value: bigint): void {
   for (let rest = value; rest > 0n; rest >>= 8n) bytes.push(Number(rest & 0xffn))
   out.block(Uint8Array.from(bytes.reverse()))
 }
-function readBig(input: ByteInput): bigint {
+function readBig(input: ByteReader): bigint {
   const bytes = input.block()
   if (bytes.length > maxCountBytes || bytes[0] === 0) {
     throw new DbError('protocol_violation', 'malformed counter', order)

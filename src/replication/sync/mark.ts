@@ -13,7 +13,7 @@
  *
  * Not here: who keeps which marks (events/store/peers.ts).
  */
-import type { ByteInput } from './byte-input.ts'
+import type { ByteReader } from '../../encoding/byte-reader.ts'
 import type { ByteOutput } from './byte-output.ts'
 import { sameBytes } from './key-bytes.ts'
 
@@ -51,7 +51,7 @@ export function writeMark(out: ByteOutput, mark: Mark): void {
 }
 
 /** A copy: the message may be gone when the mark is used. */
-export function readMark(input: ByteInput): Mark {
+export function readMark(input: ByteReader): Mark {
   const store = input.raw(storeBytes).slice()
   const incarnation = input.raw(incarnationBytes).slice()
   const position = input.safe()

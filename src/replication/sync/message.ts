@@ -16,14 +16,16 @@
  *
  * Not here: the conversation (events/store/sync.ts, answer-sync.ts).
  */
+
 import { DbError, type ErrorCode, formats, isErrorCode } from '../../base/index.ts'
-import { ByteInput, getU32, malformed } from './byte-input.ts'
+import type { ByteReader } from '../../encoding/byte-reader.ts'
 import { ByteOutput } from './byte-output.ts'
 import { checksum } from './checksum.ts'
 import { type AskedRange, askedRangeLeast, type RangeAnswer, type RangeId } from './compare.ts'
 import { type Mark, readMark, writeMark } from './mark.ts'
 import { fingerprintBytes, type RangePart } from './range-index.ts'
 import { hashBytes } from './record.ts'
+import { getU32, malformed, syncReader } from './sync-reader.ts'
 import { ulidBytes } from './ulid.ts'
 
 const version = formats.eventSync.current
@@ -210,7 +212,7 @@ export function decodeMessage(bytes: Uint8Array): Message {
   if (bytes.length > maxMessageBytes) throw malformed(`${bytes.length} bytes exceed the limit of ${maxMessageBytes}`)
   const end = bytes.length - 4
   if (end < 2) throw malformed('truncated input')
-  const input = new ByteInput(bytes.subarray(0, end))
+  const input = syncReader(bytes.subarray(0, end))
   const theirs = input.u8()
   if (theirs !== version) {
     throw new DbError('incompatible_format', `the peer uses sync protocol version ${theirs}, not ${version}`, {
@@ -224,7 +226,7 @@ export function decodeMessage(bytes: Uint8Array): Message {
   return message
 }
 
-function readBody(input: ByteInput, kind: (typeof kinds)[number] | undefined): Message {
+function readBody(input: ByteReader, kind: (typeof kinds)[number] | undefined): Message {
   switch (kind) {
     case 'offer': {
       const head = { from: readMark(input), count: input.varint(), begun: input.u8() === 1 }
@@ -265,7 +267,7 @@ function readBody(input: ByteInput, kind: (typeof kinds)[number] | undefined): M
   }
 }
 
-function readRefusal(input: ByteInput): RefusalMessage {
+function readRefusal(input: ByteReader): RefusalMessage {
   const code = input.text()
   const message = input.text()
   const detail = input.text() || undefined
@@ -279,7 +281,7 @@ function writeOptional(out: ByteOutput, mark: Mark | undefined): void {
   if (mark !== undefined) writeMark(out, mark)
 }
 
-function readOptional(input: ByteInput): Mark | undefined {
+function readOptional(input: ByteReader): Mark | undefined {
   return input.u8() === 0 ? undefined : readMark(input)
 }
 
@@ -288,7 +290,7 @@ function writeHash(out: ByteOutput, hash: Uint8Array | undefined): void {
   out.block(hash ?? new Uint8Array(0))
 }
 
-function readHash(input: ByteInput): Uint8Array | undefined {
+function readHash(input: ByteReader): Uint8Array | undefined {
   const hash = input.block()
   if (hash.length !== 0 && hash.length !== hashBytes) throw malformed('invalid hash length')
   return hash.length === 0 ? undefined : hash
@@ -300,7 +302,7 @@ function writeOffer(out: ByteOutput, { after, upTo, ids }: Offer): void {
   writeIds(out, ids)
 }
 
-function readOffer(input: ByteInput): Offer {
+function readOffer(input: ByteReader): Offer {
   return { after: readMark(input), upTo: readMark(input), ids: readIds(input) }
 }
 
@@ -312,7 +314,7 @@ function writeIds(out: ByteOutput, ids: readonly RangeId[]): void {
   }
 }
 
-function readIds(input: ByteInput): RangeId[] {
+function readIds(input: ByteReader): RangeId[] {
   return Array.from({ length: input.count(idBytes) }, () => ({ key: input.raw(ulidBytes), hash: input.raw(hashBytes) }))
 }
 
@@ -325,7 +327,7 @@ function writeIndices(out: ByteOutput, indices: readonly number[]): void {
   }
 }
 
-function readIndices(input: ByteInput): number[] {
+function readIndices(input: ByteReader): number[] {
   let last = -1
   return Array.from({ length: input.count(1) }, () => (last += input.varint() + 1))
 }
@@ -335,7 +337,7 @@ function writeBlocks(out: ByteOutput, blocks: readonly Uint8Array[]): void {
   for (const block of blocks) out.block(block)
 }
 
-function readBlocks(input: ByteInput): Uint8Array[] {
+function readBlocks(input: ByteReader): Uint8Array[] {
   return Array.from({ length: input.count(1) }, () => input.block())
 }
 
@@ -344,7 +346,7 @@ function writeBound(out: ByteOutput, bound: Uint8Array | undefined): void {
   out.block(bound ?? new Uint8Array(0))
 }
 
-function readBound(input: ByteInput): Uint8Array | undefined {
+function readBound(input: ByteReader): Uint8Array | undefined {
   const bound = input.block()
   if (bound.length > ulidBytes) throw malformed('a bound is longer than a key')
   return bound.length === 0 ? undefined : bound
@@ -369,7 +371,7 @@ function writeFrom(out: ByteOutput, from: Uint8Array | undefined): void {
   if (from !== undefined) out.raw(from)
 }
 
-function readRanges(input: ByteInput): AskedRange[] {
+function readRanges(input: ByteReader): AskedRange[] {
   let last: Uint8Array | undefined
   return Array.from({ length: input.count(askedRangeLeast) }, () => {
     const length = input.u8()
@@ -387,7 +389,7 @@ function writePart(out: ByteOutput, { to, count, fingerprint }: RangePart): void
   out.raw(fingerprint)
 }
 
-function readPart(input: ByteInput): RangePart {
+function readPart(input: ByteReader): RangePart {
   return { to: readBound(input), count: input.varint(), fingerprint: input.raw(fingerprintBytes) }
 }
 
@@ -407,7 +409,7 @@ function writeAnswers(out: ByteOutput, answers: readonly RangeAnswer[]): void {
   }
 }
 
-function readAnswers(input: ByteInput): RangeAnswer[] {
+function readAnswers(input: ByteReader): RangeAnswer[] {
   return Array.from({ length: input.count(1) }, (): RangeAnswer => {
     const kind = input.u8()
     if (kind === 0) return { kind: 'same' }

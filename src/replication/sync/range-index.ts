@@ -18,9 +18,10 @@
  *
  * Not here: what is asked and answered (compare.ts).
  */
-import { getU32 } from './byte-input.ts'
+
 import { putU32 } from './byte-output.ts'
 import { digestInto } from './digest.ts'
+import { getU32 } from './sync-reader.ts'
 
 const leafEntries = 512
 const words = 8

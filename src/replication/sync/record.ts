@@ -13,10 +13,12 @@
  *
  * Not here: which of two records of a key stands (merge.ts).
  */
+
 import { DbError, type Timestamp } from '../../base/index.ts'
-import { ByteInput, malformed } from './byte-input.ts'
+import type { ByteReader } from '../../encoding/byte-reader.ts'
 import type { ByteOutput } from './byte-output.ts'
 import { digestInto } from './digest.ts'
+import { malformed, syncReader } from './sync-reader.ts'
 import { ulidBytes } from './ulid.ts'
 
 export const originBytes = 24
@@ -81,7 +83,7 @@ export function redactionOf(key: Uint8Array): Uint8Array {
 
 /** Reads a record; its bytes are views of the given ones. Errors: protocol_violation. */
 export function readRecord(bytes: Uint8Array): EventRecord {
-  const input = new ByteInput(bytes)
+  const input = syncReader(bytes)
   const flags = input.u8()
   if (flags > redactedFlag) throw malformed('an event has unknown flags')
   const key = input.raw(ulidBytes)
@@ -129,7 +131,7 @@ function writeContentType(out: ByteOutput, contentType: string): void {
   for (let i = 0; i < contentType.length; i++) out.u8(contentType.charCodeAt(i))
 }
 
-function readContentType(input: ByteInput): string {
+function readContentType(input: ByteReader): string {
   const kind = input.varint()
   if (kind === 0) return json
   if (kind === 1) return octets

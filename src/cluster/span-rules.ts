@@ -39,11 +39,14 @@ export class SpanRules {
 
   readonly #storages: readonly number[]
 
-  /** @param all a rule for every live storage. Runs of storages without parameters collapse into one. */
-  constructor(all: readonly SpanRule[]) {
+  /**
+   * @param all a rule for every live storage. Runs of storages without parameters collapse into one.
+   * @param issued the identifiers of other objects, which no new storage can get
+   */
+  constructor(all: readonly SpanRule[], issued: ReadonlySet<number> = new Set()) {
     const live = all.toSorted((a, b) => a.storage - b.storage)
     const ended = live.flatMap((rule, i) =>
-      endsAtItsStorage(rule, live[i + 1]) ? [rule, { storage: rule.storage + 1 }] : rule,
+      endsAtItsStorage(rule, live[i + 1], issued) ? [rule, { storage: rule.storage + 1 }] : rule,
     )
     const sorted = [{ storage: 0 }, ...ended]
     this.rules = sorted.filter((rule, i) => i === 0 || isPlaced(rule) || isPlaced(sorted[i - 1]))
@@ -96,10 +99,17 @@ export class SpanRules {
 
 /**
  * The identifiers after a storage may become any table's, which must not inherit its replicas or regions. To save
- * partitions, a replicated rule bridges a short gap to the next storage with the same parameters.
+ * partitions, every rule bridges a gap of issued identifiers, and a replicated rule bridges any short gap to a storage
+ * with the same parameters.
  */
-function endsAtItsStorage({ storage, replicas, regions }: SpanRule, next: SpanRule | undefined): boolean {
-  if ((replicas ?? regions) === undefined || next?.storage === storage + 1) return false
+function endsAtItsStorage(
+  { storage, replicas, regions }: SpanRule,
+  next: SpanRule | undefined,
+  issued: ReadonlySet<number>,
+): boolean {
+  let free = storage + 1
+  while (free !== next?.storage && issued.has(free)) free++
+  if ((replicas ?? regions) === undefined || free === next?.storage) return false
   const isAlike = next !== undefined && next.replicas === replicas && `${next.regions}` === `${regions}`
   return !isAlike || replicas === 1 || next.storage - storage > bridgedIds
 }

@@ -8,7 +8,7 @@ import type { Span } from '../../storage/index.ts'
 import { leavingKey, type PoolMap } from './pool-map.ts'
 
 /** A wider span may get a new table if its node returns, so it is replaced only when that node is decommissioned. */
-const maxStorageIds = 16
+const maxStorageIds = 256
 /** Routes are not persisted, so the lost generation may be unknown. No partition has split this much more than the rest. */
 const generationMargin = 10_000
 /** A span without a route counts as lost only after a node has been dead this long. */

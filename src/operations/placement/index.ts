@@ -1,10 +1,18 @@
 /** SQL's side of the self-managing pool: placement parameters, the pool's views and global ids. */
-import { sharedTableHooks } from '../../sql/ddl/table-hooks.ts'
+import { sharedTableHooks, type TableHooks } from '../../sql/ddl/table-hooks.ts'
 import { registerGlobalIds } from './global-ids.ts'
-import { placementHooks } from './parameters.ts'
+import { parameterHooks } from './parameters.ts'
 import { registerPoolViews } from './pool-views.ts'
+import { TablePlacement } from './table-rules.ts'
 
 export { tablePlacement } from './table-rules.ts'
+
+const placementHooks: TableHooks = {
+  ...parameterHooks,
+  *storageReplaced(session, tables) {
+    if (session.database.cluster !== undefined) yield* session.database.service(TablePlacement).place(session, tables)
+  },
+}
 
 export function registerPlacement(): void {
   if (sharedTableHooks.has(placementHooks)) return

@@ -111,7 +111,7 @@ function* check(session: DdlContext, table: RelationDescriptor): Writing {
     })
 }
 
-export const placementHooks: TableHooks = {
+export const parameterHooks: TableHooks = {
   acceptsOption: (name, options) => placementParameters.includes(name) && isPlaceable(options),
   created: check,
   optionsSet: check,

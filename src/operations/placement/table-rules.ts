@@ -1,40 +1,123 @@
-/** Derives the span rules of the placement controller from the catalogs. */
-import { type SpanRule, SpanRules } from '../../cluster/index.ts'
-import type { Catalog } from '../../sql/catalog/catalog.ts'
+/** Derives the span rules of the placement controller from the catalogs, and places the storage of a rewrite. */
+import { type SpanRule, SpanRules, storageKey } from '../../cluster/index.ts'
+import type { Catalog, Change } from '../../sql/catalog/catalog.ts'
 import { type RelationDescriptor, storagesOf } from '../../sql/catalog/descriptors.ts'
 import { leavesOf } from '../../sql/catalog/partitions.ts'
+import { awaited } from '../../sql/execute/awaited.ts'
+import type { Writing } from '../../sql/execute/modify/row-writer.ts'
+import type { SqlCluster } from '../../sql/ports/cluster.ts'
+import type { DdlContext } from '../../sql/session/contexts.ts'
 import type { Database } from '../../sql/session/database/database.ts'
 import type { DatabaseService } from '../../sql/session/modules.ts'
 import { parametersOf, parentOf } from './parameters.ts'
 
+const pendingTopic = 'pending-span-rules'
+const pollMs = 100
+const maxWaitMs = 30_000
+
 export function tablePlacement(database: Database): DatabaseService | undefined {
-  const { cluster } = database
-  if (cluster === undefined) return undefined
-  let cached: SpanRules | undefined
-  const current = (): SpanRules =>
-    (cached ??= new SpanRules([...database.databases()].flatMap(({ oid }) => rulesOf(database.catalog(oid)))))
-  return {
-    start: () => cluster.setSpanRules(current, () => database.sync!.isCurrent()),
-    catalogChanged(_before, _database, changes) {
-      if (changes.some(({ kind }) => kind === 'relation')) cached = undefined
-    },
+  return database.cluster && new TablePlacement(database, database.cluster)
+}
+
+export class TablePlacement implements DatabaseService {
+  readonly #database: Database
+  readonly #cluster: SqlCluster
+  /** By node: the rules of the storages that its open transactions have created. */
+  readonly #pending = new Map<number, readonly SpanRule[]>()
+  #cached: SpanRules | undefined
+
+  constructor(database: Database, cluster: SqlCluster) {
+    this.#database = database
+    this.#cluster = cluster
+  }
+
+  start(): void {
+    this.#cluster.setSpanRules(
+      () => (this.#cached ??= this.#derive()),
+      () => this.#database.sync!.isCurrent(),
+    )
+    this.#cluster.onBroadcast(pendingTopic, (rules: SpanRule[], from) => this.#setPending(from, rules))
+  }
+
+  catalogChanged(_before: Catalog, _database: number, changes: readonly Change[]): void {
+    if (changes.some(({ kind }) => kind === 'relation')) this.#cached = undefined
+  }
+
+  /** Waits until the tables' new storages have the replicas and regions of those that they replace. */
+  *place(session: DdlContext, tables: readonly RelationDescriptor[]): Writing {
+    const { store, io } = this.#database
+    const committed = this.#database.catalog(session.databaseOid)
+    const rules = tables.flatMap(({ oid }) => {
+      const before = committed.relation(oid)
+      const isDue = before !== undefined && this.#arePlaced(rulesOf(committed, before))
+      return isDue ? rulesOf(session.catalog, session.catalog.relationOf(oid)) : []
+    })
+    if (!store.versionGate.finalized || this.#arePlaced(rules)) return
+    this.#announce([...this.#own, ...rules])
+    session.transaction().onEnd(() => this.#announce(this.#own.filter((rule) => !rules.includes(rule))))
+    for (let waited = 0; waited < maxWaitMs; waited += pollMs) {
+      yield* awaited(session, new Promise<void>((done) => io.tasks.after(pollMs, done)))
+      if (this.#arePlaced(rules)) return
+    }
+    session.notice(`the new storage of "${tables[0].name}" does not have its replicas and regions yet`, 'WARNING', {
+      hint: 'Its rows move in the background. See lattice_partitions.',
+    })
+  }
+
+  get #own(): readonly SpanRule[] {
+    return this.#pending.get(this.#cluster.nodeId) ?? []
+  }
+
+  #announce(rules: readonly SpanRule[]): void {
+    this.#setPending(this.#cluster.nodeId, rules)
+    void this.#cluster.broadcast(pendingTopic, rules)
+  }
+
+  #setPending(node: number, rules: readonly SpanRule[]): void {
+    this.#pending.set(node, rules)
+    this.#cached = undefined
+  }
+
+  /** Whether the first partition of each storage has enough live replicas, all in the rule's regions. */
+  #arePlaced(rules: readonly SpanRule[]): boolean {
+    const strict = rules.filter(({ replicas = 1, regions }) => replicas > 1 || regions !== undefined)
+    if (strict.length === 0) return true
+    const partitions = this.#cluster.partitions()
+    const live = this.#cluster.nodes().filter(({ liveness }) => liveness !== 'dead')
+    return strict.every(({ storage, replicas = 1, regions }) => {
+      const holders = partitions.findLast(({ start }) => Buffer.compare(start, storageKey(storage)) <= 0)?.replicas
+      const nodes = live.filter(({ nodeId }) => holders?.includes(nodeId))
+      return nodes.length >= replicas && nodes.every(({ region = '' }) => regions?.includes(region) ?? true)
+    })
+  }
+
+  #derive(): SpanRules {
+    for (const { nodeId, up } of this.#cluster.otherNodes()) if (!up) this.#pending.delete(nodeId)
+    const rules = new Map([...this.#pending.values()].flat().map((rule) => [rule.storage, rule]))
+    const issued = new Set<number>()
+    for (const database of this.#database.databases()) {
+      const catalog = this.#database.catalog(database.oid)
+      for (const { oid } of catalog.types()) issued.add(oid)
+      for (const relation of catalog.relations()) {
+        for (const { oid } of [relation, ...relation.constraints]) issued.add(oid)
+        for (const rule of rulesOf(catalog, relation)) rules.set(rule.storage, rule)
+      }
+    }
+    return new SpanRules([...rules.values()], issued)
   }
 }
 
 /** Indexes and row versions follow their table. */
-function rulesOf(catalog: Catalog): SpanRule[] {
-  const rules: SpanRule[] = []
-  for (const table of catalog.relations()) {
-    if (table.relkind !== 'r' && table.relkind !== 'm') continue
-    // A partitioned table stores only its schema fence, which stays with its first partition.
-    const [leaf = table] = leavesOf(catalog, table)
-    const rule = ruleOf(catalog, leaf, [])
-    const indexes = table.indexes.flatMap((oid) => catalog.relation(oid)?.storage ?? [])
-    const parent = rule.group === undefined ? undefined : leaf.storage
-    for (const storage of new Set([...storagesOf(table), ...indexes]))
-      if (storage !== 0) rules.push(storage === leaf.storage ? rule : { ...rule, storage, parent, aligned: false })
-  }
-  return rules
+function rulesOf(catalog: Catalog, table: RelationDescriptor): SpanRule[] {
+  if (table.relkind !== 'r' && table.relkind !== 'm') return []
+  // A partitioned table stores only its schema fence, which stays with its first partition.
+  const [leaf = table] = leavesOf(catalog, table)
+  const rule = ruleOf(catalog, leaf, [])
+  const indexes = table.indexes.flatMap((oid) => catalog.relation(oid)?.storage ?? [])
+  const parent = rule.group === undefined ? undefined : leaf.storage
+  return [...new Set([...storagesOf(table), ...indexes])]
+    .filter((storage) => storage !== 0)
+    .map((storage) => (storage === leaf.storage ? rule : { ...rule, storage, parent, aligned: false }))
 }
 
 /** A partition inherits each parameter that it lacks. */

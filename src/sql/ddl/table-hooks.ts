@@ -32,6 +32,8 @@ export interface TableHooks {
   ): readonly string[]
   /** Returns text that precedes a materialized view's query when pg_dump reads it. */
   dumpedClause?(session: DdlContext, view: RelationDescriptor): Writing<string>
+  /** Runs for shared hooks when a rewrite, TRUNCATE or REFRESH has given tables new storage, before rows are written. */
+  storageReplaced?(session: DdlContext, tables: readonly RelationDescriptor[]): Writing
   ownerChanged?(session: DdlContext, table: RelationDescriptor, owner: number): void
   dropping?(session: DdlContext, table: RelationDescriptor): void
   /** Runs before CREATE DATABASE copies the table from a template. */
@@ -75,6 +77,10 @@ export function* tableCreated(
   for (const hooks of hooksOf(table))
     if (hooks.created) yield* hooks.created(session, session.catalog.relationOf(table.oid), elements)
   return session.catalog.relationOf(table.oid)
+}
+
+export function* storageReplaced(session: DdlContext, tables: readonly RelationDescriptor[]): Writing {
+  for (const hooks of sharedTableHooks) if (hooks.storageReplaced) yield* hooks.storageReplaced(session, tables)
 }
 
 /** Validates a descriptor that is about to be saved. */

@@ -40,7 +40,7 @@ import { checkParameters, optionsOf } from './storage-parameters.ts'
 import { columnType, stripped, withObjectIds } from './table/columns.ts'
 import { saved } from './table/constraints.ts'
 import { emptyTable, newTable } from './table/tables.ts'
-import { sharedTableHooks, tableCreated, tableDefiners } from './table-hooks.ts'
+import { sharedTableHooks, storageReplaced, tableCreated, tableDefiners } from './table-hooks.ts'
 
 export const viewCommands: CommandTable = {
   ViewStmt: { transactional: 'inside', writes: true, run: createView },
@@ -320,6 +320,7 @@ function* refresh(session: DdlContext, node: any, text: string): Command {
     return { tag: 'REFRESH MATERIALIZED VIEW' }
   }
   emptyTable(session, { ...view, unpopulated: node.skipData === true }, false)
+  yield* storageReplaced(session, [view])
   if (!node.skipData) yield* fill(session, session.catalog.relationOf(view.oid), view.view!, sent(node, text))
   return { tag: 'REFRESH MATERIALIZED VIEW' }
 }

@@ -168,3 +168,35 @@ test('a table whose node dies just as it becomes the only replica can be dropped
   await cluster.connect(cluster.alive[0]).query('drop table s')
   assert.equal(await count(cluster, cluster.alive[0], "pg_class where relname = 's'"), 0)
 })
+
+test('a sharded table has one partition for each shard, and can be truncated when one is lost', async () => {
+  await using cluster = await simCluster({ nodes: 4, seed: 9 })
+  await cluster.connect(1).query(`create table t (id serial primary key, n int check (n > 0), unique (id, n))
+    with (shards = 3, replicas = 1)`)
+  await cluster.advance('20s')
+  const { rows } = await cluster.connect(1).query<{ replicas: number[] }>('select replicas from lattice_partitions')
+  assert.deepEqual(
+    rows.map(({ replicas }) => replicas.length),
+    [3, 1, 1, 1, 3],
+  )
+  await cluster.crash(rows[2].replicas[0])
+  await cluster.advance('20s')
+  const db = cluster.connect(cluster.alive[0])
+  await db.script('truncate t; insert into t (n) select generate_series(1, 9)')
+  assert.equal(await count(cluster, cluster.alive[0], 't'), 9)
+})
+
+test('a rewrite and TRUNCATE keep the replicas and regions of a table', async () => {
+  const localities = ['eu', 'us', 'us', 'us', 'us'].map((region) => `region=${region}`)
+  await using cluster = await simCluster({ nodes: 5, seed: 10, localities })
+  const db = cluster.connect(2)
+  await db.script(`create table wide (id int primary key, n int) with (replicas = 5); insert into wide values (1, 1);
+    create table eu (id int primary key, n int) with (replicas = 1, regions = eu); insert into eu values (1, 1)`)
+  await cluster.advance('20s')
+  for (const change of ['alter table % alter n type bigint', 'truncate %']) {
+    await db.query(change.replace('%', 'wide'))
+    assert.equal((await cluster.replicasOf('wide')).length, 5)
+    await db.query(change.replace('%', 'eu'))
+    assert.deepEqual(await cluster.replicasOf('eu'), [1])
+  }
+})

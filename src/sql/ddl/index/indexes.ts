@@ -48,7 +48,7 @@ import { checkParameters, optionsOf } from '../storage-parameters.ts'
 import { stripped } from '../table/columns.ts'
 import { saved } from '../table/constraints.ts'
 import { alignParts, requireKeyColumns } from '../table/partitions.ts'
-import { hooksOf } from '../table-hooks.ts'
+import { hooksOf, storageReplaced } from '../table-hooks.ts'
 import { accessMethod, indexDefiners } from './index-definer.ts'
 import { EntryBytes, IndexEntries } from './index-entries.ts'
 
@@ -419,6 +419,7 @@ function* copyRows(
 ): Generator<Step, void, void> {
   const old = session.tables.access(session.catalog, before)
   const next = saved(session, after)
+  yield* storageReplaced(session, [next])
   const { writer, x } = writerFor(session, next)
   session.dropStorage(before.storage)
   session.catalogWriter.noteRewrite(before.storage, next.storage)

@@ -26,7 +26,7 @@ import {
 import { runStatementTriggers } from '../routine/triggers.ts'
 import { restarted } from '../sequences.ts'
 import { checkParameters, optionsOf } from '../storage-parameters.ts'
-import { tableCreated, tableDefiners } from '../table-hooks.ts'
+import { storageReplaced, tableCreated, tableDefiners } from '../table-hooks.ts'
 import { bindGenerated, defineColumn, type Place, refuseNestedGeneration, refuseSystemName } from './columns.ts'
 import { addConstraint, ConstraintNames, saved, type WrittenConstraint } from './constraints.ts'
 import { expandShards } from './hash-shards.ts'
@@ -270,6 +270,7 @@ function* truncate(session: DdlContext, node: any): Command {
   const triggered = tables.filter((t) => t.triggers !== undefined)
   for (const table of triggered) yield* runStatementTriggers(session, table, 'before')
   for (const table of tables) emptyTable(session, session.catalog.relationOf(table.oid), node.restart_seqs === true)
+  yield* storageReplaced(session, tables)
   for (const table of triggered) yield* runStatementTriggers(session, table, 'after')
   return { tag: 'TRUNCATE TABLE' }
 }

@@ -115,14 +115,14 @@ export class CatalogWriter {
       if (!table?.storage) continue
       const catalog = this.#own.current
       const [relied, at] = [this.#reliedStorage(table.oid), this.#database.sync!.fenceOf(table.oid)]
-      const raise = (): void => {
-        if (relied) tx.require(fenceKey(relied), at)
-        raiseFences(tx, catalog, table)
-      }
-      if (this.#database.cluster!.isLost(fenceKey(table.storage)))
-        this.#lostFences.push({ storage: table.storage, raise })
-      else raise()
+      if (relied) this.#unlessLost(relied, () => tx.require(fenceKey(relied), at))
+      this.#unlessLost(table.storage, () => raiseFences(tx, catalog, table))
     }
+  }
+
+  #unlessLost(storage: number, raise: () => void): void {
+    if (this.#database.cluster!.isLost(fenceKey(storage))) this.#lostFences.push({ storage, raise })
+    else raise()
   }
 
   get mark(): CatalogMark {

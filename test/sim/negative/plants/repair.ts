@@ -56,6 +56,14 @@ export const repairPlants: readonly Plant[] = [
     'true ||',
   ),
   lossPlant(
+    'placement-of-rewrite-late',
+    'a rewrite fills its new storage before that is placed',
+    /rewrite and TRUNCATE/,
+    'operations/placement/table-rules.ts',
+    '!store.versionGate.finalized ||',
+    'true ||',
+  ),
+  lossPlant(
     'outbox-deleted-early',
     'an outbox entry is deleted while only its gateway has the events',
     /stays whole/,

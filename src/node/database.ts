@@ -3,6 +3,7 @@
  *
  * Not here: doors (node.ts).
  */
+
 import type { StandbySource } from '../backup/standby/follower.ts'
 import { DbError } from '../base/index.ts'
 import {
@@ -15,6 +16,7 @@ import {
 import type { Io } from '../io/index.ts'
 import type { Database } from '../sql/session/database/database.ts'
 import { serveStoreCommands } from '../sql/session/database/store-commands.ts'
+import type { StandaloneStore } from '../transaction/index.ts'
 import { type ClusterOptions, type OpenedCluster, openCluster } from './cluster/cluster.ts'
 import { type OpenedQuorum, openQuorum, type QuorumConfig } from './cluster/quorum.ts'
 import { NodeSqlCluster } from './cluster/sql-cluster.ts'
@@ -30,12 +32,12 @@ interface ModeOptions {
   readonly streams?: StreamOptions | undefined
 }
 
-export interface OpenedDatabase {
+export interface OpenedDatabase<Opened extends OpenedStore = OpenedStore> {
   readonly database: SqlDatabase
   /** Absent where a test has replaced the SQL layer. */
   readonly diagnostics?: SqlDiagnostics
   readonly streams: SqlStreams
-  readonly opened: OpenedStore
+  readonly opened: Opened
   readonly quorum: OpenedQuorum
   /** Set if the node started as a standby. */
   readonly standby?: Standby
@@ -47,7 +49,7 @@ export interface OpenedDatabase {
 /** Raises what `openStore` raises. */
 export async function openDatabase(
   options: StoreOptions & EventOptions & ModeOptions & { readonly standbyOf?: StandbySource },
-): Promise<OpenedDatabase> {
+): Promise<OpenedDatabase<OpenedStore<StandaloneStore>>> {
   const { standbyOf } = options
   if (standbyOf !== undefined) await prepareStandby(options, standbyOf)
   const opened = await openStore({ ...options, standby: standbyOf !== undefined })
@@ -96,7 +98,7 @@ export async function openDatabase(
 export async function openStandaloneSql(
   options: StoreOptions &
     ModeOptions & {
-      readonly opened: OpenedStore
+      readonly opened: OpenedStore<StandaloneStore>
       readonly events: NodeSqlEvents
       readonly recovery?: Standby
       readonly forkOf?: SqlDatabase
@@ -139,9 +141,7 @@ async function openWhenReachable<T>(io: Io, open: () => Promise<T>): Promise<T> 
   }
 }
 
-export interface OpenedClusterDatabase extends OpenedDatabase {
-  readonly opened: OpenedCluster
-}
+export type OpenedClusterDatabase = OpenedDatabase<OpenedCluster>
 
 /** The same on a node of a cluster. Raises what `openCluster` raises. */
 export async function openClusterDatabase(

@@ -3,6 +3,7 @@
  * its commits, so a position inside one comes from another history: the directory is a copy, a restore or a promoted standby.
  */
 import { DbError, storageIds, type Timestamp } from '../base/index.ts'
+import type { StandaloneStore } from './standalone-store.ts'
 import type { TransactionStore } from './store.ts'
 
 /** The key is the start in decimal, and the value the end. They sort before the protected timestamps. */
@@ -22,12 +23,12 @@ async function readDowntimes(store: TransactionStore): Promise<[from: Timestamp,
 }
 
 /** Records the period from a commit until now, unless the disk is full, and forgets those that no reader can reach. */
-export async function recordDowntime(store: TransactionStore, from: Timestamp): Promise<void> {
+export async function recordDowntime(store: StandaloneStore, from: Timestamp): Promise<void> {
   const expired = (await readDowntimes(store)).filter(([, to]) => to < store.engine.collectedBefore)
   const set = store.builder()
   for (const [start] of expired) set.delete(keyOf(start))
   set.put(keyOf(from), Buffer.from(String(store.visible > from ? store.visible : store.clock.next())))
-  await new Promise<void>((resolve) => store.commitIfRoom(set, 0, resolve) || resolve())
+  await new Promise((resolve) => store.tryCommit(set, resolve))
 }
 
 export async function requireOnHistory(store: TransactionStore, position: Timestamp): Promise<void> {

@@ -49,6 +49,26 @@ export class LockOwner {
   constructor(id: number) {
     this.id = id
   }
+
+  /** Wraps the wait for a remote request, so that cancelling or closing the session rejects it. */
+  interruptible<T>(request: Promise<T>, forLock: boolean): Promise<T> {
+    const { promise, resolve, reject } = Promise.withResolvers<T>()
+    const wait = (this.remote = { abort: reject, forLock })
+    const end = (): void => {
+      if (this.remote === wait) this.remote = undefined
+    }
+    request.then(
+      (value) => {
+        end()
+        resolve(value)
+      },
+      (error) => {
+        end()
+        reject(error)
+      },
+    )
+    return promise
+  }
 }
 
 /** Most locks have no queue of their own. */

@@ -1,11 +1,11 @@
 /**
  * A standalone transaction that is too large for one log entry writes its rows to the log in parts before it commits.
  *
- * Not here: the entry that commits them (store.ts), clusters (partitions/chunks.ts).
+ * Not here: the entry that commits them (standalone-store.ts), clusters (partitions/chunks.ts).
  */
 import type { Parts } from '../replication/index.ts'
 import { sortedWrites } from './buffer/sorted-writes.ts'
-import type { TransactionState } from './transaction-state.ts'
+import type { StandaloneTransaction } from './standalone-transaction.ts'
 
 const maxPartsInFlight = 16
 
@@ -15,7 +15,7 @@ export interface LoggedParts {
 }
 
 /** Resolves when the log has taken all parts, or the transaction has ended. Throws disk_full. */
-export async function addParts(transaction: TransactionState): Promise<LoggedParts> {
+export async function addParts(transaction: StandaloneTransaction): Promise<LoggedParts> {
   const { store, overlay, id } = transaction
   const kept: Uint8Array[] = []
   const inFlight: Promise<void>[] = []
@@ -31,7 +31,7 @@ export async function addParts(transaction: TransactionState): Promise<LoggedPar
   return { count, parts: overlay.spilled ? partsOf(transaction) : kept }
 }
 
-async function* partsOf(transaction: TransactionState): AsyncGenerator<Uint8Array> {
+async function* partsOf(transaction: StandaloneTransaction): AsyncGenerator<Uint8Array> {
   const { store, overlay } = transaction
   try {
     for await (const { writes } of sortedWrites(overlay, store.io.tasks, store.largeBytes / 4)) yield writes

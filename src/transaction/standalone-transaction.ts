@@ -5,6 +5,7 @@ import { addToWriteSet } from './buffer/overlay.ts'
 import { withOwnWrites } from './cursor.ts'
 import { addParts, type LoggedParts } from './parts.ts'
 import { ReadSet } from './read-set.ts'
+import type { StandaloneStore } from './standalone-store.ts'
 import { type LockPolicy, rowLockNotAvailable, type Transaction } from './transaction.ts'
 import { type LatestScan, TransactionState } from './transaction-state.ts'
 import { checkAppends, checkLocks, checkReads, checkTails } from './validation.ts'
@@ -21,7 +22,7 @@ interface Preparation {
   readonly concurrent: TransactionState[]
 }
 
-export class StandaloneTransaction extends TransactionState implements Transaction {
+export class StandaloneTransaction extends TransactionState<StandaloneStore> implements Transaction {
   readonly batch = undefined
   snapshot: Timestamp = 0
   #firstSuspended: Timestamp = 0

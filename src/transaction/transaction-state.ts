@@ -9,7 +9,7 @@ import { Overlay, storageId } from './buffer/overlay.ts'
 import { withOwnWrites } from './cursor.ts'
 import { forKeyShare, type LockOwner } from './lock-table.ts'
 import type { ReadSpan } from './read-set.ts'
-import type { TransactionStore } from './store.ts'
+import type { StoreState } from './store-state.ts'
 import { type Isolation, type Savepoint, storageEnd, successor } from './transaction.ts'
 
 /** A cursor over the newest committed versions, and a timestamp up to which it has seen every commit. */
@@ -19,7 +19,7 @@ export interface LatestScan {
 }
 
 /** Public members are documented in transaction.ts. */
-export abstract class TransactionState<Store extends TransactionStore = TransactionStore> {
+export abstract class TransactionState<Store extends StoreState = StoreState> {
   readonly store: Store
   readonly owner: LockOwner
   readonly id: number

@@ -4,7 +4,7 @@ import { test } from 'node:test'
 import { formats } from '../../src/base/index.ts'
 import { EmbeddedChannel } from '../../src/client/connection/embedded-channel.ts'
 import { SessionClient } from '../../src/client/session/session-client.ts'
-import { openClusterDatabase, openDatabase } from '../../src/node/database.ts'
+import { type OpenedDatabase, openClusterDatabase, openDatabase } from '../../src/node/database.ts'
 import { checkFormat } from '../../src/storage/index.ts'
 import type { DiskOperation } from '../../src/testing/sim-disk.ts'
 import type { SimIo } from '../../src/testing/sim-io.ts'
@@ -17,7 +17,7 @@ const files = loadFixture('0.0.1', 'standalone')
 const readOnly = new Set(['list', 'size', 'read', 'close'])
 
 const storage = { directory: '/data', cacheBytes: 1 << 20, segmentBytes: 1 << 20, memtableBytes: 4 << 20 }
-const standalone = (io: SimIo) => openDatabase({ ...storage, io })
+const standalone = (io: SimIo): Promise<OpenedDatabase> => openDatabase({ ...storage, io })
 
 function clusterNode(io: SimIo, host = 'localhost'): ReturnType<typeof standalone> {
   const addresses = { peer: { host, port: 7400 }, pg: { host, port: 7432 }, httpPort: 7480 }

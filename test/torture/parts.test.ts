@@ -41,7 +41,7 @@ async function numbersOf({ engine, store }: OpenedStore, writer: number): Promis
   const numbers = new Set<number>()
   let count = 0
   const span = { start: keyOf(writer, 0), end: keyOf(writer + 1, 0) }
-  await visitAll(engine.cursor(span, store.visible), (_key, value) => {
+  await visitAll(engine.cursor(span, store.latest()), (_key, value) => {
     numbers.add(Number(Buffer.from(value).toString()))
     count++
   })

@@ -6,14 +6,14 @@ import { logStreams, storageIds, type Timestamp } from '../../base/index.ts'
 import { WriteSetBuilder } from '../../encoding/index.ts'
 import { partsOf } from '../../replication/solo.ts'
 import type { CommitLog } from '../../storage/index.ts'
-import type { TransactionStore } from '../../transaction/index.ts'
+import type { StandaloneStore } from '../../transaction/index.ts'
 import { withoutNodeId } from '../stream/engine-loader.ts'
 import { EntryReader, storageOf } from '../stream/entries.ts'
 
 export type ReplayedWrite = readonly [key: Uint8Array, value: Uint8Array | undefined]
 
 export interface ReplayTarget {
-  readonly store: TransactionStore
+  readonly store: StandaloneStore
   readonly log: CommitLog
   /** Receives a commit's writes to the catalog and to sequences as it becomes visible. */
   replayed(writes: readonly ReplayedWrite[]): void

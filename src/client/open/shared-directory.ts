@@ -15,12 +15,13 @@ import {
   type EngineChoice,
   fingerprintOf,
 } from '../../storage/index.ts'
+import type { StandaloneStore } from '../../transaction/index.ts'
 
 interface Resources {
   readonly io: NodeIo
   /** Absolute; undefined in memory. */
   readonly directory: string | undefined
-  readonly opened: OpenedStore
+  readonly opened: OpenedStore<StandaloneStore>
   readonly events: NodeSqlEvents
 }
 

@@ -4,14 +4,7 @@
  */
 import { DbError, ROW } from '../../base/index.ts'
 import { visitAll } from '../../storage/index.ts'
-import {
-  ClusterStore,
-  forUpdate,
-  settle,
-  type Transaction,
-  type TransactionStore,
-  transact,
-} from '../../transaction/index.ts'
+import { forUpdate, settle, type Transaction, type TransactionStore, transact } from '../../transaction/index.ts'
 import {
   allStates,
   decodeIndexEntry,
@@ -108,7 +101,7 @@ export class TopicStore {
         const page = await transact(this.#store, (tx) => readPage(tx, topic, from))
         const leftMs = (deadline - clock.monotonicMicros()) / 1000
         if (page.messages.length > 0 || leftMs <= 0) return page
-        const timer = tasks.after(this.#store instanceof ClusterStore ? clusterPollMs : leftMs, waiter.wake)
+        const timer = tasks.after(this.#store.shared ? clusterPollMs : leftMs, waiter.wake)
         await changed
         timer.cancel()
         if (signal.aborted) return page

@@ -4,7 +4,7 @@ import type { RelationDescriptor } from '../../sql/catalog/descriptors.ts'
 import type { ConsistencyReport, TableUse } from '../../sql/commands/explain-consistency.ts'
 import { storageSpan } from '../../sql/execute/tables.ts'
 import type { Session } from '../../sql/session/session.ts'
-import { ClusterStore, type Isolation } from '../../transaction/index.ts'
+import type { Isolation } from '../../transaction/index.ts'
 
 const anomaliesAt: Record<Isolation, Record<TableUse, readonly string[]>> = {
   'read committed': { read: ['non-repeatable read', 'phantom read'], write: ['write skew'] },
@@ -43,8 +43,9 @@ interface Place {
   readonly roundTripMs: (node: number) => number
 }
 
-function placesOf({ database: { store } }: Session, table: RelationDescriptor): Place[] {
-  if (!(store instanceof ClusterStore)) return []
+function placesOf({ database: { cluster } }: Session, table: RelationDescriptor): Place[] {
+  if (cluster === undefined) return []
+  const { store } = cluster
   const { router, liveness, nodeId } = store.host
   const roundTripMs = (node: number): number =>
     node === nodeId ? 0 : liveness.hears(node) ? (store.roundTripMs(node) ?? 0) : Number.POSITIVE_INFINITY

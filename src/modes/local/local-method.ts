@@ -10,7 +10,6 @@ import { findParticipant } from '../../sql/execute/participant.ts'
 import { registerTableMethod, type TableMethod } from '../../sql/methods/table-method.ts'
 import { checkRights } from '../../sql/plan/query-privileges.ts'
 import { sessionFunction } from '../../sql/system/functions/session-functions.ts'
-import { ClusterStore } from '../../transaction/index.ts'
 import { checkLocalAlteration, checkLocalChange, checkLocalTable, localElements } from './definition.ts'
 import { eventHooks } from './event-hooks.ts'
 import { claimEventDatabase } from './event-owners.ts'
@@ -43,7 +42,7 @@ const eventBacked = {
   paths: ({ rel, conditions, available }) => localPaths(rel, conditions, available),
   consistency: ({ database }, _table, use) => ({
     level: 'eventual',
-    replicas: 1 + (database.store instanceof ClusterStore ? database.store.host.peers().length : 0),
+    replicas: 1 + (database.cluster?.store.host.peers().length ?? 0),
     asked: 1,
     needed: 1,
     latencyMs: 0,

@@ -196,10 +196,7 @@ export class Outbox {
 
   /** Should this be lost, the events are appended again, which changes nothing. */
   #delete(key: Uint8Array): void {
-    const { store } = this.#place
-    const set = store.builder()
-    set.delete(key)
-    if (!this.#io.dead && !store.commitIfRoom(set, 0, () => {})) this.recheck()
+    if (!this.#io.dead) this.#place.store.tryDelete([key], (deleted) => deleted || this.recheck())
   }
 
   async close(): Promise<void> {

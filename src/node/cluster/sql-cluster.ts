@@ -10,7 +10,7 @@ import type { Timer } from '../../io/index.ts'
 import { firstKey } from '../../replication/index.ts'
 import type { NodeRow, PartitionRow, PlacementPolicy, ReplicatedSpan } from '../../sql/ports/cluster.ts'
 import type { Span } from '../../storage/index.ts'
-import { catalogLeaseMs, grantOperation, leaseLeftOperation } from '../../transaction/index.ts'
+import { type ClusterStore, catalogLeaseMs, grantOperation, leaseLeftOperation } from '../../transaction/index.ts'
 import { LostPartitions } from '../pool/lost-partitions.ts'
 import { bookedNodes } from '../pool/node-ids.ts'
 import { nodeRows, partitionRows } from '../pool/pool-rows.ts'
@@ -29,6 +29,7 @@ const keptIdentifiers = 32
 
 export class NodeSqlCluster implements SqlCluster {
   readonly nodeId: number
+  readonly store: ClusterStore
   readonly #opened: OpenedCluster
   readonly #identifiers: IdentifierAllocator
   readonly #handlers = new Map<string, (message: any, from: number) => unknown>()
@@ -40,6 +41,7 @@ export class NodeSqlCluster implements SqlCluster {
 
   constructor(opened: OpenedCluster) {
     this.#opened = opened
+    this.store = opened.store
     this.#identifiers = opened.identifiers
     this.nodeId = opened.host.nodeId
     const { transport } = opened

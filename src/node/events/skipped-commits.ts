@@ -6,12 +6,12 @@ import { logStreams, maxTimestamp, WAIT } from '../../base/index.ts'
 import { WriteSetBuilder, WriteSetReader } from '../../encoding/index.ts'
 import { partsOf, type SoloReplica } from '../../replication/solo.ts'
 import type { CommitLog, Engine, LogRecord } from '../../storage/index.ts'
-import type { TransactionStore } from '../../transaction/index.ts'
+import type { StandaloneStore } from '../../transaction/index.ts'
 
 /** Commits again each write that is newer than its key's newest version. Idempotent. */
 export async function recoverSkippedCommits(
   log: CommitLog,
-  store: TransactionStore,
+  store: StandaloneStore,
   replica: SoloReplica,
 ): Promise<void> {
   const { engine, clock } = store

@@ -2,7 +2,6 @@
 import { DbError } from '../../base/index.ts'
 import type { NodeId } from '../../cluster/index.ts'
 import type { Timer } from '../../io/index.ts'
-import type { ClusterStore } from '../../transaction/index.ts'
 import { LostPartitions } from './lost-partitions.ts'
 import type { PoolMap } from './pool-map.ts'
 import { type StatusOptions, StatusPublisher } from './status-publisher.ts'
@@ -34,9 +33,7 @@ export class HostAgent {
     this.#repeat(periodMs, () => this.publisher.update())
     this.#repeat(periodMs, () => supply.maintain().then(() => this.#reclaim()))
     const lost = new LostPartitions(options.host, options.membership, map)
-    this.#repeat(periodMs, () =>
-      Promise.allSettled(lost.doubtfulKeys().map((key) => (supply.store as ClusterStore | undefined)?.findLeader(key))),
-    )
+    this.#repeat(periodMs, () => Promise.allSettled(lost.doubtfulKeys().map((key) => supply.store?.findLeader(key))))
     this.#repeat(periodMs, async () => {
       if (map.controller === options.host.nodeId && supply.store?.versionGate.finalized) await lost.replace()
     })

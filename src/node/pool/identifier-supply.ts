@@ -20,7 +20,7 @@ import {
   type Transport,
 } from '../../cluster/index.ts'
 import type { Io } from '../../io/index.ts'
-import type { Transaction, TransactionStore } from '../../transaction/index.ts'
+import type { ClusterStore, Transaction } from '../../transaction/index.ts'
 import { transact } from '../../transaction/transact.ts'
 import { readRecord, writeRecord } from './cluster-records.ts'
 
@@ -49,7 +49,7 @@ export class IdentifierSupply {
   /** The size of this node's reserve when it last looked. */
   reserve = 0
   /** Set once transactions can run. Until then there are no reserves. */
-  store: TransactionStore | undefined
+  store: ClusterStore | undefined
   readonly #options: SupplyOptions
   #known = false
   #granting: Promise<unknown> = Promise.resolve()

@@ -5,6 +5,7 @@
  *
  * The commit is the point of no return. A start that finds it repeats the later steps.
  */
+
 import { Follower, type FollowerTarget, type StandbySource } from '../../backup/standby/follower.ts'
 import { encodePosition, positionKey, readPosition } from '../../backup/standby/position.ts'
 import type { Timestamp } from '../../base/index.ts'
@@ -18,6 +19,7 @@ import { recordFeature } from '../../storage/data-directory.ts'
 import { diskFull } from '../../storage/index.ts'
 import { standbyMarker } from '../../storage/select-engine.ts'
 import { recordDowntime } from '../../transaction/downtimes.ts'
+import type { StandaloneStore } from '../../transaction/index.ts'
 import type { OpenedQuorum } from '../cluster/quorum.ts'
 import type { OpenedStore } from '../store/store.ts'
 
@@ -27,7 +29,7 @@ const stalledStates: Readonly<Record<string, StandbyStatus['state']>> = {
 }
 
 export class Standby implements SqlStandby {
-  readonly #opened: OpenedStore
+  readonly #opened: OpenedStore<StandaloneStore>
   readonly #directory: string
   readonly #source: StandbySource
   readonly #promoted = Promise.withResolvers<void>()
@@ -36,7 +38,7 @@ export class Standby implements SqlStandby {
   #follower!: Follower
   #promotion: Promise<string[]> | undefined
 
-  constructor(opened: OpenedStore, directory: string, source: StandbySource) {
+  constructor(opened: OpenedStore<StandaloneStore>, directory: string, source: StandbySource) {
     this.#opened = opened
     this.#directory = directory
     this.#source = source
@@ -101,12 +103,10 @@ export class Standby implements SqlStandby {
     const { store } = this.#opened
     const unfenced = fences ? await this.#follower.fencePrimary() : undefined
     await this.#follower.drain()
-    const set = store.builder()
-    set.put(positionKey, encodePosition({ ...this.#follower.position, promoted: true }))
     // In one step, so that no other local commit precedes this one.
     store.standby = false
     const forked = store.visible
-    await new Promise<void>((done) => store.commit(set, 0, done))
+    await store.put(positionKey, encodePosition({ ...this.#follower.position, promoted: true }))
     await recordDowntime(store, forked)
     await this.#finishPromotion()
     const unread = this.#follower.error?.message

@@ -2,9 +2,11 @@
  * Copy-on-write forks of a standalone store. A fork lives in memory and shares its rows with its source until either
  * changes them. A data directory is first read into a memory image, which serves further forks until the next write.
  */
+
 import { DbError, END, logStreams, type Timestamp, WAIT } from '../../base/index.ts'
 import type { Io } from '../../io/index.ts'
 import { type Engine, MemoryEngine, type Span } from '../../storage/index.ts'
+import type { StandaloneStore } from '../../transaction/index.ts'
 import { type OpenedStore, openVolatile } from './store.ts'
 
 const everything: Span = { start: new Uint8Array(0), end: undefined }
@@ -21,7 +23,10 @@ interface Image {
 const images = new WeakMap<Engine, Image>()
 
 /** Opens a store with all that `source` has committed. Throws program_limit_exceeded for a large directory. */
-export async function forkStore(io: Io, { store, engine }: OpenedStore): Promise<OpenedStore> {
+export async function forkStore(
+  io: Io,
+  { store, engine }: OpenedStore<StandaloneStore>,
+): Promise<OpenedStore<StandaloneStore>> {
   while (store.applyingParts) await io.tasks.yield()
   const visible: Timestamp = store.visible
   const base = engine instanceof MemoryEngine ? engine : await imageOf(io, engine)

@@ -1,4 +1,5 @@
 /** The store from the ground: what was committed is there after every kind of restart. */
+
 import assert from 'node:assert/strict'
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -6,6 +7,7 @@ import { join } from 'node:path'
 import { after, test } from 'node:test'
 import { END, ROW, WAIT } from '../../base/index.ts'
 import { nodeIo } from '../../io/node/index.ts'
+import type { StandaloneStore } from '../../transaction/index.ts'
 import { LockOwner } from '../../transaction/index.ts'
 import { type OpenedStore, openStore } from './store.ts'
 
@@ -18,14 +20,14 @@ after(async () => {
   rmSync(root, { recursive: true })
 })
 
-function put({ store }: OpenedStore, key: string, value: string): Promise<void> {
+function put({ store }: OpenedStore<StandaloneStore>, key: string, value: string): Promise<void> {
   const builder = store.builder()
   builder.put(Buffer.from(key), Buffer.from(value))
   return new Promise((resolve) => store.commit(builder, 1, resolve))
 }
 
 /** At the snapshot that a new transaction would get. */
-function get({ store, engine }: OpenedStore, key: string): string | undefined {
+function get({ store, engine }: OpenedStore<StandaloneStore>, key: string): string | undefined {
   const found = engine.found()
   if (engine.get(Buffer.from(key), store.visible, found) !== ROW) return undefined
   return Buffer.from(found.slab.bytes.subarray(found.valueStart, found.valueEnd)).toString()

@@ -21,7 +21,7 @@ import {
 } from '../../storage/index.ts'
 import { releaseVersions } from '../../storage/unfinalized.ts'
 import { recordDowntime } from '../../transaction/downtimes.ts'
-import { TransactionStore } from '../../transaction/index.ts'
+import { StandaloneStore, type TransactionStore } from '../../transaction/index.ts'
 import type { AtRestOptions } from '../config/at-rest.ts'
 import type { Failpoints } from '../config/failpoints.ts'
 import { findLegacySpaces, isLegacyEventWrite } from '../events/legacy-events.ts'
@@ -52,8 +52,8 @@ export interface StoreOptions extends AtRestOptions {
   readonly standby?: boolean
 }
 
-export interface OpenedStore {
-  readonly store: TransactionStore
+export interface OpenedStore<Store extends TransactionStore = TransactionStore> {
+  readonly store: Store
   readonly engine: Engine
   /** undefined in memory. */
   readonly log: CommitLog | undefined
@@ -67,13 +67,17 @@ export interface OpenedStore {
  * Raises lock_file_exists, incompatible_format, data_corrupted, insufficient_privilege, disk_full, and
  * object_not_in_prerequisite_state for the directory of a cluster's node.
  */
-export async function openStore(options: StoreOptions): Promise<OpenedStore> {
+export async function openStore(options: StoreOptions): Promise<OpenedStore<StandaloneStore>> {
   return options.directory === undefined ? openVolatile(options.io) : openDurable(options, options.directory)
 }
 
 /** @param visible the timestamp of the last commit in `engine` */
-export function openVolatile(io: Io, engine = new MemoryEngine(), visible: Timestamp = 0): OpenedStore {
-  const store = new TransactionStore(io, engine)
+export function openVolatile(
+  io: Io,
+  engine = new MemoryEngine(),
+  visible: Timestamp = 0,
+): OpenedStore<StandaloneStore> {
+  const store = new StandaloneStore(io, engine)
   store.clock.observe(visible)
   store.visible = visible
   const replica = new VolatileReplica(stream, store, engine.applied(stream))
@@ -87,7 +91,7 @@ export function openVolatile(io: Io, engine = new MemoryEngine(), visible: Times
   return { store, engine, log: undefined, close }
 }
 
-async function openDurable(options: StoreOptions, directory: string): Promise<OpenedStore> {
+async function openDurable(options: StoreOptions, directory: string): Promise<OpenedStore<StandaloneStore>> {
   const { io, failpoints, standby = false } = options
   const holdFlush = failpoints?.holdFlush === true
   await refuseForeign(io, directory)
@@ -123,8 +127,8 @@ export async function recoverStandalone(
   io: Io,
   log: CommitLog,
   engine: Engine,
-): Promise<{ store: TransactionStore; replica: SoloReplica }> {
-  const store = new TransactionStore(io, engine)
+): Promise<{ store: StandaloneStore; replica: SoloReplica }> {
+  const store = new StandaloneStore(io, engine)
   const openReplica = () =>
     SoloReplica.open({
       log,

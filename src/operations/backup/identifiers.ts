@@ -30,7 +30,6 @@ export function rowIdOf(bytes: Uint8Array, keyEnd = bytes.length): number {
 }
 
 async function lastRowId(store: TransactionStore, { storage, timeSeries }: RelationDescriptor): Promise<number> {
-  const { engine, visible } = store
   if (timeSeries !== undefined) {
     // Its rows are ordered by time, so any of them may have the last id.
     let last = 0
@@ -39,7 +38,7 @@ async function lastRowId(store: TransactionStore, { storage, timeSeries }: Relat
     })
     return last
   }
-  const cursor = engine.cursor(storageSpan(storage), visible, { reverse: true })
+  const cursor = store.engine.cursor(storageSpan(storage), store.latest(), { reverse: true })
   try {
     let step = cursor.next(1)
     for (; step === WAIT; step = cursor.next(1)) await cursor.ready()

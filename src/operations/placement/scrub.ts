@@ -16,7 +16,6 @@ import type { DatabaseService } from '../../sql/session/modules.ts'
 import type { Session } from '../../sql/session/session.ts'
 import { sessionFunction } from '../../sql/system/functions/session-functions.ts'
 import type { Span } from '../../storage/index.ts'
-import type { ClusterStore } from '../../transaction/index.ts'
 
 const kind = 'scrub'
 const intervalMicros = 7 * 86_400e6
@@ -74,7 +73,7 @@ export class Scrub implements DatabaseService {
       'A cluster rebuilds consensus and quorum replicas by itself. If this stays, replace the node or restore a backup.'
     for (const { path } of store.engine.integrity?.damaged() ?? [])
       yield ['storage', path, new DbError('data_corrupted', 'a block fails its checksum', { hint })]
-    for (const { partition, damage } of cluster ? (store as ClusterStore).host.replicas.values() : [])
+    for (const { partition, damage } of cluster?.store.host.replicas.values() ?? [])
       if (damage !== undefined)
         yield ['storage', `partition ${partition.id}`, new DbError('data_corrupted', damage, { hint })]
   }
@@ -145,7 +144,7 @@ export class Scrub implements DatabaseService {
     if (request.act === 'verify') return this.#verify(request.job)
     const start = Buffer.from(request.start, 'base64')
     if (request.act === 'digest') return this.#digest({ start, end: Buffer.from(request.end, 'base64') }, request.at)
-    const { host, io } = this.#database.store as ClusterStore
+    const { host, io } = this.#database.cluster!.store
     const replica = host.replicaFor(start)
     io.log.error('replica-diverged', { partition: replica?.partition.id })
     if (replica !== undefined) replica.damage = 'its rows differ from those of the other replicas'
@@ -178,7 +177,7 @@ export class Scrub implements DatabaseService {
 
   /** Returns null if this node's replica cannot serve the span at the timestamp. */
   async #digest(span: Span, at: Timestamp): Promise<number | null> {
-    const { leaseholder, engine } = this.#database.store as ClusterStore
+    const { leaseholder, engine } = this.#database.cluster!.store
     const led = leaseholder.serves(span.start, at)
     await led?.appliedTo(led.raft.lastIndex)
     const replica = leaseholder.followers.serves(span.start, at) ?? (led?.serving ? led : undefined)

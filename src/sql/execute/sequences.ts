@@ -10,7 +10,13 @@
 
 import { DbError, ROW, type Step, storageIds, WAIT } from '../../base/index.ts'
 import { ByteWriter } from '../../encoding/index.ts'
-import { forUpdate, LockOwner, type Transaction, type TransactionStore } from '../../transaction/index.ts'
+import {
+  readForUpdate,
+  type StandaloneStore,
+  type Transaction,
+  type TransactionStore,
+  transact,
+} from '../../transaction/index.ts'
 import type { Catalog } from '../catalog/catalog.ts'
 import type { RelationDescriptor, SequenceInfo } from '../catalog/descriptors.ts'
 import type { SqlCluster } from '../ports/cluster.ts'
@@ -47,10 +53,13 @@ export class Sequences {
   /** Resolves when the last record is durable, and with it all before. */
   #written: Promise<void> | undefined
 
+  /** Exactly one of these two is set. */
+  readonly #standalone: StandaloneStore | undefined
   readonly #cluster: SqlCluster | undefined
 
-  constructor(store: TransactionStore, cluster: SqlCluster | undefined) {
+  constructor(store: TransactionStore, standalone: StandaloneStore | undefined, cluster: SqlCluster | undefined) {
     this.#store = store
+    this.#standalone = standalone
     this.#cluster = cluster
     cluster?.onBroadcast(forgetTopic, (storage: number) => void this.forget(storage))
   }
@@ -187,10 +196,7 @@ export class Sequences {
   /** Forgets what is stored of dropped sequences and tables, too. */
   drop(storages: readonly number[]): void {
     const known = storages.filter((storage) => this.forget(storage))
-    if (known.length === 0 || this.#cluster !== undefined) return
-    const set = this.#store.builder()
-    for (const storage of known) set.delete(sequenceKey(storage))
-    this.#store.commitIfRoom(set, 0, () => {})
+    if (known.length > 0) this.#standalone?.tryDelete(known.map(sequenceKey))
   }
 
   #state(relation: RelationDescriptor): State {
@@ -219,11 +225,7 @@ export class Sequences {
 
   /** Raises disk_full: nothing counts as reserved before this has returned. */
   #write(storage: number, value: bigint, called: boolean): void {
-    const set = this.#store.builder()
-    set.put(sequenceKey(storage), encode(value, called))
-    const { promise, resolve } = Promise.withResolvers<void>()
-    this.#store.commit(set, 0, resolve)
-    this.#written = promise
+    this.#written = this.#standalone!.put(sequenceKey(storage), encode(value, called))
   }
 
   // ---- in a cluster: values are reserved by a transaction of their own, for this node alone
@@ -336,21 +338,12 @@ export class Sequences {
   async #change(storage: number, next: (stored: Stored | undefined) => Stored): Promise<void> {
     const key = sequenceKey(storage)
     for (;;) {
-      const tx = this.#store.begin(new LockOwner(0), 'read committed')
       try {
-        tx.startStatement()
-        while (tx.lockRow(key, forUpdate) === WAIT) await tx.blocker!.ready()
-        let read = tx.getLatest(key)
-        while (read === WAIT) {
-          await tx.blocker!.ready()
-          read = tx.getLatest(key)
-        }
-        const { value, called } = next(read === ROW ? foundBy(tx) : undefined)
-        tx.put(key, encode(value, called))
-        while (tx.commit() === WAIT) await tx.blocker!.ready()
-        return
+        return await transact(this.#store, async (tx) => {
+          const { value, called } = next((await readForUpdate(tx, key)) && foundBy(tx))
+          tx.put(key, encode(value, called))
+        })
       } catch (error) {
-        if (!tx.ended) tx.rollback()
         if (!(error instanceof DbError) || error.code !== 'serialization_failure') throw error
       }
     }

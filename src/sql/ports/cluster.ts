@@ -5,6 +5,7 @@
  */
 import type { HostRole, HostState, HostStatus, MemberState, SpanRules } from '../../cluster/index.ts'
 import type { Span } from '../../storage/index.ts'
+import type { ClusterStore } from '../../transaction/index.ts'
 
 export interface PlacementPolicy {
   readonly splits: boolean
@@ -61,6 +62,8 @@ export interface ReplicatedSpan extends Span {
 
 export interface SqlCluster {
   readonly nodeId: number
+  /** The database's store, with the operations that only a cluster has. */
+  readonly store: ClusterStore
   /** An id that no object of the cluster has had: of objects and of storages. */
   newObjectId(): number
   /** A number that no row of any table has had; they ascend on one node. */

@@ -101,8 +101,8 @@ test('nextval and setval are answered when their record is durable, though nothi
   const { store } = session.database
   await run(session, 'create sequence s')
   for (const call of ["nextval('s')", "setval('s', 99, false)"]) {
-    const { visible } = store
+    const visible = store.latest()
     await run(session, `select ${call}`)
-    assert.ok(store.visible > visible, call)
+    assert.ok(store.latest() > visible, call)
   }
 })

@@ -9,14 +9,17 @@
 
 import { DbError, type Timestamp } from '../../base/index.ts'
 import { serviceEnded, serviceTableLocks } from '../../cluster/index.ts'
-import { ByteReader, ByteWriter, type WriteSetBuilder, WriteSetReader } from '../../encoding/index.ts'
+import { ByteReader, ByteWriter } from '../../encoding/index.ts'
 import type { Io } from '../../io/index.ts'
 import type { Host, Route } from '../../replication/index.ts'
 import { type Engine, type Span, visitAll } from '../../storage/index.ts'
 import type { Traffic } from '../batched-access.ts'
-import type { FeedSource } from '../feed/feed-source.ts'
+import type { NodeHistory } from '../feed/node-history.ts'
 import { endWait, LockOwner } from '../lock-table.ts'
-import { TransactionStore } from '../store.ts'
+import type { TransactionStore, VersionVisitor } from '../store.ts'
+import { StoreFeed } from '../store-feed.ts'
+import { StoreState } from '../store-state.ts'
+import { transact } from '../transact.ts'
 import type { Isolation } from '../transaction.ts'
 import { ClusterFeedSource } from './cluster-feed-source.ts'
 import { ClusterTransaction } from './cluster-transaction.ts'
@@ -56,7 +59,11 @@ export interface ClusterStoreOptions {
   readonly snapshots: (own: Timestamp | undefined) => Timestamp
 }
 
-export class ClusterStore extends TransactionStore {
+export class ClusterStore extends StoreState implements TransactionStore {
+  readonly history: NodeHistory
+  readonly feed: StoreFeed = new StoreFeed(this, new ClusterFeedSource(this))
+  readonly shared = true
+  readonly standby = false
   readonly host: Host
   readonly machine: TransactionMachine
   readonly leaseholder: Leaseholder
@@ -78,7 +85,8 @@ export class ClusterStore extends TransactionStore {
   #stopped = false
 
   constructor(options: ClusterStoreOptions) {
-    super(options.io, options.engine, options.host.clock, options.machine.history)
+    super(options.io, options.engine, options.host.clock)
+    this.history = options.machine.history
     this.host = options.host
     this.machine = options.machine
     this.nodeId = options.host.nodeId
@@ -90,8 +98,6 @@ export class ClusterStore extends TransactionStore {
     options.machine.events = this.leaseholder
     this.routing = new Routing(options.host, this.leaseholder)
     this.leaseholder.fences.read = async (key) => (await this.#readLatest(key)).timestamp
-    // Nothing is compared with it: there is no one timestamp up to which all is applied.
-    this.visible = -1
     options.host.transport.onRequest(serviceTableLocks, (from, body) => this.#answerTableLock(from, body))
     options.host.transport.onRequest(serviceEnded, (_from, body) => this.#ended(body))
     this.#detector = new DeadlockDetector(options.host, this.waitSource())
@@ -115,17 +121,21 @@ export class ClusterStore extends TransactionStore {
     this.#detector.stop()
   }
 
-  override begin(owner: LockOwner, isolation: Isolation, readOnly = false): ClusterTransaction {
+  begin(owner: LockOwner, isolation: Isolation, readOnly = false): ClusterTransaction {
     const transaction = new ClusterTransaction(this, owner, this.newTransactionId(), isolation, readOnly)
     this.active.add(transaction)
     return transaction
   }
 
-  protected override feedSource(): FeedSource {
-    return new ClusterFeedSource(this)
+  latest(): Timestamp {
+    return this.clock.next()
   }
 
-  override wallMicros(): number {
+  isLatest(): boolean {
+    return false
+  }
+
+  wallMicros(): number {
     return this.host.clockGuard.wallMicros()
   }
 
@@ -210,35 +220,9 @@ export class ClusterStore extends TransactionStore {
     return [...groups.values()]
   }
 
-  // ---- waiting
-
-  /** The promise, or the error that a cancelled or closed session aborts its wait with. */
-  interruptible<T>(owner: LockOwner, promise: Promise<T>, forLock = false): Promise<T> {
-    return new Promise((done, fail) => {
-      const wait = { abort: (error: DbError) => fail(error), forLock }
-      owner.remote = wait
-      const end = () => {
-        if (owner.remote === wait) owner.remote = undefined
-      }
-      promise.then(
-        (value) => {
-          end()
-          done(value)
-        },
-        (error) => {
-          end()
-          fail(error)
-        },
-      )
-    })
-  }
-
   // ---- reads and writes without a session
 
-  override async scan(
-    span: Span,
-    visit: (key: Uint8Array, value: Uint8Array, timestamp: Timestamp) => void,
-  ): Promise<Timestamp> {
+  async scan(span: Span, visit: VersionVisitor): Promise<Timestamp> {
     const transaction = this.begin(new LockOwner(0), 'repeatable read')
     try {
       transaction.startStatement()
@@ -249,7 +233,7 @@ export class ClusterStore extends TransactionStore {
     }
   }
 
-  override get full(): boolean {
+  get full(): boolean {
     return this.host.log.full
   }
 
@@ -272,32 +256,18 @@ export class ClusterStore extends TransactionStore {
     return changed
   }
 
-  /** Writes that nobody else writes at the same time; `applied` runs when they are committed. */
-  override commit(builder: WriteSetBuilder, _transactionId: number, applied: () => void): Timestamp {
-    const bytes = new Uint8Array(builder.finish(0))
-    this.#writeAll(bytes).then(applied, (error) => {
-      if (!this.io.dead) this.io.log.warn('background-write-failed', { error: (error as Error).message })
-    })
-    return 0
-  }
-
-  async #writeAll(bytes: Uint8Array): Promise<void> {
-    for (;;) {
-      const transaction = this.begin(new LockOwner(0), 'read committed')
-      transaction.startStatement()
-      const read = new WriteSetReader(bytes)
-      while (read.next()) {
-        const key = bytes.slice(read.keyStart, read.keyEnd)
-        if (read.valueStart < 0) transaction.delete(key)
-        else transaction.put(key, bytes, read.valueStart, read.valueEnd)
-      }
-      try {
-        while (transaction.commit() === 2) await transaction.blocker!.ready()
-        return
-      } catch (error) {
-        if (!(error instanceof DbError) || !error.retryable || this.#stopped) throw error
-      }
-    }
+  tryDelete(keys: readonly Uint8Array[], done?: (deleted: boolean) => void): void {
+    transact(this, (tx) => {
+      for (const key of keys) tx.delete(key)
+    }).then(
+      () => done?.(true),
+      (error) => {
+        if (this.io.dead) return
+        if (!(error instanceof DbError)) this.io.fatal('could not delete keys', error)
+        else if (error.retryable && !this.#stopped) this.tryDelete(keys, done)
+        else done?.(false)
+      },
+    )
   }
 
   // ---- table locks
@@ -489,7 +459,7 @@ export class ClusterStore extends TransactionStore {
   }
 
   /** Behind the retention window and behind every snapshot in use, those that other nodes have told of too. */
-  override collect(): void {
+  collect(): void {
     const now = this.wallMicros()
     const own = Math.min(this.oldestSnapshot(), this.feed.oldestPosition())
     // Long before it would be collected.

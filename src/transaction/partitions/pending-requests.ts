@@ -21,10 +21,10 @@ export class PendingRequests {
    * @param kind a cancel interrupts reads and locks; lock_timeout interrupts only locks
    */
   get<T>(name: string, start: () => Promise<T>, kind: 'read' | 'lock' | 'commit' = 'read'): Pending<T> | undefined {
-    const { store, owner } = this.#transaction
+    const { owner } = this.#transaction
     let pending = this.byName.get(name)
     if (pending === undefined) {
-      const request = kind === 'commit' ? start() : store.interruptible(owner, start(), kind === 'lock')
+      const request = kind === 'commit' ? start() : owner.interruptible(start(), kind === 'lock')
       const settle = (state: Pending<T>['state']) => (value: unknown) => {
         pending!.state = state
         pending!.value = value

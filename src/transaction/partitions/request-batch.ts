@@ -85,8 +85,7 @@ export class RequestBatch implements BatchedAccess {
   }
 
   waitFor(event: Promise<void>): void {
-    const { store, owner } = this.#transaction
-    this.#transaction.waitUntil(store.interruptible(owner, event, false).catch(() => {}))
+    this.#transaction.waitUntil(this.#transaction.owner.interruptible(event, false).catch(() => {}))
   }
 
   wantRead(key: Uint8Array): boolean {

@@ -116,9 +116,8 @@ export class QuorumOutbox {
       if (sealed.length > 0 && isRenewed) throw error
       if (sealed.length > 0) return this.deliver(renewed, at, true)
     }
-    const set = this.#store.builder()
-    set.delete(key)
-    this.#store.commitIfRoom(set, 0, () => {})
+    // If the entry remains, recovery delivers it again, which changes nothing.
+    this.#store.tryDelete([key])
     return timestamp + mutations.length
   }
 

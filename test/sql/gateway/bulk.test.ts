@@ -7,7 +7,7 @@ import { type TestContext, test } from 'node:test'
 import { type Client, open } from '../../../src/client/index.ts'
 import { simCluster } from '../../../src/testing/index.ts'
 import { SpillFile } from '../../../src/transaction/buffer/spill-file.ts'
-import { ClusterStore, LockTable, TransactionStore } from '../../../src/transaction/index.ts'
+import { ClusterStore, LockTable, StandaloneStore } from '../../../src/transaction/index.ts'
 import { gateway, splitAround } from './placement.ts'
 
 const count = 12_000
@@ -17,7 +17,7 @@ const totals = async (db: Pick<Client, 'query'>) =>
   Object.values((await db.query('select count(*)::int, sum(n)::int from t')).rows[0])
 
 function spillEarly(t: TestContext) {
-  for (const { prototype } of [TransactionStore, ClusterStore]) {
+  for (const { prototype } of [StandaloneStore, ClusterStore]) {
     const { begin } = prototype
     t.mock.method(prototype, 'begin', function (this: any, ...args: Parameters<typeof begin>) {
       this.spillBytes = 64 * 1024

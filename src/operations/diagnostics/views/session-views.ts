@@ -9,7 +9,7 @@ import { requireSignal } from '../../../sql/session/signals.ts'
 import { sessionFunction } from '../../../sql/system/functions/session-functions.ts'
 import { stateOf, tableModes } from '../../../sql/system/views/activity.ts'
 import { type Cells, define } from '../../../sql/system/views/relation.ts'
-import type { ClusterStore, LockOwner } from '../../../transaction/index.ts'
+import type { LockOwner } from '../../../transaction/index.ts'
 import { askNode, probe } from '../probe.ts'
 import { collect, hidden, namesOf, readsAllStats, seesStatementsOf, timestampOf } from './cluster-view.ts'
 import { relationsByStorage } from './stored-relations.ts'
@@ -73,7 +73,7 @@ function backendsOf(database: Database): Backend[] {
 
 function waitsOf(database: Database): Wait[] {
   const { store, cluster, sessions } = database
-  const source = cluster && (store as ClusterStore).waitSource()
+  const source = cluster?.store.waitSource()
   const ownerOf = (owner: LockOwner): Owner =>
     sessions.get(owner.id)?.owner === owner ? owner.id : (source?.nameOf(owner) ?? owner.id)
   const relations = relationsByStorage(database)

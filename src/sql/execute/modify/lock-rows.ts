@@ -45,7 +45,7 @@ export function* lockFound(
     x.blocker = x.tx.blocker
     yield WAIT
   }
-  if (x.tx.store.visible === x.tx.snapshot) return true
+  if (x.tx.store.isLatest(x.tx.snapshot)) return true
   const at = yield* newest(x, key)
   if (at <= x.tx.snapshot) return true
   const table = recheck.table(key)

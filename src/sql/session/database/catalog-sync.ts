@@ -12,7 +12,6 @@
 import { crc32 } from 'node:zlib'
 import { DbError, type Timestamp } from '../../../base/index.ts'
 import { ByteWriter } from '../../../encoding/index.ts'
-import type { ClusterStore } from '../../../transaction/index.ts'
 import type { Change } from '../../catalog/catalog.ts'
 import {
   type CatalogEntry,
@@ -87,7 +86,7 @@ export class CatalogSync {
   /** The catalogs are built. Each renewal attempts `catchUp` first, until it has succeeded. */
   start(catchUp?: () => Promise<void>): void {
     this.#catchUp = catchUp
-    const store = this.#database.store as ClusterStore
+    const { store } = this.#cluster
     store.onAbandoned = () => {
       this.#doubts++
       this.#leasedUntil = Math.min(this.#leasedUntil, store.host.now())
@@ -134,7 +133,7 @@ export class CatalogSync {
 
   async #confirm(table: number, fence: Uint8Array): Promise<boolean> {
     const at = this.fenceOf(table)
-    if ((await (this.#database.store as ClusterStore).leaseholder.fences.read(fence)) > at) return false
+    if ((await this.#cluster.store.leaseholder.fences.read(fence)) > at) return false
     // A leaseholder that has the catalog lease shows that only this node is cut off.
     return (
       this.#cluster.leads(fence) || (await this.#cluster.askLeader(fence, outageTopic, [table, at], outageMs)) === true
@@ -150,7 +149,7 @@ export class CatalogSync {
     const doubts = this.#doubts
     // In this order: DDL that the look comes too early for learns of the lease.
     const until = await this.#cluster.lease()
-    if (await (this.#database.store as ClusterStore).changedSince({ ...catalogSpan(), at: this.#readAt })) {
+    if (await this.#cluster.store.changedSince({ ...catalogSpan(), at: this.#readAt })) {
       // One that is under way may have begun before the change.
       await this.#refreshing
       await this.refresh()

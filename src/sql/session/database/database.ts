@@ -2,11 +2,11 @@
  * The SQL side of a node: catalogs of all databases, sessions, notifications.
  */
 
-import { DbError, END, type Step, type Timestamp, WAIT } from '../../../base/index.ts'
+import { DbError, END, type Timestamp } from '../../../base/index.ts'
 import type { Io } from '../../../io/index.ts'
 import { JobRunner } from '../../../jobs/index.ts'
 import type { KeyRotation } from '../../../storage/index.ts'
-import { type ClusterStore, LockOwner, type TransactionStore } from '../../../transaction/index.ts'
+import { LockOwner, type StandaloneStore, settle, type TransactionStore } from '../../../transaction/index.ts'
 import { Catalog, type Change } from '../../catalog/catalog.ts'
 import {
   type CatalogEntry,
@@ -52,15 +52,18 @@ import { RemotePrograms } from './remote-programs.ts'
 import { DiskSpill } from './spill-files.ts'
 import { within } from './within.ts'
 
-export interface DatabaseOptions {
+export type DatabaseOptions = NodeOptions &
+  (
+    | { readonly store: StandaloneStore; readonly cluster?: undefined }
+    | { readonly store: TransactionStore; readonly cluster: SqlCluster }
+  )
+
+interface NodeOptions {
   readonly io: Io
-  readonly store: TransactionStore
   /** Where statements put what their memory cannot hold; undefined: nowhere. */
   readonly temporaryDirectory?: string
   /** The data directory, for the metrics history and a cluster node's copy of the catalog. */
   readonly directory?: string
-  /** The cluster that the node belongs to; undefined: it is alone. */
-  readonly cluster?: SqlCluster
   /** Where tables WITH (replication = local) are; undefined: there are none. */
   readonly events?: SqlEvents
   /** The replica and coordinators of quorum tables. */
@@ -140,6 +143,8 @@ export class Database implements SqlDatabase {
   readonly standby: SqlStandby | undefined
   /** True on a standby until its promotion: every transaction is read-only. */
   inRecovery: boolean
+  /** Undefined in a cluster. */
+  readonly #standalone: StandaloneStore | undefined
   readonly #copy: CatalogCopy | undefined
   readonly #catalogs = new Map<number, Catalog>()
   /** By database; see `UsersRequest`. Monotonic microseconds. */
@@ -166,6 +171,7 @@ export class Database implements SqlDatabase {
     this.encryption = options.encryption
     options.store.spill = new DiskSpill(options.io, options.temporaryDirectory, this.encryption?.keys)
     this.cluster = options.cluster
+    this.#standalone = options.cluster === undefined ? options.store : undefined
     this.standby = options.standby
     this.inRecovery = options.standby !== undefined
     this.sync = options.cluster && new CatalogSync(this, options.cluster)
@@ -176,12 +182,12 @@ export class Database implements SqlDatabase {
         this.#copy = new CatalogCopy(this.io, options.directory, () => sync.entries(), this.encryption?.keys)
       sync.copy = this.#copy
       this.fenceOf = (table) => sync.fenceOf(table)
-      ;(this.store as ClusterStore).leaseholder.compileProgram = (bytes) => programs.compile(bytes)
+      options.cluster!.store.leaseholder.compileProgram = (bytes) => programs.compile(bytes)
     }
     this.jobs = new JobRunner(options.io, options.store, options.cluster)
     this.parses = new ParseQueue(options.io.tasks)
     this.passwords = new PasswordQueue(options.io.tasks)
-    this.sequences = new Sequences(options.store, options.cluster)
+    this.sequences = new Sequences(options.store, this.#standalone, options.cluster)
     this.services = modules.services.flatMap((create) => create(this, options) ?? [])
     options.cluster?.onBroadcast(notifyTopic, ({ database, process, messages }) =>
       this.deliver(database, process, messages),
@@ -202,7 +208,7 @@ export class Database implements SqlDatabase {
     const stored = read.entries.map(({ change }) => change)
     this.sync?.load(read)
     this.#build(stored)
-    await this.#reclaimMissed(stored, this.sync?.readAt ?? this.store.visible)
+    await this.#reclaimMissed(stored, this.sync?.readAt ?? this.store.latest())
     if (this.inRecovery) {
       for (const service of this.services) service.startFromCopy?.()
       return
@@ -323,21 +329,14 @@ export class Database implements SqlDatabase {
     ]
     for (const [oid, name, isTemplate] of databases) out.push(...newDatabase(oid, name, superuser, isTemplate))
     const tx = this.store.begin(new LockOwner(0), 'serializable')
-    const settled = async (step: () => Step): Promise<Step> => {
-      for (;;) {
-        const answer = step()
-        if (answer !== WAIT) return answer
-        await tx.blocker!.ready()
-      }
-    }
     try {
       tx.startStatement()
-      if ((await settled(() => tx.get(keyOf(out[0])))) !== END) {
+      if ((await settle(tx, () => tx.get(keyOf(out[0])))) !== END) {
         tx.rollback()
         return
       }
       for (const change of out) tx.put(keyOf(change), encodeDescriptor(change.descriptor!))
-      await settled(() => tx.commit())
+      await settle(tx, () => tx.commit())
     } catch (error) {
       if (!tx.ended) tx.rollback()
       if (!(error instanceof DbError) || error.code !== 'serialization_failure') throw error
@@ -378,18 +377,16 @@ export class Database implements SqlDatabase {
     const changes = [...inside, ...parts, ...comments, { kind: 'schema', oid: schema } as const].map(
       (d): Change => ({ kind: d.kind, oid: d.oid, sub: 'sub' in d ? d.sub : 0, descriptor: undefined }),
     )
-    const set = this.store.builder()
-    for (const change of changes) set.delete(keyOf({ ...change, database }))
-    const taken = this.store.commitIfRoom(set, 0, () => {
-      this.install(database, changes)
-      this.reclaim(relations.map((r) => r.storage).filter((storage) => storage !== 0))
-      this.sync?.refreshSoon()
+    const keys = changes.map((change) => keyOf({ ...change, database }))
+    this.store.tryDelete(keys, (deleted) => {
+      // After a failure the next start drops what is stored. Until then a session of the same number must not find it.
+      if (deleted || !this.#closed) this.install(database, changes)
+      if (deleted) {
+        this.reclaim(relations.map((r) => r.storage).filter((storage) => storage !== 0))
+        this.sync?.refreshSoon()
+      }
       done()
     })
-    if (taken) return
-    // The next start drops what is stored. Until then a session of the same number must not find it.
-    this.install(database, changes)
-    done()
   }
 
   /** Other nodes' sessions may live. */
@@ -480,9 +477,8 @@ export class Database implements SqlDatabase {
     if (this.cluster !== undefined) return this.cluster.newObjectId()
     if (this.#nextOid >= this.#oidLimit) {
       const limit = this.#nextOid + oidStep
-      const set = this.store.builder()
-      set.put(sequenceKey(oidCounter), Buffer.from(`${limit} t`))
-      this.store.commit(set, 0, () => {})
+      // The commit of any object with one of these ids comes later in the log.
+      void this.#standalone!.put(sequenceKey(oidCounter), Buffer.from(`${limit} t`))
       this.#oidLimit = limit
     }
     return this.#nextOid++

@@ -5,7 +5,6 @@
  * Not here: the functions that take them (session-functions.ts), who else has them (LockTable, node/cluster/advisory-locks.ts).
  */
 import { WAIT } from '../../../base/index.ts'
-import type { ClusterStore } from '../../../transaction/index.ts'
 import type { Session } from '../session.ts'
 
 interface Held {
@@ -89,7 +88,7 @@ export class SessionAdvisoryLocks {
     const one: Request = { name, granted: undefined, error: undefined, promise: Promise.resolve() }
     const wanted = new AbortController()
     const request = cluster.lockAdvisory(processId, key, mode, wait, wanted.signal)
-    one.promise = (database.store as ClusterStore).interruptible(owner, request, true).then(
+    one.promise = owner.interruptible(request, true).then(
       (granted) => {
         one.granted = granted
       },

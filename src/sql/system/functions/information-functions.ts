@@ -273,8 +273,8 @@ function transactionId(s: Session): number {
 }
 
 /** A position that replication slots reach without further writes. In a cluster it is this node's clock. */
-function logPosition({ database: { store, cluster } }: Session): bigint {
-  return endLsn(cluster === undefined ? store.visible : store.clock.next())
+function logPosition({ database: { store } }: Session): bigint {
+  return endLsn(store.latest())
 }
 
 /** Transactions that have asked for their id. One that writes or locks a row has an id without asking. */

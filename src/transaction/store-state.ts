@@ -1,0 +1,61 @@
+/** The state that both kinds of store share: lock tables, open transactions and limits. */
+import { DbError, type HybridClock, type Timestamp, VersionGate } from '../base/index.ts'
+import type { Io } from '../io/index.ts'
+import { type Engine, snapshotTooOld } from '../storage/index.ts'
+import { ActiveTransactions } from './active.ts'
+import type { SpillSpace } from './buffer/spill-file.ts'
+import { advisoryConflicts, type LockOwner, LockTable, rowConflicts, tableConflicts } from './lock-table.ts'
+import type { Isolation, Transaction } from './transaction.ts'
+import type { TransactionState } from './transaction-state.ts'
+
+/** Public members are documented in store.ts. */
+export abstract class StoreState {
+  readonly io: Io
+  readonly engine: Engine
+  readonly clock: HybridClock
+  /** A cluster node replaces it with that of its cluster version. */
+  versionGate = new VersionGate()
+  readonly rows = new LockTable(rowConflicts, () => 'a row')
+  readonly tables = new LockTable(tableConflicts, (key) => `relation ${key}`)
+  readonly advisory = new LockTable(advisoryConflicts, (key) => `advisory lock [${key}]`)
+  readonly active = new ActiveTransactions<TransactionState>()
+  retentionMs = 60_000
+  largeBytes = 1024 * 1024
+  spillBytes = 128 * 1024 * 1024
+  spill: SpillSpace | undefined
+  commits = 0
+  rollbacks = 0
+
+  constructor(io: Io, engine: Engine, clock: HybridClock) {
+    this.io = io
+    this.engine = engine
+    this.clock = clock
+  }
+
+  abstract begin(owner: LockOwner, isolation: Isolation, readOnly?: boolean): Transaction
+
+  beginAt(owner: LockOwner, timestamp: Timestamp): Transaction {
+    const transaction = this.begin(owner, 'repeatable read', true)
+    try {
+      transaction.readAt(timestamp)
+    } catch (error) {
+      transaction.rollback()
+      throw error
+    }
+    transaction.startStatement()
+    return transaction
+  }
+
+  /** Throws unless the timestamp lies between the GC threshold and `newest`. */
+  requireReadable(timestamp: Timestamp, newest: Timestamp): void {
+    const { collectedBefore } = this.engine
+    if (timestamp < Math.max(1, collectedBefore)) throw snapshotTooOld(timestamp, collectedBefore)
+    if (timestamp > newest) throw new DbError('invalid_parameter_value', `timestamp ${timestamp} is in the future`)
+  }
+
+  oldestSnapshot(): Timestamp {
+    let oldest = Number.POSITIVE_INFINITY
+    for (const { oldestSnapshot } of this.active) if (oldestSnapshot > 0) oldest = Math.min(oldest, oldestSnapshot)
+    return oldest
+  }
+}

@@ -3,8 +3,7 @@
  * The lease only avoids duplicate work: segments are written conditionally, so two writers cannot fork the chain.
  */
 import { DbError, type Timestamp } from '../base/index.ts'
-import { type Observation, redactLocation } from '../io/index.ts'
-import { Loop } from '../replication/quorum/index.ts'
+import { type Observation, PeriodicTask, redactLocation } from '../io/index.ts'
 import { divergedArchive, markHistory, newestManifest, requireOwnArchive } from './history.ts'
 import { prefixes, writerOf } from './repository/manifest.ts'
 import { collect, partsInFlight, pipelined } from './repository/pipeline.ts'
@@ -61,7 +60,7 @@ export class Archiver {
   failures = 0
   readonly #host: ArchiveHost
   readonly #options: ArchiveOptions
-  readonly #loops: Loop[]
+  readonly #loops: PeriodicTask[]
   #repository: Repository | undefined
   #reader: ChangeReader | undefined
   #hasLease = false
@@ -83,7 +82,10 @@ export class Archiver {
     const { io } = host.stores.store
     this.#host = host
     this.#options = options
-    this.#loops = [new Loop(io, renewMs, () => this.#renewLease()), new Loop(io, roundMs, () => this.#tryRound(false))]
+    this.#loops = [
+      new PeriodicTask(io, 'archiver lease renewal', renewMs, () => this.#renewLease()),
+      new PeriodicTask(io, 'archiving', roundMs, () => this.#tryRound(false)),
+    ]
     for (const loop of this.#loops) loop.wake()
     io.problems.watch(() => this.#stuck())
   }

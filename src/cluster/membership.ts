@@ -4,7 +4,7 @@
  *
  * Not here: the protocol (members.ts), what follows from a death (replication, placement).
  */
-import type { Io, Timer } from '../io/index.ts'
+import { type Io, PeriodicTask } from '../io/index.ts'
 import { type Coordinate, moved, origin, predictedMs, Unreliability } from './coordinates.ts'
 import { decodeGossip, encodeGossip } from './gossip-message.ts'
 import { type HostStatus, hostKey, isHostStatus } from './host-status.ts'
@@ -48,7 +48,7 @@ export class Membership {
   recentlyPinged: readonly NodeId[] = []
   #members: readonly Member[] | undefined
   #present: readonly Member[] | undefined
-  #timer: Timer | undefined
+  #gossip: PeriodicTask | undefined
   #garbage = 0
   #closed = false
 
@@ -69,7 +69,8 @@ export class Membership {
       else membership.#core.suspectSoon(peer)
     })
     membership.learn(options.known ?? [])
-    membership.#tickLater()
+    const tick = (): void => membership.#act(membership.#core.tick(membership.#now()))
+    membership.#gossip = new PeriodicTask(membership.#io, 'gossip', membership.#gossipMs, tick).start()
     return membership
   }
 
@@ -199,19 +200,11 @@ export class Membership {
 
   close(): void {
     this.#closed = true
-    this.#timer?.cancel()
+    void this.#gossip?.stop()
   }
 
   #now(): number {
     return this.#io.clock.monotonicMicros()
-  }
-
-  #tickLater(): void {
-    this.#timer = this.#io.tasks.after(this.#gossipMs, () => {
-      if (this.#closed || this.#io.dead) return
-      this.#act(this.#core.tick(this.#now()))
-      this.#tickLater()
-    })
   }
 
   #receive(from: NodeId, bytes: Uint8Array): void {

@@ -1,7 +1,9 @@
 /** An object store in a directory: one file per object, written under a temporary name and renamed. */
+
 import { DbError } from '../base/index.ts'
 import { checkObjectName, holdsBytes, type ObjectPage, type ObjectStore, pageOf } from './object-store.ts'
 import type { DirectoryLock, Io } from './ports.ts'
+import { sleep } from './timers.ts'
 
 const lockRetryMs = 5
 const lockAttempts = 2_000
@@ -93,7 +95,7 @@ export class DirectoryObjectStore implements ObjectStore {
         return await disk.lock(directory)
       } catch (error) {
         if (!(error instanceof DbError && error.code === 'lock_file_exists') || attempt === lockAttempts) throw error
-        await new Promise<void>((done) => tasks.after(lockRetryMs, done))
+        await sleep(tasks, lockRetryMs)
       }
     }
   }

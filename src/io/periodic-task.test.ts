@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { DbError } from '../base/index.ts'
 import { simIo } from '../testing/sim-world.ts'
-import { Backoff, equalJitter, fullJitter, type Io, PeriodicTask, sleep, waitAtMost } from './index.ts'
+import { Backoff, equalJitter, fullJitter, type Io, PeriodicTask, sleep, waitAtMost, waitWhile } from './index.ts'
 
 function simulated(name: string, body: (io: Io, nowMs: () => number, fatal: string[]) => Promise<void>): void {
   test(name, async () => {
@@ -23,7 +23,9 @@ simulated('the period follows the end of a run, and stop waits for the run in fl
     starts.push(nowMs())
     return sleep(io.tasks, 50)
   }).start()
-  await sleep(io.tasks, 260)
+  await sleep(io.tasks, 60)
+  task.start()
+  await sleep(io.tasks, 200)
   await task.stop()
   assert.equal(nowMs(), 300)
   task.runNow()
@@ -74,6 +76,16 @@ simulated('waitAtMost returns the outcome that comes in time', async ({ tasks })
   const after = (ms: number): Promise<number> => sleep(tasks, ms).then(() => ms)
   assert.deepEqual([await waitAtMost(tasks, 10, after(5)), await waitAtMost(tasks, 10, after(20))], [5, undefined])
   await assert.rejects(waitAtMost(tasks, 10, Promise.reject(new Error('early'))), /early/)
+})
+
+simulated('waitWhile gives up at the first poll that finds the work unwanted, and stops polling', async (io, nowMs) => {
+  const polls: number[] = []
+  const isWanted = (): boolean => polls.push(nowMs()) < 3
+  const after = (ms: number): Promise<number> => sleep(io.tasks, ms).then(() => ms)
+  assert.equal(await waitWhile(io.tasks, 10, isWanted, after(15)), 15)
+  assert.equal(await waitWhile(io.tasks, 10, isWanted, after(100)), undefined)
+  await after(200)
+  assert.deepEqual(polls, [10, 25, 35])
 })
 
 test('backoff doubles up to its limit, and jitter stays within its range', () => {

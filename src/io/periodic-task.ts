@@ -10,6 +10,7 @@ import { DbError } from '../base/index.ts'
 import type { Io, Timer } from './ports.ts'
 
 const retryableRuns = 3
+const synchronousRun = Promise.resolve()
 
 export interface PeriodicOptions {
   /** No invariant depends on the task, so a bug in it is reported as a problem and the node goes on. */
@@ -25,10 +26,10 @@ export class PeriodicTask {
   readonly #work: () => unknown
   readonly #options: PeriodicOptions
   #timer: Timer | undefined
-  /** The asynchronous run in flight. Never rejects. */
+  /** The run in flight. Never rejects. */
   #running: Promise<void> | undefined
-  /** Whether the run in flight is to be followed by another at once. */
-  #again = false
+  /** The call that arrived during the run in flight, and that takes effect after it. */
+  #pending: 'wake' | 'runNow' | undefined
   #stopped = false
   /** Consecutive failed runs. */
   #failures = 0
@@ -58,10 +59,9 @@ export class PeriodicTask {
     return this.#stopped || this.#io.dead
   }
 
-  /** Schedules the next run, by default after one period. Does nothing during an asynchronous run. */
+  /** Schedules a run, by default after one period. Does nothing if one is scheduled or in flight. */
   start(delayMs?: number): this {
-    if (this.stopped || this.#running !== undefined) return this
-    this.#cancelTimer()
+    if (this.stopped || this.#running !== undefined || this.#timer !== undefined) return this
     const ms = delayMs ?? (typeof this.#periodMs === 'number' ? this.#periodMs : this.#periodMs())
     if (ms === Number.POSITIVE_INFINITY) return this
     this.#timer = this.#io.tasks.after(ms, () => {
@@ -74,15 +74,18 @@ export class PeriodicTask {
 
   /** Runs the work in a later turn of the event loop, after the run in flight if there is one. */
   wake(): this {
-    this.#again = true
+    this.#pending ??= 'wake'
+    this.#cancelTimer()
     return this.start(0)
   }
 
-  /** Like `wake`, but an idle task begins its run within this call. */
+  /** Begins a run within this call, or as soon as the run in flight has succeeded. */
   runNow(): this {
-    if (this.stopped || this.#running !== undefined) return this.wake()
+    this.#pending = 'runNow'
+    if (this.stopped || this.#running !== undefined) return this
     this.#cancelTimer()
-    this.#again = false
+    this.#pending = undefined
+    this.#running = synchronousRun
     let result: unknown
     try {
       result = this.#work()
@@ -105,7 +108,9 @@ export class PeriodicTask {
   readonly #succeeded = (): void => {
     if (this.#failures > 0) this.#io.problems.resolve('job', this.#name)
     this.#failures = 0
-    this.#scheduleNext()
+    this.#running = undefined
+    if (this.#pending === 'runNow') this.runNow()
+    else this.#scheduleNext()
   }
 
   readonly #failed = (error: unknown): void => {
@@ -118,7 +123,7 @@ export class PeriodicTask {
 
   #scheduleNext(): void {
     this.#running = undefined
-    this.start(this.#again ? 0 : undefined)
+    this.start(this.#pending === 'wake' ? 0 : undefined)
   }
 
   #cancelTimer(): void {

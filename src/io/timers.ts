@@ -1,10 +1,14 @@
 /** Sleeping, timeouts and exponential backoff, on injected timers and randomness. Browsers load this module too. */
-import type { Random, Tasks } from './ports.ts'
+import type { Random, Tasks, Timer } from './ports.ts'
 
 type Timers = Pick<Tasks, 'after'>
 
-export function sleep(timers: Timers, ms: number): Promise<void> {
-  return new Promise((resolve) => timers.after(ms, resolve))
+/** @param options with `unref`, the process may exit during the sleep */
+export function sleep(timers: Timers, ms: number, options?: { readonly unref: boolean }): Promise<void> {
+  return new Promise((resolve) => {
+    const timer = timers.after(ms, resolve)
+    if (options?.unref) timer.unref?.()
+  })
 }
 
 /** Returns the outcome of `work`, or undefined after `ms`. The work is not cancelled. */
@@ -13,6 +17,29 @@ export function waitAtMost<T>(timers: Timers, ms: number, work: Promise<T>): Pro
     const timer = timers.after(ms, () => resolve(undefined))
     work.then(resolve, reject).finally(() => timer.cancel())
   })
+}
+
+/** Calls back every `ms` until cancelled. It serves one request; a node's background work is a `PeriodicTask`. */
+export function repeat(timers: Timers, ms: number, callback: () => void): Timer {
+  const tick = (): void => {
+    timer = timers.after(ms, tick)
+    callback()
+  }
+  let timer = timers.after(ms, tick)
+  return { cancel: () => timer.cancel() }
+}
+
+/** Returns the outcome of `work`, or undefined once `isWanted`, polled every `ms`, is false. The work is not cancelled. */
+export function waitWhile<T>(
+  timers: Timers,
+  ms: number,
+  isWanted: () => boolean,
+  work: Promise<T>,
+): Promise<T | undefined> {
+  const { promise, resolve, reject } = Promise.withResolvers<T | undefined>()
+  const timer = repeat(timers, ms, () => isWanted() || resolve(undefined))
+  work.then(resolve, reject)
+  return promise.finally(() => timer.cancel())
 }
 
 /** Randomizes a delay, so that competing retries spread out. */

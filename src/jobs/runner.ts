@@ -8,7 +8,7 @@
  * The lease only avoids duplicate work: a paused node may run on briefly, so a kind's steps must be idempotent.
  */
 import { DbError } from '../base/index.ts'
-import { type Io, type Observation, redactCredentials, redactLocation, type Timer } from '../io/index.ts'
+import { type Io, type Observation, PeriodicTask, redactCredentials, redactLocation, sleep } from '../io/index.ts'
 import { type Transaction, type TransactionStore, transact } from '../transaction/index.ts'
 import type { MaintenanceWindow } from './maintenance-window.ts'
 import {
@@ -84,9 +84,7 @@ export class JobRunner {
   readonly #cluster: Cluster | undefined
   readonly #kinds = new Map<string, JobKind>()
   readonly #leases = new Map<number, Lease>()
-  #timer: Timer | undefined
-  #heartbeat: Promise<void> | undefined
-  #closed = false
+  readonly #heartbeat: PeriodicTask
   /** Whether a standalone node may have an unfinished job that it is not running. */
   #mayHaveOrphans = true
   #listed: readonly JobRecord[] = []
@@ -95,6 +93,9 @@ export class JobRunner {
     this.#io = io
     this.#store = store
     this.#cluster = cluster
+    this.#heartbeat = new PeriodicTask(io, 'job heartbeat', heartbeatMs, () => this.#renewAndAdopt(), {
+      bestEffort: true,
+    })
     io.problems.watch(() => this.#troubled())
   }
 
@@ -109,22 +110,15 @@ export class JobRunner {
 
   /** Starts renewing leases and adopting jobs. */
   start(): void {
-    if (this.#stopped) return
-    this.#timer = this.#io.tasks.after(heartbeatMs, () => {
-      this.#heartbeat = this.#renewAndAdopt()
-        .catch((error) => this.#io.log.info('job-heartbeat-failed', { error: String(error) }))
-        .then(() => this.start())
-    })
-    this.#timer.unref?.()
+    this.#heartbeat.start()
   }
 
   /** Interrupts the jobs that run here. They resume on another node or after a restart. */
   async close(): Promise<void> {
-    this.#closed = true
-    this.#timer?.cancel()
+    const stopped = this.#heartbeat.stop()
     const leases = [...this.#leases.values()]
     for (const lease of leases) interrupt(lease)
-    await Promise.all([this.#heartbeat, ...leases.map(({ done }) => done)])
+    await Promise.all([stopped, ...leases.map(({ done }) => done)])
   }
 
   /** Writes a job's record. The job starts when the transaction commits. */
@@ -163,7 +157,7 @@ export class JobRunner {
   async #poll(id: number, isAttended: () => boolean): Promise<void> {
     while (!this.#stopped) {
       const lease = this.#leases.get(id)
-      await (lease?.done ?? this.#sleep(retryMs))
+      await (lease?.done ?? sleep(this.#io.tasks, retryMs))
       if (this.#stopped) break
       const records = lease ? [lease.record] : await readRecords(this.#store, id).catch(ignoreTransient)
       if (records?.length === 0) throw new DbError('undefined_object', `job ${id} does not exist`)
@@ -189,7 +183,7 @@ export class JobRunner {
   }
 
   get #stopped(): boolean {
-    return this.#closed || this.#io.dead
+    return this.#heartbeat.stopped
   }
 
   *#troubled(): Iterable<Observation> {
@@ -203,10 +197,6 @@ export class JobRunner {
 
   #newLease(): Pick<JobRecord, 'node' | 'leaseEndMicros'> {
     return { node: this.#cluster?.nodeId ?? 0, leaseEndMicros: this.#io.clock.wallMicros() + leaseMicros }
-  }
-
-  #sleep(ms: number): Promise<void> {
-    return new Promise((done) => this.#io.tasks.after(ms, done))
   }
 
   async #renewAndAdopt(): Promise<void> {
@@ -255,7 +245,7 @@ export class JobRunner {
         lease.failure = error
         lease.failedMicros = this.#io.clock.monotonicMicros()
         this.#io.log.info('job-retry', { job: lease.record.id, error: String(error) })
-        await this.#sleep(retryMs * Math.min(++failures, 10))
+        await sleep(this.#io.tasks, retryMs * Math.min(++failures, 10))
       }
     }
   }
@@ -288,7 +278,7 @@ export class JobRunner {
       record: lease.record,
       signal,
       save: (progress) => this.#save(lease, progress).then(() => signal.throwIfAborted()),
-      pause: (ms) => this.#sleep(ms).then(() => signal.throwIfAborted()),
+      pause: (ms) => sleep(this.#io.tasks, ms).then(() => signal.throwIfAborted()),
       awaitWindow: () => this.#awaitWindow(lease, signal),
     }
   }
@@ -309,7 +299,7 @@ export class JobRunner {
       [...this.#waiters].some((waiter) => waiter.id === id && waiter.isAttended())
     if (mayRun()) return
     await this.#update(lease, () => ({ phase: heldPhase }))
-    while (!mayRun() && !signal.aborted) await this.#sleep(windowPollMs)
+    while (!mayRun() && !signal.aborted) await sleep(this.#io.tasks, windowPollMs)
     lease.progressMicros = this.#io.clock.monotonicMicros()
     signal.throwIfAborted()
     await this.#update(lease, () => ({ phase: phase === heldPhase ? undefined : phase }))

@@ -13,7 +13,7 @@ import {
   type SqlStreams,
   type StreamOptions,
 } from '../database/index.ts'
-import type { Io } from '../io/index.ts'
+import { type Io, sleep } from '../io/index.ts'
 import type { Database } from '../sql/session/database/database.ts'
 import { serveStoreCommands } from '../sql/session/database/store-commands.ts'
 import type { StandaloneStore } from '../transaction/index.ts'
@@ -136,7 +136,7 @@ async function openWhenReachable<T>(io: Io, open: () => Promise<T>): Promise<T> 
     } catch (error) {
       if (io.dead || !(error instanceof DbError) || !error.retryable) throw error
       io.log.info('waiting-for-cluster', { reason: error.message })
-      await new Promise<void>((done) => io.tasks.after(pauseMs, done))
+      await sleep(io.tasks, pauseMs)
     }
   }
 }

@@ -5,7 +5,7 @@
  * Not here: flushes and compactions, which are tried again as a whole (lsm/background.ts).
  */
 import { DbError } from '../base/index.ts'
-import type { Io } from '../io/index.ts'
+import { type Io, sleep } from '../io/index.ts'
 
 const retryMs = 200
 
@@ -21,7 +21,7 @@ export async function whenDescriptor<T>(io: Io, work: () => Promise<T>): Promise
     } catch (error) {
       if (!lacksDescriptor(error)) throw error
       if (first) io.log.warn('out-of-descriptors', { error: error.message })
-      await new Promise<void>((done) => io.tasks.after(retryMs, done))
+      await sleep(io.tasks, retryMs)
     }
   }
 }

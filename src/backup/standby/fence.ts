@@ -3,7 +3,7 @@
  * there. The primary looks for it every second and when it starts, archives its last commits, confirms, and stops.
  */
 import { DbError } from '../../base/index.ts'
-import type { Io } from '../../io/index.ts'
+import { type Io, sleep } from '../../io/index.ts'
 import type { Repository } from '../repository/repository.ts'
 
 const requestName = 'fence'
@@ -23,7 +23,7 @@ export async function requestFence({ tasks }: Io, repository: Repository, waitMs
   await repository.writeJson(requestName, {})
   for (let waitedMs = 0; (await repository.objects.get(confirmationName)) === undefined; waitedMs += pollMs) {
     if (waitedMs >= waitMs) return false
-    await new Promise<void>((done) => tasks.after(pollMs, done))
+    await sleep(tasks, pollMs)
   }
   return true
 }

@@ -4,8 +4,9 @@
  * The archive is the only link. The primary keeps no state for a standby and opens no port to it, and a standby can still
  * read the last segments after the primary's region is lost.
  */
+
 import { DbError, maxTimestamp, type Timestamp } from '../../base/index.ts'
-import { Loop } from '../../replication/quorum/index.ts'
+import { PeriodicTask, sleep, waitAtMost, waitWhile } from '../../io/index.ts'
 import { type Manifest, nameOf, type Part, prefixes, timestampOf } from '../repository/manifest.ts'
 import { partsInFlight, pipelined } from '../repository/pipeline.ts'
 import { Repository } from '../repository/repository.ts'
@@ -45,13 +46,12 @@ export class Follower {
   readonly #target: FollowerTarget
   readonly #source: StandbySource
   readonly #replayer: CommitReplayer
-  readonly #loop: Loop
+  readonly #loop: PeriodicTask
   readonly #repositoryId: string
   #repository: Repository | undefined
   #next: Timestamp
   #heartbeatMicros = 0
   #gapCheckDue = 0
-  #stopped = false
 
   constructor(target: FollowerTarget, source: StandbySource, position: StandbyPosition) {
     this.#target = target
@@ -61,7 +61,7 @@ export class Follower {
     this.#replayer = new CommitReplayer(target)
     this.#replayer.lastCommit = position.lastCommit
     this.#replayer.highestStorage = position.highestStorage
-    this.#loop = new Loop(target.store.io, pollMs, () => this.#attempt(() => this.#poll()))
+    this.#loop = new PeriodicTask(target.store.io, 'archive replay', pollMs, () => this.#attempt(() => this.#poll()))
   }
 
   get position(): StandbyPosition {
@@ -77,20 +77,15 @@ export class Follower {
   /** Throws for a wrong key or another cluster's archive. An unreachable archive is retried in the background. */
   async start(): Promise<void> {
     this.#loop.wake()
-    const { promise: slow, resolve } = Promise.withResolvers<void>()
-    const timer = this.#target.store.io.tasks.after(2_000, resolve)
     try {
-      await Promise.race([this.#open(), slow])
+      await waitAtMost(this.#target.store.io.tasks, 2_000, this.#open())
     } catch (error) {
       const refusals = ['invalid_parameter_value', 'object_not_in_prerequisite_state']
       if (!(error instanceof DbError) || refusals.includes(error.code)) throw error
-    } finally {
-      timer.cancel()
     }
   }
 
   async stop(): Promise<void> {
-    this.#stopped = true
     await this.#loop.stop()
   }
 
@@ -125,7 +120,7 @@ export class Follower {
       if (this.error === undefined) return
       if (this.#next > from) progressed = clock.monotonicMicros()
       else if (!this.error.retryable) return
-      await new Promise<void>((done) => tasks.after(pollMs, done))
+      await sleep(tasks, pollMs)
     }
   }
 
@@ -139,17 +134,18 @@ export class Follower {
   }
 
   /** Once the follower has stopped, fails a read that hangs: the S3 client would retry it for minutes. */
-  #read<T>(reading: Promise<T>): Promise<T> {
+  async #read<T>(reading: Promise<T>): Promise<T> {
     const { tasks } = this.#target.store.io
-    return new Promise((resolve, reject) => {
-      const check = (): void => {
-        if (this.#stopped)
-          reject(new DbError('connection_failure', `the archive did not respond within ${patienceMs / 1000} s`))
-        else timer = tasks.after(patienceMs, check)
-      }
-      let timer = tasks.after(patienceMs, check)
-      reading.then(resolve, reject).finally(() => timer.cancel())
-    })
+    if (
+      await waitWhile(
+        tasks,
+        patienceMs,
+        () => !this.#loop.stopped,
+        reading.then(() => true),
+      )
+    )
+      return reading
+    throw new DbError('connection_failure', `the archive did not respond within ${patienceMs / 1000} s`)
   }
 
   async #attempt(work: () => Promise<void>): Promise<void> {
@@ -182,7 +178,7 @@ export class Follower {
   async #poll(): Promise<void> {
     const repository = await this.#open()
     const from = this.#next
-    while (!this.#stopped && (await this.#replayNext(repository))) this.error = undefined
+    while (!this.#loop.stopped && (await this.#replayNext(repository))) this.error = undefined
     if (this.#next > from) return
     const heartbeat = await this.#read(repository.readJson<Heartbeat>(heartbeatName))
     if (heartbeat?.archived === this.#next) this.#heartbeatMicros = Math.max(this.#heartbeatMicros, heartbeat.micros)

@@ -1,7 +1,9 @@
 /** The stores of a node that together hold a database, and the part of their keys that a copy includes. */
+
 import { storageIds, type Timestamp } from '../../base/index.ts'
 import type { SyncStore } from '../../events/store/index.ts'
 import type { Views } from '../../events/store/views/index.ts'
+import { sleep } from '../../io/index.ts'
 import type { QuorumNode, Ring } from '../../replication/quorum/index.ts'
 import type { Span } from '../../storage/index.ts'
 import { storageEnd, type TransactionStore } from '../../transaction/index.ts'
@@ -58,5 +60,5 @@ const maxWaitMs = 5_000
 /** After a failover, commit timestamps run ahead of the wall clock that stamps quorum writes and events. */
 export async function waitForWallClock({ store }: NodeStores, at: Timestamp): Promise<void> {
   const aheadMs = (at - store.wallMicros()) / 1000
-  if (aheadMs > 0) await new Promise<void>((done) => store.io.tasks.after(Math.min(maxWaitMs, aheadMs), done))
+  if (aheadMs > 0) await sleep(store.io.tasks, Math.min(maxWaitMs, aheadMs))
 }

@@ -3,7 +3,9 @@
  *
  * Not here: whether it can go, and how (node/cluster/decommission.ts).
  */
+
 import { DbError } from '../../base/index.ts'
+import { sleep } from '../../io/index.ts'
 import { nodeIo } from '../../io/node/index.ts'
 import { askJson, parseHttpAddress } from './http-client.ts'
 
@@ -26,7 +28,7 @@ export async function runDecommission(node: number, http: string, write: (text: 
     const now = `node ${node} has ${member.replicas} replicas left\n`
     if (now !== told) write(now)
     told = now
-    await new Promise<void>((done) => io.tasks.after(pollMs, done))
+    await sleep(io.tasks, pollMs)
   }
   write(`node ${node} is no longer part of the cluster; it can be stopped and its directory removed\n`)
   await io.stop()

@@ -12,7 +12,7 @@ import { type ChildProcess, spawn } from 'node:child_process'
 import { closeSync, existsSync, mkdirSync, openSync, readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { DbError } from '../../base/index.ts'
-import type { Io } from '../../io/index.ts'
+import { type Io, sleep } from '../../io/index.ts'
 import { formatAddress, type ListenAddress } from '../../node/index.ts'
 import type { DemoAction, DemoNodeStatus } from '../../wire/index.ts'
 import { askJson } from '../admin/http-client.ts'
@@ -146,7 +146,7 @@ export class DemoCluster {
         const detail = readFileSync(this.logFile(number), 'utf8').trimEnd().split('\n').slice(-5).join('\n')
         throw new DbError('connection_failure', `node ${number} did not start`, { detail })
       }
-      await this.#pause()
+      await sleep(this.#io.tasks, pollMs)
     }
   }
 
@@ -158,7 +158,7 @@ export class DemoCluster {
     while (this.#io.clock.monotonicMicros() < deadline) {
       const { partitions = [] } = await askJson(this.nodes[0].http, '/status')
       if (partitions.every((p: { replicas: unknown[] }) => p.replicas.length >= wanted)) return
-      await this.#pause()
+      await sleep(this.#io.tasks, pollMs)
     }
   }
 
@@ -209,10 +209,6 @@ export class DemoCluster {
     const node = this.node(number)
     if (node.state === 'stopped') throw new DbError('object_not_in_prerequisite_state', `node ${number} is not running`)
     return node
-  }
-
-  #pause(): Promise<void> {
-    return new Promise((done) => this.#io.tasks.after(pollMs, done))
   }
 }
 

@@ -8,7 +8,7 @@
  */
 import type { Socket } from 'node:net'
 import { DbError } from '../../base/index.ts'
-import type { Io, Listener } from '../../io/index.ts'
+import { Backoff, type Io, type Listener, sleep } from '../../io/index.ts'
 import { nodeIo } from '../../io/node/index.ts'
 import { NodeNetwork, type TcpSocket } from '../../io/node/node-network.ts'
 import { checkExposure, explainTakenPort, type NodeConfig } from '../../node/index.ts'
@@ -75,7 +75,7 @@ class Supervisor {
     const members = this.#plans.filter(hasJoined)
     const first = members.length > 0 ? members : [this.#plans[0]]
     this.#deferred = this.#plans.filter((plan) => !first.includes(plan))
-    for (const plan of first) this.#launch(plan, firstBackoffMs)
+    for (const plan of first) this.#launch(plan)
     try {
       await Promise.race([stop, failed])
     } catch (error) {
@@ -100,7 +100,7 @@ class Supervisor {
     }
   }
 
-  #launch(plan: StorePlan, backoffMs: number): void {
+  #launch(plan: StorePlan, backoff = new Backoff(firstBackoffMs, maxBackoffMs)): void {
     if (this.#stopping) return
     const { clock, log, tasks } = this.#io
     // Without seeds an empty store founds a cluster, so this happens only while no store is a member.
@@ -129,16 +129,17 @@ class Supervisor {
         if (++this.#removed === this.#plans.length) this.#fail(error)
         return
       }
-      const delayMs = clock.monotonicMicros() - startedMicros > maxBackoffMs * 1000 ? firstBackoffMs : backoffMs
+      if (clock.monotonicMicros() - startedMicros > maxBackoffMs * 1000) backoff.reset()
+      const delayMs = backoff.next()
       log.warn('store-exited', { store: plan.number, status, reason: failure?.message, restartMs: delayMs })
-      tasks.after(delayMs, () => this.#launch(plan, Math.min(maxBackoffMs, delayMs * 2)))
+      void sleep(tasks, delayMs).then(() => this.#launch(plan, backoff))
     })
   }
 
   #changed(plan: StorePlan, store: StoreProcess): void {
     if (store.state === 'drained') this.#releaseDrained()
     if (store.state === 'ready' && this.#starting.delete(plan)) {
-      for (const next of this.#deferred.splice(0)) this.#launch(next, firstBackoffMs)
+      for (const next of this.#deferred.splice(0)) this.#launch(next)
       if (this.#starting.size === 0)
         this.#io.log.info('stores-ready', { pgPort: this.#listeners[0].port, stores: this.#plans.length })
     }

@@ -9,9 +9,11 @@
  *
  * Not here: connecting (remote-socket.ts), reading results (exchange.ts).
  */
+
 import { DbError, TextCache } from '../../base/index.ts'
 import { ByteWriter, copyBytes } from '../../encoding/index.ts'
 import type { Io, Socket, Timer } from '../../io/index.ts'
+import { repeat } from '../../io/timers.ts'
 import * as wire from '../../wire/index.ts'
 import type { FieldInfo, Message } from '../client.ts'
 import type { RowManner } from '../values/rows.ts'
@@ -462,8 +464,9 @@ export class RemoteChannel implements Channel {
     const exchange = this.#exchange
     if (exchange === undefined || this.broken) return
     void this.#requestCancel()
-    this.#io.tasks.after(cancelAgainMs, () => {
-      if (this.#exchange === exchange) this.cancel()
+    const timer = repeat(this.#io.tasks, cancelAgainMs, () => {
+      if (this.#exchange === exchange && !this.broken) void this.#requestCancel()
+      else timer.cancel()
     })
   }
 

@@ -10,6 +10,7 @@
 
 import { DbError } from '../../base/index.ts'
 import type { Io } from '../../io/index.ts'
+import { Backoff, fullJitter, sleep } from '../../io/timers.ts'
 import type {
   AnyRow,
   ChangeOptions,
@@ -111,7 +112,9 @@ export class SessionClient extends Statements implements Client {
     warnOfOptions(options, [...beginOptions, 'retries', 'signal'], 'transaction')
     const failsOver = this.#options.balancer !== undefined
     const retries = options.retries ?? (failsOver ? failoverRetries : defaultRetries)
-    for (let attempt = 0; ; attempt++) {
+    const { io } = this.#options
+    const backoff = new Backoff(firstPauseMs, longestPauseMs, fullJitter(io.random))
+    for (;;) {
       if (options.signal?.aborted) {
         throw new DbError('query_canceled', 'the transaction was canceled before its next attempt', {
           cause: options.signal.reason,
@@ -127,17 +130,10 @@ export class SessionClient extends Statements implements Client {
         // The error that matters is the body's, even if the connection is gone and rollback fails too.
         await tx?.rollback().catch(() => {})
         const repeatable = isRepeatable(error) || (failsOver && isOutage(error, options.readOnly === true))
-        if (attempt >= retries || !repeatable || tx?.committed) throw error
+        if (backoff.attempts >= retries || !repeatable || tx?.committed) throw error
       }
-      await this.#pause(attempt)
+      await sleep(io.tasks, backoff.next())
     }
-  }
-
-  /** Exponential back-off with full jitter, so that rivals do not meet again. */
-  #pause(attempt: number): Promise<void> {
-    const longest = Math.min(longestPauseMs, firstPauseMs * 2 ** attempt)
-    const { random, tasks } = this.#options.io
-    return new Promise((resolve) => tasks.after(1 + random.below(longest), resolve))
   }
 
   async listen(channel: string): Promise<Subscription> {

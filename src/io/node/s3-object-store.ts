@@ -4,6 +4,7 @@
  * As the S3 user guide prescribes, these are retried with exponential backoff and full jitter: 5xx responses (503 SlowDown
  * is throttling), 429, RequestTimeout, 409 ConditionalRequestConflict and broken connections.
  */
+
 import { createHash } from 'node:crypto'
 import type { S3mini } from 's3mini'
 import { DbError } from '../../base/index.ts'
@@ -17,6 +18,7 @@ import {
   redactLocation,
 } from '../object-store.ts'
 import type { Random, Tasks } from '../ports.ts'
+import { Backoff, fullJitter, sleep } from '../timers.ts'
 import { CredentialSource, type S3Credentials } from './s3-credentials.ts'
 import { parseS3Location, type S3Location } from './s3-location.ts'
 
@@ -141,6 +143,7 @@ export class S3ObjectStore implements ObjectStore {
 
   async #request<T>(action: string, send: (client: S3mini) => Promise<T>): Promise<T> {
     const { tasks, random } = this.#ports
+    const backoff = new Backoff(firstBackoffMs, Number.POSITIVE_INFINITY, fullJitter(random))
     for (let attempt = 1, isRenewed = false; ; attempt++) {
       const credentials = await this.#credentials.current(this.location)
       if (this.#client?.credentials !== credentials)
@@ -155,7 +158,7 @@ export class S3ObjectStore implements ObjectStore {
           continue
         }
         if (!isTransient(failure) || attempt >= maxAttempts) throw this.#describe(action, failure)
-        await new Promise<void>((done) => tasks.after(random.below(firstBackoffMs * 2 ** (attempt - 1)), done))
+        await sleep(tasks, backoff.next())
       }
     }
   }

@@ -4,7 +4,7 @@
  */
 
 import { DbError } from '../../base/index.ts'
-import type { Observation, Timer } from '../../io/index.ts'
+import { type Observation, PeriodicTask } from '../../io/index.ts'
 import type { Catalog, Change } from '../../sql/catalog/catalog.ts'
 import type { RelationDescriptor } from '../../sql/catalog/descriptors.ts'
 import { durationOf } from '../../sql/catalog/time-series.ts'
@@ -60,13 +60,15 @@ export class TimeSeriesService implements DatabaseService {
   readonly #owners = new Map<LockOwner, Session>()
   /** The errors of the tasks whose last run failed. */
   readonly #failures = new Map<string, unknown>()
-  #timer: Timer | undefined
+  readonly #ticker: PeriodicTask
   #active = false
 
   constructor(database: Database) {
     this.#database = database
     this.#sessions = new OwnSessions(database)
     database.jobs.register(dropChunksKind, dropChunks(database))
+    const period = (): number => (this.#inventory().tasks.size > 0 ? tickMs : Number.POSITIVE_INFINITY)
+    this.#ticker = new PeriodicTask(database.io, 'time series maintenance', period, () => this.#tick())
     database.io.problems.watch(() => this.#problems())
   }
 
@@ -86,7 +88,7 @@ export class TimeSeriesService implements DatabaseService {
   start(): void {
     this.startFromCopy()
     this.#active = true
-    if (this.#inventory().shapes.size > 0) this.#arm()
+    if (this.#inventory().shapes.size > 0) this.#ticker.start(tickMs)
   }
 
   catalogChanged(before: Catalog, _database: number, changes: readonly Change[]): void {
@@ -95,7 +97,7 @@ export class TimeSeriesService implements DatabaseService {
       before.relation(oid)?.timeSeries !== undefined
     if (!changes.some(concerns)) return
     this.#cached = undefined
-    this.#arm()
+    if (this.#active) this.#ticker.start(tickMs)
   }
 
   sharedChanged(): void {
@@ -104,7 +106,7 @@ export class TimeSeriesService implements DatabaseService {
 
   async stop(): Promise<void> {
     this.#active = false
-    this.#timer?.cancel()
+    await this.#ticker.stop()
   }
 
   #inventory(): Inventory {
@@ -139,16 +141,6 @@ export class TimeSeriesService implements DatabaseService {
     return this.#cached
   }
 
-  #arm(): void {
-    const { io } = this.#database
-    if (this.#timer !== undefined || !this.#active || io.dead) return
-    this.#timer = io.tasks.after(tickMs, () => {
-      this.#timer = undefined
-      this.#tick()
-    })
-    this.#timer.unref?.()
-  }
-
   #tick(): void {
     const { cluster, io, store } = this.#database
     const inventory = this.#inventory()
@@ -180,7 +172,6 @@ export class TimeSeriesService implements DatabaseService {
       if (isDue && !this.#running.has(name) && (cluster?.leads(storageSpan(task.table.storage).start) ?? true))
         this.#running.set(name, this.#run(name, task))
     }
-    if (inventory.tasks.size > 0) this.#arm()
   }
 
   async #run(name: string, task: Task): Promise<void> {

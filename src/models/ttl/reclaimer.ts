@@ -1,5 +1,7 @@
 /** The `expire rows` job, which deletes the expired rows of one table, and the timer that starts it. */
+
 import { ROW, WAIT } from '../../base/index.ts'
+import { PeriodicTask } from '../../io/index.ts'
 import type { Job } from '../../jobs/index.ts'
 import type { RelationDescriptor } from '../../sql/catalog/descriptors.ts'
 import { expiryColumn } from '../../sql/catalog/expiry.ts'
@@ -107,38 +109,32 @@ function* reclaimBatch(session: Session, oid: number, from: Checkpoint | undefin
 
 export class Reclaimer {
   readonly #database: Database
-  #timer: { cancel(): void } | undefined
-  #stopped = false
+  readonly #rounds: PeriodicTask
+  /** Time until the next round. */
+  #restMs = periodMs
   readonly #turns: Turns
 
   constructor(database: Database) {
     this.#database = database
     this.#turns = new Turns(database.io)
+    const period = (): number => Math.min(this.#restMs, maxTimerMs)
+    this.#rounds = new PeriodicTask(database.io, 'row expiry', period, () => this.#round())
     database.jobs.register(kind, { run: (job) => this.#run(job) })
   }
 
   start(): void {
-    this.#schedule(periodMs)
+    this.#rounds.start()
   }
 
   async stop(): Promise<void> {
-    this.#stopped = true
-    this.#timer?.cancel()
+    void this.#rounds.stop()
   }
 
-  #schedule(delayMs: number): void {
-    const { io } = this.#database
-    if (this.#stopped || io.dead) return
-    const timer = io.tasks.after(Math.min(delayMs, maxTimerMs), () => {
-      if (delayMs > maxTimerMs) return this.#schedule(delayMs - maxTimerMs)
-      void this.#round().then((busyMs) => this.#schedule(Math.max(periodMs, restFactor * busyMs)))
-    })
-    timer.unref?.()
-    this.#timer = timer
-  }
-
-  /** Returns the milliseconds that it took. Outside the maintenance window it starts nothing. */
-  async #round(): Promise<number> {
+  /** Outside the maintenance window it starts nothing. */
+  async #round(): Promise<void> {
+    this.#restMs -= maxTimerMs
+    if (this.#restMs > 0) return
+    this.#restMs = periodMs
     const database = this.#database
     const { io, jobs } = database
     const began = io.clock.monotonicMicros()
@@ -146,7 +142,7 @@ export class Reclaimer {
       [...database.catalog(oid).relations()].filter(expiryColumn).map((table) => ({ oid, table })),
     )
     for (const { oid, table } of tables) {
-      if (this.#stopped || !this.#leads(table) || !jobs.window(io.clock.wallMicros())) continue
+      if (this.#rounds.stopped || !this.#leads(table) || !jobs.window(io.clock.wallMicros())) continue
       const payload = { table: table.oid, settings: [] }
       const subject = `row expiry of ${table.name} (${table.oid})`
       const applies = (): boolean => {
@@ -159,11 +155,11 @@ export class Reclaimer {
           await jobs.run({ id, kind, description: table.name, database: oid, owner: table.owner, payload }, () => true)
           io.problems.resolve('job', subject)
         } catch (error) {
-          if (!this.#stopped) io.problems.report('job', subject, error, applies)
+          if (!this.#rounds.stopped) io.problems.report('job', subject, error, applies)
         }
       })
     }
-    return Math.ceil((io.clock.monotonicMicros() - began) / 1000)
+    this.#restMs = Math.max(periodMs, restFactor * Math.ceil((io.clock.monotonicMicros() - began) / 1000))
   }
 
   #leads(table: RelationDescriptor): boolean {

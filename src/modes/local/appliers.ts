@@ -12,7 +12,7 @@
  *
  * Not here: what is published (local/publishing.ts), how one change is applied (apply-change.ts).
  */
-import type { Observation } from '../../io/index.ts'
+import { type Observation, PeriodicTask } from '../../io/index.ts'
 import type { Change } from '../../sql/catalog/catalog.ts'
 import type { RelationDescriptor } from '../../sql/catalog/descriptors.ts'
 import { storageSpan } from '../../sql/execute/tables.ts'
@@ -73,10 +73,7 @@ class Bridge {
   readonly #local: LocalTables
   readonly #databaseOid: number
   readonly #oid: number
-  #going: Promise<void> | undefined
-  #again = false
-  #stopped = false
-  #timer: { cancel(): void } | undefined
+  readonly #task: PeriodicTask
   #unsubscribe: (() => void) | undefined
   #opened: OpenTable | undefined
   /** Whose commit is being made. */
@@ -91,38 +88,30 @@ class Bridge {
     this.#local = local
     this.#databaseOid = databaseOid
     this.#oid = oid
+    const period = (): number => (this.#table === undefined ? Number.POSITIVE_INFINITY : periodMs)
+    this.#task = new PeriodicTask(database.io, `bridge of table ${oid}`, period, () => this.#applyAll())
     this.wake()
   }
 
   wake(): void {
-    if (this.#stopped || this.#database.io.dead) return
-    this.#again = true
-    this.#going ??= this.#go()
+    this.#task.runNow()
   }
 
   /** Resolves when it does nothing any more. */
   stop(): Promise<void> {
-    this.#stopped = true
+    const stopped = this.#task.stop()
     this.#session?.cancel()
-    this.#timer?.cancel()
     this.#unsubscribe?.()
-    return this.#going ?? Promise.resolve()
+    return stopped
   }
 
-  async #go(): Promise<void> {
-    this.#timer?.cancel()
+  async #applyAll(): Promise<void> {
     try {
-      while (this.#again && !this.#stopped && !this.#database.io.dead) {
-        this.#again = false
-        while (await this.#page(pageEvents));
-      }
+      while (await this.#page(pageEvents));
       this.problem = undefined
     } catch (error) {
-      if (!this.#stopped && !this.#database.io.dead) this.#say(error)
+      if (!this.#task.stopped) this.#say(error)
     }
-    this.#going = undefined
-    if (this.#stopped || this.#database.io.dead || this.#table === undefined) return
-    this.#timer = this.#database.io.tasks.after(periodMs, () => this.wake())
   }
 
   get #table(): RelationDescriptor | undefined {
@@ -134,12 +123,12 @@ class Bridge {
   /** True when there may be more. Raises what keeps the next event from being applied. */
   async #page(limit: number): Promise<boolean> {
     const table = this.#table
-    if (table === undefined || this.#stopped || this.#database.io.dead) return false
+    if (table === undefined || this.#task.stopped) return false
     if (this.#database.cluster?.leads(storageSpan(table.storage).start) === false) return false
     if (this.#opened === undefined) {
       this.#opened = await this.#local.open(this.source, false)
       this.#unsubscribe = this.#opened.store.subscribe(() => this.wake())
-      if (this.#stopped) this.#unsubscribe()
+      if (this.#task.stopped) this.#unsubscribe()
     }
     try {
       return await this.#apply(this.#opened, table, limit)

@@ -1,8 +1,10 @@
 /** Decides which row events of a bridged table are newer than its rows, and hands those to the applier. */
+
 import { DbError, maxSkewMicros } from '../../base/index.ts'
 import { ByteWriter } from '../../encoding/index.ts'
 import { cellToleranceMicros } from '../../events/local-tables/row-event.ts'
 import type { StoredEvent } from '../../events/store/index.ts'
+import { sleep } from '../../io/index.ts'
 import { quoteIdentifier } from '../../sql/bind/type-name.ts'
 import type { RelationDescriptor } from '../../sql/catalog/descriptors.ts'
 import type { Writing } from '../../sql/execute/modify/row-writer.ts'
@@ -110,7 +112,7 @@ export class TableChanges {
           hint: 'Correct the clocks on both sides. The change is applied once the local clock catches up.',
         },
       )
-    await new Promise<void>((resolve) => tasks.after(Math.ceil(ahead / 1000) + 1, resolve))
+    await sleep(tasks, Math.ceil(ahead / 1000) + 1)
   }
 
   /** When the row was changed before this transaction. */

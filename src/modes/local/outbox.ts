@@ -14,8 +14,7 @@
 import { DbError, storageIds, type Timestamp } from '../../base/index.ts'
 import { ByteWriter } from '../../encoding/index.ts'
 import type { NewEvent } from '../../events/store/index.ts'
-import type { Io } from '../../io/index.ts'
-import { Loop } from '../../replication/quorum/index.ts'
+import { type Io, PeriodicTask } from '../../io/index.ts'
 import { parseUlid } from '../../replication/sync/index.ts'
 import { readAll } from '../../sql/catalog/catalog-store.ts'
 import type { SqlCluster } from '../../sql/ports/cluster.ts'
@@ -82,14 +81,14 @@ export class Outbox {
   /** Set when an entry of this node may be left that no commit is delivering. */
   #isDue = false
   readonly #going = new Set<Promise<void>>()
-  readonly #sweeps: Loop
+  readonly #sweeps: PeriodicTask
 
   constructor(place: OutboxPlace, events: SqlEvents, io: Io) {
     this.#place = place
     this.#events = events
     this.#io = io
     io.problems.watch(() => (this.#failure === undefined ? [] : [['outbox', 'local tables', this.#failure]]))
-    this.#sweeps = new Loop(io, sweepMs, () => this.#sweep())
+    this.#sweeps = new PeriodicTask(io, 'event outbox sweep', sweepMs, () => this.#sweep())
   }
 
   start(): void {

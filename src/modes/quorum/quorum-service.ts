@@ -1,8 +1,10 @@
 /** Keeps a node's quorum replica in line with the catalog: rings, secondary indexes, and the space of dropped tables. */
+
 import { oldestUnread } from '../../backup/index.ts'
 import type { Timestamp } from '../../base/index.ts'
+import { PeriodicTask } from '../../io/index.ts'
 import { isFinished } from '../../jobs/index.ts'
-import { type IndexDefinition, Loop } from '../../replication/quorum/index.ts'
+import type { IndexDefinition } from '../../replication/quorum/index.ts'
 import type { Catalog, Change } from '../../sql/catalog/catalog.ts'
 import type { RelationDescriptor } from '../../sql/catalog/descriptors.ts'
 import { restoreKind } from '../../sql/methods/table-restorer.ts'
@@ -22,7 +24,7 @@ const droppedAfterMicros = 15_000_000
 export class QuorumService implements DatabaseService {
   readonly quorum: SqlQuorum
   readonly #database: Database
-  readonly #loop: Loop
+  readonly #loop: PeriodicTask
   #tables: readonly RelationDescriptor[] = []
   /** Since when a current catalog has not named a stored table, by storage id: monotonic time, and a timestamp. */
   readonly #unnamedSince = new Map<number, { readonly micros: number; readonly at: Timestamp }>()
@@ -32,7 +34,7 @@ export class QuorumService implements DatabaseService {
   constructor(database: Database, quorum: SqlQuorum) {
     this.quorum = quorum
     this.#database = database
-    this.#loop = new Loop(database.io, 5_000, () => this.#maintain())
+    this.#loop = new PeriodicTask(database.io, 'quorum table maintenance', 5_000, () => this.#maintain())
   }
 
   migrate(): Promise<void> {

@@ -3,7 +3,7 @@
  * the next one resumes from the stored state. An error of the broker ends only the connection.
  */
 import { DbError, type Timestamp } from '../../base/index.ts'
-import type { BrokerConnector } from '../../io/index.ts'
+import { Backoff, type BrokerConnector } from '../../io/index.ts'
 import {
   dominates,
   emptyVector,
@@ -190,14 +190,15 @@ export class Replicator implements ConnectionHost {
 
   async #connect(broker: BrokerConnector): Promise<void> {
     const { io } = this.scope
-    for (let backoffMs = minBackoffMs; ; backoffMs = Math.min(maxBackoffMs, 2 * backoffMs)) {
+    const backoff = new Backoff(minBackoffMs, maxBackoffMs)
+    for (;;) {
       await this.scope.until(() => !this.left)
       const scope = new Scope(io, this.scope)
       scope.spawn(async () => {
         this.connection = new Connection(this, await Link.open(scope, broker, this.replica.log.id, this.#handlers))
         await this.connection.start()
         this.brokerProblem = undefined
-        backoffMs = minBackoffMs
+        backoff.reset()
       })
       const { message, hint } = (await scope.ended) as DbError
       this.connection = undefined
@@ -209,7 +210,7 @@ export class Replicator implements ConnectionHost {
         io.log.warn('stream-broker-unavailable', { broker: broker.address, reason: problem })
       this.brokerProblem = problem
       this.scope.notify()
-      await this.scope.sleep(backoffMs)
+      await this.scope.sleep(backoff.next())
     }
   }
 

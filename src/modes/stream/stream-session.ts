@@ -1,6 +1,8 @@
 /** A session's participant for stream tables. It publishes the transaction's rows and enforces `lattice.consistency`. */
+
 import { DbError, END, type Step, WAIT } from '../../base/index.ts'
 import { ByteWriter } from '../../encoding/index.ts'
+import { waitWhile } from '../../io/index.ts'
 import type { Consistency } from '../../replication/quorum/index.ts'
 import type { RelationDescriptor } from '../../sql/catalog/descriptors.ts'
 import { awaited } from '../../sql/execute/awaited.ts'
@@ -49,17 +51,19 @@ export class StreamSession implements TransactionParticipant {
   }
 
   /** Returns the promise's result, or rejects soon after the statement is cancelled. */
-  cancellable<T>(promise: Promise<T>): Promise<T> {
+  async cancellable<T>(promise: Promise<T>): Promise<T> {
     const session = this.#session
-    const { tasks } = session.database.io
-    return new Promise((resolve, reject) => {
-      const check = (): void => {
-        if (session.cancelled === undefined && !session.closed) timer = tasks.after(cancelCheckMs, check)
-        else reject(session.cancelled ?? new DbError('query_canceled', 'session closed'))
-      }
-      let timer = tasks.after(cancelCheckMs, check)
-      promise.then(resolve, reject).finally(() => timer.cancel())
-    })
+    const isWanted = (): boolean => session.cancelled === undefined && !session.closed
+    if (
+      await waitWhile(
+        session.database.io.tasks,
+        cancelCheckMs,
+        isWanted,
+        promise.then(() => true),
+      )
+    )
+      return promise
+    throw session.cancelled ?? new DbError('query_canceled', 'session closed')
   }
 
   /** Waits for the changes that the level's peers have, before the statement takes its snapshot. */

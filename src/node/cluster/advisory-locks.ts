@@ -9,8 +9,10 @@
  *
  * Not here: locks of rows and tables (transaction/).
  */
+
 import { DbError } from '../../base/index.ts'
-import { serviceAdvisory } from '../../cluster/index.ts'
+import { Rpc, serviceAdvisory } from '../../cluster/index.ts'
+import { PeriodicTask, sleep } from '../../io/index.ts'
 import { LockOwner } from '../../transaction/index.ts'
 import type { OpenedCluster } from './cluster.ts'
 
@@ -33,6 +35,8 @@ interface Request {
   readonly act: 'lock' | 'try' | 'again' | 'unlock' | 'wanted'
   readonly locks: readonly Lock[]
 }
+
+const rpc = new Rpc<Request, boolean[]>(serviceAdvisory)
 
 interface Held {
   readonly lock: Lock
@@ -57,25 +61,21 @@ export class AdvisoryLocks {
   #ledSince = 0
   /** In which this node leads; 0: it does not. */
   #term = 0
-  #timer: { cancel(): void } | undefined
-  #stopped = false
+  readonly #sweeps: PeriodicTask
 
   constructor(opened: OpenedCluster) {
     this.#opened = opened
     this.#nodeId = opened.host.nodeId
-    opened.host.transport.onRequest(serviceAdvisory, async (from, body) =>
-      Buffer.from(JSON.stringify(await this.#serve(from, JSON.parse(Buffer.from(body).toString())))),
-    )
+    rpc.serve(opened.host.transport, (request, from) => this.#serve(from, request))
     opened.membership.onChange((member, previous) => {
       const restarted = previous !== undefined && member.incarnation > previous.incarnation
       if (restarted || member.state === 'dead' || member.state === 'left') this.#forgetNode(member.nodeId)
     })
-    this.#later()
+    this.#sweeps = new PeriodicTask(opened.store.io, 'advisory lock sweep', sweepMs, () => this.#sweep()).start()
   }
 
   stop(): void {
-    this.#stopped = true
-    this.#timer?.cancel()
+    void this.#sweeps.stop()
   }
 
   // ---- as gateway
@@ -133,17 +133,14 @@ export class AdvisoryLocks {
         if (!(error instanceof DbError) || !passing(error)) throw error
         if (!wait && host.now() > deadline) throw error
       }
-      await new Promise<void>((done) => store.io.tasks.after(pauseMs, done))
+      await sleep(store.io.tasks, pauseMs)
     }
     return false
   }
 
   async #ask(node: number, request: Request, timeoutMs = requestMs): Promise<boolean[]> {
     if (node === this.#nodeId) return this.#serve(node, request)
-    const body = Buffer.from(JSON.stringify(request))
-    return JSON.parse(
-      Buffer.from(await this.#opened.host.transport.request(node, serviceAdvisory, body, timeoutMs)).toString(),
-    )
+    return rpc.call(this.#opened.host.transport, node, request, timeoutMs)
   }
 
   // ---- as leader
@@ -214,16 +211,9 @@ export class AdvisoryLocks {
 
   // ---- sweeps
 
-  #later(): void {
-    const { io } = this.#opened.store
-    this.#timer = io.tasks.after(sweepMs, () => {
-      if (this.#stopped || io.dead) return
-      this.#noteLead()
-      Promise.all([this.#sweepOwners(), this.#takeAgain()]).then(
-        () => this.#later(),
-        (error) => io.fatal('advisory lock maintenance failed', error),
-      )
-    })
+  #sweep(): Promise<unknown> {
+    this.#noteLead()
+    return Promise.all([this.#sweepOwners(), this.#takeAgain()])
   }
 
   /** Asks gateways what their sessions still want, and releases the rest. */

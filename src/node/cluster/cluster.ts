@@ -34,7 +34,7 @@ import {
   readIdentity,
   serviceTransaction,
 } from '../../cluster/index.ts'
-import type { Io } from '../../io/index.ts'
+import { type Io, PeriodicTask } from '../../io/index.ts'
 import { ClockGuard, encodeRoute, Host, readRoute } from '../../replication/index.ts'
 import { refuseForeign } from '../../storage/data-directory.ts'
 import {
@@ -609,7 +609,7 @@ class Opening {
       (members) => this.#membership.learn(members),
       (error) => this.#skipsSeed(error, known) || io.fatal(error.message, error),
     )
-    this.#opened.push(async () => search.stop())
+    this.#opened.push(async () => void search.stop())
   }
 
   /** Snapshots that are kept for long are told by gossip, so that nobody collects what they see. */
@@ -625,12 +625,10 @@ class Opening {
 
   #keepHouse(store: ClusterStore, host: Host): () => Promise<void> {
     const { io, directory } = this.#options
-    let stopped = false
     let flushing = false
     let written = ''
     let writing: Promise<void> | undefined
-    const tick = () => {
-      if (stopped || io.dead) return
+    const task = new PeriodicTask(io, 'store maintenance', housekeepingMs, () => {
       store.collect()
       this.#version.sync(this.#membership)
       if (!host.log.full) void this.#history.update(`${host.log.stats().groups} ${this.#allocator.size}`)
@@ -650,13 +648,9 @@ class Opening {
           .catch((error: Error) => io.log.warn('peers-not-written', { error: error.message }))
           .finally(() => (writing = undefined))
       }
-      timer = io.tasks.after(housekeepingMs, tick)
-    }
-    let timer = io.tasks.after(1_000, tick)
+    }).start(1_000)
     return async () => {
-      stopped = true
-      timer.cancel()
-      await writing
+      await Promise.all([task.stop(), writing])
     }
   }
 }

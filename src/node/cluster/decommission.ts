@@ -9,8 +9,10 @@
  *
  * Not here: where replicas go (cluster/placement.ts), who carries them there (controller.ts).
  */
+
 import { DbError } from '../../base/index.ts'
-import { asReady, isPresent, serviceDecommission, storageOfKey } from '../../cluster/index.ts'
+import { asReady, isPresent, optionalJsonBody, Rpc, serviceDecommission, storageOfKey } from '../../cluster/index.ts'
+import { PeriodicTask, sleep } from '../../io/index.ts'
 import type { Route } from '../../replication/index.ts'
 import type { QuorumNode } from '../../replication/quorum/index.ts'
 import type { OpenedClusterDatabase } from '../database.ts'
@@ -28,40 +30,43 @@ const settleMs = 8_000
 
 type Request = { readonly act: 'drain' } | { readonly act: 'decommission'; readonly node: number }
 
+const rpc = new Rpc<Request, void>(serviceDecommission, { response: optionalJsonBody })
+
 export class Decommissioning {
   readonly #opened: OpenedCluster
   readonly #quorum: QuorumNode
-  readonly #underWay = new Set<number>()
-  #stopped = false
+  readonly #adoption: PeriodicTask
+  /** The removals that this node is completing, by node. */
+  readonly #removals = new Map<number, PeriodicTask>()
 
   constructor({ opened, quorum }: OpenedClusterDatabase) {
     this.#opened = opened
     this.#quorum = quorum.node
-    opened.transport.onRequest(serviceDecommission, async (_from, body) => {
-      const request = JSON.parse(Buffer.from(body).toString()) as Request
+    rpc.serve(opened.transport, async (request) => {
       if (request.act === 'drain') await drain(opened)
       else await this.start(request.node)
-      return new Uint8Array(0)
     })
-    this.#adoptRemovals()
+    this.#adoption = new PeriodicTask(opened.store.io, 'adoption of decommissions', adoptMs, () =>
+      this.#adopt(),
+    ).start()
   }
 
-  #adoptRemovals(): void {
-    const { store, membership, controller, host } = this.#opened
-    store.io.tasks.after(adoptMs, () => {
-      if (this.#stopped || store.io.dead) return
-      for (const { nodeId, state, incarnation } of controller.leads ? membership.members : []) {
-        const leaves = (state === 'draining' || state === 'dead') && membership.info(leavingKey(nodeId)) === incarnation
-        if (leaves && nodeId !== host.nodeId) this.#begin(nodeId)
-      }
-      this.#adoptRemovals()
-    })
+  #adopt(): void {
+    const { membership, controller, host } = this.#opened
+    for (const { nodeId, state, incarnation } of controller.leads ? membership.members : []) {
+      const leaves = (state === 'draining' || state === 'dead') && membership.info(leavingKey(nodeId)) === incarnation
+      if (leaves && nodeId !== host.nodeId) this.#begin(nodeId)
+    }
   }
 
   #begin(node: number): void {
-    if (this.#underWay.has(node)) return
-    this.#underWay.add(node)
-    this.#watch(node)
+    if (this.#removals.has(node) || this.#adoption.stopped) return
+    const task = new PeriodicTask(this.#opened.store.io, `decommission of node ${node}`, pollMs, () => {
+      if (!this.#tryToFinish(node)) return
+      this.#removals.delete(node)
+      void task.stop()
+    })
+    this.#removals.set(node, task.start())
   }
 
   /**
@@ -74,7 +79,7 @@ export class Decommissioning {
     const member = membership.get(node)
     if (member === undefined) throw new DbError('undefined_object', `the cluster has no node ${node}`)
     if (member.state === 'left') return
-    if (this.#underWay.has(node) && isPresent(member)) return
+    if (this.#removals.has(node) && isPresent(member)) return
     const problems = this.#problems(node, false)
     if (problems.length > 0) {
       throw new DbError('object_not_in_prerequisite_state', `node ${node} cannot be decommissioned`, {
@@ -89,7 +94,7 @@ export class Decommissioning {
     if (node === host.nodeId) return await this.#passOn(node)
     membership.publish(leavingKey(node), member.incarnation)
     if (isPresent(member)) {
-      await transport.request(node, serviceDecommission, encode({ act: 'drain' }), requestMs)
+      await rpc.call(transport, node, { act: 'drain' }, requestMs)
       await this.#heardOf(node)
     } else membership.publish(lostKey(node), member.incarnation)
     this.#begin(node)
@@ -120,8 +125,7 @@ export class Decommissioning {
     const deadline = host.now() + settleMs * 1000
     const isPending = (): boolean =>
       this.#problems(leaving, false).length > 0 && this.#problems(leaving, true).length === 0
-    while (isPending() && host.now() < deadline && !store.io.dead)
-      await new Promise<void>((done) => store.io.tasks.after(pollMs, done))
+    while (isPending() && host.now() < deadline && !store.io.dead) await sleep(store.io.tasks, pollMs)
   }
 
   /** The node drains; word of it travels by gossip. */
@@ -129,11 +133,11 @@ export class Decommissioning {
     const { membership, store, host } = this.#opened
     const deadline = host.now() + requestMs * 1000
     while (membership.get(node)?.state === 'alive' && host.now() < deadline && !store.io.dead)
-      await new Promise<void>((done) => store.io.tasks.after(pollMs / 10, done))
+      await sleep(store.io.tasks, pollMs / 10)
   }
 
   stop(): void {
-    this.#stopped = true
+    for (const task of [this.#adoption, ...this.#removals.values()]) void task.stop()
   }
 
   async #passOn(node: number): Promise<void> {
@@ -141,32 +145,20 @@ export class Decommissioning {
     const other = membership.members.find((m) => m.nodeId !== node && m.state === 'alive')
     if (other === undefined)
       throw new DbError('object_not_in_prerequisite_state', 'the only node of a cluster cannot be decommissioned')
-    await transport.request(other.nodeId, serviceDecommission, encode({ act: 'decommission', node }), requestMs)
+    await rpc.call(transport, other.nodeId, { act: 'decommission', node }, requestMs)
   }
 
-  /** Until nothing of the node is left. */
-  #watch(node: number): void {
+  /** Removes the node once it holds no replica. Returns false while the decommission goes on. */
+  #tryToFinish(node: number): boolean {
     const { store, host, membership } = this.#opened
-    const { io } = store
-    io.tasks.after(pollMs, () => {
-      if (this.#stopped || io.dead || !this.#underWay.has(node)) return
-      if (membership.get(node)?.state === 'left') return void this.#underWay.delete(node)
-      // Started again meanwhile: whoever wants it to go asks again.
-      if (membership.get(node)?.state === 'alive') {
-        this.#underWay.delete(node)
-        io.log.warn('decommission-ended', { node, reason: 'the node was restarted' })
-        return
-      }
-      const holds = (route: Route) => route.nodes.includes(node) || route.learners.includes(node)
-      if (host.router.routes.some(holds) || this.#quorum.rings.some((ring) => ring.node(node) !== undefined))
-        return this.#watch(node)
-      this.#underWay.delete(node)
-      membership.remove(node)
-      io.log.info('decommissioned', { node })
-    })
+    const state = membership.get(node)?.state
+    // A restart withdraws the request.
+    if (state === 'alive') store.io.log.warn('decommission-ended', { node, reason: 'the node was restarted' })
+    if (state === 'alive' || state === 'left') return true
+    const holds = (route: Route) => route.nodes.includes(node) || route.learners.includes(node)
+    if (host.router.routes.some(holds) || this.#quorum.rings.some((ring) => ring.node(node) !== undefined)) return false
+    membership.remove(node)
+    store.io.log.info('decommissioned', { node })
+    return true
   }
-}
-
-function encode(request: Request): Uint8Array {
-  return Buffer.from(JSON.stringify(request))
 }

@@ -4,7 +4,9 @@
  *
  * Not here: clients (wire/pg), moving replicas elsewhere (controller.ts, decommission.ts).
  */
+
 import { DbError } from '../../base/index.ts'
+import { sleep } from '../../io/index.ts'
 import { nodeOfReplica, type PartitionReplica } from '../../replication/index.ts'
 import type { OpenedCluster } from './cluster.ts'
 
@@ -57,7 +59,7 @@ async function handOver(
       if (!(error instanceof DbError)) throw error
       io.log.info('transfer-failed', { partition: id, to, reason: error.message })
     }
-    await new Promise<void>((done) => io.tasks.after(pauseMs, done))
+    await sleep(io.tasks, pauseMs)
   }
   return true
 }

@@ -2,8 +2,8 @@
 import { changeHorizon } from '../../backup/index.ts'
 import { DbError, type Timestamp } from '../../base/index.ts'
 import type { SqlQuorum } from '../../database/index.ts'
-import type { Io } from '../../io/index.ts'
-import { firstRing, Loop, QuorumNode, type QuorumSettings, Ring } from '../../replication/quorum/index.ts'
+import { type Io, PeriodicTask } from '../../io/index.ts'
+import { firstRing, QuorumNode, type QuorumSettings, Ring } from '../../replication/quorum/index.ts'
 import { outboxHorizon, QuorumOutbox, type TransactionStore, updateRing } from '../../transaction/index.ts'
 import type { OpenedStore } from '../store/store.ts'
 import type { OpenedCluster } from './cluster.ts'
@@ -56,8 +56,8 @@ export async function openQuorum(
   const outbox = new QuorumOutbox(store, node, loadRing)
   const leads = (): boolean => controller?.leads ?? !store.standby
   const loops = [
-    new Loop(io, 1_000, async () => void (leads() && (await controller?.run()))),
-    new Loop(io, 5_000, async () => void (leads() && (await outbox.recover(leads)))),
+    new PeriodicTask(io, 'token ring control', 1_000, async () => void (leads() && (await controller?.run()))),
+    new PeriodicTask(io, 'quorum outbox recovery', 5_000, async () => void (leads() && (await outbox.recover(leads)))),
   ]
   node.onActive = () => {
     for (const loop of loops) loop.wake()

@@ -6,7 +6,7 @@
  */
 import { DbError } from '../../base/index.ts'
 import type { Member } from '../../cluster/index.ts'
-import type { Io, Timer } from '../../io/index.ts'
+import { Backoff, type Io, PeriodicTask } from '../../io/index.ts'
 import { askSeed, type JoinOptions, Refusal, type SeedAddress } from '../../wire/index.ts'
 
 const firstPauseMs = 200
@@ -23,20 +23,18 @@ export function searchSeeds(
   greeting: JoinOptions,
   found: (members: readonly Member[]) => void,
   refused: (error: DbError) => void,
-): { stop(): void } {
+): PeriodicTask {
   let left = seeds
-  let pauseMs = firstPauseMs
-  let stopped = false
-  let timer: Timer | undefined
-  const round = async () => {
+  const backoff = new Backoff(firstPauseMs, longestPauseMs, (ms) => ms / 2 + io.random.below(ms))
+  const round = async (): Promise<void> => {
     for (const seed of left) {
       try {
         const { members } = await askSeed(io, seed, greeting)
-        if (stopped || io.dead) return
+        if (task.stopped) return
         left = left.filter((other) => other !== seed)
         found(members)
       } catch (error) {
-        if (stopped || io.dead) return
+        if (task.stopped) return
         if (!(error instanceof DbError)) throw error
         if (error instanceof Refusal && !error.retryable) {
           left = left.filter((other) => other !== seed)
@@ -44,19 +42,8 @@ export function searchSeeds(
         } else io.log.debug('seed-silent', { ...seed, reason: error.message })
       }
     }
-    if (left.length > 0) later()
+    if (left.length === 0) void task.stop()
   }
-  const later = () => {
-    timer = io.tasks.after(pauseMs / 2 + io.random.below(pauseMs), () => {
-      round().catch((error) => io.fatal('cluster discovery failed', error))
-    })
-    pauseMs = Math.min(pauseMs * 2, longestPauseMs)
-  }
-  later()
-  return {
-    stop: () => {
-      stopped = true
-      timer?.cancel()
-    },
-  }
+  const task = new PeriodicTask(io, 'cluster discovery', () => backoff.next(), round)
+  return task.start()
 }

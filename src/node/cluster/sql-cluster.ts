@@ -4,9 +4,15 @@
  * Not here: rows (transaction/), what is broadcast (sql/).
  */
 import { DbError } from '../../base/index.ts'
-import { type IdentifierAllocator, type SpanRules, serviceBroadcast, serviceExchange } from '../../cluster/index.ts'
+import {
+  type IdentifierAllocator,
+  Rpc,
+  type SpanRules,
+  serviceBroadcast,
+  serviceExchange,
+} from '../../cluster/index.ts'
 import type { SqlCluster } from '../../database/index.ts'
-import type { Timer } from '../../io/index.ts'
+import { sleep, waitWhile } from '../../io/index.ts'
 import { firstKey } from '../../replication/index.ts'
 import type { NodeRow, PartitionRow, PlacementPolicy, ReplicatedSpan } from '../../sql/ports/cluster.ts'
 import type { Span } from '../../storage/index.ts'
@@ -27,6 +33,8 @@ const rowsPerIdentifier = 0x20_0000
 /** Identifiers that DDL leaves for transactions and replicas, which cannot wait for more. */
 const keptIdentifiers = 32
 
+const broadcastRpc = new Rpc<{ readonly topic: string; readonly message: unknown }, unknown>(serviceBroadcast)
+
 export class NodeSqlCluster implements SqlCluster {
   readonly nodeId: number
   readonly store: ClusterStore
@@ -45,11 +53,7 @@ export class NodeSqlCluster implements SqlCluster {
     this.#identifiers = opened.identifiers
     this.nodeId = opened.host.nodeId
     const { transport } = opened
-    transport.onRequest(serviceBroadcast, async (from, body) => {
-      const { topic, message } = JSON.parse(Buffer.from(body).toString())
-      const answer = await this.#handlers.get(topic)?.(message, from)
-      return Buffer.from(JSON.stringify(answer ?? null))
-    })
+    broadcastRpc.serve(transport, async ({ topic, message }, from) => this.#handlers.get(topic)?.(message, from))
     transport.onRequest(serviceExchange, async (_from, body) => {
       if (this.#exchangeHandler === undefined)
         throw new DbError('connection_failure', `node ${this.nodeId} is starting`)
@@ -112,13 +116,12 @@ export class NodeSqlCluster implements SqlCluster {
   }
 
   async broadcast(topic: string, message: unknown): Promise<Map<number, unknown>> {
-    const { host, transport, store } = this.#opened
-    const body = Buffer.from(JSON.stringify({ topic, message }))
+    const { host, store } = this.#opened
     const told = new Map<number, unknown>()
     await Promise.all(
       host.peers().map((node) =>
-        transport.request(node, serviceBroadcast, body, broadcastMs).then(
-          (answer) => told.set(node, JSON.parse(Buffer.from(answer).toString())),
+        this.askNode(node, topic, message, broadcastMs).then(
+          (response) => told.set(node, response),
           (error) => {
             if (!(error instanceof DbError)) throw error
             store.io.log.info('broadcast-missed', { topic, node, reason: error.message })
@@ -135,10 +138,8 @@ export class NodeSqlCluster implements SqlCluster {
       .map(({ nodeId, state }) => ({ nodeId, up: state !== 'dead' }))
   }
 
-  async askNode(node: number, topic: string, message: unknown, timeoutMs: number): Promise<unknown> {
-    const body = Buffer.from(JSON.stringify({ topic, message }))
-    const response = await this.#opened.transport.request(node, serviceBroadcast, body, timeoutMs)
-    return JSON.parse(Buffer.from(response).toString())
+  askNode(node: number, topic: string, message: unknown, timeoutMs: number): Promise<unknown> {
+    return broadcastRpc.call(this.#opened.transport, node, { topic, message }, timeoutMs)
   }
 
   async askLeader(key: Uint8Array, topic: string, message: unknown, timeoutMs: number): Promise<unknown> {
@@ -148,15 +149,8 @@ export class NodeSqlCluster implements SqlCluster {
     const answered = this.askNode(node, topic, message, timeoutMs).catch((error: unknown) =>
       error instanceof DbError ? null : Promise.reject(error),
     )
-    let timer: Timer | undefined
-    const silent = new Promise<null>((resolve) => {
-      const check = (): void => {
-        if (host.liveness.hears(node, broadcastMs * 1000)) timer = store.io.tasks.after(broadcastMs / 4, check)
-        else resolve(null)
-      }
-      check()
-    })
-    return Promise.race([answered, silent]).finally(() => timer?.cancel())
+    const isHeard = (): boolean => host.liveness.hears(node, broadcastMs * 1000)
+    return isHeard() ? ((await waitWhile(store.io.tasks, broadcastMs / 4, isHeard, answered)) ?? null) : null
   }
 
   announce(topic: string, message: unknown): Promise<void> {
@@ -181,7 +175,7 @@ export class NodeSqlCluster implements SqlCluster {
     const untold = all.filter((node) => node !== this.nodeId && !told.has(node) && !controller.map.hasLongLeft(node))
     const left = await Promise.all(untold.map((node) => store.routing.ask(leaseLeftOperation, firstKey, node)))
     const leftMs = Math.max(0, ...left)
-    if (leftMs > 0) await new Promise<void>((done) => store.io.tasks.after(leftMs, done))
+    if (leftMs > 0) await sleep(store.io.tasks, leftMs)
   }
 
   async lease(): Promise<number> {

@@ -1,6 +1,6 @@
 /** The TLS settings of a node's ports: reads and checks their files, and reloads them while the node runs. */
 import { asDbError, DbError } from '../../base/index.ts'
-import { type Io, readText, type Timer, type TlsPolicy, type TlsServerOptions } from '../../io/index.ts'
+import { type Io, PeriodicTask, readText, type TlsPolicy, type TlsServerOptions } from '../../io/index.ts'
 import { checkAuthority, checkKeyPair, isIssuedBy, readNodeCertificate } from '../../security/index.ts'
 
 export interface TlsFiles extends TlsPolicy {
@@ -23,15 +23,14 @@ export class PortCertificates {
   /** The last rejection, so that polling logs it once. */
   #problem: string | undefined
   #turn: Promise<void> = Promise.resolve()
-  #timer: Timer | undefined
-  #stopped = false
+  readonly #polling: PeriodicTask
 
   private constructor(io: Io, setting: Setting, files: TlsFiles, first: TlsServerOptions) {
     this.#io = io
     this.#setting = setting
     this.#files = files
     this.current = first
-    this.#poll()
+    this.#polling = new PeriodicTask(io, `reload of ${setting} certificates`, pollMs, () => this.#refresh()).start()
   }
 
   /** Throws config_file_error or undefined_file. */
@@ -48,14 +47,7 @@ export class PortCertificates {
   }
 
   stop(): void {
-    this.#stopped = true
-    this.#timer?.cancel()
-  }
-
-  #poll(): void {
-    if (this.#stopped || this.#io.dead) return
-    this.#timer = this.#io.tasks.after(pollMs, () => void this.#refresh().then(() => this.#poll()))
-    this.#timer.unref?.()
+    void this.#polling.stop()
   }
 
   #refresh(): Promise<void> {

@@ -12,7 +12,7 @@ import { DbError, logStreams, nodeLocalSpaces } from '../../base/index.ts'
 import { EngineMaps } from '../../events/store/engine-map.ts'
 import { type OrderedMap, openEventStore, type SyncReport, type SyncStore } from '../../events/store/index.ts'
 import { openViews } from '../../events/store/views/index.ts'
-import type { Io, Timer } from '../../io/index.ts'
+import { type Io, PeriodicTask } from '../../io/index.ts'
 import type { CommitLog, Engine } from '../../storage/index.ts'
 import type { DatabaseSettings, EventDatabase, EventDatabases } from '../../wire/index.ts'
 import { checkPeer, cleanToken, type LivePorts, meetOnce, withoutCredentials } from '../../wire/sync/index.ts'
@@ -223,12 +223,7 @@ export async function openEventDatabases(
   const { nodeWeb: web } = await import('../../io/node/node-web.ts')
   const maps = await openNodeMaps(io, log, engine)
   const openMap = (space: string) => maps.map(space)
-  let housekeeping: Timer | undefined
-  const keepHouse = () => {
-    maps.reclaim()
-    housekeeping = io.tasks.after(housekeepingMs, keepHouse)
-    housekeeping.unref?.()
-  }
-  if (log !== undefined) keepHouse()
-  return NodeEventDatabases.open({ io, web, openMap, syncPeers, onClose: () => housekeeping?.cancel() })
+  const reclaiming = new PeriodicTask(io, 'event store garbage collection', housekeepingMs, () => void maps.reclaim())
+  if (log !== undefined) reclaiming.runNow()
+  return NodeEventDatabases.open({ io, web, openMap, syncPeers, onClose: () => void reclaiming.stop() })
 }

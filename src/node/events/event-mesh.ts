@@ -14,7 +14,7 @@ import { serviceEvents } from '../../cluster/index.ts'
 import { ByteReader, ByteWriter } from '../../encoding/index.ts'
 import { answerSync, type SyncStore, syncWith } from '../../events/store/index.ts'
 import { viewFromDefinition } from '../../events/store/views/index.ts'
-import type { Timer } from '../../io/index.ts'
+import { PeriodicTask, sleep } from '../../io/index.ts'
 import type { OpenedCluster } from '../cluster/cluster.ts'
 import type { NodeEventDatabases, Registered } from './event-databases.ts'
 import { eventTopic } from './sql-events.ts'
@@ -42,7 +42,7 @@ export class EventMesh {
   /** By name, then by id: callbacks that wait for a complete sync with any other node. */
   readonly #unreplicated = new Map<string, Map<string, () => void>>()
   readonly #abort = new AbortController()
-  #sweep: Timer | undefined
+  readonly #sweep: PeriodicTask
 
   constructor(databases: NodeEventDatabases, opened: OpenedCluster) {
     this.#databases = databases
@@ -60,12 +60,12 @@ export class EventMesh {
       if (!this.#stopped) membership.publish(`${viewTopic}${name}/${view}`, value)
     }
     for (const [name, settings] of databases.registered()) this.#registered(name, settings)
-    this.#later()
+    this.#sweep = new PeriodicTask(opened.store.io, 'event store sync', sweepMs, () => this.#syncAll()).start()
   }
 
   stop(): void {
     this.#abort.abort()
-    this.#sweep?.cancel()
+    void this.#sweep.stop()
   }
 
   whenReplicated(name: string, id: string, done: () => void): void {
@@ -136,17 +136,13 @@ export class EventMesh {
 
   // ---- meeting
 
-  #later(): void {
-    this.#sweep = this.#opened.store.io.tasks.after(sweepMs, () => {
-      if (this.#stopped) return
-      for (const [name, meetings] of this.#meetings) {
-        this.#inBackground(async () => {
-          const database = await this.#databases.open(name)
-          if (database !== undefined) this.#meetAll(name, database.store, meetings)
-        })
-      }
-      this.#later()
-    })
+  #syncAll(): void {
+    for (const [name, meetings] of this.#meetings) {
+      this.#inBackground(async () => {
+        const database = await this.#databases.open(name)
+        if (database !== undefined) this.#meetAll(name, database.store, meetings)
+      })
+    }
   }
 
   #meetAll(name: string, store: SyncStore, meetings: Map<number, Meeting>): void {
@@ -164,7 +160,7 @@ export class EventMesh {
     meeting.running = true
     try {
       while (meeting.due && !this.#stopped) {
-        await new Promise<void>((done) => rows.io.tasks.after(gatherMs, done))
+        await sleep(rows.io.tasks, gatherMs)
         meeting.due = false
         const exchange = (request: Uint8Array) => {
           const out = new ByteWriter(request.length + name.length + 8)

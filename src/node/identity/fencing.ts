@@ -9,7 +9,7 @@ import type { ArchiveOptions } from '../../backup/index.ts'
 import { DbError } from '../../base/index.ts'
 import type { Json, Membership } from '../../cluster/index.ts'
 import type { SqlCluster } from '../../database/index.ts'
-import { type Io, readText, type Timer, writeText } from '../../io/index.ts'
+import { type Io, PeriodicTask, readText, waitAtMost, writeText } from '../../io/index.ts'
 import { askSeed, type JoinOptions, type JoinRequest, type SeedAddress } from '../../wire/index.ts'
 import { raiseVersions } from './raise-versions.ts'
 
@@ -102,8 +102,7 @@ export class Fencing {
   readonly #clusterId: string
   readonly #greeting: JoinOptions
   #replaced: readonly ReplacedCluster[] = []
-  #timer: Timer | undefined
-  #stopped = false
+  #notices: PeriodicTask | undefined
 
   /** @param greeting identifies this node in join requests */
   constructor(io: Io, directory: string, clusterId: string, greeting: JoinOptions) {
@@ -118,12 +117,11 @@ export class Fencing {
     const io = this.#io
     this.#replaced = await readReplaced(io, this.#directory)
     const { promise, resolve } = Promise.withResolvers<DbError | undefined>()
-    const timer = io.tasks.after(probeMs, () => resolve(undefined))
+    const verdict = waitAtMost(io.tasks, probeMs, promise)
     const ask = (peer: SeedAddress) =>
       askSeed(io, peer, this.#greeting).catch((error: unknown) => isFence(error) && resolve(error))
     void Promise.all(peers.map(ask)).then(() => resolve(undefined))
-    const reason = await promise
-    timer.cancel()
+    const reason = await verdict
     if (reason === undefined) return
     await fenceMember(io, this.#directory, reason)
     throw reason
@@ -140,25 +138,26 @@ export class Fencing {
 
   /** Shares the replaced clusters with the other members, and notifies their lost nodes. */
   start(membership: Membership): void {
+    const notices = new PeriodicTask(this.#io, 'fencing of replaced clusters', notifyMs, () => this.#notify(membership))
+    this.#notices = notices
     const learn = (value: unknown): void => {
       if (this.#replaced.length > 0 || value === undefined) return
       this.#replaced = value as ReplacedCluster[]
       writeReplaced(this.#io, this.#directory, this.#replaced).catch((error: Error) =>
         this.#io.log.warn('replaced-clusters-not-saved', { error: error.message }),
       )
-      void this.#notify(membership)
+      notices.runNow()
     }
     if (this.#replaced.length > 0) {
       membership.publish(gossipKey, this.#replaced as unknown as Json)
-      void this.#notify(membership)
+      notices.runNow()
     }
     learn(membership.info(gossipKey))
     membership.onInfo(({ key, value }) => key === gossipKey && learn(value))
   }
 
   stop(): void {
-    this.#stopped = true
-    this.#timer?.cancel()
+    void this.#notices?.stop()
   }
 
   async #notify(membership: Membership): Promise<void> {
@@ -169,7 +168,5 @@ export class Fencing {
       return lost.filter((address) => !isReused(address)).map((address) => askSeed(this.#io, address, greeting))
     })
     await Promise.allSettled(notices)
-    if (!this.#stopped && !this.#io.dead)
-      this.#timer = this.#io.tasks.after(notifyMs, () => void this.#notify(membership))
   }
 }

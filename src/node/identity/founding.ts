@@ -7,7 +7,7 @@
  */
 import { DbError } from '../../base/index.ts'
 import { drawToken } from '../../cluster/index.ts'
-import type { Io } from '../../io/index.ts'
+import { type Io, sleep } from '../../io/index.ts'
 import {
   askSeed,
   isFinalRefusal,
@@ -29,8 +29,6 @@ export interface FoundingOptions {
   readonly foundingWaitMs?: number
 }
 
-const pause = (io: Io, ms: number): Promise<void> => new Promise((done) => io.tasks.after(ms, done))
-
 /** Returns the admission to an existing cluster, or undefined if this node is to found one. */
 export async function findCluster(options: FoundingOptions, joining: JoinOptions): Promise<JoinReply | undefined> {
   const { io, peer, seeds, foundingWaitMs = 0 } = options
@@ -49,7 +47,7 @@ export async function findCluster(options: FoundingOptions, joining: JoinOptions
   })
   try {
     if (seeds.length > 0) return await askOthers(io, others, seeds[0] !== others[0], joining)
-    await pause(io, foundingWaitMs)
+    await sleep(io.tasks, foundingWaitMs)
     if (!listener.stats().refused.cluster) return undefined
     throw new DbError(
       'object_not_in_prerequisite_state',
@@ -70,7 +68,7 @@ async function askOthers(
   isFirst: boolean,
   joining: JoinOptions,
 ): Promise<JoinReply | undefined> {
-  for (let reported = ''; ; await pause(io, askMs)) {
+  for (let reported = ''; ; await sleep(io.tasks, askMs)) {
     const awaited: string[] = []
     for (const seed of others) {
       try {

@@ -1,7 +1,7 @@
 /** Posts alerts to webhooks: in order for each URL, with retries, and without ever holding up the node. */
 import { DbError } from '../../base/index.ts'
 import type { Web } from '../../io/browser/web.ts'
-import type { Io } from '../../io/index.ts'
+import { type Io, sleep } from '../../io/index.ts'
 import { type AlertEvent, alertSummary } from '../../monitoring/alert-state.ts'
 
 const timeoutMs = 10_000
@@ -56,7 +56,7 @@ export class AlertWebhook {
       const failure = await this.#post(body)
       if (failure === undefined || this.#stopping.signal.aborted) return
       if (!failure.transient || attempt === retryDelaysMs.length) return this.#giveUp(failure.reason)
-      await new Promise<void>((done) => this.#io.tasks.after(retryDelaysMs[attempt], done).unref?.())
+      await sleep(this.#io.tasks, retryDelaysMs[attempt], { unref: true })
     }
   }
 

@@ -9,7 +9,7 @@
  */
 import { DbError } from '../../base/index.ts'
 import { LeaseBalance, type PlacedPartition, type PlacementNode } from '../../cluster/index.ts'
-import type { Io } from '../../io/index.ts'
+import { type Io, PeriodicTask } from '../../io/index.ts'
 import { Changes, firstKey, readRoute, repairReplicas } from '../../replication/index.ts'
 import { balance, carryOut } from './balancer.ts'
 import { ChangeRunner, movesPerNode } from './change-runner.ts'
@@ -44,14 +44,13 @@ export class Controller {
   readonly #views: PlanningViews
   readonly #merges: MergePlanner
   readonly #health: HealthScores
-  #timer: { cancel(): void } | undefined
+  readonly #ticker: PeriodicTask
   #ticks = 0
   /** The region leader that this node last chose. */
   #regionLeader = 0
   /** The remedy in the last under-replication warning; undefined while all partitions are fully replicated. */
   #reportedHint: string | undefined
   #repairing = false
-  #stopped = false
 
   constructor(options: ControllerOptions) {
     const { host, membership, rpc } = options
@@ -64,7 +63,7 @@ export class Controller {
     this.#views = new PlanningViews(host, membership, this.map)
     this.#merges = new MergePlanner(membership)
     this.#health = new HealthScores(membership)
-    this.#later()
+    this.#ticker = new PeriodicTask(options.io, 'pool control', tickMs, () => this.#tick(++this.#ticks)).start()
   }
 
   /** Whether this is the cluster's controller. */
@@ -73,8 +72,7 @@ export class Controller {
   }
 
   stop(): void {
-    this.#stopped = true
-    this.#timer?.cancel()
+    void this.#ticker.stop()
   }
 
   partitions(): PlacedPartition[] {
@@ -87,14 +85,6 @@ export class Controller {
     return underReplication(host.router.routes, membership.members, {
       ...this.#options,
       replicasOf: (route) => this.map.configuredReplicas(route, rules, false),
-    })
-  }
-
-  #later(): void {
-    this.#timer = this.#options.io.tasks.after(tickMs, () => {
-      if (this.#stopped || this.#options.io.dead) return
-      this.#tick(++this.#ticks)
-      this.#later()
     })
   }
 

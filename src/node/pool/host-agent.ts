@@ -1,7 +1,6 @@
 /** A node's periodic work for itself: its admission, its status and its identifiers. */
-import { DbError } from '../../base/index.ts'
 import type { NodeId } from '../../cluster/index.ts'
-import type { Timer } from '../../io/index.ts'
+import { PeriodicTask } from '../../io/index.ts'
 import { LostPartitions } from './lost-partitions.ts'
 import type { PoolMap } from './pool-map.ts'
 import { type StatusOptions, StatusPublisher } from './status-publisher.ts'
@@ -15,7 +14,7 @@ export class HostAgent {
   readonly publisher: StatusPublisher
   readonly #options: StatusOptions
   readonly #map: PoolMap
-  readonly #timers = new Set<Timer>()
+  readonly #tasks: readonly PeriodicTask[]
   /** By node: the incarnation in which its reserve was reclaimed. */
   readonly #reclaimed = new Map<NodeId, number>()
   #stopped = false
@@ -24,41 +23,30 @@ export class HostAgent {
     this.#options = options
     this.#map = map
     this.publisher = new StatusPublisher(options)
-    const { admission, supply } = options
-    this.#repeat(admissionMs, async () => {
+    const { admission, supply, host, membership } = options
+    const lost = new LostPartitions(host, membership, map)
+    const seeking = new PeriodicTask(host.io, 'admission to the pool', admissionMs, async () => {
       await admission.seek()
       await this.publisher.update()
-      return admission.state === 'accepted'
+      if (admission.state === 'accepted') void seeking.stop()
     })
-    this.#repeat(periodMs, () => this.publisher.update())
-    this.#repeat(periodMs, () => supply.maintain().then(() => this.#reclaim()))
-    const lost = new LostPartitions(options.host, options.membership, map)
-    this.#repeat(periodMs, () => Promise.allSettled(lost.doubtfulKeys().map((key) => supply.store?.findLeader(key))))
-    this.#repeat(periodMs, async () => {
-      if (map.controller === options.host.nodeId && supply.store?.versionGate.finalized) await lost.replace()
-    })
+    this.#tasks = [
+      seeking,
+      new PeriodicTask(host.io, 'host status gossip', periodMs, () => this.publisher.update()),
+      new PeriodicTask(host.io, 'identifier supply', periodMs, () => supply.maintain().then(() => this.#reclaim())),
+      new PeriodicTask(host.io, 'lost partition search', periodMs, () =>
+        Promise.allSettled(lost.doubtfulKeys().map((key) => supply.store?.findLeader(key))),
+      ),
+      new PeriodicTask(host.io, 'lost partition replacement', periodMs, async () => {
+        if (map.controller === host.nodeId && supply.store?.versionGate.finalized) await lost.replace()
+      }),
+    ]
+    for (const task of this.#tasks) task.runNow()
   }
 
   stop(): void {
     this.#stopped = true
-    for (const timer of this.#timers) timer.cancel()
-  }
-
-  /** Runs the work now and after each pause, until it returns true. Operational errors are retried. */
-  #repeat(pauseMs: number, work: () => Promise<unknown>): void {
-    const { io } = this.#options.host
-    const again = (done: unknown): void => {
-      if (done === true || this.#stopped || io.dead) return
-      const timer = io.tasks.after(pauseMs, () => {
-        this.#timers.delete(timer)
-        this.#repeat(pauseMs, work)
-      })
-      this.#timers.add(timer)
-    }
-    work().then(again, (error: unknown) => {
-      if (error instanceof DbError || this.#stopped) again(false)
-      else io.fatal('pool maintenance failed', error)
-    })
+    for (const task of this.#tasks) void task.stop()
   }
 
   async #reclaim(): Promise<void> {

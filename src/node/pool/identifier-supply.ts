@@ -16,10 +16,12 @@ import {
   isRange,
   type Membership,
   type NodeId,
+  optionalJsonBody,
+  Rpc,
   serviceIdentifiers,
   type Transport,
 } from '../../cluster/index.ts'
-import type { Io } from '../../io/index.ts'
+import { type Io, sleep } from '../../io/index.ts'
 import type { ClusterStore, Transaction } from '../../transaction/index.ts'
 import { transact } from '../../transaction/transact.ts'
 import { readRecord, writeRecord } from './cluster-records.ts'
@@ -45,6 +47,8 @@ export interface SupplyOptions {
   readonly membership: Membership
 }
 
+const refillRpc = new Rpc<undefined, IdentifierRange>(serviceIdentifiers, { request: optionalJsonBody })
+
 export class IdentifierSupply {
   /** The size of this node's reserve when it last looked. */
   reserve = 0
@@ -56,7 +60,7 @@ export class IdentifierSupply {
 
   constructor(options: SupplyOptions) {
     this.#options = options
-    options.transport.onRequest(serviceIdentifiers, async () => Buffer.from(JSON.stringify(await this.#give())))
+    refillRpc.serve(options.transport, () => this.#give())
   }
 
   /** Waits until an identifier is at hand. A node of an earlier release may have used its last. */
@@ -64,7 +68,7 @@ export class IdentifierSupply {
     const { io, allocator } = this.#options
     for (let turn = 0; allocator.size < 1024 && !(await this.#refill()) && allocator.size === 0; turn++) {
       if (turn % 25 === 0) io.log.warn('waiting-for-identifiers', { hint: 'Start another node of the cluster.' })
-      await new Promise<void>((done) => io.tasks.after(retryMs, done))
+      await sleep(io.tasks, retryMs)
     }
     await allocator.ready()
   }
@@ -152,8 +156,7 @@ export class IdentifierSupply {
     for (const node of peers.sort((a, b) => countOf(b) - countOf(a))) {
       if (countOf(node) <= 2 * allocator.size) break
       try {
-        const response = await transport.request(node, serviceIdentifiers, new Uint8Array(0), requestMs)
-        const range: IdentifierRange = JSON.parse(Buffer.from(response).toString())
+        const range = await refillRpc.call(transport, node, undefined, requestMs)
         if (isRange(range)) await allocator.add(range)
         if (allocator.size >= low) return true
       } catch (error) {

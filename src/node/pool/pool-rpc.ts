@@ -1,10 +1,11 @@
 /** The JSON requests of the pool service, by kind. */
 import { DbError } from '../../base/index.ts'
-import { type NodeId, servicePool, type Transport } from '../../cluster/index.ts'
+import { type NodeId, Rpc, servicePool, type Transport } from '../../cluster/index.ts'
 
 type Kind = 'vote' | 'node report' | 'region report'
 
 const requestMs = 2_000
+const rpc = new Rpc<{ readonly kind: Kind; readonly body: unknown }, unknown>(servicePool)
 
 export class PoolRpc {
   readonly #transport: Transport
@@ -12,10 +13,7 @@ export class PoolRpc {
 
   constructor(transport: Transport) {
     this.#transport = transport
-    transport.onRequest(servicePool, (from, bytes) => {
-      const { kind, body } = JSON.parse(Buffer.from(bytes).toString())
-      return Buffer.from(JSON.stringify(this.#handlers.get(kind)?.(body as never, from) ?? null))
-    })
+    rpc.serve(transport, ({ kind, body }, from) => this.#handlers.get(kind)?.(body as never, from))
   }
 
   on<T>(kind: Kind, handler: (body: T, from: NodeId) => unknown): void {
@@ -25,8 +23,7 @@ export class PoolRpc {
   /** Resolves to null if the node is unreachable, or runs the previous release. */
   async ask<R>(node: NodeId, kind: Kind, body: unknown): Promise<R | null> {
     try {
-      const request = Buffer.from(JSON.stringify({ kind, body }))
-      return JSON.parse(Buffer.from(await this.#transport.request(node, servicePool, request, requestMs)).toString())
+      return (await rpc.call(this.#transport, node, { kind, body }, requestMs)) as R | null
     } catch (error) {
       if (error instanceof DbError) return null
       throw error

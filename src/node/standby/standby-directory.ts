@@ -1,7 +1,7 @@
 /** Prepares a standby's data directory: copies the primary's newest state into an empty one, and refuses a diverged one. */
 import { reseedHint, type StandbySource } from '../../backup/standby/follower.ts'
 import { DbError } from '../../base/index.ts'
-import { type Io, writeText } from '../../io/index.ts'
+import { type Io, sleep, writeText } from '../../io/index.ts'
 import { logDirectory, storeDirectory } from '../../storage/data-directory.ts'
 import { restoreMarker, standbyMarker } from '../../storage/select-engine.ts'
 import { restoreDirectory } from '../recovery/restore.ts'
@@ -29,7 +29,7 @@ export async function prepareStandby(options: StoreOptions, source: StandbySourc
       if (!isTransient) throw error
       if (error.message !== reported) io.log.warn('waiting-for-archive', { reason: error.message })
       reported = error.message
-      await new Promise<void>((done) => io.tasks.after(retryMs, done))
+      await sleep(io.tasks, retryMs)
     }
   }
 }

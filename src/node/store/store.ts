@@ -8,7 +8,7 @@
 
 import { DbError, logStreams, type Timestamp } from '../../base/index.ts'
 import { readIdentity } from '../../cluster/index.ts'
-import type { Io } from '../../io/index.ts'
+import { type Io, PeriodicTask } from '../../io/index.ts'
 import { SoloReplica } from '../../replication/index.ts'
 import { refuseForeign } from '../../storage/data-directory.ts'
 import {
@@ -82,9 +82,9 @@ export function openVolatile(
   store.visible = visible
   const replica = new VolatileReplica(stream, store, engine.applied(stream))
   store.attach(replica)
-  const stopHousekeeping = keepHouse(io, store, engine, undefined)
+  const maintenance = startMaintenance(io, store, engine, undefined)
   const close = async () => {
-    stopHousekeeping()
+    void maintenance.stop()
     await replica.close()
     await engine.close()
   }
@@ -110,9 +110,9 @@ async function openDurable(options: StoreOptions, directory: string): Promise<Op
     if (store.visible > 0) await recordDowntime(store, store.visible)
     const encryption = keys && new KeyRotation(io, directory, keys, options.encryption!.key, [log, engine])
     if (encryption !== undefined) opened.push(() => encryption.stop())
-    const stopHousekeeping = keepHouse(io, store, engine, holdFlush ? undefined : log)
+    const maintenance = startMaintenance(io, store, engine, holdFlush ? undefined : log)
     const close = async () => {
-      stopHousekeeping()
+      void maintenance.stop()
       await closeAll(opened)
     }
     return { store, engine, log, encryption, close }
@@ -174,13 +174,9 @@ async function closeAll(opened: readonly (() => Promise<void>)[]): Promise<void>
 }
 
 /** Collects garbage, and flushes when old entries keep the log above its budget. */
-function keepHouse(io: Io, store: TransactionStore, engine: Engine, log: CommitLog | undefined): () => void {
-  let stopped = false
+function startMaintenance(io: Io, store: TransactionStore, engine: Engine, log: CommitLog | undefined): PeriodicTask {
   let flushing = false
-  let timer = io.tasks.after(housekeepingMs, tick)
-  timer.unref?.()
-  function tick() {
-    if (stopped || io.dead) return
+  return new PeriodicTask(io, 'store maintenance', housekeepingMs, () => {
     store.collect()
     if (log !== undefined && !flushing && log.laggards().length > 0) {
       flushing = true
@@ -189,11 +185,5 @@ function keepHouse(io: Io, store: TransactionStore, engine: Engine, log: CommitL
         (error) => io.fatal('flush failed', error),
       )
     }
-    timer = io.tasks.after(housekeepingMs, tick)
-    timer.unref?.()
-  }
-  return () => {
-    stopped = true
-    timer.cancel()
-  }
+  }).start()
 }

@@ -17,8 +17,7 @@ import {
   stateKey,
 } from '../../backup/index.ts'
 import { DbError } from '../../base/index.ts'
-import { redactLocation } from '../../io/index.ts'
-import { Loop } from '../../replication/quorum/index.ts'
+import { PeriodicTask, redactLocation } from '../../io/index.ts'
 import { restoreKind } from '../../sql/methods/table-restorer.ts'
 import { type Database, type DatabaseOptions, superuser } from '../../sql/session/database/database.ts'
 import { within } from '../../sql/session/database/within.ts'
@@ -33,7 +32,7 @@ const lastSegmentMs = 3_000
 export class BackupService implements DatabaseService {
   readonly stores: NodeStores
   readonly #database: Database
-  readonly #scheduler: Loop
+  readonly #scheduler: PeriodicTask
   archiver: Archiver | undefined
   /** The destinations of the schedules, as last read on this node. */
   #scheduled: readonly string[] = []
@@ -43,7 +42,9 @@ export class BackupService implements DatabaseService {
   constructor(database: Database, { quorum, events, forkOf }: DatabaseOptions) {
     this.#database = database
     this.stores = { store: database.store, quorum, events: events && (() => events.databases()) }
-    this.#scheduler = new Loop(database.io, schedulePollMs, async () => (forkOf ? undefined : this.#runSchedules()))
+    this.#scheduler = new PeriodicTask(database.io, 'backup scheduler', schedulePollMs, async () =>
+      forkOf ? undefined : this.#runSchedules(),
+    )
     database.jobs.register(backupKind, forkOf ? { run: refuseBackup } : backupJob(this.stores, database.jobs))
     database.jobs.register(restoreKind, restoreJob(database))
     const { problems, clock } = database.io

@@ -2,7 +2,9 @@
  * Replication slots: named positions in the change feed that hold its history. They are replicated, so any node serves them.
  * Use of a slot is known only to the node that serves it; the others ask. An unreachable node's use does not count.
  */
+
 import { DbError, type Timestamp } from '../../base/index.ts'
+import { sleep } from '../../io/index.ts'
 import type { Database } from '../../sql/session/database/database.ts'
 import type { DatabaseService } from '../../sql/session/modules.ts'
 import type { Session } from '../../sql/session/session.ts'
@@ -129,7 +131,7 @@ export class ReplicationSlots implements DatabaseService {
         return await this.#remove(slot).finally(() => this.#uses.delete(name))
       } catch (error) {
         if (!wait || !(error instanceof DbError) || error.code !== 'object_in_use') throw error
-        await new Promise<void>((resolve) => this.#database.io.tasks.after(dropPollMs, resolve))
+        await sleep(this.#database.io.tasks, dropPollMs)
         if (session.closed || session.owner.remote === undefined) throw error
       }
     }

@@ -2,7 +2,7 @@
  * A node's diagnostics: the slow-query log, and the loop that samples metrics, evaluates alerts and runs adaptive indexing.
  * A simulated node has no `Machine` and runs no loop, so diagnostics add no event to a simulation.
  */
-import { problemKinds, type Timer } from '../../io/index.ts'
+import { PeriodicTask, problemKinds } from '../../io/index.ts'
 import { type AlertRule, parseAlertRules } from '../../monitoring/alert-rules.ts'
 import { AlertState, alertSummary } from '../../monitoring/alert-state.ts'
 import { type DiskForecast, forecastDisk } from '../../monitoring/capacity.ts'
@@ -38,9 +38,7 @@ export class Diagnostics implements DatabaseService, SqlDiagnostics {
   #rules: { readonly text: string; readonly parsed: readonly AlertRule[] } | undefined
   #daysLeft: number | undefined
   #samples = 0
-  #timer: Timer | undefined
-  #sampling: Promise<void> | undefined
-  #stopped = false
+  #sampling: PeriodicTask | undefined
 
   constructor(database: Database, directory: string | undefined) {
     this.#database = database
@@ -91,10 +89,13 @@ export class Diagnostics implements DatabaseService, SqlDiagnostics {
   }
 
   start(): void {
-    const { machine } = this.#database.io
-    if (machine === undefined || this.#sampler !== undefined) return
-    this.#sampler = new Sampler(this.#database, machine, this.#directory)
-    this.#schedule()
+    const { io } = this.#database
+    if (io.machine === undefined || this.#sampler !== undefined) return
+    this.#sampler = new Sampler(this.#database, io.machine, this.#directory)
+    const period = (): number => this.#msToNextSample()
+    this.#sampling = new PeriodicTask(io, 'metrics sampling', period, () => this.#sample(), {
+      bestEffort: true,
+    }).start()
   }
 
   startFromCopy(): void {
@@ -102,25 +103,14 @@ export class Diagnostics implements DatabaseService, SqlDiagnostics {
   }
 
   async stop(): Promise<void> {
-    this.#stopped = true
-    this.#timer?.cancel()
-    await this.#indexing.stop()
-    await this.#sampling
+    await Promise.all([this.#sampling?.stop(), this.#indexing.stop()])
     if (this.#samples % samplesPerSave !== 0) await this.#save()
   }
 
   /** Samples fall on multiples of the interval, so that those of all nodes line up. */
-  #schedule(): void {
-    const { io } = this.#database
-    if (this.#stopped || io.dead) return
-    const now = io.clock.wallMicros() / 1e6
-    const next = (Math.floor((now + 1) / sampleSeconds) + 1) * sampleSeconds
-    this.#timer = io.tasks.after((next - now) * 1000, () => {
-      this.#sampling = this.#sample()
-        .catch((error: unknown) => io.log.warn('metrics-sample-failed', { error: String(error) }))
-        .then(() => this.#schedule())
-    })
-    this.#timer.unref?.()
+  #msToNextSample(): number {
+    const now = this.#database.io.clock.wallMicros() / 1e6
+    return ((Math.floor((now + 1) / sampleSeconds) + 1) * sampleSeconds - now) * 1000
   }
 
   async #sample(): Promise<void> {

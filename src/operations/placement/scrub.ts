@@ -4,10 +4,9 @@
  */
 import { crc32 } from 'node:zlib'
 import { DbError, END, type Timestamp, WAIT } from '../../base/index.ts'
-import type { Observation } from '../../io/index.ts'
+import { type Observation, PeriodicTask, sleep } from '../../io/index.ts'
 import { isFinished, type Job, type JobSpec } from '../../jobs/index.ts'
 import { coversSpan } from '../../replication/index.ts'
-import { Loop } from '../../replication/quorum/index.ts'
 import { storagesOf } from '../../sql/catalog/descriptors.ts'
 import { suspendFor } from '../../sql/execute/awaited.ts'
 import { storageSpan } from '../../sql/execute/tables.ts'
@@ -41,7 +40,7 @@ let registered = false
 
 export class Scrub implements DatabaseService {
   readonly #database: Database
-  readonly #schedule: Loop
+  readonly #schedule: PeriodicTask
   /** This node's checksum pass for a job. */
   #pass: { readonly job: number; done: boolean; error?: unknown } | undefined
   #nextCheckMicros: number
@@ -50,7 +49,7 @@ export class Scrub implements DatabaseService {
   constructor(database: Database) {
     this.#database = database
     this.#nextCheckMicros = database.io.clock.monotonicMicros() + checkMicros
-    this.#schedule = new Loop(database.io, tickMs, () => this.#startIfDue())
+    this.#schedule = new PeriodicTask(database.io, 'scrub scheduler', tickMs, () => this.#startIfDue())
     database.jobs.register(kind, { run: (job) => this.#run(job) })
     database.cluster?.onBroadcast(kind, (request: Request) => this.#serve(request))
     database.io.problems.watch(() => this.#findings())
@@ -171,7 +170,7 @@ export class Scrub implements DatabaseService {
   }
 
   async #pace(bytes: number): Promise<void> {
-    await new Promise<void>((done) => this.#database.io.tasks.after((1000 * bytes) / bytesPerSecond, done))
+    await sleep(this.#database.io.tasks, (1000 * bytes) / bytesPerSecond)
     if (this.#stopped) throw new DbError('cannot_connect_now', 'the node is stopping')
   }
 

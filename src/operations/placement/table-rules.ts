@@ -1,5 +1,7 @@
 /** Derives the span rules of the placement controller from the catalogs, and places the storage of a rewrite. */
+
 import { type SpanRule, SpanRules, storageKey } from '../../cluster/index.ts'
+import { sleep } from '../../io/index.ts'
 import type { Catalog, Change } from '../../sql/catalog/catalog.ts'
 import { type RelationDescriptor, storagesOf } from '../../sql/catalog/descriptors.ts'
 import { leavesOf } from '../../sql/catalog/partitions.ts'
@@ -56,7 +58,7 @@ export class TablePlacement implements DatabaseService {
     this.#announce([...this.#own, ...rules])
     session.transaction().onEnd(() => this.#announce(this.#own.filter((rule) => !rules.includes(rule))))
     for (let waited = 0; waited < maxWaitMs; waited += pollMs) {
-      yield* awaited(session, new Promise<void>((done) => io.tasks.after(pollMs, done)))
+      yield* awaited(session, sleep(io.tasks, pollMs))
       if (this.#arePlaced(rules)) return
     }
     session.notice(`the new storage of "${tables[0].name}" does not have its replicas and regions yet`, 'WARNING', {

@@ -1,7 +1,7 @@
 /** Asks replicas until their responses meet a consistency level, with speculative retry and retries within a deadline. */
 import { DbError, type ErrorCode } from '../../base/index.ts'
 import type { NodeId } from '../../cluster/index.ts'
-import type { Io, Timer } from '../../io/index.ts'
+import { Backoff, type Io, sleep, type Timer } from '../../io/index.ts'
 import { type Consistency, firstUnmet, type Requirement, unmetLevel } from './consistency.ts'
 import type { Peers } from './peers.ts'
 import { WrongEpoch } from './replica.ts'
@@ -128,7 +128,9 @@ export async function withRetries<T>(
   attempt: () => Promise<T>,
 ): Promise<T> {
   const deadline = io.clock.monotonicMicros() + deadlineMicros
-  for (let pauseMs = 5; ; pauseMs = Math.min(2 * pauseMs, 200)) {
+  const backoff = new Backoff(5, 200)
+  for (;;) {
+    const pauseMs = backoff.next()
     try {
       return await attempt()
     } catch (error) {
@@ -137,6 +139,6 @@ export async function withRetries<T>(
       if (!error.transient || io.clock.monotonicMicros() > deadline)
         throw Object.assign(error.error(level, outcome), { cause: error })
     }
-    await new Promise<void>((done) => io.tasks.after(pauseMs, done))
+    await sleep(io.tasks, pauseMs)
   }
 }

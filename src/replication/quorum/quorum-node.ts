@@ -4,13 +4,12 @@
  */
 import { DbError } from '../../base/index.ts'
 import { type NodeId, serviceQuorum } from '../../cluster/index.ts'
-import type { Io } from '../../io/index.ts'
+import { type Io, PeriodicTask, sleep } from '../../io/index.ts'
 import type { CommitLog, Engine } from '../../storage/index.ts'
 import { AntiEntropy, type Horizon } from './anti-entropy.ts'
 import { CellClock } from './cell-clock.ts'
 import { Hints } from './hints.ts'
 import type { IndexDefinition } from './local-indexes.ts'
-import { Loop } from './loop.ts'
 import { Peers, type QuorumNetwork } from './peers.ts'
 import { ReadCoordinator } from './read-coordinator.ts'
 import { refillDamaged } from './refill.ts'
@@ -57,7 +56,7 @@ export class QuorumNode {
   onActive: (() => void) | undefined
   readonly #options: QuorumOptions
   readonly #antiEntropy: AntiEntropy
-  readonly #loops: Loop[]
+  readonly #loops: PeriodicTask[]
   #started = false
   #stopped = false
   /** Set when a ring changes: maintenance then starts over. */
@@ -95,10 +94,10 @@ export class QuorumNode {
     this.streaming = new Streaming(context)
     this.#antiEntropy = new AntiEntropy(io, context, options.horizon)
     this.#loops = [
-      () => this.#maintain(),
-      () => this.hints.deliver(),
-      () => replica.indexes.reconcile(() => this.#stopped),
-    ].map((work) => new Loop(io, tickMs, work))
+      new PeriodicTask(io, 'quorum replica maintenance', tickMs, () => this.#maintain()),
+      new PeriodicTask(io, 'hinted handoff', tickMs, () => this.hints.deliver()),
+      new PeriodicTask(io, 'quorum index maintenance', tickMs, () => replica.indexes.reconcile(() => this.#stopped)),
+    ]
     replica.onRing = () => {
       this.#interrupted = true
       this.#wake()
@@ -142,7 +141,7 @@ export class QuorumNode {
     const now = io.clock.monotonicMicros()
     this.#throttledUntil = Math.max(now, this.#throttledUntil) + (1e6 * bytes) / streamBytesPerSecond
     const aheadMs = (this.#throttledUntil - now) / 1000
-    if (aheadMs >= 10) await new Promise<void>((done) => io.tasks.after(aheadMs, done))
+    if (aheadMs >= 10) await sleep(io.tasks, aheadMs)
     if (this.#stopped || this.#interrupted) throw new WrongEpoch()
   }
 

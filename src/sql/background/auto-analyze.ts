@@ -6,6 +6,7 @@
  */
 
 import type { Step } from '../../base/index.ts'
+import { PeriodicTask } from '../../io/index.ts'
 import type { Job } from '../../jobs/index.ts'
 import type { RelationDescriptor } from '../catalog/descriptors.ts'
 import { analyzeTable } from '../commands/analyze.ts'
@@ -24,8 +25,7 @@ const restMs = 10
 
 export class AutoAnalyze {
   readonly #database: Database
-  #timer: { cancel(): void } | undefined
-  #stopped = false
+  readonly #rounds: PeriodicTask
   readonly #turns: Turns
   /** The one job that waits for the maintenance window. Rounds go on, for index maintenance. */
   #held: Promise<void> | undefined
@@ -35,39 +35,25 @@ export class AutoAnalyze {
   constructor(database: Database) {
     this.#database = database
     this.#turns = new Turns(database.io)
+    const options = { bestEffort: true, keepAlive: true }
+    this.#rounds = new PeriodicTask(database.io, 'automatic analyze', periodMs, () => this.#round(), options)
     database.jobs.register(kind, { run: (job) => this.#run(job) })
   }
 
   start(): void {
-    this.#schedule()
+    this.#rounds.start()
   }
 
   /** Resolves when nothing is written any more. */
   async stop(): Promise<void> {
-    this.#stopped = true
-    this.#timer?.cancel()
-    await this.#underWay
+    await this.#rounds.stop()
     await this.#turns.join()
-  }
-  #underWay = Promise.resolve()
-
-  #schedule(): void {
-    if (this.#stopped || this.#database.io.dead) return
-    this.#timer = this.#database.io.tasks.after(periodMs, () => {
-      this.#underWay = this.#round().then(
-        () => this.#schedule(),
-        (error) => {
-          if (!this.#stopped) this.#database.io.log.warn('automatic-analyze-failed', { error: String(error) })
-          this.#schedule()
-        },
-      )
-    })
   }
 
   async #round(): Promise<void> {
     for (const { oid: databaseOid } of [...this.#database.databases()]) {
       for (const relation of [...this.#database.catalog(databaseOid).relations()]) {
-        if (this.#stopped || this.#database.io.dead) return
+        if (this.#rounds.stopped) return
         // Dropped while another table was read.
         if (!this.#database.knows(databaseOid)) break
         if (relation.persistence === 't') continue
@@ -82,7 +68,7 @@ export class AutoAnalyze {
         await this.#analyze(databaseOid, relation)
       await maintainIndexes(this.#background(databaseOid), relation, false)
     } catch (error) {
-      if (!this.#stopped)
+      if (!this.#rounds.stopped)
         this.#database.io.log.warn('automatic-analyze-failed', { table: relation.name, error: String(error) })
     }
   }
@@ -148,6 +134,6 @@ export class AutoAnalyze {
   }
 
   #background(databaseOid: number): Background {
-    return { database: this.#database, databaseOid, restMs, stopped: () => this.#stopped || this.#database.io.dead }
+    return { database: this.#database, databaseOid, restMs, stopped: () => this.#rounds.stopped }
   }
 }

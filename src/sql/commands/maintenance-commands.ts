@@ -1,6 +1,7 @@
 /** VACUUM, ANALYZE, CHECKPOINT, REINDEX: work on tables that changes no rows. */
 
 import { DbError } from '../../base/index.ts'
+import { waitAtMost } from '../../io/index.ts'
 import { diskFull } from '../../storage/index.ts'
 import { share } from '../../transaction/index.ts'
 import { lookUpRelation } from '../bind/from.ts'
@@ -76,10 +77,7 @@ function* checkpoint(session: Session): Command {
   // A flush waits for room for as long as it takes; a client is not to.
   while (!store.full) {
     flushed ??= store.engine.flush().then(() => true)
-    const pause = Promise.withResolvers<void>()
-    const timer = io.tasks.after(lookMs, pause.resolve)
-    const done = Promise.race([flushed, pause.promise]).finally(() => timer.cancel())
-    if (yield* awaited(session, done)) return { tag: 'CHECKPOINT' }
+    if (yield* awaited(session, waitAtMost(io.tasks, lookMs, flushed))) return { tag: 'CHECKPOINT' }
   }
   throw diskFull()
 }

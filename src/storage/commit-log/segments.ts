@@ -9,7 +9,7 @@
  */
 
 import { assert, DbError } from '../../base/index.ts'
-import type { File, Io } from '../../io/index.ts'
+import { type File, type Io, sleep } from '../../io/index.ts'
 import { type Ballast, diskFull } from '../ballast.ts'
 import { whenDescriptor } from '../descriptors.ts'
 import type { Keyring } from '../encryption/keyring.ts'
@@ -123,7 +123,7 @@ export class Segments {
       const bytes = await segment.cipher!.reseal(await readWhole(old), segment.written, () => io.tasks.yield())
       await replaceFile(io, io.disk, segment.path, bytes)
       segment.file = await io.disk.open(segment.path, { durable: true })
-      while (segment.readers > 1) await new Promise<void>((done) => io.tasks.after(1, done))
+      while (segment.readers > 1) await sleep(io.tasks, 1)
       await old.close()
     } finally {
       segment.readers--
@@ -259,7 +259,7 @@ export class Segments {
         this.full = true
         this.#tellWatchers()
         if (this.givingUp) throw error
-        await new Promise<void>((done) => this.#io.tasks.after(retryMs, done))
+        await sleep(this.#io.tasks, retryMs)
       }
     }
   }

@@ -7,7 +7,7 @@
  * After a crash the local file wins over a stub, and a sweep deletes the objects that no stub names.
  */
 import { asDbError, DbError } from '../../base/index.ts'
-import type { Io, Timer } from '../../io/index.ts'
+import { type Io, PeriodicTask } from '../../io/index.ts'
 import type { TierStats } from '../engine.ts'
 import type { ResealProgress } from '../resealable.ts'
 import type { TableFile } from './table-file.ts'
@@ -21,8 +21,7 @@ export class TableMover {
   readonly #io: Io
   readonly #set: TableSet
   #turn: Promise<unknown> = Promise.resolve()
-  #timer: Timer | undefined
-  #stopped = false
+  readonly #moving: PeriodicTask
   #moves = 0
   /** The objects that were in use at the last sweep or uploaded since. */
   #known = new Set<string>()
@@ -31,7 +30,10 @@ export class TableMover {
   constructor(io: Io, set: TableSet) {
     this.#io = io
     this.#set = set
-    if (set.storage.cold?.readOnly === false) this.#schedule()
+    this.#moving = new PeriodicTask(io, 'move to the cold tier', intervalMs, () => this.moveCold(), {
+      bestEffort: true,
+    })
+    if (set.storage.cold?.readOnly === false) this.#moving.start()
   }
 
   /** Moves the tables that are old enough, and deletes unused objects. */
@@ -97,19 +99,8 @@ export class TableMover {
   }
 
   async stop(): Promise<void> {
-    this.#stopped = true
-    this.#timer?.cancel()
+    void this.#moving.stop()
     await this.#turn
-  }
-
-  #schedule(): void {
-    if (this.#stopped || this.#io.dead) return
-    this.#timer = this.#io.tasks.after(intervalMs, () => {
-      void this.moveCold()
-        .catch((error: unknown) => this.#io.log.warn('cold-move-failed', { error: asDbError(error).message }))
-        .then(() => this.#schedule())
-    })
-    this.#timer.unref?.()
   }
 
   async #upload(file: TableFile): Promise<void> {
@@ -125,7 +116,7 @@ export class TableMover {
   #sweep(): Promise<void> {
     return this.#inTurn(async () => {
       const { cold, unconfirmed } = this.#set.storage
-      if (cold === undefined || this.#stopped) return
+      if (cold === undefined || this.#moving.stopped) return
       const used = this.#set.coldObjects()
       const now = this.#io.clock.monotonicMicros()
       if (now < this.#nextSweepMicros && used.size === this.#known.size) return
@@ -138,7 +129,7 @@ export class TableMover {
   /** Skips a table that has been dropped. */
   #withFile(file: TableFile, work: () => Promise<void>): Promise<void> {
     return this.#inTurn(async () => {
-      if (this.#stopped) throw new DbError('admin_shutdown', 'the storage engine is closing')
+      if (this.#moving.stopped) throw new DbError('admin_shutdown', 'the storage engine is closing')
       if (file.dropped) return
       file.references++
       await work().finally(() => file.release())

@@ -11,7 +11,7 @@
  */
 
 import type { EventStore } from '../../events/store/event-store.ts'
-import type { Tasks } from '../../io/index.ts'
+import { type Tasks, waitAtMost } from '../../io/index.ts'
 import { formatCursor } from './cursor.ts'
 import { eventJson } from './event-json.ts'
 
@@ -34,14 +34,12 @@ export async function arrival(
   const unsubscribe = store.subscribe(() => {
     if (store.position > after) done.resolve(true)
   })
-  const timer = tasks.after(waitMs, () => done.resolve(false))
   const stop = () => done.resolve(false)
   signal.addEventListener('abort', stop)
   try {
-    return await done.promise
+    return (await waitAtMost(tasks, waitMs, done.promise)) ?? false
   } finally {
     unsubscribe()
-    timer.cancel()
     signal.removeEventListener('abort', stop)
   }
 }

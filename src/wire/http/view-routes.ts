@@ -16,7 +16,7 @@ import { Readable } from 'node:stream'
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify'
 import { DbError } from '../../base/index.ts'
 import { type AsOf, type Views, viewFromDefinition } from '../../events/store/views/index.ts'
-import type { Tasks } from '../../io/index.ts'
+import { type Tasks, waitAtMost } from '../../io/index.ts'
 import { readCursor } from './cursor.ts'
 import { readJsonObject } from './database-routes.ts'
 import { readWhole } from './event-body.ts'
@@ -134,9 +134,7 @@ async function* changeEvents(
   yield streamBeginning
   const follow = views.follow(view, { after, signal })
   for (let next = follow.next(); ; ) {
-    const quiet = Promise.withResolvers<undefined>()
-    const timer = tasks.after(heartbeatMs, () => quiet.resolve(undefined))
-    const found = await Promise.race([next, quiet.promise]).finally(() => timer.cancel())
+    const found = await waitAtMost(tasks, heartbeatMs, next)
     if (found === undefined) {
       yield ': nothing new\n\n'
       continue

@@ -9,7 +9,7 @@
  */
 import { DbError, type VersionRange } from '../../base/index.ts'
 import type { IdentifierRange, Member } from '../../cluster/index.ts'
-import type { Io } from '../../io/index.ts'
+import { Backoff, equalJitter, type Io, sleep } from '../../io/index.ts'
 import type { NodeCertificate } from '../../security/index.ts'
 import { type PeerCertificates, peerTls } from './credentials.ts'
 import { exchange } from './dial.ts'
@@ -66,7 +66,8 @@ export async function joinCluster(io: Io, seeds: readonly SeedAddress[], options
   const timeoutMs = options.timeoutMs ?? 30_000
   const endMicros = io.clock.monotonicMicros() + timeoutMs * 1000
   let last: unknown = new DbError('invalid_parameter_value', 'no join address was given')
-  for (let pauseMs = 100; seeds.length > 0; pauseMs = Math.min(pauseMs * 2, 2000)) {
+  const backoff = new Backoff(100, 2000, equalJitter(io.random))
+  while (seeds.length > 0) {
     for (const seed of seeds) {
       try {
         return await askSeed(io, seed, options)
@@ -77,7 +78,7 @@ export async function joinCluster(io: Io, seeds: readonly SeedAddress[], options
       }
     }
     if (io.clock.monotonicMicros() >= endMicros) break
-    await new Promise<void>((done) => io.tasks.after(pauseMs / 2 + io.random.below(pauseMs / 2), done))
+    await sleep(io.tasks, backoff.next())
   }
   throw last
 }

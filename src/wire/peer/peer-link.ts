@@ -9,7 +9,7 @@
  * Not here: incoming connections (acceptor.ts decides, `adopt` takes them).
  */
 import { type NodeId, RemoteFailure } from '../../cluster/index.ts'
-import type { Io, Timer } from '../../io/index.ts'
+import { Backoff, type Io, type Timer } from '../../io/index.ts'
 import { type DialOptions, dial } from './dial.ts'
 import { decodeFailure } from './failure.ts'
 import { maxPayloadBytes } from './frame.ts'
@@ -51,7 +51,7 @@ export class PeerLink {
   /** Number of the dial under way; 0 for none. */
   #dialling = 0
   #retry: Timer | undefined
-  #pauseMs = firstPauseMs
+  readonly #backoff = new Backoff(firstPauseMs, longestPauseMs, (ms) => (ms + this.#context.io.random.below(ms)) / 2)
   #duplicates = 0
   #failure = 'its address is unknown'
   #waiting: Waiting[] = []
@@ -85,7 +85,7 @@ export class PeerLink {
     if (this.#connection !== undefined || this.#dialling !== 0) return
     this.#retry?.cancel()
     this.#retry = undefined
-    this.#pauseMs = firstPauseMs
+    this.#backoff.reset()
     this.#dial()
   }
 
@@ -131,7 +131,7 @@ export class PeerLink {
     this.#dialling = 0
     this.#retry?.cancel()
     this.#retry = undefined
-    this.#pauseMs = firstPauseMs
+    this.#backoff.reset()
     this.#duplicates = 0
     this.#connection = connection
     this.#context.witness?.connected(this.node, historyOf(connection.peer).at(-1)!)
@@ -195,10 +195,7 @@ export class PeerLink {
 
   #pause(): void {
     if (this.#closed || this.#host === '') return
-    const { io } = this.#context
-    const pauseMs = this.#pauseMs / 2 + io.random.below(this.#pauseMs) / 2
-    this.#pauseMs = Math.min(this.#pauseMs * 2, longestPauseMs)
-    this.#retry = io.tasks.after(pauseMs, () => {
+    this.#retry = this.#context.io.tasks.after(this.#backoff.next(), () => {
       this.#retry = undefined
       if (this.#connection === undefined && this.#dialling === 0) this.#dial()
     })
@@ -231,7 +228,7 @@ export class PeerLink {
     this.#dialling = 0
     // The peer says that its own dial is under way: what waits can go on waiting for it, a few times.
     if (error instanceof Refusal && error.reason === 'duplicate' && ++this.#duplicates <= 3) {
-      this.#pauseMs = firstPauseMs
+      this.#backoff.reset()
       this.#pause()
       return
     }

@@ -6,7 +6,7 @@
  */
 import { assert, DbError, microtask, type VersionRange } from '../../base/index.ts'
 import type { NodeId, NodeIdentity, Transport } from '../../cluster/index.ts'
-import type { Io, Listener, Socket, Timer } from '../../io/index.ts'
+import { type Io, type Listener, PeriodicTask, type Socket } from '../../io/index.ts'
 import { type AcceptorContext, accept } from './acceptor.ts'
 import { checkPeerExposure, type PeerCertificates, peerTls } from './credentials.ts'
 import { type Hello, type Introduction, type PeerWitness, peerVersions } from './handshake.ts'
@@ -77,7 +77,7 @@ export class PeerTransport implements Transport {
   readonly #opening = new Set<Socket>()
   #join: JoinHandler | undefined
   #listener!: Listener
-  #probe: Timer | undefined
+  #probes: PeriodicTask | undefined
   #dropped = 0
   #closed = false
 
@@ -135,7 +135,9 @@ export class PeerTransport implements Transport {
     transport.#listener = await options.io.network.listen(options.host, options.port, (socket) =>
       transport.#incoming(socket),
     )
-    transport.#probeLater()
+    transport.#probes = new PeriodicTask(transport.#io, 'connection probing', probeMs, () => {
+      for (const link of transport.#links.values()) link.probe()
+    }).start()
     return transport
   }
 
@@ -192,7 +194,7 @@ export class PeerTransport implements Transport {
   async close(): Promise<void> {
     if (this.#closed) return
     this.#closed = true
-    this.#probe?.cancel()
+    void this.#probes?.stop()
     const closed = this.#listener.close()
     for (const socket of this.#opening) socket.destroy()
     for (const link of this.#links.values()) link.close()
@@ -235,13 +237,6 @@ export class PeerTransport implements Transport {
   #accepted(opening: Opening, hello: Hello): void {
     if (this.#closed) opening.socket.destroy()
     else this.#link(hello.node).adopt(new PeerConnection(opening, hello, true, hello.connection, this.#owner))
-  }
-
-  #probeLater(): void {
-    this.#probe = this.#io.tasks.after(probeMs, () => {
-      for (const link of this.#links.values()) link.probe()
-      this.#probeLater()
-    })
   }
 
   #tell(peer: NodeId, event: 'up' | 'down', incarnation: number): void {

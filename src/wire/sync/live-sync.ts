@@ -10,10 +10,12 @@
  *
  * Not here: the messages (events/store).
  */
+
 import { DbError } from '../../base/index.ts'
 import { type SyncReport, type SyncStore, syncWith } from '../../events/store/index.ts'
 import type { LiveSocket } from '../../io/browser/index.ts'
 import type { Random } from '../../io/index.ts'
+import { Backoff, equalJitter } from '../../io/timers.ts'
 import { tokenProtocol } from './bearer-token.ts'
 import { errorOf, postMessage, responseTimeoutMs, type SyncPorts, timedOut } from './one-sync.ts'
 import { peerAddress, syncProtocol } from './peer-address.ts'
@@ -55,11 +57,11 @@ export async function stayInTouch(
 ): Promise<void> {
   const { http, webSocket } = peerAddress(url)
   const protocols = token === undefined ? [syncProtocol] : [syncProtocol, tokenProtocol(token)]
-  let failures = 0
+  const backoff = new Backoff(firstDelayMs, longestDelayMs, equalJitter(ports.random))
   while (!signal.aborted) {
     onStatus({ state: 'connecting' })
     const meeting = new Meeting(store, ports, webSocket, protocols, signal, (status) => {
-      if (status.state === 'synced') failures = 0
+      if (status.state === 'synced') backoff.reset()
       onStatus(status)
     })
     let error = await meeting.run()
@@ -71,9 +73,7 @@ export async function stayInTouch(
     if (signal.aborted) return
     onStatus({ state: 'offline', error })
     if (final.includes(error.code)) throw error
-    const bound = Math.min(firstDelayMs * 2 ** failures++, longestDelayMs)
-    // Anywhere in the upper half: many who lost the same peer come back one by one.
-    await pause(ports, bound / 2 + ports.random.below(Math.ceil(bound / 2)), signal)
+    await pause(ports, backoff.next(), signal)
   }
 }
 

@@ -1,6 +1,6 @@
 /** The log lines and SSTables of all nodes, and `lattice_cpu_profile()`. */
 import { DbError } from '../../../base/index.ts'
-import { redactCredentials } from '../../../io/index.ts'
+import { redactCredentials, sleep } from '../../../io/index.ts'
 import { redactUrls } from '../../../monitoring/statement-masking.ts'
 import { readServerFiles } from '../../../sql/catalog/privileges.ts'
 import type { ColumnBound } from '../../../sql/catalog/system-schema.ts'
@@ -37,7 +37,7 @@ const sstables = probe('sstables', (database) => {
 
 const cpuProfile = probe('cpu-profile', ({ io }, seconds: number) => {
   if (io.machine === undefined) throw new DbError('feature_not_supported', 'a simulated node has no CPU profile')
-  return io.machine.profileCpu(() => new Promise((done) => io.tasks.after(seconds * 1000, done)))
+  return io.machine.profileCpu(() => sleep(io.tasks, seconds * 1000))
 })
 
 function* logRows(session: Session, bounds: readonly ColumnBound[]): Iterable<Cells> {

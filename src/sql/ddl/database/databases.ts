@@ -3,7 +3,9 @@
  *
  * Not here: copying a template (copy-database.ts), settings (default-settings.ts), names and owners (rename.ts).
  */
+
 import { DbError, type Step } from '../../../base/index.ts'
+import { sleep } from '../../../io/index.ts'
 import type { DatabaseDescriptor } from '../../catalog/descriptors.ts'
 import { storagesOf } from '../../catalog/descriptors.ts'
 import { awaited } from '../../execute/awaited.ts'
@@ -160,6 +162,6 @@ function* vacate(session: DdlContext, { oid, name }: DatabaseDescriptor, force: 
       for (const role of roles) requireSignal(session, role, 'terminate')
       request = { database: oid, ending: roles }
     }
-    yield* awaited(session, new Promise<void>((done) => io.tasks.after(pauseMs, done)))
+    yield* awaited(session, sleep(io.tasks, pauseMs))
   }
 }

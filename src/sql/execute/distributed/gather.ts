@@ -5,7 +5,7 @@
  * by itself. A later one is an error, so a result is never partial.
  */
 import { DbError, ROW, type Step } from '../../../base/index.ts'
-import type { Timer } from '../../../io/index.ts'
+import { repeat, type Timer } from '../../../io/index.ts'
 import type { Type } from '../../types/type.ts'
 import { type Execution, type NodeDescription, Operator } from '../execution.ts'
 import { sharedSnapshot } from '../read-barrier.ts'
@@ -115,7 +115,7 @@ export class Gather extends Operator {
     const run: Run = { exchange, tasks: stages.flat(), inflow, started, delivering: false }
     this.#run = run
     this.#state = 'distributed'
-    this.#renewLater(run)
+    run.renewal = repeat(run.exchange.tasks, renewMs, () => this.#tell(run, 'renew'))
   }
 
   #recover(x: Execution, { inflow, delivering }: Run): void {
@@ -135,13 +135,6 @@ export class Gather extends Operator {
     this.#state = 'local'
     this.#fallback = reason
     this.#options.local.open(x)
-  }
-
-  #renewLater(run: Run): void {
-    run.renewal = run.exchange.tasks.after(renewMs, () => {
-      this.#tell(run, 'renew')
-      this.#renewLater(run)
-    })
   }
 
   #tell({ exchange, tasks }: Run, kind: 'renew' | 'cancel'): void {

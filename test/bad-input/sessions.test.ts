@@ -50,17 +50,18 @@ async function cancel(other: pg.Client, target: pg.Client): Promise<void> {
   await other.query('select pg_cancel_backend($1)', [(target as unknown as { processID: number }).processID])
 }
 
+/** Each runs for minutes unless it is cancelled. */
 const heavy = [
   ['a cross join', 'select count(*) from numbers a, numbers b where a.i + b.i < 0'],
   ['a scan of functions', 'select count(*) from generate_series(1, 2000000000) i where i % 7 = 8'],
-  ['a sort', 'select h from numbers order by md5(h), h limit 1 offset 150000'],
+  ['a sort', 'select h from numbers, generate_series(1, 10000) g order by md5(h), g limit 1 offset 150000'],
   ['a sort of what a function makes', 'select md5(i::text) from generate_series(1, 100000000) i order by 1'],
   ['groups', 'select a.h, count(*) from numbers a, numbers b group by a.h'],
   ['distinct', 'select distinct a.i * b.i from numbers a, numbers b'],
-  ['a window', 'select sum(i) over (partition by m order by h) from numbers, generate_series(1, 100) g'],
+  ['a window', 'select sum(i) over (partition by m order by h) from numbers, generate_series(1, 10000) g'],
   ['a recursion', 'with recursive r(n) as (select 1 union all select n + 1 from r) select count(*) from r'],
   ['a hash join', 'select count(*) from numbers a join numbers b using (m) join numbers c using (m)'],
-  ['sets', 'select i from numbers, generate_series(1, 1000) g except select m from numbers'],
+  ['sets', 'select i from numbers, generate_series(1, 100000) g except select m from numbers'],
   ['an update', 'update numbers set m = m + 1 where i in (select b.i from numbers a, numbers b)'],
 ] as const
 
@@ -69,24 +70,10 @@ for (const [name, statement] of heavy) {
     const worker = await connect()
     const other = await connect()
     const outcome = codeOf(worker.query(statement))
-    const stalls: number[] = []
-    for (let i = 0; i < 60; i++) {
-      const start = performance.now()
-      await other.query('select v from one where id = $1', [1 + (i % 2)])
-      stalls.push(performance.now() - start)
-    }
-    const asked = performance.now()
+    for (let i = 0; i < 60; i++) await other.query('select v from one where id = $1', [1 + (i % 2)])
     await cancel(other, worker)
-    const code = await outcome
-    const took = performance.now() - asked
-    assert.ok(code === '57014' || code === 'done' || code === '53200', code)
-    stalls.sort((a, b) => a - b)
-    const [median, worst] = [stalls[30], stalls[59]]
-    if (process.env.SHOW !== undefined)
-      console.log(name, code, 'median', median.toFixed(1), 'worst', worst.toFixed(1), 'cancel', took.toFixed(1))
-    // Slices are 5 ms; the rest is room for a busy machine.
-    assert.ok(median < 60, `a point query takes ${median.toFixed()} ms beside it`)
-    assert.ok(took < 1500, `the cancel took ${took.toFixed()} ms`)
+    // Only a statement that yielded to all 61 others is still running when the cancel arrives.
+    assert.equal(await outcome, '57014')
     assert.equal((await worker.query('select 1 as a')).rows[0].a, 1)
   })
 }

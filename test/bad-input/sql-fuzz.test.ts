@@ -16,8 +16,8 @@ import { loadStatements } from './sql-corpus.ts'
 const seed = Number(process.env.SEED ?? 20_261_120)
 const statements = Number(process.env.STATEMENTS ?? 8000)
 const root = resolve(import.meta.dirname, '../..')
-/** A statement may take this long, its time limit included; milliseconds. */
-const patience = 3000
+/** The most times that a statement may yield or wait after its timeout. */
+const stepsAfterTimeout = 20
 
 /** A small generator with a period that is long enough (mulberry32). */
 function generator(state: number): (bound: number) => number {
@@ -280,26 +280,37 @@ function count(outcome: string): void {
 }
 
 /** Runs a script as the wire does. Answers what is no proper error. */
-async function run(io: ReturnType<typeof nodeIo>, session: SqlSession, text: string): Promise<unknown> {
+async function run(
+  io: ReturnType<typeof nodeIo>,
+  session: SqlSession,
+  text: string,
+  lateSteps = stepsAfterTimeout,
+): Promise<unknown> {
   let wrong: unknown
-  const deadline = performance.now() + patience
+  let timer: NodeJS.Timeout | undefined
   try {
     const script = session.script(text)
     for (let portal = script.next(); portal !== undefined; portal = script.next()) {
       void portal.fields
       if (portal.copy?.direction === 'in') throw new DbError('query_canceled', 'no data')
+      let stepsLeft = Infinity
       for (let step = portal.run(sink, 0); step !== END; step = portal.run(sink, 0)) {
-        assert.ok(performance.now() < deadline, 'the statement has outlived its time limit')
+        // This timer starts after the statement's, so it fires after it on any machine.
+        timer ??= setTimeout(() => (stepsLeft = lateSteps), 600)
+        assert.ok(stepsLeft-- > 0, 'the statement has outlived its timeout')
         if (step === WAIT) await portal.ready()
         else await io.tasks.yield()
       }
       portal.close()
+      clearTimeout(timer)
+      timer = undefined
     }
     count('done')
   } catch (error) {
     count(error instanceof DbError ? error.sqlstate : 'other')
     wrong = isProper(error) ? undefined : error
     session.fail()
+    clearTimeout(timer)
   }
   for (let step = session.sync(); step !== END; step = session.sync()) await session.ready()
   return wrong
@@ -335,7 +346,7 @@ test(`mutated statements have proper errors (SEED=${seed} STATEMENTS=${statement
   })
   // The time limit is for the mutated statements. A slow machine needs longer for the setup.
   await run(io, session, 'set statement_timeout = 0')
-  for (const text of schema) assert.equal(await run(io, session, text), undefined, text)
+  for (const text of schema) assert.equal(await run(io, session, text, Infinity), undefined, text)
   const functions = await functionsOf(io, session)
   await run(io, session, 'set statement_timeout = 300')
   assert.ok(functions.length > 500, `${functions.length} functions`)
@@ -351,12 +362,9 @@ test(`mutated statements have proper errors (SEED=${seed} STATEMENTS=${statement
       session = await open(io, opened.database)
     }
     const text = mutator.statement()
-    const before = performance.now()
     const wrong = await run(io, session, text)
-    const took = performance.now() - before
     if (wrong !== undefined)
       found.push(`${(wrong as Error).stack?.split('\n').slice(0, 4).join('\n')}\n  in: ${text.slice(0, 2000)}`)
-    if (took > patience) found.push(`${took.toFixed()} ms\n  in: ${text.slice(0, 2000)}`)
     // The corpus has pg_dump's statements, which remove the time limit.
     if (/statement_timeout/i.test(text)) await run(io, session, 'set statement_timeout = 300')
     if (session.status !== 'I' && i % 7 === 0) await run(io, session, 'rollback')

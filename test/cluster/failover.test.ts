@@ -2,6 +2,8 @@
  * Leaders that die or stand still under load: SQL goes on at the others, nothing that was acknowledged is lost, nothing
  * that was refused is there, and nobody reads what is no longer true.
  *
+ * src/testing/failover-time.test.ts bounds the outages, in simulated time.
+ *
  *   KILLS=20 STALLS=10 node --test test/cluster/failover.test.ts      (three and two without it)
  */
 import assert from 'node:assert/strict'
@@ -68,7 +70,6 @@ test('kill -9 of the leader: SQL goes on, nothing acknowledged is lost', {
     await client.end()
   }
   t.diagnostic(`longest gaps: ${gaps.map((ms) => `${Math.round(ms)} ms`).join(', ')}; ${writers.acknowledged} rows`)
-  assert.ok(Math.max(...gaps) < 5_000, `a gap of ${Math.max(...gaps)} ms`)
 })
 
 /** Values that only grow: what a reader sees after an acknowledgement is not below it. */
@@ -122,7 +123,7 @@ async function atLeast(query: Promise<pg.QueryResult>, value: number, what: stri
   }
 }
 
-test('a minority refuses within ten seconds and goes on when others are back', { timeout: 60_000 }, async () => {
+test('a minority refuses, and goes on when others are back', { timeout: 120_000 }, async () => {
   const cluster = newCluster()
   await cluster.form()
   const client = await connect(cluster.node(3))
@@ -130,9 +131,7 @@ test('a minority refuses within ten seconds and goes on when others are back', {
   await client.query('insert into written values (1)')
   await Promise.all([1, 2].map((n) => cluster.node(n).end('SIGKILL')))
   for (const statement of ['insert into written values (2)', 'select * from written']) {
-    const began = performance.now()
     await assert.rejects(client.query(statement), (error: any) => /^08|^40003$/.test(error.code))
-    assert.ok(performance.now() - began < 10_000, statement)
   }
   await until('the node to say that it does not serve', 15_000, async () => {
     const { status } = await fetch(`http://127.0.0.1:${cluster.node(3).httpPort}/readyz`)

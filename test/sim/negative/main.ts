@@ -1,33 +1,25 @@
 /**
- * Plants bugs one after another and sees whether the swarm finds them, and by which of its checkers.
+ * Checks that each planted bug is detected, and prints the checker that detected it.
  *
- *   npm run sim:negative                     all; ends with 1 when one is not found within its budget
+ *   npm run sim:negative                     all; exits with 1 when one is not found within its budget
  *   npm run sim:negative -- stale-lease …    some
  *   npm run sim:negative -- --list
- *   npm run sim:negative -- --rotation 20260101 --seconds 150     a share that moves on with each rotation number
+ *   npm run sim:negative -- --workers 1 --start-within 600    starts no plant after 600 s, and names those left out
  *
- * After `--seconds`, no further plant is started. Those already started still run to their verdict, so a slower machine
- * checks fewer plants and reaches the same verdicts.
- *
- * A bug counts as found by a seed when a checker that guards what it breaks says so, and the same seed without the bug
- * shows nothing at all. A seed that fails without a bug is a bug of its own: it is printed, and the run ends with 1.
- *
- *   seed ─► with the bug: what its guards say ─► without it: nothing        found
- *                       └ anything else, nothing: the next seed
- *
- * Not here: the bugs (plants/).
+ * A seed finds a bug when one of the bug's guards reports a violation and the control run, the same seed without the bug,
+ * reports none. A control run that fails is a bug of its own: it is printed, and the run exits with 1.
  */
 import { availableParallelism } from 'node:os'
 import { parseArgs } from 'node:util'
-import { describe } from '../history.ts'
+import { describe, type Violation } from '../history.ts'
 import { guarded, type Plant } from './plant.ts'
 import { plants } from './plants/index.ts'
 import { Subject } from './subject.ts'
 
 /** Seconds of CPU. The slowest plant must fit on a machine several times slower than a developer's. */
 const defaultBudget = 480
-/** Consecutive rotations begin this many plants apart. */
-const stride = 7
+/** Control runs by their inputs, which many plants share. */
+const controls = new Map<string, Promise<readonly Violation[]>>()
 
 interface Verdict {
   readonly found: boolean
@@ -40,18 +32,17 @@ interface Verdict {
 
 const { values: options, positionals: names } = parseArgs({
   allowPositionals: true,
-  options: { list: { type: 'boolean' }, rotation: { type: 'string' }, seconds: { type: 'string' } },
+  options: { list: { type: 'boolean' }, workers: { type: 'string' }, 'start-within': { type: 'string' } },
 })
 const unknown = names.filter((word) => !plants.some(({ name }) => name === word))
 if (unknown.length > 0) throw new Error(`there is no plant ${unknown.join(', ')}`)
 if (options.list) for (const { name, breaks } of plants) console.log(`${name}: ${breaks}`)
 else {
   const named = names.length === 0 ? plants : plants.filter(({ name }) => names.includes(name))
-  const first = (wholeNumber('rotation', 0) * stride) % named.length
-  process.exitCode = await runAll([...named.slice(first), ...named.slice(0, first)], wholeNumber('seconds', Infinity))
+  process.exitCode = await runAll(named, wholeNumber('start-within', Infinity))
 }
 
-function wholeNumber(option: 'rotation' | 'seconds', fallback: number): number {
+function wholeNumber(option: 'workers' | 'start-within', fallback: number): number {
   const text = options[option]
   if (text !== undefined && !/^[1-9]\d*$/.test(text)) throw new Error(`--${option} takes a positive whole number`)
   return text === undefined ? fallback : Number(text)
@@ -80,10 +71,10 @@ async function runAll(wanted: readonly Plant[], limitSeconds: number): Promise<n
     }
     sound.end()
   }
-  await Promise.all(Array.from({ length: availableParallelism() }, work))
+  await Promise.all(Array.from({ length: wholeNumber('workers', availableParallelism()) }, work))
   const figures = `${elapsed().toFixed(0)} s, ${cpu.toFixed(0)} s of CPU`
   console.log(`\n${done - missed.length} of ${done} planted bugs found in ${figures}`)
-  if (left.length > 0) console.log(`${left.length} are left to other rotations`)
+  if (left.length > 0) console.log(`Not run, for lack of time: ${left.map(({ name }) => name).join(' ')}`)
   if (missed.length > 0) console.log(`not found: ${missed.join(', ')}`)
   if (unsound.length > 0) console.log(`${unsound.length} runs without a bug failed`)
   return missed.length + unsound.length > 0 ? 1 : 0
@@ -105,7 +96,7 @@ async function hunt(plant: Plant, sound: Subject): Promise<Verdict> {
       const hit = sick.find((violation) => guarded(plant, violation))
       for (const { kind } of sick) seen.add(kind)
       if (hit === undefined) continue
-      const usual = await sound.run(plant.name, seed)
+      const usual = await control(plant, seed, sound)
       if (usual.length === 0)
         return verdict(true, `found by ${hit.kind}, seed ${seed}: ${hit.message.split('\n')[0].slice(0, 110)}`)
       unsound.push(`seed ${seed} of ${plant.name}: ${describe(usual, 1).slice(0, 300)}`)
@@ -116,6 +107,13 @@ async function hunt(plant: Plant, sound: Subject): Promise<Verdict> {
   } finally {
     planted.end()
   }
+}
+
+function control(plant: Plant, seed: number, sound: Subject): Promise<readonly Violation[]> {
+  const { wishes, quorum, feed, simulation, script, test, seconds } = plant
+  const inputs = JSON.stringify([wishes, quorum, feed, simulation, script, test, seconds, seed])
+  if (!controls.has(inputs)) controls.set(inputs, sound.run(plant.name, seed))
+  return controls.get(inputs)!
 }
 
 function* seedsOf({ script, test }: Plant): Iterable<number> {

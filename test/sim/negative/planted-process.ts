@@ -21,12 +21,6 @@ interface Order {
 
 const bug = plants.find(({ name }) => name === process.argv[2])
 if (bug !== undefined) plant(bug)
-// Not before the bug is in place.
-const { runSeed } = await import('../swarm/run.ts')
-const { runQuorumSeed } = await import('../quorum/run.ts')
-const { runFeedSeed } = await import('../feed/run.ts')
-const { simulations } = await import('../simulations.ts')
-const { play } = await import('../../../src/replication/raft/script.harness.ts')
 const scripts = join(import.meta.dirname, '../../../src/replication/raft/golden')
 
 /** Of this process up to now: other than the clock, it says the same on a machine that is busy with something else. */
@@ -35,23 +29,34 @@ function cpuSeconds(): number {
   return (user + system) / 1e6
 }
 
+/** Imports the engine late: the bug must be in place first, and a test file loads its own copy. */
 async function run({ wishing, seed }: Order): Promise<readonly Violation[]> {
-  const chosen = plants.find(({ name }) => name === wishing)!
-  const { wishes, seconds = 30, script, quorum, feed, simulation, test, guards } = chosen
-  if (test !== undefined) return failedTests(test, guards)
+  const { wishes, seconds = 30, script, quorum, feed, simulation, test } = plants.find(({ name }) => name === wishing)!
+  if (test !== undefined) return failedTests(test)
   if (script !== undefined) return playAll(script)
-  if (simulation !== undefined) return (await simulations[simulation]({ seed, seconds })).violations
-  if (feed) return (await runFeedSeed(seed, seconds)).violations
-  if (quorum !== undefined) return (await runQuorumSeed({ seed, seconds, plan: quorum })).violations
+  if (simulation !== undefined) {
+    const { simulations } = await import('../simulations.ts')
+    return (await simulations[simulation]({ seed, seconds })).violations
+  }
+  if (feed) {
+    const { runFeedSeed } = await import('../feed/run.ts')
+    return (await runFeedSeed(seed, seconds)).violations
+  }
+  if (quorum !== undefined) {
+    const { runQuorumSeed } = await import('../quorum/run.ts')
+    return (await runQuorumSeed({ seed, seconds, plan: quorum })).violations
+  }
+  const { runSeed } = await import('../swarm/run.ts')
   return (await runSeed({ seed, seconds, wishes, hasty: true, leastCommitted: 0, leastFaults: 0 })).violations
 }
 
-async function failedTests(file: string, names: RegExp): Promise<readonly Violation[]> {
+/** Runs the tests that guard the bug. The control run covers the guards of all the file's plants at once. */
+async function failedTests(file: string): Promise<readonly Violation[]> {
   process.env.PLANT = bug?.name ?? ''
   const events = runTests({
     files: [join(import.meta.dirname, '../../..', file)],
     execArgv: ['--import', import.meta.resolve('./planted-import.ts')],
-    testNamePatterns: names,
+    testNamePatterns: (bug ? [bug] : plants.filter(({ test }) => test === file)).map(({ guards }) => guards),
   })
   const failed: Violation[] = []
   for await (const { type, data } of events)
@@ -59,7 +64,8 @@ async function failedTests(file: string, names: RegExp): Promise<readonly Violat
   return failed
 }
 
-function playAll(script: string): readonly Violation[] {
+async function playAll(script: string): Promise<readonly Violation[]> {
+  const { play } = await import('../../../src/replication/raft/script.harness.ts')
   try {
     play(readFileSync(join(scripts, `${script}.golden`), 'utf8'))
     return []

@@ -5,6 +5,7 @@
  */
 import { type ChildProcess, fork } from 'node:child_process'
 import { join } from 'node:path'
+import { testEnvironment, testFlags } from '../../runner/process.ts'
 import type { Violation } from '../history.ts'
 
 /** A bug may make a run endless. */
@@ -24,6 +25,8 @@ export class Subject {
   /** What is wrong with the seed under a plant's wishes. Raises when the process ends or does not answer. */
   async run(wishing: string, seed: number): Promise<readonly Violation[]> {
     this.#child ??= fork(join(import.meta.dirname, 'planted-process.ts'), [this.#planted], {
+      execArgv: testFlags,
+      env: testEnvironment(),
       stdio: ['ignore', 'inherit', 'inherit', 'ipc'],
     })
     const child = this.#child

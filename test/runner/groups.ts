@@ -1,0 +1,128 @@
+/** The groups of test files, and their division into batches. */
+import { globSync } from 'node:fs'
+
+/** Files that are too long for `npm test`. */
+const extended = [
+  'test/sql/effort/effort.test.ts',
+  'test/sql/differential/differential.test.ts',
+  'test/sim/swarm.test.ts',
+  'test/sql/batch.test.ts',
+  'test/formats/migration.test.ts',
+  'test/sql/distributed/failures.test.ts',
+  'test/sql/gateway/round-trips.test.ts',
+  'test/sql/distributed/differential.test.ts',
+  'src/testing/staleness.test.ts',
+  'src/storage/lsm/lsm-engine.test.ts',
+  'test/sql/gateway/bulk.test.ts',
+  'test/sql/spill.test.ts',
+  'test/sql/oracle.test.ts',
+  'test/sql/long-statements.test.ts',
+  'test/sim/quorum/quorum.test.ts',
+  'test/sql/long-calls.test.ts',
+  'src/sql/indexes/vector/vector-index.test.ts',
+  'test/events/node.test.ts',
+  'src/replication/partitions/full-disk.test.ts',
+  'test/sql/quorum/mixed.test.ts',
+  'test/sql/quorum/no-majority.test.ts',
+  'test/sql/local/transactions.test.ts',
+  'test/sql/slow-functions.test.ts',
+  'test/sql/analytical.test.ts',
+  'src/transaction/partitions/large-commits.test.ts',
+  'test/sim/stream/stream.test.ts',
+  'src/testing/one-way-cut.test.ts',
+  'test/clients/other-languages.test.ts',
+  'test/sql/quorum/semantics.test.ts',
+  'test/conformance/http-broker.test.ts',
+  'src/storage/lsm/differential.test.ts',
+  'src/events/store/sync.test.ts',
+  'src/node/pool/controller.test.ts',
+  'src/testing/cluster.test.ts',
+  'test/sql/local/bridge.test.ts',
+  'test/sql/catalog/catalog.test.ts',
+  'test/events/directory.test.ts',
+  'test/bad-input/sql-fuzz.test.ts',
+  'src/events/store/views/views-random.test.ts',
+  'test/sql/gateway/speculation.test.ts',
+  'src/transaction/partitions/old-snapshots.test.ts',
+  'src/sql/session/statements/parse-queue.test.ts',
+]
+
+/** The longest files. */
+const slow = [
+  'test/torture/storage.test.ts',
+  'test/sql/scripts/gateway.test.ts',
+  'test/bad-input/disk.test.ts',
+  'test/clients/migrate.test.ts',
+  'test/conformance/sqllogictest.test.ts',
+  'test/bad-input/sessions.test.ts',
+  'test/events/bridge.test.ts',
+  'test/sim/events/events.test.ts',
+  'src/events/store/views/views-planted.test.ts',
+  'test/sim/jobs.test.ts',
+  'test/torture/parts.test.ts',
+  'test/sql/quorum/availability.test.ts',
+  'test/sql/interleaved/interleaved.test.ts',
+  'src/testing/remote-program.test.ts',
+  'src/cluster/members.test.ts',
+]
+
+/** Files that change their process for good, or need one in which nothing has run. */
+const alone = [
+  'src/events/store/sync-conflicts.test.ts',
+  'src/io/node/brokers/broker-url.test.ts',
+  'src/sql/ddl/storage-parameters.test.ts',
+  'src/sql/functions/registry.test.ts',
+  'src/sql/methods/index-method.test.ts',
+  'src/sql/methods/table-method.test.ts',
+  'test/models/graph-traversal.test.ts',
+]
+
+interface Group {
+  readonly patterns: readonly string[]
+  /** The most files that share a process. */
+  readonly batch: number
+}
+
+const groups: Record<string, Group> = {
+  suites: {
+    patterns: ['test/{torture,sim,golden,conformance,sql,clients,bad-input,formats,events}/**/*.test.ts'],
+    batch: 45,
+  },
+  unit: { patterns: ['src/**/*.test.ts', 'test/*.test.ts', 'test/runner/*.test.ts'], batch: 45 },
+  tidy: { patterns: ['test/tidy/*.test.ts'], batch: 45 },
+  extended: { patterns: extended, batch: 11 },
+  slow: { patterns: slow, batch: 4 },
+  pool: { patterns: ['test/pool/*.test.ts'], batch: 4 },
+  models: { patterns: ['test/models/*.test.ts'], batch: 7 },
+  engines: { patterns: ['test/engines/*.test.ts'], batch: 1 },
+  cluster: { patterns: ['test/cluster/*.test.ts'], batch: 1 },
+  recovery: { patterns: ['test/recovery/*.test.ts'], batch: 6 },
+  brokers: { patterns: ['test/brokers/*.test.ts'], batch: 1 },
+  browser: { patterns: ['test/browser/*.test.ts'], batch: 1 },
+  sdk: { patterns: ['test/sdk/*.test.ts'], batch: 1 },
+  pack: { patterns: ['test/pack/pack.test.ts'], batch: 1 },
+  runners: { patterns: ['test/pack/runners.test.ts'], batch: 1 },
+}
+
+export const groupNames = Object.keys(groups)
+/** The groups of `npm test`. */
+export const defaultGroups = ['suites', 'unit', 'tidy']
+
+export function filesOf(root: string, group: string): string[] {
+  if (!groupNames.includes(group)) throw new Error(`unknown group '${group}': choose from ${groupNames.join(', ')}`)
+  return groups[group].patterns.flatMap((pattern) => {
+    const files = globSync(pattern, { cwd: root, exclude: ['**/node_modules/**'] })
+    if (files.length === 0) throw new Error(`no test matches ${pattern}`)
+    return files.filter((file) => file === pattern || !(extended.includes(file) || slow.includes(file))).sort()
+  })
+}
+
+/** Splits the files into batches of about equal length. The result depends on the names alone, so a run can be repeated. */
+export function batchesOf(files: readonly string[], group?: string): string[][] {
+  const shared = files.filter((file) => !alone.includes(file))
+  const count = Math.ceil(shared.length / (group === undefined ? Math.max(1, shared.length) : groups[group].batch))
+  const batches = Array.from({ length: count }, (_, i) =>
+    shared.slice(Math.floor((i * shared.length) / count), Math.floor(((i + 1) * shared.length) / count)),
+  )
+  return [...batches, ...files.filter((file) => alone.includes(file)).map((file) => [file])]
+}

@@ -1,0 +1,17 @@
+/** The flags and environment of a process that runs tests. */
+import { join } from 'node:path'
+
+/** Test processes fill every core, so V8's background threads would only add work. */
+export const testFlags = ['--single-threaded', '--import', import.meta.resolve('../../src/cli/own-modules.ts')]
+
+export function testEnvironment(): NodeJS.ProcessEnv {
+  return {
+    ...process.env,
+    NODE_NO_WARNINGS: '1',
+    NODE_COMPILE_CACHE: join(import.meta.dirname, '../../.tmp/compile-cache'),
+    // An S3 location without credentials must not reach a metadata service.
+    AWS_EC2_METADATA_DISABLED: 'true',
+    AWS_CONTAINER_CREDENTIALS_RELATIVE_URI: undefined,
+    AWS_CONTAINER_CREDENTIALS_FULL_URI: undefined,
+  }
+}

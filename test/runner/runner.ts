@@ -1,0 +1,86 @@
+/** Runs batches of test files, each batch in one process (batch.ts). */
+import { join } from 'node:path'
+import { run } from 'node:test'
+import type { TestEvent } from 'node:test/reporters'
+import { inspect } from 'node:util'
+import { testEnvironment, testFlags } from './process.ts'
+import type { Report } from './report.ts'
+
+export interface RunOptions {
+  /** The files are relative to it. */
+  readonly cwd: string
+  readonly report: Report
+  /** Receives the output of the tests, and each result as it arrives. */
+  readonly log: (text: string) => void
+  /** The number of batches that run at once. */
+  readonly lanes: number
+  /** No batch starts once this returns true. */
+  readonly isLate: () => boolean
+}
+
+const batchFile = join(import.meta.dirname, 'batch.ts')
+/** Makes a hanging test fail by name. */
+const timeout = 600_000
+
+export async function runBatches(batches: readonly (readonly string[])[], options: RunOptions): Promise<void> {
+  const queue = [...batches]
+  const lane = async (): Promise<void> => {
+    for (let batch = queue.shift(); batch !== undefined; batch = queue.shift()) {
+      if (options.isLate()) options.report.late(batch)
+      else for (let left = batch; left.length > 0; ) left = await runBatch(left, options)
+    }
+  }
+  await Promise.all(Array.from({ length: options.lanes }, lane))
+}
+
+/** Returns the files that never started, because an earlier one ended the process. */
+async function runBatch(files: readonly string[], { cwd, report, log }: RunOptions): Promise<readonly string[]> {
+  const left = [...files]
+  const current = (): string => left[0] ?? files.at(-1)!
+  let started = performance.now()
+  let errorOutput = ''
+  let failures = 0
+  let failuresBefore = 0
+  let succeeded = false
+  const fail = (name: string, cause: string): void => {
+    failures++
+    report.failed(current(), name, cause)
+    log(`FAIL ${current()}: ${name}\n${cause}\n`)
+  }
+  const finish = (): void => {
+    report.finished(left.shift()!, failures === failuresBefore, performance.now() - started)
+    started = performance.now()
+    failuresBefore = failures
+  }
+  const events: AsyncIterable<TestEvent> = run({
+    files: [batchFile],
+    argv: files,
+    execArgv: testFlags,
+    env: testEnvironment(),
+    cwd,
+    timeout,
+  })
+  for await (const { type, data } of events) {
+    if (type === 'test:stdout' || type === 'test:stderr' || type === 'test:diagnostic') {
+      log(type === 'test:diagnostic' ? `${data.message}\n` : data.message)
+      if (type !== 'test:stdout') errorOutput = (errorOutput + data.message).slice(-4000)
+    } else if (type === 'test:summary') succeeded = data.success
+    else if ((type === 'test:pass' || type === 'test:fail') && !batchFile.endsWith(data.name)) {
+      if (type === 'test:fail') {
+        const { error } = data.details
+        const inherited = (error as { failureType?: string }).failureType === 'subtestsFailed'
+        if (!data.todo && !inherited) fail(data.name, inspect(error.cause ?? error))
+      } else if (data.skip !== undefined) report.skipped(current(), data.name, String(data.skip))
+      else if (data.details.type !== 'suite') report.passed()
+      log(
+        `${type === 'test:pass' ? 'ok' : 'not ok'} ${data.details.duration_ms.toFixed()} ms ${current()}: ${data.name}\n`,
+      )
+      if (data.nesting === 0 && data.name === left[0]) finish()
+    }
+  }
+  if (left.length > 0) {
+    fail('the process ended before its tests', errorOutput)
+    finish()
+  } else if (!succeeded && failures === 0) fail(`an error outside the tests of ${files.join(' ')}`, errorOutput)
+  return left
+}

@@ -10,9 +10,15 @@ import type { RelationDescriptor } from '../../sql/catalog/descriptors.ts'
 import { Rights } from '../../sql/catalog/privileges.ts'
 import { replicationOf } from '../../sql/catalog/table-traits.ts'
 import { isReusable, makePlan, type Plan } from '../../sql/plan/plan.ts'
+import type {
+  CatalogAccess,
+  NodeAccess,
+  Planning,
+  PreparedStatements,
+  QueryContext,
+} from '../../sql/session/contexts.ts'
 import { lockedPlan } from '../../sql/session/portals/plan-locks.ts'
 import { PlanRun } from '../../sql/session/portals/run-plan.ts'
-import type { Session } from '../../sql/session/session.ts'
 import { arrayOf } from '../../sql/types/container/array.ts'
 import { int2Oid, int4Oid, int8Oid, textArrayOid, textOid, uuidOid, varcharOid } from '../../sql/types/oids.ts'
 import type { Value } from '../../sql/types/type.ts'
@@ -42,7 +48,10 @@ const fullScans: ReadonlySet<PlanWay> = new Set(['seqscan', 'hashjoin', 'mergejo
 /** Equal values of these types have equal text. */
 const canonicalTypes: readonly number[] = [int2Oid, int4Oid, int8Oid, textOid, varcharOid, uuidOid]
 const maxPlans = 100
-const plansBySession = new WeakMap<Session, Map<string, { readonly plan: Plan; readonly settings: number }>>()
+const plansBySession = new WeakMap<
+  QueryContext & PreparedStatements,
+  Map<string, { readonly plan: Plan; readonly settings: number }>
+>()
 
 function keySql({ key }: VertexLabel, column: string): string {
   return key.type === int4Oid || key.type === int2Oid ? column : `${column}::text`
@@ -67,12 +76,12 @@ function endsExist({ label: { table }, far }: Arc): boolean {
 }
 
 export class Adjacency {
-  readonly #session: Session
+  readonly #session: QueryContext & PreparedStatements
   readonly #graph: Graph
 
   readonly #reader: number
 
-  constructor(session: Session, graph: Graph, reader: number) {
+  constructor(session: QueryContext & PreparedStatements, graph: Graph, reader: number) {
     this.#reader = reader
     this.#session = session
     this.#graph = graph
@@ -155,11 +164,11 @@ function drain(run: PlanRun, take: (row: Value[]) => void): Step {
   }
 }
 
-function canRun(session: Session, plan: Plan): boolean {
+function canRun(session: CatalogAccess & NodeAccess, plan: Plan): boolean {
   return !plan.busy && isReusable(plan, session.clock) && plan.catalog === session.catalog
 }
 
-function planBatch(session: Session, reader: number, build: Build): Plan {
+function planBatch(session: Planning, reader: number, build: Build): Plan {
   const given = session.bindContext('', new ParameterTypes([textArrayOid]))
   const names = { ...given.names, rights: new Rights(session.catalog, session.roleOf(reader)) }
   const context = { ...given, names, planning: { ...given.planning!, disabled: fullScans } }

@@ -4,7 +4,7 @@ import { DbError, type Step } from '../../base/index.ts'
 import type { Column, RelationDescriptor } from '../../sql/catalog/descriptors.ts'
 import { creationSchema, findRelation, requireRelation, schemaName } from '../../sql/catalog/names.ts'
 import { quoteIdentifier } from '../../sql/functions/string/quote.ts'
-import type { Session } from '../../sql/session/session.ts'
+import type { CatalogAccess, StatementContext } from '../../sql/session/contexts.ts'
 import { columnNamed, invalidGraph, primaryKeyOf, readGraph } from './definition.ts'
 
 type Fields = Readonly<Record<string, unknown>>
@@ -38,12 +38,12 @@ function columnOf(table: RelationDescriptor, value: unknown, path: string): Colu
   return column
 }
 
-function sqlName(session: Session, { schema, name }: RelationDescriptor): string {
+function sqlName(session: CatalogAccess, { schema, name }: RelationDescriptor): string {
   return `${quoteIdentifier(schemaName(session.names, schema))}.${quoteIdentifier(name)}`
 }
 
 /** Returns the FROM list of the graph's view, and its select list by label. */
-function viewParts(session: Session, definition: unknown): { from: string[]; list: Map<string, string> } {
+function viewParts(session: CatalogAccess, definition: unknown): { from: string[]; list: Map<string, string> } {
   const { vertices, edges = {} } = fieldsOf(definition, 'the graph definition', ['vertices', 'edges'])
   const from: string[] = []
   const list = new Map<string, string>()
@@ -84,7 +84,7 @@ function viewParts(session: Session, definition: unknown): { from: string[]; lis
   return { from, list }
 }
 
-function isIndexed(session: Session, table: RelationDescriptor, { number }: Column): boolean {
+function isIndexed(session: CatalogAccess, table: RelationDescriptor, { number }: Column): boolean {
   if (primaryKeyOf(table)[0].number === number) return true
   return session.catalog.relationOf(table.oid).indexes.some((oid) => {
     const { method, predicate, columns } = session.catalog.relationOf(oid).index!
@@ -92,7 +92,11 @@ function isIndexed(session: Session, table: RelationDescriptor, { number }: Colu
   })
 }
 
-export function* createGraph(session: Session, name: string, definition: unknown): Generator<Step, null, void> {
+export function* createGraph(
+  session: StatementContext,
+  name: string,
+  definition: unknown,
+): Generator<Step, null, void> {
   const run = (sql: string): Generator<Step, void, void> => session.procedures.block(`begin ${sql}; end`)
   const { schemaname = creationSchema(session.names).name, relname } = splitQualifiedName(name)
   const { from, list } = viewParts(session, definition)

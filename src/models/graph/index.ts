@@ -8,7 +8,7 @@ import { requireFinalRun } from '../../sql/execute/speculation.ts'
 import { complete } from '../../sql/execute/user-calls.ts'
 import type { FunctionMaker } from '../../sql/functions/function.ts'
 import { registerCode, registerSetCode } from '../../sql/functions/registry.ts'
-import type { Session } from '../../sql/session/session.ts'
+import type { CatalogAccess, NodeAccess, RoutineContext } from '../../sql/session/contexts.ts'
 import { sessionOf } from '../../sql/session/session-lookup.ts'
 import { arrayOf, type SqlArray } from '../../sql/types/container/array.ts'
 import { SqlRecord } from '../../sql/types/container/record.ts'
@@ -25,7 +25,7 @@ import { Traversal } from './traversal.ts'
 /** The default of `max_hops`. */
 const unlimitedHops = 2 ** 31 - 1
 
-function graphOf({ catalog }: Session, view: number): Graph {
+function graphOf({ catalog }: CatalogAccess, view: number): Graph {
   const relation = catalog.relation(view)
   if (relation === undefined) throw new DbError('undefined_table', `graph with OID ${view} does not exist`)
   return readGraph(catalog, relation)
@@ -70,7 +70,7 @@ const listLabels: FunctionMaker = (_, context) => (view: number) => {
 /** Makes a set-returning function whose first `required` arguments return no rows if they are NULL. */
 function searching(
   required: number,
-  search: (session: Session, reader: number, args: Value[]) => Steps<Value>,
+  search: (session: RoutineContext & NodeAccess, reader: number, args: Value[]) => Steps<Value>,
 ): FunctionMaker {
   return (site, context) =>
     (...args: Value[]) => {
@@ -83,7 +83,7 @@ function searching(
 }
 
 function traversalOf(
-  session: Session,
+  session: RoutineContext & NodeAccess,
   reader: number,
   view: number,
   labels?: SqlArray,

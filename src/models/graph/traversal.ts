@@ -1,7 +1,7 @@
 /** One call of `graph_shortest_path()` or `graph_reachable()`: joins the searches of path-search.ts to a graph's tables. */
 import { DbError } from '../../base/index.ts'
 import { Account } from '../../sql/execute/execution.ts'
-import type { Session } from '../../sql/session/session.ts'
+import type { NodeAccess, RoutineContext } from '../../sql/session/contexts.ts'
 import { Adjacency, type Key } from './adjacency.ts'
 import { type Arc, arcsOf, reversed } from './compile/expansion.ts'
 import { type EdgeLabel, type Graph, labelsNamed, type VertexLabel } from './definition.ts'
@@ -46,7 +46,11 @@ export class Traversal {
   readonly #vertices: Map<VertexLabel, Map<Key, Vertex>>
   readonly #memory: Account
 
-  constructor(session: Session, graph: Graph, { reader, edgeLabels, direction, maxHops }: TraversalOptions) {
+  constructor(
+    session: RoutineContext & NodeAccess,
+    graph: Graph,
+    { reader, edgeLabels, direction, maxHops }: TraversalOptions,
+  ) {
     if (direction !== 'out' && direction !== 'in' && direction !== 'both')
       throw invalid(`direction must be out, in or both, not "${direction}"`)
     if (maxHops < 0) throw invalid('max_hops must not be negative')

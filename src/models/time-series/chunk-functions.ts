@@ -7,7 +7,7 @@ import { suspendFor, suspendOn } from '../../sql/execute/awaited.ts'
 import { rowSpan, timeKey } from '../../sql/execute/tables.ts'
 import { registerSetCode } from '../../sql/functions/registry.ts'
 import type { Steps } from '../../sql/jobs/job-session.ts'
-import type { Session } from '../../sql/session/session.ts'
+import type { CallContext, CatalogAccess, QueryContext } from '../../sql/session/contexts.ts'
 import { sessionOf } from '../../sql/session/session-lookup.ts'
 import { lockTable } from '../../sql/session/transaction/table-locks.ts'
 import { sessionFunction } from '../../sql/system/functions/session-functions.ts'
@@ -19,7 +19,7 @@ import { accessShare } from '../../transaction/index.ts'
 import { dropChunksJob, firstTime } from './drop-chunks.ts'
 
 /** Chunks show when a table has rows, which row-level security may hide, so only its owner lists them. */
-function ownedTable(session: Session, oid: number): RelationDescriptor {
+function ownedTable(session: CatalogAccess, oid: number): RelationDescriptor {
   const table = session.catalog.relation(oid)
   if (table?.timeSeries === undefined)
     throw new DbError('wrong_object_type', `"${table?.name ?? oid}" is not a time-series table`, {
@@ -29,7 +29,7 @@ function ownedTable(session: Session, oid: number): RelationDescriptor {
   return table
 }
 
-function* listChunks(session: Session, oid: number): Steps<SqlRecord[]> {
+function* listChunks(session: QueryContext, oid: number): Steps<SqlRecord[]> {
   ownedTable(session, oid)
   yield* lockTable(session, oid, accessShare)
   const table = ownedTable(session, oid)
@@ -49,7 +49,7 @@ function* listChunks(session: Session, oid: number): Steps<SqlRecord[]> {
   }
 }
 
-function drop(session: Session, oid: number, olderThan: Micros): string {
+function drop(session: CallContext, oid: number, olderThan: Micros): string {
   const table = ownedTable(session, oid)
   const { database, databaseOid } = session
   session.requireWritable('lattice_drop_chunks()', table)

@@ -17,10 +17,10 @@ import { awaited } from '../../sql/execute/awaited.ts'
 import { rowSpan, timeKey } from '../../sql/execute/tables.ts'
 import { jobTransaction, type Steps } from '../../sql/jobs/job-session.ts'
 import { checkRights, ownerRights } from '../../sql/plan/query-privileges.ts'
+import type { CatalogChanges, DdlContext, TransactionAccess, Waiting } from '../../sql/session/contexts.ts'
 import type { Database } from '../../sql/session/database/database.ts'
 import type { Command } from '../../sql/session/portals/utility-portal.ts'
 import { asOwner, TimeLimitExceeded } from '../../sql/session/restricted.ts'
-import type { Session } from '../../sql/session/session.ts'
 import { releaseSavepoint } from '../../sql/session/transaction/savepoints.ts'
 import { lockKeys, lockTable } from '../../sql/session/transaction/table-locks.ts'
 import { dayMicros, type Micros } from '../../sql/types/datetime/calendar.ts'
@@ -60,7 +60,7 @@ export function dropChunksJob(
 }
 
 /** Returns the time of the first row in a span. */
-export function* firstTime(session: Session, span: Span): Steps<Micros | undefined> {
+export function* firstTime(session: TransactionAccess & Waiting, span: Span): Steps<Micros | undefined> {
   const cursor = session.transaction().cursor(span)
   try {
     let step = cursor.next(1)
@@ -81,12 +81,12 @@ export function* firstTime(session: Session, span: Span): Steps<Micros | undefin
  * privileges, may stop the step. Any other view is left behind if it fails or is slow.
  */
 class ViewSteps {
-  readonly #session: Session
+  readonly #session: DdlContext
   readonly #table: RelationDescriptor
   /** By owner: the microseconds that its views have taken. */
   readonly #spent = new Map<number, number>()
 
-  constructor(session: Session, table: RelationDescriptor) {
+  constructor(session: DdlContext, table: RelationDescriptor) {
     this.#session = session
     this.#table = table
   }
@@ -141,7 +141,7 @@ class ViewSteps {
  * bucket, which needs all its rows as long as it can change.
  */
 export function* nextWatermark(
-  session: Session,
+  session: DdlContext,
   table: RelationDescriptor,
   olderThan: number,
   steps = new ViewSteps(session, table),
@@ -161,11 +161,11 @@ export function* nextWatermark(
   return oldest !== undefined && oldest < watermark ? watermark : undefined
 }
 
-function amend(session: Session, table: RelationDescriptor, change: Partial<TimeSeries>): void {
+function amend(session: CatalogChanges, table: RelationDescriptor, change: Partial<TimeSeries>): void {
   session.change('relation', table.oid, { ...table, timeSeries: { ...table.timeSeries!, ...change } })
 }
 
-function* hideChunks(session: Session, { table: oid, olderThan }: Payload): Command {
+function* hideChunks(session: DdlContext, { table: oid, olderThan }: Payload): Command {
   const done = { tag: dropChunksKind }
   const table = session.catalog.relation(oid)
   if (table?.timeSeries === undefined) return done
@@ -200,7 +200,7 @@ function* hideChunks(session: Session, { table: oid, olderThan }: Payload): Comm
 
 /** Applies the last changes to the view's buckets that start before the watermark. */
 function* finishBuckets(
-  session: Session,
+  session: DdlContext,
   table: RelationDescriptor,
   view: RelationDescriptor,
   watermark: number,
@@ -222,7 +222,7 @@ export function hasHiddenEntries({ timeSeries }: RelationDescriptor): boolean {
 
 /** Deletes the index entries of the next hidden rows. Nothing else writes these rows, so it takes no row locks. */
 function* unindexBatch(
-  session: Session,
+  session: DdlContext,
   oid: number,
   end: number,
   from: Checkpoint | undefined,
@@ -236,7 +236,7 @@ function* unindexBatch(
 }
 
 function* deleteEntries(
-  session: Session,
+  session: DdlContext,
   table: RelationDescriptor,
   end: number,
   from: Checkpoint | undefined,
@@ -255,7 +255,7 @@ function* deleteEntries(
   return last && { storage, next: keyText(last, 0, last.length) }
 }
 
-function* finishUnindexing(session: Session, oid: number, storage: number, unindexedBefore: number): Command {
+function* finishUnindexing(session: DdlContext, oid: number, storage: number, unindexedBefore: number): Command {
   const table = session.catalog.relation(oid)
   if (table?.storage === storage && unindexedBefore > (table.timeSeries!.unindexedBefore ?? Number.NEGATIVE_INFINITY)) {
     yield* lockRelation(session, oid)
@@ -265,7 +265,7 @@ function* finishUnindexing(session: Session, oid: number, storage: number, unind
 }
 
 export function dropChunks(database: Database): JobKind {
-  const change = (job: Job, command: (session: Session) => Command): Promise<unknown> =>
+  const change = (job: Job, command: (session: DdlContext) => Command): Promise<unknown> =>
     jobTransaction(database, job, (session) => withClaims(session, () => command(session)))
   return {
     async run(job) {

@@ -11,11 +11,11 @@ import { durationOf } from '../../sql/catalog/time-series.ts'
 import { awaited } from '../../sql/execute/awaited.ts'
 import { storageSpan, timeKey } from '../../sql/execute/tables.ts'
 import type { Steps } from '../../sql/jobs/job-session.ts'
+import type { DdlContext } from '../../sql/session/contexts.ts'
 import { inBackground } from '../../sql/session/database/background.ts'
 import type { Database } from '../../sql/session/database/database.ts'
 import { OwnSessions } from '../../sql/session/database/internal-sessions.ts'
 import type { DatabaseService } from '../../sql/session/modules.ts'
-import type { Session } from '../../sql/session/session.ts'
 import { lockTable } from '../../sql/session/transaction/table-locks.ts'
 import { unixEpochSeconds } from '../../sql/types/datetime/calendar.ts'
 import type { ColumnarShape } from '../../storage/index.ts'
@@ -57,7 +57,7 @@ export class TimeSeriesService implements DatabaseService {
   readonly #schedule = new Map<string, { readonly endMicros: number; readonly restMicros: number }>()
   readonly #running = new Map<string, Promise<void>>()
   /** The sessions of running tasks. */
-  readonly #owners = new Map<LockOwner, Session>()
+  readonly #owners = new Map<LockOwner, DdlContext>()
   /** The errors of the tasks whose last run failed. */
   readonly #failures = new Map<string, unknown>()
   readonly #ticker: PeriodicTask
@@ -199,7 +199,7 @@ export class TimeSeriesService implements DatabaseService {
 
   async #transact<T>(
     { database: databaseOid, table }: Task,
-    work: (session: Session) => Steps<T>,
+    work: (session: DdlContext) => Steps<T>,
   ): Promise<T | undefined> {
     const database = this.#database
     while (database.sync?.isCurrent() === false) await database.sync.renew()

@@ -12,10 +12,10 @@ import { forEachPrefetched } from '../../sql/execute/prefetch.ts'
 import { isDry } from '../../sql/execute/speculation.ts'
 import { storageSpan } from '../../sql/execute/tables.ts'
 import { jobTransaction, type Steps } from '../../sql/jobs/job-session.ts'
+import type { DdlContext } from '../../sql/session/contexts.ts'
 import { Turns } from '../../sql/session/database/background.ts'
 import type { Database } from '../../sql/session/database/database.ts'
 import { asOwner } from '../../sql/session/restricted.ts'
-import type { Session } from '../../sql/session/session.ts'
 import { lockTable } from '../../sql/session/transaction/table-locks.ts'
 import { forUpdate, keyText, rowExclusive, successor, textKey } from '../../transaction/index.ts'
 import { type ExpiringWriter, isExpired } from './expiring-writer.ts'
@@ -90,7 +90,7 @@ function* deleteExpired(x: Execution, writer: ExpiringWriter, from: Checkpoint |
   return { deleted, checkpoint: next && { storage, next: keyText(next, 0, next.length) } }
 }
 
-function* reclaimBatch(session: Session, oid: number, from: Checkpoint | undefined): Steps<Batch> {
+function* reclaimBatch(session: DdlContext, oid: number, from: Checkpoint | undefined): Steps<Batch> {
   yield* lockTable(session, oid, rowExclusive)
   const table = session.catalog.relation(oid)
   if (table === undefined || expiryColumn(table) === undefined) return { deleted: 0 }

@@ -3,7 +3,7 @@
 import type { RelationDescriptor } from '../../sql/catalog/descriptors.ts'
 import type { ConsistencyReport, TableUse } from '../../sql/commands/explain-consistency.ts'
 import { storageSpan } from '../../sql/execute/tables.ts'
-import type { Session } from '../../sql/session/session.ts'
+import type { CallContext, NodeAccess } from '../../sql/session/contexts.ts'
 import type { Isolation } from '../../transaction/index.ts'
 
 const anomaliesAt: Record<Isolation, Record<TableUse, readonly string[]>> = {
@@ -12,7 +12,7 @@ const anomaliesAt: Record<Isolation, Record<TableUse, readonly string[]>> = {
   serializable: { read: [], write: [] },
 }
 
-export function consensusReport(session: Session, table: RelationDescriptor, use: TableUse): ConsistencyReport {
+export function consensusReport(session: CallContext, table: RelationDescriptor, use: TableUse): ConsistencyReport {
   const { isolation } = session.transaction()
   const stale = use === 'read' && session.maxStaleness > 0
   const level = `${stale ? 'bounded staleness' : 'linearizable'}, ${isolation}`
@@ -43,7 +43,7 @@ interface Place {
   readonly roundTripMs: (node: number) => number
 }
 
-function placesOf({ database: { cluster } }: Session, table: RelationDescriptor): Place[] {
+function placesOf({ database: { cluster } }: NodeAccess, table: RelationDescriptor): Place[] {
   if (cluster === undefined) return []
   const { store } = cluster
   const { router, liveness, nodeId } = store.host

@@ -16,8 +16,8 @@ import { type Observation, PeriodicTask } from '../../io/index.ts'
 import type { Change } from '../../sql/catalog/catalog.ts'
 import type { RelationDescriptor } from '../../sql/catalog/descriptors.ts'
 import { storageSpan } from '../../sql/execute/tables.ts'
+import type { WorkerContext } from '../../sql/session/contexts.ts'
 import type { Database } from '../../sql/session/database/database.ts'
-import type { Session } from '../../sql/session/session.ts'
 import { applierSession } from '../replicate/applier.ts'
 import { TableChanges } from './apply-change.ts'
 import { applySource, entry, isBridged, positionKey, primaryColumns, put } from './bridge.ts'
@@ -77,7 +77,7 @@ class Bridge {
   #unsubscribe: (() => void) | undefined
   #opened: OpenTable | undefined
   /** Whose commit is being made. */
-  #session: Session | undefined
+  #session: WorkerContext | undefined
   /** Key of the event that is being applied, and of the one that is said to be in the way. */
   #at = ''
   #failed = ''

@@ -8,8 +8,8 @@ import { sleep } from '../../io/index.ts'
 import { quoteIdentifier } from '../../sql/bind/type-name.ts'
 import type { RelationDescriptor } from '../../sql/catalog/descriptors.ts'
 import type { Writing } from '../../sql/execute/modify/row-writer.ts'
+import type { WorkerContext } from '../../sql/session/contexts.ts'
 import { asOwner } from '../../sql/session/restricted.ts'
-import type { Session } from '../../sql/session/session.ts'
 import { releaseSavepoint } from '../../sql/session/transaction/savepoints.ts'
 import { parseJson } from '../../sql/types/json/json-parser.ts'
 import { jsonbOid } from '../../sql/types/oids.ts'
@@ -21,7 +21,7 @@ import { type Change, changeOf } from './change.ts'
 const decoder = new TextDecoder()
 
 export class TableChanges {
-  readonly #session: Session
+  readonly #session: WorkerContext
   readonly #table: RelationDescriptor
   readonly #name: string
   readonly #origin: string
@@ -30,11 +30,11 @@ export class TableChanges {
   readonly #applied = new Map<string, RowTime>()
 
   /** For a session whose transaction has begun. */
-  static async of(session: Session, table: RelationDescriptor): Promise<TableChanges> {
+  static async of(session: WorkerContext, table: RelationDescriptor): Promise<TableChanges> {
     return new TableChanges(session, table, (await originOf(session.transaction())) ?? '')
   }
 
-  private constructor(session: Session, table: RelationDescriptor, origin: string) {
+  private constructor(session: WorkerContext, table: RelationDescriptor, origin: string) {
     this.#session = session
     session.commitsRestricted = true
     this.#table = table

@@ -1,9 +1,9 @@
 /** A node's state for local tables: open event databases, continuous views and the appliers of bridges. */
 import type { Catalog, Change } from '../../sql/catalog/catalog.ts'
 import type { SqlEvents } from '../../sql/ports/local.ts'
+import type { Planning } from '../../sql/session/contexts.ts'
 import type { Database } from '../../sql/session/database/database.ts'
 import type { DatabaseService } from '../../sql/session/modules.ts'
-import type { Session } from '../../sql/session/session.ts'
 import { Appliers } from './appliers.ts'
 import { ContinuousViews } from './continuous-views.ts'
 import { LocalSession } from './local-session.ts'
@@ -29,7 +29,7 @@ export class LocalService implements DatabaseService {
     this.#appliers.start()
   }
 
-  participant(session: Session): LocalSession {
+  participant(session: Planning): LocalSession {
     return new LocalSession(this.tables, session, this.views)
   }
 

@@ -5,8 +5,8 @@ import { formatLocality } from '../../cluster/index.ts'
 import { type QuorumNode, type ReplicaSets, repairStatus } from '../../replication/quorum/index.ts'
 import { readAllStats } from '../../sql/catalog/privileges.ts'
 import { suspendFor } from '../../sql/execute/awaited.ts'
+import type { CallContext, CatalogAccess, TransactionAccess } from '../../sql/session/contexts.ts'
 import { storeCommand } from '../../sql/session/database/store-commands.ts'
-import type { Session } from '../../sql/session/session.ts'
 import { microsTo2000 } from '../../sql/session/type-context.ts'
 import { sessionFunction } from '../../sql/system/functions/session-functions.ts'
 import { type Cells, define } from '../../sql/system/views/relation.ts'
@@ -14,8 +14,9 @@ import { QuorumService } from './quorum-service.ts'
 import { quorumSession } from './quorum-session.ts'
 import { isQuorumTable } from './quorum-table.ts'
 
-const nodeOf = (session: Session): QuorumNode => quorumSession(session).quorum.node
-const monitors = ({ rights }: Session): boolean => rights.superuser || rights.roles.has(readAllStats)
+const nodeOf = (session: TransactionAccess & CatalogAccess): QuorumNode => quorumSession(session).quorum.node
+const monitors = ({ rights }: TransactionAccess & CatalogAccess): boolean =>
+  rights.superuser || rights.roles.has(readAllStats)
 
 function ring(node: QuorumNode): Cells[] {
   return node.rings.flatMap(({ replicas, epoch, state }) =>
@@ -53,7 +54,7 @@ function repairs(node: QuorumNode): Cells[] {
   })
 }
 
-function tombstones(session: Session): Cells[] {
+function tombstones(session: TransactionAccess & CatalogAccess): Cells[] {
   const { tables } = nodeOf(session).replica
   return [...session.catalog.relations()]
     .filter((table) => isQuorumTable(table) && (monitors(session) || session.rights.owns(table.owner)))
@@ -71,7 +72,7 @@ const dropAllHints = storeCommand('lattice_drop_hints', async (database) => {
 })
 
 /** Returns the number of hints deleted. */
-function dropHints(session: Session): number {
+function dropHints(session: CallContext): number {
   if (!session.rights.superuser) throw new DbError('insufficient_privilege', 'must be superuser to drop hints')
   const counts = suspendFor(session.running!, dropHints, () => dropAllHints(session.database))
   return counts.reduce((sum, count) => sum + count)

@@ -2,11 +2,11 @@
 import { requirementsOf } from '../../replication/quorum/index.ts'
 import type { RelationDescriptor } from '../../sql/catalog/descriptors.ts'
 import type { ConsistencyReport, TableUse } from '../../sql/commands/explain-consistency.ts'
-import type { Session } from '../../sql/session/session.ts'
+import type { TransactionAccess } from '../../sql/session/contexts.ts'
 import { quorumSession } from './quorum-session.ts'
 import { replicasOfTable } from './quorum-table.ts'
 
-export function quorumReport(session: Session, table: RelationDescriptor, use: TableUse): ConsistencyReport {
+export function quorumReport(session: TransactionAccess, table: RelationDescriptor, use: TableUse): ConsistencyReport {
   const { level, quorum } = quorumSession(session)
   const { peers, replica } = quorum.node
   const ring = replica.ring(replicasOfTable(table))

@@ -9,9 +9,9 @@ import type { Catalog, Change } from '../../sql/catalog/catalog.ts'
 import type { RelationDescriptor } from '../../sql/catalog/descriptors.ts'
 import { restoreKind } from '../../sql/methods/table-restorer.ts'
 import type { SqlQuorum } from '../../sql/ports/quorum.ts'
+import type { CallContext, PreparedStatements } from '../../sql/session/contexts.ts'
 import type { Database } from '../../sql/session/database/database.ts'
 import type { DatabaseService } from '../../sql/session/modules.ts'
-import type { Session } from '../../sql/session/session.ts'
 import { plainContext, type TypeContext } from '../../sql/types/type.ts'
 import { migrateFormerPartitions } from './former-partitions.ts'
 import { QuorumSession } from './quorum-session.ts'
@@ -49,7 +49,7 @@ export class QuorumService implements DatabaseService {
     this.#refresh()
   }
 
-  participant(session: Session): QuorumSession {
+  participant(session: CallContext & PreparedStatements): QuorumSession {
     return new QuorumSession(this.quorum, session)
   }
 

@@ -11,7 +11,7 @@ import type { Execution } from '../../sql/execute/execution.ts'
 import type { Writing } from '../../sql/execute/modify/row-writer.ts'
 import { findParticipant, type Participating, type TransactionParticipant } from '../../sql/execute/participant.ts'
 import type { SqlQuorum } from '../../sql/ports/quorum.ts'
-import type { Session } from '../../sql/session/session.ts'
+import type { CallContext, PreparedStatements } from '../../sql/session/contexts.ts'
 import { type MutationRun, type OutboxEntry, putOutbox, type Transaction } from '../../transaction/index.ts'
 import { WriteBuffer } from './write-buffer.ts'
 
@@ -31,12 +31,12 @@ export class QuorumSession implements TransactionParticipant {
   readonly tablesRead = new Set<number>()
   /** A DELETE whose scan has written tombstones for its whole key ranges. */
   rangeDelete: { readonly statement: number; readonly table: number } | undefined
-  readonly #session: Session
+  readonly #session: CallContext & PreparedStatements
   #outbox: OutboxEntry[] | undefined
   #preparing: Writing | undefined
   #delivering: Writing | undefined
 
-  constructor(quorum: SqlQuorum, session: Session) {
+  constructor(quorum: SqlQuorum, session: CallContext & PreparedStatements) {
     this.quorum = quorum
     this.#session = session
   }

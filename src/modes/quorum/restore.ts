@@ -26,7 +26,7 @@ import {
 } from '../../replication/quorum/index.ts'
 import { awaited } from '../../sql/execute/awaited.ts'
 import type { TableRestore, TableRestorer } from '../../sql/methods/table-restorer.ts'
-import type { Session } from '../../sql/session/session.ts'
+import type { NodeAccess, TransactionAccess } from '../../sql/session/contexts.ts'
 import { quorumSession } from './quorum-session.ts'
 import { replicasOfTable } from './quorum-table.ts'
 
@@ -44,7 +44,7 @@ export const quorumRestore: TableRestorer['restore'] = {
   copyRows: (session, restore) => awaited(session, copyRows(session, restore)),
 }
 
-async function copyRows(session: Session, restore: TableRestore): Promise<void> {
+async function copyRows(session: TransactionAccess & NodeAccess, restore: TableRestore): Promise<void> {
   const { quorum } = quorumSession(session)
   const { io } = session.database
   for (const table of restore.relations) await quorum.loadRing(replicasOfTable(table))

@@ -14,11 +14,11 @@ import { forEachPrefetched } from '../../sql/execute/prefetch.ts'
 import { parse } from '../../sql/parse/parser.ts'
 import { standaloneWriter } from '../../sql/plan/modify/plan-modify.ts'
 import type { PlanBuilder } from '../../sql/plan/scope.ts'
+import type { WorkerContext } from '../../sql/session/contexts.ts'
 import type { Database } from '../../sql/session/database/database.ts'
 import { ownSession } from '../../sql/session/database/internal-sessions.ts'
 import { lockedPlan } from '../../sql/session/portals/plan-locks.ts'
 import { runPlan } from '../../sql/session/portals/run-plan.ts'
-import type { Session } from '../../sql/session/session.ts'
 import type { PreparedStatement } from '../../sql/session/statements/statements.ts'
 import type { Value } from '../../sql/types/type.ts'
 import { forUpdate } from '../../transaction/index.ts'
@@ -36,7 +36,7 @@ const statementSizes = [256, 32, 4, 1]
 const maxParameters = 4096
 
 /** Returns a session in which only ENABLE REPLICA and ENABLE ALWAYS triggers fire. */
-export function applierSession(database: Database, databaseOid: number, role: number): Session {
+export function applierSession(database: Database, databaseOid: number, role: number): WorkerContext {
   const session = ownSession(database, databaseOid, role)
   session.settings.initialize('session_replication_role', 'replica')
   session.settings.initialize('default_transaction_isolation', 'read committed')
@@ -62,7 +62,7 @@ export async function drive<T>(
   }
 }
 
-export function* commit(session: Session): Writing {
+export function* commit(session: WorkerContext): Writing {
   for (let step: Step; (step = session.commit()) === WAIT; ) yield step
 }
 
@@ -78,12 +78,12 @@ const hasSpellings = ({ type, collation }: Column): boolean => !singleSpellingTy
 
 /** Its steps run in the session's transaction, and set the session's blocker. */
 export class Applier {
-  readonly session: Session
+  readonly session: WorkerContext
   readonly #statements = new Map<string, PreparedStatement>()
   readonly #writers = new Map<number, { readonly builder: PlanBuilder; readonly writer: RowWriter }>()
   #catalog: Catalog | undefined
 
-  constructor(session: Session) {
+  constructor(session: WorkerContext) {
     this.session = session
   }
 

@@ -5,7 +5,7 @@ import { entryOf, originsOf, peerIdText, type Vector } from '../../replication/s
 import { readAllStats } from '../../sql/catalog/privileges.ts'
 import { suspendFor } from '../../sql/execute/awaited.ts'
 import type { StreamStatus } from '../../sql/ports/stream.ts'
-import type { Session } from '../../sql/session/session.ts'
+import type { CallContext, CatalogAccess, TransactionAccess, Waiting } from '../../sql/session/contexts.ts'
 import { microsTo2000 } from '../../sql/session/type-context.ts'
 import { sessionFunction } from '../../sql/system/functions/session-functions.ts'
 import { type Cells, define } from '../../sql/system/views/relation.ts'
@@ -15,11 +15,16 @@ import type { StreamService } from './stream-service.ts'
 import { streamSession } from './stream-session.ts'
 import { conflictPolicy, streamTables } from './stream-table.ts'
 
-const monitors = ({ rights }: Session): boolean => rights.superuser || rights.roles.has(readAllStats)
+const monitors = ({ rights }: CatalogAccess & Waiting & TransactionAccess): boolean =>
+  rights.superuser || rights.roles.has(readAllStats)
 const timeOf = (micros: number): number | null => (micros > 0 ? micros - microsTo2000 : null)
 
 /** Suspends the statement for an operation of the replicator. */
-function ask<T>(session: Session, site: object, call: (service: StreamService, timeoutMs: number) => Promise<T>): T {
+function ask<T>(
+  session: TransactionAccess & Waiting,
+  site: object,
+  call: (service: StreamService, timeoutMs: number) => Promise<T>,
+): T {
   const stream = streamSession(session)
   if (!stream.service.inUse)
     throw new DbError('object_not_in_prerequisite_state', 'this database has no broker and no stream table', {
@@ -28,12 +33,12 @@ function ask<T>(session: Session, site: object, call: (service: StreamService, t
   return suspendFor(session.running!, site, () => stream.cancellable(call(stream.service, stream.timeoutMs)))
 }
 
-function statusOf(session: Session, site: object): StreamStatus {
+function statusOf(session: TransactionAccess & Waiting, site: object): StreamStatus {
   if (!streamSession(session).service.inUse) return { peers: [], tables: [], logBytes: 0 }
   return ask(session, site, (service) => service.call('status', undefined))
 }
 
-function peers(session: Session): Cells[] {
+function peers(session: CallContext): Cells[] {
   return statusOf(session, peers).peers.map((peer) => ({
     id: peer.id,
     name: peer.name,
@@ -48,7 +53,7 @@ function peers(session: Session): Cells[] {
 }
 
 /** A problem may quote a row's values. */
-function tables(session: Session): Cells[] {
+function tables(session: CallContext): Cells[] {
   const own = new Map([...streamTables(session.catalog).values()].map((table) => [table.streamName, table]))
   return statusOf(session, tables).tables.flatMap(({ name, state, problem }): Cells[] => {
     const table = own.get(name)
@@ -67,7 +72,7 @@ function tables(session: Session): Cells[] {
   })
 }
 
-function quarantine(session: Session): Cells[] {
+function quarantine(session: CallContext): Cells[] {
   if (!session.rights.superuser) return []
   return suspendFor(session.running!, quarantine, () => readQuarantine(session.database.store)).map((message) => ({
     topic: message.topic,
@@ -79,7 +84,7 @@ function quarantine(session: Session): Cells[] {
   }))
 }
 
-function position(session: Session): string {
+function position(session: TransactionAccess & Waiting): string {
   const vector = ask(session, position, (service) => service.call('position', undefined))
   return originsOf(vector)
     .sort((a, b) => a - b)
@@ -95,7 +100,7 @@ function parsePosition(token: string): Vector {
   return token.split(',').flatMap((entry) => [Number.parseInt(entry.slice(0, 12), 16), Number(entry.slice(13))])
 }
 
-function waitFor(session: Session, token: string): boolean {
+function waitFor(session: CallContext, token: string): boolean {
   const vector = parsePosition(token)
   if (session.tx?.isolation !== 'read committed')
     throw new DbError(

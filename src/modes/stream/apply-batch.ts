@@ -9,9 +9,9 @@ import {
 } from '../../replication/stream/index.ts'
 import type { RelationDescriptor } from '../../sql/catalog/descriptors.ts'
 import type { Writing } from '../../sql/execute/modify/row-writer.ts'
+import type { WorkerContext } from '../../sql/session/contexts.ts'
 import type { Database } from '../../sql/session/database/database.ts'
 import { asOwner, TimeLimitExceeded } from '../../sql/session/restricted.ts'
-import type { Session } from '../../sql/session/session.ts'
 import { lockTable } from '../../sql/session/transaction/table-locks.ts'
 import { rowExclusive, type Transaction, transact } from '../../transaction/index.ts'
 import { type Applier, commit, drive } from '../replicate/applier.ts'
@@ -53,7 +53,7 @@ export class ApplyBatch {
   readonly writes: (readonly [key: Uint8Array, value: Uint8Array | undefined])[] = []
   readonly #host: BatchHost
   readonly #mergers = new Map<string, RowMerger>()
-  readonly #sessions = new Set<Session>()
+  readonly #sessions = new Set<WorkerContext>()
   /** By stream name: the milliseconds left. */
   readonly #allowances = new Map<string, number>()
   readonly #limitMs: number | undefined
@@ -136,7 +136,7 @@ export class ApplyBatch {
     retries.delete(descriptor)
   }
 
-  async #runAsOwner(session: Session, table: RelationDescriptor, steps: Writing, rows: number): Promise<void> {
+  async #runAsOwner(session: WorkerContext, table: RelationDescriptor, steps: Writing, rows: number): Promise<void> {
     const { clock } = session
     const name = table.streamName!
     const left = this.#allowances.get(name) ?? this.#limitMs

@@ -7,7 +7,7 @@ import { awaited, suspendFor, suspendOn } from '../../sql/execute/awaited.ts'
 import type { Writing } from '../../sql/execute/modify/row-writer.ts'
 import { jsonForm } from '../../sql/functions/json/json-output.ts'
 import { valueFromJson } from '../../sql/functions/json/json-record.ts'
-import type { Session } from '../../sql/session/session.ts'
+import type { QueryContext, WorkerContext } from '../../sql/session/contexts.ts'
 import { lockTable } from '../../sql/session/transaction/table-locks.ts'
 import { microsTo2000 } from '../../sql/session/type-context.ts'
 import type { Cells } from '../../sql/system/views/relation.ts'
@@ -26,7 +26,7 @@ const maxRows = 10_000
 const versionId = ({ origin, timestamp }: Version): string => `${peerIdText(origin)}:${timestamp}`
 
 /** Policies cannot filter the versions, so a role that is subject to them has no access. */
-function isAllowed({ rights }: Session, table: RelationDescriptor, privileges: string): boolean {
+function isAllowed({ rights }: QueryContext, table: RelationDescriptor, privileges: string): boolean {
   return (
     rights.reaches(table) &&
     !isSecured(rights, table) &&
@@ -34,7 +34,7 @@ function isAllowed({ rights }: Session, table: RelationDescriptor, privileges: s
   )
 }
 
-export function listConflicts(session: Session): Cells[] {
+export function listConflicts(session: QueryContext): Cells[] {
   const tables = [...streamTables(session.catalog).values()].filter((table) => isAllowed(session, table, 'r'))
   if (tables.length === 0) return []
   return suspendFor(session.running!, listConflicts, async () => {
@@ -94,7 +94,7 @@ function toJson(table: StreamTable, { columns, texts }: Row): Jsonb {
 }
 
 /** Makes one version the row's only one, by a new write. Returns false if the row has no conflict. */
-export function resolveConflict(session: Session, oid: number, key: Jsonb, version: string): boolean {
+export function resolveConflict(session: WorkerContext, oid: number, key: Jsonb, version: string): boolean {
   const x = session.running!
   return suspendOn(x, resolveConflict, () => {
     const applier = new Applier(session)

@@ -16,8 +16,7 @@ import {
   withoutPendingKey,
 } from '../../sql/ddl/table/pending-key.ts'
 import type { TableDefiner } from '../../sql/ddl/table-hooks.ts'
-import type { DdlContext } from '../../sql/session/contexts.ts'
-import type { Session } from '../../sql/session/session.ts'
+import type { DdlContext, TransactionAccess } from '../../sql/session/contexts.ts'
 import { firstUserOid } from '../../sql/types/oids.ts'
 import type { Type } from '../../sql/types/type.ts'
 import { mergeFunctionOf } from './merge-function.ts'
@@ -158,7 +157,7 @@ function checkAlteration(session: DdlContext, table: RelationDescriptor, { subty
   if (retypes && keyNames(table).split(',').includes(name!))
     throw unsupported('changing the type of a key column', table, recreate)
   const column = def !== undefined && 'ColumnDef' in def ? def.ColumnDef : undefined
-  if (retypes && (session as Session).inBlock)
+  if (retypes && (session as TransactionAccess).inBlock)
     throw new DbError(
       'active_sql_transaction',
       'ALTER COLUMN … TYPE of a stream table cannot run inside a transaction block',

@@ -18,7 +18,7 @@ import { requireRealRun } from '../../sql/execute/speculation.ts'
 import { built, type Path, relationPaths, scanOptions } from '../../sql/plan/paths/access-path.ts'
 import { boundsOf, compileBound, equal } from '../../sql/plan/paths/key-bounds.ts'
 import type { ScanRequest } from '../../sql/plan/table-planner.ts'
-import type { Session } from '../../sql/session/session.ts'
+import type { WorkerContext } from '../../sql/session/contexts.ts'
 import type { Value } from '../../sql/types/type.ts'
 import { rerunStatement } from '../../transaction/index.ts'
 import { Applier, type Values } from '../replicate/applier.ts'
@@ -114,7 +114,7 @@ class PeerFallback extends Operator {
   *#lookUp(x: Execution, key: readonly Eval[]): Writing {
     const { access, registers, filter } = this.#options
     const stream = streamSession(x.session)
-    const table = streamTable(x.session as Session, access.descriptor)
+    const table = streamTable(x.session as WorkerContext, access.descriptor)
     const values: Value[] = []
     for (const [i, value] of (yield* evaluate(x, key)).entries()) values[access.keyColumns[i] - 1] = value
     if (values.includes(null)) return
@@ -147,7 +147,7 @@ class PeerFallback extends Operator {
   }
 
   *#merged(x: Execution, rows: Parameters<typeof mergeRows>[2]): Writing<Values> {
-    const session = x.session as Session
+    const session = x.session as WorkerContext
     const applier = new Applier(session)
     return yield* applier.nested(x, mergeRows(applier, streamTable(session, this.#options.access.descriptor), rows))
   }

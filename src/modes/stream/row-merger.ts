@@ -14,7 +14,7 @@ import {
   type Version,
 } from '../../replication/stream/index.ts'
 import { equalBytes, type Writing } from '../../sql/execute/modify/row-writer.ts'
-import type { Session } from '../../sql/session/session.ts'
+import type { WorkerContext } from '../../sql/session/contexts.ts'
 import { releaseSavepoint } from '../../sql/session/transaction/savepoints.ts'
 import type { Value } from '../../sql/types/type.ts'
 import { compareKeys, type Found } from '../../storage/index.ts'
@@ -91,7 +91,7 @@ export class RowMerger {
     if (table.mergesRows) mergeFunctionOf(applier.session.catalog, table.descriptor)
   }
 
-  get session(): Session {
+  get session(): WorkerContext {
     return this.#applier.session
   }
 

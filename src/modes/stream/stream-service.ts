@@ -5,9 +5,9 @@ import type { Observation } from '../../io/index.ts'
 import { Scope } from '../../replication/stream/index.ts'
 import type { Catalog, Change } from '../../sql/catalog/catalog.ts'
 import { type SqlStreams, type StreamOptions, StreamStats, type StreamStatus } from '../../sql/ports/stream.ts'
+import type { CallContext, Planning } from '../../sql/session/contexts.ts'
 import type { Database } from '../../sql/session/database/database.ts'
 import type { DatabaseService } from '../../sql/session/modules.ts'
-import type { Session } from '../../sql/session/session.ts'
 import { streamKey, streamSpaces } from '../../transaction/index.ts'
 import { operations, status } from './operations.ts'
 import { placedTables } from './replica.ts'
@@ -69,7 +69,7 @@ export class StreamService implements DatabaseService, SqlStreams {
     this.#scope.loop(() => this.#run())
   }
 
-  participant(session: Session): StreamSession {
+  participant(session: CallContext & Planning): StreamSession {
     return new StreamSession(this, session)
   }
 

@@ -8,7 +8,7 @@ import type { RelationDescriptor } from '../../sql/catalog/descriptors.ts'
 import { awaited } from '../../sql/execute/awaited.ts'
 import type { Writing } from '../../sql/execute/modify/row-writer.ts'
 import { findParticipant, type Participating, type TransactionParticipant } from '../../sql/execute/participant.ts'
-import type { Session } from '../../sql/session/session.ts'
+import type { CallContext, Planning } from '../../sql/session/contexts.ts'
 import type { Transaction } from '../../transaction/index.ts'
 import { Publisher, writtenTables } from '../replicate/publisher.ts'
 import { LocalWrites } from './local-writes.ts'
@@ -25,7 +25,7 @@ export class StreamSession implements TransactionParticipant {
   onlyMerged = false
   /** Tables whose restore from a dump this transaction completes. */
   readonly restored = new Set<number>()
-  readonly #session: Session
+  readonly #session: CallContext & Planning
   #entry: ByteWriter | undefined
   #written: readonly RelationDescriptor[] | undefined
   /** The stream names of the tables whose rows the transaction put in the outbox. */
@@ -35,7 +35,7 @@ export class StreamSession implements TransactionParticipant {
   #replicating: Writing | undefined
   #reading: Writing | undefined
 
-  constructor(service: StreamService, session: Session) {
+  constructor(service: StreamService, session: CallContext & Planning) {
     this.service = service
     this.#session = session
   }

@@ -21,7 +21,7 @@ import type { Catalog } from '../../sql/catalog/catalog.ts'
 import type { RelationDescriptor } from '../../sql/catalog/descriptors.ts'
 import { optionOf } from '../../sql/catalog/table-traits.ts'
 import type { TableAccess } from '../../sql/execute/tables.ts'
-import type { Session } from '../../sql/session/session.ts'
+import type { CatalogAccess, Planning } from '../../sql/session/contexts.ts'
 import { isCoreOid } from '../../sql/types/oids.ts'
 import { plainContext, type TypeContext, type Value } from '../../sql/types/type.ts'
 import type { Span } from '../../storage/index.ts'
@@ -50,7 +50,7 @@ export function streamTables(catalog: Catalog): ReadonlyMap<number, RelationDesc
 
 const byAccess = new WeakMap<TableAccess, StreamTable>()
 
-export function streamTable(session: Session, descriptor: RelationDescriptor): StreamTable {
+export function streamTable(session: Planning, descriptor: RelationDescriptor): StreamTable {
   const access = session.tables.access(session.catalog, descriptor)
   let table = byAccess.get(access)
   if (table === undefined) byAccess.set(access, (table = new StreamTable(session, access)))
@@ -80,7 +80,7 @@ export class StreamTable {
   readonly numbers: readonly number[]
   readonly #fits = new WeakMap<readonly string[], Fit>()
 
-  constructor(session: Session, access: TableAccess) {
+  constructor(session: CatalogAccess, access: TableAccess) {
     const { descriptor } = access
     const columns = descriptor.columns.filter((column) => !column.dropped && column.generated === undefined)
     this.access = access

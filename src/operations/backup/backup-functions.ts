@@ -20,7 +20,7 @@ import { redactLocation } from '../../io/index.ts'
 import type { JobSpec } from '../../jobs/index.ts'
 import { suspendFor } from '../../sql/execute/awaited.ts'
 import { requireFinalRun } from '../../sql/execute/speculation.ts'
-import type { Session } from '../../sql/session/session.ts'
+import type { CallContext } from '../../sql/session/contexts.ts'
 import { microsTo2000 } from '../../sql/session/type-context.ts'
 import { sessionFunction } from '../../sql/system/functions/session-functions.ts'
 import { type Cells, define } from '../../sql/system/views/relation.ts'
@@ -31,7 +31,10 @@ import { BackupService } from './backup-service.ts'
 import { restoreSpec } from './restore-job.ts'
 
 /** A destination exposes all data and writes the server's files, so these functions are for superusers only. */
-function superuserFunction<A extends unknown[]>(name: string, run: (session: Session, ...args: A) => Promise<Value>) {
+function superuserFunction<A extends unknown[]>(
+  name: string,
+  run: (session: CallContext, ...args: A) => Promise<Value>,
+) {
   sessionFunction(name, (session, ...args) => {
     if (!session.rights.superuser)
       throw new DbError('insufficient_privilege', `permission denied for function ${name}`, {
@@ -42,7 +45,7 @@ function superuserFunction<A extends unknown[]>(name: string, run: (session: Ses
   })
 }
 
-async function startJob(session: Session, spec: Omit<JobSpec, 'id' | 'database' | 'owner'>): Promise<number> {
+async function startJob(session: CallContext, spec: Omit<JobSpec, 'id' | 'database' | 'owner'>): Promise<number> {
   const { store, jobs } = session.database
   const id = session.newOid()
   await transact(store, (tx) => jobs.create(tx, { ...spec, id, database: session.databaseOid, owner: session.role }))
@@ -50,7 +53,7 @@ async function startJob(session: Session, spec: Omit<JobSpec, 'id' | 'database' 
 }
 
 /** Cancelling the statement cancels the job. A closed connection leaves it running. */
-async function waitForJob(session: Session, id: number): Promise<void> {
+async function waitForJob(session: CallContext, id: number): Promise<void> {
   const { jobs, io } = session.database
   const { promise: aborted, reject } = Promise.withResolvers<never>()
   const abort = (error: DbError): void => {
@@ -65,11 +68,15 @@ async function waitForJob(session: Session, id: number): Promise<void> {
 }
 
 /** Fails at once on a bad destination or key, which a job would retry. */
-async function openForWriting({ database }: Session, location: string, options: BackupOptions): Promise<Repository> {
+async function openForWriting(
+  { database }: CallContext,
+  location: string,
+  options: BackupOptions,
+): Promise<Repository> {
   return Repository.open(database.io, location, options, await sourceId(database.store))
 }
 
-async function backUp(session: Session, location: string, json = '{}'): Promise<string> {
+async function backUp(session: CallContext, location: string, json = '{}'): Promise<string> {
   const rules = { ...backupRules, detached: booleanRule }
   const { detached, ...options } = parseOptions<BackupOptions & { detached?: boolean }>(json, rules)
   const repository = await openForWriting(session, location, options)
@@ -84,14 +91,14 @@ async function backUp(session: Session, location: string, json = '{}'): Promise<
   })
 }
 
-async function restore(session: Session, location: string, json = '{}'): Promise<string> {
+async function restore(session: CallContext, location: string, json = '{}'): Promise<string> {
   const { spec, time } = await restoreSpec(session, location, json)
   const job = await startJob(session, spec)
   await waitForJob(session, job)
   return JSON.stringify({ job, time })
 }
 
-async function schedule(session: Session, name: string, cron: string, list: string, json = '{}'): Promise<number> {
+async function schedule(session: CallContext, name: string, cron: string, list: string, json = '{}'): Promise<number> {
   const { store } = session.database
   const options = parseOptions<BackupOptions>(json, backupRules)
   const nextMicros = nextRun(cron, store.wallMicros())
@@ -103,13 +110,13 @@ async function schedule(session: Session, name: string, cron: string, list: stri
   return nextMicros - microsTo2000
 }
 
-async function keepHistory({ database }: Session, seconds: number): Promise<number> {
+async function keepHistory({ database }: CallContext, seconds: number): Promise<number> {
   if (seconds < 0) throw new DbError('invalid_parameter_value', 'the history window must not be negative')
   await setHistoryWindow(database.store, seconds * 1000)
   return seconds
 }
 
-function scheduleRows(session: Session): Cells[] {
+function scheduleRows(session: CallContext): Cells[] {
   if (!session.rights.superuser) return []
   return suspendFor(session.running!, scheduleRows, () => listSchedules(session.database.store)).flatMap((row) =>
     row.locations.map((location) => ({
@@ -122,7 +129,7 @@ function scheduleRows(session: Session): Cells[] {
   )
 }
 
-function archiveRows(session: Session): Cells[] {
+function archiveRows(session: CallContext): Cells[] {
   if (!session.rights.superuser) return []
   const read = () => listState<ArchiveState>(session.database.store, 'archive')
   return suspendFor(session.running!, archiveRows, read).map(({ location, node, archived, error }) => ({

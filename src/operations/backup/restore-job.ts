@@ -26,8 +26,8 @@ import { awaited } from '../../sql/execute/awaited.ts'
 import { sequenceKey } from '../../sql/execute/sequences.ts'
 import { jobTransaction, type Steps } from '../../sql/jobs/job-session.ts'
 import { type RestoreSource, restoreKind, tableRestorers } from '../../sql/methods/table-restorer.ts'
+import type { CatalogAccess, DdlContext, NodeAccess } from '../../sql/session/contexts.ts'
 import type { Database } from '../../sql/session/database/database.ts'
-import type { Session } from '../../sql/session/session.ts'
 import { keyText } from '../../transaction/index.ts'
 import { firstClusterRowId, hasRowIds, rowIdOf } from './identifiers.ts'
 import {
@@ -59,7 +59,7 @@ interface Payload extends RestoreOptions {
 }
 
 /** Checks the options, the key and the time before a job exists. */
-export async function restoreSpec(session: Session, location: string, json: string) {
+export async function restoreSpec(session: CatalogAccess & NodeAccess, location: string, json: string) {
   const options = parseOptions<RestoreOptions>(json, rules)
   const { as, at, table, database = session.databaseName } = options
   if (as === undefined || (table ?? options.database) === undefined)
@@ -142,7 +142,7 @@ export function restoreJob(database: Database): JobKind {
   }
 }
 
-function* define(session: Session, { record }: Job, source: RestoreSource, backup: Catalog) {
+function* define(session: DdlContext, { record }: Job, source: RestoreSource, backup: Catalog) {
   const { table: tableName, as } = record.payload as Payload
   const { catalog } = session
   const adopt = <D extends RestoredObject['descriptor']>(d: D) =>
@@ -186,7 +186,7 @@ interface Copy extends Awaited<ReturnType<typeof readDefinitions>> {
   readonly isForeign: boolean
 }
 
-function* copyRows(session: Session, job: Job, source: RestoreSource, copy: Copy): Steps {
+function* copyRows(session: DdlContext, job: Job, source: RestoreSource, copy: Copy): Steps {
   const { backup, counters, objects, storages } = copy
   const tx = session.transaction()
   const keyless = objects.flatMap(({ descriptor: d }) =>

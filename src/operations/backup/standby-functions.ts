@@ -1,8 +1,8 @@
 /** The SQL functions and the view of a standby (docs/operating/standby.md). */
 import { DbError } from '../../base/index.ts'
 import { suspendFor } from '../../sql/execute/awaited.ts'
+import type { CallContext, CatalogAccess, NodeAccess } from '../../sql/session/contexts.ts'
 import { within } from '../../sql/session/database/within.ts'
-import type { Session } from '../../sql/session/session.ts'
 import { microsTo2000 } from '../../sql/session/type-context.ts'
 import { sessionFunction } from '../../sql/system/functions/session-functions.ts'
 import { type Cells, define } from '../../sql/system/views/relation.ts'
@@ -11,7 +11,7 @@ import { endLsn } from '../../sql/types/commit-lsn.ts'
 /** The longest delay of a timer. */
 const maxWaitMs = 2 ** 31 - 1
 
-async function promote(session: Session, wait: boolean, waitSeconds: number): Promise<boolean> {
+async function promote(session: CallContext, wait: boolean, waitSeconds: number): Promise<boolean> {
   const { standby, inRecovery, io } = session.database
   if (!session.rights.superuser)
     throw new DbError('insufficient_privilege', 'permission denied for function pg_promote', {
@@ -30,7 +30,7 @@ async function promote(session: Session, wait: boolean, waitSeconds: number): Pr
   return true
 }
 
-function standbyRows({ database, rights }: Session): Cells[] {
+function standbyRows({ database, rights }: CatalogAccess & NodeAccess): Cells[] {
   const status = database.standby?.status()
   if (status === undefined) return []
   const { source, state, currentAsOf, lagSeconds, error } = status

@@ -8,17 +8,17 @@ import type { Writing } from '../../sql/execute/modify/row-writer.ts'
 import type { TableAccess } from '../../sql/execute/tables.ts'
 import { denied } from '../../sql/plan/query-privileges.ts'
 import { rowConditions } from '../../sql/plan/row-security.ts'
-import type { Session } from '../../sql/session/session.ts'
+import type { StatementContext } from '../../sql/session/contexts.ts'
 import type { Value } from '../../sql/types/type.ts'
 import { compileRowTest, type RowTest } from './row-test.ts'
 
 export class ChangeVisibility {
-  readonly #session: Session
+  readonly #session: StatementContext
   readonly #table: RelationDescriptor
   readonly #policies: RowTest | undefined
 
   /** Throws insufficient_privilege unless the role may read some column. */
-  constructor(session: Session, table: RelationDescriptor) {
+  constructor(session: StatementContext, table: RelationDescriptor) {
     const { rights } = session
     this.#session = session
     this.#table = table

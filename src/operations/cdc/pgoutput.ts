@@ -4,7 +4,7 @@ import { ByteWriter } from '../../encoding/index.ts'
 import type { Catalog } from '../../sql/catalog/catalog.ts'
 import { leavesOf } from '../../sql/catalog/partitions.ts'
 import { CatalogTypes } from '../../sql/catalog/type-lookup.ts'
-import type { Session } from '../../sql/session/session.ts'
+import type { QueryContext } from '../../sql/session/contexts.ts'
 import { microsTo2000 } from '../../sql/session/type-context.ts'
 import { changeLsnStep, commitLsn, endLsn, firstChangeLsn } from '../../sql/types/commit-lsn.ts'
 import { firstUserOid } from '../../sql/types/oids.ts'
@@ -22,7 +22,7 @@ export const transactionIdOf = (commit: Timestamp): number => 3 + (commit % (2 *
 export class Pgoutput {
   /** The last commit whose messages are complete. */
   lastCommit: Timestamp = 0
-  readonly #session: Session
+  readonly #session: QueryContext
   readonly #binary: boolean
   readonly #tables: PublishedTables
   readonly #changes: RowChanges
@@ -39,7 +39,7 @@ export class Pgoutput {
   #catalog: Catalog | undefined
   #types: TypeContext
 
-  constructor(session: Session, options: PgoutputOptions, after: Timestamp, sink: MessageSink) {
+  constructor(session: QueryContext, options: PgoutputOptions, after: Timestamp, sink: MessageSink) {
     const { types } = session
     const tables = new PublishedTables(session, options.publications)
     this.#session = session

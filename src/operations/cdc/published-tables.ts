@@ -14,7 +14,7 @@ import {
   publishedLeaves,
   replicaIdentityIndex,
 } from '../../sql/catalog/publications.ts'
-import type { Session } from '../../sql/session/session.ts'
+import type { QueryContext } from '../../sql/session/contexts.ts'
 import type { Value } from '../../sql/types/type.ts'
 import { LockOwner } from '../../transaction/index.ts'
 import { compileRowTest } from './row-test.ts'
@@ -35,14 +35,14 @@ interface Source extends PublishedLeaf {
 }
 
 export class PublishedTables {
-  readonly #session: Session
+  readonly #session: QueryContext
   readonly #names: readonly string[]
   /** A publication that had another name in the past is found by its OID. */
   readonly #oids: readonly number[]
   readonly #sources = new WeakMap<Catalog, Map<number, Source[]>>()
   readonly #plans = new WeakMap<Source[], TablePlan>()
 
-  constructor(session: Session, names: readonly string[]) {
+  constructor(session: QueryContext, names: readonly string[]) {
     this.#session = session
     this.#names = names
     this.#oids = this.requireAll()

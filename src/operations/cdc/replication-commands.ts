@@ -1,8 +1,8 @@
 /** Runs the commands of a replication connection. */
 import { DbError, type Step } from '../../base/index.ts'
 import { awaited } from '../../sql/execute/awaited.ts'
+import type { CallContext, CommandContext, TransactionControl } from '../../sql/session/contexts.ts'
 import { type Command, textField, UtilityPortal } from '../../sql/session/portals/utility-portal.ts'
-import type { Session } from '../../sql/session/session.ts'
 import { importSnapshot, requireSnapshotImport } from '../../sql/session/transaction/snapshot-import.ts'
 import type { Field, Portal } from '../../sql/session-api.ts'
 import { lsnAfter } from '../../sql/types/commit-lsn.ts'
@@ -19,7 +19,7 @@ const int4Oid = 23
 const textFields = (...names: string[]): Field[] => names.map((name, slot) => textField(name, slot))
 
 /** Returns undefined for SQL. */
-export function replicationPortal(session: Session, text: string): Portal | undefined {
+export function replicationPortal(session: CommandContext, text: string): Portal | undefined {
   const command = parseReplicationCommand(text)
   if (command === undefined) return undefined
   session.requireLive()
@@ -42,13 +42,16 @@ export function replicationPortal(session: Session, text: string): Portal | unde
 }
 
 /** There are no timelines, and no physical files for a system identifier to match, so both are constants. */
-function* identify(session: Session): Command {
+function* identify(session: CallContext): Command {
   const now = yield* awaited(session, session.database.store.feed.now())
   return { tag: 'IDENTIFY_SYSTEM', rows: [['1', 1, lsnAfter(now), session.databaseName]] }
 }
 
 /** The snapshot's name is the slot's first position, and stays valid until the slot advances. */
-function* create(session: Session, { slot: name, plugin, temporary, snapshot }: CommandOf<'create'>): Command {
+function* create(
+  session: CallContext & TransactionControl,
+  { slot: name, plugin, temporary, snapshot }: CommandOf<'create'>,
+): Command {
   if (snapshot === 'use') requireSnapshotImport(session, "CREATE_REPLICATION_SLOT … (SNAPSHOT 'use')")
   const slot = yield* awaited(session, session.service(ReplicationSlots).create(session, name, plugin, temporary))
   if (snapshot === 'use') yield* importSnapshot(session, slot.confirmed)
@@ -56,7 +59,7 @@ function* create(session: Session, { slot: name, plugin, temporary, snapshot }: 
   return { tag: 'CREATE_REPLICATION_SLOT', rows: [[name, lsn, snapshot === 'export' ? lsn : null, plugin]] }
 }
 
-function* drop(session: Session, { slot, wait }: CommandOf<'drop'>): Command {
+function* drop(session: CallContext, { slot, wait }: CommandOf<'drop'>): Command {
   yield* cancellable(session, session.service(ReplicationSlots).drop(session, slot, wait))
   return { tag: 'DROP_REPLICATION_SLOT' }
 }
@@ -67,11 +70,11 @@ class StartPortal extends UtilityPortal {
   #closed = false
   #forget: (() => void) | undefined
 
-  constructor(session: Session, command: CommandOf<'start'>, text: string) {
+  constructor(session: CommandContext, command: CommandOf<'start'>, text: string) {
     super(session, { List: {} }, text, true, 'itself', undefined, () => this.#start(session, command))
   }
 
-  *#start(session: Session, command: CommandOf<'start'>): Generator<Step, { tag: string }, void> {
+  *#start(session: CommandContext, command: CommandOf<'start'>): Generator<Step, { tag: string }, void> {
     if (session.block === 'explicit')
       throw new DbError('active_sql_transaction', 'START_REPLICATION cannot run inside a transaction block')
     const options = readPgoutputOptions(command.options)

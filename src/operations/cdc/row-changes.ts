@@ -17,7 +17,7 @@ import {
 import type { PublicationAction, RelationDescriptor } from '../../sql/catalog/descriptors.ts'
 import { CatalogTypes } from '../../sql/catalog/type-lookup.ts'
 import { storageOfKey, storageSpan, TableAccess } from '../../sql/execute/tables.ts'
-import type { Session } from '../../sql/session/session.ts'
+import type { QueryContext } from '../../sql/session/contexts.ts'
 import { plainContext, type Value } from '../../sql/types/type.ts'
 import { requireOnHistory } from '../../transaction/downtimes.ts'
 import type { FeedSubscription, KeyChange } from '../../transaction/index.ts'
@@ -47,7 +47,7 @@ export interface RowBatch {
 }
 
 export interface RowChangeOptions {
-  readonly session: Session
+  readonly session: QueryContext
   readonly after: Timestamp
   /** Selects the tables to follow. */
   tables(catalog: Catalog): readonly RelationDescriptor[]

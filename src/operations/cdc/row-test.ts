@@ -9,7 +9,7 @@ import { Execution } from '../../sql/execute/execution.ts'
 import { compile } from '../../sql/plan/expressions/compile.ts'
 import { PlanScope } from '../../sql/plan/scope.ts'
 import type { Expr } from '../../sql/query.ts'
-import type { Session } from '../../sql/session/session.ts'
+import type { StatementContext } from '../../sql/session/contexts.ts'
 import type { Value } from '../../sql/types/type.ts'
 import type { Transaction } from '../../transaction/index.ts'
 
@@ -23,7 +23,7 @@ export interface RowTest {
 
 /** @param conditionsOf returns expressions that read the table as entry 0 */
 export function compileRowTest(
-  session: Session,
+  session: StatementContext,
   tx: Transaction,
   table: RelationDescriptor,
   conditionsOf: (scope: PlanScope) => readonly Expr[],

@@ -1,7 +1,7 @@
 /** pg_replication_slots and the SQL functions for slots and publications. */
 import { DbError, type Timestamp } from '../../base/index.ts'
 import { registerCode, registerSetCode } from '../../sql/functions/registry.ts'
-import type { Session } from '../../sql/session/session.ts'
+import type { CallContext, CatalogAccess, QueryContext } from '../../sql/session/contexts.ts'
 import { sessionOf } from '../../sql/session/session-lookup.ts'
 import { sessionFunction } from '../../sql/system/functions/session-functions.ts'
 import { shownTables } from '../../sql/system/views/publications.ts'
@@ -28,12 +28,12 @@ function record(columns: Record<string, number>, values: readonly Value[]): SqlR
   return new SqlRecord(Object.values(columns).map(builtinType), values, Object.keys(columns))
 }
 
-function wait<T>(session: Session, site: object, work: (slots: ReplicationSlots) => Promise<T>): T {
+function wait<T>(session: CallContext, site: object, work: (slots: ReplicationSlots) => Promise<T>): T {
   return suspendThrough(session, site, () => cancellable(session, work(session.service(ReplicationSlots))))
 }
 
 function withSlot<T>(
-  session: Session,
+  session: CallContext,
   site: object,
   name: string,
   work: (slot: AcquiredSlot, now: Timestamp) => Promise<T>,
@@ -48,7 +48,7 @@ function withSlot<T>(
   })
 }
 
-function listSlots(session: Session): Cells[] {
+function listSlots(session: CallContext): Cells[] {
   return wait(session, listSlots, (slots) => slots.list()).map((slot) => ({
     slot_name: slot.name,
     plugin: 'pgoutput',
@@ -65,19 +65,25 @@ function listSlots(session: Session): Cells[] {
   }))
 }
 
-function createSlot(session: Session, name: string, plugin: string, temporary = false, twoPhase = false): SqlRecord {
+function createSlot(
+  session: CallContext,
+  name: string,
+  plugin: string,
+  temporary = false,
+  twoPhase = false,
+): SqlRecord {
   if (twoPhase) throw twoPhaseUnsupported()
   const slot = wait(session, createSlot, (slots) => slots.create(session, name, plugin, temporary))
   return record({ slot_name: 19, lsn: 3220 }, [name, endLsn(slot.confirmed)])
 }
 
-function dropSlot(session: Session, name: string): string {
+function dropSlot(session: CallContext, name: string): string {
   wait(session, dropSlot, (slots) => slots.drop(session, name, false))
   return ''
 }
 
 /** A position behind the slot's leaves it where it is. */
-function advanceSlot(session: Session, name: string, lsn: Lsn): SqlRecord {
+function advanceSlot(session: CallContext, name: string, lsn: Lsn): SqlRecord {
   const confirmed = withSlot(session, advanceSlot, name, async (slot, now) => {
     slot.confirm(Math.min(timestampBefore(lsn), now))
     return slot.confirmed
@@ -93,7 +99,13 @@ function optionsOf(array: SqlArray | null): OptionList {
 }
 
 /** Returns the messages of whole commits, and the position after them. */
-async function readMessages(session: Session, options: OptionList, after: Timestamp, upTo: Timestamp, limit: number) {
+async function readMessages(
+  session: QueryContext,
+  options: OptionList,
+  after: Timestamp,
+  upTo: Timestamp,
+  limit: number,
+) {
   const rows: SqlRecord[] = []
   let [bytes, last, end] = [0, after, upTo]
   const output = new Pgoutput(session, readPgoutputOptions(options), after, (lsn, commit, message) => {
@@ -138,7 +150,7 @@ function registerChangeReader(source: string, consumes: boolean): void {
   })
 }
 
-function publicationTables(session: Session, name: string): SqlRecord[] {
+function publicationTables(session: CatalogAccess, name: string): SqlRecord[] {
   const publication = session.catalog.publicationNamed(name)
   if (publication === undefined) throw new DbError('undefined_object', `publication "${name}" does not exist`)
   return shownTables(session, publication).map(({ shown, entry }) => {

@@ -5,9 +5,9 @@
 
 import { DbError, type Timestamp } from '../../base/index.ts'
 import { sleep } from '../../io/index.ts'
+import type { CallContext, CatalogAccess } from '../../sql/session/contexts.ts'
 import type { Database } from '../../sql/session/database/database.ts'
 import type { DatabaseService } from '../../sql/session/modules.ts'
-import type { Session } from '../../sql/session/session.ts'
 import { changeSlot, protectionOf, readSlots, type SlotRecord } from './slot-records.ts'
 
 const usesTopic = 'replication slots'
@@ -37,7 +37,7 @@ export interface AcquiredSlot {
   release(): Promise<void>
 }
 
-export function requireReplicationRole({ rights }: Session): void {
+export function requireReplicationRole({ rights }: CatalogAccess): void {
   if (rights.superuser || rights.role.replication) return
   throw new DbError('insufficient_privilege', 'must be superuser or replication role to use replication slots', {
     hint: 'Grant it with ALTER ROLE … REPLICATION.',
@@ -92,7 +92,7 @@ export class ReplicationSlots implements DatabaseService {
     })
   }
 
-  async create(session: Session, name: string, plugin: string, temporary: boolean): Promise<SlotRecord> {
+  async create(session: CallContext, name: string, plugin: string, temporary: boolean): Promise<SlotRecord> {
     const { store, cluster } = this.#database
     requireReplicationRole(session)
     checkNewSlot(name, plugin)
@@ -124,7 +124,7 @@ export class ReplicationSlots implements DatabaseService {
   }
 
   /** @param wait whether to wait until the slot is free, instead of throwing object_in_use */
-  async drop(session: Session, name: string, wait: boolean): Promise<void> {
+  async drop(session: CallContext, name: string, wait: boolean): Promise<void> {
     for (;;) {
       try {
         const slot = await this.#take(session, { name, process: session.processId, confirmed: 0 })
@@ -138,7 +138,7 @@ export class ReplicationSlots implements DatabaseService {
   }
 
   /** Throws undefined_object, object_in_use, or object_not_in_prerequisite_state for a lost slot. */
-  async acquire(session: Session, name: string): Promise<AcquiredSlot> {
+  async acquire(session: CallContext, name: string): Promise<AcquiredSlot> {
     const use: SlotUse = { name, process: session.processId, confirmed: 0 }
     let record = await this.#take(session, use)
     const problem = this.#problemOf(session, record)
@@ -179,7 +179,7 @@ export class ReplicationSlots implements DatabaseService {
     return this.#database.store.wallMicros() - confirmed > retentionMs * 1000
   }
 
-  #problemOf(session: Session, slot: SlotRecord): DbError | undefined {
+  #problemOf(session: CallContext, slot: SlotRecord): DbError | undefined {
     const code = 'object_not_in_prerequisite_state'
     if (slot.database !== session.databaseOid)
       return new DbError(code, `replication slot "${slot.name}" was not created in this database`)
@@ -201,7 +201,7 @@ export class ReplicationSlots implements DatabaseService {
   }
 
   /** Registers the use before asking the other nodes, so that of two rivals at least one sees the other. */
-  async #take(session: Session, use: SlotUse): Promise<SlotRecord> {
+  async #take(session: CallContext, use: SlotUse): Promise<SlotRecord> {
     const { name } = use
     const inUse = (process: number) =>
       new DbError('object_in_use', `replication slot "${name}" is active for PID ${process}`)

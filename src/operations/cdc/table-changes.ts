@@ -11,7 +11,7 @@ import { requireCapability } from '../../sql/catalog/table-traits.ts'
 import { CatalogTypes } from '../../sql/catalog/type-lookup.ts'
 import type { Writing } from '../../sql/execute/modify/row-writer.ts'
 import { registerSetCode } from '../../sql/functions/registry.ts'
-import type { Session } from '../../sql/session/session.ts'
+import type { CatalogAccess, Identity, QueryContext } from '../../sql/session/contexts.ts'
 import { sessionOf } from '../../sql/session/session-lookup.ts'
 import { microsTo2000 } from '../../sql/session/type-context.ts'
 import { lsnAfter, parseLsn } from '../../sql/types/commit-lsn.ts'
@@ -52,7 +52,7 @@ class TableCursor {
   readonly table: number
   /** The position that the next call must name to continue with this cursor. */
   position: string
-  readonly #session: Session
+  readonly #session: QueryContext & Identity
   readonly #changes: RowChanges
   readonly #start: { readonly after: Timestamp; readonly skip: number }
   readonly #forget: () => void
@@ -61,7 +61,7 @@ class TableCursor {
   /** The last visible change of an incomplete commit. It waits until it is known whether it ends the commit. */
   #held: Numbered | undefined
 
-  constructor(session: Session, table: number, position: string) {
+  constructor(session: QueryContext & Identity, table: number, position: string) {
     const [, lsn, skip = '0'] = /^(.*?)(?:\+(\d{1,15}))?$/s.exec(position)!
     const after = parseLsn(lsn, 'position')
     this.table = table
@@ -134,7 +134,7 @@ function* secured(visibility: ChangeVisibility, change: RowChange): Writing<RowC
   return { ...change, action: row === undefined ? 'delete' : old === undefined ? 'insert' : 'update', row, old }
 }
 
-function shapeOf(session: Session, { table, catalog }: RowChange, visibility: ChangeVisibility): Shape {
+function shapeOf(session: CatalogAccess, { table, catalog }: RowChange, visibility: ChangeVisibility): Shape {
   const columns = visibility.columnsOf(table.descriptor)
   const types = new CatalogTypes(() => catalog)
   const baseOf = (oid: number): number => (types.type(oid).kind === 'd' ? baseOf(types.type(oid).base) : oid)
@@ -153,7 +153,7 @@ function resolvedRow(position: string): SqlRecord {
   return new SqlRecord(Object.values(result).map(builtinType), values, Object.keys(result))
 }
 
-function openTable(session: Session, oid: number): RelationDescriptor {
+function openTable(session: CatalogAccess, oid: number): RelationDescriptor {
   const table = oid < firstUserOid ? undefined : session.catalog.relationOf(oid)
   if (table?.relkind !== 'r' || table.persistence === 't')
     throw new DbError(
@@ -168,9 +168,14 @@ function openTable(session: Session, oid: number): RelationDescriptor {
 }
 
 /** Each session's last cursor. It is absent while a call uses it. */
-const cursors = new WeakMap<Session, TableCursor>()
+const cursors = new WeakMap<QueryContext & Identity, TableCursor>()
 
-function* readChanges(session: Session, table: number, after: string | null, waitMs: number): Writing<SqlRecord[]> {
+function* readChanges(
+  session: QueryContext & Identity,
+  table: number,
+  after: string | null,
+  waitMs: number,
+): Writing<SqlRecord[]> {
   if (waitMs < 0 || waitMs > maxWaitMs)
     throw new DbError('invalid_parameter_value', `wait_ms must be between 0 and ${maxWaitMs}`)
   new ChangeVisibility(session, openTable(session, table))

@@ -7,7 +7,7 @@
 import { usesOf } from '../../sql/bind/dependencies.ts'
 import type { IndexInfo } from '../../sql/catalog/descriptors.ts'
 import type { TableAccess } from '../../sql/execute/tables.ts'
-import type { Session } from '../../sql/session/session.ts'
+import type { QueryContext } from '../../sql/session/contexts.ts'
 import { firstUserOid } from '../../sql/types/oids.ts'
 import type { Value } from '../../sql/types/type.ts'
 import { LockOwner } from '../../transaction/index.ts'
@@ -29,7 +29,7 @@ interface Held {
 }
 
 function uniqueKey(
-  session: Session,
+  session: QueryContext,
   table: TableAccess,
   { columns, predicate, nullsNotDistinct }: IndexInfo,
 ): UniqueKey {
@@ -71,14 +71,14 @@ function uniqueKey(
 }
 
 export class UpdateOrder {
-  readonly #session: Session
+  readonly #session: QueryContext
   readonly #keys = new WeakMap<TableAccess, readonly UniqueKey[]>()
   #held: Held[] = []
   /** By the index entries that they give up. */
   readonly #holders = new Map<string, Held>()
   #bytes = 0
 
-  constructor(session: Session) {
+  constructor(session: QueryContext) {
     this.#session = session
   }
 

@@ -3,10 +3,10 @@ import { DbError, type Step } from '../../base/index.ts'
 import { awaited } from '../../sql/execute/awaited.ts'
 import type { Writing } from '../../sql/execute/modify/row-writer.ts'
 import { requireFinalRun } from '../../sql/execute/speculation.ts'
-import type { Session } from '../../sql/session/session.ts'
+import type { TransactionAccess, Waiting } from '../../sql/session/contexts.ts'
 
 /** Waits for the promise. Throws the session's error at once if the statement is cancelled. */
-export function* cancellable<T>(session: Session, promise: Promise<T>): Writing<T> {
+export function* cancellable<T>(session: Waiting, promise: Promise<T>): Writing<T> {
   const { owner } = session
   const { promise: either, resolve, reject } = Promise.withResolvers<T>()
   const wait = { forLock: false, abort: reject }
@@ -21,7 +21,11 @@ export function* cancellable<T>(session: Session, promise: Promise<T>): Writing<
 }
 
 /** Runs a generator inside a function call: the statement is suspended at each step and calls again to continue. */
-export function suspendThrough<T>(session: Session, site: object, start: () => Generator<Step, T, void>): T {
+export function suspendThrough<T>(
+  session: TransactionAccess & Waiting,
+  site: object,
+  start: () => Generator<Step, T, void>,
+): T {
   const x = session.running!
   requireFinalRun(session.tx)
   const steps: Generator<Step, T, void> = x.shared.get(site) ?? start()

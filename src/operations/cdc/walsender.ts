@@ -1,7 +1,7 @@
 /** START_REPLICATION: streams a slot's changes and takes the consumer's feedback (PostgreSQL manual, "Streaming Replication Protocol"). */
 import { DbError, type Timestamp } from '../../base/index.ts'
 import { ByteWriter } from '../../encoding/index.ts'
-import type { Session } from '../../sql/session/session.ts'
+import type { QueryContext } from '../../sql/session/contexts.ts'
 import { microsTo2000 } from '../../sql/session/type-context.ts'
 import type { CopyStream, CopyStreamSink } from '../../sql/session-api.ts'
 import { endLsn, lsnAfter, timestampBefore } from '../../sql/types/commit-lsn.ts'
@@ -18,7 +18,7 @@ const idleSaveMicros = 600_000_000
 const statusUpdateBytes = 34
 
 export class Walsender implements CopyStream {
-  readonly #session: Session
+  readonly #session: QueryContext
   readonly #slot: AcquiredSlot
   readonly #output: Pgoutput
   readonly #out = new ByteWriter(1024)
@@ -32,7 +32,7 @@ export class Walsender implements CopyStream {
   #savedMicros: number
   #released: Promise<void> | undefined
 
-  constructor(session: Session, slot: AcquiredSlot, options: PgoutputOptions, after: Timestamp) {
+  constructor(session: QueryContext, slot: AcquiredSlot, options: PgoutputOptions, after: Timestamp) {
     this.#session = session
     this.#slot = slot
     this.#sent = Math.max(after, slot.confirmed)

@@ -4,9 +4,9 @@ import { adaptiveIndexName, IndexUse, isAdaptiveIndexName } from '../../monitori
 import type { RelationDescriptor } from '../../sql/catalog/descriptors.ts'
 import { storageSpan } from '../../sql/execute/tables.ts'
 import { quoteIdentifier } from '../../sql/functions/string/quote.ts'
+import type { WorkerContext } from '../../sql/session/contexts.ts'
 import { type Database, superuser } from '../../sql/session/database/database.ts'
 import { ownSession } from '../../sql/session/database/internal-sessions.ts'
-import type { Session } from '../../sql/session/session.ts'
 import { SystemSettings } from '../../sql/session/settings/system-settings.ts'
 import type { Value } from '../../sql/types/type.ts'
 import { type IndexAdvice, indexBytes, indexTarget } from './index-advisor.ts'
@@ -26,7 +26,7 @@ export class AdaptiveIndexing {
   readonly #database: Database
   readonly #log: SlowQueryLog
   readonly #triedMicros = new Map<string, number>()
-  readonly #sessions = new Set<Session>()
+  readonly #sessions = new Set<WorkerContext>()
   #round: Promise<void> | undefined
   #stopped = false
 
@@ -102,7 +102,7 @@ export class AdaptiveIndexing {
     if (best !== undefined) await this.#inSession(best.database, (session) => this.#create(session, best))
   }
 
-  async #create(session: Session, advice: IndexAdvice): Promise<void> {
+  async #create(session: WorkerContext, advice: IndexAdvice): Promise<void> {
     const { clock, log } = this.#database.io
     const locked = await this.#execute(session, `SELECT pg_catalog.pg_try_advisory_lock(${budgetLock})`)
     if (locked !== true || advice.bytes > (await this.#freeBytes())) return
@@ -125,7 +125,7 @@ export class AdaptiveIndexing {
     return free
   }
 
-  async #inSession<T>(database: number, work: (session: Session) => Promise<T>): Promise<T> {
+  async #inSession<T>(database: number, work: (session: WorkerContext) => Promise<T>): Promise<T> {
     const session = ownSession(this.#database, database, superuser)
     session.monitored = false
     this.#sessions.add(session)
@@ -138,7 +138,7 @@ export class AdaptiveIndexing {
   }
 
   /** Runs one statement, and returns the first value of its result. */
-  async #execute(session: Session, text: string): Promise<Value | undefined> {
+  async #execute(session: WorkerContext, text: string): Promise<Value | undefined> {
     if (this.#stopped) throw new DbError('admin_shutdown', 'the node is stopping')
     const portal = session.script(text).next()!
     const slot = portal.fields?.[0].slot ?? 0

@@ -3,9 +3,9 @@ import { YIELD } from '../../base/index.ts'
 import type { Catalog } from '../../sql/catalog/catalog.ts'
 import type { RelationDescriptor } from '../../sql/catalog/descriptors.ts'
 import { quoteIdentifier } from '../../sql/functions/string/quote.ts'
+import type { Planning } from '../../sql/session/contexts.ts'
 import { inBackground } from '../../sql/session/database/background.ts'
 import type { Database } from '../../sql/session/database/database.ts'
-import type { Session } from '../../sql/session/session.ts'
 import type { SlowExecution } from '../../sql/session/statements/statement-monitor.ts'
 import type { StatementCounts } from '../../sql/session/statements/statement-statistics.ts'
 import { rowBytes } from '../../sql/types/value-bytes.ts'
@@ -49,7 +49,7 @@ export function indexTarget({ schemaName, tableName, columns }: MissingIndex): s
 }
 
 /** Estimates the uncompressed size of an index from the table's statistics. */
-export function indexBytes(session: Session, table: RelationDescriptor, columns: readonly number[]): number {
+export function indexBytes(session: Planning, table: RelationDescriptor, columns: readonly number[]): number {
   const statistics = session.catalog.statistics(table.oid)
   const key = table.constraints.find(({ type }) => type === 'p')?.columns
   const width = (column: number): number => statistics?.columns[column]?.averageWidth ?? 16
@@ -140,7 +140,7 @@ export class IndexAdvisor {
   }
 }
 
-function describe(session: Session, { table, columns, speedup }: CostedCandidate): MissingIndex {
+function describe(session: Planning, { table, columns, speedup }: CostedCandidate): MissingIndex {
   return {
     database: session.databaseOid,
     table: table.oid,

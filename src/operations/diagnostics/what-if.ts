@@ -14,7 +14,7 @@ import { scanObservers } from '../../sql/plan/paths/access-path.ts'
 import { boundsOf, equal, isNullTest, sortsAs } from '../../sql/plan/paths/key-bounds.ts'
 import { makePlan } from '../../sql/plan/plan.ts'
 import type { Query } from '../../sql/query.ts'
-import type { Session } from '../../sql/session/session.ts'
+import type { Planning } from '../../sql/session/contexts.ts'
 import type { Value } from '../../sql/types/type.ts'
 
 export interface PlannedQuery {
@@ -88,7 +88,7 @@ function estimate(operator: Operator): Estimate {
 }
 
 function costOf(
-  session: Session,
+  session: Planning,
   planned: PlannedQuery,
   catalog: Catalog,
   observe?: (r: IndexRequest) => void,
@@ -102,7 +102,7 @@ function costOf(
 }
 
 /** Returns the best index of each table, among those that at least halve the cost. Yields between plans. */
-export function* missingIndexes(session: Session, planned: PlannedQuery): Generator<void, CostedCandidate[], void> {
+export function* missingIndexes(session: Planning, planned: PlannedQuery): Generator<void, CostedCandidate[], void> {
   const { catalog } = session
   const candidates = new Map<string, Candidate>()
   const before = costOf(session, planned, catalog, (request) => {

@@ -4,8 +4,8 @@ import { DbError } from '../../base/index.ts'
 import { isFinished, type JobRecord, subjectOf } from '../../jobs/index.ts'
 import { readAllStats } from '../../sql/catalog/privileges.ts'
 import { suspendFor } from '../../sql/execute/awaited.ts'
+import type { CallContext } from '../../sql/session/contexts.ts'
 import type { Database } from '../../sql/session/database/database.ts'
-import type { Session } from '../../sql/session/session.ts'
 import { sessionFunction } from '../../sql/system/functions/session-functions.ts'
 import { type Cells, define } from '../../sql/system/views/relation.ts'
 import { gatherProblems } from '../diagnostics/cluster-problems.ts'
@@ -22,7 +22,7 @@ async function readJobs(database: Database): Promise<(JobRecord & { problem: str
   return jobs.map((job) => ({ ...job, problem: problems.find(({ subject }) => subject === subjectOf(job)[1])?.cause }))
 }
 
-function listJobs(session: Session): Cells[] {
+function listJobs(session: CallContext): Cells[] {
   const { rights, catalog, database } = session
   return suspendFor(session.running!, listJobs, () => readJobs(database))
     .filter(({ owner }) => rights.owns(owner) || rights.roles.has(readAllStats))
@@ -43,7 +43,7 @@ function listJobs(session: Session): Cells[] {
     }))
 }
 
-function cancelJob(session: Session, id: number | bigint): boolean {
+function cancelJob(session: CallContext, id: number | bigint): boolean {
   if (id < 0 || id > 0xffff_ffff) return false
   const { rights, database } = session
   const authorize = ({ owner }: JobRecord): void => {

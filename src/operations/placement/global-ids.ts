@@ -9,8 +9,8 @@
 import { DbError } from '../../base/index.ts'
 import { suspendFor } from '../../sql/execute/awaited.ts'
 import { highestIdBlock, idSalt, sequenceKey } from '../../sql/execute/sequences.ts'
+import type { NodeAccess, Waiting } from '../../sql/session/contexts.ts'
 import type { Database } from '../../sql/session/database/database.ts'
-import type { Session } from '../../sql/session/session.ts'
 import { sessionFunction } from '../../sql/system/functions/session-functions.ts'
 import type { Transaction } from '../../transaction/index.ts'
 import { readForUpdate, transact } from '../../transaction/transact.ts'
@@ -70,7 +70,7 @@ function write(tx: Transaction, counter: number, value: number): void {
 
 const sources = new WeakMap<Database, GlobalIds>()
 
-function latticeId(session: Session): number {
+function latticeId(session: Waiting & NodeAccess): number {
   const { database } = session
   if (!sources.has(database)) sources.set(database, new GlobalIds(database))
   const ids = sources.get(database)!

@@ -5,16 +5,16 @@ import { firstKey } from '../../replication/index.ts'
 import { storagesOf } from '../../sql/catalog/descriptors.ts'
 import { readAllStats } from '../../sql/catalog/privileges.ts'
 import type { NodeRow, PartitionRow } from '../../sql/ports/cluster.ts'
-import type { Session } from '../../sql/session/session.ts'
+import type { CatalogAccess, NodeAccess } from '../../sql/session/contexts.ts'
 import { microsTo2000 } from '../../sql/session/type-context.ts'
 import { type Cells, define } from '../../sql/system/views/relation.ts'
 import { arrayOf } from '../../sql/types/container/array.ts'
 
 const [int4, text, float8] = [23, 25, 701]
-const monitors = ({ rights }: Session): boolean => rights.superuser || rights.roles.has(readAllStats)
+const monitors = ({ rights }: CatalogAccess): boolean => rights.superuser || rights.roles.has(readAllStats)
 
 /** Clients discover nodes here, so every role sees the addresses and states. */
-function nodes(session: Session): Cells[] {
+function nodes(session: CatalogAccess & NodeAccess): Cells[] {
   const rows = session.database.cluster?.nodes() ?? [standaloneNode(session)]
   return rows.map((node) => ({
     node_id: node.nodeId,
@@ -58,7 +58,7 @@ function details(node: NodeRow): Cells {
   }
 }
 
-function standaloneNode({ database }: Session): NodeRow {
+function standaloneNode({ database }: NodeAccess): NodeRow {
   return {
     nodeId: 1,
     locality: '',
@@ -75,13 +75,13 @@ function standaloneNode({ database }: Session): NodeRow {
   }
 }
 
-function standalonePartition({ database }: Session): PartitionRow {
+function standalonePartition({ database }: NodeAccess): PartitionRow {
   const { bytes } = database.store.engine.estimate({ start: firstKey, end: undefined })
   return { id: 1, start: firstKey, end: undefined, leader: 1, replicas: [1], learners: [], wanted: 1, bytes }
 }
 
 /** Other roles see the partitions of the tables that they own. Boundaries are row keys, so only superusers see those. */
-function partitions(session: Session): Cells[] {
+function partitions(session: CatalogAccess & NodeAccess): Cells[] {
   const { catalog, rights, database } = session
   const rows = database.cluster?.partitions() ?? [standalonePartition(session)]
   const names = rows.map(() => new Set<string>())

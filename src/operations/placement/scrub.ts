@@ -10,9 +10,9 @@ import { coversSpan } from '../../replication/index.ts'
 import { storagesOf } from '../../sql/catalog/descriptors.ts'
 import { suspendFor } from '../../sql/execute/awaited.ts'
 import { storageSpan } from '../../sql/execute/tables.ts'
+import type { CallContext } from '../../sql/session/contexts.ts'
 import { type Database, superuser } from '../../sql/session/database/database.ts'
 import type { DatabaseService } from '../../sql/session/modules.ts'
-import type { Session } from '../../sql/session/session.ts'
 import { sessionFunction } from '../../sql/system/functions/session-functions.ts'
 import type { Span } from '../../storage/index.ts'
 
@@ -211,7 +211,7 @@ export class Scrub implements DatabaseService {
 }
 
 /** Runs a scrub and waits for it. Returns the job's id. */
-function scrubNow(session: Session): number {
+function scrubNow(session: CallContext): number {
   const { database, rights } = session
   if (!rights.superuser) throw new DbError('insufficient_privilege', 'must be superuser to start a scrub')
   return suspendFor(session.running!, scrubNow, async () => {

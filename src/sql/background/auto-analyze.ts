@@ -13,9 +13,9 @@ import { analyzeTable } from '../commands/analyze.ts'
 import { hasStatistics } from '../commands/maintenance-commands.ts'
 import { maintainIndexes } from '../ddl/index/index-definer.ts'
 import { storageSpan } from '../execute/tables.ts'
+import type { DdlContext } from '../session/contexts.ts'
 import { type Background, inBackground, Turns } from '../session/database/background.ts'
 import type { Database } from '../session/database/database.ts'
-import type { Session } from '../session/session.ts'
 import { SystemSettings } from '../session/settings/system-settings.ts'
 
 const kind = 'analyze'
@@ -121,7 +121,7 @@ export class AutoAnalyze {
     signal.throwIfAborted()
   }
 
-  *#read(session: Session, oid: number): Generator<Step, void, void> {
+  *#read(session: DdlContext, oid: number): Generator<Step, void, void> {
     const now = session.catalog.relation(oid)
     if (now === undefined) return
     this.#entries.set(now.storage, this.#entriesOf(now))

@@ -12,7 +12,7 @@ import { supports } from '../catalog/table-traits.ts'
 import { gatherValues } from '../execute/batch/column-vectors.ts'
 import { GradualSort } from '../execute/operators/incremental-sort.ts'
 import { rowSpan, type TableAccess } from '../execute/tables.ts'
-import type { Session } from '../session/session.ts'
+import type { CallContext, CatalogAccess, DdlContext, Waiting } from '../session/contexts.ts'
 import { abbreviatorOf } from '../types/abbreviation.ts'
 import { plainContext, type Type, type Value } from '../types/type.ts'
 import { valueBytes } from '../types/value-bytes.ts'
@@ -38,7 +38,7 @@ function sampled(value: Value): Value {
 }
 
 /** Reads the table and records sizes, common values, histograms. */
-export function* analyzeTable(session: Session, relation: RelationDescriptor): Generator<Step, void, void> {
+export function* analyzeTable(session: DdlContext, relation: RelationDescriptor): Generator<Step, void, void> {
   const tx = session.transaction()
   const access = session.tables.access(session.catalog, relation)
   yield* readOwnReplicas(session, relation)
@@ -113,7 +113,7 @@ export function* analyzeTable(session: Session, relation: RelationDescriptor): G
 }
 
 /** Passes a read barrier if this node has a copy of a large table, whose rows would otherwise all be sent to it. */
-function* readOwnReplicas(session: Session, relation: RelationDescriptor): Generator<Step, void, void> {
+function* readOwnReplicas(session: CallContext, relation: RelationDescriptor): Generator<Step, void, void> {
   const tx = session.transaction()
   const spans = [rowSpan(relation)]
   if (tx.batch === undefined || relation.persistence === 't' || !supports(relation, 'rewrite')) return
@@ -144,7 +144,7 @@ function sampleColumns(
     sample[at] = values.slice(i * numbers.length, (i + 1) * numbers.length).map(sampled)
 }
 
-function sampledColumn(session: Session, sample: readonly Value[][], at: number, type: Type): SampledColumn {
+function sampledColumn(session: CatalogAccess, sample: readonly Value[][], at: number, type: Type): SampledColumn {
   const plain = plainContext(session.types)
   const text = (v: Value) => (v === null ? null : v instanceof WideValue ? undefined : type.format(v, plain))
   const key = (v: Value) => (v === null || v instanceof WideValue ? v : type.hashable ? type.key(v) : text(v))
@@ -152,7 +152,7 @@ function sampledColumn(session: Session, sample: readonly Value[][], at: number,
 }
 
 function* columnStatistics(
-  session: Session,
+  session: Waiting & CatalogAccess,
   values: readonly Value[],
   total: number,
   type: Type,

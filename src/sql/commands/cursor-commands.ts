@@ -4,11 +4,11 @@ import type { Timer } from '../../io/index.ts'
 import { ParameterTypes } from '../bind/context.ts'
 import { bindSelectNode } from '../bind/select.ts'
 import { makePlan } from '../plan/plan.ts'
+import type { Identity, PreparedStatements, RoutineContext, StatementLifecycle, Waiting } from '../session/contexts.ts'
 import { withKeys } from '../session/portals/current-row.ts'
 import { type Cursor, cursorNamed, openCursor, type Passage } from '../session/portals/cursor.ts'
 import type { Command, CommandTable } from '../session/portals/utility-portal.ts'
 import { requireUnrestricted } from '../session/restricted.ts'
-import type { Session } from '../session/session.ts'
 import type { Field, Portal, RowSink } from '../session-api.ts'
 
 export const cursorCommands: CommandTable = {
@@ -20,7 +20,7 @@ const cursorScroll = 0x2
 const cursorNoScroll = 0x4
 const cursorHold = 0x20
 
-function* declare(session: Session, node: any, text: string): Command {
+function* declare(session: RoutineContext & Identity, node: any, text: string): Command {
   const name: string = node.portalname
   const held = (node.options & cursorHold) !== 0
   if (held) requireUnrestricted(session, 'create a cursor WITH HOLD')
@@ -46,7 +46,7 @@ function* declare(session: Session, node: any, text: string): Command {
   return { tag: 'DECLARE CURSOR' }
 }
 
-function* close(session: Session, node: any): Command {
+function* close(session: StatementLifecycle & PreparedStatements, node: any): Command {
   session.requireLive()
   if (node.portalname === undefined) {
     session.portals.closeAll()
@@ -59,7 +59,7 @@ function* close(session: Session, node: any): Command {
   return { tag: 'CLOSE CURSOR' }
 }
 
-export function fetchPortal(session: Session, node: any, last: boolean): Portal {
+export function fetchPortal(session: RoutineContext & StatementLifecycle, node: any, last: boolean): Portal {
   session.requireLive()
   return new FetchPortal(session, cursorNamed(session, node.portalname), node, last)
 }
@@ -68,7 +68,7 @@ class FetchPortal implements Portal {
   readonly fields: readonly Field[] | undefined
   readonly copy = undefined
   tag = ''
-  readonly #session: Session
+  readonly #session: StatementLifecycle & Waiting
   readonly #cursor: Cursor
   readonly #node: any
   readonly #last: boolean
@@ -76,7 +76,7 @@ class FetchPortal implements Portal {
   #passage: Passage | undefined
   #count = 0
 
-  constructor(session: Session, cursor: Cursor, node: any, last: boolean) {
+  constructor(session: StatementLifecycle & Waiting, cursor: Cursor, node: any, last: boolean) {
     this.#session = session
     this.#cursor = cursor
     this.#node = node

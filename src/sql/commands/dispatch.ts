@@ -12,10 +12,10 @@ import { withClaims } from '../ddl/object-locks.ts'
 import { refuseLaterGrammar } from '../ddl/unsupported-syntax.ts'
 import type { Node } from '../parse/parser.ts'
 import { describe } from '../parse/statement-names.ts'
+import type { CommandContext } from '../session/contexts.ts'
 import type { Variables } from '../session/modules.ts'
 import { UtilityPortal } from '../session/portals/utility-portal.ts'
 import { requireUnrestricted } from '../session/restricted.ts'
-import type { Session } from '../session/session.ts'
 import type { Field, Portal } from '../session-api.ts'
 import { cursorCommands, fetchPortal } from './cursor-commands.ts'
 import { explainCommand, explainFields } from './explain.ts'
@@ -52,7 +52,7 @@ const sessionCommands: Readonly<Record<string, string>> = {
 }
 
 export function utilityPortal(
-  session: Session,
+  session: CommandContext,
   node: Node,
   text: string,
   last: boolean,
@@ -81,7 +81,7 @@ export function utilityPortal(
   })
 }
 
-export function utilityFields(session: Session, node: Node): readonly Field[] | undefined {
+export function utilityFields(session: CommandContext, node: Node): readonly Field[] | undefined {
   const kind = Object.keys(node)[0]
   const inner = (node as any)[kind]
   if (kind === 'ExecuteStmt') return session.statements.get(inner.name)?.fields

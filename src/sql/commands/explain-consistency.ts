@@ -3,7 +3,7 @@ import { rowExclusive } from '../../transaction/index.ts'
 import type { RelationDescriptor } from '../catalog/descriptors.ts'
 import { TableMethods, type TableTraits } from '../catalog/table-traits.ts'
 import type { Plan } from '../plan/plan.ts'
-import type { Session } from '../session/session.ts'
+import type { CallContext } from '../session/contexts.ts'
 
 export type TableUse = 'read' | 'write'
 
@@ -19,14 +19,14 @@ export interface ConsistencyReport {
 }
 
 export interface TableExplainer extends TableTraits {
-  consistency?(session: Session, table: RelationDescriptor, use: TableUse): ConsistencyReport
+  consistency?(session: CallContext, table: RelationDescriptor, use: TableUse): ConsistencyReport
 }
 
 export const tableExplainers = new TableMethods<TableExplainer>()
 
 /** Returns one entry per table and use, with EXPLAIN's property names. */
 export function consistencyOf(
-  session: Session,
+  session: CallContext,
   { locks, query }: Plan,
 ): Record<string, string | number | readonly string[] | null>[] {
   const entries = new Map<string, ReturnType<typeof consistencyOf>[number]>()

@@ -2,12 +2,12 @@
 import { DbError } from '../../base/index.ts'
 import { ParameterTypes, planWays } from '../bind/context.ts'
 import { makePlan } from '../plan/plan.ts'
+import type { CatalogAccess, DdlContext, SettingsAccess } from '../session/contexts.ts'
 import type { Variables } from '../session/modules.ts'
 import { lockedPlan } from '../session/portals/plan-locks.ts'
 import { runPlan } from '../session/portals/run-plan.ts'
 import type { Command } from '../session/portals/utility-portal.ts'
 import { textField } from '../session/portals/utility-portal.ts'
-import type { Session } from '../session/session.ts'
 import { executed } from '../session/statements/execute-arguments.ts'
 import { bindQueryNode, isQuery } from '../session/statements/statements.ts'
 import type { Field } from '../session-api.ts'
@@ -78,12 +78,12 @@ function optionsOf(node: any): Options {
   }
 }
 
-export function explainFields(_session: Session, node: any): readonly Field[] {
+export function explainFields(_session: CatalogAccess, node: any): readonly Field[] {
   const field = textField('QUERY PLAN')
   return [optionsOf(node).format === 'json' ? { ...field, type: builtinType(jsonOid) } : field]
 }
 
-export function* explainCommand(session: Session, node: any, text: string, given?: Variables): Command {
+export function* explainCommand(session: DdlContext, node: any, text: string, given?: Variables): Command {
   const options = optionsOf(node)
   const execute = node.query.ExecuteStmt
   const variables = given ?? session.procedures.variables
@@ -143,6 +143,6 @@ export function* explainCommand(session: Session, node: any, text: string, given
 }
 
 /** What steers the planner, where it is not as usual. */
-function planSettings({ settings }: Session): [string, string][] {
+function planSettings({ settings }: SettingsAccess): [string, string][] {
   return planWays.filter((way) => !settings.on(`enable_${way}`)).map((way) => [`enable_${way}`, 'off'])
 }

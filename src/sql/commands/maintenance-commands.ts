@@ -13,8 +13,8 @@ import { indexDefiners, maintainIndexes } from '../ddl/index/index-definer.ts'
 import { fillIndex } from '../ddl/index/indexes.ts'
 import { withClaims } from '../ddl/object-locks.ts'
 import { awaited } from '../execute/awaited.ts'
+import type { CallContext, CatalogAccess, DdlContext, Notices } from '../session/contexts.ts'
 import type { Command, CommandTable } from '../session/portals/utility-portal.ts'
-import type { Session } from '../session/session.ts'
 import { analyzeTable } from './analyze.ts'
 
 export const maintenanceCommands: CommandTable = {
@@ -33,7 +33,7 @@ export function hasStatistics(r: RelationDescriptor): boolean {
   return 'rm'.includes(r.relkind) && r.oid >= 16384 && supports(r, 'statistics')
 }
 
-function* vacuum(session: Session, node: any): Command {
+function* vacuum(session: DdlContext, node: any): Command {
   const isVacuum = node.is_vacuumcmd === true
   if (isVacuum) refuseInBlock(session, 'VACUUM')
   const analyze = !isVacuum || ((node.options ?? []) as any[]).some((o) => o.DefElem.defname === 'analyze')
@@ -59,14 +59,14 @@ function* vacuum(session: Session, node: any): Command {
 }
 
 /** Others' tables are passed over. */
-function mayMaintain(session: Session, relation: RelationDescriptor, doing: string): boolean {
+function mayMaintain(session: CatalogAccess & Notices, relation: RelationDescriptor, doing: string): boolean {
   const database = session.catalog.database(session.databaseOid)
   if (session.rights.owns(relation.owner) || session.rights.owns(database?.owner ?? 0)) return true
   session.notice(`skipping "${relation.name}" --- only table or database owner can ${doing} it`, 'WARNING')
   return false
 }
 
-function* checkpoint(session: Session): Command {
+function* checkpoint(session: CallContext): Command {
   if (!session.rights.superuser && !session.rights.roles.has(checkpointRole))
     throw new DbError(
       'insufficient_privilege',
@@ -82,7 +82,7 @@ function* checkpoint(session: Session): Command {
   throw diskFull()
 }
 
-function* reindex(session: Session, node: any): Command {
+function* reindex(session: DdlContext, node: any): Command {
   if (node.params?.some((o: any) => o.DefElem.defname === 'concurrently'))
     refuseInBlock(session, 'REINDEX CONCURRENTLY')
   // Indexes always match their rows, so only those that degrade with use are rebuilt.

@@ -10,7 +10,7 @@
  */
 import { type Step, YIELD } from '../../base/index.ts'
 import type { JointStatistics, RelationDescriptor, StatisticsObject } from '../catalog/descriptors.ts'
-import type { Session } from '../session/session.ts'
+import type { Waiting } from '../session/contexts.ts'
 
 /** Rows with the same number are alike. */
 interface Grouped {
@@ -80,7 +80,7 @@ function* subsets(n: number, size: number, start = 0): Iterable<number[]> {
  * @param total rows of the table
  */
 export function* jointStatistics(
-  session: Session,
+  session: Waiting,
   table: RelationDescriptor,
   object: StatisticsObject,
   columns: ReadonlyMap<number, SampledColumn>,

@@ -7,13 +7,13 @@ import { catalogStorage } from '../catalog/catalog-store.ts'
 import type { RelationDescriptor } from '../catalog/descriptors.ts'
 import { dropRelation } from '../ddl/drop.ts'
 import { referencesTo } from '../execute/constraints/foreign-keys.ts'
-import type { Session } from '../session/session.ts'
+import type { CatalogAccess, DdlContext, TransactionAccess } from '../session/contexts.ts'
 
 /** Tables end, or are emptied, with a transaction. */
 const ends = (r: RelationDescriptor) => r.onCommit !== undefined
 
 /** WAIT: call it again when the session's blocker is ready. */
-export function endTemporaryTables(session: Session): Step | undefined {
+export function endTemporaryTables(session: DdlContext): Step | undefined {
   const { catalog } = session
   const own = catalog.relationsWhere(ends).filter((t) => t.schema === session.temporarySchema)
   if (own.length === 0) return undefined
@@ -28,7 +28,7 @@ export function endTemporaryTables(session: Session): Step | undefined {
   return undefined
 }
 
-function forgetRows(session: Session, table: RelationDescriptor): void {
+function forgetRows(session: TransactionAccess & CatalogAccess, table: RelationDescriptor): void {
   const { overlay } = session.transaction()
   // Who refers to it may have changed with any definition.
   if (overlay.hasStorage(table.storage) || overlay.hasStorage(catalogStorage)) checkReferences(session, table)
@@ -36,7 +36,7 @@ function forgetRows(session: Session, table: RelationDescriptor): void {
   for (const index of table.indexes) overlay.discard(session.catalog.relationOf(index).storage)
 }
 
-function checkReferences(session: Session, table: RelationDescriptor): void {
+function checkReferences(session: CatalogAccess, table: RelationDescriptor): void {
   const kept = referencesTo(session.catalog, table.oid).find((r) => r.child.onCommit === undefined)
   if (kept === undefined) return
   throw new DbError('feature_not_supported', 'unsupported ON COMMIT and foreign key combination', {

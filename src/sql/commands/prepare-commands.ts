@@ -3,9 +3,9 @@ import { DbError, type Step } from '../../base/index.ts'
 import { ParameterTypes } from '../bind/context.ts'
 import { resolveTypeName } from '../bind/type-name.ts'
 import { dropRelation } from '../ddl/drop.ts'
+import type { CommandContext, Planning, PreparedStatements, WorkerContext } from '../session/contexts.ts'
 import type { CommandTable } from '../session/portals/utility-portal.ts'
 import { type Command, ExecutePortal, UtilityPortal } from '../session/portals/utility-portal.ts'
-import type { Session } from '../session/session.ts'
 import { setParameter } from '../session/settings/roles.ts'
 import { executed, preparedNamed } from '../session/statements/execute-arguments.ts'
 import type { Portal } from '../session-api.ts'
@@ -18,7 +18,7 @@ export const prepareCommands: CommandTable = {
   DiscardStmt: { transactional: 'itself', writes: false, run: discard },
 }
 
-function* prepare(session: Session, node: any, text: string): Command {
+function* prepare(session: Planning & PreparedStatements, node: any, text: string): Command {
   if (session.statements.has(node.name))
     throw new DbError('duplicate_prepared_statement', `prepared statement "${node.name}" already exists`)
   const context = session.bindContext(text, new ParameterTypes([], false))
@@ -31,7 +31,7 @@ function* prepare(session: Session, node: any, text: string): Command {
   return { tag: 'PREPARE' }
 }
 
-export function executePortal(session: Session, node: any, text: string, last: boolean): Portal {
+export function executePortal(session: CommandContext, node: any, text: string, last: boolean): Portal {
   const { statementCache } = session
   const statement = preparedNamed(session, node)
   // The client may ask for the columns before anything is computed.
@@ -44,7 +44,7 @@ export function executePortal(session: Session, node: any, text: string, last: b
   return new ExecutePortal(session, parameters, portal, last)
 }
 
-function* deallocate(session: Session, node: any): Command {
+function* deallocate(session: PreparedStatements, node: any): Command {
   if (node.name === undefined) {
     session.statements.clear()
     return { tag: 'DEALLOCATE ALL' }
@@ -54,7 +54,7 @@ function* deallocate(session: Session, node: any): Command {
   return { tag: 'DEALLOCATE' }
 }
 
-function* discard(session: Session, node: any): Command {
+function* discard(session: WorkerContext, node: any): Command {
   switch (node.target) {
     case 'DISCARD_ALL':
       if (session.block === 'explicit')
@@ -83,7 +83,7 @@ function* discard(session: Session, node: any): Command {
 }
 
 /** They are gone when the command answers, or with the transaction block. */
-function* dropTemporaryTables(session: Session): Generator<Step, void, void> {
+function* dropTemporaryTables(session: WorkerContext): Generator<Step, void, void> {
   const own = [...session.catalog.relations()].filter((r) => r.schema === session.temporarySchema && r.relkind !== 'i')
   const going = new Set(own.map((r) => r.oid))
   for (const { oid } of own) {

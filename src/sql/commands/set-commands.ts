@@ -2,9 +2,9 @@
 
 import { DbError } from '../../base/index.ts'
 import { awaited } from '../execute/awaited.ts'
+import type { CallContext, CatalogAccess, CommandContext, TransactionControl } from '../session/contexts.ts'
 import type { Command } from '../session/portals/utility-portal.ts'
 import { type CommandTable, textField } from '../session/portals/utility-portal.ts'
-import type { Session } from '../session/session.ts'
 import { setParameter } from '../session/settings/roles.ts'
 import { settingText } from '../session/settings/setting-text.ts'
 import { checkSetting, settingFacts } from '../session/settings/settings.ts'
@@ -19,7 +19,7 @@ export const setCommands: CommandTable = {
   VariableShowStmt: { transactional: 'itself', writes: false, run: runShow, fields: showFields },
 }
 
-function* runSet(session: Session, node: any): Command {
+function* runSet(session: CommandContext, node: any): Command {
   session.requireLive()
   const name: string = node.name ?? ''
   if (name === 'TRANSACTION SNAPSHOT') {
@@ -54,7 +54,7 @@ function* runSet(session: Session, node: any): Command {
   return { tag }
 }
 
-function setMulti(session: Session, node: any, name: string): { tag: string } {
+function setMulti(session: CallContext & TransactionControl, node: any, name: string): { tag: string } {
   if (name === 'TRANSACTION') {
     if (!session.inBlock)
       session.notice('SET TRANSACTION can only be used in transaction blocks', 'WARNING', {
@@ -76,13 +76,13 @@ function setMulti(session: Session, node: any, name: string): { tag: string } {
 
 const aliases: Record<string, string> = { timezone: 'TimeZone', transaction_isolation: 'transaction_isolation' }
 
-export function showFields(_session: Session, node: any): readonly Field[] {
+export function showFields(_session: CatalogAccess, node: any): readonly Field[] {
   if (node.name === 'all') return ['name', 'setting', 'description'].map((n, i) => textField(n, i))
   const key = String(node.name).toLowerCase()
   return [textField(settingFacts.get(key)?.name ?? aliases[key] ?? node.name)]
 }
 
-function* runShow(session: Session, node: any): Command {
+function* runShow(session: CommandContext, node: any): Command {
   session.requireLive()
   if (node.name === 'all') {
     const rows = [...session.settings.all()].map(({ facts, value }) => [facts.name, value, facts.description])
@@ -92,7 +92,7 @@ function* runShow(session: Session, node: any): Command {
 }
 
 /** SHOW's value, with those that live in the transaction. */
-export function currentSetting(session: Session, name: string): string {
+export function currentSetting(session: CallContext & TransactionControl, name: string): string {
   switch (name.toLowerCase()) {
     case 'transaction_isolation':
       return session.tx?.isolation ?? session.settings.get('default_transaction_isolation')

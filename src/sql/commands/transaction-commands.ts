@@ -13,9 +13,18 @@ import { leavesOf, withParts } from '../catalog/partitions.ts'
 import { Rights } from '../catalog/privileges.ts'
 import { lockList } from '../plan/plan.ts'
 import { denied } from '../plan/query-privileges.ts'
+import type {
+  CallContext,
+  CatalogAccess,
+  CommandContext,
+  DdlContext,
+  StatementContext,
+  TransactionAccess,
+  TransactionControl,
+  WorkerContext,
+} from '../session/contexts.ts'
 import { Cursor } from '../session/portals/cursor.ts'
 import type { Command, CommandTable } from '../session/portals/utility-portal.ts'
-import type { Session } from '../session/session.ts'
 import { releaseSavepoint } from '../session/transaction/savepoints.ts'
 import { lockTable } from '../session/transaction/table-locks.ts'
 
@@ -26,7 +35,7 @@ export const transactionCommands: CommandTable = {
   LockStmt: { transactional: 'itself', writes: false, run: lockTables },
 }
 
-function* runTransaction(session: Session, node: any): Command {
+function* runTransaction(session: CommandContext, node: any): Command {
   switch (node.kind) {
     case 'TRANS_STMT_BEGIN':
     case 'TRANS_STMT_START':
@@ -63,12 +72,12 @@ function* runTransaction(session: Session, node: any): Command {
   }
 }
 
-function requireBlock(session: Session, what: string): void {
+function requireBlock(session: TransactionAccess, what: string): void {
   if (session.block === 'none')
     throw new DbError('no_active_sql_transaction', `${what} can only be used in transaction blocks`)
 }
 
-function begin(session: Session, node: any): { tag: string } {
+function begin(session: CommandContext, node: any): { tag: string } {
   session.requireLive()
   const tag = node.kind === 'TRANS_STMT_START' ? 'START TRANSACTION' : 'BEGIN'
   if (session.block === 'explicit') {
@@ -81,11 +90,11 @@ function begin(session: Session, node: any): { tag: string } {
   return { tag }
 }
 
-function requireChain(session: Session, node: any, what: string): void {
+function requireChain(session: TransactionAccess, node: any, what: string): void {
   if (node.chain) requireBlock(session, `${what} AND CHAIN`)
 }
 
-function* commit(session: Session, node: any): Command {
+function* commit(session: CallContext & TransactionControl, node: any): Command {
   requireChain(session, node, 'COMMIT')
   if (session.block === 'none') {
     session.notice('there is no transaction in progress', 'WARNING', { code: 'no_active_sql_transaction' })
@@ -101,7 +110,7 @@ function* commit(session: Session, node: any): Command {
   return { tag: 'COMMIT' }
 }
 
-export function* committed(session: Session): Generator<Step, void, void> {
+export function* committed(session: TransactionControl): Generator<Step, void, void> {
   for (;;) {
     try {
       if (session.commit() === END) return
@@ -120,7 +129,7 @@ export function* committed(session: Session): Generator<Step, void, void> {
  * @param atomic the transaction is not the procedure's to end. Raises invalid_transaction_termination.
  */
 export function* endWithin(
-  session: Session,
+  session: WorkerContext,
   atomic: boolean,
   how: { readonly commit: boolean; readonly chain: boolean },
 ): Generator<Step, void, void> {
@@ -154,12 +163,12 @@ interface Modes {
   readonly deferrable: boolean | undefined
 }
 
-function modes({ tx, deferrable }: Session): Modes | undefined {
+function modes({ tx, deferrable }: TransactionControl): Modes | undefined {
   return tx === undefined ? undefined : { isolation: tx.isolation, readOnly: tx.readOnly, deferrable }
 }
 
 /** AND CHAIN: a new transaction of the same modes. */
-function again(session: Session, m: Modes): void {
+function again(session: TransactionControl, m: Modes): void {
   session.nextIsolation = m.isolation
   session.nextReadOnly = m.readOnly
   session.deferrable = m.deferrable
@@ -168,7 +177,7 @@ function again(session: Session, m: Modes): void {
 }
 
 /** Transaction modes of BEGIN and SET TRANSACTION. */
-export function applyModes(session: Session, options: any): void {
+export function applyModes(session: CallContext & TransactionControl, options: any): void {
   for (const option of (options ?? []) as any[]) {
     const { defname, arg } = option.DefElem
     const value = arg?.A_Const?.sval?.sval ?? arg?.String?.sval
@@ -196,14 +205,14 @@ export function applyModes(session: Session, options: any): void {
 }
 
 /** A transaction that is read-only stays so once it has read, and below a savepoint that was made in it. */
-function requireReadWrite(session: Session): void {
+function requireReadWrite(session: TransactionAccess): void {
   if (session.savepoints.at(-1)?.readOnly)
     throw new DbError('active_sql_transaction', 'cannot set transaction read-write mode inside a read-only transaction')
   if (session.tx!.statement > 0)
     throw new DbError('active_sql_transaction', 'transaction read-write mode must be set before any query')
 }
 
-function requireNothingRead({ savepoints, tx }: Session): void {
+function requireNothingRead({ savepoints, tx }: TransactionAccess): void {
   const what = 'SET TRANSACTION [NOT] DEFERRABLE'
   if (savepoints.length > 0)
     throw new DbError('active_sql_transaction', `${what} cannot be called within a subtransaction`)
@@ -211,7 +220,7 @@ function requireNothingRead({ savepoints, tx }: Session): void {
     throw new DbError('active_sql_transaction', `${what} must be called before any query`)
 }
 
-function* setConstraints(session: Session, node: any): Command {
+function* setConstraints(session: DdlContext, node: any): Command {
   const deferred = node.deferred === true
   if (node.constraints === undefined) session.deferred.setMode(0, deferred)
   for (const n of (node.constraints ?? []) as any[]) {
@@ -226,7 +235,7 @@ function* setConstraints(session: Session, node: any): Command {
 }
 
 /** Those of the first schema that has any. Raises undefined_object. */
-function constraintsNamed({ catalog, names }: Session, schema: string | undefined, name: string): Deferrable[] {
+function constraintsNamed({ catalog, names }: CatalogAccess, schema: string | undefined, name: string): Deferrable[] {
   for (const oid of schema === undefined ? effectivePath(names) : [requireSchema(names, schema)]) {
     const tables = [...catalog.relations()].filter((r) => r.schema === oid)
     const all = tables.flatMap((r) => withParts(catalog, r.oid))
@@ -242,7 +251,7 @@ function constraintsNamed({ catalog, names }: Session, schema: string | undefine
   throw new DbError('undefined_object', `constraint "${name}" does not exist`)
 }
 
-function* lockTables(session: Session, node: any): Command {
+function* lockTables(session: StatementContext, node: any): Command {
   if (!session.inBlock)
     throw new DbError('no_active_sql_transaction', 'LOCK TABLE can only be used in transaction blocks')
   for (const { RangeVar: name } of node.relations as any[]) {
@@ -261,7 +270,7 @@ function* lockTables(session: Session, node: any): Command {
 }
 
 function* lockNamed(
-  session: Session,
+  session: StatementContext,
   table: RelationDescriptor,
   mode: number,
   wait: boolean,

@@ -31,7 +31,7 @@ import { compile } from '../plan/expressions/compile.ts'
 import { compileDefault, standaloneWriter } from '../plan/modify/plan-modify.ts'
 import { keyCompiler } from '../plan/paths/partition-key.ts'
 import { denied } from '../plan/query-privileges.ts'
-import type { Session } from '../session/session.ts'
+import type { Planning, StatementContext, StatementLifecycle } from '../session/contexts.ts'
 import { lockTable } from '../session/transaction/table-locks.ts'
 import type { Portal, RowSink } from '../session-api.ts'
 import { bpcharOid, textOid, varcharOid } from '../types/oids.ts'
@@ -75,7 +75,7 @@ export class CopyIn implements Portal {
   readonly fields = undefined
   readonly copy: Portal['copy']
   tag = ''
-  readonly #session: Session
+  readonly #session: StatementContext & StatementLifecycle
   readonly #node: CopyStmt
   readonly #options: CopyOptions
   readonly #last: boolean
@@ -110,7 +110,7 @@ export class CopyIn implements Portal {
   #queue: QueuedRow[] = []
   #queuedBytes = 0
 
-  constructor(session: Session, node: CopyStmt, options: CopyOptions, last: boolean) {
+  constructor(session: StatementContext & StatementLifecycle, node: CopyStmt, options: CopyOptions, last: boolean) {
     this.#session = session
     this.#node = node
     this.#options = options
@@ -655,7 +655,7 @@ function quoted(text: string): string {
   return `: "${text.length > 100 ? `${text.slice(0, 100)}...` : text}"`
 }
 
-export function columnsOf(session: Session, relation: RelationDescriptor, node: CopyStmt): Column[] {
+export function columnsOf(session: Planning, relation: RelationDescriptor, node: CopyStmt): Column[] {
   const columns = insertColumns(contextOf(session), relation, node.attlist)
   if (node.attlist === undefined) return columns.filter((c) => c.generated === undefined)
   const generated = columns.find((c) => c.generated !== undefined)

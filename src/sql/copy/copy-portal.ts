@@ -8,12 +8,12 @@ import { ByteWriter } from '../../encoding/index.ts'
 import { lookUpRelation } from '../bind/from.ts'
 import { contextOf } from '../ddl/context.ts'
 import type { Node } from '../parse/parser.ts'
-import type { Session } from '../session/session.ts'
+import type { CommandContext, Planning, RoutineContext, StatementLifecycle } from '../session/contexts.ts'
 import type { Portal, RowSink } from '../session-api.ts'
 import { CopyIn, columnsOf } from './copy-in.ts'
 import { binarySignature, type CopyOptions, checkForcedColumns, copyOptions, RowWriterText } from './format.ts'
 
-export function copyPortal(session: Session, node: any, text: string, last: boolean): Portal {
+export function copyPortal(session: CommandContext, node: any, text: string, last: boolean): Portal {
   session.requireLive()
   if (node.filename || node.is_program) {
     throw new DbError('feature_not_supported', 'COPY with a file or program on the server is not supported', {
@@ -29,7 +29,7 @@ class CopyOut implements Portal {
   readonly fields = undefined
   readonly copy: Portal['copy']
   tag = ''
-  readonly #session: Session
+  readonly #session: RoutineContext & StatementLifecycle
   readonly #inner: Portal
   readonly #last: boolean
   readonly #writer: RowWriterText
@@ -41,7 +41,13 @@ class CopyOut implements Portal {
   #started = false
   #done = false
 
-  constructor(session: Session, node: any, options: CopyOptions, text: string, last: boolean) {
+  constructor(
+    session: RoutineContext & StatementLifecycle,
+    node: any,
+    options: CopyOptions,
+    text: string,
+    last: boolean,
+  ) {
     this.#session = session
     this.#last = last
     this.#options = options
@@ -120,7 +126,7 @@ class CopyOut implements Portal {
 }
 
 /** COPY table (columns) TO as a query: without the rows of tables that inherit from it, which a dump has by themselves. */
-function selectOf(session: Session, node: any): Node {
+function selectOf(session: Planning, node: any): Node {
   const relation = lookUpRelation(contextOf(session), node.relation)
   if (relation.relkind === 'v')
     throw new DbError('wrong_object_type', `cannot copy from view "${relation.name}"`, {

@@ -11,7 +11,7 @@ import type { RelationDescriptor, SchemaDescriptor, TypeDescriptor } from '../ca
 import { creationSchema, findRelation, requireSchema, typeIn } from '../catalog/names.ts'
 import type { Node } from '../parse/parser.ts'
 import type { Expr } from '../query.ts'
-import type { DdlContext } from '../session/contexts.ts'
+import type { DdlContext, Planning, TransactionAccess } from '../session/contexts.ts'
 import { superuser } from '../session/database/database.ts'
 import type { Command, CommandTable } from '../session/portals/utility-portal.ts'
 import { requireUnrestricted } from '../session/restricted.ts'
@@ -22,7 +22,7 @@ import { mayInDatabase, requireCreate, requireRelationOwner, requireRight } from
 
 export type { Command, CommandTable, DdlContext }
 
-export function contextOf(session: DdlContext, text = ''): BindContext {
+export function contextOf(session: Planning, text = ''): BindContext {
   return session.bindContext(text, new ParameterTypes([], false))
 }
 
@@ -85,7 +85,7 @@ export function isSkipped(session: DdlContext, node: any, name = node.relation):
   return true
 }
 
-export function refuseInBlock(session: DdlContext, command: string): void {
+export function refuseInBlock(session: TransactionAccess, command: string): void {
   if (session.block === 'explicit')
     throw new DbError('active_sql_transaction', `${command} cannot run inside a transaction block`)
 }

@@ -9,10 +9,10 @@ import { RowSerializer } from '../execute/spill.ts'
 import { FragmentInputs } from '../plan/distributed/fragment-inputs.ts'
 import { digestOf } from '../plan/distributed/portable.ts'
 import { makePlan, type Plan } from '../plan/plan.ts'
+import type { QueryContext, TransactionControl } from '../session/contexts.ts'
 import { type Database, superuser } from '../session/database/database.ts'
 import { ownSession } from '../session/database/internal-sessions.ts'
 import { PlanRun } from '../session/portals/run-plan.ts'
-import type { Session } from '../session/session.ts'
 import { textOid } from '../types/oids.ts'
 import type { Value } from '../types/type.ts'
 import { Outflow } from './outflow.ts'
@@ -22,7 +22,7 @@ export class FragmentRun {
   /** Resolves once the session has ended. */
   readonly finished: Promise<void>
   readonly #fragment: Fragment
-  readonly #session: Session
+  readonly #session: QueryContext & TransactionControl
 
   /** Throws if this node defines a table differently. */
   constructor(database: Database, fragment: Fragment) {

@@ -13,8 +13,8 @@ import type { RowWriter } from '../execute/modify/row-writer.ts'
 import { forEachPrefetched } from '../execute/prefetch.ts'
 import { isDry } from '../execute/speculation.ts'
 import { rowSpan } from '../execute/tables.ts'
+import type { DdlContext } from '../session/contexts.ts'
 import { asOwner } from '../session/restricted.ts'
-import type { Session } from '../session/session.ts'
 import { lockTable } from '../session/transaction/table-locks.ts'
 import { backfillRow } from './backfill-row.ts'
 import type { Steps } from './job-session.ts'
@@ -45,7 +45,7 @@ export function isCheckpointOf(
 
 /** Returns the next checkpoint, or undefined if the index needs no backfill any more. */
 export function* backfillBatch(
-  session: Session,
+  session: DdlContext,
   tableOid: number,
   oid: number,
   saved: BackfillCheckpoint | undefined,
@@ -60,7 +60,7 @@ export function* backfillBatch(
 }
 
 function* indexBatch(
-  session: Session,
+  session: DdlContext,
   table: RelationDescriptor,
   index: RelationDescriptor,
   saved: BackfillCheckpoint | undefined,

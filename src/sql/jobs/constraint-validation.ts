@@ -8,9 +8,9 @@ import { requireRelationOwner } from '../ddl/access/privileges.ts'
 import { lockRelation } from '../ddl/context.ts'
 import { withClaims } from '../ddl/object-locks.ts'
 import { actionWithOthers } from '../ddl/table/alter-table.ts'
+import type { DdlContext, WorkerContext } from '../session/contexts.ts'
 import type { Database } from '../session/database/database.ts'
 import type { Command } from '../session/portals/utility-portal.ts'
-import type { Session } from '../session/session.ts'
 import { lockTable } from '../session/transaction/table-locks.ts'
 import { jobTransaction, runAsJob } from './job-session.ts'
 
@@ -24,7 +24,7 @@ interface Payload {
 }
 
 export function* validateAsJob(
-  session: Session,
+  session: WorkerContext,
   table: RelationDescriptor,
   names: readonly string[],
   only: boolean,
@@ -41,7 +41,7 @@ export function* validateAsJob(
   return { tag }
 }
 
-function* validate(session: Session, { table, names, only }: Payload): Command {
+function* validate(session: DdlContext, { table, names, only }: Payload): Command {
   yield* lockRelation(session, table, shareUpdateExclusive)
   if (session.catalog.relation(table) === undefined)
     throw new DbError('undefined_table', 'the table was dropped before its constraint was validated')

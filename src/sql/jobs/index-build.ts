@@ -21,9 +21,9 @@ import { lockRelation } from '../ddl/context.ts'
 import { maintainIndexes } from '../ddl/index/index-definer.ts'
 import { defineIndex, indexDescriptor } from '../ddl/index/indexes.ts'
 import { withClaims } from '../ddl/object-locks.ts'
+import type { DdlContext, WorkerContext } from '../session/contexts.ts'
 import type { Database } from '../session/database/database.ts'
 import type { Command } from '../session/portals/utility-portal.ts'
-import type { Session } from '../session/session.ts'
 import { type BackfillCheckpoint, backfillBatch, isCheckpointOf } from './backfill.ts'
 import { drainTransactions } from './drain.ts'
 import { jobTransaction, runAsJob } from './job-session.ts'
@@ -31,7 +31,7 @@ import { jobTransaction, runAsJob } from './job-session.ts'
 export const indexBuildKind = 'create index'
 const tag = 'CREATE INDEX'
 
-export function* createIndexConcurrently(session: Session, node: unknown): Command {
+export function* createIndexConcurrently(session: WorkerContext, node: unknown): Command {
   let created: RelationDescriptor | undefined
   yield* withClaims(session, function* () {
     created = undefined
@@ -136,7 +136,7 @@ class IndexBuild {
   async #transition(from: IndexBuildState, to: IndexBuildState | 'dropped' | undefined): Promise<void> {
     const oid = this.#oid
     const checkpoint = this.#checkpoint
-    function* change(session: Session): Command {
+    function* change(session: DdlContext): Command {
       const { catalog } = session
       const index = catalog.relation(oid)
       if (index?.index?.build !== from) return { tag }

@@ -2,9 +2,9 @@
 
 import type { RelationDescriptor } from '../catalog/descriptors.ts'
 import { findRelation } from '../catalog/names.ts'
+import type { CatalogAccess, WorkerContext } from '../session/contexts.ts'
 import type { Database } from '../session/database/database.ts'
 import type { Command } from '../session/portals/utility-portal.ts'
-import type { Session } from '../session/session.ts'
 import { constraintValidation, validateAsJob, validationKind } from './constraint-validation.ts'
 import { serveDrains } from './drain.ts'
 import { createIndexConcurrently, indexBuild, indexBuildKind } from './index-build.ts'
@@ -17,12 +17,12 @@ interface Statement {
 }
 
 /** A temporary table has no other writers, and ends with its session. */
-function sharedTable(session: Session, { relation }: Statement): RelationDescriptor | undefined {
+function sharedTable(session: CatalogAccess, { relation }: Statement): RelationDescriptor | undefined {
   const table = findRelation(session.names, relation.schemaname, relation.relname)
   return table?.persistence === 't' ? undefined : table
 }
 
-function alterTable(session: Session, node: Statement): Command | undefined {
+function alterTable(session: WorkerContext, node: Statement): Command | undefined {
   const commands = node.cmds!.map((command) => command.AlterTableCmd)
   if (commands.some(({ subtype }) => subtype !== 'AT_ValidateConstraint')) return undefined
   const table = sharedTable(session, node)

@@ -3,9 +3,9 @@ import { type DbError, type Step, WAIT } from '../../base/index.ts'
 import type { Job, JobSpec } from '../../jobs/index.ts'
 import type { RelationDescriptor } from '../catalog/descriptors.ts'
 import { awaited } from '../execute/awaited.ts'
+import type { WorkerContext } from '../session/contexts.ts'
 import { inBackground } from '../session/database/background.ts'
 import type { Database } from '../session/database/database.ts'
-import type { Session } from '../session/session.ts'
 
 export type Steps<T = void> = Generator<Step, T, void>
 
@@ -16,12 +16,12 @@ const inheritedSettings = ['search_path', 'timezone', 'datestyle', 'intervalstyl
 export async function jobTransaction<T>(
   database: Database,
   job: Job,
-  work: (session: Session) => Steps<T>,
+  work: (session: WorkerContext) => Steps<T>,
 ): Promise<T> {
   const { signal, record } = job
   while (database.sync?.isCurrent() === false) await database.sync.renew()
   signal.throwIfAborted()
-  let running: Session | undefined
+  let running: WorkerContext | undefined
   const cancel = (): void => running?.cancel(signal.reason)
   signal.addEventListener('abort', cancel)
   try {
@@ -43,7 +43,7 @@ export async function jobTransaction<T>(
 
 /** Commits the session's transaction together with a new job, and waits for the job. Cancelling the statement cancels it. */
 export function* runAsJob(
-  session: Session,
+  session: WorkerContext,
   table: RelationDescriptor,
   spec: Pick<JobSpec, 'kind' | 'description'> & { payload: object },
 ): Steps {

@@ -4,7 +4,7 @@ import type { Catalog } from '../catalog/catalog.ts'
 import type { RelationDescriptor } from '../catalog/descriptors.ts'
 import { TableMethods, type TableTraits } from '../catalog/table-traits.ts'
 import type { Writing } from '../execute/modify/row-writer.ts'
-import type { Session } from '../session/session.ts'
+import type { DdlContext } from '../session/contexts.ts'
 
 export const restoreKind = 'restore'
 
@@ -29,9 +29,9 @@ export interface TableRestorer extends TableTraits {
     /** Returns the other relations that a restore of this one includes. */
     companions?(relation: RelationDescriptor, backup: Catalog): RelationDescriptor[]
     /** Adapts the renamed descriptor before it is saved. `schemas` holds its schema. */
-    define?(session: Session, relation: RelationDescriptor, schemas: Catalog): Writing<RelationDescriptor>
+    define?(session: DdlContext, relation: RelationDescriptor, schemas: Catalog): Writing<RelationDescriptor>
     /** Runs before the descriptors commit. */
-    copyRows?(session: Session, restore: TableRestore): Writing
+    copyRows?(session: DdlContext, restore: TableRestore): Writing
   }
 }
 

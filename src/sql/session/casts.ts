@@ -16,7 +16,7 @@ import { compile } from '../plan/expressions/compile.ts'
 import { PlanScope } from '../plan/scope.ts'
 import type { Expr } from '../query.ts'
 import type { Value } from '../types/type.ts'
-import type { Session } from './session.ts'
+import type { StatementContext } from './contexts.ts'
 
 interface Cast {
   readonly registers: number
@@ -31,13 +31,13 @@ export function assignable(context: BindContext, arg: Expr, type: number, typmod
 }
 
 export class Casts {
-  readonly #session: Session
+  readonly #session: StatementContext
   #catalog: Catalog | undefined
   readonly #known = new Map<string, Cast>()
   /** While `checking` reads: checks that may be suspended. */
   #due: { readonly cast: Cast; readonly value: Value }[] | undefined
 
-  constructor(session: Session) {
+  constructor(session: StatementContext) {
     this.#session = session
   }
 

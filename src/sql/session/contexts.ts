@@ -1,70 +1,215 @@
-/** The parts of a session that commands may use. They leave out the client protocol and the commit sequence. */
+/**
+ * The interfaces through which code uses a session. Each covers one role, and a function takes the narrowest that it
+ * needs. The contexts at the end combine them for each kind of caller. Only the code that creates sessions imports the class.
+ */
+import type { DbError, ErrorCode, ErrorFields, Step } from '../../base/index.ts'
+import type { Timer } from '../../io/index.ts'
+import type { Isolation, LockOwner, Transaction } from '../../transaction/index.ts'
+import type { BindContext, ParameterTypes } from '../bind/context.ts'
+import type { Catalog, Change } from '../catalog/catalog.ts'
+import type { Descriptor, Kind, RelationDescriptor, RoleDescriptor } from '../catalog/descriptors.ts'
+import type { Writing } from '../execute/modify/row-writer.ts'
 import type { ExecutionSession } from '../execute/session.ts'
+import type { Node } from '../parse/parser.ts'
+import type { PlanBuilder } from '../plan/scope.ts'
+import type { ConnectOptions, Portal, SqlSession } from '../session-api.ts'
+import type { Database } from './database/database.ts'
 import type { RoutineRuntime } from './modules.ts'
-import type { Session } from './session.ts'
+import type { SessionPortals } from './portals/portals.ts'
+import type { Settings } from './settings/settings.ts'
+import type { SessionTimeouts } from './settings/timeouts.ts'
+import type { Reading } from './statements/parse-queue.ts'
+import type { EarlyWait } from './statements/statement-monitor.ts'
+import type { Repetition } from './statements/statement-retry.ts'
+import type { StatementTimeout } from './statements/statement-timeout.ts'
+import type { StatementCache } from './statements/statements.ts'
+import type { SessionAdvisoryLocks } from './transaction/advisory-locks.ts'
+import type { AsOf } from './transaction/as-of.ts'
+import type { CatalogWriter } from './transaction/catalog-writer.ts'
+import type { DeferredChecks } from './transaction/deferred-checks.ts'
+import type { Notifications } from './transaction/notifications.ts'
+import type { Savepoint } from './transaction/savepoints.ts'
+
+type Shared<Member extends keyof ExecutionSession> = Pick<ExecutionSession, Member>
+
+/** The catalog as the current transaction sees it, with name resolution and privilege checks. */
+export interface CatalogAccess extends Shared<'catalog' | 'names' | 'rights' | 'types' | 'databaseName'> {
+  readonly databaseOid: number
+  /** 0 until the session creates a temporary object. */
+  temporarySchema: number
+  roleOf(oid: number): RoleDescriptor
+}
+
+export interface Planning extends CatalogAccess, Shared<'tables'> {
+  readonly tableRows: PlanBuilder['tableRows']
+  bindContext(text: string, parameters: ParameterTypes): BindContext
+  planBuilder(context: BindContext): PlanBuilder
+}
+
+/** Transactional catalog changes: written to the store, and visible to the transaction's own statements at once. */
+export interface CatalogChanges {
+  readonly changes: readonly Change[]
+  readonly catalogWriter: CatalogWriter
+  change(kind: Kind, oid: number, descriptor: Descriptor | undefined, sub?: number): void
+  /** A change to another database is visible here only if the object is shared. */
+  changeIn(database: number, kind: Kind, oid: number, descriptor: Descriptor | undefined, sub?: number): void
+  /** Changes a relation in a way that writes planned on its previous descriptor can safely ignore. */
+  changeUnfenced(oid: number, descriptor: RelationDescriptor | undefined): void
+  dropStorage(storage: number): void
+}
+
+/** The connection and its roles. settings/roles.ts describes the three roles. */
+export interface Identity extends Shared<'rights' | 'currentUser' | 'sessionUser' | 'actingAs'> {
+  readonly processId: number
+  readonly options: ConnectOptions
+  readonly authenticated: number
+  sessionRole: number
+  role: number
+  /** The number of SECURITY DEFINER functions that are running. */
+  acting: number
+  /** Whether a security-restricted operation is running (restricted.ts). */
+  restricted: boolean
+}
+
+export interface SettingsAccess extends Shared<'statementMemory'> {
+  readonly settings: Settings
+  /** `lattice.max_staleness`, in milliseconds. It and the following are cached, since every statement reads them. */
+  readonly maxStaleness: number
+  readonly planCache: boolean
+  readonly slowMicros: number
+  monitored: boolean
+}
+
+export interface Notices extends Pick<SqlSession, 'events'> {
+  readonly notifications: Notifications
+  /** @param fields `code` is the condition that clients know it by, where PostgreSQL gives it one. */
+  notice(message: string, severity?: string, fields?: ErrorFields & { readonly code?: ErrorCode }): void
+}
+
+export interface NodeAccess extends Shared<'clock' | 'service' | 'sequences'> {
+  readonly database: Database
+  readonly databaseOid: number
+  newOid(): number
+}
+
+/** Suspending, cancelling and time-slicing the running statement. */
+export interface Waiting extends Shared<'running' | 'blocker' | 'ready' | 'cancelled'> {
+  readonly owner: LockOwner
+  readonly closed: boolean
+  cancelled: DbError | undefined
+  /** True when a long command has used its time slice, which starts the next one. Throws the cancellation, if any. */
+  readonly sliceSpent: boolean
+  cancel(error?: DbError): void
+  /** Runs the hook when the session ends, or at once if it has. Returns a function that removes the hook. */
+  onClose(hook: () => void): () => void
+}
+
+/** Work within the current transaction. */
+export interface TransactionAccess extends Shared<'relyOn' | 'requireWritable' | 'participants'> {
+  readonly tx: Transaction | undefined
+  /** 'explicit' between BEGIN and COMMIT. Otherwise a transaction ends with its statement, or at Sync. */
+  readonly block: 'none' | 'explicit'
+  /** Whether the transaction outlasts the command: in a block, a routine, or a query string of several statements. */
+  readonly inBlock: boolean
+  readonly asOf: AsOf
+  readonly deferred: DeferredChecks
+  readonly savepoints: Savepoint[]
+  /** Returns the current transaction, and begins one if there is none. */
+  transaction(): Transaction
+  startStatement(): void
+  savepoint(name: string): void
+  rollbackTo(name: string): void
+}
+
+/** Beginning and ending transactions. */
+export interface TransactionControl extends TransactionAccess, Pick<SqlSession, 'fail' | 'close'> {
+  block: 'none' | 'explicit'
+  /** Set after an error in an explicit block. */
+  failed: boolean
+  /** The modes of the next transaction, from BEGIN or SET TRANSACTION. */
+  nextIsolation: Isolation | undefined
+  nextReadOnly: boolean | undefined
+  /** Affects only SHOW, since no transaction waits for a safe snapshot. */
+  deferrable: boolean | undefined
+  /** Set in an internal session that serves one owner, and commits as that owner. */
+  commitsRestricted: boolean
+  commit(): Step
+  abort(): void
+  noteSnapshotCatalog(catalog: Catalog): void
+}
+
+export interface PreparedStatements extends Pick<SqlSession, 'statements' | 'script'> {
+  readonly portals: SessionPortals
+  readonly statementCache: StatementCache
+  readonly repetition: Repetition
+}
+
+/** State that outlives transactions, which DISCARD resets and pg_stat_activity shows. */
+export interface ConnectionState {
+  readonly advisory: SessionAdvisoryLocks
+  /** For currval and lastval. */
+  currentValues: Map<number, number | bigint>
+  lastSequence: number | undefined
+  readonly currentText: string
+  readonly startedMicros: number
+  readonly stateMicros: number
+  dropTemporary(): void
+}
+
+/** The steps of a client's statement from its text to its implicit commit. */
+export interface StatementLifecycle extends Pick<SqlSession, 'syncFollows'> {
+  readonly reading: Reading
+  readonly earlyWait: EarlyWait
+  readonly timeouts: SessionTimeouts
+  readonly timeout: StatementTimeout
+  /** Whether the running statement was sent alone. Outside a block it then has a transaction of its own. */
+  alone: boolean
+  /** The newest timestamp that the session has read or committed at. It reads nothing older. */
+  readonly newestSeen: number
+  noteSeen(at: number): void
+  noteText(text: string): void
+  /** Throws in_failed_sql_transaction. */
+  requireLive(): void
+  /** Starts the statement timeout, if one is set. The statement cancels the timer at its end. */
+  limitStatement(): Timer | undefined
+  /** Commits an implicit transaction, if there is one. Returns END or WAIT. */
+  finishImplicit(): Step
+}
+
+/** For system views and administrative functions, which inspect the node and may wait, but run no statement. */
+export type CallContext = CatalogAccess & Identity & SettingsAccess & Notices & NodeAccess & Waiting & TransactionAccess
 
 /** Binds, plans, locks and runs statements in the current transaction. */
 export interface StatementContext
   extends ExecutionSession,
-    Pick<
-      Session,
-      | 'asOf'
-      | 'bindContext'
-      | 'planBuilder'
-      | 'tableRows'
-      | 'transaction'
-      | 'tx'
-      | 'startStatement'
-      | 'sliceSpent'
-      | 'owner'
-      | 'databaseOid'
-      | 'role'
-      | 'settings'
-      | 'savepoint'
-      | 'savepoints'
-      | 'rollbackTo'
-      | 'utilityPortal'
-      | 'refreshCache'
-      | 'deferred'
-      | 'notifications'
-    > {
+    Planning,
+    TransactionAccess,
+    Notices,
+    SettingsAccess,
+    Waiting {
+  readonly role: number
   readonly procedures: RoutineRuntime
-  notice: Session['notice']
+  cancelled: DbError | undefined
+  notice: Notices['notice']
+  /** Returns a portal for a statement that is not a query. */
+  utilityPortal(node: Node, text: string, last: boolean, whole: string): Portal
+  /** Drops the cached rows of virtual relations if the catalog or the role has changed. */
+  refreshCache(): void
 }
 
-/** Adds catalog changes. */
-export interface DdlContext
-  extends StatementContext,
-    Pick<
-      Session,
-      | 'change'
-      | 'changeIn'
-      | 'changeUnfenced'
-      | 'changes'
-      | 'catalogWriter'
-      | 'dropStorage'
-      | 'newOid'
-      | 'temporarySchema'
-      | 'block'
-      | 'currentText'
-      | 'processId'
-      | 'roleOf'
-      | 'sessionRole'
-      | 'authenticated'
-      | 'acting'
-      | 'restricted'
-      | 'statements'
-      | 'database'
-      | 'portals'
-      | 'advisory'
-      | 'cancel'
-      | 'currentValues'
-      | 'lastSequence'
-    > {
-  cancelled: Session['cancelled']
-}
+/** For queries that the node itself runs, or that use its services. */
+export type QueryContext = StatementContext & NodeAccess
 
 /** Adds cursors, cached plans and a procedure's transaction control, for PL/pgSQL. */
-export interface RoutineContext
-  extends StatementContext,
-    Pick<Session, 'endWithin' | 'inBlock' | 'portals' | 'repetition' | 'statementCache'> {}
+export interface RoutineContext extends StatementContext, PreparedStatements {
+  /** COMMIT or ROLLBACK inside a procedure. */
+  endWithin(atomic: boolean, how: { readonly commit: boolean; readonly chain: boolean }): Writing
+}
+
+export type DdlContext = QueryContext & CatalogChanges & Identity & PreparedStatements & ConnectionState
+
+/** For background work, which owns its session and commits its own transactions. */
+export type WorkerContext = DdlContext & RoutineContext & TransactionControl
+
+/** For portals and the dispatch of commands, which drive a client's statement and may run any kind. */
+export type CommandContext = WorkerContext & StatementLifecycle

@@ -10,8 +10,8 @@ import type { ExecutionSession } from '../execute/session.ts'
 import type { Node } from '../parse/parser.ts'
 import type { Field, Portal } from '../session-api.ts'
 import type { Type, Value } from '../types/type.ts'
+import type { CommandContext } from './contexts.ts'
 import type { Database, DatabaseOptions } from './database/database.ts'
-import type { Session } from './session.ts'
 
 /** State or background work that lives as long as the node's SQL layer. */
 export interface DatabaseService {
@@ -21,7 +21,7 @@ export interface DatabaseService {
   start?(): void
   /** Runs when the node starts as a standby or from its copy of the catalog. `start` follows once it can commit. */
   startFromCopy?(): void
-  participant?(session: Session): TransactionParticipant
+  participant?(session: CommandContext): TransactionParticipant
   catalogChanged?(before: Catalog, database: number, changes: readonly Change[]): void
   /** Runs after a change to the objects that all databases share. */
   sharedChanged?(): void
@@ -54,14 +54,25 @@ export interface RoutineRuntime extends RoutineCalls {
 
 export interface SqlModules {
   readonly services: readonly ServiceFactory[]
-  routines(session: Session): RoutineRuntime
-  utilityPortal(session: Session, node: Node, text: string, last: boolean, whole: string, bound?: Variables): Portal
+  routines(session: CommandContext): RoutineRuntime
+  utilityPortal(
+    session: CommandContext,
+    node: Node,
+    text: string,
+    last: boolean,
+    whole: string,
+    bound?: Variables,
+  ): Portal
   /** Returns the portal of a replication command, or undefined for SQL. */
-  replicationPortal(session: Session, text: string): Portal | undefined
-  utilityFields(session: Session, node: Node): readonly Field[] | undefined
-  endWithin(session: Session, atomic: boolean, how: { readonly commit: boolean; readonly chain: boolean }): Writing
+  replicationPortal(session: CommandContext, text: string): Portal | undefined
+  utilityFields(session: CommandContext, node: Node): readonly Field[] | undefined
+  endWithin(
+    session: CommandContext,
+    atomic: boolean,
+    how: { readonly commit: boolean; readonly chain: boolean },
+  ): Writing
   /** Runs the ON COMMIT actions of temporary tables. */
-  endTemporaryTables(session: Session): Step | undefined
+  endTemporaryTables(session: CommandContext): Step | undefined
 }
 
 /** What CALL gives: a row, when there are columns. */

@@ -20,12 +20,12 @@ import { operatorByOid, operatorsByName } from '../functions/registry.ts'
 import { parse } from '../parse/parser.ts'
 import { configurationNames, dictionaryNames } from '../text-search/dictionaries.ts'
 import type { CatalogNames, RegKind } from '../types/type.ts'
-import type { Session } from './session.ts'
+import type { Planning } from './contexts.ts'
 
 export class RegNames implements CatalogNames {
-  readonly #session: Session
+  readonly #session: Planning
 
-  constructor(session: Session) {
+  constructor(session: Planning) {
     this.#session = session
   }
 
@@ -174,7 +174,7 @@ function known(find: () => unknown): boolean {
   }
 }
 
-function typeOid(context: ReturnType<Session['bindContext']>, text: string): number {
+function typeOid(context: ReturnType<Planning['bindContext']>, text: string): number {
   const quick = findType(context, splitName(text))
   if (quick !== undefined) return quick
   const [raw] = parse(`SELECT NULL::${text}`)

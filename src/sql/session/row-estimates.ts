@@ -3,13 +3,13 @@
 import type { RelationDescriptor } from '../catalog/descriptors.ts'
 import { storageSpan } from '../execute/tables.ts'
 import { tablePlanners } from '../plan/table-planner.ts'
-import type { Session } from './session.ts'
+import type { CallContext } from './contexts.ts'
 
 /** How long an estimate of a table's size is used again. */
 const sizeMicros = 1_000_000
 
 /** Returns a function that asks a table's method for its approximate row count. */
-export function rowEstimator(session: Session): (oid: number) => number | undefined {
+export function rowEstimator(session: CallContext): (oid: number) => number | undefined {
   const sizes = new Map<number, { readonly entries: number; readonly at: number }>()
   /** Uses the engine's metadata, or ANALYZE's count if this node lacks a replica. */
   const storedRows = (relation: RelationDescriptor): number | undefined => {

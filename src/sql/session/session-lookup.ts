@@ -1,15 +1,15 @@
 /** Finds the calling session from a built-in function's type context. */
 import { DbError } from '../../base/index.ts'
 import type { TypeContext } from '../types/type.ts'
-import type { Session } from './session.ts'
+import type { WorkerContext } from './contexts.ts'
 
-const sessions = new WeakMap<TypeContext, Session>()
+const sessions = new WeakMap<TypeContext, WorkerContext>()
 
-export function bindSession(types: TypeContext, session: Session): void {
+export function bindSession(types: TypeContext, session: WorkerContext): void {
   sessions.set(types, session)
 }
 
-export function sessionOf(types: TypeContext): Session {
+export function sessionOf(types: TypeContext): WorkerContext {
   const session = sessions.get(types)
   if (session === undefined) throw new DbError('internal_error', 'a session function was called outside of a session')
   return session

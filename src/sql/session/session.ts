@@ -1,10 +1,7 @@
 /**
  * A session: settings, the current transaction, prepared statements and portals, caches of plans.
  *
- *   block 'none'      no transaction, or an implicit one that ends with the statement (or at Sync)
- *   block 'explicit'  between BEGIN and COMMIT; `failed` after an error in it
- *
- * Not here: how a statement runs (query-portal.ts, utility-portal.ts), DDL (ddl/).
+ * Its public members are documented in contexts.ts, session-api.ts and execute/session.ts, through which other code uses it.
  */
 
 import { DbError, END, type ErrorCode, type ErrorFields, type Step, WAIT } from '../../base/index.ts'
@@ -20,7 +17,7 @@ import type { Eval, Execution } from '../execute/execution.ts'
 import type { Writing } from '../execute/modify/row-writer.ts'
 import type { TransactionParticipant } from '../execute/participant.ts'
 import type { Sequences } from '../execute/sequences.ts'
-import type { ExecutionSession, Terms } from '../execute/session.ts'
+import type { Terms } from '../execute/session.ts'
 import { requireFinalRun } from '../execute/speculation.ts'
 import type { SpillSpace } from '../execute/spill.ts'
 import { type TableAccess, Tables } from '../execute/tables.ts'
@@ -31,6 +28,7 @@ import { PlanBuilder } from '../plan/scope.ts'
 import type { ConnectOptions, Portal, Prepared, Script, SessionEvents, SqlSession } from '../session-api.ts'
 import type { Type, TypeContext, Value } from '../types/type.ts'
 import { Casts } from './casts.ts'
+import type { CommandContext } from './contexts.ts'
 import type { Database } from './database/database.ts'
 import { DiskSpill } from './database/spill-files.ts'
 import type { RoutineRuntime } from './modules.ts'
@@ -64,7 +62,7 @@ import { microsTo2000, typeContextOf } from './type-context.ts'
 /** How long a command works before others have their turn. */
 const commandSliceMicros = 5_000
 
-export class Session implements SqlSession, ExecutionSession {
+export class Session implements SqlSession, CommandContext {
   readonly database: Database
   readonly processId: number
   readonly secretKey: number
@@ -90,9 +88,7 @@ export class Session implements SqlSession, ExecutionSession {
   events: SessionEvents = { notice: () => {}, parameter: () => {}, notification: () => {}, terminate: () => {} }
   tx: Transaction | undefined
   block: 'none' | 'explicit' = 'none'
-  /** Whether the statement that runs was sent alone. Without a block, its transaction is its own then. */
   alone = true
-  /** Whether there is a transaction that goes on after the command: a block, a routine's, or that of a query string. */
   get inBlock(): boolean {
     return this.block === 'explicit' || !this.alone || this.procedures.running
   }
@@ -100,26 +96,19 @@ export class Session implements SqlSession, ExecutionSession {
   savepoints: Savepoint[] = []
   cancelled: DbError | undefined
   blocker: { ready(): Promise<void> } | undefined
-  /** See roles.ts. */
   readonly authenticated: number
   sessionRole: number
   role: number
-  /** SECURITY DEFINER functions that are running. */
   acting = 0
-  /** Whether a security-restricted operation is running (restricted.ts). */
   restricted = false
-  /** Set in an internal session that serves one owner, and commits as that owner. */
   commitsRestricted = false
   temporarySchema = 0
-  /** What pg_stat_activity shows. */
   currentText = ''
   readonly startedMicros: number
   stateMicros = 0
   closed = false
-  /** Isolation and mode of the next transaction, from BEGIN or SET TRANSACTION. */
   nextIsolation: Isolation | undefined
   nextReadOnly: boolean | undefined
-  /** What the transaction says; all it changes is what SHOW says, since none waits for a safe snapshot. */
   deferrable: boolean | undefined
   readonly notifications = new Notifications(this)
   readonly asOf = new AsOf(this)
@@ -128,7 +117,6 @@ export class Session implements SqlSession, ExecutionSession {
   #cachedVersion = -1
   #cachedRole = 0
   #names: NameScope | undefined
-  /** The execution whose expression is being evaluated, for functions that wait. */
   running: Execution | undefined
   currentValues = new Map<number, number | bigint>()
   lastSequence: number | undefined
@@ -199,7 +187,6 @@ export class Session implements SqlSession, ExecutionSession {
     }
     return this.#names
   }
-  /** What the current role may do. */
   get rights(): Rights {
     return this.names.rights
   }
@@ -215,7 +202,7 @@ export class Session implements SqlSession, ExecutionSession {
   /** Settings that every statement or row asks for, kept as numbers. */
   statementMemory = 0
   workMemory = 0
-  statementTimeout = 0
+  #statementTimeout = 0
   readonly timeout: StatementTimeout = new StatementTimeout(this)
   planCache = true
   monitored = true
@@ -224,9 +211,7 @@ export class Session implements SqlSession, ExecutionSession {
   #commitSince = -1
   #defaultIsolation: Isolation = 'read committed'
   #defaultReadOnly = false
-  /** How old what is read may be. Milliseconds. */
   maxStaleness = 0
-  /** The newest timestamp that this session has read or committed at: it reads nothing older. */
   newestSeen = 0
   noteSeen(at: number): void {
     if (at > this.newestSeen) this.newestSeen = at
@@ -240,7 +225,6 @@ export class Session implements SqlSession, ExecutionSession {
     const [first] = explicitPath(this.names)
     return first === undefined ? undefined : schemaName(this.names, first)
   }
-  /** @param fields `code` is the condition that clients know it by, where PostgreSQL gives it one. */
   notice(message: string, severity = 'NOTICE', fields?: ErrorFields & { readonly code?: ErrorCode }): void {
     const order = ['DEBUG', 'LOG', 'INFO', 'NOTICE', 'WARNING']
     const least = this.settings
@@ -280,7 +264,6 @@ export class Session implements SqlSession, ExecutionSession {
   }
 
   readonly procedures: RoutineRuntime
-  /** Returns a portal for a statement that is not a query. */
   utilityPortal(node: Node, text: string, last: boolean, whole: string): Portal {
     return this.database.modules.utilityPortal(this, node, text, last, whole)
   }
@@ -289,7 +272,6 @@ export class Session implements SqlSession, ExecutionSession {
   }
   readonly currentRow = (cursor: string, table: number) => currentRow(this, cursor, table)
 
-  /** True when commands that read much have used a slice; the next one begins then. Raises what cancels them. */
   get sliceSpent(): boolean {
     if (this.cancelled !== undefined) {
       const error = this.cancelled
@@ -328,7 +310,7 @@ export class Session implements SqlSession, ExecutionSession {
     const ceiling = isExempt ? Number.POSITIVE_INFINITY : this.settings.number(memoryCeiling)
     this.statementMemory = Math.min(this.settings.number('lattice.statement_memory'), ceiling) * 1024
     this.workMemory = this.settings.number('work_mem') * 1024
-    this.statementTimeout = this.settings.number('statement_timeout')
+    this.#statementTimeout = this.settings.number('statement_timeout')
     this.timeouts.lock = this.settings.number('lock_timeout')
     this.timeouts.idleSession = this.settings.number('idle_session_timeout')
     this.timeouts.idleInTransaction = this.settings.number('idle_in_transaction_session_timeout')
@@ -428,7 +410,6 @@ export class Session implements SqlSession, ExecutionSession {
   repeat(error: unknown): boolean {
     return this.repetition.begin(error)
   }
-  /** Ends an implicit transaction, if there is one: END or WAIT. */
   finishImplicit(): Step {
     if (this.block === 'explicit') return END
     if (this.tx !== undefined) return this.commit()
@@ -463,9 +444,8 @@ export class Session implements SqlSession, ExecutionSession {
     else tx.rollbackTo(last.store)
     this.advisory.releaseSince(last?.advisory ?? 0)
   }
-  /** Begins a statement's time limit, if there is one; the statement cancels it at its end. */
   limitStatement(): Timer | undefined {
-    return this.statementTimeout === 0 ? undefined : this.timeout.start(this.repetition.leftOf(this.statementTimeout))
+    return this.#statementTimeout === 0 ? undefined : this.timeout.start(this.repetition.leftOf(this.#statementTimeout))
   }
   cancel(error = new DbError('query_canceled', 'canceling statement due to user request')): void {
     this.cancelled = error
@@ -482,7 +462,6 @@ export class Session implements SqlSession, ExecutionSession {
     this.reading.abort(error)
     this.owner.remote?.abort(error)
   }
-  /** Runs the hook when the session ends, or at once if it has. Returns a function that removes the hook. */
   onClose(hook: () => void): () => void {
     if (this.closed) hook()
     else this.#onClose.add(hook)
@@ -522,7 +501,6 @@ export class Session implements SqlSession, ExecutionSession {
 
   // ---- transactions
 
-  /** The transaction that statements run in, begun when there is none. */
   transaction(): Transaction {
     if (this.tx === undefined) {
       this.database.cluster?.checkClock()
@@ -545,7 +523,6 @@ export class Session implements SqlSession, ExecutionSession {
     const micros = this.block === 'none' && tx.statement === 1 ? tx.startMicros : this.clock.wallMicros()
     this.types.statementMicros = micros - microsTo2000
   }
-  /** Raises in_failed_sql_transaction. */
   requireLive(): void {
     if (this.failed) {
       throw new DbError(
@@ -588,7 +565,6 @@ export class Session implements SqlSession, ExecutionSession {
     this.blocker = on.blocker
     return WAIT
   }
-  /** COMMIT or ROLLBACK inside a procedure. */
   endWithin(atomic: boolean, how: { readonly commit: boolean; readonly chain: boolean }): Writing {
     return this.database.modules.endWithin(this, atomic, how)
   }
@@ -654,11 +630,9 @@ export class Session implements SqlSession, ExecutionSession {
 
   // ---- catalog changes
 
-  /** Changes objects for this transaction: written to the store, seen by its own statements at once. */
   change(kind: Kind, oid: number, descriptor: Descriptor | undefined, sub = 0): void {
     this.changeIn(this.databaseOid, kind, oid, descriptor, sub)
   }
-  /** Changes a relation in a way that writes planned on its previous descriptor can safely ignore. */
   changeUnfenced(oid: number, descriptor: RelationDescriptor | undefined): void {
     this.relyOn(oid)
     this.catalogWriter.change(
@@ -668,7 +642,6 @@ export class Session implements SqlSession, ExecutionSession {
       false,
     )
   }
-  /** A change to another database is not seen here, but for shared objects. */
   changeIn(database: number, kind: Kind, oid: number, descriptor: Descriptor | undefined, sub = 0): void {
     this.catalogWriter.change(this.transaction(), database, { kind, oid, sub, descriptor })
   }
@@ -678,7 +651,6 @@ export class Session implements SqlSession, ExecutionSession {
   newOid(): number {
     return this.database.newOid()
   }
-  /** Rows of virtual relations stay while the catalog does, and who asks. */
   refreshCache(): void {
     const { version } = this.catalog
     const changed = this.#own.changes.length > 0

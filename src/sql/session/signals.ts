@@ -1,13 +1,13 @@
 /** The privilege check and the error for cancelling or terminating another session. */
 import { DbError } from '../../base/index.ts'
-import type { StatementContext } from './contexts.ts'
+import type { CatalogAccess } from './contexts.ts'
 
 export function terminated(): DbError {
   return new DbError('admin_shutdown', 'terminating connection due to administrator command')
 }
 
 /** Raises insufficient_privilege unless the session may do that to those of the role. */
-export function requireSignal(s: StatementContext, role: number, doing: 'cancel' | 'terminate'): void {
+export function requireSignal(s: CatalogAccess, role: number, doing: 'cancel' | 'terminate'): void {
   if (s.rights.superuser) return
   const [what, whose] =
     doing === 'cancel' ? ['cancel', 'query is being canceled'] : ['terminate', 'process is being terminated']

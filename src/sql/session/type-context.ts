@@ -3,13 +3,13 @@
 import { CatalogTypes } from '../catalog/type-lookup.ts'
 import { isoStyle } from '../types/datetime/date-styles.ts'
 import type { TypeContext } from '../types/type.ts'
+import type { QueryContext, StatementLifecycle } from './contexts.ts'
 import { RegNames } from './reg-names.ts'
-import type { Session } from './session.ts'
 import { toldOnce } from './statements/notice-once.ts'
 
 export const microsTo2000 = 946_684_800_000_000
 
-export function typeContextOf(session: Session): TypeContext {
+export function typeContextOf(session: QueryContext & StatementLifecycle): TypeContext {
   return {
     timeZone: 'UTC',
     dates: isoStyle,

@@ -4,7 +4,7 @@ import { readAllStats } from '../../../sql/catalog/privileges.ts'
 import type { ColumnBound } from '../../../sql/catalog/system-schema.ts'
 import { suspendFor } from '../../../sql/execute/awaited.ts'
 import { equal } from '../../../sql/plan/paths/key-bounds.ts'
-import type { Session } from '../../../sql/session/session.ts'
+import type { CallContext, CatalogAccess } from '../../../sql/session/contexts.ts'
 import { microsTo2000 } from '../../../sql/session/type-context.ts'
 import { SqlArray } from '../../../sql/types/container/array.ts'
 import type { Value } from '../../../sql/types/type.ts'
@@ -30,7 +30,7 @@ export function timestampOf(wallMicros: number | undefined): number | null {
 
 /** Runs a probe on the nodes that the query asks for, once for each statement, and warns of those that do not respond. */
 export function collect<Request, Response>(
-  session: Session,
+  session: CallContext,
   asked: Probe<Request, Response>,
   request: Request,
   bounds: readonly ColumnBound[] = [],
@@ -50,22 +50,26 @@ export function collect<Request, Response>(
   return responses
 }
 
-export function readsAllStats({ rights }: Session): boolean {
+export function readsAllStats({ rights }: CatalogAccess): boolean {
   return rights.superuser || rights.roles.has(readAllStats)
 }
 
 /** PostgreSQL's rule for the statements of another session. */
-export function seesStatementsOf(session: Session, role: number): boolean {
+export function seesStatementsOf(session: CatalogAccess, role: number): boolean {
   return readsAllStats(session) || session.rights.owns(role)
 }
 
-export function requireStats(session: Session, view: string): void {
+export function requireStats(session: CatalogAccess, view: string): void {
   if (!readsAllStats(session))
     throw new DbError('insufficient_privilege', `permission denied for view ${view}`, {
       hint: 'Use a superuser or a member of pg_monitor or pg_read_all_stats.',
     })
 }
 
-export function namesOf({ catalog }: Session, role: number, database: number): Record<'usename' | 'datname', Value> {
+export function namesOf(
+  { catalog }: CatalogAccess,
+  role: number,
+  database: number,
+): Record<'usename' | 'datname', Value> {
   return { usename: catalog.role(role)?.name ?? null, datname: catalog.database(database)?.name ?? null }
 }

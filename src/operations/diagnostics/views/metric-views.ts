@@ -5,7 +5,7 @@ import { nodesToAdd, summarize } from '../../../monitoring/capacity.ts'
 import { upperMicros } from '../../../monitoring/histogram.ts'
 import { metricNames } from '../../../monitoring/metric-names.ts'
 import type { ColumnBound } from '../../../sql/catalog/system-schema.ts'
-import type { Session } from '../../../sql/session/session.ts'
+import type { CallContext, NodeAccess } from '../../../sql/session/contexts.ts'
 import { type Cells, define, type Maker } from '../../../sql/system/views/relation.ts'
 import { problemsProbe } from '../cluster-problems.ts'
 import { Diagnostics } from '../diagnostics.ts'
@@ -34,13 +34,13 @@ const alerts = probe('alerts', (database) => database.service(Diagnostics).alert
 
 const disks = probe('capacity', (database) => database.service(Diagnostics).forecast())
 
-function latestRows(session: Session, bounds: readonly ColumnBound[]): Cells[] {
+function latestRows(session: CallContext, bounds: readonly ColumnBound[]): Cells[] {
   return collect(session, latest, null, bounds).flatMap(([node_id, { at, values }]) =>
     Object.entries(values).map(([name, value]) => ({ node_id, at: timestampOf(at * 1e6), name, value })),
   )
 }
 
-function* historyRows(session: Session, bounds: readonly ColumnBound[]): Iterable<Cells> {
+function* historyRows(session: CallContext, bounds: readonly ColumnBound[]): Iterable<Cells> {
   const allowed = allowedValues(bounds, 'name')
   const names = metricNames.filter((name) => allowed?.includes(name) ?? true)
   const from = earliestMicros(bounds) / 1e6 - 1
@@ -52,20 +52,20 @@ function* historyRows(session: Session, bounds: readonly ColumnBound[]): Iterabl
   }
 }
 
-function* histogramRows(session: Session, bounds: readonly ColumnBound[]): Iterable<Cells> {
+function* histogramRows(session: CallContext, bounds: readonly ColumnBound[]): Iterable<Cells> {
   for (const [node_id, byName] of collect(session, histograms, null, bounds))
     for (const [name, counts] of Object.entries(byName))
       for (const [bucket, count] of counts.entries())
         if (count > 0) yield { node_id, name, upper_ms: upperMicros(bucket) / 1000, count }
 }
 
-function* estimateRows(session: Session, bounds: readonly ColumnBound[]): Iterable<Cells> {
+function* estimateRows(session: CallContext, bounds: readonly ColumnBound[]): Iterable<Cells> {
   for (const [node_id, operators] of collect(session, estimates, null, bounds))
     for (const [operator, { logSum, worst, ...counts }] of operators)
       yield { node_id, operator, ...counts, mean_error: Math.exp(logSum / counts.observations), worst_error: worst }
 }
 
-function* alertRows(session: Session, bounds: readonly ColumnBound[]): Iterable<Cells> {
+function* alertRows(session: CallContext, bounds: readonly ColumnBound[]): Iterable<Cells> {
   for (const [node_id, active] of collect(session, alerts, null, bounds))
     for (const alert of active) {
       const { state, value = null, since, rule } = alert
@@ -76,7 +76,7 @@ function* alertRows(session: Session, bounds: readonly ColumnBound[]): Iterable<
 }
 
 /** A cause may quote any role's data, so only superusers see it. */
-function* problemRows(session: Session, bounds: readonly ColumnBound[]): Iterable<Cells> {
+function* problemRows(session: CallContext, bounds: readonly ColumnBound[]): Iterable<Cells> {
   for (const [node_id, open] of collect(session, problemsProbe, null, bounds))
     for (const { kind, subject, cause, hint = null, sinceMicros } of open) {
       const details = session.rights.superuser ? { subject, cause, hint } : { subject: hidden, cause: hidden }
@@ -84,11 +84,11 @@ function* problemRows(session: Session, bounds: readonly ColumnBound[]): Iterabl
     }
 }
 
-function ruleRows(session: Session): Cells[] {
+function ruleRows(session: NodeAccess): Cells[] {
   return session.service(Diagnostics).rules.map(({ forSeconds, ...rule }) => ({ ...rule, for_seconds: forSeconds }))
 }
 
-function* forecastRows(session: Session): Iterable<Cells> {
+function* forecastRows(session: CallContext): Iterable<Cells> {
   const known = collect(session, disks, null).flatMap(([node, disk]) => (disk ? [{ node, disk }] : []))
   const nodes = session.database.cluster && nodesToAdd(known.map(({ disk }) => disk))
   for (const { node, disk } of known) {

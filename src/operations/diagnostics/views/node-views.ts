@@ -5,7 +5,7 @@ import { redactUrls } from '../../../monitoring/statement-masking.ts'
 import { readServerFiles } from '../../../sql/catalog/privileges.ts'
 import type { ColumnBound } from '../../../sql/catalog/system-schema.ts'
 import { suspendFor } from '../../../sql/execute/awaited.ts'
-import type { Session } from '../../../sql/session/session.ts'
+import type { CallContext, Waiting } from '../../../sql/session/contexts.ts'
 import { sessionFunction } from '../../../sql/system/functions/session-functions.ts'
 import { type Cells, define } from '../../../sql/system/views/relation.ts'
 import { askNode, probe, probeTimeoutMs } from '../probe.ts'
@@ -40,7 +40,7 @@ const cpuProfile = probe('cpu-profile', ({ io }, seconds: number) => {
   return io.machine.profileCpu(() => sleep(io.tasks, seconds * 1000))
 })
 
-function* logRows(session: Session, bounds: readonly ColumnBound[]): Iterable<Cells> {
+function* logRows(session: CallContext, bounds: readonly ColumnBound[]): Iterable<Cells> {
   if (!session.rights.owns(readServerFiles))
     throw new DbError('insufficient_privilege', 'permission denied for view lattice_logs', {
       hint: 'Use a superuser or a member of pg_read_server_files.',
@@ -57,7 +57,7 @@ function* logRows(session: Session, bounds: readonly ColumnBound[]): Iterable<Ce
     }
 }
 
-function* sstableRows(session: Session, bounds: readonly ColumnBound[]): Iterable<Cells> {
+function* sstableRows(session: CallContext, bounds: readonly ColumnBound[]): Iterable<Cells> {
   requireStats(session, 'lattice_sstables')
   // Keys hold the values of indexed columns.
   const keys = session.rights.superuser ? undefined : { start_key: null, end_key: null }
@@ -65,7 +65,7 @@ function* sstableRows(session: Session, bounds: readonly ColumnBound[]): Iterabl
     for (const table of tables) yield { node_id, ...table, ...keys }
 }
 
-function profile(session: Session, node: number, seconds: number): string {
+function profile(session: CallContext, node: number, seconds: number): string {
   if (!session.rights.superuser) throw new DbError('insufficient_privilege', 'must be superuser to profile a node')
   if (!(seconds > 0 && seconds <= maxProfileSeconds))
     throw new DbError('invalid_parameter_value', `a CPU profile cannot last ${seconds} seconds`, {
@@ -78,7 +78,7 @@ function profile(session: Session, node: number, seconds: number): string {
 }
 
 /** Lets a cancel request or a statement timeout end the wait. The profile itself runs to its end. */
-function cancellable<T>({ owner }: Session, work: Promise<T>): Promise<T> {
+function cancellable<T>({ owner }: Waiting, work: Promise<T>): Promise<T> {
   return new Promise<T>((resolve, reject) => {
     owner.remote = { forLock: false, abort: reject }
     work.then(resolve, reject)

@@ -3,8 +3,8 @@
 import { redactStatement } from '../../../monitoring/statement-masking.ts'
 import type { ColumnBound } from '../../../sql/catalog/system-schema.ts'
 import { suspendFor } from '../../../sql/execute/awaited.ts'
+import type { CallContext, PreparedStatements } from '../../../sql/session/contexts.ts'
 import type { Database } from '../../../sql/session/database/database.ts'
-import type { Session } from '../../../sql/session/session.ts'
 import { requireSignal } from '../../../sql/session/signals.ts'
 import { sessionFunction } from '../../../sql/system/functions/session-functions.ts'
 import { stateOf, tableModes } from '../../../sql/system/views/activity.ts'
@@ -102,7 +102,7 @@ const cancel = probe('cancel', ({ sessions }, { pid, role }: { pid: number; role
   return true
 })
 
-function* activityRows(session: Session, bounds: readonly ColumnBound[]): Iterable<Cells> {
+function* activityRows(session: CallContext, bounds: readonly ColumnBound[]): Iterable<Cells> {
   for (const [node_id, all] of collect(session, backends, null, bounds))
     for (const backend of all) {
       const { pid, role, database, application, state } = backend
@@ -122,7 +122,7 @@ function* activityRows(session: Session, bounds: readonly ColumnBound[]): Iterab
     }
 }
 
-function* lockRows(session: Session): Iterable<Cells> {
+function* lockRows(session: CallContext): Iterable<Cells> {
   const responses = collect(session, locks, null)
   const owners = new Map<Owner | undefined, Cells>()
   for (const [node_id, response] of responses)
@@ -147,7 +147,7 @@ function* lockRows(session: Session): Iterable<Cells> {
     }
 }
 
-function cancelBackend(session: Session, node: number, pid: number): boolean {
+function cancelBackend(session: CallContext & PreparedStatements, node: number, pid: number): boolean {
   session.repetition.forbid()
   const { database } = session
   const cancelled = suspendFor(session.running!, cancelBackend, async () => {

@@ -1,6 +1,6 @@
 /** The views of statement statistics, slow queries and index advice. */
 import type { ColumnBound } from '../../../sql/catalog/system-schema.ts'
-import type { Session } from '../../../sql/session/session.ts'
+import type { CallContext } from '../../../sql/session/contexts.ts'
 import { type Cells, define } from '../../../sql/system/views/relation.ts'
 import { arrayOf } from '../../../sql/types/container/array.ts'
 import { textOid } from '../../../sql/types/oids.ts'
@@ -34,7 +34,7 @@ function bigintOf(text: string): number | bigint {
   return Number.isSafeInteger(Number(text)) ? Number(text) : BigInt(text)
 }
 
-function* statementRows(session: Session, bounds: readonly ColumnBound[]): Iterable<Cells> {
+function* statementRows(session: CallContext, bounds: readonly ColumnBound[]): Iterable<Cells> {
   for (const [node_id, all] of collect(session, statements, null, bounds))
     for (const counts of all) {
       const visible = seesStatementsOf(session, counts.user)
@@ -54,7 +54,7 @@ function* statementRows(session: Session, bounds: readonly ColumnBound[]): Itera
     }
 }
 
-function* slowRows(session: Session, bounds: readonly ColumnBound[]): Iterable<Cells> {
+function* slowRows(session: CallContext, bounds: readonly ColumnBound[]): Iterable<Cells> {
   for (const [node_id, all] of collect(session, slowQueries, earliestMicros(bounds), bounds))
     for (const slow of all.filter(({ role }) => seesStatementsOf(session, role)))
       yield {
@@ -76,7 +76,7 @@ function* slowRows(session: Session, bounds: readonly ColumnBound[]): Iterable<C
       }
 }
 
-function* adviceRows(session: Session): Iterable<Cells> {
+function* adviceRows(session: CallContext): Iterable<Cells> {
   const visible = collect(session, advice, null)
     .flatMap(([, all]) => all)
     .filter(({ role }) => seesStatementsOf(session, role))

@@ -7,14 +7,14 @@ import { DbError } from '../../../base/index.ts'
 import type { RelationDescriptor, SchemaDescriptor, TypeDescriptor } from '../../catalog/descriptors.ts'
 import { Rights, roleName, schemaSubject } from '../../catalog/privileges.ts'
 import { denied, relationWords } from '../../plan/query-privileges.ts'
-import type { DdlContext } from '../../session/contexts.ts'
+import type { CatalogAccess, DdlContext } from '../../session/contexts.ts'
 
 /** @param what as the error calls it: schema shop */
-export function requireOwner(session: DdlContext, owner: number, what: string): void {
+export function requireOwner(session: CatalogAccess, owner: number, what: string): void {
   if (!session.rights.owns(owner)) throw new DbError('insufficient_privilege', `must be owner of ${what}`)
 }
 
-export function requireRelationOwner(session: DdlContext, relation: RelationDescriptor): void {
+export function requireRelationOwner(session: CatalogAccess, relation: RelationDescriptor): void {
   requireOwner(session, relation.owner, relationWords(relation))
 }
 

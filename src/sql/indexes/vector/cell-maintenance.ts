@@ -15,8 +15,8 @@ import { type Execution, patiently } from '../../execute/execution.ts'
 import { latest, lock } from '../../execute/modify/row-locks.ts'
 import type { CompiledIndex, RowWriter, Writing } from '../../execute/modify/row-writer.ts'
 import { prefixSpan } from '../../execute/tables.ts'
+import type { DdlContext } from '../../session/contexts.ts'
 import { type Background, inBackground } from '../../session/database/background.ts'
-import type { Session } from '../../session/session.ts'
 import {
   type Cell,
   childCell,
@@ -89,7 +89,7 @@ class CellUpkeep {
   }
 
   /** Tends so many entries as fill a cell. Raises lock_not_available, serialization_failure. */
-  *step(session: Session): Generator<Step, void, void> {
+  *step(session: DdlContext): Generator<Step, void, void> {
     const { oid, storage, index } = this.#index
     const tx = session.transaction()
     const table = session.catalog.relation(index!.table)
@@ -143,7 +143,7 @@ class CellUpkeep {
 
   /** The next entries. Returns where those after them begin. */
   #read(
-    session: Session,
+    session: DdlContext,
     index: CompiledIndex,
     table: number,
     into: Entry[],
@@ -159,7 +159,7 @@ class CellUpkeep {
   }
 
   /** The children that its entries ask for, if any. */
-  *#grow(session: Session, index: CompiledIndex): Generator<Step, readonly Cell[], void> {
+  *#grow(session: DdlContext, index: CompiledIndex): Generator<Step, readonly Cell[], void> {
     const sample = new VectorSample(session, index)
     yield* this.#entries(session, index, undefined, (_key, vector) => {
       sample.add(vector)
@@ -170,7 +170,7 @@ class CellUpkeep {
 
   /** Calls `each` with every entry from a key on, until it returns something. Its arguments are good for the call. */
   *#entries<T>(
-    session: Session,
+    session: DdlContext,
     { access }: CompiledIndex,
     from: Uint8Array | undefined,
     each: (key: Uint8Array, vector: Vector, tail: Uint8Array) => T | undefined,

@@ -1,8 +1,8 @@
 /** Work of the node's own, in slices with rests between them: clients' statements come first. */
 import { type Step, WAIT } from '../../../base/index.ts'
 import type { Io } from '../../../io/index.ts'
+import type { WorkerContext } from '../contexts.ts'
 import { asOwner } from '../restricted.ts'
-import type { Session } from '../session.ts'
 import type { Database } from './database.ts'
 import { ownSession } from './internal-sessions.ts'
 import { within } from './within.ts'
@@ -20,7 +20,7 @@ export interface Background {
 export async function inBackground<T>(
   { database, databaseOid, restMs, stopped }: Background,
   role: number,
-  work: (session: Session) => Generator<Step, T, void>,
+  work: (session: WorkerContext) => Generator<Step, T, void>,
 ): Promise<T | undefined> {
   const { tasks } = database.io
   const session = ownSession(database, databaseOid, role)

@@ -35,6 +35,7 @@ import type { ConnectOptions, SqlDatabase, SqlSession } from '../../session-api.
 import { timestamptzOid } from '../../types/oids.ts'
 import { builtinType } from '../../types/registry.ts'
 import { plainContext, type Type, type TypeContext } from '../../types/type.ts'
+import type { NodeAccess, Notices, WorkerContext } from '../contexts.ts'
 import type { DatabaseService, SqlModules } from '../modules.ts'
 import type { Command } from '../portals/utility-portal.ts'
 import { Session } from '../session.ts'
@@ -95,6 +96,7 @@ export interface UsersRequest {
   /** Sessions of these roles are terminated, and for a moment nobody is let in: pools would be back at once. */
   readonly ending: readonly number[]
 }
+type Listener = NodeAccess & Notices
 const closedMicros = 1_000_000
 const firstProcess = 1000
 /** Process ids tell which node a session is at. */
@@ -128,14 +130,14 @@ export class Database implements SqlDatabase {
   readonly sequences: Sequences
   readonly jobs: JobRunner
   /** By parse node: may take over a statement that is alone in its transaction, and commit it. */
-  readonly autocommitCommands = new Map<string, (session: Session, node: unknown) => Command | undefined>()
+  readonly autocommitCommands = new Map<string, (session: WorkerContext, node: unknown) => Command | undefined>()
   readonly parses: ParseQueue
   readonly passwords: PasswordQueue
   readonly modules: SqlModules
   readonly services: readonly DatabaseService[]
-  readonly sessions = new Map<number, Session>()
+  readonly sessions = new Map<number, WorkerContext & SqlSession>()
   /** Sessions that LISTEN to a channel of a database, by "database.channel". */
-  readonly listeners = new Map<string, Set<Session>>()
+  readonly listeners = new Map<string, Set<Listener>>()
   readonly startedMicros: number
   readonly statistics: StatementStatistics
   readonly monitor = new StatementMonitor()
@@ -408,7 +410,7 @@ export class Database implements SqlDatabase {
     return this.#sessionsIn(database).map((s) => s.sessionRole)
   }
 
-  #sessionsIn(database: number): Session[] {
+  #sessionsIn(database: number): WorkerContext[] {
     return [...this.sessions.values()].filter((s) => s.databaseOid === database)
   }
 
@@ -601,14 +603,14 @@ export class Database implements SqlDatabase {
     return (until as number) + microsTo2000 > this.io.clock.wallMicros() ? role.password : undefined
   }
 
-  listen(session: Session, channel: string): void {
+  listen(session: Listener, channel: string): void {
     const key = `${session.databaseOid}.${channel}`
     const listening = this.listeners.get(key)
     if (listening === undefined) this.listeners.set(key, new Set([session]))
     else listening.add(session)
   }
 
-  unlisten(session: Session, channel: string): void {
+  unlisten(session: Listener, channel: string): void {
     const key = `${session.databaseOid}.${channel}`
     const listening = this.listeners.get(key)
     if (listening?.delete(session) && listening.size === 0) this.listeners.delete(key)

@@ -1,10 +1,11 @@
 /** Sessions of the node's own: what is computed for no client needs types and settings, too. */
 
+import type { WorkerContext } from '../contexts.ts'
 import { Session } from '../session.ts'
 import { type Database, superuser } from './database.ts'
 
 /** @param role where a table's checks, triggers or indexes may call functions: its owner, who could run anything in them. */
-export function ownSession(database: Database, databaseOid: number, role: number): Session {
+export function ownSession(database: Database, databaseOid: number, role: number): WorkerContext {
   const user = database.catalog(databaseOid).role(role)?.name ?? ''
   return new Session(database, 0, databaseOid, role, { user, database: '', parameters: new Map(), client: '' })
 }
@@ -12,13 +13,13 @@ export function ownSession(database: Database, databaseOid: number, role: number
 /** One for each database, for expressions without users' functions. */
 export class OwnSessions {
   readonly #database: Database
-  readonly #sessions = new Map<number, Session>()
+  readonly #sessions = new Map<number, WorkerContext>()
 
   constructor(database: Database) {
     this.#database = database
   }
 
-  of(database: number): Session {
+  of(database: number): WorkerContext {
     let session = this.#sessions.get(database)
     if (session === undefined) {
       for (const oid of this.#sessions.keys()) if (!this.#database.knows(oid)) this.#sessions.delete(oid)

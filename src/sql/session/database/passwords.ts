@@ -11,7 +11,7 @@ import type { Tasks } from '../../../io/index.ts'
 import { checkSalt, type PasswordInput, passwordJob } from '../../functions/extensions/password-job.ts'
 import type { FunctionMaker } from '../../functions/function.ts'
 import type { TypeContext } from '../../types/type.ts'
-import type { Session } from '../session.ts'
+import type { NodeAccess, Waiting } from '../contexts.ts'
 
 /** A call that has begun. */
 interface Hashing {
@@ -36,7 +36,7 @@ export class PasswordQueue {
 }
 
 /** @param sessionOf the session that a call is made in */
-export function crypt(sessionOf: (types: TypeContext) => Session): FunctionMaker {
+export function crypt(sessionOf: (types: TypeContext) => Waiting & NodeAccess): FunctionMaker {
   return () => {
     const site = {}
     return (password: string, salt: string, types: TypeContext) => {
@@ -59,7 +59,7 @@ export function crypt(sessionOf: (types: TypeContext) => Session): FunctionMaker
 }
 
 /** Ends when the hash is there, or what went wrong; raises what the statement is cancelled with. */
-function wait({ owner, database }: Session, hashing: Hashing, input: PasswordInput): Promise<void> {
+function wait({ owner, database }: Waiting & NodeAccess, hashing: Hashing, input: PasswordInput): Promise<void> {
   return new Promise((resolve, reject) => {
     let wanted = true
     const end = () => {

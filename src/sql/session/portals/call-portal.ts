@@ -8,7 +8,7 @@ import { makePlan } from '../../plan/plan.ts'
 import type { Query } from '../../query.ts'
 import type { Field, Portal } from '../../session-api.ts'
 import type { Value } from '../../types/type.ts'
-import type { Session } from '../session.ts'
+import type { CommandContext, Planning } from '../contexts.ts'
 import { lockedPlan } from './plan-locks.ts'
 import { runPlan } from './run-plan.ts'
 import { UtilityPortal } from './utility-portal.ts'
@@ -21,7 +21,7 @@ export class BoundCall {
   /** Undefined when nothing is given back. */
   readonly fields: readonly Field[] | undefined
 
-  constructor(session: Session, node: Node, text: string, parameters: ParameterTypes) {
+  constructor(session: Planning, node: Node, text: string, parameters: ParameterTypes) {
     this.context = session.bindContext(text, parameters)
     this.query = bindCallNode(this.context, node)
     this.procedure = session.catalog.function(this.query.call!.procedure)!
@@ -42,7 +42,7 @@ export class BoundCall {
 
 /** @param types of the parameters that `values` are for */
 export function callPortal(
-  session: Session,
+  session: CommandContext,
   node: Node,
   text: string,
   last: boolean,

@@ -6,7 +6,7 @@
  */
 import { ROW, type Step } from '../../../base/index.ts'
 import type { Portal, RowSink } from '../../session-api.ts'
-import type { Session } from '../session.ts'
+import type { CallContext, Identity, NodeAccess, SettingsAccess } from '../contexts.ts'
 import { commandText, queryText } from '../statements/statement-text.ts'
 import { QueryPortal } from './query-portal.ts'
 import { ExecutePortal } from './utility-portal.ts'
@@ -17,7 +17,7 @@ const uncounted = /^\s*(prepare|deallocate)\b/i
 const counting = /^(?:SELECT|INSERT 0|UPDATE|DELETE|MERGE|COPY|FETCH) (\d+)$/
 
 /** @param text the statement's own */
-export function counted(session: Session, portal: Portal, text: string): Portal {
+export function counted(session: CallContext, portal: Portal, text: string): Portal {
   const { settings } = session
   if (settings.get('pg_stat_statements.track') === 'none' || portal instanceof ExecutePortal) return portal
   const isQuery = portal instanceof QueryPortal
@@ -26,7 +26,7 @@ export function counted(session: Session, portal: Portal, text: string): Portal 
 }
 
 class CountedPortal implements Portal {
-  readonly #session: Session
+  readonly #session: Identity & SettingsAccess & NodeAccess
   readonly #inner: Portal
   readonly #text: string
   #rows = 0
@@ -36,7 +36,7 @@ class CountedPortal implements Portal {
   /** Complete, or failed: what failed is not counted. */
   #ended = false
 
-  constructor(session: Session, inner: Portal, text: string) {
+  constructor(session: Identity & SettingsAccess & NodeAccess, inner: Portal, text: string) {
     this.#session = session
     this.#inner = inner
     this.#text = text

@@ -10,7 +10,7 @@ import type { Catalog } from '../../catalog/catalog.ts'
 import { supports } from '../../catalog/table-traits.ts'
 import type { Query, Target } from '../../query.ts'
 import { byteaOid, firstUserOid } from '../../types/oids.ts'
-import type { Session } from '../session.ts'
+import type { CallContext, PreparedStatements } from '../contexts.ts'
 import { cursorNamed } from './cursor.ts'
 
 function isTable(catalog: Catalog, oid: number): boolean {
@@ -42,7 +42,11 @@ export function withKeys(catalog: Catalog, query: Query): Query {
 }
 
 /** See ExecutionSession. */
-export function currentRow(session: Session, name: string, table: number): Uint8Array | undefined {
+export function currentRow(
+  session: CallContext & PreparedStatements,
+  name: string,
+  table: number,
+): Uint8Array | undefined {
   const wrong = (what: string) => new DbError('invalid_cursor_state', `cursor "${name}" ${what}`)
   const cursor = cursorNamed(session, name)
   if (!cursor.isOf(session.transaction())) throw wrong('is held from a previous transaction')

@@ -13,7 +13,7 @@ import { KeptRows } from '../../execute/operators/row-store.ts'
 import type { Plan } from '../../plan/plan.ts'
 import type { Field, Portal, RowSink } from '../../session-api.ts'
 import type { Value } from '../../types/type.ts'
-import type { RoutineContext } from '../contexts.ts'
+import type { PreparedStatements, RoutineContext } from '../contexts.ts'
 import { Effects } from '../transaction/statement-undo.ts'
 import { lockedPlan } from './plan-locks.ts'
 import { PlanRun } from './run-plan.ts'
@@ -48,7 +48,7 @@ export function* openCursor(
 }
 
 /** Raises invalid_cursor_name. */
-export function cursorNamed(session: RoutineContext, name: string): Cursor {
+export function cursorNamed(session: PreparedStatements, name: string): Cursor {
   const cursor = session.portals.get(name)
   if (!(cursor instanceof Cursor)) throw new DbError('invalid_cursor_name', `cursor "${name}" does not exist`)
   return cursor

@@ -6,7 +6,7 @@ import { DbError, type Step } from '../../../base/index.ts'
 import { abandoned, rerunStatement } from '../../../transaction/index.ts'
 import { supports } from '../../catalog/table-traits.ts'
 import type { Plan } from '../../plan/plan.ts'
-import type { Session } from '../session.ts'
+import type { CatalogAccess, TransactionAccess, Waiting } from '../contexts.ts'
 
 const maxRows = 8
 const maxBackoff = 64
@@ -15,7 +15,7 @@ const maxBackoff = 64
 const backoffs = new WeakMap<Plan, { length: number; left: number }>()
 
 /** @param alone nothing follows the statement in its transaction */
-export function runsOptimistically(session: Session, plan: Plan, alone: boolean): boolean {
+export function runsOptimistically(session: TransactionAccess & CatalogAccess, plan: Plan, alone: boolean): boolean {
   const tx = session.transaction()
   if (!tx.batch?.remote || !alone || plan.query.modify === undefined || session.block === 'explicit') return false
   if (tx.statement !== 1 || !tx.overlay.empty || tx.isolation !== 'read committed' || session.temporarySchema !== 0)
@@ -27,7 +27,7 @@ export function runsOptimistically(session: Session, plan: Plan, alone: boolean)
 }
 
 /** END or WAIT. Throws `abandoned` on a conflict, and if the session has commit work of its own. */
-export function commitOptimistically(session: Session, plan: Plan): Step {
+export function commitOptimistically(session: TransactionAccess & Waiting, plan: Plan): Step {
   const tx = session.transaction()
   const sent = tx.committing
   if (!sent && (session.deferred.mark.entries > 0 || session.participants.some((p) => p.hasWork(tx)))) throw abandoned

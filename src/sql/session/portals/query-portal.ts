@@ -12,7 +12,7 @@ import type { Plan } from '../../plan/plan.ts'
 import type { Field, Portal, RowSink } from '../../session-api.ts'
 import type { Value } from '../../types/type.ts'
 import { rowBytes } from '../../types/value-bytes.ts'
-import type { Session } from '../session.ts'
+import type { CallContext, RoutineContext, StatementLifecycle } from '../contexts.ts'
 import { StatementTiming } from '../statements/statement-monitor.ts'
 import type { PreparedStatement } from '../statements/statements.ts'
 import { boundStaleness } from '../transaction/staleness.ts'
@@ -37,7 +37,7 @@ export class QueryPortal implements Portal {
   /** When execution began, on the monotonic clock; 0 before. */
   startedMicros = 0
   #statement: PreparedStatement
-  readonly #session: Session
+  readonly #session: StatementLifecycle & CallContext & RoutineContext
   #values: readonly Value[]
   readonly #last: boolean
   readonly #text: string
@@ -65,7 +65,13 @@ export class QueryPortal implements Portal {
   #timing: StatementTiming | undefined
   #affected = 0
 
-  constructor(session: Session, statement: PreparedStatement, values: readonly Value[], last: boolean, text: string) {
+  constructor(
+    session: StatementLifecycle & CallContext & RoutineContext,
+    statement: PreparedStatement,
+    values: readonly Value[],
+    last: boolean,
+    text: string,
+  ) {
     this.#session = session
     this.#statement = statement
     this.#values = values

@@ -9,8 +9,8 @@ import type { Field, Portal, RowSink } from '../../session-api.ts'
 import { textOid } from '../../types/oids.ts'
 import { builtinType } from '../../types/registry.ts'
 import type { Value } from '../../types/type.ts'
+import type { CommandContext } from '../contexts.ts'
 import type { Variables } from '../modules.ts'
-import type { Session } from '../session.ts'
 import { StatementTiming } from '../statements/statement-monitor.ts'
 import { QueryPortal } from './query-portal.ts'
 
@@ -58,7 +58,7 @@ export class UtilityPortal extends PlainPortal {
   override readonly fields: readonly Field[] | undefined
   readonly node: Node
   readonly text: string
-  readonly #session: Session
+  readonly #session: CommandContext
   readonly #last: boolean
   readonly #transactional: Transactional
   readonly #make: () => Command
@@ -70,7 +70,7 @@ export class UtilityPortal extends PlainPortal {
   #timing: StatementTiming | undefined
 
   constructor(
-    session: Session,
+    session: CommandContext,
     node: Node,
     text: string,
     last: boolean,
@@ -167,12 +167,12 @@ export class UtilityPortal extends PlainPortal {
 /** EXECUTE: one portal computes the parameters, then the statement's runs. */
 export class ExecutePortal extends PlainPortal {
   override readonly fields: readonly Field[] | undefined
-  readonly #session: Session
+  readonly #session: CommandContext
   /** Those that have not ended. */
   readonly #portals: Portal[]
   readonly #last: boolean
 
-  constructor(session: Session, parameters: Portal, statement: Portal, last: boolean) {
+  constructor(session: CommandContext, parameters: Portal, statement: Portal, last: boolean) {
     super()
     this.#session = session
     this.#portals = [parameters, statement]
@@ -206,8 +206,8 @@ export interface CommandEntry {
   readonly transactional: Transactional
   /** Whether it changes data or objects: refused in a read-only transaction, and may be taken back and run again. */
   readonly writes: boolean
-  run(session: Session, node: any, text: string, bound?: Variables): Command
-  fields?(session: Session, node: any): readonly Field[] | undefined
+  run(session: CommandContext, node: any, text: string, bound?: Variables): Command
+  fields?(session: CommandContext, node: any): readonly Field[] | undefined
 }
 
 export type CommandTable = Readonly<Record<string, CommandEntry>>

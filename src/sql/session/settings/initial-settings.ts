@@ -1,11 +1,11 @@
 /** A new session's settings: those of ALTER SYSTEM, the defaults of the database and the role, then the client's startup parameters. */
 
-import type { Session } from '../session.ts'
+import type { CallContext } from '../contexts.ts'
 import { maySettleAs, requireSettable } from './roles.ts'
 import { startupOptions } from './startup-options.ts'
 import { SystemSettings } from './system-settings.ts'
 
-export function initializeSettings(session: Session): void {
+export function initializeSettings(session: CallContext): void {
   const { options, databaseOid, role } = session
   session.database.service(SystemSettings).applyTo(session)
   session.settings.initialize('session_authorization', options.user)

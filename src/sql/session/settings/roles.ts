@@ -10,14 +10,13 @@
 import { DbError } from '../../../base/index.ts'
 import { membershipsOf } from '../../catalog/privileges.ts'
 import type { Terms } from '../../execute/session.ts'
-import type { DdlContext } from '../contexts.ts'
-import type { Session } from '../session.ts'
+import type { CallContext, PreparedStatements } from '../contexts.ts'
 import { checkSetting, settingFacts } from './settings.ts'
 
 export const memoryCeiling = 'lattice.max_statement_memory'
 
 /** Brings the roles in line with the settings, which have changed. */
-export function settleRoles(session: Session): void {
+export function settleRoles(session: CallContext): void {
   const { settings, catalog } = session
   const named = (name: string | undefined) =>
     name === session.options.user ? session.authenticated : catalog.roleNamed(name ?? '')?.oid
@@ -29,7 +28,7 @@ export function settleRoles(session: Session): void {
 }
 
 /** Raises insufficient_privilege when the session may not set the parameter to the value. */
-export function requireSettable(session: DdlContext, name: string, value: string | undefined): void {
+export function requireSettable(session: CallContext, name: string, value: string | undefined): void {
   const { catalog } = session
   const key = name.toLowerCase()
   if (key !== 'role' && key !== 'session_authorization') {
@@ -63,7 +62,7 @@ export function requireSettable(session: DdlContext, name: string, value: string
 }
 
 /** Whether a session may begin with what is stored for its role or database: whoever may change that need not be a member. */
-export function maySettleAs(session: Session, name: string, value: string): boolean {
+export function maySettleAs(session: CallContext, name: string, value: string): boolean {
   if (name !== 'role' && name !== 'session_authorization') return true
   try {
     requireSettable(session, name, value)
@@ -74,7 +73,7 @@ export function maySettleAs(session: Session, name: string, value: string): bool
 }
 
 /** SET, where the session may. */
-export function setParameter(session: Session, name: string, value: string | undefined, local: boolean): void {
+export function setParameter(session: CallContext, name: string, value: string | undefined, local: boolean): void {
   requireSettable(session, name, value)
   session.settings.set(name, value, local)
   // Whoever the session becomes begins as itself.
@@ -82,7 +81,11 @@ export function setParameter(session: Session, name: string, value: string | und
 }
 
 /** Does a part of a function's work with its owner's rights, if it is SECURITY DEFINER, and with its own settings. */
-export function actingAs<T>(session: Session, { role, settings, restricted }: Terms, step: () => T): T {
+export function actingAs<T>(
+  session: CallContext & PreparedStatements,
+  { role, settings, restricted }: Terms,
+  step: () => T,
+): T {
   const { statementCache: cache, settings: all, restricted: within } = session
   const before = session.role
   const { settingsVersion } = cache

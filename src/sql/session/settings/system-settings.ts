@@ -1,9 +1,9 @@
 /** Applies the cluster-wide settings of ALTER SYSTEM, which the catalog stores and replicates, to this node and its sessions. */
 import { parseMaintenanceWindow } from '../../../jobs/index.ts'
 import { systemSettingsOid } from '../../catalog/descriptors.ts'
+import type { SettingsAccess } from '../contexts.ts'
 import type { Database } from '../database/database.ts'
 import type { DatabaseService } from '../modules.ts'
-import type { Session } from '../session.ts'
 import { Settings } from './settings.ts'
 
 /** The parameters of a node, as opposed to a session, that ALTER SYSTEM may set. Each has an effect. */
@@ -59,7 +59,7 @@ export class SystemSettings implements DatabaseService {
     }
   }
 
-  applyTo(session: Session): void {
+  applyTo(session: SettingsAccess): void {
     session.settings.applySystem(this.#values)
   }
 

@@ -14,15 +14,15 @@ import { parse } from '../../parse/parser.ts'
 import { lockList, type Plan } from '../../plan/plan.ts'
 import { checkRights } from '../../plan/query-privileges.ts'
 import { shortText } from '../../session-api.ts'
-import type { Session } from '../session.ts'
+import type { Planning, QueryContext, StatementLifecycle, TransactionControl } from '../contexts.ts'
 import { lockTable } from '../transaction/table-locks.ts'
 import { bindQueryNode, isQuery } from './statements.ts'
 
 export class EarlyLocks {
-  readonly #session: Session
+  readonly #session: TransactionControl & StatementLifecycle & QueryContext
   #taking: Generator<Step, void, void> | undefined
 
-  constructor(session: Session) {
+  constructor(session: TransactionControl & StatementLifecycle & QueryContext) {
     this.#session = session
   }
 
@@ -63,7 +63,7 @@ export class EarlyLocks {
 }
 
 /** Those of the first statement; none when it is no query, or will be refused; undefined when DDL could mend that. */
-function locksOf(session: Session, text: string): Plan['locks'] | undefined {
+function locksOf(session: Planning, text: string): Plan['locks'] | undefined {
   try {
     const [first] = parse(text)
     if (first === undefined || !isQuery(Object.keys(first.node)[0])) return []

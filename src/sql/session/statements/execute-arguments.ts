@@ -13,7 +13,7 @@ import { compile } from '../../plan/expressions/compile.ts'
 import { PlanScope } from '../../plan/scope.ts'
 import type { Expr } from '../../query.ts'
 import type { Value } from '../../types/type.ts'
-import type { DdlContext } from '../contexts.ts'
+import type { DdlContext, PreparedStatements } from '../contexts.ts'
 import type { PreparedStatement } from './statements.ts'
 
 /** The value of a bound expression without columns. */
@@ -40,7 +40,7 @@ export function* executed(
   return { statement, values }
 }
 
-export function preparedNamed(session: DdlContext, node: ExecuteStmt): PreparedStatement {
+export function preparedNamed(session: PreparedStatements, node: ExecuteStmt): PreparedStatement {
   const statement = session.statements.get(node.name!) as PreparedStatement | undefined
   if (statement === undefined)
     throw new DbError('invalid_sql_statement_name', `prepared statement "${node.name}" does not exist`)

@@ -1,8 +1,8 @@
 /** What functions have to say is said once a statement, however often they are called. */
 import type { TypeContext } from '../../types/type.ts'
-import type { Session } from '../session.ts'
+import type { CatalogAccess, Notices } from '../contexts.ts'
 
-export function toldOnce(session: Session): TypeContext['notice'] {
+export function toldOnce(session: CatalogAccess & Notices): TypeContext['notice'] {
   let statement = -1
   const told = new Set<string>()
   return (message, fields) => {

@@ -16,7 +16,7 @@ import { parseJob, statementsOf } from '../../parse/parse-job.ts'
 import { parse as parseText, type RawStatement } from '../../parse/parser.ts'
 import { tooManyTerms } from '../../parse/tree-pieces.ts'
 import { shortText } from '../../session-api.ts'
-import type { Session } from '../session.ts'
+import type { CallContext, StatementLifecycle } from '../contexts.ts'
 
 /** Texts above this many characters are parsed by a worker. */
 const longText = 64 * 1024
@@ -99,14 +99,14 @@ function tooLarge(cause: unknown): never {
 
 /** What a session has sent to be parsed. */
 export class Reading {
-  readonly #session: Session
+  readonly #session: CallContext & StatementLifecycle
   #parse: Parse | undefined
   #timer: Timer | undefined
 
   /** standard_conforming_strings */
   conforming = true
 
-  constructor(session: Session) {
+  constructor(session: CallContext & StatementLifecycle) {
     this.#session = session
   }
 

@@ -7,14 +7,14 @@ import { hashCode } from '../../functions/hash.ts'
 import type { Plan } from '../../plan/plan.ts'
 import type { DiagnosticCounters } from '../../ports/diagnostics.ts'
 import type { Value } from '../../types/type.ts'
-import type { Session } from '../session.ts'
+import type { CallContext, StatementLifecycle } from '../contexts.ts'
 import { countCall, type StatementCounts, StatementStatistics } from './statement-statistics.ts'
 
 const maxFingerprints = 1000
 const maxCachedLength = 4096
 
 export interface SlowExecution {
-  readonly session: Session
+  readonly session: CallContext & StatementLifecycle
   readonly counts: StatementCounts
   readonly text: string
   readonly micros: number
@@ -41,7 +41,11 @@ export class StatementMonitor implements DiagnosticCounters {
   readonly #byText = new TextCache<StatementCounts>(maxFingerprints, 500_000)
 
   /** @param known the result of an earlier call for the same text */
-  countsOf({ role, databaseOid }: Session, text: string, known = this.#byText.get(text)): StatementCounts {
+  countsOf(
+    { role, databaseOid }: CallContext & StatementLifecycle,
+    text: string,
+    known = this.#byText.get(text),
+  ): StatementCounts {
     if (known !== undefined && known.user === role && known.database === databaseOid && !known.evicted) return known
     const masked = known?.text ?? fingerprint(text)
     const statement = { id: known?.id ?? hashCode.hashtextextended(masked, 0), text: masked }
@@ -55,7 +59,7 @@ export class StatementMonitor implements DiagnosticCounters {
 export class StatementTiming {
   /** Whether this execution needs a plan of its own for `analyze`. */
   analyzes: boolean
-  readonly #session: Session
+  readonly #session: CallContext & StatementLifecycle
   readonly #counts: StatementCounts
   readonly #text: string
   /** Monotonic clock; -1 while it stands still. */
@@ -65,7 +69,7 @@ export class StatementTiming {
   /** Why a wait failed. */
   failure: unknown
 
-  constructor(session: Session, counts: StatementCounts, text: string) {
+  constructor(session: CallContext & StatementLifecycle, counts: StatementCounts, text: string) {
     this.#session = session
     this.#counts = counts
     this.#text = text
@@ -131,11 +135,11 @@ export class StatementTiming {
 
 /** Times a statement's wait for table locks before it is bound (early-locks.ts), when it has no portal yet. */
 export class EarlyWait {
-  readonly #session: Session
+  readonly #session: CallContext & StatementLifecycle
   #timing: StatementTiming | undefined
   #micros = 0
 
-  constructor(session: Session) {
+  constructor(session: CallContext & StatementLifecycle) {
     this.#session = session
   }
 

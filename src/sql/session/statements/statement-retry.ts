@@ -9,19 +9,19 @@
  * Not here: binding and running anew, and taking back (session-api.ts says what drivers do).
  */
 import { DbError } from '../../../base/index.ts'
-import type { Session } from '../session.ts'
+import type { NodeAccess, TransactionControl, Waiting } from '../contexts.ts'
 
 const mostTimes = 10
 /** Doubled every time, and drawn at random below that, so that rivals do not meet again. Milliseconds. */
 const firstPauseMs = 2
 
 export class Repetition {
-  readonly #session: Session
+  readonly #session: NodeAccess & Waiting & TransactionControl
   #times = 0
   #forbidden = false
   #beganMicros = 0
 
-  constructor(session: Session) {
+  constructor(session: NodeAccess & Waiting & TransactionControl) {
     this.#session = session
   }
 

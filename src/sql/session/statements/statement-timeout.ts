@@ -1,16 +1,16 @@
 /** statement_timeout: a timer for statements that yield, and a deadline for built-in calls, which do not. */
 import { DbError } from '../../../base/index.ts'
 import type { Timer } from '../../../io/index.ts'
-import type { Session } from '../session.ts'
+import type { NodeAccess, Waiting } from '../contexts.ts'
 
 const timedOut = (): DbError => new DbError('query_canceled', 'canceling statement due to statement timeout')
 
 export class StatementTimeout {
-  readonly #session: Session
+  readonly #session: Waiting & NodeAccess
   /** The deadlines of the running timers, on the monotonic clock. A nested statement has its own. */
   readonly #deadlines = new Set<{ readonly micros: number }>()
 
-  constructor(session: Session) {
+  constructor(session: Waiting & NodeAccess) {
     this.#session = session
   }
 

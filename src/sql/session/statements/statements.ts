@@ -22,11 +22,11 @@ import type { Field, Portal, Prepared, Script } from '../../session-api.ts'
 import { isRelativeTime } from '../../types/datetime/datetime-types.ts'
 import { textOid, unknownOid } from '../../types/oids.ts'
 import type { Type, Value } from '../../types/type.ts'
+import type { CommandContext } from '../contexts.ts'
 import { BoundCall, callPortal } from '../portals/call-portal.ts'
 import { counted } from '../portals/counted-portal.ts'
 import { QueryPortal } from '../portals/query-portal.ts'
 import { EmptyPortal, PlainPortal } from '../portals/utility-portal.ts'
-import type { Session } from '../session.ts'
 import { type Lifted, type Literals, liftLiterals, literalKey } from './literals.ts'
 import type { StatementCounts } from './statement-statistics.ts'
 
@@ -100,7 +100,7 @@ const planSettings = new Set([
 const hasPeers = ({ streamName }: RelationDescriptor): boolean => streamName !== undefined
 
 export class StatementCache {
-  readonly #session: Session
+  readonly #session: CommandContext
   /** By text of a script: its parse. */
   readonly #parsed = new TextCache<RawStatement[]>(mostTexts, mostCharacters)
   /** By statement text. */
@@ -112,7 +112,7 @@ export class StatementCache {
   #versions = 0
   readonly #laid = new TextCache<number>(mostTexts, mostCharacters)
 
-  constructor(session: Session) {
+  constructor(session: CommandContext) {
     this.#session = session
   }
 

@@ -9,13 +9,13 @@ import { accessShare } from '../../../transaction/index.ts'
 import type { Catalog } from '../../catalog/catalog.ts'
 import { supports } from '../../catalog/table-traits.ts'
 import { lockList } from '../../plan/plan.ts'
-import type { Session } from '../session.ts'
+import type { QueryContext } from '../contexts.ts'
 
 /** The tables that each transaction has had confirmed without a lease. */
 const confirmed = new WeakMap<object, Set<string>>()
 
 /** See LockOwner. */
-export function admission(session: Session, table: string, mode: number): Promise<void> | undefined {
+export function admission(session: QueryContext, table: string, mode: number): Promise<void> | undefined {
   const sync = session.database.sync!
   if (sync.isCurrent(mode === accessShare ? session.maxStaleness : 0)) return undefined
   const { catalog } = session

@@ -5,7 +5,7 @@
  * Not here: the functions that take them (session-functions.ts), who else has them (LockTable, node/cluster/advisory-locks.ts).
  */
 import { WAIT } from '../../../base/index.ts'
-import type { Session } from '../session.ts'
+import type { CallContext, PreparedStatements } from '../contexts.ts'
 
 interface Held {
   readonly key: string
@@ -22,7 +22,7 @@ interface Request {
 }
 
 export class SessionAdvisoryLocks {
-  readonly #session: Session
+  readonly #session: CallContext & PreparedStatements
   readonly #kept: Held[] = []
   readonly #transactions: Held[] = []
   /** How often each was taken, by `nameOf`. */
@@ -31,7 +31,7 @@ export class SessionAdvisoryLocks {
   /** Inside a restricted operation: this many of `#kept` belong to its caller. */
   #hidden = 0
 
-  constructor(session: Session) {
+  constructor(session: CallContext & PreparedStatements) {
     this.#session = session
   }
 

@@ -6,7 +6,7 @@ import { readHistoryWindow, windowStart } from '../../../transaction/protections
 import type { Catalog, Change } from '../../catalog/catalog.ts'
 import { readCatalogAt } from '../../catalog/catalog-history.ts'
 import { supports } from '../../catalog/table-traits.ts'
-import type { Session } from '../session.ts'
+import type { Identity, NodeAccess } from '../contexts.ts'
 
 export const asOfSetting = 'lattice.as_of'
 
@@ -39,7 +39,7 @@ function withPresentPrivileges(past: Catalog, present: Catalog): Catalog {
 }
 
 export class AsOf {
-  readonly #session: Session
+  readonly #session: Identity & NodeAccess
   readonly #views = new Map<string, PastView>()
   #value = ''
   #selected: PastView | undefined
@@ -47,7 +47,7 @@ export class AsOf {
   #pinned: PastView | undefined
   #merged: { readonly past: Catalog; readonly present: Catalog; readonly catalog: Catalog } | undefined
 
-  constructor(session: Session) {
+  constructor(session: Identity & NodeAccess) {
     this.#session = session
   }
 

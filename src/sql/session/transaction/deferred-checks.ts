@@ -7,7 +7,7 @@ import type { Deferrable } from '../../catalog/descriptors.ts'
 import { type Check, runChecks } from '../../execute/constraints/checks.ts'
 import { Execution } from '../../execute/execution.ts'
 import type { Writing } from '../../execute/modify/row-writer.ts'
-import type { Session } from '../session.ts'
+import type { DdlContext } from '../contexts.ts'
 
 interface Entry {
   readonly constraint: Deferrable
@@ -63,7 +63,7 @@ export class DeferredChecks {
   }
 
   /** Runs the checks of constraints that are not deferred any more. Raises the violation. Checks may write, and queue more. */
-  *runImmediate(session: Session): Writing {
+  *runImmediate(session: DdlContext): Writing {
     session.startStatement()
     const x = new Execution(0, [], session.tx!, session)
     x.startSlice()
@@ -79,7 +79,7 @@ export class DeferredChecks {
   }
 
   /** Runs all that are due, for the commit: END or WAIT. */
-  runAll(session: Session): Step {
+  runAll(session: DdlContext): Step {
     if (this.#committing === undefined && this.#done.length === this.#entries.length) return END
     this.#committing ??= this.runImmediate(session)
     const { done, value } = this.#committing.next()

@@ -6,8 +6,8 @@
  */
 import { DbError } from '../../../base/index.ts'
 import { mostUnread, tooManyUnread } from '../../session-api.ts'
+import type { CallContext } from '../contexts.ts'
 import { notifyTopic } from '../database/database.ts'
-import type { Session } from '../session.ts'
 
 const maxPayload = 7999
 
@@ -17,7 +17,7 @@ export interface Message {
 }
 
 export class Notifications {
-  readonly #session: Session
+  readonly #session: CallContext
   readonly channels = new Set<string>()
   /** LISTEN and UNLISTEN of the transaction; without a channel, of all. */
   #listens: { readonly channel: string | undefined; readonly listen: boolean }[] = []
@@ -27,7 +27,7 @@ export class Notifications {
   /** Characters of those received. */
   #unread = 0
 
-  constructor(session: Session) {
+  constructor(session: CallContext) {
     this.#session = session
   }
 

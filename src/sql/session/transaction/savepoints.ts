@@ -3,7 +3,7 @@
 import { DbError } from '../../../base/index.ts'
 import type { Transaction } from '../../../transaction/index.ts'
 import { markParticipants, rollBackParticipants } from '../../execute/participant.ts'
-import type { Session } from '../session.ts'
+import type { DdlContext, TransactionAccess, WorkerContext } from '../contexts.ts'
 import type { CatalogMark } from './catalog-writer.ts'
 import type { DeferredMark } from './deferred-checks.ts'
 import type { Notifications } from './notifications.ts'
@@ -21,7 +21,7 @@ export interface Savepoint {
   readonly portals: number
 }
 
-export function takeSavepoint(session: Session, name: string): Savepoint {
+export function takeSavepoint(session: DdlContext, name: string): Savepoint {
   const tx = session.transaction()
   return {
     name,
@@ -37,7 +37,7 @@ export function takeSavepoint(session: Session, name: string): Savepoint {
   }
 }
 
-export function rollBackToSavepoint(session: Session, name: string): void {
+export function rollBackToSavepoint(session: WorkerContext, name: string): void {
   const at = positionOf(session, name)
   const mark = session.savepoints[at]
   session.savepoints.length = at + 1
@@ -54,13 +54,13 @@ export function rollBackToSavepoint(session: Session, name: string): void {
   session.failed = false
 }
 
-export function releaseSavepoint(session: Session, name: string): void {
+export function releaseSavepoint(session: TransactionAccess, name: string): void {
   const at = positionOf(session, name)
   session.tx!.readOnly = session.savepoints[at].readOnly
   session.savepoints.length = at
 }
 
-function positionOf({ savepoints }: Session, name: string): number {
+function positionOf({ savepoints }: TransactionAccess, name: string): number {
   const at = savepoints.findLastIndex((savepoint) => savepoint.name === name)
   if (at < 0) throw new DbError('invalid_savepoint_specification', `savepoint "${name}" does not exist`)
   return at

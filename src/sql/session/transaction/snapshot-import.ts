@@ -5,7 +5,7 @@ import type { Transaction } from '../../../transaction/index.ts'
 import { readCatalogAt } from '../../catalog/catalog-history.ts'
 import { awaited } from '../../execute/awaited.ts'
 import type { Writing } from '../../execute/modify/row-writer.ts'
-import type { Session } from '../session.ts'
+import type { CallContext, TransactionAccess, TransactionControl } from '../contexts.ts'
 
 const imported = new WeakSet<Transaction>()
 
@@ -13,7 +13,7 @@ export function hasImportedSnapshot(tx: Transaction): boolean {
   return imported.has(tx)
 }
 
-export function requireSnapshotImport({ tx, block, savepoints }: Session, command: string): void {
+export function requireSnapshotImport({ tx, block, savepoints }: TransactionAccess, command: string): void {
   if (block !== 'explicit' || tx?.isolation !== 'repeatable read')
     throw new DbError('feature_not_supported', `${command} must be called in a REPEATABLE READ transaction`)
   if (tx.statement > 0 || savepoints.length > 0)
@@ -21,7 +21,7 @@ export function requireSnapshotImport({ tx, block, savepoints }: Session, comman
 }
 
 /** Reading a table that was truncated or rewritten after the timestamp then fails with serialization_failure. */
-export function* importSnapshot(session: Session, at: Timestamp): Writing {
+export function* importSnapshot(session: CallContext & TransactionControl, at: Timestamp): Writing {
   const catalog = yield* awaited(session, readCatalogAt(session.database.store, session.databaseOid, at))
   session.transaction().readAt(at)
   imported.add(session.transaction())

@@ -14,11 +14,11 @@ import { DbError } from '../../../base/index.ts'
 import type { Span } from '../../../storage/index.ts'
 import { accessShare } from '../../../transaction/index.ts'
 import { storageSpan } from '../../execute/tables.ts'
-import type { Session } from '../session.ts'
+import type { CallContext, StatementLifecycle } from '../contexts.ts'
 
 /** Bounds the snapshot of a statement that has begun. Raises read_only_sql_transaction when it locks rows. */
 export function boundStaleness(
-  session: Session,
+  session: CallContext & StatementLifecycle,
   locks: readonly { readonly key: string; readonly mode: number }[],
 ): void {
   const { catalog, database } = session

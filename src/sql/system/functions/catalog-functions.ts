@@ -46,8 +46,8 @@ import { partitionConstraint, partitionKey } from '../../deparse/partitions.ts'
 import { suspendOn } from '../../execute/awaited.ts'
 import { storageSpan } from '../../execute/tables.ts'
 import { aggregateRow, functionByOid, operatorByOid, registerCode } from '../../functions/registry.ts'
+import type { CatalogAccess, DdlContext, NodeAccess } from '../../session/contexts.ts'
 import { splitName } from '../../session/reg-names.ts'
-import type { Session } from '../../session/session.ts'
 import { sessionOf } from '../../session/session-lookup.ts'
 import { SqlRecord } from '../../types/container/record.ts'
 import { firstUserOid } from '../../types/oids.ts'
@@ -58,10 +58,10 @@ import { systemKeyDefinition } from '../views/constraints.ts'
 import { derivedOid } from '../views/relations.ts'
 import { sessionFunction } from './session-functions.ts'
 
-const contextOf = (s: Session) => s.bindContext('', new ParameterTypes([], false))
+const contextOf = (s: DdlContext) => s.bindContext('', new ParameterTypes([], false))
 
 /** pg_dump dumps no rows of a materialized view, so its definition carries those that cannot be recomputed. */
-function dumpedDefinition(s: Session, oid: number, pretty: boolean): string | null {
+function dumpedDefinition(s: DdlContext, oid: number, pretty: boolean): string | null {
   const [view, text] = [s.catalog.relation(oid), viewDefinition(s, oid, pretty) ?? null]
   const clause = [...sharedTableHooks].find((hooks) => hooks.dumpedClause)?.dumpedClause
   if (view?.relkind !== 'm' || clause === undefined || s.settings.get('application_name') !== 'pg_dump') return text
@@ -134,7 +134,7 @@ function definitions(): void {
     const table = s.catalog.relation(oid)
     return table === undefined ? null : partitionConstraint(s, table)
   })
-  const statistics = (s: Session, oid: number) =>
+  const statistics = (s: DdlContext, oid: number) =>
     [...s.catalog.statisticsObjects()].find(({ object }) => object.oid === oid)
   sessionFunction('pg_get_statisticsobjdef', (s, oid: number) => {
     const found = statistics(s, oid)
@@ -151,7 +151,7 @@ function definitions(): void {
 let procFacts: Map<string, Fact> | undefined
 
 /** The arguments of a built-in function as its declaration would have them. */
-function builtinArguments(s: Session, oid: number, defaults: boolean): string | null {
+function builtinArguments(s: DdlContext, oid: number, defaults: boolean): string | null {
   procFacts ??= new Map(factsOf('pg_proc').map((f) => [f.oid!, f]))
   const f = procFacts.get(String(oid))
   if (f === undefined) return null
@@ -214,7 +214,7 @@ function functions(): void {
 }
 
 /** to_reg*: NULL instead of an error when there is no such object. */
-function lookup(kind: RegKind): (s: Session, text: string) => Value {
+function lookup(kind: RegKind): (s: DdlContext, text: string) => Value {
   return (s, text) => {
     try {
       if (/^\d+$/.test(text)) return Number(text)
@@ -319,11 +319,11 @@ function names(): void {
 }
 
 /** Whether an object of the data files is there: those of extensions come and go. */
-function isThere(s: Session, oid: number): boolean {
+function isThere(s: CatalogAccess, oid: number): boolean {
   return schemaOfFact(s.catalog, oid) !== undefined
 }
 
-function inPath(s: Session, oid: number): boolean {
+function inPath(s: CatalogAccess, oid: number): boolean {
   const schema = oid < firstUserOid ? schemaOfFact(s.catalog, oid) : undefined
   return schema !== undefined && effectivePath(s.names).includes(schema)
 }
@@ -372,7 +372,7 @@ function visibility(): void {
 }
 
 function comments(): void {
-  const text = (s: Session, oid: number, sub: number, catalog?: string): Value => {
+  const text = (s: DdlContext, oid: number, sub: number, catalog?: string): Value => {
     const c = commentOn(s, oid, sub)
     if (c === undefined) return null
     const relation = catalog === undefined ? undefined : findRelation(s.names, 'pg_catalog', catalog)
@@ -387,7 +387,7 @@ function comments(): void {
 }
 
 /** Bytes of a relation by the engine's estimate. */
-function bytesOf(s: Session, r: RelationDescriptor | undefined): number {
+function bytesOf(s: CatalogAccess & NodeAccess, r: RelationDescriptor | undefined): number {
   if (r === undefined || r.storage === 0 || r.relkind === 'v' || r.relkind === 'c') return 0
   // A table that is stored in the order of its primary key shares the key's storage.
   if (r.index !== undefined && s.catalog.relation(r.index.table)?.storage === r.storage) return 0
@@ -395,9 +395,9 @@ function bytesOf(s: Session, r: RelationDescriptor | undefined): number {
 }
 
 function sizes(): void {
-  const indexBytes = (s: Session, r: RelationDescriptor | undefined) =>
+  const indexBytes = (s: DdlContext, r: RelationDescriptor | undefined) =>
     (r?.indexes ?? []).reduce((n, i) => n + bytesOf(s, s.catalog.relation(i)), 0)
-  const known = (s: Session, oid: number, size: (r: RelationDescriptor | undefined) => number): Value => {
+  const known = (s: DdlContext, oid: number, size: (r: RelationDescriptor | undefined) => number): Value => {
     const r = s.catalog.relation(oid)
     return r === undefined && systemRelation(oid) === undefined ? null : size(r)
   }
@@ -408,7 +408,7 @@ function sizes(): void {
   sessionFunction('pg_table_size', (s, oid: number) => known(s, oid, (r) => bytesOf(s, r)))
   sessionFunction('pg_indexes_size', (s, oid: number) => known(s, oid, (r) => indexBytes(s, r)))
   sessionFunction('pg_total_relation_size', (s, oid: number) => known(s, oid, (r) => bytesOf(s, r) + indexBytes(s, r)))
-  const database = (s: Session): number => {
+  const database = (s: DdlContext): number => {
     let n = 0
     for (const r of s.catalog.relations()) n += bytesOf(s, r)
     return n
@@ -524,7 +524,7 @@ interface Identity {
 
 const relationKinds = { r: 'table', v: 'view', m: 'materialized view', S: 'sequence', i: 'index', c: 'composite type' }
 
-function ofMethod(s: Session, type: string, oid: number, file: string, prefix: string): Identity | undefined {
+function ofMethod(s: CatalogAccess, type: string, oid: number, file: string, prefix: string): Identity | undefined {
   const fact = factsOf(file).find((f) => f.oid === String(oid))
   if (fact === undefined) return undefined
   const [name, method] = [
@@ -542,7 +542,7 @@ function ofMethod(s: Session, type: string, oid: number, file: string, prefix: s
   }
 }
 
-function identify(s: Session, classOid: number, oid: number, sub: number): Identity | undefined {
+function identify(s: DdlContext, classOid: number, oid: number, sub: number): Identity | undefined {
   const qualified = (schema: number, name: string) =>
     `${quoteIdentifier(schemaName(s.names, schema))}.${quoteIdentifier(name)}`
   switch (classOid) {

@@ -4,9 +4,9 @@ import { DbError } from '../../../base/index.ts'
 import type { KeyRotation } from '../../../storage/index.ts'
 import { readAllStats } from '../../catalog/privileges.ts'
 import { suspendFor } from '../../execute/awaited.ts'
+import type { CallContext } from '../../session/contexts.ts'
 import type { Database } from '../../session/database/database.ts'
 import { storeCommand } from '../../session/database/store-commands.ts'
-import type { Session } from '../../session/session.ts'
 import { sessionFunction } from './session-functions.ts'
 
 function rotationOf({ encryption }: Database): KeyRotation {
@@ -20,17 +20,17 @@ const rewrapAll = storeCommand('lattice_rotate_master_key', (database) => rotati
 const rotateAll = storeCommand('lattice_rotate_data_key', (database) => rotationOf(database).rotateDataKey())
 const allStatuses = storeCommand('lattice_encryption_status', ({ encryption }) => encryption?.status())
 
-function rotate<T>(session: Session, command: (database: Database) => Promise<T[]>): T {
+function rotate<T>(session: CallContext, command: (database: Database) => Promise<T[]>): T {
   if (!session.rights.superuser)
     throw new DbError('insufficient_privilege', 'must be superuser to rotate encryption keys')
   return suspendFor(session.running!, command, () => command(session.database))[0]
 }
 
-const rotateMasterKey = (session: Session): string => rotate(session, rewrapAll)
-const rotateDataKey = (session: Session): number => rotate(session, rotateAll)
+const rotateMasterKey = (session: CallContext): string => rotate(session, rewrapAll)
+const rotateDataKey = (session: CallContext): number => rotate(session, rotateAll)
 
 /** Of several stores, it reports one that has not finished, with the files of all. */
-function encryptionStatus({ rights, database, running }: Session): string {
+function encryptionStatus({ rights, database, running }: CallContext): string {
   if (!rights.superuser && !rights.roles.has(readAllStats))
     throw new DbError('insufficient_privilege', 'permission denied for function lattice_encryption_status', {
       hint: 'Use a superuser or a member of pg_read_all_stats.',

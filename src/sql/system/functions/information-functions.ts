@@ -15,7 +15,7 @@ import { ancestorsOf } from '../../catalog/partitions.ts'
 import { predefinedRoles } from '../../catalog/privileges.ts'
 import { systemRelation, systemRelationNamed } from '../../catalog/system-schema.ts'
 import { registerCode, registerSetCode } from '../../functions/registry.ts'
-import type { Session } from '../../session/session.ts'
+import type { CatalogAccess, NodeAccess, TransactionAccess, WorkerContext } from '../../session/contexts.ts'
 import { sessionOf } from '../../session/session-lookup.ts'
 import { terminated } from '../../session/signals.ts'
 import { endLsn } from '../../types/commit-lsn.ts'
@@ -139,7 +139,7 @@ function sizesAsText(): void {
 
 function partitions(): void {
   /** A partitioned table or a partition; undefined for all others. */
-  const member = (s: Session, oid: number): RelationDescriptor | undefined => {
+  const member = (s: WorkerContext, oid: number): RelationDescriptor | undefined => {
     const table = s.catalog.relation(oid)
     return table?.partitioning === undefined && table?.partitionOf === undefined ? undefined : table
   }
@@ -166,7 +166,7 @@ function partitions(): void {
 
 /** Of pg_stat_statements, whose views they are. */
 function statements(): void {
-  const rowsOf = (s: Session, view: string): SqlRecord[] => {
+  const rowsOf = (s: WorkerContext, view: string): SqlRecord[] => {
     const { descriptor, rows } = systemRelation(systemRelationNamed(15_810, view)!.oid)!
     const types = descriptor.columns.map((c) => builtinType(c.type))
     return rows!(s).map((values) => new SqlRecord(types, values))
@@ -268,19 +268,19 @@ function properties(): void {
 }
 
 /** Transactions are numbered by their start: what matters to clients is that the number is theirs and grows. */
-function transactionId(s: Session): number {
+function transactionId(s: CatalogAccess): number {
   return s.types.transactionMicros
 }
 
 /** A position that replication slots reach without further writes. In a cluster it is this node's clock. */
-function logPosition({ database: { store } }: Session): bigint {
+function logPosition({ database: { store } }: NodeAccess): bigint {
   return endLsn(store.latest())
 }
 
 /** Transactions that have asked for their id. One that writes or locks a row has an id without asking. */
 const identified = new WeakSet<Transaction>()
 
-function hasTransactionId({ tx, participants }: Session): boolean {
+function hasTransactionId({ tx, participants }: TransactionAccess): boolean {
   return tx !== undefined && (identified.has(tx) || tx.hasWritten || participants.some((p) => p.savepoint() !== 0))
 }
 
@@ -335,7 +335,7 @@ function backends(): void {
   registerSetCode('pg_stat_get_backend_idset', (_site, context) => () => [
     ...sessionOf(context).database.sessions.keys(),
   ])
-  const ask = (source: string, of: (other: Session, s: Session) => Value) => {
+  const ask = (source: string, of: (other: WorkerContext, s: WorkerContext) => Value) => {
     sessionFunction(source, (s, id: number) => {
       const other = s.database.sessions.get(id)
       return other === undefined ? null : of(other, s)

@@ -19,8 +19,8 @@ import {
   schemaSubject,
 } from '../../catalog/privileges.ts'
 import { systemRelation } from '../../catalog/system-schema.ts'
+import type { CatalogAccess } from '../../session/contexts.ts'
 import { splitName } from '../../session/reg-names.ts'
-import type { Session } from '../../session/session.ts'
 import { sessionFunction } from './session-functions.ts'
 
 const letters: Record<string, string> = {
@@ -71,7 +71,7 @@ function fixed(everybody: string): Test {
   return (rights, letter, grantable) => rights.superuser || (!grantable && everybody.includes(letter))
 }
 
-function relationOf(s: Session, object: Named): RelationDescriptor | undefined {
+function relationOf(s: CatalogAccess, object: Named): RelationDescriptor | undefined {
   if (typeof object === 'number') return s.catalog.relation(object) ?? systemRelation(object)?.descriptor
   const parts = splitName(object)
   const r = findRelation(s.names, parts.length > 1 ? parts[parts.length - 2] : undefined, parts[parts.length - 1])
@@ -79,13 +79,13 @@ function relationOf(s: Session, object: Named): RelationDescriptor | undefined {
   return s.catalog.withGrants(r)
 }
 
-function relationTest(s: Session, object: Named): Test {
+function relationTest(s: CatalogAccess, object: Named): Test {
   const r = relationOf(s, object)
   return r && on(relationSubject(r))
 }
 
 /** @param column undefined: any of them */
-function columnTest(s: Session, object: Named, column: Named | undefined): Test {
+function columnTest(s: CatalogAccess, object: Named, column: Named | undefined): Test {
   const r = relationOf(s, object)
   if (r === undefined) return undefined
   const found = r.columns.filter(
@@ -99,7 +99,7 @@ function columnTest(s: Session, object: Named, column: Named | undefined): Test 
   return (...asked) => whole(...asked) || single.some((test) => test!(...asked))
 }
 
-function schemaTest(s: Session, object: Named): Test {
+function schemaTest(s: CatalogAccess, object: Named): Test {
   const schema = typeof object === 'number' ? s.catalog.schema(object) : s.catalog.schemaNamed(object)
   if (schema !== undefined) return on(schemaSubject(schema))
   const name = typeof object === 'number' ? schemaName(s.names, object) : object
@@ -108,14 +108,14 @@ function schemaTest(s: Session, object: Named): Test {
   return undefined
 }
 
-function databaseTest(s: Session, object: Named): Test {
+function databaseTest(s: CatalogAccess, object: Named): Test {
   const d = typeof object === 'number' ? s.catalog.database(object) : s.catalog.databaseNamed(object)
   if (d === undefined && typeof object === 'string')
     throw new DbError('invalid_catalog_name', `database "${object}" does not exist`)
   return d && on({ kind: 'database', owner: d.owner, acl: d.acl })
 }
 
-const tests: Record<string, (s: Session, object: Named) => Test> = {
+const tests: Record<string, (s: CatalogAccess, object: Named) => Test> = {
   table: relationTest,
   sequence: relationTest,
   any_column: (s, object) => columnTest(s, object, undefined),
@@ -164,7 +164,7 @@ const everybody: RoleDescriptor = {
   memberOf: [],
 }
 
-function rightsOf(s: Session, user: Named): Rights {
+function rightsOf(s: CatalogAccess, user: Named): Rights {
   const role =
     user === 'public' ? everybody : typeof user === 'number' ? s.catalog.role(user) : s.catalog.roleNamed(user)
   if (role === undefined && typeof user === 'string')
@@ -172,7 +172,7 @@ function rightsOf(s: Session, user: Named): Rights {
   return new Rights(s.catalog, role ?? everybody)
 }
 
-function memberOf(s: Session, user: Rights, group: Named, mode: string): boolean {
+function memberOf(s: CatalogAccess, user: Rights, group: Named, mode: string): boolean {
   const oid =
     typeof group === 'number'
       ? group
@@ -226,7 +226,7 @@ export function registerPrivilegeFunctions(): void {
         memberOf(s, rightsOf(s, u), g, mode),
       )
   }
-  const secured = (s: Session, oid: number) => {
+  const secured = (s: CatalogAccess, oid: number) => {
     const table = s.catalog.relation(oid)
     return table !== undefined && isSecured(s.rights, table)
   }

@@ -9,8 +9,8 @@ import { currentSetting } from '../../commands/set-commands.ts'
 import { addToTimestamptz } from '../../functions/datetime/datetime.ts'
 import { registerCode } from '../../functions/registry.ts'
 import { denied } from '../../plan/query-privileges.ts'
+import type { WorkerContext } from '../../session/contexts.ts'
 import { crypt } from '../../session/database/passwords.ts'
-import type { Session } from '../../session/session.ts'
 import { sessionOf } from '../../session/session-lookup.ts'
 import { setParameter } from '../../session/settings/roles.ts'
 import { requireSignal } from '../../session/signals.ts'
@@ -19,7 +19,7 @@ import { formatFloat4 } from '../../types/number/floats.ts'
 import type { TypeContext, Value } from '../../types/type.ts'
 import { sleep } from './sleep.ts'
 
-type Code = (session: Session, ...args: any[]) => Value
+type Code = (session: WorkerContext, ...args: any[]) => Value
 
 /** Registers code whose last argument is replaced by the session before the others. */
 export function sessionFunction(source: string, code: Code): void {
@@ -91,7 +91,7 @@ function identity(): void {
 }
 
 /** The session that another one ends or cancels: of the same role, or of one that it is a member of. */
-export function signalled(s: Session, pid: number, doing: 'cancel' | 'terminate'): Session | undefined {
+export function signalled(s: WorkerContext, pid: number, doing: 'cancel' | 'terminate'): WorkerContext | undefined {
   const other = s.database.sessions.get(pid)
   if (other === undefined) {
     s.notice(`PID ${pid} is not a PostgreSQL backend process`, 'WARNING')
@@ -119,7 +119,7 @@ function settings(): void {
 }
 
 function sequences(): void {
-  const require = (s: Session, sequence: number, letters: string) => {
+  const require = (s: WorkerContext, sequence: number, letters: string) => {
     if (s.rights.superuser) return
     const relation = s.catalog.relation(sequence)
     if (relation?.relkind === 'S' && !s.rights.mayWith(relation, letters)) throw denied(relation)
@@ -145,7 +145,7 @@ function sequences(): void {
     require(s, s.lastSequence, 'Ur')
     return s.currentValues.get(s.lastSequence)!
   })
-  const set = (s: Session, sequence: number, value: number | bigint, called: boolean): Value => {
+  const set = (s: WorkerContext, sequence: number, value: number | bigint, called: boolean): Value => {
     require(s, sequence, 'w')
     s.sequences.set({ session: s } as never, sequence, BigInt(value), called)
     if (called) s.noteSequence(sequence, value)
@@ -183,7 +183,7 @@ function advisory(): void {
         s.advisory.take(key2(a, b), mode, false, transaction),
       )
     }
-    const release = (s: Session, key: string): boolean => {
+    const release = (s: WorkerContext, key: string): boolean => {
       if (s.advisory.release(key, mode)) return true
       const kind = mode === advisoryExclusive ? 'ExclusiveLock' : 'ShareLock'
       s.notice(`you don't own a lock of type ${kind}`, 'WARNING')

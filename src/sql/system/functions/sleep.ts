@@ -5,13 +5,13 @@
  * Not here: timers (io).
  */
 import { type DbError, WAIT } from '../../../base/index.ts'
-import type { Session } from '../../session/session.ts'
+import type { NodeAccess, Waiting } from '../../session/contexts.ts'
 
 /** Longest time that a timer holds; a longer sleep sets another. */
 const maxTimerMs = 0x7fff_ffff
 
 /** Suspends the running statement until the time is over. @param site the call in the plan */
-export function sleep(session: Session, site: object, seconds: number): void {
+export function sleep(session: Waiting & NodeAccess, site: object, seconds: number): void {
   const { clock, owner, running } = session
   const now = clock.monotonicMicros()
   const { shared } = running!

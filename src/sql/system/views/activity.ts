@@ -13,8 +13,15 @@ import { advisoryShare } from '../../../transaction/index.ts'
 import { extensions } from '../../catalog/extensions.ts'
 import { readAllStats } from '../../catalog/privileges.ts'
 import { storageSpan } from '../../execute/tables.ts'
+import type {
+  CallContext,
+  CatalogAccess,
+  NodeAccess,
+  PreparedStatements,
+  TransactionControl,
+  Waiting,
+} from '../../session/contexts.ts'
 import type { Cursor } from '../../session/portals/cursor.ts'
-import type { Session } from '../../session/session.ts'
 import type { PreparedStatement } from '../../session/statements/statements.ts'
 import { arrayOf } from '../../types/container/array.ts'
 import { type Cells, define } from './relation.ts'
@@ -23,13 +30,13 @@ import { relationsOf } from './views.ts'
 const microsTo2000 = 946_684_800_000_000
 
 /** @param asking the session is the one that reads the view */
-export function stateOf(session: Session, asking: boolean): string {
+export function stateOf(session: TransactionControl & Waiting, asking: boolean): string {
   if ((asking || session.running !== undefined) && session.tx !== undefined) return 'active'
   if (session.failed) return 'idle in transaction (aborted)'
   return session.block === 'explicit' ? 'idle in transaction' : 'idle'
 }
 
-function* activity(s: Session): Iterable<Cells> {
+function* activity(s: CatalogAccess & NodeAccess): Iterable<Cells> {
   for (const other of s.database.sessions.values()) {
     const database = s.catalog.database(other.databaseOid)
     const since = (micros: number) => (micros === 0 ? null : micros - microsTo2000)
@@ -88,9 +95,9 @@ function advisoryLock(key: string, mode: number): Cells {
 }
 
 /** As on PostgreSQL, locks of rows are not listed, but who waits for one. */
-function* locks(s: Session): Iterable<Cells> {
+function* locks(s: CallContext & PreparedStatements): Iterable<Cells> {
   const { sessions, store } = s.database
-  const of = (other: Session, granted: boolean) => {
+  const of = (other: CallContext & PreparedStatements, granted: boolean) => {
     const transaction = `${other.processId}/1`
     return {
       database: other.databaseOid,
@@ -133,7 +140,7 @@ function* locks(s: Session): Iterable<Cells> {
 }
 
 /** Live rows by the engine's metadata. */
-function liveRows(s: Session, storage: number): number {
+function liveRows(s: NodeAccess, storage: number): number {
   return storage === 0 ? 0 : s.database.store.engine.liveKeys(storageSpan(storage))
 }
 
@@ -163,12 +170,12 @@ const tableCounters = [
 ]
 const zeros: Cells = Object.fromEntries(tableCounters.map((c) => [c, 0]))
 
-function* tables(s: Session): Iterable<Cells> {
+function* tables(s: CatalogAccess & NodeAccess): Iterable<Cells> {
   for (const { r, schema } of relationsOf(s, 'rm'))
     yield { ...zeros, relid: r.oid, schemaname: schema, relname: r.name, n_live_tup: liveRows(s, r.storage) }
 }
 
-function* indexes(s: Session): Iterable<Cells> {
+function* indexes(s: CatalogAccess): Iterable<Cells> {
   for (const { r, schema } of relationsOf(s, 'i')) {
     const table = s.catalog.relationOf(r.index!.table)
     yield {
@@ -182,7 +189,7 @@ function* indexes(s: Session): Iterable<Cells> {
   }
 }
 
-function* databases(s: Session): Iterable<Cells> {
+function* databases(s: CatalogAccess & NodeAccess): Iterable<Cells> {
   const counters = [
     'xact_commit',
     'xact_rollback',
@@ -216,7 +223,7 @@ function* databases(s: Session): Iterable<Cells> {
 
 /** Views of one row whose counters are not kept. */
 function defineServerCounters(): void {
-  const since = (s: Session) => s.database.startedMicros - microsTo2000
+  const since = (s: CallContext & PreparedStatements) => s.database.startedMicros - microsTo2000
   define(
     'pg_stat_bgwriter',
     (s) => [

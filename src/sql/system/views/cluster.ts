@@ -17,7 +17,7 @@ import {
   schemaSubject,
   systemAcl,
 } from '../../catalog/privileges.ts'
-import type { Session } from '../../session/session.ts'
+import type { CatalogAccess, DdlContext } from '../../session/contexts.ts'
 import { arrayOf } from '../../types/container/array.ts'
 import { builtinType } from '../../types/registry.ts'
 import { aclArray, type Cells, define, textArray } from './relation.ts'
@@ -26,11 +26,11 @@ import { derivedOid } from './relations.ts'
 /** The classes whose comments go to pg_shdescription: databases, tablespaces, roles. */
 const sharedClasses = new Set([1262, 1213, 1260])
 
-function validUntil(s: Session, r: RoleDescriptor): unknown {
+function validUntil(s: CatalogAccess, r: RoleDescriptor): unknown {
   return r.validUntil === undefined ? null : builtinType(1184).parse(r.validUntil, -1, s.types)
 }
 
-function* authid(s: Session): Iterable<Cells> {
+function* authid(s: CatalogAccess): Iterable<Cells> {
   for (const r of s.catalog.roles()) {
     yield {
       oid: r.oid,
@@ -62,17 +62,17 @@ const powerless: Cells = {
   rolvaliduntil: null,
 }
 
-function* authidWithPredefined(s: Session): Iterable<Cells> {
+function* authidWithPredefined(s: CatalogAccess): Iterable<Cells> {
   yield* authid(s)
   for (const [oid, rolname] of predefinedRoles) yield { ...powerless, oid, rolname }
 }
 
-function* roles(s: Session): Iterable<Cells> {
+function* roles(s: CatalogAccess): Iterable<Cells> {
   for (const row of authidWithPredefined(s))
     yield { ...row, rolpassword: '********', rolconfig: textArray(s.catalog.setting(row.oid, 0)?.values) }
 }
 
-function* users(s: Session): Iterable<Cells> {
+function* users(s: CatalogAccess): Iterable<Cells> {
   for (const r of roles(s)) {
     if (!r.rolcanlogin) continue
     yield {
@@ -89,7 +89,7 @@ function* users(s: Session): Iterable<Cells> {
   }
 }
 
-function* namespaces(s: Session): Iterable<Cells> {
+function* namespaces(s: DdlContext): Iterable<Cells> {
   const everybody = aclArray(s, ['10=UC/10', '=U/10'])
   yield { oid: 99, nspname: 'pg_toast', nspowner: 10 }
   yield { oid: 11, nspname: 'pg_catalog', nspowner: 10, nspacl: everybody }
@@ -110,14 +110,14 @@ const builtinComments: readonly { oid: number; classOid: number; sub: number; te
 
 /** The comment on an object, given by a user or from the start. */
 export function commentOn(
-  s: Session,
+  s: CatalogAccess,
   oid: number,
   sub: number,
 ): { readonly classOid: number; readonly text: string } | undefined {
   return s.catalog.comment(oid, sub) ?? (sub === 0 ? builtinComments.find((c) => c.oid === oid) : undefined)
 }
 
-function* descriptions(s: Session, shared: boolean): Iterable<Cells> {
+function* descriptions(s: CatalogAccess, shared: boolean): Iterable<Cells> {
   for (const c of shared ? [] : builtinComments) {
     if (s.catalog.comment(c.oid) === undefined)
       yield { objoid: c.oid, classoid: c.classOid, objsubid: 0, description: c.text }

@@ -10,13 +10,13 @@ import type { Constraint, IndexInfo, RelationDescriptor } from '../../catalog/de
 import { factsOf } from '../../catalog/facts.ts'
 import { constraintParents } from '../../catalog/inheritance.ts'
 import { systemRelations } from '../../catalog/system-schema.ts'
-import type { Session } from '../../session/session.ts'
+import type { Planning } from '../../session/contexts.ts'
 import { arrayOf } from '../../types/container/array.ts'
 import { type Cells, define, firstKey } from './relation.ts'
 import { nodeTree } from './relations.ts'
 
 /** Equality of the referenced and the referencing column, per column; 0 where there is none. */
-function equalities(s: Session, left: readonly number[], right: readonly number[]): number[] {
+function equalities(s: Planning, left: readonly number[], right: readonly number[]): number[] {
   const context = s.bindContext('', new ParameterTypes([], false))
   return left.map((type, i) => {
     try {
@@ -28,14 +28,14 @@ function equalities(s: Session, left: readonly number[], right: readonly number[
 }
 
 /** What the index of an exclusion constraint says of it: 0 stands for expressions. */
-function exclusionCells(s: Session, { columns, exclusion }: IndexInfo): Cells {
+function exclusionCells(s: Planning, { columns, exclusion }: IndexInfo): Cells {
   const context = s.bindContext('', new ParameterTypes([], false))
   const operators = columns.map((c, i) => chooseOperator(context, [exclusion![i]], c.type, c.type).row.oid)
   const conkey = columns.map((c) => c.column)
   return { conkey: arrayOf(21, conkey), conexclop: arrayOf(26, operators) }
 }
 
-function constraintRow(s: Session, r: RelationDescriptor, c: Constraint): Cells {
+function constraintRow(s: Planning, r: RelationDescriptor, c: Constraint): Cells {
   const foreign = c.foreign
   const base: Cells = {
     oid: c.oid,

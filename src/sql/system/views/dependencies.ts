@@ -13,7 +13,7 @@ import { groupedByKey, usesOf } from '../../bind/dependencies.ts'
 import { isConstructor, type RelationDescriptor, type TypeDescriptor } from '../../catalog/descriptors.ts'
 import { extensionOfFact, factsOf } from '../../catalog/facts.ts'
 import { readByKey } from '../../execute/modify/partition-router.ts'
-import type { Session } from '../../session/session.ts'
+import type { CatalogAccess } from '../../session/contexts.ts'
 import { firstUserOid, isCoreOid } from '../../types/oids.ts'
 import { type Cells, define } from './relation.ts'
 import { derivedOid } from './relations.ts'
@@ -46,7 +46,7 @@ function row(from: [Class, number, number?], to: [Class, number, number?], type:
 }
 
 function* ofTree(
-  s: Session,
+  s: CatalogAccess,
   from: [Class, number, number?],
   tree: unknown,
   self: number | undefined,
@@ -63,7 +63,7 @@ function* ofTree(
   for (const t of uses.types) if (t < firstUserOid || s.catalog.type(t) !== undefined) yield row(from, ['type', t], 'n')
 }
 
-function* ofRelation(s: Session, r: RelationDescriptor): Iterable<Cells> {
+function* ofRelation(s: CatalogAccess, r: RelationDescriptor): Iterable<Cells> {
   yield row(['relation', r.oid], ['namespace', r.schema], 'n')
   if (r.rowType !== 0)
     yield r.relkind === 'c'
@@ -111,7 +111,7 @@ function* ofRelation(s: Session, r: RelationDescriptor): Iterable<Cells> {
   }
 }
 
-function* ofIndex(s: Session, r: RelationDescriptor): Iterable<Cells> {
+function* ofIndex(s: CatalogAccess, r: RelationDescriptor): Iterable<Cells> {
   const { index } = r
   if (index === undefined) return
   const constraint = s.catalog.relation(index.table)?.constraints.find((c) => c.index === r.oid && c.type !== 'f')
@@ -126,7 +126,7 @@ function* ofIndex(s: Session, r: RelationDescriptor): Iterable<Cells> {
     if (tree !== undefined) yield* ofTree(s, ['relation', r.oid], tree, index.table, 'a')
 }
 
-function* ofConstraints(s: Session, r: RelationDescriptor): Iterable<Cells> {
+function* ofConstraints(s: CatalogAccess, r: RelationDescriptor): Iterable<Cells> {
   for (const c of r.constraints) {
     for (const n of c.columns) yield row(['constraint', c.oid], ['relation', r.oid, n], 'a')
     if (c.check !== undefined) yield* ofTree(s, ['constraint', c.oid], c.check, r.oid, 'a')
@@ -136,7 +136,7 @@ function* ofConstraints(s: Session, r: RelationDescriptor): Iterable<Cells> {
   }
 }
 
-function* ofType(s: Session, t: TypeDescriptor): Iterable<Cells> {
+function* ofType(s: CatalogAccess, t: TypeDescriptor): Iterable<Cells> {
   if (t.form === 'array') {
     yield row(['type', t.oid], ['type', t.element!], 'i')
     return
@@ -166,7 +166,7 @@ const memberClasses = {
 }
 
 /** What belongs to extensions: array types belong to their element's, row types to their relation. */
-function* ofExtensions(s: Session): Iterable<Cells> {
+function* ofExtensions(s: CatalogAccess): Iterable<Cells> {
   for (const e of s.catalog.extensions())
     for (const [file, classid] of Object.entries(memberClasses))
       for (const fact of factsOf(file))

@@ -13,7 +13,7 @@ import { grantsOn, predefinedRoles, relationSubject, roleName, type Subject } fr
 import { deparseAlone, triggerCondition } from '../../deparse/definitions.ts'
 import type { FunctionRow } from '../../functions/function.ts'
 import { allFunctions } from '../../functions/registry.ts'
-import type { Session } from '../../session/session.ts'
+import type { CatalogAccess, Planning } from '../../session/contexts.ts'
 import { named, visibleRelations, yes } from './information-schema.ts'
 import { type Cells, define } from './relation.ts'
 import { collationCells, dataType, typedCells, typeSchema } from './standard-types.ts'
@@ -29,7 +29,7 @@ interface Routine {
   readonly user: FunctionDescriptor | undefined
 }
 
-function* routines(s: Session): Iterable<Routine> {
+function* routines(s: CatalogAccess): Iterable<Routine> {
   for (const row of allFunctions()) {
     const schema = schemaOfFact(s.catalog, row.oid)
     if (schema !== undefined)
@@ -39,13 +39,13 @@ function* routines(s: Session): Iterable<Routine> {
     yield { oid: f.oid, schema: schemaName(s.names, f.schema), name: f.name, owner: f.owner, row: undefined, user: f }
 }
 
-function specific(s: Session, r: Routine): Cells {
+function specific(s: CatalogAccess, r: Routine): Cells {
   return { specific_catalog: s.databaseName, specific_schema: r.schema, specific_name: `${r.name}_${r.oid}` }
 }
 
 const languages: Record<string, string> = { 12: 'INTERNAL', 13: 'C', 14: 'SQL' }
 
-function routineRow(s: Session, r: Routine, facts: Readonly<Record<string, string | null>> | undefined): Cells {
+function routineRow(s: Planning, r: Routine, facts: Readonly<Record<string, string | null>> | undefined): Cells {
   const kind = r.user?.prokind ?? r.row!.kind
   const result = r.user?.result ?? r.row!.result
   const language = r.user === undefined ? languages[facts?.prolang ?? '12'] : r.user.language.toUpperCase()
@@ -78,13 +78,13 @@ function routineRow(s: Session, r: Routine, facts: Readonly<Record<string, strin
 }
 
 /** Of a result or a parameter only the name of the type is said, no lengths. */
-function resultCells(s: Session, type: number): Cells {
+function resultCells(s: Planning, type: number): Cells {
   return { data_type: dataType(s, type) }
 }
 
 const modes: Record<string, string> = { i: 'IN', o: 'OUT', b: 'INOUT', v: 'IN', t: 'OUT' }
 
-function* parameters(s: Session): Iterable<Cells> {
+function* parameters(s: Planning): Iterable<Cells> {
   for (const r of routines(s)) {
     const own = specific(s, r)
     const args = r.user?.args ?? [
@@ -118,7 +118,7 @@ function* parameters(s: Session): Iterable<Cells> {
 
 // ---- domains and types
 
-function* domains(s: Session): Iterable<Cells> {
+function* domains(s: Planning): Iterable<Cells> {
   for (const t of s.catalog.types()) {
     if (t.form !== 'domain') continue
     yield {
@@ -133,7 +133,7 @@ function* domains(s: Session): Iterable<Cells> {
   }
 }
 
-function* elementTypes(s: Session): Iterable<Cells> {
+function* elementTypes(s: Planning): Iterable<Cells> {
   for (const r of visibleRelations(s)) {
     for (const c of r.columns) {
       const type = c.dropped ? undefined : s.types.types.type(c.type)
@@ -221,14 +221,14 @@ function defineTypesOfUsers(): void {
 // ---- triggers
 
 /** Where it stands among the table's triggers for the same event and moment. */
-function placeOf(s: Session, t: TriggerDescriptor, event: TriggerDescriptor['events'][number]): number {
+function placeOf(s: CatalogAccess, t: TriggerDescriptor, event: TriggerDescriptor['events'][number]): number {
   const alike = s.catalog
     .triggersOf(t.table)
     .filter((o) => o.events.includes(event) && o.perRow === t.perRow && o.timing === t.timing)
   return alike.indexOf(t) + 1
 }
 
-function* triggers(s: Session): Iterable<Cells> {
+function* triggers(s: Planning): Iterable<Cells> {
   for (const t of s.catalog.triggers()) {
     const table = s.catalog.relation(t.table)
     if (table === undefined) continue
@@ -275,7 +275,7 @@ interface Grant {
 }
 
 /** What an access control list says; without one, what its owner (and everybody) has. */
-function grants(s: Session, subject: Subject): Grant[] {
+function grants(s: CatalogAccess, subject: Subject): Grant[] {
   return grantsOn(s.catalog, subject).flatMap(({ grantee, grantor, rights }) =>
     [...rights].map(([letter, option]) => ({
       grantor: roleName(s.catalog, grantor),
@@ -297,18 +297,18 @@ function grantCells(g: Grant): Cells {
 
 const tableRights = 'arwdDxt'
 
-function relationGrants(s: Session, r: RelationDescriptor): Grant[] {
+function relationGrants(s: CatalogAccess, r: RelationDescriptor): Grant[] {
   return grants(s, relationSubject(r)).filter((g) => tableRights.includes(g.letter))
 }
 
-function* tablePrivileges(s: Session): Iterable<Cells> {
+function* tablePrivileges(s: CatalogAccess): Iterable<Cells> {
   for (const r of visibleRelations(s)) {
     for (const g of relationGrants(s, r))
       yield { ...grantCells(g), ...named(s, r), with_hierarchy: yes(g.letter === 'r') }
   }
 }
 
-function* columnPrivileges(s: Session): Iterable<Cells> {
+function* columnPrivileges(s: CatalogAccess): Iterable<Cells> {
   for (const r of visibleRelations(s)) {
     const held = relationGrants(s, r).filter((g) => 'arwx'.includes(g.letter))
     for (const c of r.columns) {
@@ -319,7 +319,7 @@ function* columnPrivileges(s: Session): Iterable<Cells> {
   }
 }
 
-function* routinePrivileges(s: Session): Iterable<Cells> {
+function* routinePrivileges(s: CatalogAccess): Iterable<Cells> {
   for (const r of routines(s)) {
     const place = { ...specific(s, r), routine_catalog: s.databaseName, routine_schema: r.schema, routine_name: r.name }
     for (const g of grants(s, { kind: 'function', owner: r.owner, acl: r.user?.acl }))
@@ -328,7 +328,7 @@ function* routinePrivileges(s: Session): Iterable<Cells> {
 }
 
 /** Types are everybody's. */
-function typeUsage(s: Session, owner: number): Grant[] {
+function typeUsage(s: CatalogAccess, owner: number): Grant[] {
   return [0, owner].map((grantee) => ({
     grantor: roleName(s.catalog, owner),
     grantee: grantee === 0 ? 'PUBLIC' : roleName(s.catalog, grantee),
@@ -337,7 +337,7 @@ function typeUsage(s: Session, owner: number): Grant[] {
   }))
 }
 
-function* udtPrivileges(s: Session): Iterable<Cells> {
+function* udtPrivileges(s: CatalogAccess): Iterable<Cells> {
   for (const t of s.catalog.types()) {
     const composite = t.form === 'composite' && s.catalog.relation(t.relation ?? 0)?.relkind === 'c'
     if (!composite) continue
@@ -346,7 +346,7 @@ function* udtPrivileges(s: Session): Iterable<Cells> {
   }
 }
 
-function* usagePrivileges(s: Session): Iterable<Cells> {
+function* usagePrivileges(s: CatalogAccess): Iterable<Cells> {
   const place = (schema: number, name: string, type: string) => ({
     object_catalog: s.databaseName,
     object_schema: schemaName(s.names, schema),
@@ -373,7 +373,7 @@ function* usagePrivileges(s: Session): Iterable<Cells> {
 }
 
 /** A relation of grants, and the one of those that a role of the session gave or was given. */
-function defineGrants(name: string, roleName: string, rows: (s: Session) => Iterable<Cells>): void {
+function defineGrants(name: string, roleName: string, rows: (s: Planning) => Iterable<Cells>): void {
   // Nobody sees what others have granted to each other.
   define(`information_schema.${name}`, function* (s) {
     const enabled = new Set([...enabledRoles(s), 'PUBLIC'])
@@ -386,7 +386,7 @@ function defineGrants(name: string, roleName: string, rows: (s: Session) => Iter
 }
 
 /** Roles that the current one may act as. */
-function enabledRoles(s: Session): string[] {
+function enabledRoles(s: CatalogAccess): string[] {
   const { superuser, roles } = s.rights
   const all = superuser ? [...[...s.catalog.roles()].map((r) => r.oid), ...predefinedRoles.keys()] : [...roles]
   return all.map((oid) => roleName(s.catalog, oid))
@@ -394,7 +394,7 @@ function enabledRoles(s: Session): string[] {
 
 function defineRoles(): void {
   define('information_schema.enabled_roles', (s) => enabledRoles(s).map((role_name) => ({ role_name })))
-  const memberships = function* (s: Session, adminOnly: boolean): Iterable<Cells> {
+  const memberships = function* (s: Planning, adminOnly: boolean): Iterable<Cells> {
     const enabled = new Set(enabledRoles(s))
     for (const r of s.catalog.roles()) {
       if (!enabled.has(r.name)) continue
@@ -444,7 +444,7 @@ export function defineInformationObjects(): void {
       default_collate_name: 'C',
     },
   ])
-  const collations = (s: Session) =>
+  const collations = (s: Planning) =>
     factsOf('pg_collation').map((f) => ({
       collation_catalog: s.databaseName,
       collation_schema: 'pg_catalog',

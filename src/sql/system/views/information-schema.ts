@@ -15,12 +15,12 @@ import { roleName, schemaSubject } from '../../catalog/privileges.ts'
 import { systemRelations } from '../../catalog/system-schema.ts'
 import { constraintText, deparserOver, viewDefinition } from '../../deparse/definitions.ts'
 import { deparse } from '../../deparse/expression.ts'
-import type { Session } from '../../session/session.ts'
+import type { CatalogAccess, Planning } from '../../session/contexts.ts'
 import { type Cells, define } from './relation.ts'
 import { collationCells, dataType, typedCells, typeMeasures, typeSchema } from './standard-types.ts'
 
 /** Relations that rows are about, the system's included: tables, views and what looks like them. */
-export function* visibleRelations(s: Session, kinds = 'rv'): Iterable<RelationDescriptor> {
+export function* visibleRelations(s: CatalogAccess, kinds = 'rv'): Iterable<RelationDescriptor> {
   for (const { descriptor } of systemRelations())
     if (kinds.includes(descriptor.relkind) && schemaOfFact(s.catalog, descriptor.oid) !== undefined) yield descriptor
   for (const r of s.catalog.relations()) {
@@ -32,7 +32,7 @@ export function* visibleRelations(s: Session, kinds = 'rv'): Iterable<RelationDe
 export const yes = (value: boolean): string => (value ? 'YES' : 'NO')
 
 /** The three columns that name a relation. */
-export function named(s: Session, r: RelationDescriptor, prefix = 'table'): Cells {
+export function named(s: CatalogAccess, r: RelationDescriptor, prefix = 'table'): Cells {
   return {
     [`${prefix}_catalog`]: s.databaseName,
     [`${prefix}_schema`]: schemaName(s.names, r.schema),
@@ -40,7 +40,7 @@ export function named(s: Session, r: RelationDescriptor, prefix = 'table'): Cell
   }
 }
 
-function columnRow(s: Session, r: RelationDescriptor, c: Column, number: number): Cells {
+function columnRow(s: Planning, r: RelationDescriptor, c: Column, number: number): Cells {
   const d = deparserOver(s, r, false)
   const sequence = c.identitySequence === undefined ? undefined : s.catalog.relation(c.identitySequence)?.sequence
   const domainNotNull = s.catalog.type(c.type)?.notNull === true
@@ -70,7 +70,7 @@ function columnRow(s: Session, r: RelationDescriptor, c: Column, number: number)
 type StandardConstraint = Constraint & { readonly type: keyof typeof types }
 
 /** All but exclusion constraints, which the standard does not know. */
-function* constraints(s: Session): Iterable<{ r: RelationDescriptor; c: StandardConstraint; own: Cells }> {
+function* constraints(s: CatalogAccess): Iterable<{ r: RelationDescriptor; c: StandardConstraint; own: Cells }> {
   for (const r of visibleRelations(s, 'r')) {
     const schema = schemaName(s.names, r.schema)
     for (const c of r.constraints.filter((x): x is StandardConstraint => x.type !== 'x'))
@@ -79,7 +79,7 @@ function* constraints(s: Session): Iterable<{ r: RelationDescriptor; c: Standard
 }
 
 /** A NOT NULL column has a check in the standard's eyes, named by object ids. */
-function* notNulls(s: Session): Iterable<{ r: RelationDescriptor; column: Column; own: Cells }> {
+function* notNulls(s: CatalogAccess): Iterable<{ r: RelationDescriptor; column: Column; own: Cells }> {
   for (const r of visibleRelations(s, 'r')) {
     for (const column of r.columns) {
       if (!column.notNull || column.dropped) continue
@@ -98,7 +98,7 @@ function* notNulls(s: Session): Iterable<{ r: RelationDescriptor; column: Column
 
 const types = { p: 'PRIMARY KEY', u: 'UNIQUE', c: 'CHECK', f: 'FOREIGN KEY' }
 
-function* tableConstraints(s: Session): Iterable<Cells> {
+function* tableConstraints(s: CatalogAccess): Iterable<Cells> {
   for (const { r, c, own } of constraints(s)) {
     const nulls = c.type === 'u' ? yes(s.catalog.relation(c.index ?? 0)?.index?.nullsNotDistinct !== true) : null
     yield {
@@ -122,7 +122,7 @@ function* tableConstraints(s: Session): Iterable<Cells> {
     }
 }
 
-function* keyColumns(s: Session): Iterable<Cells> {
+function* keyColumns(s: CatalogAccess): Iterable<Cells> {
   for (const { r, c, own } of constraints(s)) {
     if (c.type === 'c') continue
     const unique =
@@ -150,7 +150,7 @@ function checkColumns(c: Constraint): number[] {
   return [...out].sort((a, b) => a - b)
 }
 
-function* constraintColumns(s: Session): Iterable<Cells> {
+function* constraintColumns(s: CatalogAccess): Iterable<Cells> {
   for (const { r, c, own } of constraints(s)) {
     const table = c.foreign === undefined ? r : s.catalog.relationOf(c.foreign.table)
     const columns = c.foreign?.columns ?? (c.type === 'c' ? checkColumns(c) : c.columns)
@@ -160,7 +160,7 @@ function* constraintColumns(s: Session): Iterable<Cells> {
 
 const rules = { a: 'NO ACTION', r: 'RESTRICT', c: 'CASCADE', n: 'SET NULL', d: 'SET DEFAULT' }
 
-function* references(s: Session): Iterable<Cells> {
+function* references(s: CatalogAccess): Iterable<Cells> {
   for (const { c, own } of constraints(s)) {
     if (c.foreign === undefined) continue
     const target = s.catalog.relationOf(c.foreign.table)
@@ -177,7 +177,7 @@ function* references(s: Session): Iterable<Cells> {
   }
 }
 
-function* checks(s: Session): Iterable<Cells> {
+function* checks(s: Planning): Iterable<Cells> {
   for (const { r, c, own } of constraints(s))
     if (c.type === 'c')
       yield { ...own, check_clause: /^CHECK \(([\s\S]*?)\)(?: NOT VALID)?$/.exec(constraintText(s, r, c, false))![1] }

@@ -8,7 +8,7 @@
 import type { JointStatistics, RelationDescriptor, StatisticsObject } from '../../catalog/descriptors.ts'
 import { schemaName } from '../../catalog/names.ts'
 import { registerSetCode } from '../../functions/registry.ts'
-import type { Session } from '../../session/session.ts'
+import type { CatalogAccess } from '../../session/contexts.ts'
 import { arrayOf, SqlArray } from '../../types/container/array.ts'
 import { SqlRecord } from '../../types/container/record.ts'
 import { builtinType } from '../../types/registry.ts'
@@ -17,7 +17,7 @@ import { type Cells, define, vector } from './relation.ts'
 
 type Common = NonNullable<JointStatistics['common']>
 
-function foundFor(s: Session, table: RelationDescriptor, { oid }: StatisticsObject): JointStatistics | undefined {
+function foundFor(s: CatalogAccess, table: RelationDescriptor, { oid }: StatisticsObject): JointStatistics | undefined {
   return s.catalog.statistics(table.oid)?.joint?.find((j) => j.oid === oid)
 }
 
@@ -32,7 +32,7 @@ function dependencyText({ dependencies }: JointStatistics): string | null {
   return `{${dependencies.map((d) => `"${d.from.join(', ')} => ${d.to}": ${d.degree.toFixed(6)}`).join(', ')}}`
 }
 
-function* view(s: Session): Iterable<Cells> {
+function* view(s: CatalogAccess): Iterable<Cells> {
   for (const { table, object } of s.catalog.statisticsObjects()) {
     const found = foundFor(s, table, object)
     // Common values are values.

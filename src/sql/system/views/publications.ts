@@ -2,17 +2,17 @@
 import type { PublicationDescriptor } from '../../catalog/descriptors.ts'
 import { liveMembers, type PublishedLeaf, publishedLeaves } from '../../catalog/publications.ts'
 import { expressionText } from '../../deparse/definitions.ts'
-import type { Session } from '../../session/session.ts'
+import type { CatalogAccess } from '../../session/contexts.ts'
 import { arrayOf } from '../../types/container/array.ts'
 import { define, vector } from './relation.ts'
 import { nodeTree } from './relations.ts'
 
-function publications({ catalog }: Session): PublicationDescriptor[] {
+function publications({ catalog }: CatalogAccess): PublicationDescriptor[] {
   return Array.from(catalog.publications(), (publication) => liveMembers(catalog, publication))
 }
 
 /** One entry for each table that subscribers see. */
-export function shownTables({ catalog }: Session, publication: PublicationDescriptor): PublishedLeaf[] {
+export function shownTables({ catalog }: CatalogAccess, publication: PublicationDescriptor): PublishedLeaf[] {
   return [...new Map(publishedLeaves(catalog, publication).map((one) => [one.shown.oid, one])).values()]
 }
 

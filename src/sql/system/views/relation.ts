@@ -15,14 +15,14 @@ import { extensionOfFact, type Fact, factsOf, procNamed } from '../../catalog/fa
 import { informationSchema } from '../../catalog/names.ts'
 import { shownAcl } from '../../catalog/privileges.ts'
 import { type ColumnBound, registerSystemRelation, type SystemSession } from '../../catalog/system-schema.ts'
-import type { Session } from '../../session/session.ts'
+import type { DdlContext } from '../../session/contexts.ts'
 import { arrayOf, SqlArray } from '../../types/container/array.ts'
 import { builtinType } from '../../types/registry.ts'
 import type { Value } from '../../types/type.ts'
 
 /** A row by column name. */
 export type Cells = Readonly<Record<string, Value>>
-export type Maker = (session: Session, bounds: readonly ColumnBound[]) => Iterable<Cells>
+export type Maker = (session: DdlContext, bounds: readonly ColumnBound[]) => Iterable<Cells>
 
 interface Definition {
   readonly make: Maker
@@ -52,7 +52,7 @@ export function textArray(items: readonly string[] | undefined): SqlArray | null
 }
 
 /** An access control list with the names of its roles. */
-export function aclArray(s: Session, acl: readonly string[] | undefined): SqlArray | null {
+export function aclArray(s: DdlContext, acl: readonly string[] | undefined): SqlArray | null {
   return acl === undefined ? null : arrayOf(1033, shownAcl(s.catalog, acl)!)
 }
 
@@ -148,7 +148,12 @@ function cellsOf(name: string, columns: readonly Column[], fact: Fact): Record<s
 }
 
 /** Those of extensions that are there, in their schemas. */
-function* ofExtensions(s: Session, name: string, columns: readonly Column[], facts: readonly Fact[]): Iterable<Cells> {
+function* ofExtensions(
+  s: DdlContext,
+  name: string,
+  columns: readonly Column[],
+  facts: readonly Fact[],
+): Iterable<Cells> {
   for (const extension of s.catalog.extensions())
     for (const fact of facts) {
       if (extensionOfFact(fact) !== extension.name) continue
@@ -161,7 +166,7 @@ function* ofExtensions(s: Session, name: string, columns: readonly Column[], fac
     }
 }
 
-function withBuiltinAcls(s: Session, columns: readonly Column[], rows: readonly (readonly Value[])[]): typeof rows {
+function withBuiltinAcls(s: DdlContext, columns: readonly Column[], rows: readonly (readonly Value[])[]): typeof rows {
   const acls = new Map(s.catalog.builtinAcls()?.map(({ oid, acl }) => [oid, aclArray(s, acl)]))
   if (acls.size === 0) return rows
   const at = columns.findIndex(({ name }) => name === 'proacl')
@@ -247,7 +252,7 @@ function register(fact: Fact, columns: readonly Column[]): void {
   }
   const definition = definitions.get(schema === informationSchema ? `information_schema.${name}` : name)
   const facts = schema === 11 && !madeWhole.has(name) ? factsOf(name) : []
-  const make = (session: Session, bounds: readonly ColumnBound[] = []): readonly (readonly Value[])[] => {
+  const make = (session: DdlContext, bounds: readonly ColumnBound[] = []): readonly (readonly Value[])[] => {
     const own =
       definition === undefined ? [] : Array.from(definition.make(session, bounds), (cells) => rowOf(columns, cells))
     if (facts.length === 0) return own
@@ -260,7 +265,7 @@ function register(fact: Fact, columns: readonly Column[]): void {
   const stable = definition === undefined || definition.stable
   const shared = stable && schema === 11 && fact.relkind === 'r'
   const made = new WeakMap<Catalog, readonly (readonly Value[])[]>()
-  const sharedRows = (session: Session) => {
+  const sharedRows = (session: DdlContext) => {
     let rows = made.get(session.catalog)
     if (rows === undefined) {
       rows = make(session)
@@ -273,6 +278,6 @@ function register(fact: Fact, columns: readonly Column[]): void {
     stable,
     searchable: definition?.searchable,
     rows: (session: SystemSession, bounds) =>
-      shared ? sharedRows(session as Session) : make(session as Session, bounds),
+      shared ? sharedRows(session as DdlContext) : make(session as DdlContext, bounds),
   })
 }

@@ -19,7 +19,7 @@ import { findAccessMethod } from '../../ddl/index/index-definer.ts'
 import { relationOptions } from '../../ddl/table-hooks.ts'
 import { defaultOperatorClass } from '../../functions/registry.ts'
 import type { Expr } from '../../query.ts'
-import type { Session } from '../../session/session.ts'
+import type { CatalogAccess, DdlContext, Planning } from '../../session/contexts.ts'
 import { arrayOf } from '../../types/container/array.ts'
 import { aclArray, type Cells, define, textArray, vector } from './relation.ts'
 
@@ -42,7 +42,7 @@ export function nodeTree(value: unknown): string {
 }
 
 /** How PostgreSQL would lay the type out. */
-export function layoutOf(s: Session, type: number): TypeLayout {
+export function layoutOf(s: CatalogAccess, type: number): TypeLayout {
   const builtin = builtinLayout(type)
   if (builtin !== undefined) return builtin
   const d = s.catalog.type(type)
@@ -66,7 +66,7 @@ export function layoutOf(s: Session, type: number): TypeLayout {
   }
 }
 
-function classRow(s: Session, r: RelationDescriptor, referenced: ReadonlySet<number>): Cells {
+function classRow(s: DdlContext, r: RelationDescriptor, referenced: ReadonlySet<number>): Cells {
   const table = r.relkind === 'r' || r.relkind === 'm'
   const triggers =
     s.catalog.triggersOf(r.oid).length > 0 || referenced.has(r.oid) || r.constraints.some((c) => c.type === 'f')
@@ -104,11 +104,11 @@ function classRow(s: Session, r: RelationDescriptor, referenced: ReadonlySet<num
   }
 }
 
-function isPartitionedIndex(s: Session, { index }: RelationDescriptor): boolean {
+function isPartitionedIndex(s: CatalogAccess, { index }: RelationDescriptor): boolean {
   return index !== undefined && s.catalog.relation(index.table)?.partitioning !== undefined
 }
 
-function* classes(s: Session): Iterable<Cells> {
+function* classes(s: DdlContext): Iterable<Cells> {
   const indexed = new Set(factsOf('pg_index').map((f) => f.indrelid))
   for (const f of factsOf('pg_class')) {
     const schema = schemaOfFact(s.catalog, Number(f.oid), Number(f.relnamespace))
@@ -186,7 +186,7 @@ function* systemAttributes(relation: number): Iterable<Cells> {
   }
 }
 
-function attribute(s: Session, relation: number, c: Column, named: string): Cells {
+function attribute(s: DdlContext, relation: number, c: Column, named: string): Cells {
   const layout = c.dropped ? layoutOf(s, 23) : layoutOf(s, c.type)
   const table = s.catalog.relation(relation)
   const part = table?.partitionOf !== undefined
@@ -233,12 +233,12 @@ const sequenceColumns: readonly Column[] = [
   collation: 0,
 }))
 
-function functionNameOf(s: Session, func: number): string | undefined {
+function functionNameOf(s: Planning, func: number): string | undefined {
   return functionRow(s.bindContext('', new ParameterTypes([], false)), func)?.name
 }
 
 /** What an index column over an expression is called: after the function or the column in it, a cast after its type. */
-function expressionName(s: Session, table: RelationDescriptor, e: Expr): string {
+function expressionName(s: Planning, table: RelationDescriptor, e: Expr): string {
   const cast =
     (e.kind === 'func' && (e.form === 'cast' || e.form === 'implicit')) || e.kind === 'relabel' || e.kind === 'viatext'
   if (cast) {
@@ -257,7 +257,7 @@ function expressionName(s: Session, table: RelationDescriptor, e: Expr): string 
 }
 
 /** Names of an index's columns: the table's, or the function's, or "expr"; numbered where they would repeat. */
-export function indexColumnNames(s: Session, index: IndexInfo): string[] {
+export function indexColumnNames(s: Planning, index: IndexInfo): string[] {
   const table = s.catalog.relationOf(index.table)
   const taken = new Set<string>()
   const all = [
@@ -273,7 +273,7 @@ export function indexColumnNames(s: Session, index: IndexInfo): string[] {
   })
 }
 
-function* userAttributes(s: Session): Iterable<Cells> {
+function* userAttributes(s: DdlContext): Iterable<Cells> {
   for (const r of s.catalog.relations()) {
     if (r.relkind === 'r' || r.relkind === 'm' || r.relkind === 'S') yield* systemAttributes(r.oid)
     if (r.relkind === 'S') for (const c of sequenceColumns) yield attribute(s, r.oid, c, c.name)
@@ -350,7 +350,7 @@ function systemCatalogAttributes(): readonly Cells[] {
   return out
 }
 
-function* attributes(s: Session): Iterable<Cells> {
+function* attributes(s: DdlContext): Iterable<Cells> {
   for (const row of systemCatalogAttributes()) {
     if (schemaOfFact(s.catalog, row.attrelid) === undefined) continue
     const acl = s.catalog.relation(row.attrelid)?.columns[row.attnum - 1]?.acl
@@ -359,7 +359,7 @@ function* attributes(s: Session): Iterable<Cells> {
   yield* userAttributes(s)
 }
 
-function* indexes(s: Session): Iterable<Cells> {
+function* indexes(s: CatalogAccess): Iterable<Cells> {
   for (const f of factsOf('pg_index')) {
     const keys = f.indkey!.split(' ').map(Number)
     yield {
@@ -422,7 +422,7 @@ function* indexes(s: Session): Iterable<Cells> {
   }
 }
 
-function* defaults(s: Session): Iterable<Cells> {
+function* defaults(s: CatalogAccess): Iterable<Cells> {
   for (const r of s.catalog.relations()) {
     if (r.relkind === 'i') continue
     for (const c of r.columns) {
@@ -443,7 +443,7 @@ export function triggerType(t: TriggerDescriptor): number {
   )
 }
 
-function* triggers(s: Session): Iterable<Cells> {
+function* triggers(s: CatalogAccess): Iterable<Cells> {
   for (const t of s.catalog.triggers()) {
     yield {
       oid: t.oid,

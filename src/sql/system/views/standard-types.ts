@@ -8,16 +8,16 @@ import { ParameterTypes } from '../../bind/context.ts'
 import { formatType } from '../../bind/type-name.ts'
 import { collationName, defaultCollation } from '../../catalog/collations.ts'
 import { schemaName, schemaOfType } from '../../catalog/names.ts'
-import type { Session } from '../../session/session.ts'
+import type { CatalogAccess, Planning } from '../../session/contexts.ts'
 import type { Cells } from './relation.ts'
 
 /** The schema a type is in, by name. */
-export function typeSchema(s: Session, type: number): string {
+export function typeSchema(s: CatalogAccess, type: number): string {
   return schemaName(s.names, schemaOfType(s.catalog, type))
 }
 
 /** A type's name: the standard's for built-in ones, ARRAY and USER-DEFINED for the rest. */
-export function dataType(s: Session, type: number): string {
+export function dataType(s: Planning, type: number): string {
   const t = s.types.types.type(type)
   if (t.category === 'A' && t.length === -1) return 'ARRAY'
   return typeSchema(s, type) === 'pg_catalog'
@@ -30,7 +30,7 @@ const floatBits: Record<number, number> = { 700: 24, 701: 53 }
 const maxOctets = 1 << 30
 
 /** character_maximum_length, numeric_precision and the like of a type with a modifier; a domain's are its base type's. */
-export function typeMeasures(s: Session, type: number, typmod: number): Cells {
+export function typeMeasures(s: Planning, type: number, typmod: number): Cells {
   const characters = type === 1042 || type === 1043
   const length = characters && typmod > 4 ? typmod - 4 : (type === 1560 || type === 1562) && typmod > 0 ? typmod : null
   const octets = type === 25 || characters ? (typmod <= 4 || type === 25 ? maxOctets : (typmod - 4) * 4) : null
@@ -62,7 +62,7 @@ export function typeMeasures(s: Session, type: number, typmod: number): Cells {
 }
 
 /** What a column of a type says: its names, measures and domain. */
-export function typedCells(s: Session, type: number, typmod: number): Cells {
+export function typedCells(s: Planning, type: number, typmod: number): Cells {
   const domain = s.types.types.type(type).kind === 'd' ? s.catalog.type(type) : undefined
   const builtin = s.types.types.type(type)
   const isDomain = builtin.kind === 'd'
@@ -81,7 +81,7 @@ export function typedCells(s: Session, type: number, typmod: number): Cells {
 }
 
 /** The collation of a column, where it is not the default one. */
-export function collationCells(s: Session, collation: number): Cells {
+export function collationCells(s: CatalogAccess, collation: number): Cells {
   const name = collation === defaultCollation ? null : (collationName(collation) ?? null)
   return name === null
     ? {}

@@ -7,7 +7,7 @@
 import { hideSecrets } from '../../../monitoring/statement-masking.ts'
 import { readAllStats } from '../../catalog/privileges.ts'
 import { systemRelationNamed } from '../../catalog/system-schema.ts'
-import type { Session } from '../../session/session.ts'
+import type { CatalogAccess } from '../../session/contexts.ts'
 import type { StatementCounts } from '../../session/statements/statement-statistics.ts'
 import { numericOf } from '../../types/number/numeric.ts'
 import { numericOid } from '../../types/oids.ts'
@@ -25,7 +25,7 @@ function unmeasured(): Cells {
   return Object.fromEntries(columns.map((c) => [c.name, c.type === numericOid ? numericOf(0, 0) : 0]))
 }
 
-function rowOf(s: Session, c: StatementCounts): Cells {
+function rowOf(s: CatalogAccess, c: StatementCounts): Cells {
   zeros ??= unmeasured()
   const isSeen = s.rights.owns(c.user) || s.rights.roles.has(readAllStats)
   return {

@@ -9,7 +9,7 @@ import { procNamed } from '../../catalog/facts.ts'
 import { classInput } from '../../catalog/type-lookup.ts'
 import { deparseAlone } from '../../deparse/definitions.ts'
 import { defaultOperatorClass } from '../../functions/registry.ts'
-import type { Session } from '../../session/session.ts'
+import type { DdlContext, Planning } from '../../session/contexts.ts'
 import { arrayOf } from '../../types/container/array.ts'
 import { aclArray, type Cells, define, textArray, vector } from './relation.ts'
 import { layoutOf, nodeTree } from './relations.ts'
@@ -23,7 +23,7 @@ const inputs: Record<TypeDescriptor['form'], readonly [string, string, string, s
   multirange: ['multirange_in', 'multirange_out', 'multirange_recv', 'multirange_send'],
 }
 
-function typeRow(s: Session, t: TypeDescriptor): Cells {
+function typeRow(s: Planning, t: TypeDescriptor): Cells {
   const type = s.types.types.type(t.oid)
   const layout = layoutOf(s, t.oid)
   const [input, output, receive, send] = inputs[t.form].map(procNamed)
@@ -66,7 +66,7 @@ export function languageOid(language: string): number {
   return { internal: 12, c: 13, sql: 14, plpgsql: plpgsqlOid }[language] ?? 14
 }
 
-function procRow(s: Session, f: FunctionDescriptor): Cells {
+function procRow(s: DdlContext, f: FunctionDescriptor): Cells {
   const inputArgs = f.args.filter((a) => a.mode === 'i' || a.mode === 'b' || a.mode === 'v')
   const allIn = inputArgs.length === f.args.length && !f.args.some((a) => a.mode !== 'i')
   const named = f.args.some((a) => a.name !== '')

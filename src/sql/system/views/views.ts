@@ -12,7 +12,7 @@ import { sampledValue } from '../../catalog/sampled-value.ts'
 import { deparserOver, indexDefinition, ruleDefinition, viewDefinition } from '../../deparse/definitions.ts'
 import { deparse } from '../../deparse/expression.ts'
 import type { Expr } from '../../query.ts'
-import type { Session } from '../../session/session.ts'
+import type { CatalogAccess, NodeAccess, Planning, SettingsAccess } from '../../session/contexts.ts'
 import { arrayOf } from '../../types/container/array.ts'
 import { Interval } from '../../types/datetime/interval.ts'
 import { findZone, zoneNames } from '../../types/datetime/time-zone.ts'
@@ -21,7 +21,7 @@ import { type Cells, define } from './relation.ts'
 
 /** Users' relations of some kinds with their schema's and owner's names. */
 export function* relationsOf(
-  s: Session,
+  s: CatalogAccess,
   kinds: string,
 ): Iterable<{ r: RelationDescriptor; schema: string; owner: string }> {
   for (const r of s.catalog.relations()) {
@@ -30,7 +30,7 @@ export function* relationsOf(
   }
 }
 
-function* tables(s: Session): Iterable<Cells> {
+function* tables(s: CatalogAccess): Iterable<Cells> {
   const indexed = new Set(factsOf('pg_index').map((f) => f.indrelid))
   for (const f of factsOf('pg_class')) {
     if (f.relkind !== 'r') continue
@@ -61,7 +61,7 @@ function* tables(s: Session): Iterable<Cells> {
   }
 }
 
-function* indexes(s: Session): Iterable<Cells> {
+function* indexes(s: Planning): Iterable<Cells> {
   const names = new Map(factsOf('pg_class').map((f) => [f.oid, f.relname]))
   for (const f of factsOf('pg_index')) {
     const table = names.get(f.indrelid)
@@ -85,7 +85,7 @@ function* indexes(s: Session): Iterable<Cells> {
   }
 }
 
-function* sequences(s: Session): Iterable<Cells> {
+function* sequences(s: CatalogAccess & NodeAccess): Iterable<Cells> {
   const int8 = builtinType(20)
   for (const { r, schema, owner } of relationsOf(s, 'S')) {
     const q = r.sequence!
@@ -107,7 +107,7 @@ function* sequences(s: Session): Iterable<Cells> {
   }
 }
 
-function* statistics(s: Session): Iterable<Cells> {
+function* statistics(s: CatalogAccess): Iterable<Cells> {
   for (const { r, schema } of relationsOf(s, 'rm')) {
     if (isSecured(s.rights, r)) continue
     const found = s.catalog.statistics(r.oid)
@@ -143,7 +143,7 @@ function* statistics(s: Session): Iterable<Cells> {
   }
 }
 
-function* settings(s: Session): Iterable<Cells> {
+function* settings(s: SettingsAccess): Iterable<Cells> {
   for (const { facts: f, value } of s.settings.all()) {
     const same = value === f.boot
     yield {
@@ -171,7 +171,7 @@ function* settings(s: Session): Iterable<Cells> {
   }
 }
 
-function* timeZones(s: Session): Iterable<Cells> {
+function* timeZones(s: NodeAccess): Iterable<Cells> {
   const now = s.clock.wallMicros() / 1e6
   for (const name of zoneNames()) {
     const zone = findZone(name)

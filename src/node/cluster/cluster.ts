@@ -54,6 +54,7 @@ import {
   type PeerCertificates,
   PeerServer,
   type PeerTransport,
+  Refusal,
   type SeedAddress,
 } from '../../wire/index.ts'
 import type { AtRestOptions } from '../config/at-rest.ts'
@@ -541,9 +542,8 @@ class Opening {
   #recognize({ cluster, node, history }: JoinRequest['attributes']): JoinReply {
     if (cluster !== this.#clusterId) {
       const message = `its directory belongs to cluster ${cluster}, this is cluster ${this.#clusterId}`
-      throw new DbError('object_not_in_prerequisite_state', message, {
-        hint: 'Check --data and --join. Keep the directory: it may hold the only copy of its data.',
-      })
+      const hint = 'Check --data and --join. Keep the directory: it may hold the only copy of its data.'
+      throw new Refusal('cluster', 'object_not_in_prerequisite_state', message, undefined, hint)
     }
     const nodeId = Number(node)
     if (this.#membership.get(nodeId)?.state === 'left')
@@ -574,7 +574,7 @@ class Opening {
 
   /** A seed of another cluster cannot speak for ours: its address may have been reused, or its directory lost. */
   #skipsSeed(error: DbError, known: readonly Member[]): boolean {
-    if (known.length === 0 || !error.message.startsWith('its directory belongs to cluster')) return false
+    if (known.length === 0 || !(error instanceof Refusal && error.reason === 'cluster')) return false
     this.#options.io.log.warn('seed-in-another-cluster', { reason: error.message })
     return true
   }

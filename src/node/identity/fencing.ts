@@ -6,11 +6,11 @@
  * A node that learns of it writes FENCED, exits, and never starts again. So does a primary whose standby was promoted.
  */
 import type { ArchiveOptions } from '../../backup/index.ts'
-import { DbError } from '../../base/index.ts'
+import type { DbError } from '../../base/index.ts'
 import type { Json, Membership } from '../../cluster/index.ts'
 import type { SqlCluster } from '../../database/index.ts'
 import { type Io, PeriodicTask, readText, waitAtMost, writeText } from '../../io/index.ts'
-import { askSeed, type JoinOptions, type JoinRequest, type SeedAddress } from '../../wire/index.ts'
+import { askSeed, type JoinOptions, type JoinRequest, Refusal, type SeedAddress } from '../../wire/index.ts'
 import { raiseVersions } from './raise-versions.ts'
 
 export const fenceFile = 'FENCED'
@@ -26,12 +26,12 @@ export interface ReplacedCluster {
   readonly lost: readonly SeedAddress[]
 }
 
-export class Fenced extends DbError {
+export class Fenced extends Refusal {
   constructor(
     message: string,
     hint = 'Start it on a new directory and --join a node of the new cluster. Keep this one: it may hold writes that the recovery lacks.',
   ) {
-    super('object_not_in_prerequisite_state', message, { hint })
+    super('fenced', 'object_not_in_prerequisite_state', message, undefined, hint)
   }
 }
 
@@ -39,8 +39,7 @@ export function replacedBy(cluster: string, successor: string): Fenced {
   return new Fenced(`this node is fenced: "lattice recover" replaced its cluster ${cluster} with cluster ${successor}`)
 }
 
-const isFence = (error: unknown): error is DbError =>
-  error instanceof DbError && error.message.startsWith('this node is fenced')
+const isFence = (error: unknown): error is DbError => error instanceof Refusal && error.reason === 'fenced'
 
 /** Throws the reason for which a directory is fenced. */
 export async function refuseFenced(io: Io, directory: string): Promise<void> {

@@ -145,7 +145,7 @@ async function sponsor(context: AcceptorContext, opening: Opening, packet: Packe
   try {
     reply = await context.join(request)
   } catch (error) {
-    if (!(error instanceof DbError)) throw error
+    if (!(error instanceof DbError) || error instanceof Refusal) throw error
     throw new Refusal('unavailable', error.code, error.message, error.detail, error.hint)
   }
   if (context.io.dead) return

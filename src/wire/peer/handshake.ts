@@ -95,6 +95,7 @@ export interface Hello extends Introduction {
 /** Why a dialler is sent away. */
 export type RefusalReason =
   | 'cluster'
+  | 'fenced'
   | 'protocol'
   | 'identity'
   | 'history'
@@ -163,13 +164,20 @@ export function checkPeerVersions(packet: Packet, ours: PeerVersions = peerVersi
   }
 }
 
+/** A seed of the previous release (base/version-gate.ts) gives every refusal of a join the reason 'unavailable'. */
+function reasonOf(reason: string, message: string): RefusalReason {
+  if (reason === 'unavailable' && message.startsWith('its directory belongs to cluster')) return 'cluster'
+  if (reason === 'unavailable' && message.startsWith('this node is fenced')) return 'fenced'
+  return reason as RefusalReason
+}
+
 /** Raises what a refusal reports; other packets pass. */
 export function throwRefusal(packet: Packet): void {
   if (packet.kind !== packetRefusal) return
   const { reason, code, message, detail, hint } = packet.body
   const text = (value: unknown) => (typeof value === 'string' ? value : undefined)
   const known = isErrorCode(String(code)) ? (String(code) as ErrorCode) : 'connection_failure'
-  throw new Refusal(String(reason) as RefusalReason, known, String(message), text(detail), text(hint))
+  throw new Refusal(reasonOf(String(reason), String(message)), known, String(message), text(detail), text(hint))
 }
 
 /** Checks the shape of an introduction; raises the refusal to send. */

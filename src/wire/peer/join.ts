@@ -37,7 +37,7 @@ export interface JoinReply {
   readonly clusterVersion?: number
 }
 
-/** A sponsor's answer; a DbError it raises reaches the joiner. */
+/** A DbError that the handler throws reaches the joiner as a `Refusal`, by default with the reason 'unavailable'. */
 export type JoinHandler = (request: JoinRequest) => Promise<JoinReply>
 
 export interface JoinOptions {

@@ -45,6 +45,13 @@ simulated('wakes during a run cause one more run, and an infinite period leaves 
   assert.deepEqual(starts, [0, 50])
 })
 
+simulated('idle waits for scheduled runs', async (io, nowMs) => {
+  let runs = 0
+  const period = (): number => (runs < 3 ? 100 : Number.POSITIVE_INFINITY)
+  await new PeriodicTask(io, 'test', period, () => sleep(io.tasks, 10).then(() => runs++)).runNow().idle()
+  assert.deepEqual([runs, nowMs()], [3, 230])
+})
+
 simulated('a failing task is a problem by name until it succeeds or stops', async (io, _nowMs, fatal) => {
   let error: DbError | undefined = new DbError('data_corrupted', 'bad block')
   const task = new PeriodicTask(io, 'compaction', 100, () => {

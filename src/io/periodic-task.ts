@@ -26,11 +26,11 @@ export class PeriodicTask {
   readonly #work: () => unknown
   readonly #options: PeriodicOptions
   #timer: Timer | undefined
-  /** The run in flight. Never rejects. */
   #running: Promise<void> | undefined
   /** The call that arrived during the run in flight, and that takes effect after it. */
   #pending: 'wake' | 'runNow' | undefined
   #stopped = false
+  readonly #idleWaiters: (() => void)[] = []
   /** Consecutive failed runs. */
   #failures = 0
 
@@ -57,6 +57,17 @@ export class PeriodicTask {
   /** Long runs check this between their steps. */
   get stopped(): boolean {
     return this.#stopped || this.#io.dead
+  }
+
+  /** The run in flight. Never rejects. */
+  get running(): Promise<void> | undefined {
+    return this.#running
+  }
+
+  /** Resolves when no run is in flight or scheduled. */
+  async idle(): Promise<void> {
+    while (!this.stopped && (this.#running ?? this.#timer) !== undefined)
+      await (this.#running ?? new Promise<void>((resolve) => this.#idleWaiters.push(resolve)))
   }
 
   /** Schedules a run, by default after one period. Does nothing if one is scheduled or in flight. */
@@ -129,5 +140,6 @@ export class PeriodicTask {
   #cancelTimer(): void {
     this.#timer?.cancel()
     this.#timer = undefined
+    while (this.#idleWaiters.length > 0) this.#idleWaiters.shift()!()
   }
 }

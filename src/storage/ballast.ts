@@ -13,7 +13,7 @@
  * Not here: who is refused (the log's users), what other nodes do (replication/partitions).
  */
 import { DbError } from '../base/index.ts'
-import type { File, Io, Timer } from '../io/index.ts'
+import { type File, type Io, PeriodicTask } from '../io/index.ts'
 import { whenDescriptor } from './descriptors.ts'
 
 const name = 'BALLAST'
@@ -29,15 +29,16 @@ export class Ballast {
   readonly #rest: number
   #size = 0
   #full = false
-  #timer: Timer | undefined
-  #looking: Promise<void> | undefined
-  #closed = false
+  readonly #refill: PeriodicTask
 
   private constructor(io: Io, directory: string, bytes: number) {
     this.#io = io
     this.#directory = directory
     this.#whole = bytes
     this.#rest = Math.ceil(bytes * restShare)
+    const period = (): number => (this.#full ? lookMs : Number.POSITIVE_INFINITY)
+    const look = () => this.#look().catch((error) => io.fatal('could not reserve disk space', error))
+    this.#refill = new PeriodicTask(io, 'disk space reservation', period, look, { keepAlive: true })
   }
 
   /** Comes before anything is written to the data directory. The file of a new directory is made a little later. */
@@ -54,7 +55,7 @@ export class Ballast {
 
   /** A write has found no room. True when that has changed: it is worth another attempt. */
   async release(): Promise<boolean> {
-    await this.#looking
+    await this.#refill.running
     this.#noteFull()
     if (this.#size <= this.#rest) return false
     await this.#resize(this.#rest)
@@ -62,9 +63,7 @@ export class Ballast {
   }
 
   async close(): Promise<void> {
-    this.#closed = true
-    this.#timer?.cancel()
-    await this.#looking
+    await this.#refill.stop()
   }
 
   async #start(): Promise<void> {
@@ -77,7 +76,7 @@ export class Ballast {
     if (free < this.#rest && this.#size > 0) await this.#resize(this.#size > this.#rest ? this.#rest : 0)
     if (this.#size === this.#whole) return
     if (free + this.#size < this.#enough) this.#noteFull()
-    else this.#lookLater()
+    else this.#refill.start(lookMs)
   }
 
   /** What has to be free for the disk to count as one with room, the file included. */
@@ -88,20 +87,7 @@ export class Ballast {
   #noteFull(): void {
     if (!this.#full) this.#io.log.warn('disk-full', { directory: this.#directory })
     this.#full = true
-    this.#lookLater()
-  }
-
-  #lookLater(): void {
-    if (this.#timer !== undefined || this.#closed) return
-    this.#timer = this.#io.tasks.after(lookMs, () => {
-      this.#timer = undefined
-      if (this.#closed || this.#io.dead) return
-      this.#looking = this.#look()
-        .catch((error) => this.#io.fatal('could not reserve disk space', error))
-        .finally(() => {
-          this.#looking = undefined
-        })
-    })
+    this.#refill.start(lookMs)
   }
 
   /** Keeps room back again, as far as there is enough. */
@@ -124,7 +110,7 @@ export class Ballast {
     await this.#use(async (file) => {
       if (bytes < this.#size) await file.truncate(bytes)
       else
-        for (; this.#size < bytes && !this.#closed; this.#size += zeros.length)
+        for (; this.#size < bytes && !this.#refill.stopped; this.#size += zeros.length)
           await file.write(zeros, 0, Math.min(zeros.length, bytes - this.#size), this.#size)
       this.#size = bytes
     })

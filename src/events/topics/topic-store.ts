@@ -2,7 +2,9 @@
  * Broker topics: append-only logs with retention, in the transactional store. An append is one transaction under a lock
  * on the topic's state, so it is durable when acknowledged and every node of a cluster serves the same log.
  */
+
 import { DbError, ROW } from '../../base/index.ts'
+import { waitAtMost } from '../../io/index.ts'
 import { visitAll } from '../../storage/index.ts'
 import { forUpdate, settle, type Transaction, type TransactionStore, transact } from '../../transaction/index.ts'
 import {
@@ -101,9 +103,7 @@ export class TopicStore {
         const page = await transact(this.#store, (tx) => readPage(tx, topic, from))
         const leftMs = (deadline - clock.monotonicMicros()) / 1000
         if (page.messages.length > 0 || leftMs <= 0) return page
-        const timer = tasks.after(this.#store.shared ? clusterPollMs : leftMs, waiter.wake)
-        await changed
-        timer.cancel()
+        await waitAtMost(tasks, this.#store.shared ? clusterPollMs : leftMs, changed)
         if (signal.aborted) return page
       } finally {
         this.#waiters.delete(waiter)

@@ -2,6 +2,7 @@
  * Waits for older transactions on all reachable nodes, without queueing for a lock that would block newer ones.
  * Transactions on unreachable nodes are left to the schema fence.
  */
+import { Backoff } from '../../io/index.ts'
 import type { Job } from '../../jobs/index.ts'
 import { accessShare, type Transaction } from '../../transaction/index.ts'
 import type { Database } from '../session/database/database.ts'
@@ -33,8 +34,9 @@ export async function drainTransactions(database: Database, job: Job, selector: 
     const remote = (await database.cluster?.broadcast(topic, selector))?.values() ?? []
     return new Set([localTransactions(database, selector), ...remote].flatMap((ids) => ids ?? []))
   }
-  for (let older = [...(await list())], ms = 5; older.length > 0; ms = Math.min(2 * ms, 200)) {
-    await job.pause(ms)
+  const backoff = new Backoff(5, 200)
+  for (let older = [...(await list())]; older.length > 0; ) {
+    await job.pause(backoff.next())
     const open = await list()
     older = older.filter((id) => open.has(id))
   }

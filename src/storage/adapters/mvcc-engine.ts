@@ -7,7 +7,7 @@
  * The commit log is the write-ahead log. The store's state records how far each stream is flushed.
  */
 import { assert, DbError, END, ROW, type Step, type Timestamp } from '../../base/index.ts'
-import type { Io } from '../../io/index.ts'
+import type { Io, PeriodicTask } from '../../io/index.ts'
 import type { Ballast } from '../ballast.ts'
 import type {
   ApplyTask,
@@ -24,7 +24,7 @@ import type {
 } from '../engine.ts'
 import type { EngineName } from '../engine-names.ts'
 import { Arenas } from '../lsm/arenas.ts'
-import { Background } from '../lsm/background.ts'
+import { engineTask } from '../lsm/background.ts'
 import type { Feed } from '../lsm/feed.ts'
 import type { Memtable } from '../lsm/memtable.ts'
 import { MemtableFeed } from '../lsm/memtable-feed.ts'
@@ -63,8 +63,8 @@ export class MvccEngine implements Engine {
   readonly #buffer: WriteBuffer
   readonly #changes: ChangeChecker
   readonly #collector: GarbageCollector
-  readonly #flushing: Background
-  readonly #collecting: Background
+  readonly #flushing: PeriodicTask
+  readonly #collecting: PeriodicTask
   readonly #built = new Map<number, GenerationWriter>()
   /** The flush of the oldest memtable, once begun. */
   #flush: MemtableFlush | undefined
@@ -83,17 +83,17 @@ export class MvccEngine implements Engine {
     this.#store = store
     this.#arenas = new Arenas(io.tasks, memtableBytes, 2)
     this.#buffer = new WriteBuffer(memtableBytes, this.#arenas, new Map(store.state.positions), store.forgotten, () => {
-      if (!holdFlush) this.#flushing.kick()
+      if (!holdFlush) this.#flushing.runNow()
     })
     this.#changes = new ChangeChecker(store)
     this.#collector = new GarbageCollector(store, io.tasks)
-    this.#flushing = new Background(
+    this.#flushing = engineTask(
       io,
       'flush',
       () => this.#flushOldest().finally(() => this.#notify()),
       (error) => io.fatal('flush failed', error),
     )
-    this.#collecting = new Background(
+    this.#collecting = engineTask(
       io,
       'garbage collection',
       () => this.#collector.step(),
@@ -102,8 +102,8 @@ export class MvccEngine implements Engine {
         else io.log.error('storage-corrupted', { during: 'garbage collection', error: error.message })
       },
     )
-    store.released = () => this.#collecting.kick()
-    this.#collecting.kick()
+    store.released = () => this.#collecting.runNow()
+    this.#collecting.runNow()
   }
 
   apply(writeSet: Uint8Array, stream: number, index: number): void {
@@ -208,7 +208,7 @@ export class MvccEngine implements Engine {
 
   collectBefore(at: Timestamp): void {
     this.#store.retention.collectBefore(at)
-    this.#collecting.kick()
+    this.#collecting.runNow()
   }
 
   tableWriter(timestamp: Timestamp): TableWriter {
@@ -234,7 +234,7 @@ export class MvccEngine implements Engine {
     await commitGenerations(this.#store, writers, excised, new Map([[stream, index]]), () => {
       if (!this.#store.forgotten.has(stream)) this.#buffer.applied.set(stream, index)
     })
-    this.#collecting.kick()
+    this.#collecting.runNow()
   }
 
   excise(span: Span, position: LogPosition): Promise<void> {
@@ -252,7 +252,7 @@ export class MvccEngine implements Engine {
   async #hide(spans: readonly Span[]): Promise<void> {
     this.#checkOpen()
     await this.#store.commit({ change: (state) => withTombstones(state, spans) })
-    this.#collecting.kick()
+    this.#collecting.runNow()
   }
 
   async flush(): Promise<void> {
@@ -264,7 +264,7 @@ export class MvccEngine implements Engine {
 
   async compact(): Promise<void> {
     this.#collector.thorough = true
-    this.#collecting.kick()
+    this.#collecting.runNow()
     await this.#collecting.idle()
   }
 
@@ -324,7 +324,7 @@ export class MvccEngine implements Engine {
     const { memtables } = this.#buffer
     if (memtables[0].written) this.#buffer.freeze()
     const newest: Memtable | undefined = memtables[1]
-    this.#flushing.kick()
+    this.#flushing.runNow()
     while (!this.#closed && memtables.includes(newest)) await this.#progress.promise
   }
 
@@ -340,7 +340,7 @@ export class MvccEngine implements Engine {
     this.#flush = undefined
     this.#flushes++
     for (const { bytes } of writer.counts.values()) this.#bytesFlushed += bytes
-    this.#collecting.kick()
+    this.#collecting.runNow()
     return true
   }
 

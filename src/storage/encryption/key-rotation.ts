@@ -7,7 +7,7 @@
  */
 
 import { asDbError, DbError } from '../../base/index.ts'
-import type { Io, Timer } from '../../io/index.ts'
+import { type Io, PeriodicTask } from '../../io/index.ts'
 import { draftSuffix, readFile, replaceFile } from '../replace-file.ts'
 import type { Resealable, ResealProgress } from '../resealable.ts'
 import type { Keyring } from './keyring.ts'
@@ -35,9 +35,7 @@ export class KeyRotation {
   readonly #directory: string
   readonly #source: KeySource
   readonly #parts: readonly Resealable[]
-  #running: Promise<void> | undefined
-  #timer: Timer | undefined
-  #stopped = false
+  readonly #task: PeriodicTask
   #done = 0
   #total = 0
   #error: string | undefined
@@ -49,7 +47,9 @@ export class KeyRotation {
     this.keys = keys
     this.#source = source
     this.#parts = parts
-    this.#resume()
+    const period = (): number => (keys.rotating ? retryMs : Number.POSITIVE_INFINITY)
+    this.#task = new PeriodicTask(io, 'key rotation', period, () => this.#attempt())
+    this.#task.runNow()
   }
 
   status(): EncryptionStatus {
@@ -74,39 +74,26 @@ export class KeyRotation {
   /** Returns the id of the new data key. Existing files are re-encrypted in the background. */
   async rotateDataKey(): Promise<number> {
     await this.keys.addDataKey()
-    this.#resume()
+    this.#task.runNow()
     return this.keys.active
   }
 
-  /** Resolves when the current attempt has succeeded or failed. */
-  async settled(): Promise<void> {
-    while (this.#running !== undefined) await this.#running
+  stop(): Promise<void> {
+    return this.#task.stop()
   }
 
-  async stop(): Promise<void> {
-    this.#stopped = true
-    this.#timer?.cancel()
-    await this.#running
-  }
-
-  #resume(): void {
-    if (this.#running !== undefined || this.#stopped || this.#io.dead || !this.keys.rotating) return
-    this.#timer?.cancel()
-    this.#running = this.#run().then(
-      () => {
-        this.#running = this.#error = undefined
+  async #attempt(): Promise<void> {
+    try {
+      while (this.keys.rotating && !this.#task.stopped) {
+        await this.#run()
+        this.#error = undefined
         this.#io.problems.resolve('storage', 'key rotation')
-        this.#resume()
-      },
-      (error: unknown) => {
-        this.#running = undefined
-        if (this.#stopped || this.#io.dead) return
-        this.#error = asDbError(error).message
-        this.#io.problems.report('storage', 'key rotation', error)
-        this.#timer = this.#io.tasks.after(retryMs, () => this.#resume())
-        this.#timer.unref?.()
-      },
-    )
+      }
+    } catch (error) {
+      if (this.#task.stopped) return
+      this.#error = asDbError(error).message
+      this.#io.problems.report('storage', 'key rotation', error)
+    }
   }
 
   async #run(): Promise<void> {
@@ -119,7 +106,7 @@ export class KeyRotation {
       },
       advance: () => {
         this.#done++
-        if (this.#stopped) throw new DbError('admin_shutdown', 'the node is stopping')
+        if (this.#task.stopped) throw new DbError('admin_shutdown', 'the node is stopping')
       },
     }
     // The parts run together, so that the total is known from the start.

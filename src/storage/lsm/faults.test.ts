@@ -6,7 +6,7 @@ import { DbError, WAIT } from '../../base/index.ts'
 import { type SimSolo, simIo } from '../../testing/index.ts'
 import { bytes, drain, get, scan, span, write } from '../engine.conformance.ts'
 import { openStorage } from '../open-storage.ts'
-import { Background } from './background.ts'
+import { engineTask } from './background.ts'
 import { openEngine } from './lsm-engine.ts'
 
 const small = { directory: '/data', memtableBytes: 60_000, tableBytes: 4000, blockBytes: 600, baseBytes: 1 << 20 }
@@ -196,9 +196,9 @@ test('a full disk is tried once a second, however often work was asked for', asy
       attempts++
       throw new DbError('disk_full', 'full')
     }
-    const background = new Background(sim.io, 'work', work, assert.ifError)
+    const background = engineTask(sim.io, 'work', work, assert.ifError)
     for (let i = 0; i < 10; i++) {
-      background.kick()
+      background.runNow()
       await new Promise<void>((done) => sim.io.tasks.after(10, done))
     }
     await new Promise<void>((done) => sim.io.tasks.after(3500, done))

@@ -11,7 +11,7 @@
 
 import { assert, DbError, type Step, type Timestamp } from '../../base/index.ts'
 import { WriteSetReader } from '../../encoding/index.ts'
-import type { Io } from '../../io/index.ts'
+import type { Io, PeriodicTask } from '../../io/index.ts'
 import { ColdStore, ColdStoreError } from '../cold/cold-store.ts'
 import { openDataDirectory, storeDirectory } from '../data-directory.ts'
 import { whenDescriptor } from '../descriptors.ts'
@@ -35,7 +35,7 @@ import type { ResealProgress } from '../resealable.ts'
 import { Retention } from '../retention.ts'
 import { SingleTimestampWriter } from '../single-timestamp-writer.ts'
 import { Arenas } from './arenas.ts'
-import { Background } from './background.ts'
+import { engineTask } from './background.ts'
 import { BlockCache } from './block-cache.ts'
 import type { Codec } from './codec.ts'
 import { flushMemtable } from './compaction/flush.ts'
@@ -93,8 +93,8 @@ export class LsmEngine implements Engine {
   readonly #reader = new LsmReader()
   readonly #compactor: Compactor
   readonly #mover: TableMover
-  readonly #flushing: Background
-  readonly #compacting: Background
+  readonly #flushing: PeriodicTask
+  readonly #compacting: PeriodicTask
   readonly #applied: Map<number, number>
   readonly #built = new Map<number, TableMeta>()
   readonly #arenas: Arenas
@@ -128,23 +128,23 @@ export class LsmEngine implements Engine {
     this.#rooms = new Arenas(io.tasks, tableRoom(settings.memtableBytes), 1)
     this.#memtables = [new Memtable(this.#arenas.take(0))]
     this.#compactor = new Compactor(io, set, settings, () => this.#retention.collected)
-    this.integrity = new TableIntegrity(set, () => this.#compacting.kick())
+    this.integrity = new TableIntegrity(set, () => this.#compacting.runNow())
     this.#mover = new TableMover(io, set)
-    this.#flushing = new Background(
+    this.#flushing = engineTask(
       io,
       'flush',
       () => this.#flushOnce(),
       (error) => this.#backgroundFailed('flush', error),
     )
-    this.#compacting = new Background(
+    this.#compacting = engineTask(
       io,
       'compaction',
       () => this.#compactOnce(),
       (error) => this.#backgroundFailed('compaction', error),
     )
-    this.#compactor.stopped = () => this.#compacting.stopped || io.dead
+    this.#compactor.stopped = () => this.#compacting.stopped
     this.#compactor.drained = () => this.#relieve()
-    this.#compacting.kick()
+    this.#compacting.runNow()
   }
 
   apply(writeSet: Uint8Array, stream: number, index: number): void {
@@ -296,7 +296,7 @@ export class LsmEngine implements Engine {
 
   collectBefore(at: Timestamp): void {
     this.#retention.collectBefore(at)
-    this.#compacting.kick()
+    this.#compacting.runNow()
   }
 
   tableWriter(timestamp: Timestamp): TableWriter {
@@ -331,7 +331,7 @@ export class LsmEngine implements Engine {
         if (!this.#set.hasForgotten(stream)) this.#applied.set(stream, index)
       },
     )
-    this.#compacting.kick()
+    this.#compacting.runNow()
   }
 
   async excise(span: Span, position: LogPosition): Promise<void> {
@@ -345,7 +345,7 @@ export class LsmEngine implements Engine {
     if (this.#settings.ballast?.full) await this.#flushing.idle()
     await this.#flushAll()
     await this.#edit((version) => excise(metasOf(version), spans))
-    this.#compacting.kick()
+    this.#compacting.runNow()
   }
 
   /** An edit that no background work would try again. */
@@ -360,7 +360,7 @@ export class LsmEngine implements Engine {
 
   async compact(): Promise<void> {
     this.#byHand = true
-    this.#compacting.kick()
+    this.#compacting.runNow()
     await this.#compacting.idle()
   }
 
@@ -496,7 +496,7 @@ export class LsmEngine implements Engine {
     // A memtable that nothing was written to is just too small: there is nothing in it to flush.
     if (!this.#memtables[0].written) this.#memtables[0] = memtable
     else this.#memtables = [memtable, ...this.#memtables]
-    if (!this.#settings.holdFlush) this.#flushing.kick()
+    if (!this.#settings.holdFlush) this.#flushing.runNow()
   }
 
   /** Flushes what memtables hold now, not what comes meanwhile; false when that was given up. */
@@ -509,7 +509,7 @@ export class LsmEngine implements Engine {
       if (waiters) waiters.push(done)
       else this.#flushWaiters.set(newest, [done])
     })
-    this.#flushing.kick()
+    this.#flushing.runNow()
     await Promise.race([flushed, this.#flushing.idle()])
     return !this.#memtables.includes(newest)
   }
@@ -552,7 +552,7 @@ export class LsmEngine implements Engine {
     }
     this.#flushes++
     this.#relieve()
-    this.#compacting.kick()
+    this.#compacting.runNow()
     return true
   }
 
@@ -599,7 +599,7 @@ export class LsmEngine implements Engine {
       this.#io.log.warn('cold-store-unavailable', { during, error: error.message })
       this.#corruption = error
       this.#relieve()
-      this.#io.tasks.after(coldRetryMs, () => this.#compacting.kick()).unref?.()
+      this.#io.tasks.after(coldRetryMs, () => this.#compacting.runNow()).unref?.()
       return
     }
     if (error instanceof DbError && error.code === 'data_corrupted') {

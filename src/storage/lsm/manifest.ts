@@ -6,7 +6,7 @@
 
 import { crc32 } from 'node:zlib'
 import { assert, DbError, type Timestamp } from '../../base/index.ts'
-import { ByteWriter, getSafe, putSafe } from '../../encoding/index.ts'
+import { ByteReader, ByteWriter, getSafe, putSafe } from '../../encoding/index.ts'
 import type { File, Io } from '../../io/index.ts'
 import { whenDescriptor } from '../descriptors.ts'
 import { keyRequired, notAuthentic } from '../encryption/cipher.ts'
@@ -221,10 +221,6 @@ function recordAt(view: DataView, bytes: Buffer, at: number, number: number, seq
 
 function encodeEdit(edit: Edit): Uint8Array {
   const w = new ByteWriter(1024)
-  const key = (bytes: Uint8Array) => {
-    w.varint(bytes.length)
-    w.raw(bytes)
-  }
   w.varint(edit.nextFile)
   w.varint(edit.collected)
   w.varint(edit.positions.size)
@@ -236,7 +232,7 @@ function encodeEdit(edit: Edit): Uint8Array {
   for (const { level, meta } of edit.removed) {
     w.varint(level)
     w.varint(meta.number)
-    key(meta.start)
+    w.block(meta.start)
   }
   w.varint(edit.added.length)
   for (const { level, meta } of edit.added) {
@@ -244,31 +240,16 @@ function encodeEdit(edit: Edit): Uint8Array {
     const { number, age, bytes, entries, deletions, superseded, oldest, newest, collectable } = meta
     for (const value of [number, age, bytes, entries, deletions, superseded, oldest, newest, collectable])
       w.varint(value)
-    key(meta.start)
-    key(meta.end)
+    w.block(meta.start)
+    w.block(meta.end)
   }
   return w.bytes
 }
 
 function decodeEdit(bytes: Uint8Array, path: string, offset: number): Edit {
-  let at = 0
-  const varint = (): number => {
-    let value = 0
-    let scale = 1
-    for (;;) {
-      if (at >= bytes.length) throw corrupt(path, offset, 'truncated edit')
-      const byte = bytes[at++]
-      value += (byte & 0x7f) * scale
-      if (byte < 0x80) return value
-      scale *= 128
-    }
-  }
-  const key = (): Uint8Array => {
-    const length = varint()
-    const out = Uint8Array.from(bytes.subarray(at, at + length))
-    at += length
-    return out
-  }
+  const read = new ByteReader(bytes, 0, (cause) => corrupt(path, offset, `malformed edit: ${cause}`))
+  const varint = (): number => read.varint()
+  const key = (): Uint8Array => read.block().slice()
   const nextFile = varint()
   const collected = varint()
   const positions = new Map<number, number>()
@@ -286,18 +267,13 @@ function decodeEdit(bytes: Uint8Array, path: string, offset: number): Edit {
   const added: TableChange[] = []
   for (let left = varint(); left > 0; left--) {
     const level = varint()
-    const [number, age, size, entries, deletions, superseded] = [
-      varint(),
-      varint(),
-      varint(),
-      varint(),
-      varint(),
-      varint(),
-    ]
-    const [oldest, newest, collectable] = [varint(), varint(), varint()]
+    const [number, age, size, entries, deletions, superseded, oldest, newest, collectable] = Array.from(
+      { length: 9 },
+      varint,
+    )
     const meta = { number, age, bytes: size, entries, deletions, superseded, oldest, newest, collectable }
     added.push({ level, meta: { ...meta, start: key(), end: key() } })
   }
-  assert(at === bytes.length, 'an edit is read to its end')
+  assert(read.done, 'an edit is read to its end')
   return { nextFile, collected, positions, removed, added }
 }

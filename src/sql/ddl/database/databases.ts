@@ -5,7 +5,7 @@
  */
 
 import { DbError, type Step } from '../../../base/index.ts'
-import { sleep } from '../../../io/index.ts'
+import { Backoff, sleep } from '../../../io/index.ts'
 import type { DatabaseDescriptor } from '../../catalog/descriptors.ts'
 import { storagesOf } from '../../catalog/descriptors.ts'
 import { awaited } from '../../execute/awaited.ts'
@@ -150,7 +150,7 @@ function* vacate(session: DdlContext, { oid, name }: DatabaseDescriptor, force: 
   const { cluster, io } = session.database
   const deadline = io.clock.monotonicMicros() + leaveMs * 1000
   let request: UsersRequest = { database: oid, ending: [] }
-  for (let pauseMs = 1; ; pauseMs = Math.min(2 * pauseMs, 100)) {
+  for (const backoff = new Backoff(1, 100); ; ) {
     const answers = cluster && (yield* awaited(session, cluster.broadcast(usersTopic, request)))
     const roles = [session.database.users(request), ...(answers?.values() ?? [])].flatMap((of) => of ?? []) as number[]
     if (roles.length === 0) return
@@ -162,6 +162,6 @@ function* vacate(session: DdlContext, { oid, name }: DatabaseDescriptor, force: 
       for (const role of roles) requireSignal(session, role, 'terminate')
       request = { database: oid, ending: roles }
     }
-    yield* awaited(session, sleep(io.tasks, pauseMs))
+    yield* awaited(session, sleep(io.tasks, backoff.next()))
   }
 }

@@ -1,7 +1,7 @@
 /** A leader adds a learner and is deposed before the change commits, so no later leader knows the learner. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { Host } from '../../src/replication/index.ts'
+import { RoutePublisher } from '../../src/replication/index.ts'
 import { type SimNode, SimNodes } from './swarm/sim-nodes.ts'
 
 const replicaOf = (node: SimNode) => [...node.opened!.opened.host.replicas.values()].at(0)
@@ -37,6 +37,6 @@ test('a learner whose addition never committed removes itself', async () => {
 })
 
 test('planted bug: leaders do not republish their routes', async (t) => {
-  t.mock.method(Host.prototype, 'publishProgress', () => {})
+  t.mock.method(RoutePublisher.prototype, 'publishProgress', () => {})
   assert.equal(await orphanIsRemoved(), false)
 })

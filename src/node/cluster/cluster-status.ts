@@ -64,7 +64,9 @@ function memberStatus({ membership, host }: OpenedCluster): MemberStatus[] {
 function partitionStatus({ host }: OpenedCluster): PartitionStatus[] {
   return host.router.routes.map((heard) => {
     const own = host.replicas.get(heard.partition.id)
-    const { partition, leader, nodes, bytes, entries }: Route = own?.state.initialized ? host.routeOf(own) : heard
+    const { partition, leader, nodes, bytes, entries }: Route = own?.state.initialized
+      ? host.routes.routeOf(own)
+      : heard
     const hex = (key: Uint8Array) => Buffer.from(key).toString('hex')
     const end = partition.end === undefined ? undefined : hex(partition.end)
     return { id: partition.id, start: hex(partition.start), end, leader, replicas: nodes, bytes, entries }

@@ -35,7 +35,7 @@ import {
   serviceTransaction,
 } from '../../cluster/index.ts'
 import { type Io, PeriodicTask } from '../../io/index.ts'
-import { ClockGuard, encodeRoute, Host, readRoute } from '../../replication/index.ts'
+import { ClockGuard, encodeRoute, firstKey, Host, readRoute } from '../../replication/index.ts'
 import { refuseForeign } from '../../storage/data-directory.ts'
 import {
   type CommitLog,
@@ -480,10 +480,10 @@ class Opening {
     const { io } = this.#options
     const learn = ({ key, value }: InfoEntry): void => {
       if (!key.startsWith('partition ')) return
-      if (typeof value !== 'string') return host.learnMerged(Number(key.split(' ')[1]))
+      if (typeof value !== 'string') return host.lifecycle.learnMerged(Number(key.split(' ')[1]))
       const route = readRoute(value)
       if (route === undefined) this.#membership.countGarbage()
-      else host.learn(route)
+      else host.lifecycle.learn(route)
     }
     for (const entry of this.#membership.infoEntries('partition ')) learn(entry)
     this.#membership.onInfo(learn)
@@ -502,12 +502,12 @@ class Opening {
     if (seeds.length > 0 && (seeds[0].host !== self.host || seeds[0].port !== self.port)) return false
     if (fresh) return nodeId === founder && known.length === 0
     const alone = [...host.replicas.values()].every((r) => r.nodes().every((node) => node === nodeId))
-    return nodeId === founder && known.length === 0 && (host.unborn || (host.replicas.size > 0 && alone))
+    return nodeId === founder && known.length === 0 && (host.lifecycle.unborn || (host.replicas.size > 0 && alone))
   }
 
   /** The first node of a cluster: the first partition, and our own id in the book; what is done of it stays. */
   async #begin(host: Host, store: ClusterStore, token: string): Promise<void> {
-    if (host.unborn) await host.bootstrap()
+    if (host.lifecycle.unborn) await host.lifecycle.createPartition({ start: firstKey, end: undefined }, 1)
     await bookNode(store, token, founder)
   }
 

@@ -112,8 +112,8 @@ export class Controller {
   #tendReplicas(ticks: number): void {
     const { host } = this.#options
     if (ticks % balanceTicks === 0) {
-      host.publishSizes()
-      host.collectMerged()
+      host.routes.publishSizes()
+      host.lifecycle.collectMerged()
       this.#sizes.check(this.map.splitBytes, this.map.policy.splits)
     }
     if (host.full) this.#handOverLeases()
@@ -124,7 +124,7 @@ export class Controller {
     for (const replica of host.replicas.values())
       if (replica.serving && replica.merge.right !== 0) this.#background(this.changes.abandonMerge(replica))
     if (ticks % learnerTicks !== 0) return
-    host.publishProgress()
+    host.routes.publishProgress()
     const withLearners = [...host.replicas.values()].filter(
       (r) => r.serving && r.raft.configuration.learners.length > 0,
     )
@@ -192,7 +192,7 @@ export class Controller {
     for (const { partition, leader } of host.router.routes) {
       const said = leader === 0 ? membership.info(`partition ${partition.id}`) : undefined
       const route = typeof said === 'string' ? readRoute(said) : undefined
-      if (route !== undefined) host.learn(route)
+      if (route !== undefined) host.lifecycle.learn(route)
     }
   }
 

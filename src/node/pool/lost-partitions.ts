@@ -58,9 +58,9 @@ export class LostPartitions {
     // The term decides between two controllers that both replace the span.
     const highest = Math.max(...router.routes.map(({ partition }) => partition.generation))
     const generation = highest + generationMargin + first.raft.term
-    if (host.overlaps({ ...span, id: 0, generation })) return
+    if (host.lifecycle.overlaps({ ...span, id: 0, generation })) return
     host.io.log.warn('lost-partition-replaced', { storage: storageOfKey(span.start) })
-    await host.createPartition(span, generation)
+    await host.lifecycle.createPartition(span, generation)
   }
 
   #staysEmpty({ start, end }: Span): boolean {

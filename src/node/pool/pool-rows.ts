@@ -78,7 +78,7 @@ export function partitionRows(host: Host, membership: Membership, map: PoolMap):
       replicas,
       learners,
       wanted,
-      bytes: own?.state.initialized ? host.routeOf(own).bytes : bytes,
+      bytes: own?.state.initialized ? host.routes.routeOf(own).bytes : bytes,
       load: own?.serving ? Math.round(own.load.rate ?? 0) : (membership.status(leader)?.loads[partition.id] ?? 0),
       problem: problems.find((problem) => typeof problem === 'string'),
     }

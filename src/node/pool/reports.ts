@@ -132,8 +132,8 @@ export class Reports {
       })
     }
     // The smoothed time says nothing about a disk that has had no write since.
-    membership.observe(host.nodeId, host.syncs === this.#syncs || host.syncMicros < slowSyncMicros)
-    this.#syncs = host.syncs
+    membership.observe(host.nodeId, host.ticker.syncs === this.#syncs || host.ticker.syncMicros < slowSyncMicros)
+    this.#syncs = host.ticker.syncs
     const observed = new Set([host.nodeId, ...host.heartbeats.monitored, ...membership.recentlyPinged])
     const scores = [...observed].map((node) => [node, Math.round(membership.unreliability(node) * 100) / 100] as const)
     return { node: host.nodeId, partitions, scores: scores.sort((a, b) => a[0] - b[0]) }

@@ -13,11 +13,13 @@
 
 import { DbError } from '../../base/index.ts'
 import { serviceChanges } from '../../cluster/index.ts'
-import type { Configuration } from '../raft/index.ts'
+import { ByteWriter } from '../../encoding/index.ts'
+import { type Configuration, replicasOf } from '../raft/index.ts'
 import { covers, nodeOfReplica, replicaOn } from './descriptor.ts'
 import type { Host } from './host.ts'
-import { MergeCoordinator, type MergeRequest } from './merge-coordinator.ts'
-import type { PartitionReplica } from './partition-replica.ts'
+import { kindSplit } from './machine.ts'
+import { MergeCoordinator, type MergeHost, type MergeRequest } from './merge-coordinator.ts'
+import type { Outcome, PartitionReplica } from './partition-replica.ts'
 import { until } from './until.ts'
 
 export type Change =
@@ -45,12 +47,14 @@ const transferMs = 2_000
 /** A learner this close behind the leader may become a voter. */
 const closeEntries = 500
 
+type ChangeHost = MergeHost & Pick<Host, 'transport' | 'clockGuard' | 'newId'>
+
 export class Changes {
-  readonly #host: Host
+  readonly #host: ChangeHost
   readonly #running = new Set<number>()
   readonly #merges: MergeCoordinator
 
-  constructor(host: Host) {
+  constructor(host: ChangeHost) {
     this.#host = host
     this.#merges = new MergeCoordinator(host, (node, request, timeoutMs) => this.ask(node, request, timeoutMs))
     host.transport.onRequest(serviceChanges, async (_from, body) => {
@@ -132,7 +136,7 @@ export class Changes {
     staysLearner: boolean,
   ): Promise<void> {
     const { raft } = replica
-    const gone = remove === undefined ? [] : members(raft.configuration).filter((r) => nodeOfReplica(r) === remove)
+    const gone = remove === undefined ? [] : replicasOf(raft.configuration).filter((r) => nodeOfReplica(r) === remove)
     if (remove === this.#host.nodeId && add !== undefined) {
       // The new replica takes the lease along with the data, and then removes this one.
       await this.#changeReplicas(replica, add, undefined, false)
@@ -148,10 +152,10 @@ export class Changes {
     }
     let fresh: number | undefined
     if (add !== undefined) {
-      fresh = members(raft.configuration).find((r) => nodeOfReplica(r) === add)
+      fresh = replicasOf(raft.configuration).find((r) => nodeOfReplica(r) === add)
       fresh ??= replicaOn(add, raft.lastIndex + 1)
       const learner = fresh
-      if (!members(raft.configuration).includes(learner)) {
+      if (!replicasOf(raft.configuration).includes(learner)) {
         const { voters, learners } = raft.configuration
         await this.#configure(replica, { voters, learners: [...learners, learner] })
       }
@@ -173,7 +177,7 @@ export class Changes {
     if (fresh !== undefined && !next.includes(fresh)) next.push(fresh)
     const rest = learners.filter((r) => r !== fresh && !gone.includes(r))
     await this.#configure(replica, { voters: next, learners: rest })
-    this.#host.learnOwn(replica)
+    this.#host.routes.update(replica)
   }
 
   /** A node that was just handed the leadership needs a Raft round before it serves. */
@@ -240,18 +244,24 @@ export class Changes {
       replica.frozen = false
       throw new DbError('object_in_use', 'the partition has transactions in flight')
     }
+    const out = new ByteWriter(key.length + 16)
+    out.u8(kindSplit)
+    out.u32(replica.partition.generation)
+    out.u32(this.#host.newId())
+    out.block(key)
+    // Losing and regaining the leadership during the wait would have cleared it.
+    replica.frozen = true
     return await new Promise((done, fail) => {
-      const taken = this.#host.proposeSplit(replica, key, (outcome) => {
+      const end = (outcome: Outcome): void => {
+        replica.frozen = false
         if (outcome.kind === 'applied' && outcome.result !== undefined) done(outcome.result)
         else fail(new DbError('object_not_in_prerequisite_state', 'the partition was not split'))
-      })
-      if (!taken) fail(notLeading(partition.id))
+      }
+      if (replica.propose(out.copy(), 0, end, true)) return
+      replica.frozen = false
+      fail(notLeading(partition.id))
     })
   }
-}
-
-function members({ voters, outgoing, learners }: Configuration): number[] {
-  return [...new Set([...voters, ...outgoing, ...learners])]
 }
 
 function notLeading(partition: number): DbError {

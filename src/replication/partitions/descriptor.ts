@@ -190,3 +190,8 @@ export function readMergeState(read: ByteReader): MergeState | undefined {
     ? undefined
     : { right: read.u32(), rightEpoch: read.u32(), sealed: read.u8() === 1, epoch: read.u32() }
 }
+
+/** Returns the distinct nodes of the replicas, ascending. */
+export function nodesOf(replicas: readonly number[]): number[] {
+  return [...new Set(replicas.map(nodeOfReplica))].sort((a, b) => a - b)
+}

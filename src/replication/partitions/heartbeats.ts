@@ -26,8 +26,11 @@ const lingerMicros = 2_000_000
 const sampleRounds = 3
 const verdictRounds = 5
 
+type HeartbeatHost = Pick<Host, 'io' | 'nodeId' | 'now' | 'clock' | 'clockGuard' | 'transport' | 'peers'> &
+  Pick<Host, 'liveness' | 'closings' | 'closed' | 'replicas' | 'ticker' | 'restarted'>
+
 export class Heartbeats {
-  readonly #host: Host
+  readonly #host: HeartbeatHost
   readonly #options: HeartbeatOptions
   /** Monotonic microseconds. */
   readonly #monitored = new Map<number, { readonly since: number; until: number }>()
@@ -40,7 +43,7 @@ export class Heartbeats {
   #timer: Timer | undefined
   #stopped = false
 
-  constructor(host: Host, options: HeartbeatOptions) {
+  constructor(host: HeartbeatHost, options: HeartbeatOptions) {
     this.#host = host
     this.#options = options
     host.transport.onMessage(channelLiveness, (from, bytes) => this.#receive(from, bytes))
@@ -80,7 +83,7 @@ export class Heartbeats {
     const lapsed = liveness.lapsed()
     for (const replica of replicas.values()) {
       const leaseless = replica.raft.role === 'leader' && !replica.raft.leaseHolds()
-      if (leaseless || lapsed.includes(replica.leaderNode)) host.activate(replica)
+      if (leaseless || lapsed.includes(replica.leaderNode)) host.ticker.activate(replica)
     }
     this.#timer = host.io.tasks.after(heartbeatMs, () => this.start())
   }

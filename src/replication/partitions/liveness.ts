@@ -175,11 +175,6 @@ export class NodeLiveness {
     return this.#fresh || this.#now() - this.#started >= leaseMicros
   }
 
-  /** Microseconds until `mayVote`. */
-  get voteDelayMicros(): number {
-    return this.#fresh ? 0 : Math.max(0, leaseMicros - (this.#now() - this.#started))
-  }
-
   /** Whether we have promised the node not to help to elect another leader. */
   supporting(node: number): boolean {
     if (node === this.#self) return true

@@ -10,7 +10,7 @@
 import { DbError } from '../../base/index.ts'
 import type { Configuration } from '../raft/index.ts'
 import { nodeOfReplica } from './descriptor.ts'
-import type { Host } from './host.ts'
+import type { Host, LocalNode } from './host.ts'
 import { encodeMerge, type MergeEntry } from './merge-entry.ts'
 import type { PartitionReplica } from './partition-replica.ts'
 import { until } from './until.ts'
@@ -24,11 +24,13 @@ export type MergeRequest =
 /** The right side is unavailable while it waits for a step, so each wait is short. */
 const stepMs = 1_000
 
+export type MergeHost = LocalNode & Pick<Host, 'liveness' | 'router' | 'routes'>
+
 export class MergeCoordinator {
-  readonly #host: Host
+  readonly #host: MergeHost
   readonly #ask: (node: number, request: MergeRequest, timeoutMs: number) => Promise<unknown>
 
-  constructor(host: Host, ask: (node: number, request: MergeRequest, timeoutMs: number) => Promise<unknown>) {
+  constructor(host: MergeHost, ask: (node: number, request: MergeRequest, timeoutMs: number) => Promise<unknown>) {
     this.#host = host
     this.#ask = ask
   }
@@ -59,7 +61,7 @@ export class MergeCoordinator {
       const commit = { step: 'commit', merged, sealIndex, timestamp: host.clock.next(), outcomes } as const
       // No time limit: abandoning the merge is safe only once this entry cannot commit.
       await this.#log(left, commit, Number.POSITIVE_INFINITY)
-      host.publishMerged(right.partition.id)
+      host.routes.publishMerged(right.partition.id)
     } finally {
       left.frozen = right.frozen = false
     }

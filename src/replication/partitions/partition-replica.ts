@@ -8,7 +8,7 @@
  * The lease: this replica serves reads while it leads, has applied an entry of its own term, and a quorum of voters
  * that acknowledged its leadership keeps promising support (liveness.ts).
  *
- * Not here: consensus (raft), which replicas exist and how messages travel (host.ts), rows (machine.ts).
+ * Not here: consensus (raft), which replicas exist (replica-lifecycle.ts), rows (machine.ts).
  */
 import { assert, DbError, microtask, type Timestamp } from '../../base/index.ts'
 import type { CommitLog } from '../../storage/index.ts'
@@ -24,13 +24,20 @@ import {
   messageAppend,
   quorum,
   Raft,
+  replicasOf,
 } from '../raft/index.ts'
-import { type MergeState, nodeOfReplica, noMerge, type PartitionDescriptor, type ReplicaState } from './descriptor.ts'
-import type { Host } from './host.ts'
+import {
+  type MergeState,
+  nodeOfReplica,
+  nodesOf,
+  noMerge,
+  type PartitionDescriptor,
+  type ReplicaState,
+} from './descriptor.ts'
+import type { Host, LocalNode } from './host.ts'
 import { LoadSampler } from './load-sampler.ts'
 import type { LogWindow } from './log-window.ts'
 import { kindBase, kindConfiguration, kindMerge, kindNoop, kindSplit } from './machine.ts'
-import { applyMerge, awaitRightSide } from './merges.ts'
 
 /** Entries applied between two turns of the loop. */
 const applySlice = 512
@@ -54,6 +61,10 @@ interface Sync {
   readonly sinceMicros: number
 }
 
+export type ReplicaHost = LocalNode &
+  Pick<Host, 'clockGuard' | 'liveness' | 'keptEntries' | 'proposals' | 'sendRaft'> &
+  Pick<Host, 'ticker' | 'entries' | 'routes' | 'snapshots'>
+
 export class PartitionReplica {
   readonly id: number
   stream: number
@@ -76,7 +87,7 @@ export class PartitionReplica {
   rebuilding = false
   /** A seal is proposed and not yet applied. No entry may follow it. */
   #sealing = false
-  readonly #host: Host
+  readonly #host: ReplicaHost
   readonly #log: CommitLog
   readonly #pending = new Map<number, Pending>()
   readonly #reads = new Map<number, (index: number | undefined) => void>()
@@ -96,7 +107,7 @@ export class PartitionReplica {
   #installing = false
   #installed: (() => void)[] = []
 
-  constructor(host: Host, stream: number, state: ReplicaState, window: LogWindow, applied: number) {
+  constructor(host: ReplicaHost, stream: number, state: ReplicaState, window: LogWindow, applied: number) {
     const { liveness, log } = host
     this.#host = host
     this.#log = log
@@ -118,7 +129,7 @@ export class PartitionReplica {
       hardState: { ...hardState, commit: Math.max(applied, Math.min(hardState.commit, window.lastIndex())) },
       applied,
       configuration: state.configuration,
-      electionTimeout: () => host.electionTicks(),
+      electionTimeout: () => host.ticker.electionTicks(),
       ceiling: () => liveness.highestCeiling(),
     })
   }
@@ -157,14 +168,13 @@ export class PartitionReplica {
 
   /** Nodes with a replica, learners too. */
   nodes(): number[] {
-    const { voters, outgoing, learners } = this.raft.configuration
-    return [...new Set([...voters, ...outgoing, ...learners].map(nodeOfReplica))].sort((a, b) => a - b)
+    return nodesOf(replicasOf(this.raft.configuration))
   }
 
   /** Nodes whose replica votes. */
   voterNodes(): number[] {
     const { voters, outgoing } = this.raft.configuration
-    return [...new Set([...voters, ...outgoing].map(nodeOfReplica))].sort((a, b) => a - b)
+    return nodesOf([...voters, ...outgoing])
   }
 
   /** The node that leads as far as is known here; 0 when unknown. */
@@ -325,7 +335,7 @@ export class PartitionReplica {
   schedule(): void {
     if (this.#scheduled) return
     this.#scheduled = true
-    this.#host.activate(this)
+    this.#host.ticker.activate(this)
     microtask(() => {
       this.#scheduled = false
       if (!this.#host.io.dead) this.process()
@@ -351,7 +361,7 @@ export class PartitionReplica {
     for (const message of ready.messages) this.#host.sendRaft(this, message)
     if (ready.lostLeadership) this.#loseLeadership()
     if (ready.becameLeader) this.#host.clock.observe(this.raft.electionCeiling)
-    if (ready.snapshot !== undefined) this.#host.fetchSnapshot(this, ready.snapshot)
+    if (ready.snapshot !== undefined) this.#host.snapshots.receive(this, ready.snapshot)
     for (const { token, index } of ready.reads) {
       this.#reads.get(token)?.(index)
       this.#reads.delete(token)
@@ -386,7 +396,7 @@ export class PartitionReplica {
     if (this.#host.io.dead || this.#removed) return
     assert(this.#syncs[0] === sync, 'syncs end in their order')
     this.#syncs.shift()
-    this.#host.noteSync(this.#host.now() - sync.sinceMicros)
+    this.#host.ticker.noteSync(this.#host.now() - sync.sinceMicros)
     for (const message of sync.messages) this.#host.sendRaft(this, message)
     const { last } = sync
     if (last !== undefined && this.window.term(last.index) === last.term) {
@@ -411,7 +421,7 @@ export class PartitionReplica {
       if (engine.stalled) rest = engine.unstalled()
       else if (count++ >= applySlice) rest = io.tasks.yield()
       else if (entry.kind === entryData && entry.payload[0] === kindMerge)
-        rest = awaitRightSide(this.#host, this, entry.payload)
+        rest = this.#host.entries.awaitRightSide(this, entry.payload)
       if (rest !== undefined) {
         this.#applying = true
         rest.then(() => {
@@ -439,12 +449,12 @@ export class PartitionReplica {
   /** True when the entry takes several turns: whatever follows waits for it. */
   #applyEntry(entry: Entry): boolean {
     const { index, payload, transactionId } = entry
-    const { machine } = this.#host
+    const { machine, entries } = this.#host
     let result: unknown
-    if (entry.kind === entryNoop) this.#host.applyNothing(this, index)
-    else if (entry.kind === entryConfiguration) this.#host.applyConfiguration(this, payload, index)
-    else if (payload[0] === kindSplit) result = this.#host.applySplit(this, payload, index)
-    else if (payload[0] === kindMerge) applyMerge(this.#host, this, payload, index)
+    if (entry.kind === entryNoop) entries.applyNothing(this, index)
+    else if (entry.kind === entryConfiguration) entries.applyConfiguration(this, payload, index)
+    else if (payload[0] === kindSplit) result = entries.applySplit(this, payload, index)
+    else if (payload[0] === kindMerge) entries.applyMerge(this, payload, index)
     else {
       const slices = machine.applySlices(this, payload, transactionId, index)
       if (slices !== undefined) {
@@ -506,7 +516,8 @@ export class PartitionReplica {
     this.serving = true
     this.load = new LoadSampler()
     this.forgetLease()
-    this.#host.leaseAcquired(this)
+    this.#host.machine.leaseAcquired(this)
+    this.#host.routes.update(this)
   }
 
   #loseLeadership(): void {
@@ -516,7 +527,8 @@ export class PartitionReplica {
     this.frozen = this.#sealing = false
     if (!this.serving) return
     this.serving = false
-    this.#host.leaseLost(this)
+    this.#host.machine.leaseLost(this)
+    this.#host.routes.update(this)
   }
 
   /** A cooperative transfer has ended without a new leader. */

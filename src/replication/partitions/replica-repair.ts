@@ -2,9 +2,9 @@
  * Self-repair of Raft replicas. A damaged replica hands its lease over, and then installs a snapshot from the new leader.
  * The snapshot replaces its rows only after it has been read in full, so the only copy is never discarded.
  */
-import { logStreams, nodeLocalSpaces } from '../../base/index.ts'
+import { logStreams, maxTimestamp, nodeLocalSpaces } from '../../base/index.ts'
 import { WriteSetBuilder } from '../../encoding/index.ts'
-import { difference, type Integrity, intersection, type Span } from '../../storage/index.ts'
+import { difference, type Integrity, intersection, type Span, visitAll } from '../../storage/index.ts'
 import type { Changes } from './changes.ts'
 import {
   addressedSpan,
@@ -15,8 +15,10 @@ import {
   replicaStates,
   spanOf,
 } from './descriptor.ts'
-import type { Host } from './host.ts'
+import type { Host, LocalNode } from './host.ts'
 import type { PartitionReplica } from './partition-replica.ts'
+
+type RepairHost = LocalNode & Pick<Host, 'full' | 'liveness' | 'lifecycle' | 'snapshots'>
 
 /** How many values the byte after each mode's prefix takes. */
 const subspaces = { events: 2, quorum: 4 }
@@ -25,7 +27,7 @@ const spansOf = ({ partition, state }: PartitionReplica): Span[] =>
   state.initialized ? [addressedSpan(partition), spanOf(partition)] : []
 
 /** Takes one step for each damaged replica. */
-export async function repairReplicas(host: Host, changes: Changes): Promise<void> {
+export async function repairReplicas(host: RepairHost, changes: Changes): Promise<void> {
   const { integrity } = host.engine
   const damaged = integrity?.damaged() ?? []
   const work: Promise<unknown>[] = []
@@ -38,7 +40,7 @@ export async function repairReplicas(host: Host, changes: Changes): Promise<void
     if (replica.serving && heirs.length > 0) {
       const to = heirs[host.io.random.below(heirs.length)]
       work.push(changes.run({ kind: 'transfer', partition: replica.partition.id, to }))
-    } else if (leader !== 0 && leader !== replica.id) host.fetchSnapshot(replica, { from: leader, index: 0, term })
+    } else if (leader !== 0 && leader !== replica.id) host.snapshots.receive(replica, { from: leader, index: 0, term })
   }
   await Promise.allSettled(work)
   if (damaged.length === 0 || host.full || !isSettled(host)) return
@@ -49,7 +51,7 @@ export async function repairReplicas(host: Host, changes: Changes): Promise<void
 }
 
 /** The node-local spaces that event stores and quorum tables have written to. */
-function leaderlessSpans({ engine, log }: Host): Span[] {
+function leaderlessSpans({ engine, log }: RepairHost): Span[] {
   return (['events', 'quorum'] as const)
     .filter((mode) => engine.applied(logStreams[mode]) + log.lastIndex(logStreams[mode]) > 0)
     .map((mode) => ({
@@ -58,19 +60,19 @@ function leaderlessSpans({ engine, log }: Host): Span[] {
     }))
 }
 
-function isSettled({ settledTombstones, replicas, engine, log }: Host): boolean {
+function isSettled({ lifecycle: { settledTombstones }, replicas, engine, log }: RepairHost): boolean {
   const isWritten = engine.applied(logStreams.node) >= log.lastIndex(logStreams.node)
   return settledTombstones !== undefined && isWritten && [...replicas.values()].every(({ installing }) => !installing)
 }
 
 /** The records bypass the log, so that they become durable only together with the entries that they reflect. */
-async function rewriteStates(host: Host, integrity: Integrity): Promise<void> {
+async function rewriteStates(host: RepairHost, integrity: Integrity): Promise<void> {
   const { engine, clock } = host
   const apply = (set: WriteSetBuilder): Promise<void> => {
     engine.apply(set.finish(clock.next()), logStreams.repair, engine.applied(logStreams.repair) + 1)
     return engine.flush()
   }
-  const tombstones = new Map(host.settledTombstones)
+  const tombstones = new Map(host.lifecycle.settledTombstones)
   const current = new WriteSetBuilder()
   for (const [partition, replica] of tombstones) putTombstone(current, partition, replica)
   for (const { stream, state } of host.replicas.values())
@@ -80,7 +82,7 @@ async function rewriteStates(host: Host, integrity: Integrity): Promise<void> {
   await integrity.dropDamaged(replicaStates)
   // The block may have held the deletion of a removed replica's record.
   const revived = new WriteSetBuilder()
-  await host.scan({ start: replicaStateKey(1), end: replicaStates.end }, (key, value) => {
+  await visitAll(engine.cursor({ start: replicaStateKey(1), end: replicaStates.end }, maxTimestamp), (key, value) => {
     const { partition, replica } = decodeReplicaState(value)
     const stream = new DataView(key.buffer, key.byteOffset).getUint32(5)
     if (replica <= (tombstones.get(partition.id) ?? 0) && !host.log.streams().includes(stream)) revived.delete(key)

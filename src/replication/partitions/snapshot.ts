@@ -26,15 +26,16 @@ import {
   encodeDescriptor,
   encodeReplicaState,
   nodeOfReplica,
+  type PartitionDescriptor,
   type ReplicaState,
   readMergeState,
   replicaStateKey,
   spanOf,
   writeMergeState,
 } from './descriptor.ts'
-import type { Host } from './host.ts'
-import { absorbedBy } from './merges.ts'
+import type { Host, LocalNode } from './host.ts'
 import type { PartitionReplica } from './partition-replica.ts'
+import { overlap } from './router.ts'
 
 const openOperation = 1
 const nextOperation = 2
@@ -53,12 +54,15 @@ interface Sending {
   timer: { cancel(): void }
 }
 
+type SenderHost = LocalNode & Pick<Host, 'transport'>
+type ReceiverHost = SenderHost & Pick<Host, 'newId' | 'lifecycle' | 'routes'>
+
 export class SnapshotSender {
-  readonly #host: Host
+  readonly #host: SenderHost
   readonly #sending = new Map<number, Sending>()
   #token = 0
 
-  constructor(host: Host) {
+  constructor(host: SenderHost) {
     this.#host = host
     host.transport.onRequest(serviceSnapshot, (from, body) => this.#answer(from, body))
   }
@@ -167,14 +171,14 @@ function writeEntries(out: ByteWriter, cursor: EngineCursor): void {
 }
 
 export class SnapshotReceiver {
-  readonly #host: Host
+  readonly #host: ReceiverHost
   /** One at a time: installing flushes and edits the manifest. */
   #queue: Promise<void> = Promise.resolve()
   readonly #fetching = new Set<PartitionReplica>()
   /** By partition, because a move that times out starts over with a new replica. */
   readonly #backoffs = new Map<number, { from: number; ms: number; untilMicros: number }>()
 
-  constructor(host: Host) {
+  constructor(host: ReceiverHost) {
     this.#host = host
   }
 
@@ -224,10 +228,10 @@ export class SnapshotReceiver {
     const configuration = decodeConfiguration(head.block())
     const machineState = head.block().slice()
     if (replica.rebuilding ? index < replica.raft.lastIndex : index <= replica.applied) return
-    if (host.overlaps(partition, replica, absorbedBy(host, replica, partition))) {
+    if (host.lifecycle.overlaps(partition, replica, this.#absorbedBy(replica, partition))) {
       throw new DbError('object_not_in_prerequisite_state', 'a local replica still overlaps the span')
     }
-    const stream = host.newStream()
+    const stream = host.newId()
     const state: ReplicaState = {
       partition,
       replica: replica.id,
@@ -273,10 +277,10 @@ export class SnapshotReceiver {
     const { log, engine } = host
     await replica.wholeEntries()
     if (host.io.dead || replica.removed) return
-    const absorbed = absorbedBy(host, replica, state.partition)
+    const absorbed = this.#absorbedBy(replica, state.partition)
     const rebuilds = replica.rebuilding && replica.raft.acceptsRebuild(state.baseIndex)
     if (!rebuilds && !replica.raft.acceptsSnapshot(state.baseIndex, state.baseTerm)) return
-    if (host.overlaps(state.partition, replica, absorbed) || absorbed?.installing) return
+    if (host.lifecycle.overlaps(state.partition, replica, absorbed) || absorbed?.installing) return
     replica.installing = true
     // The vote goes with the replica into its new stream, before anything depends on it.
     const old = replica.stream
@@ -287,14 +291,14 @@ export class SnapshotReceiver {
     const excised = [recordSpan(old), addressedSpan(state.partition), spanOf(state.partition)]
     if (absorbed !== undefined) {
       // It goes in the same manifest edit: until then a restart may still apply the merge from the log.
-      host.detach(absorbed)
+      host.lifecycle.detach(absorbed)
       excised.push(recordSpan(absorbed.stream), addressedSpan(absorbed.partition), spanOf(absorbed.partition))
     }
     await engine.ingest(tables, excised, { stream, index: state.baseIndex }).catch((error: unknown) => {
       if (absorbed !== undefined) host.io.fatal('a snapshot could not replace a merged replica', error)
       throw error
     })
-    if (absorbed !== undefined) host.forgetStream(absorbed.stream)
+    if (absorbed !== undefined) host.lifecycle.forgetStream(absorbed.stream)
     if (host.io.dead || replica.removed) return
     // What came may have been written by clocks that are ahead of ours.
     host.clock.observe(engine.newestInTables)
@@ -305,8 +309,14 @@ export class SnapshotReceiver {
     await host.machine.opened(replica)
     if (host.io.dead || replica.removed) return
     replica.restored(state.baseIndex, state.baseTerm, state.configuration)
-    host.learnOwn(replica)
+    host.routes.update(replica)
     host.io.log.info('snapshot-installed', { partition: state.partition.id, index: state.baseIndex })
+  }
+
+  /** Returns the local right side that a snapshot of `left` replaces, because the snapshot is from after their merge. */
+  #absorbedBy(left: PartitionReplica, span: PartitionDescriptor): PartitionReplica | undefined {
+    const right = this.#host.replicas.get(left.merge.right)
+    return right?.state.initialized && overlap(right.partition, span) ? right : undefined
   }
 }
 

@@ -2,11 +2,18 @@
 import type { Host } from './host.ts'
 import type { PartitionReplica } from './partition-replica.ts'
 
+type Timing = Pick<Host, 'io' | 'now'>
+
 const firstPollMs = 2
 const pollMs = 20
 
 /** Returns whether the condition held in time while the replica led. */
-export async function until(host: Host, replica: PartitionReplica, holds: () => boolean, ms: number): Promise<boolean> {
+export async function until(
+  host: Timing,
+  replica: PartitionReplica,
+  holds: () => boolean,
+  ms: number,
+): Promise<boolean> {
   const end = host.now() + ms * 1000
   for (let pauseMs = firstPollMs; ; pauseMs = Math.min(pollMs, 2 * pauseMs)) {
     if (holds()) return true

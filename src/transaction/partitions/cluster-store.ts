@@ -466,6 +466,6 @@ export class ClusterStore extends StoreState implements TransactionStore {
     const told = now - own > (this.retentionMs * 1000) / 4 ? own : undefined
     const oldest = Math.min(now - this.retentionMs * 1000, own, this.#snapshots(told))
     void this.feed.collectBefore(oldest)
-    this.host.reclaim()
+    this.host.lifecycle.reclaim()
   }
 }

@@ -101,7 +101,7 @@ export class LargeCommits {
       if (replica.frozen && !machine.state(replica).chunks.has(chunk.transaction)) throw new Misrouted(undefined)
       const isSecond = machine.state(replica).hasOtherShare(chunk.transaction, chunk.first)
       if (isSecond || !covers(replica.partition, chunk.low) || !covers(replica.partition, chunk.high))
-        throw new Regroup(host.routeOf(replica))
+        throw new Regroup(host.routes.routeOf(replica))
       if (engine.stalled) {
         await engine.unstalled()
         continue

@@ -469,7 +469,7 @@ export class Leaseholder implements MachineEvents {
   /** Returns a timestamp above every commit that has used the partition's cached fence. */
   revokeFence(span: Span): Timestamp {
     const replica = this.serving(span.start, 0)
-    if (!coversSpan(replica.partition, span)) throw new Regroup(this.host.routeOf(replica))
+    if (!coversSpan(replica.partition, span)) throw new Regroup(this.host.routes.routeOf(replica))
     this.fences.revoke(replica)
     // A lease starts above all commits of the leaseholders before.
     return 1 + Math.max(this.uncertainty.leaseStart, this.fences.lastUsed.get(storageId(span.start)) ?? 0)
@@ -496,7 +496,8 @@ export class Leaseholder implements MachineEvents {
       // Prepared now it would stand in the way of its own next attempt, until somebody asks what became of it.
       if (turn.givenUp) throw aborted('recovery intervened before it was prepared')
       const replica = this.#writable(first, keys)
-      if (this.machine.state(replica).hasOtherShare(transaction, first)) throw new Regroup(this.host.routeOf(replica))
+      if (this.machine.state(replica).hasOtherShare(transaction, first))
+        throw new Regroup(this.host.routes.routeOf(replica))
       this.inside(replica, request.checks)
       if (this.engine.stalled) {
         await this.engine.unstalled()
@@ -603,7 +604,7 @@ export class Leaseholder implements MachineEvents {
     const low = keyText(start, 0, start.length)
     const high = end === undefined ? undefined : keyText(end, 0, end.length)
     for (const key of keys)
-      if (key < low || (high !== undefined && key >= high)) throw new Regroup(this.host.routeOf(replica))
+      if (key < low || (high !== undefined && key >= high)) throw new Regroup(this.host.routes.routeOf(replica))
     return replica
   }
 
@@ -614,7 +615,7 @@ export class Leaseholder implements MachineEvents {
       keys.every(({ key }) => covers(partition, key)) &&
       spans.every((span) => coversSpan(partition, span)) &&
       tails.every((span) => coversSpan(partition, span))
-    if (!inside) throw new Regroup(this.host.routeOf(replica))
+    if (!inside) throw new Regroup(this.host.routes.routeOf(replica))
   }
 
   /**

@@ -69,7 +69,7 @@ export async function serveBarrier(leaseholder: Leaseholder, request: BarrierReq
   retry: for (;;) {
     const replica = leaseholder.serving(spans[0].start, at)
     if (!spans.every((span) => coversSpan(replica.partition, span)))
-      throw new Misrouted(leaseholder.host.routeOf(replica))
+      throw new Misrouted(leaseholder.host.routes.routeOf(replica))
     const to = leaseholder.uncertaintyLimit(request, at, arrived)
     let uncertain = false
     for (const span of spans) {

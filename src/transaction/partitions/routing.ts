@@ -198,7 +198,7 @@ export class Routing {
         responded = error instanceof Misrouted
         if (error instanceof Misrouted) this.#learn(error, key, node)
         else if (error instanceof Regroup) {
-          this.#host.learn(error.route)
+          this.#host.lifecycle.learn(error.route)
           throw error
         } else if (error instanceof RemoteFailure) {
           if (error.sent && !op.repeatable) throw new OutcomeUnknown()
@@ -300,7 +300,7 @@ export class Routing {
   #learn(error: Misrouted, key: Uint8Array, node: number): void {
     const { router } = this.#host
     if (error.route !== undefined) {
-      this.#host.learn(error.route)
+      this.#host.lifecycle.learn(error.route)
       const now = router.find(key)
       if (now !== undefined && now.leader !== 0 && now.leader !== node) return
       if (error.route.leader !== 0 && error.route.leader !== node && now !== undefined) {

@@ -1,8 +1,10 @@
 /** Flipped bits and diverged replicas: the scrub finds them, and healthy replicas replace them. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { maxTimestamp } from '../../../src/base/index.ts'
 import { WriteSetBuilder } from '../../../src/encoding/index.ts'
 import { storageSpan } from '../../../src/sql/execute/tables.ts'
+import { visitAll } from '../../../src/storage/index.ts'
 import { type SimCluster, simCluster } from '../../../src/testing/index.ts'
 
 const rows = 1500
@@ -94,7 +96,7 @@ test('the scrub rebuilds a replica whose rows differ', async () => {
   ).rows
   const { engine, host } = cluster.opened(victim).opened
   let first: Uint8Array | undefined
-  void host.scan(storageSpan(storage), (key) => void (first ??= key.slice()))
+  void visitAll(host.engine.cursor(storageSpan(storage), maxTimestamp), (key) => void (first ??= key.slice()))
   await cluster.advance('10ms')
   const set = new WriteSetBuilder()
   set.delete(first!)

@@ -114,7 +114,7 @@ export class CompoundFaults {
       await Promise.race([engine.flush(), node.died]).catch((error) => {
         if (!(error instanceof NodeDied || error instanceof DbError)) throw error
       })
-      if (!node.io.dead) host.reclaim()
+      if (!node.io.dead) host.lifecycle.reclaim()
     }
   }
 

@@ -32,9 +32,9 @@ export const partitionPlants: readonly Plant[] = [
         replace: 'const quiet',
       },
       {
-        file: 'replication/partitions/host.ts',
-        find: '    replica.frozen = true\n    const thaw',
-        replace: '    const thaw',
+        file: 'replication/partitions/changes.ts',
+        find: '    replica.frozen = true\n    return await',
+        replace: '    return await',
       },
     ],
     wishes: {
@@ -116,7 +116,13 @@ export const partitionPlants: readonly Plant[] = [
   {
     name: 'stray-streams-stay',
     breaks: 'a stream that a snapshot has replaced just before a crash is never forgotten',
-    edits: [{ file: 'replication/partitions/host.ts', find: 'owned.has(stream)) continue', replace: 'true) continue' }],
+    edits: [
+      {
+        file: 'replication/partitions/replica-lifecycle.ts',
+        find: 'owned.has(stream)) continue',
+        replace: 'true) continue',
+      },
+    ],
     wishes: { nodes: 3, faults: ['relapse'], workloads: ['bank'], keptEntries: 2, memtableBytes: 64 * 1024 },
     seconds: 15,
     guards: /^leftover/,
@@ -150,13 +156,13 @@ export const partitionPlants: readonly Plant[] = [
     breaks: 'no tombstone is kept of a removed replica: late messages bring it back',
     edits: [
       {
-        file: 'replication/partitions/host.ts',
+        file: 'replication/partitions/replica-lifecycle.ts',
         find: 'this.#tombstones.set(replica.partition.id, replica.id)\n',
         replace: '\n',
       },
       // Routes mostly know of the removal, but not always.
       {
-        file: 'replication/partitions/host.ts',
+        file: 'replication/partitions/replica-lifecycle.ts',
         find: ' || this.#isWithout(route, wanted)',
         replace: '',
       },

@@ -100,7 +100,7 @@ export const repairPlants: readonly Plant[] = [
     'the lost partition of a dropped table is never replaced',
     /a lost table can be dropped/,
     'node/pool/lost-partitions.ts',
-    'await host.createPartition(span, generation)',
+    'await host.lifecycle.createPartition(span, generation)',
     '',
   ),
   {

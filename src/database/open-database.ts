@@ -32,7 +32,7 @@ import { hashMethod } from '../sql/indexes/hash/hash-method.ts'
 import { invertedMethod } from '../sql/indexes/inverted/inverted-method.ts'
 import { spatialMethod } from '../sql/indexes/spatial/spatial-method.ts'
 import { vectorMethod } from '../sql/indexes/vector/vector-method.ts'
-import { registerJobs } from '../sql/jobs/index.ts'
+import { schemaJobs } from '../sql/jobs/index.ts'
 import { indexMethodServices, registerIndexMethod } from '../sql/methods/index-method.ts'
 import { registerTableMethod, tableMethodServices } from '../sql/methods/table-method.ts'
 import { loadParser } from '../sql/parse/parser.ts'
@@ -94,6 +94,7 @@ export async function openDatabase(
       (opened) => new ReplicationSlots(opened),
       ...indexMethodServices(),
       ...tableMethodServices(),
+      schemaJobs,
     ],
     routines: (session) => new Procedures(session),
     utilityPortal,
@@ -102,7 +103,8 @@ export async function openDatabase(
     endWithin,
     endTemporaryTables,
   })
-  registerJobs(database)
+  for (const { jobKinds = {} } of database.services)
+    for (const [name, kind] of Object.entries(jobKinds)) database.jobs.register(name, kind)
   await database.load()
   if (options.forkOf instanceof Database) database.sequences.inherit(options.forkOf.sequences)
   return Object.assign(database, {

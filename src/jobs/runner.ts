@@ -58,6 +58,8 @@ export interface JobKind {
   revert?(job: Job): Promise<'succeeded' | undefined>
 }
 
+export type JobKinds = Readonly<Record<string, JobKind>>
+
 interface Cluster {
   readonly nodeId: number
   leads(key: Uint8Array): boolean

@@ -5,6 +5,7 @@
 
 import { DbError } from '../../base/index.ts'
 import { type Observation, PeriodicTask } from '../../io/index.ts'
+import type { JobKinds } from '../../jobs/index.ts'
 import type { Catalog, Change } from '../../sql/catalog/catalog.ts'
 import type { RelationDescriptor } from '../../sql/catalog/descriptors.ts'
 import { durationOf } from '../../sql/catalog/time-series.ts'
@@ -49,6 +50,7 @@ interface Inventory {
 }
 
 export class TimeSeriesService implements DatabaseService {
+  readonly jobKinds: JobKinds
   readonly #database: Database
   readonly #sessions: OwnSessions
   #cached: Inventory | undefined
@@ -66,7 +68,7 @@ export class TimeSeriesService implements DatabaseService {
   constructor(database: Database) {
     this.#database = database
     this.#sessions = new OwnSessions(database)
-    database.jobs.register(dropChunksKind, dropChunks(database))
+    this.jobKinds = { [dropChunksKind]: dropChunks(database) }
     const period = (): number => (this.#inventory().tasks.size > 0 ? tickMs : Number.POSITIVE_INFINITY)
     this.#ticker = new PeriodicTask(database.io, 'time series maintenance', period, () => this.#tick())
     database.io.problems.watch(() => this.#problems())

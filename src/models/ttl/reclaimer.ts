@@ -2,7 +2,7 @@
 
 import { ROW, WAIT } from '../../base/index.ts'
 import { PeriodicTask } from '../../io/index.ts'
-import type { Job } from '../../jobs/index.ts'
+import type { Job, JobKinds } from '../../jobs/index.ts'
 import type { RelationDescriptor } from '../../sql/catalog/descriptors.ts'
 import { expiryColumn } from '../../sql/catalog/expiry.ts'
 import { relay, writerFor } from '../../sql/ddl/index/indexes.ts'
@@ -108,6 +108,7 @@ function* reclaimBatch(session: DdlContext, oid: number, from: Checkpoint | unde
 }
 
 export class Reclaimer {
+  readonly jobKinds: JobKinds = { [kind]: { run: (job) => this.#run(job) } }
   readonly #database: Database
   readonly #rounds: PeriodicTask
   /** Time until the next round. */
@@ -119,7 +120,6 @@ export class Reclaimer {
     this.#turns = new Turns(database.io)
     const period = (): number => Math.min(this.#restMs, maxTimerMs)
     this.#rounds = new PeriodicTask(database.io, 'row expiry', period, () => this.#round())
-    database.jobs.register(kind, { run: (job) => this.#run(job) })
   }
 
   start(): void {

@@ -18,6 +18,7 @@ import {
 } from '../../backup/index.ts'
 import { DbError } from '../../base/index.ts'
 import { PeriodicTask, redactLocation } from '../../io/index.ts'
+import type { JobKinds } from '../../jobs/index.ts'
 import { restoreKind } from '../../sql/methods/table-restorer.ts'
 import { type Database, type DatabaseOptions, superuser } from '../../sql/session/database/database.ts'
 import { within } from '../../sql/session/database/within.ts'
@@ -30,6 +31,7 @@ const schedulePollMs = 1_000
 const lastSegmentMs = 3_000
 
 export class BackupService implements DatabaseService {
+  readonly jobKinds: JobKinds
   readonly stores: NodeStores
   readonly #database: Database
   readonly #scheduler: PeriodicTask
@@ -45,8 +47,10 @@ export class BackupService implements DatabaseService {
     this.#scheduler = new PeriodicTask(database.io, 'backup scheduler', schedulePollMs, async () =>
       forkOf ? undefined : this.#runSchedules(),
     )
-    database.jobs.register(backupKind, forkOf ? { run: refuseBackup } : backupJob(this.stores, database.jobs))
-    database.jobs.register(restoreKind, restoreJob(database))
+    this.jobKinds = {
+      [backupKind]: forkOf ? { run: refuseBackup } : backupJob(this.stores, database.jobs),
+      [restoreKind]: restoreJob(database),
+    }
     const { problems, clock } = database.io
     problems.watch(() => failedBackups(this.outcomes(), this.#scheduled, clock.wallMicros()))
   }

@@ -5,7 +5,7 @@
 import { crc32 } from 'node:zlib'
 import { DbError, END, type Timestamp, WAIT } from '../../base/index.ts'
 import { type Observation, PeriodicTask, sleep } from '../../io/index.ts'
-import { isFinished, type Job, type JobSpec } from '../../jobs/index.ts'
+import { isFinished, type Job, type JobKinds, type JobSpec } from '../../jobs/index.ts'
 import { coversSpan } from '../../replication/index.ts'
 import { storagesOf } from '../../sql/catalog/descriptors.ts'
 import { suspendFor } from '../../sql/execute/awaited.ts'
@@ -39,6 +39,7 @@ const specOf = (id: number): JobSpec => ({ id, kind, description: 'scrub', datab
 let registered = false
 
 export class Scrub implements DatabaseService {
+  readonly jobKinds: JobKinds = { [kind]: { run: (job) => this.#run(job) } }
   readonly #database: Database
   readonly #schedule: PeriodicTask
   /** This node's checksum pass for a job. */
@@ -50,7 +51,6 @@ export class Scrub implements DatabaseService {
     this.#database = database
     this.#nextCheckMicros = database.io.clock.monotonicMicros() + checkMicros
     this.#schedule = new PeriodicTask(database.io, 'scrub scheduler', tickMs, () => this.#startIfDue())
-    database.jobs.register(kind, { run: (job) => this.#run(job) })
     database.cluster?.onBroadcast(kind, (request: Request) => this.#serve(request))
     database.io.problems.watch(() => this.#findings())
     if (!registered) sessionFunction('lattice_scrub', scrubNow)

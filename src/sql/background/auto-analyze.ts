@@ -7,7 +7,7 @@
 
 import type { Step } from '../../base/index.ts'
 import { PeriodicTask } from '../../io/index.ts'
-import type { Job } from '../../jobs/index.ts'
+import type { Job, JobKinds } from '../../jobs/index.ts'
 import type { RelationDescriptor } from '../catalog/descriptors.ts'
 import { analyzeTable } from '../commands/analyze.ts'
 import { hasStatistics } from '../commands/maintenance-commands.ts'
@@ -24,6 +24,7 @@ const periodMs = 15_000
 const restMs = 10
 
 export class AutoAnalyze {
+  readonly jobKinds: JobKinds = { [kind]: { run: (job) => this.#run(job) } }
   readonly #database: Database
   readonly #rounds: PeriodicTask
   readonly #turns: Turns
@@ -37,7 +38,6 @@ export class AutoAnalyze {
     this.#turns = new Turns(database.io)
     const options = { bestEffort: true, keepAlive: true }
     this.#rounds = new PeriodicTask(database.io, 'automatic analyze', periodMs, () => this.#round(), options)
-    database.jobs.register(kind, { run: (job) => this.#run(job) })
   }
 
   start(): void {

@@ -1,9 +1,10 @@
-/** Registers the SQL job kinds, and the statements that run as jobs. */
+/** The service for the statements that run as jobs: CREATE INDEX CONCURRENTLY and VALIDATE CONSTRAINT. */
 
 import type { RelationDescriptor } from '../catalog/descriptors.ts'
 import { findRelation } from '../catalog/names.ts'
 import type { CatalogAccess, WorkerContext } from '../session/contexts.ts'
 import type { Database } from '../session/database/database.ts'
+import type { DatabaseService } from '../session/modules.ts'
 import type { Command } from '../session/portals/utility-portal.ts'
 import { constraintValidation, validateAsJob, validationKind } from './constraint-validation.ts'
 import { serveDrains } from './drain.ts'
@@ -32,14 +33,13 @@ function alterTable(session: WorkerContext, node: Statement): Command | undefine
   return validateAsJob(session, table!, names, node.relation.inh !== true)
 }
 
-export function registerJobs(database: Database): void {
+export function schemaJobs(database: Database): DatabaseService {
   serveDrains(database)
-  database.jobs.register(indexBuildKind, indexBuild(database))
-  database.jobs.register(validationKind, constraintValidation(database))
   database.autocommitCommands.set('AlterTableStmt', (session, node) => alterTable(session, node as Statement))
   database.autocommitCommands.set('IndexStmt', (session, node) =>
     (node as Statement).concurrent && sharedTable(session, node as Statement)
       ? createIndexConcurrently(session, node)
       : undefined,
   )
+  return { jobKinds: { [indexBuildKind]: indexBuild(database), [validationKind]: constraintValidation(database) } }
 }

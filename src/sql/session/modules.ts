@@ -1,6 +1,7 @@
 /** The interfaces through which sessions call the folders above them. open-database.ts supplies the implementations. */
 
 import type { Step } from '../../base/index.ts'
+import type { JobKinds } from '../../jobs/index.ts'
 import type { ParameterTypes } from '../bind/context.ts'
 import type { Catalog, Change } from '../catalog/catalog.ts'
 import type { FunctionDescriptor } from '../catalog/descriptors.ts'
@@ -15,6 +16,8 @@ import type { Database, DatabaseOptions } from './database/database.ts'
 
 /** State or background work that lives as long as the node's SQL layer. */
 export interface DatabaseService {
+  /** The kinds of job that the service runs, by the name in their records. */
+  readonly jobKinds?: JobKinds
   /** Corrects descriptors of earlier releases, before any service starts. */
   migrate?(): Promise<void>
   /** Runs once the catalog is loaded. */

@@ -58,25 +58,7 @@ export async function openDatabase(
 ): Promise<
   SqlDatabase & { readonly streams: SqlStreams; readonly diagnostics: SqlDiagnostics; close(): Promise<void> }
 > {
-  await loadParser()
-  registerSessionFunctions()
-  registerCatalogFunctions()
-  registerPrivilegeFunctions()
-  registerInformationFunctions()
-  registerEncryptionFunctions()
-  registerTypeFacts()
-  registerUpgradeFunctions()
-  registerDocumentFunctions()
-  sharedTableHooks.add(ttlHooks)
-  registerPlacement()
-  registerSystemCatalogs()
-  registerChangeDataCapture()
-  registerBackupFunctions()
-  registerStandbyFunctions()
-  registerDiagnostics()
-  registerAdministration()
-  registerGraphs()
-  registerBuiltinMethods()
+  await registerBuiltins()
   if (options.temporaryDirectory !== undefined) await clearTemporaryFiles(options.io, options.temporaryDirectory)
   const database = new Database(options, {
     services: [
@@ -113,7 +95,26 @@ export async function openDatabase(
   })
 }
 
-export function registerBuiltinMethods(): void {
+/** Registers the built-in functions, views and methods for the process. A repeated call has no effect. */
+export async function registerBuiltins(): Promise<void> {
+  await loadParser()
+  registerSessionFunctions()
+  registerCatalogFunctions()
+  registerPrivilegeFunctions()
+  registerInformationFunctions()
+  registerEncryptionFunctions()
+  registerTypeFacts()
+  registerUpgradeFunctions()
+  registerDocumentFunctions()
+  sharedTableHooks.add(ttlHooks)
+  registerPlacement()
+  registerSystemCatalogs()
+  registerChangeDataCapture()
+  registerBackupFunctions()
+  registerStandbyFunctions()
+  registerDiagnostics()
+  registerAdministration()
+  registerGraphs()
   for (const method of [btreeMethod, hashMethod, invertedMethod, spatialMethod, vectorMethod])
     registerIndexMethod(method)
   registerTableMethod(consensusMethod)

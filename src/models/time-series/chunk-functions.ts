@@ -1,10 +1,9 @@
 /** `lattice_chunks()` and `lattice_drop_chunks()`. */
 import { DbError } from '../../base/index.ts'
 import type { RelationDescriptor } from '../../sql/catalog/descriptors.ts'
-import { durationOf } from '../../sql/catalog/time-series.ts'
 import { requireRelationOwner } from '../../sql/ddl/access/privileges.ts'
 import { suspendFor, suspendOn } from '../../sql/execute/awaited.ts'
-import { rowSpan, timeKey } from '../../sql/execute/tables.ts'
+import { rowSpan } from '../../sql/execute/tables.ts'
 import { registerSetCode } from '../../sql/functions/registry.ts'
 import type { Steps } from '../../sql/jobs/job-session.ts'
 import type { CallContext, CatalogAccess, QueryContext } from '../../sql/session/contexts.ts'
@@ -16,6 +15,7 @@ import { canonicalMicros, type Micros } from '../../sql/types/datetime/calendar.
 import { int8Oid, timestamptzOid } from '../../sql/types/oids.ts'
 import type { TypeContext } from '../../sql/types/type.ts'
 import { accessShare } from '../../transaction/index.ts'
+import { durationOf, timeKey } from './chunks.ts'
 import { dropChunksJob, firstTime } from './drop-chunks.ts'
 
 /** Chunks show when a table has rows, which row-level security may hide, so only its owner lists them. */

@@ -1,26 +1,29 @@
 /** DDL for `WITH (time_column = …)`. The option orders a table's rows by time; setting or resetting it rewrites the table. */
+
 import { DbError } from '../../base/index.ts'
 import type { RelationDescriptor, TimeSeries } from '../../sql/catalog/descriptors.ts'
 import { optionOf, replicationOf } from '../../sql/catalog/table-traits.ts'
-import { durationOf, durationOptions, refuseWithTimeColumn, timeColumn } from '../../sql/catalog/time-series.ts'
 import { saved } from '../../sql/ddl/table/constraints.ts'
 import { rewriteWith } from '../../sql/ddl/table/table-rewrite.ts'
 import type { TableHooks } from '../../sql/ddl/table-hooks.ts'
 import type { Writing } from '../../sql/execute/modify/row-writer.ts'
 import type { DdlContext } from '../../sql/session/contexts.ts'
 import { timestampOid, timestamptzOid } from '../../sql/types/oids.ts'
+import { conflictingFeature, isReferenced } from '../row-retention.ts'
+import { durationOf, durationOptions, timeColumn } from './chunks.ts'
 import { viewOptions } from './view-definition.ts'
 import { historyClause } from './view-history.ts'
 
-function conflictingFeature(table: RelationDescriptor): string | undefined {
+function refuseWithTimeColumn(table: RelationDescriptor, feature: string): never {
+  throw new DbError('feature_not_supported', `"${table.name}" cannot have both a time_column and ${feature}`, {
+    hint: 'Use a table without the option time_column.',
+  })
+}
+
+function unsupportedFeature(table: RelationDescriptor): string | undefined {
   if (replicationOf(table) !== 'consensus') return `replication = ${replicationOf(table)}`
-  if (table.persistence === 't') return 'TEMPORARY'
-  if (table.partitioning ?? table.partitionOf) return 'partitioning'
-  if (table.parents?.length || table.heirs?.length) return 'inheritance'
-  if (table.constraints.some((c) => c.type === 'x')) return 'an exclusion constraint'
-  if (table.constraints.some((c) => c.type !== 'f' && c.deferrable)) return 'a deferrable unique constraint'
   const option = ['ttl', 'publish.to', 'apply.from'].find((name) => optionOf(table, name) !== undefined)
-  return option && `the option ${option}`
+  return conflictingFeature(table) ?? (option && `the option ${option}`)
 }
 
 /** A key without the time could belong to a row in a dropped chunk. */
@@ -39,7 +42,7 @@ function requireTimeInKey(table: RelationDescriptor, columns: readonly number[])
 function checkTable(table: RelationDescriptor): void {
   const time = timeColumn(table)
   if (time === undefined) return
-  const feature = conflictingFeature(table)
+  const feature = unsupportedFeature(table)
   if (feature !== undefined) refuseWithTimeColumn(table, feature)
   for (const { type, columns } of table.constraints) if (type === 'p' || type === 'u') requireTimeInKey(table, columns)
 }
@@ -78,10 +81,12 @@ export function withTimeSeries(table: RelationDescriptor): RelationDescriptor {
   return { ...table, timeSeries, columns: table.columns.with(time.number - 1, { ...time, notNull: true }) }
 }
 
+function checkReferenced(table: RelationDescriptor): void {
+  if (table.timeSeries !== undefined) refuseWithTimeColumn(table, 'a foreign key that references it')
+}
+
 function checkRelatives(session: DdlContext, table: RelationDescriptor): void {
-  for (const { constraints } of session.catalog.relations())
-    if (constraints.some((c) => c.foreign?.table === table.oid))
-      refuseWithTimeColumn(table, 'a foreign key that references it')
+  if (isReferenced(session.catalog, table)) checkReferenced(table)
   for (const oid of table.indexes) timeSeriesHooks.checkIndex!(table, session.catalog.relationOf(oid).index!)
 }
 
@@ -109,6 +114,7 @@ function* applyOptions(session: DdlContext, table: RelationDescriptor, before: R
 
 export const timeSeriesHooks: TableHooks = {
   acceptsOption: (name) => name === 'time_column' || name === 'retention' || name === 'chunk_interval',
+  viewParameters: ['time_column', ...durationOptions],
   viewOptions,
   dumpedClause: historyClause,
   *created(session, table) {
@@ -119,6 +125,14 @@ export const timeSeriesHooks: TableHooks = {
   optionsSet: applyOptions,
   optionsReset: applyOptions,
   checkChange,
+  checkReferenced,
+  adapt(table, event) {
+    const time = timeColumn(table)
+    if (time === undefined) return table
+    if (event === 'emptied') return { ...table, timeSeries: { column: time.number } }
+    const options = table.options!.map((one) => (one.startsWith('time_column=') ? `time_column=${time.name}` : one))
+    return { ...table, options }
+  },
   checkIndex(table, { unique, columns }) {
     if (unique)
       requireTimeInKey(

@@ -4,6 +4,7 @@
  *
  *   WITH "lattice_history FINAL_BEFORE" AS (SELECT … FROM json_array_elements('[rows as arrays of text]')) SELECT …
  */
+
 import { DbError } from '../../base/index.ts'
 import { ParameterTypes } from '../../sql/bind/context.ts'
 import { formatType } from '../../sql/bind/type-name.ts'
@@ -13,8 +14,9 @@ import { forEachRow } from '../../sql/ddl/index/indexes.ts'
 import { saved } from '../../sql/ddl/table/constraints.ts'
 import { fill } from '../../sql/ddl/views.ts'
 import type { Writing } from '../../sql/execute/modify/row-writer.ts'
-import { rowSpan, timeKey } from '../../sql/execute/tables.ts'
+import { rowSpan } from '../../sql/execute/tables.ts'
 import type { DdlContext } from '../../sql/session/contexts.ts'
+import { timeKey } from './chunks.ts'
 import { historyName } from './view-definition.ts'
 
 const maxHistoryBytes = 48 * 1024 * 1024

@@ -5,7 +5,7 @@ import { emptyTable } from '../../sql/ddl/table/tables.ts'
 import { awaited } from '../../sql/execute/awaited.ts'
 import type { TableMethod } from '../../sql/methods/table-method.ts'
 import { withTimeSeries } from './time-series-hooks.ts'
-import { isContinuousAggregate } from './view-definition.ts'
+import { isContinuousAggregate, sourceOf } from './view-definition.ts'
 import { adoptHistory } from './view-history.ts'
 import { allTime, backlogOf, bucketsOf, recompute } from './view-refresh.ts'
 
@@ -23,6 +23,17 @@ export function continuousAggregateMethod(consensus: TableMethod): TableMethod {
       const bucketAt = yield* bucketsOf(session, view)
       bucketAt(0)
       if (!view.unpopulated) yield* recompute(session, view, [allTime])
+    },
+    restoredView(view, sources) {
+      const timeSeries = view.timeSeries!
+      if (sources === undefined) return { ...view, timeSeries: { ...timeSeries, finalBefore: undefined } }
+      // Buckets whose source rows were dropped since the backup must not be recomputed.
+      const dropped = sourceOf(sources, view).timeSeries?.droppedBefore
+      if (dropped === undefined || view.unpopulated) return view
+      return {
+        ...view,
+        timeSeries: { ...timeSeries, finalBefore: Math.max(dropped, timeSeries.finalBefore ?? dropped) },
+      }
     },
     *refresh(session, view, skipData) {
       if (skipData) return emptyTable(session, { ...view, unpopulated: true }, false)

@@ -4,6 +4,7 @@
  *
  * A view's position in the feed is a protected timestamp. Without one, as after a restore, all buckets are recomputed.
  */
+
 import { DbError, type Timestamp } from '../../base/index.ts'
 import { readInt64 } from '../../encoding/index.ts'
 import { ParameterTypes } from '../../sql/bind/context.ts'
@@ -16,7 +17,7 @@ import { fill } from '../../sql/ddl/views.ts'
 import { awaited } from '../../sql/execute/awaited.ts'
 import { lock } from '../../sql/execute/modify/row-locks.ts'
 import type { Writing } from '../../sql/execute/modify/row-writer.ts'
-import { rowSpan, storageSpan, timeKey } from '../../sql/execute/tables.ts'
+import { rowSpan, storageSpan } from '../../sql/execute/tables.ts'
 import { nextBucket } from '../../sql/functions/datetime/time-bucket.ts'
 import { codeOf, functionByOid } from '../../sql/functions/registry.ts'
 import type { Expr, Query } from '../../sql/query.ts'
@@ -29,6 +30,7 @@ import { boolOid, timestamptzOid } from '../../sql/types/oids.ts'
 import type { Value } from '../../sql/types/type.ts'
 import type { Span } from '../../storage/index.ts'
 import { forUpdate, oldestProtected } from '../../transaction/index.ts'
+import { timeKey } from './chunks.ts'
 import { bucketOf, sourceOf } from './view-definition.ts'
 
 /** Whole buckets, from the first time up to the second. */

@@ -1,6 +1,5 @@
 /** The writer of a table with a TTL. It deletes an expired row that holds a unique key which another row needs. */
 import { ROW } from '../../base/index.ts'
-import { expiryColumn } from '../../sql/catalog/expiry.ts'
 import { type Execution, patiently } from '../../sql/execute/execution.ts'
 import { latest, lock } from '../../sql/execute/modify/row-locks.ts'
 import {
@@ -13,6 +12,7 @@ import {
 import { requireRealRun } from '../../sql/execute/speculation.ts'
 import type { Value } from '../../sql/types/type.ts'
 import { forUpdate } from '../../transaction/index.ts'
+import { expiryColumn } from './expiry.ts'
 
 export function isExpired(x: Execution, expiry: Value): boolean {
   return expiry !== null && expiry <= x.types.statementMicros

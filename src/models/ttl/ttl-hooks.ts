@@ -1,23 +1,26 @@
 /** DDL for `WITH (ttl = …)` on consensus tables. The parameter maintains the column `expires_at` and its default. */
+
 import { DbError } from '../../base/index.ts'
 import type { RelationDescriptor } from '../../sql/catalog/descriptors.ts'
-import { expiryColumn, expiryColumnName, hasRowTtl, refuseWithTtl } from '../../sql/catalog/expiry.ts'
 import { optionOf, replicationOf } from '../../sql/catalog/table-traits.ts'
-import { ttlMicros } from '../../sql/catalog/time-to-live.ts'
 import { actionWithOthers } from '../../sql/ddl/table/alter-table.ts'
 import type { TableHooks } from '../../sql/ddl/table-hooks.ts'
 import type { Writing } from '../../sql/execute/modify/row-writer.ts'
 import { parse } from '../../sql/parse/parser.ts'
 import type { DdlContext } from '../../sql/session/contexts.ts'
 import { timestamptzOid } from '../../sql/types/oids.ts'
+import { conflictingFeature, isReferenced } from '../row-retention.ts'
+import { expiryColumn, expiryColumnName, hasRowTtl } from './expiry.ts'
+import { ttlMicros } from './time-to-live.ts'
 
-function conflictingFeature(table: RelationDescriptor): string | undefined {
-  if (table.persistence === 't') return 'TEMPORARY'
-  if (table.partitioning ?? table.partitionOf) return 'partitioning'
-  if (table.parents?.length || table.heirs?.length) return 'inheritance'
-  if (table.constraints.some((c) => c.type === 'x')) return 'an exclusion constraint'
-  if (table.constraints.some((c) => c.type !== 'f' && c.deferrable)) return 'a deferrable unique constraint'
-  return undefined
+function refuseWithTtl(table: RelationDescriptor, feature: string): never {
+  throw new DbError('feature_not_supported', `"${table.name}" cannot have both a ttl and ${feature}`, {
+    hint: 'Omit the ttl, and delete old rows with DELETE.',
+  })
+}
+
+function checkReferenced(table: RelationDescriptor): void {
+  if (hasRowTtl(table)) refuseWithTtl(table, 'a foreign key that references it')
 }
 
 function check(table: RelationDescriptor, needsColumn: boolean): void {
@@ -34,9 +37,7 @@ function check(table: RelationDescriptor, needsColumn: boolean): void {
 function* applyTtl(session: DdlContext, table: RelationDescriptor): Writing {
   if (!hasRowTtl(table)) return
   check(table, false)
-  for (const { constraints } of session.catalog.relations())
-    if (constraints.some((c) => c.foreign?.table === table.oid))
-      refuseWithTtl(table, 'a foreign key that references it')
+  if (isReferenced(session.catalog, table)) checkReferenced(table)
   const isInfinite = optionOf(table, 'ttl')!.toLowerCase() === 'infinity'
   const expiry = isInfinite
     ? 'null'
@@ -54,6 +55,7 @@ function* applyTtl(session: DdlContext, table: RelationDescriptor): Writing {
 export const ttlHooks: TableHooks = {
   acceptsOption: (name, options) => name === 'ttl' && replicationOf({ relkind: 'r', options }) === 'consensus',
   created: applyTtl,
+  checkReferenced,
   *optionsSet(session, table, before) {
     if (optionOf(table, 'ttl') !== optionOf(before, 'ttl')) yield* applyTtl(session, table)
   },

@@ -1,7 +1,9 @@
 /** The default table method: rows and indexes are in the transactional store, which Raft replicates. */
 
+import { chunkLayout, inLiveChunk, requireChunks } from '../../models/time-series/chunks.ts'
+import { TimeSeriesWriter } from '../../models/time-series/time-series-writer.ts'
 import { ExpiringWriter } from '../../models/ttl/expiring-writer.ts'
-import { expiryColumn } from '../../sql/catalog/expiry.ts'
+import { expiryColumn, notExpired } from '../../models/ttl/expiry.ts'
 import { replicationOf, tableCapabilities } from '../../sql/catalog/table-traits.ts'
 import { RowWriter } from '../../sql/execute/modify/row-writer.ts'
 import type { TableMethod } from '../../sql/methods/table-method.ts'
@@ -17,5 +19,12 @@ export const consensusMethod: TableMethod = {
   paths: ({ rel, table, conditions, available, order, nearest }) =>
     relationPaths(rel, conditions, available, rel.scope.builder.tableAccess(table.oid), order, nearest),
   consistency: consensusReport,
-  writer: (options) => (expiryColumn(options.access.descriptor) ? new ExpiringWriter(options) : new RowWriter(options)),
+  layout: chunkLayout,
+  requireHistory: requireChunks,
+  visibleRows: (table, entry, builder) => notExpired(table, entry) ?? inLiveChunk(table, entry, builder),
+  writer(options) {
+    const { descriptor } = options.access
+    if (descriptor.timeSeries !== undefined) return new TimeSeriesWriter(options)
+    return expiryColumn(descriptor) ? new ExpiringWriter(options) : new RowWriter(options)
+  },
 }

@@ -1,9 +1,9 @@
 /** DDL for quorum tables. It allows only what stays true when replicas merge cells independently. */
 import type { AlterTableCmd } from '@pgsql/types'
 import { DbError } from '../../base/index.ts'
+import { ttlMicros } from '../../models/ttl/time-to-live.ts'
 import type { IndexInfo, RelationDescriptor } from '../../sql/catalog/descriptors.ts'
 import { optionOf } from '../../sql/catalog/table-traits.ts'
-import { ttlMicros } from '../../sql/catalog/time-to-live.ts'
 import { saved } from '../../sql/ddl/table/constraints.ts'
 import {
   declaresKey,

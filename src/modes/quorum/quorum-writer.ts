@@ -1,6 +1,7 @@
 /** Turns the rows of INSERT, COPY, UPDATE and DELETE into mutations. It takes no locks and checks no keys. */
+
+import { ttlMicros } from '../../models/ttl/time-to-live.ts'
 import { assignment, deletion, increment, insertion, update } from '../../replication/quorum/index.ts'
-import { ttlMicros } from '../../sql/catalog/time-to-live.ts'
 import type { Execution } from '../../sql/execute/execution.ts'
 import { RowWriter, type WriterOptions, type Writing } from '../../sql/execute/modify/row-writer.ts'
 import type { Value } from '../../sql/types/type.ts'

@@ -18,6 +18,7 @@ import {
 } from '../../backup/index.ts'
 import { encodePosition, positionKey } from '../../backup/standby/position.ts'
 import { DbError, type Timestamp } from '../../base/index.ts'
+import { registerBuiltins } from '../../database/index.ts'
 import { type Io, writeText } from '../../io/index.ts'
 import { reserveRestoredIds } from '../../operations/backup/identifiers.ts'
 import type { EngineName } from '../../storage/index.ts'
@@ -120,11 +121,12 @@ async function loadOtherStores(opened: OpenedStore, repository: Repository, plan
     }
     const storages = [...quorum.node.replica.tables.keys(), highestStorageOf(plan)]
     // A standby reserves them when it is promoted.
-    if (!store.standby)
-      await reserveRestoredIds(
-        store,
-        storages.reduce((a, b) => Math.max(a, b), 0),
-      )
+    if (store.standby) return
+    await registerBuiltins()
+    await reserveRestoredIds(
+      store,
+      storages.reduce((a, b) => Math.max(a, b), 0),
+    )
   } finally {
     await events.close()
     await quorum.close()

@@ -2,10 +2,12 @@
  * Object ids and row ids after a restore. The nodes of a cluster keep their unused ids outside the store, so the restored
  * standalone node's counters are set above every id in the data. A cluster's row id is an object id times 2^21 plus a count.
  */
+
 import { END, WAIT } from '../../base/index.ts'
 import { Catalog } from '../../sql/catalog/catalog.ts'
 import { readCatalogVersions } from '../../sql/catalog/catalog-store.ts'
 import type { RelationDescriptor } from '../../sql/catalog/descriptors.ts'
+import { layoutOf } from '../../sql/catalog/table-traits.ts'
 import { highestIdBlock, sequenceKey } from '../../sql/execute/sequences.ts'
 import { storageSpan } from '../../sql/execute/tables.ts'
 import { firstUnusedOid } from '../../sql/session/database/database.ts'
@@ -29,16 +31,16 @@ export function rowIdOf(bytes: Uint8Array, keyEnd = bytes.length): number {
   return id
 }
 
-async function lastRowId(store: TransactionStore, { storage, timeSeries }: RelationDescriptor): Promise<number> {
-  if (timeSeries !== undefined) {
-    // Its rows are ordered by time, so any of them may have the last id.
+async function lastRowId(store: TransactionStore, table: RelationDescriptor): Promise<number> {
+  if (layoutOf(table) !== undefined) {
+    // Its rows are ordered by a leading column, so any of them may have the last id.
     let last = 0
-    await store.scan(storageSpan(storage), (key) => {
+    await store.scan(storageSpan(table.storage), (key) => {
       last = Math.max(last, rowIdOf(key))
     })
     return last
   }
-  const cursor = store.engine.cursor(storageSpan(storage), store.latest(), { reverse: true })
+  const cursor = store.engine.cursor(storageSpan(table.storage), store.latest(), { reverse: true })
   try {
     let step = cursor.next(1)
     for (; step === WAIT; step = cursor.next(1)) await cursor.ready()
@@ -48,7 +50,10 @@ async function lastRowId(store: TransactionStore, { storage, timeSeries }: Relat
   }
 }
 
-/** @param highestStorage of any restored key, including those of dropped tables */
+/**
+ * The table methods must be registered.
+ * @param highestStorage of any restored key, including those of dropped tables
+ */
 export async function reserveRestoredIds(store: TransactionStore, highestStorage: number): Promise<void> {
   const stored = (await readCatalogVersions(store)).entries.map(({ change }) => change)
   let highest = Math.max(highestStorage, await firstUnusedOid(store))

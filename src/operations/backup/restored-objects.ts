@@ -77,7 +77,8 @@ export function tableObjects(
 
 /** A materialized view stays one if the relations that it reads are still the same. Otherwise its rows become a table. */
 function restoredView(backup: Catalog, now: Catalog, view: RelationDescriptor): RelationDescriptor {
-  if (tableRestorers.of(view).restore !== undefined) return view
+  const method = tableRestorers.of(view)
+  if (method.restore !== undefined) return view
   const sources = [...usesOf(view.view, undefined).relations].filter(([oid]) => oid >= firstUserOid)
   const isIntact = sources.every(([oid, columns]) => {
     const [was, is] = [backup.relation(oid), now.relation(oid)]
@@ -85,21 +86,16 @@ function restoredView(backup: Catalog, now: Catalog, view: RelationDescriptor): 
       n <= 0 || (is?.columns[n - 1]?.dropped !== true && is?.columns[n - 1]?.type === was?.columns[n - 1].type)
     return is !== undefined && is.name === was?.name && is.storage === was.storage && [...columns].every(hasColumn)
   })
-  const { timeSeries } = view
-  if (!isIntact) {
-    const options = view.options?.filter((option) => !/^(continuous|refresh_interval)(=|$)/.test(option))
-    const table = {
-      relkind: 'r',
-      view: undefined,
-      unpopulated: undefined,
-      options: options?.length ? options : undefined,
-    } as const
-    return { ...view, ...table, timeSeries: timeSeries && { ...timeSeries, finalBefore: undefined } }
+  const restored = method.restoredView?.(view, isIntact ? now : undefined) ?? view
+  if (isIntact) return restored
+  const options = view.options?.filter((option) => !/^(continuous|refresh_interval)(=|$)/.test(option))
+  return {
+    ...restored,
+    relkind: 'r',
+    view: undefined,
+    unpopulated: undefined,
+    options: options?.length ? options : undefined,
   }
-  // Buckets whose source rows were dropped since the backup must not be recomputed.
-  const dropped = timeSeries && now.relation(sources[0][0])?.timeSeries?.droppedBefore
-  if (dropped === undefined || view.unpopulated) return view
-  return { ...view, timeSeries: { ...timeSeries!, finalBefore: Math.max(dropped, timeSeries!.finalBefore ?? dropped) } }
 }
 
 /** Rows and bound expressions name other objects by OID, so those must still be the same objects. */

@@ -2,12 +2,14 @@
  * The scrub job. Each node in turn verifies the checksums of its SSTables. Then the replicas of each consensus table are
  * compared by a digest of their rows at one timestamp. Self-repair rebuilds the replicas that it finds damaged.
  */
+
 import { crc32 } from 'node:zlib'
 import { DbError, END, type Timestamp, WAIT } from '../../base/index.ts'
 import { type Observation, PeriodicTask, sleep } from '../../io/index.ts'
 import { isFinished, type Job, type JobKinds, type JobSpec } from '../../jobs/index.ts'
 import { coversSpan } from '../../replication/index.ts'
 import { storagesOf } from '../../sql/catalog/descriptors.ts'
+import { layoutOf } from '../../sql/catalog/table-traits.ts'
 import { suspendFor } from '../../sql/execute/awaited.ts'
 import { storageSpan } from '../../sql/execute/tables.ts'
 import type { CallContext } from '../../sql/session/contexts.ts'
@@ -113,11 +115,11 @@ export class Scrub implements DatabaseService {
     }
   }
 
-  /** Nodes discard the dropped chunks of a time-series table independently, so such a table is not compared. */
+  /** Returns the storages whose replicas must be equal. */
   #storages(): number[] {
     const database = this.#database
     const relations = [...database.databases()].flatMap(({ oid }) => [...database.catalog(oid).relations()])
-    const compared = relations.filter(({ timeSeries }) => timeSeries?.unindexedBefore === undefined)
+    const compared = relations.filter((relation) => !layoutOf(relation)?.discardsLocally)
     const skipped = relations.filter((relation) => !compared.includes(relation)).flatMap(storagesOf)
     return [...new Set(compared.flatMap(storagesOf))].filter((storage) => storage !== 0 && !skipped.includes(storage))
   }

@@ -45,6 +45,18 @@ export type TableCapability = (typeof tableCapabilities)[number]
 /** The fields that select a method. CREATE knows them before it has a descriptor. */
 export type TableKind = Pick<RelationDescriptor, 'relkind' | 'options' | 'partitionOf'>
 
+/** How a table's rows are stored, where that is not in primary key order. */
+export interface TableLayout {
+  /** The attribute number of a column that comes first in every row key. */
+  readonly leadingColumn: number
+  /** Rows with smaller keys have been dropped, and scans must skip them. */
+  readonly firstKey: Uint8Array | undefined
+  /** Each node discards the dropped rows by itself, so the replicas may differ. */
+  readonly discardsLocally: boolean
+  /** The engine stores the rows in columnar blocks. */
+  readonly columnar: boolean
+}
+
 export interface TableTraits {
   readonly name: string
   /** Completes "a table that …" in error messages. */
@@ -55,6 +67,9 @@ export interface TableTraits {
   /** Error hints for missing capabilities. */
   readonly hints?: Readonly<Partial<Record<TableCapability, string>>>
   owns(relation: TableKind): boolean
+  layout?(table: RelationDescriptor): TableLayout | undefined
+  /** Throws snapshot_too_old if rows of the `past` table have been dropped without leaving history. */
+  requireHistory?(past: RelationDescriptor, present: RelationDescriptor | undefined): void
 }
 
 /** The registered methods, as one layer sees them. When two methods own a relation, the later one wins. */
@@ -86,6 +101,10 @@ export class TableMethods<Part extends TableTraits> {
 }
 
 export const tableTraits = new TableMethods<TableTraits>()
+
+export function layoutOf(table: RelationDescriptor): TableLayout | undefined {
+  return tableTraits.of(table).layout?.(table)
+}
 
 export function replicationOf(relation: TableKind): string {
   return optionOf(relation, 'replication') ?? 'consensus'

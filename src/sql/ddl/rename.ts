@@ -11,7 +11,6 @@ import {
 import { columnParents, constraintParents, inheritableCheck, liveColumn, withHeirs } from '../catalog/inheritance.ts'
 import { requireSchema } from '../catalog/names.ts'
 import { withParts } from '../catalog/partitions.ts'
-import { withTimeColumnOption } from '../catalog/time-series.ts'
 import { ownedBy } from './access/grants.ts'
 import { giveRelation } from './access/ownership.ts'
 import { renamePolicy } from './access/policies.ts'
@@ -47,7 +46,7 @@ import { saved } from './table/constraints.ts'
 import { giveStatistics, moveStatistics, renameStatistics } from './table/statistics.ts'
 import { renewHolders } from './table/stored-rows.ts'
 import { tablesChangedWith } from './table/typed-tables.ts'
-import { requireRenamable } from './table-hooks.ts'
+import { adapted, requireRenamable } from './table-hooks.ts'
 import { requireFreeType } from './type/types.ts'
 
 export const renameCommands: CommandTable = {
@@ -288,7 +287,7 @@ function* renameColumn(
   to: string,
 ): Generator<Step, void, void> {
   const columns = table.columns.map((c) => (c.number === column ? { ...c, name: to } : c))
-  saved(session, withTimeColumnOption({ ...table, columns }))
+  saved(session, adapted({ ...table, columns }, 'column renamed'))
   renameIndexColumns(session, table, column, to)
   for (const part of table.partitioning?.parts ?? []) {
     yield* lockRelation(session, part)

@@ -1,10 +1,10 @@
 /** Names in WITH (…): PostgreSQL's and ours are known, each where it belongs; others are refused. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { registerBuiltinMethods } from '../../database/open-database.ts'
+import { registerBuiltins } from '../../database/open-database.ts'
 import { checkParameters } from './storage-parameters.ts'
 
-registerBuiltinMethods()
+await registerBuiltins()
 
 test('parameters are known where they belong, and ways to merge in local tables only', () => {
   checkParameters(['replication=local', 'merge.title=lww', 'publish.to=x', 'toast.autovacuum_enabled=false'], 'table')

@@ -10,10 +10,9 @@
 import { DbError } from '../../base/index.ts'
 import { codecs } from '../../storage/index.ts'
 import type { RelationDescriptor } from '../catalog/descriptors.ts'
-import { durationOptions } from '../catalog/time-series.ts'
 import { parseBool } from '../types/bool.ts'
 import { findAccessMethod, type IndexParameters } from './index/index-definer.ts'
-import { hooksOf } from './table-hooks.ts'
+import { hooksOf, sharedTableHooks } from './table-hooks.ts'
 
 type Kind = 'table' | 'materialized view' | 'view' | 'index' | 'column'
 /** A kind of object, or the parameters that an access method declares. */
@@ -50,7 +49,7 @@ const heap = [
 ]
 const names: Record<Kind, ReadonlySet<string>> = {
   table: new Set([...heap, 'oids', 'replication']),
-  'materialized view': new Set([...heap, 'continuous', 'replication', 'time_column', ...durationOptions]),
+  'materialized view': new Set([...heap, 'continuous', 'replication']),
   view: new Set(['check_option', 'security_barrier', 'security_invoker']),
   index: new Set([
     'fillfactor',
@@ -103,6 +102,8 @@ export function checkParameters(options: readonly string[], kind: Parametrised):
       continue
     }
     if (kind === 'table' && hooksOf({ relkind: 'r', options }).some((hooks) => hooks.acceptsOption?.(name, options)))
+      continue
+    if (kind === 'materialized view' && [...sharedTableHooks].some((hooks) => hooks.viewParameters?.includes(name)))
       continue
     throw new DbError('invalid_parameter_value', `unrecognized parameter "${name}"`, { hint: ours[kind] })
   }

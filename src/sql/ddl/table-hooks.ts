@@ -8,10 +8,14 @@ import type { Writing } from '../execute/modify/row-writer.ts'
 import type { Query } from '../query.ts'
 import type { DdlContext } from '../session/contexts.ts'
 
+export type TableEvent = 'column renamed' | 'emptied'
+
 /** Hooks run inside the command's transaction and reject the command by throwing. */
 export interface TableHooks {
   /** Returns whether `name` is a storage parameter of this feature. `options` holds all of them, as name=value. */
   acceptsOption?(name: string, options: readonly string[]): boolean
+  /** The storage parameters that this feature adds to materialized views. */
+  readonly viewParameters?: readonly string[]
   /** Returns pg_class.reloptions, if a dump needs more than the stored options. */
   dumpedOptions?(table: RelationDescriptor): readonly string[] | undefined
   /** `elements` are the columns and constraints that CREATE TABLE listed. */
@@ -21,6 +25,10 @@ export interface TableHooks {
   checkChange?(before: RelationDescriptor, after: RelationDescriptor): void
   optionsSet?(session: DdlContext, table: RelationDescriptor, before: RelationDescriptor): Writing
   optionsReset?(session: DdlContext, table: RelationDescriptor, before: RelationDescriptor): Writing
+  /** Validates a new foreign key that references the table. */
+  checkReferenced?(table: RelationDescriptor): void
+  /** Adapts a descriptor before it is saved. */
+  adapt?(table: RelationDescriptor, event: TableEvent): RelationDescriptor
   /** Validates CREATE INDEX. */
   checkIndex?(table: RelationDescriptor, index: IndexInfo): void
   /** Completes the options of a new materialized view, which select its method. `names` are those of its columns. */
@@ -65,6 +73,10 @@ export const sharedTableHooks = new Set<TableHooks>()
 
 export function hooksOf(table: TableKind): TableHooks[] {
   return [tableDefiners.of(table), ...sharedTableHooks]
+}
+
+export function adapted(table: RelationDescriptor, event: TableEvent): RelationDescriptor {
+  return hooksOf(table).reduce((next, hooks) => hooks.adapt?.(next, event) ?? next, table)
 }
 
 /** Checks a new table against its method, and returns it as the hooks left it. */

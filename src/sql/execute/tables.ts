@@ -1,8 +1,8 @@
 /**
  * Tables as the executor uses them: row layouts, key codecs and index codecs, made once per descriptor.
  *
- * Row keys are `storage id │ primary key columns`, or `storage id │ row id` for a table without a primary key. In a
- * time-series table the time comes first. Index keys are `storage id │ index columns │ row key's tail (unless unique and without nulls)`, their value is that tail.
+ * Row keys are `storage id │ primary key columns`, or `storage id │ row id` for a table without a primary key. A table
+ * method may put a column in front. Index keys are `storage id │ index columns │ row key's tail (unless unique and without nulls)`, their value is that tail.
  * docs/formats/rows.md has the picture.
  */
 
@@ -13,9 +13,8 @@ import type { Catalog } from '../catalog/catalog.ts'
 import type { IndexColumn, IndexInfo, RelationDescriptor } from '../catalog/descriptors.ts'
 import { indexTraits } from '../catalog/index-traits.ts'
 import { renumberedIndex, seenFromAbove } from '../catalog/inheritance.ts'
-import type { Micros } from '../types/datetime/calendar.ts'
-import { firstUserOid, textOid, timestampOid } from '../types/oids.ts'
-import { builtinType } from '../types/registry.ts'
+import { layoutOf, type TableLayout } from '../catalog/table-traits.ts'
+import { firstUserOid, textOid } from '../types/oids.ts'
 import type { Type, TypeLookup, Value } from '../types/type.ts'
 
 /** Markers before each key column; NULL sorts after values, or before them when the index says so. */
@@ -71,6 +70,8 @@ export interface IndexAccess {
 
 export class TableAccess {
   readonly descriptor: RelationDescriptor
+  /** Undefined for a table in primary key order. */
+  readonly tableLayout: TableLayout | undefined
   readonly types: readonly Type[]
   /** By layout id. */
   readonly layouts: readonly RowLayout[]
@@ -85,8 +86,8 @@ export class TableAccess {
   readonly key: KeyCodec
   readonly keyColumns: readonly number[]
   readonly primary: IndexAccess | undefined
-  /** Of a time-series table without a primary key: the order of its rows, as an index that is not unique. */
-  readonly timeIndex: IndexAccess | undefined
+  /** Of a table with a leading column and no primary key: the order of its rows, as an index that is not unique. */
+  readonly leadingIndex: IndexAccess | undefined
   /** The ordered secondary indexes, in creation order. */
   readonly indexes: readonly IndexAccess[]
   /** The indexes whose methods supply their own writers. */
@@ -129,14 +130,15 @@ export class TableAccess {
     this.exclusions = all.filter((i) => i.info.exclusion !== undefined)
     const indexes = all.filter((i) => i.info.exclusion === undefined)
     const primary = indexes.find((i) => i.info.primary && i.descriptor.storage === descriptor.storage)
-    const byTime = descriptor.timeSeries && timeOrder(descriptor, primary, lookup)
-    this.primary = primary && (byTime ?? primary)
-    this.timeIndex = primary ? undefined : byTime
+    this.tableLayout = layoutOf(descriptor)
+    const leading = this.tableLayout && leadingOrder(descriptor, this.tableLayout, primary, lookup)
+    this.primary = primary && (leading ?? primary)
+    this.leadingIndex = primary ? undefined : leading
     this.indexes = indexes.filter((i) => i !== primary && i.ordered)
     this.unordered = indexes.filter((i) => !i.ordered)
     this.searchable = [...(this.primary ? [this.primary] : []), ...this.indexes, ...this.unordered]
     this.keyColumns = this.primary?.info.columns.map((c) => c.column) ?? []
-    this.key = (byTime ?? primary)?.codec ?? new KeyCodec(descriptor.storage, [])
+    this.key = (leading ?? primary)?.codec ?? new KeyCodec(descriptor.storage, [])
   }
 
   /** Decodes all columns of the row that a point read found. */
@@ -174,11 +176,16 @@ function indexAccess(descriptor: RelationDescriptor, lookup: TypeLookup): IndexA
   return { descriptor, info, codec: new KeyCodec(descriptor.storage, columns), ordered }
 }
 
-/** The key of a time-series table: the time, then the other columns of its primary key. */
-function timeOrder(table: RelationDescriptor, primary: IndexAccess | undefined, lookup: TypeLookup): IndexAccess {
-  const { number: column, type, typmod } = table.columns[table.timeSeries!.column - 1]
-  const time: IndexColumn = { column, type, typmod, descending: false, nullsFirst: false, opclass: 0, collation: 0 }
-  const columns = [time, ...(primary?.info.columns.filter((other) => other.column !== column) ?? [])]
+/** The row key: the leading column, then the other columns of the primary key. */
+function leadingOrder(
+  table: RelationDescriptor,
+  layout: TableLayout,
+  primary: IndexAccess | undefined,
+  lookup: TypeLookup,
+): IndexAccess {
+  const { number: column, type, typmod } = table.columns[layout.leadingColumn - 1]
+  const first: IndexColumn = { column, type, typmod, descending: false, nullsFirst: false, opclass: 0, collation: 0 }
+  const columns = [first, ...(primary?.info.columns.filter((other) => other.column !== column) ?? [])]
   const plain = {
     table: table.oid,
     include: [],
@@ -280,21 +287,10 @@ export function storageSpan(storage: number): { start: Uint8Array; end: Uint8Arr
   return { start: out.copy(), end }
 }
 
-/** The first key of a time-series table's rows at or after a time. */
-export function timeKey(storage: number, time: Micros): Uint8Array {
-  const out = new ByteWriter(16)
-  out.u32(storage)
-  out.u8(present)
-  builtinType(timestampOid).encodeKey(time, out)
-  return out.copy()
-}
-
-/** The span of a table's rows, without the dropped chunks of a time-series table. */
-export function rowSpan({ storage, timeSeries }: RelationDescriptor): Span {
-  const span = storageSpan(storage)
-  return timeSeries?.droppedBefore === undefined
-    ? span
-    : { start: timeKey(storage, timeSeries.droppedBefore), end: span.end }
+/** The span of a table's rows, without those that its method has dropped. */
+export function rowSpan(table: RelationDescriptor): Span {
+  const { start, end } = storageSpan(table.storage)
+  return { start: layoutOf(table)?.firstKey ?? start, end }
 }
 
 export { nullFirst, nullLast, present }

@@ -5,10 +5,11 @@ import type { RelationDescriptor } from '../catalog/descriptors.ts'
 import { requireCapability, TableMethods, type TableTraits } from '../catalog/table-traits.ts'
 import type { RowWriter, WriterOptions } from '../execute/modify/row-writer.ts'
 import type { ExecutionSession } from '../execute/session.ts'
-import type { Query } from '../query.ts'
+import type { Expr, Query } from '../query.ts'
 import type { NearestFirst } from './index-planner.ts'
 import type { Condition, Rel } from './joins/rel.ts'
 import type { Order, Path } from './paths/access-path.ts'
+import type { PlanBuilder } from './scope.ts'
 
 export interface ScanRequest {
   readonly rel: Rel
@@ -30,6 +31,8 @@ export interface TablePlanner extends TableTraits {
   readonly readsSources?: boolean
   estimateRows(context: EstimateContext, table: RelationDescriptor): number | undefined
   paths(request: ScanRequest): Path[]
+  /** Returns a condition that hides stored rows from every statement. `entry` is the table's place in the query. */
+  visibleRows?(table: RelationDescriptor, entry: number, builder: PlanBuilder): Expr | undefined
   /** Rejects writes that the capabilities allow but this table does not. */
   checkModify?(table: RelationDescriptor, query: Query): void
   writer(options: WriterOptions, catalog: Catalog): RowWriter

@@ -7,10 +7,8 @@ import { type BindContext, errorAt } from '../../bind/context.ts'
 import { columnsOf } from '../../bind/scope.ts'
 import { formatType, nameParts } from '../../bind/type-name.ts'
 import type { Column, Constraint, ForeignAction, RelationDescriptor } from '../../catalog/descriptors.ts'
-import { hasRowTtl, refuseWithTtl } from '../../catalog/expiry.ts'
 import { isValidIndex } from '../../catalog/partitions.ts'
 import { requireCapability } from '../../catalog/table-traits.ts'
-import { refuseWithTimeColumn } from '../../catalog/time-series.ts'
 import { operatorsByName } from '../../functions/registry.ts'
 import { denied } from '../../plan/query-privileges.ts'
 import {
@@ -25,7 +23,7 @@ import {
 } from '../context.ts'
 import { addExclusion } from '../index/exclusion.ts'
 import { createIndex, indexColumn } from '../index/indexes.ts'
-import { checkDescriptor } from '../table-hooks.ts'
+import { checkDescriptor, hooksOf } from '../table-hooks.ts'
 import { stripped } from './columns.ts'
 import { mergeCheck } from './inheritance.ts'
 import { requireKeyColumns } from './partitions.ts'
@@ -293,8 +291,7 @@ function* addForeignKey(
   if (parent.persistence === 't' && relation.persistence !== 't')
     throw new DbError('invalid_table_definition', 'constraints on permanent tables may reference only permanent tables')
   requireCapability(parent, 'foreignKeys', 'a foreign key')
-  if (hasRowTtl(parent)) refuseWithTtl(parent, 'a foreign key that references it')
-  if (parent.timeSeries) refuseWithTimeColumn(parent, 'a foreign key that references it')
+  for (const hooks of hooksOf(parent)) hooks.checkReferenced?.(parent)
   const { referenced, index } = referencedKey(session, parent, node)
   if (!self && !referenced.every((c) => session.rights.mayWithColumn(parent, c, 'x'))) throw denied(parent)
   if (referenced.length !== columns.length)

@@ -26,7 +26,7 @@ import {
 import { runStatementTriggers } from '../routine/triggers.ts'
 import { restarted } from '../sequences.ts'
 import { checkParameters, optionsOf } from '../storage-parameters.ts'
-import { storageReplaced, tableCreated, tableDefiners } from '../table-hooks.ts'
+import { adapted, storageReplaced, tableCreated, tableDefiners } from '../table-hooks.ts'
 import { bindGenerated, defineColumn, type Place, refuseNestedGeneration, refuseSystemName } from './columns.ts'
 import { addConstraint, ConstraintNames, saved, type WrittenConstraint } from './constraints.ts'
 import { expandShards } from './hash-shards.ts'
@@ -285,7 +285,7 @@ export function emptyTable(session: DdlContext, table: RelationDescriptor, resta
     if (!own) session.dropStorage(index.storage)
     session.change('relation', oid, { ...index, storage: own ? storage : session.newOid() })
   }
-  saved(session, { ...table, storage, timeSeries: table.timeSeries && { column: table.timeSeries.column } })
+  saved(session, adapted({ ...table, storage }, 'emptied'))
   if (!restart) return
   for (const r of session.catalog.relations()) {
     if (r.sequence?.ownedTable === table.oid) saved(session, restarted(session, r, r.sequence.start))

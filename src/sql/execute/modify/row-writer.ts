@@ -161,7 +161,7 @@ export class RowWriter {
     const { columns } = access.descriptor
     for (let i = 0; i < columns.length; i++) {
       if (columns[i].notNull && (values[i] === null || values[i] === undefined) && !columns[i].dropped)
-        throw this.#nullValue(x, values, columns[i].name)
+        throw this.nullValue(x, values, columns[i].name)
     }
     for (const check of checks) {
       if (check.test(x, values) === false) {
@@ -170,7 +170,7 @@ export class RowWriter {
           `new row for relation "${access.descriptor.name}" violates check constraint "${check.name}"`,
           {
             detail: `Failing row contains ${this.describe(x, values)}.`,
-            ...this.#where(x),
+            ...this.where(x),
             constraint: check.name,
           },
         )
@@ -180,7 +180,7 @@ export class RowWriter {
       throw new DbError(
         'check_violation',
         `new row for relation "${access.descriptor.name}" violates partition constraint`,
-        { detail: `Failing row contains ${this.describe(x, values)}.`, ...this.#where(x) },
+        { detail: `Failing row contains ${this.describe(x, values)}.`, ...this.where(x) },
       )
     }
   }
@@ -192,15 +192,10 @@ export class RowWriter {
 
   #writeKey(x: Execution, values: readonly Value[]): ByteWriter {
     const { access } = this.options
-    const { timeSeries } = access.descriptor
     const key = this.#key
     access.key.start(key)
-    if (timeSeries !== undefined) {
-      const time = values[timeSeries.column - 1] ?? null
-      const isLive = time !== null && time >= (timeSeries.droppedBefore ?? -Number.MAX_VALUE) && time < Number.MAX_VALUE
-      if (!isLive && !isDry(x)) throw this.#outsideChunks(x, values)
-      if (access.primary === undefined) access.key.write(0, time, key)
-    }
+    if (access.tableLayout !== undefined) this.checkLeadingColumn(x, values)
+    if (access.leadingIndex !== undefined) access.key.write(0, values[access.tableLayout!.leadingColumn - 1], key)
     const columns = access.keyColumns
     if (columns.length === 0) key.i64(x.session.sequences.nextRowId(access.descriptor.storage))
     else for (let i = 0; i < columns.length; i++) access.key.write(i, values[columns[i] - 1], key)
@@ -208,19 +203,8 @@ export class RowWriter {
     return key
   }
 
-  #outsideChunks(x: Execution, values: readonly Value[]): DbError {
-    const { descriptor, types } = this.options.access
-    const { column, droppedBefore } = descriptor.timeSeries!
-    const time = values[column - 1] ?? null
-    if (time === null) return this.#nullValue(x, values, descriptor.columns[column - 1].name)
-    const isInfinite = typeof time === 'number' && !Number.isFinite(time)
-    const problem = isInfinite ? 'has an infinite time' : 'belongs to a dropped chunk'
-    return new DbError('check_violation', `new row for relation "${descriptor.name}" ${problem}`, {
-      detail: `Failing row contains ${this.describe(x, values)}.`,
-      hint: `Use a finite time${isInfinite ? '' : ` from ${types[column - 1].format(droppedBefore, x.types)} on`}.`,
-      ...this.#where(x),
-    })
-  }
+  /** Lets a table method reject a row before the row gets its key. */
+  protected checkLeadingColumn(_x: Execution, _values: readonly Value[]): void {}
 
   /**
    * Looks for a row in the way of the values; without one their unique keys are locked. `only` limits the search to some
@@ -430,8 +414,8 @@ export class RowWriter {
     const { access, indexes } = this.options
     if (this.#suspending.length > 0) for (const row of [oldValues, values]) yield* this.#indexing(x, row)
     const differs = (c: number) => access.types[c - 1].key(oldValues[c - 1]) !== access.types[c - 1].key(values[c - 1])
-    const keyChanged = access.timeIndex
-      ? differs(access.timeIndex.info.columns[0].column)
+    const keyChanged = access.leadingIndex
+      ? differs(access.leadingIndex.info.columns[0].column)
       : access.keyColumns.some(differs)
     const key = keyChanged ? this.keyOf(x, values) : oldKey
     if (keyChanged) {
@@ -551,14 +535,14 @@ export class RowWriter {
       const [key, other] = [this.describeKey(x, index, values), this.describeKey(x, index, values, excluding)]
       return new DbError('exclusion_violation', `conflicting key value violates exclusion constraint "${name}"`, {
         detail: `Key ${key} conflicts with existing key ${other}.`,
-        ...this.#where(x),
+        ...this.where(x),
         constraint: name,
       })
     }
     const detail = index === undefined ? undefined : `Key ${this.describeKey(x, index, values)} already exists.`
     return new DbError('unique_violation', `duplicate key value violates unique constraint "${name}"`, {
       detail,
-      ...this.#where(x),
+      ...this.where(x),
       constraint: name,
     })
   }
@@ -594,19 +578,19 @@ export class RowWriter {
     return `(${cells.join(', ')})`
   }
 
-  #nullValue(x: Execution, values: readonly Value[], column: string): DbError {
+  protected nullValue(x: Execution, values: readonly Value[], column: string): DbError {
     return new DbError(
       'not_null_violation',
       `null value in column "${column}" of relation "${this.options.access.descriptor.name}" violates not-null constraint`,
       {
         detail: `Failing row contains ${this.describe(x, values)}.`,
-        ...this.#where(x),
+        ...this.where(x),
         column,
       },
     )
   }
 
-  #where(x: Execution): { schema: string | undefined; table: string } {
+  protected where(x: Execution): { schema: string | undefined; table: string } {
     const { descriptor } = this.options.access
     return { schema: x.session.catalog.schema(descriptor.schema)?.name, table: descriptor.name }
   }

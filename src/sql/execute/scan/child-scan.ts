@@ -90,8 +90,8 @@ export class ChildScan {
 
   /** Whether the newest version of a row has the values; it is the transaction's `found` then. */
   *stillHas(key: Uint8Array): Writing<boolean> {
-    const { descriptor } = this.#table
-    if (descriptor.timeSeries !== undefined && Buffer.compare(key, rowSpan(descriptor).start) < 0) return false
+    const firstKey = this.#table.tableLayout?.firstKey
+    if (firstKey !== undefined && Buffer.compare(key, firstKey) < 0) return false
     if ((yield* latest(this.#x, key)) !== ROW) return false
     const { slab, valueStart } = this.#x.tx.found
     return this.#matches(slab.bytes, slab.view, valueStart)

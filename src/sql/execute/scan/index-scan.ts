@@ -9,7 +9,7 @@ import type { BatchedAccess } from '../../../transaction/index.ts'
 import type { Value } from '../../types/type.ts'
 import type { Eval, Execution, NodeDescription } from '../execution.ts'
 import { fetchWanted, windowRows } from '../prefetch.ts'
-import { after, type IndexAccess, type KeyCodec, rowSpan, storageSpan } from '../tables.ts'
+import { after, type IndexAccess, type KeyCodec, storageSpan } from '../tables.ts'
 import { EntryReader } from './entry-reader.ts'
 import { BatchedScan, type ScanOptions } from './scan.ts'
 import { SharedEntries } from './shared-entries.ts'
@@ -111,13 +111,12 @@ export class IndexScan extends BatchedScan {
       this.#spans = this.#makeSpans(x)
       this.#pending = undefined
     }
-    if (this.options.access.descriptor.timeSeries?.droppedBefore !== undefined) this.#skipDroppedChunks()
+    const firstKey = this.options.access.tableLayout?.firstKey
+    if (firstKey !== undefined && this.options.index === undefined) this.#skipKeysBelow(firstKey)
     this.#bound = true
   }
 
-  #skipDroppedChunks(): void {
-    if (this.options.index !== undefined) return
-    const { start } = rowSpan(this.options.access.descriptor)
+  #skipKeysBelow(start: Uint8Array): void {
     if (this.#pending !== undefined && compareBytes(this.#pending, start) < 0) this.#pending = undefined
     this.#spans = this.#spans.flatMap((span) => {
       if (compareBytes(span.start, start) >= 0) return span

@@ -58,9 +58,9 @@ function isJoined({ joins }: Columns, register: number | undefined): register is
 
 /** Returns undefined if the operator's rows cannot be read in batches. A consumer that uses them sets `batches`. */
 export function batchesOf(input: Operator): BatchSource | undefined {
-  // A time-series scan is faster on its columnar blocks.
+  // A scan of columnar blocks is faster without batches.
   const scans =
-    input instanceof BatchedScan && input.options.batch?.whole && !input.options.access.descriptor.timeSeries
+    input instanceof BatchedScan && input.options.batch?.whole && !input.options.access.tableLayout?.columnar
   return scans ? new ScanBatches(input) : input.batches
 }
 

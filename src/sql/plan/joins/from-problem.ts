@@ -41,7 +41,6 @@ import { checkingDomains } from '../expressions/compile-call.ts'
 import { setRoutine } from '../expressions/routine.ts'
 import { acts, hasVolatile } from '../expressions/volatility.ts'
 import type { NearestFirst } from '../index-planner.ts'
-import { liveRowCondition } from '../live-rows.ts'
 import { withLocks } from '../modify/row-locks.ts'
 import { withValues } from '../parameter-values.ts'
 import { built, cheapest, compileAll, type Path, rowCost } from '../paths/access-path.ts'
@@ -164,7 +163,7 @@ function addEntry(problem: Problem, scope: PlanScope, index: number, nullable: b
         { hint: 'Use the REFRESH MATERIALIZED VIEW command.' },
       )
     addTable(problem, scope, index, table, hidingConditions(scope, index, table), nearest)
-    const live = liveRowCondition(table, index, scope.builder)
+    const live = tablePlanners.of(table).visibleRows?.(table, index, scope.builder)
     if (live !== undefined) scope.policies.push(live)
     return addWhere(problem, scope, live)
   }

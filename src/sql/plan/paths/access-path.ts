@@ -208,7 +208,7 @@ function currentPath(rel: Rel, access: TableAccess, current: Condition, conditio
 /** Asks the method of each valid index, the primary key included, for its paths. */
 function indexPaths(request: IndexRequest): Path[] {
   const { rel, access, conditions } = request
-  return access.searchable.concat(access.timeIndex ?? []).flatMap((index) => {
+  return access.searchable.concat(access.leadingIndex ?? []).flatMap((index) => {
     const { build, predicate } = index.info
     if (build || (predicate !== undefined && !implied(rel, predicate, conditions))) return []
     return indexPlanners.of(index.info).paths(index, request)

@@ -5,7 +5,7 @@ import type { Transaction } from '../../../transaction/index.ts'
 import { readHistoryWindow, windowStart } from '../../../transaction/protections.ts'
 import type { Catalog, Change } from '../../catalog/catalog.ts'
 import { readCatalogAt } from '../../catalog/catalog-history.ts'
-import { supports } from '../../catalog/table-traits.ts'
+import { supports, tableTraits } from '../../catalog/table-traits.ts'
 import type { Identity, NodeAccess } from '../contexts.ts'
 
 export const asOfSetting = 'lattice.as_of'
@@ -132,13 +132,7 @@ export class AsOf {
           hint: 'Only consensus and stream tables can be read in the past.',
         })
       const isGone = (oid: number) => current.relation(oid)?.storage !== view.catalog.relation(oid)?.storage
-      if (
-        current.relation(table.oid)?.timeSeries?.droppedBefore !== table.timeSeries?.droppedBefore &&
-        !view.keepsDropped()
-      )
-        throw new DbError('snapshot_too_old', `chunks of "${table.name}" were dropped since`, {
-          hint: 'Restore them from a backup. lattice_keep_history() keeps dropped chunks from now on.',
-        })
+      if (!view.keepsDropped()) tableTraits.of(table).requireHistory?.(table, current.relation(table.oid))
       if ([table.oid, ...table.indexes].some(isGone) && !view.keepsDropped())
         throw new DbError('snapshot_too_old', `"${table.name}" or one of its indexes was dropped or rewritten since`, {
           hint: 'Restore it from a backup. lattice_keep_history() keeps dropped tables from now on.',

@@ -1,0 +1,23 @@
+/** The writer of a time-series table. It rejects rows whose time lies in no live chunk. */
+import { DbError } from '../../base/index.ts'
+import type { Execution } from '../../sql/execute/execution.ts'
+import { RowWriter } from '../../sql/execute/modify/row-writer.ts'
+import { isDry } from '../../sql/execute/speculation.ts'
+import type { Value } from '../../sql/types/type.ts'
+
+export class TimeSeriesWriter extends RowWriter {
+  protected override checkLeadingColumn(x: Execution, values: readonly Value[]): void {
+    const { descriptor, types } = this.options.access
+    const { column, droppedBefore } = descriptor.timeSeries!
+    const time = values[column - 1] ?? null
+    if ((time !== null && time >= (droppedBefore ?? -Number.MAX_VALUE) && time < Number.MAX_VALUE) || isDry(x)) return
+    if (time === null) throw this.nullValue(x, values, descriptor.columns[column - 1].name)
+    const isInfinite = typeof time === 'number' && !Number.isFinite(time)
+    const problem = isInfinite ? 'has an infinite time' : 'belongs to a dropped chunk'
+    throw new DbError('check_violation', `new row for relation "${descriptor.name}" ${problem}`, {
+      detail: `Failing row contains ${this.describe(x, values)}.`,
+      hint: `Use a finite time${isInfinite ? '' : ` from ${types[column - 1].format(droppedBefore, x.types)} on`}.`,
+      ...this.where(x),
+    })
+  }
+}

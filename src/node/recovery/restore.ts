@@ -121,12 +121,13 @@ async function loadOtherStores(opened: OpenedStore, repository: Repository, plan
     }
     const storages = [...quorum.node.replica.tables.keys(), highestStorageOf(plan)]
     // A standby reserves them when it is promoted.
-    if (store.standby) return
-    await registerBuiltins()
-    await reserveRestoredIds(
-      store,
-      storages.reduce((a, b) => Math.max(a, b), 0),
-    )
+    if (!store.standby) {
+      await registerBuiltins()
+      await reserveRestoredIds(
+        store,
+        storages.reduce((a, b) => Math.max(a, b), 0),
+      )
+    }
   } finally {
     await events.close()
     await quorum.close()

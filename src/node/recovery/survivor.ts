@@ -58,7 +58,6 @@ export async function openSurvivor(
     leaseAcquired() {},
     leaseLost() {},
     quiescent: () => false,
-    split() {},
     exportLocks: () => new Uint8Array(0),
     importLocks() {},
   }

@@ -179,7 +179,7 @@ export class Scrub implements DatabaseService {
   /** Returns null if this node's replica cannot serve the span at the timestamp. */
   async #digest(span: Span, at: Timestamp): Promise<number | null> {
     const { leaseholder, engine } = this.#database.cluster!.store
-    const led = leaseholder.serves(span.start, at)
+    const led = leaseholder.leases.serves(span.start, at)
     await led?.appliedTo(led.raft.lastIndex)
     const replica = leaseholder.followers.serves(span.start, at) ?? (led?.serving ? led : undefined)
     if (replica === undefined || replica.damage !== undefined || !coversSpan(replica.partition, span)) return null

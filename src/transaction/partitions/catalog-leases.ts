@@ -4,36 +4,38 @@
  *
  * Not here: asking for leases and waiting them out (node/cluster/sql-cluster.ts), why (docs/decisions/catalog-leases.md).
  */
-import { covers, firstKey, type PartitionReplica } from '../../replication/index.ts'
-import type { Leaseholder } from './leaseholder.ts'
+import { covers, firstKey, type Host, type PartitionReplica } from '../../replication/index.ts'
+import type { Leases } from './leases.ts'
 
 /** Long enough to outlast an election between two renewals. */
 export const catalogLeaseMs = 3_000
 
 export class CatalogLeases {
-  readonly #leaseholder: Leaseholder
+  readonly #host: Pick<Host, 'now'>
+  readonly #leases: Leases
   /** By node. Monotonic microseconds, as is `#ledSince`. */
   readonly #granted = new Map<number, number>()
   #ledSince = 0
 
-  constructor(leaseholder: Leaseholder) {
-    this.#leaseholder = leaseholder
+  constructor(host: Pick<Host, 'now'>, leases: Leases) {
+    this.#host = host
+    this.#leases = leases
   }
 
   leaseAcquired({ partition }: PartitionReplica): void {
-    if (covers(partition, firstKey)) this.#ledSince = this.#leaseholder.host.now()
+    if (covers(partition, firstKey)) this.#ledSince = this.#host.now()
   }
 
   /** Raises Misrouted. */
   grant(node: number): void {
-    this.#leaseholder.serving(firstKey, 0)
-    this.#granted.set(node, this.#leaseholder.host.now())
+    this.#leases.serving(firstKey, 0)
+    this.#granted.set(node, this.#host.now())
   }
 
   /** How long the node's lease may still hold. Raises Misrouted. */
   leftMs(node: number): number {
-    this.#leaseholder.serving(firstKey, 0)
+    this.#leases.serving(firstKey, 0)
     const granted = Math.max(this.#ledSince, this.#granted.get(node) ?? 0)
-    return Math.max(0, Math.ceil(catalogLeaseMs - (this.#leaseholder.host.now() - granted) / 1000))
+    return Math.max(0, Math.ceil(catalogLeaseMs - (this.#host.now() - granted) / 1000))
   }
 }

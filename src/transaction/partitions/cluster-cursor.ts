@@ -101,12 +101,12 @@ export class ClusterCursor implements EngineCursor {
       this.#local = engine.cursor(final, snapshot.at, { reverse, fillCache: transaction.fillCache })
       return ROW
     }
-    let part = leaseholder.localPart(span, reverse, latest ? 0 : snapshot.at)
+    let part = leaseholder.reads.localPart(span, reverse, latest ? 0 : snapshot.at)
     if (snapshot.stale && !latest) part ??= leaseholder.followers.localPart(span, reverse, snapshot.at)
     if (part === undefined) return undefined
     if (!latest) snapshot.chooseHere()
     const at = latest ? store.clock.next() : snapshot.at
-    const blocking = leaseholder.blockingSpan(part.span, at, 0, latest ? at : snapshot.localLimit())
+    const blocking = leaseholder.pending.blockingSpan(part.span, at, 0, latest ? at : snapshot.localLimit())
     if (blocking !== undefined) return transaction.waitFor(blocking)
     if (!latest) {
       const uncertain = snapshot.uncertainIn(part.span)
@@ -160,7 +160,7 @@ export class ClusterCursor implements EngineCursor {
 
   #isLocal(key: Uint8Array): boolean {
     const { store, current } = this.#transaction
-    return this.#latest ? store.leaseholder.serves(key, 0) !== undefined : current.isLocal(key)
+    return this.#latest ? store.leaseholder.leases.serves(key, 0) !== undefined : current.isLocal(key)
   }
 
   #startPart(at: Timestamp, after: Span | undefined): void {

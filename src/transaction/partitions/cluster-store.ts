@@ -97,7 +97,7 @@ export class ClusterStore extends StoreState implements TransactionStore {
     this.leaseholder = new Leaseholder(options.host, options.machine, this.rows, options.roundTripMs)
     options.machine.events = this.leaseholder
     this.routing = new Routing(options.host, this.leaseholder)
-    this.leaseholder.fences.read = async (key) => (await this.#readLatest(key)).timestamp
+    this.leaseholder.commits.fences.read = async (key) => (await this.#readLatest(key)).timestamp
     options.host.transport.onRequest(serviceTableLocks, (from, body) => this.#answerTableLock(from, body))
     options.host.transport.onRequest(serviceEnded, (_from, body) => this.#ended(body))
     this.#detector = new DeadlockDetector(options.host, this.waitSource())
@@ -365,7 +365,7 @@ export class ClusterStore extends StoreState implements TransactionStore {
   }
 
   #sweepOnce(): void {
-    this.leaseholder.expire(unansweredMicros)
+    this.leaseholder.pending.expire(unansweredMicros)
     this.#once('ended', () => this.#releaseEnded())
     const now = this.host.now()
     for (const replica of this.host.replicas.values()) {
@@ -380,10 +380,10 @@ export class ClusterStore extends StoreState implements TransactionStore {
       }
       for (const { transaction, gateway, first, sinceMicros } of state.chunks.values()) {
         const left = this.#isGone(gateway) || now - sinceMicros > chunksAfterMicros
-        if (!left || this.leaseholder.large.commits(transaction)) continue
+        if (!left || this.leaseholder.pending.isCommittingLarge(transaction)) continue
         this.#once(`${transaction} in ${id}`, async () => {
           if (await this.#isAbandoned(gateway, transaction))
-            await this.leaseholder.resolve({ transaction, timestamp: 0, key: first })
+            await this.leaseholder.commits.resolve({ transaction, timestamp: 0, key: first })
         })
       }
       for (const record of state.records.values()) {
@@ -455,7 +455,7 @@ export class ClusterStore extends StoreState implements TransactionStore {
     const fence = overdue && (await this.#isAbandoned(gateway, transaction))
     const outcome = await this.routing.ask(outcomeOperation, anchor, { transaction, key: anchor, fence })
     if (outcome === undecided) return
-    await this.leaseholder.resolve({ transaction, timestamp: outcome, key: firstKey })
+    await this.leaseholder.commits.resolve({ transaction, timestamp: outcome, key: firstKey })
   }
 
   /** Behind the retention window and behind every snapshot in use, those that other nodes have told of too. */

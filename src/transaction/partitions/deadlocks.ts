@@ -28,14 +28,16 @@ export interface WaitSource {
   ownersOf(name: string): readonly LockOwner[]
 }
 
+type DetectorHost = Pick<Host, 'io' | 'nodeId' | 'transport' | 'peers' | 'router' | 'replicas'>
+
 export class DeadlockDetector {
-  readonly #host: Host
+  readonly #host: DetectorHost
   readonly #source: WaitSource
   #suspected = new Set<string>()
   #timer: { cancel(): void } | undefined
   #stopped = false
 
-  constructor(host: Host, source: WaitSource) {
+  constructor(host: DetectorHost, source: WaitSource) {
     this.#host = host
     this.#source = source
     host.transport.onRequest(serviceWaits, (_from, body) => this.#answer(Buffer.from(body).toString()))

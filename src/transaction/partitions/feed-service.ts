@@ -14,6 +14,8 @@ import type { Leaseholder } from './leaseholder.ts'
 import { Misrouted } from './misrouted.ts'
 import { intersect, rest } from './scan-part.ts'
 
+type FeedParts = Pick<Leaseholder, 'host' | 'machine' | 'leases' | 'pending'>
+
 export interface FeedResponse extends HistoryPage {
   /** The leaseholder's clock. */
   readonly clock: Timestamp
@@ -25,13 +27,13 @@ interface Division {
   readonly replicas: Set<PartitionReplica>
 }
 
-function divide(leaseholder: Leaseholder, spans: readonly SpanUpTo[]): Division {
+function divide(leaseholder: FeedParts, spans: readonly SpanUpTo[]): Division {
   const division: Division = { led: [], others: [], replicas: new Set() }
-  leaseholder.serving(spans[0].start, spans[0].at)
+  leaseholder.leases.serving(spans[0].start, spans[0].at)
   for (const whole of spans) {
     const { at } = whole
     for (let left: SpanUpTo | undefined = whole; left !== undefined; ) {
-      const replica = leaseholder.serves(left.start, at)
+      const replica = leaseholder.leases.serves(left.start, at)
       if (replica === undefined) {
         division.others.push(left)
         break
@@ -47,37 +49,37 @@ function divide(leaseholder: Leaseholder, spans: readonly SpanUpTo[]): Division 
 }
 
 /** As `divide`, once every write to the led spans at or below their timestamps is applied. */
-async function settle(leaseholder: Leaseholder, spans: readonly SpanUpTo[]): Promise<Division> {
+async function settle(leaseholder: FeedParts, spans: readonly SpanUpTo[]): Promise<Division> {
   for (;;) {
     const division = divide(leaseholder, spans)
-    const blocked = division.led.find((part) => leaseholder.blockingSpan(part, part.at, 0) !== undefined)
+    const blocked = division.led.find((part) => leaseholder.pending.blockingSpan(part, part.at, 0) !== undefined)
     if (blocked === undefined) return division
-    await leaseholder.blockingSpan(blocked, blocked.at, 0)!.ready()
+    await leaseholder.pending.blockingSpan(blocked, blocked.at, 0)!.ready()
   }
 }
 
 /** Returns a clock reading above the spans' timestamps and their acknowledged commits, some of which may still be prepared. */
-export async function serveClock(leaseholder: Leaseholder, { spans }: HistoryRequest): Promise<FeedResponse> {
-  const at = leaseholder.clock.next()
+export async function serveClock(leaseholder: FeedParts, { spans }: HistoryRequest): Promise<FeedResponse> {
+  const at = leaseholder.host.clock.next()
   const settled = await settle(
     leaseholder,
     spans.map((one) => ({ ...one, at: Math.max(at, one.at) })),
   )
   const rest = settled.others.map((one) => ({ ...one, at: spans[0].at }))
-  return { changes: [], rest, clock: leaseholder.clock.last }
+  return { changes: [], rest, clock: leaseholder.host.clock.last }
 }
 
-export async function serveHistory(leaseholder: Leaseholder, request: HistoryRequest): Promise<FeedResponse> {
+export async function serveHistory(leaseholder: FeedParts, request: HistoryRequest): Promise<FeedResponse> {
   const { led, others, replicas } = await settle(leaseholder, request.spans)
   const generations = [...replicas].map((replica) => ({ replica, generation: replica.partition.generation }))
   const page = await leaseholder.machine.history.read({ ...request, spans: led })
   // The data of a replica that moved away during the read may have been deleted under it.
   if (generations.some(({ replica, generation }) => replica.removed || replica.partition.generation !== generation))
     throw new Misrouted(undefined)
-  return { changes: page.changes, rest: [...page.rest, ...others], clock: leaseholder.clock.last }
+  return { changes: page.changes, rest: [...page.rest, ...others], clock: leaseholder.host.clock.last }
 }
 
-export async function serveWatch(leaseholder: Leaseholder, { spans, after }: HistoryRequest): Promise<void> {
+export async function serveWatch(leaseholder: FeedParts, { spans, after }: HistoryRequest): Promise<void> {
   const { led, others } = divide(leaseholder, spans)
   if (others.length === 0) await leaseholder.machine.history.watch(led, after)
 }

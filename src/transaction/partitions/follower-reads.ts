@@ -14,6 +14,7 @@ import { covers, type Host, type PartitionReplica, type Route } from '../../repl
 import type { Span } from '../../storage/index.ts'
 import { keyText } from '../buffer/key-text.ts'
 import type { Leaseholder } from './leaseholder.ts'
+import type { LeaseHost } from './leases.ts'
 import type { TransactionMachine } from './machine.ts'
 import { Misrouted } from './misrouted.ts'
 import type { Prepared } from './partition-state.ts'
@@ -25,19 +26,18 @@ const hearsayMicros = 100_000
 /** Where only leaseholders can answer, the snapshot is so old: about as old as followers mostly are, which answer the next. */
 const fallbackMicros = 600_000
 
-export class FollowerReads {
-  readonly #host: Host
-  readonly #machine: TransactionMachine
-  readonly #leaseholder: Leaseholder
-  readonly #distance: (node: number) => number | undefined
+export type FollowerHost = LeaseHost & Pick<Host, 'closed' | 'closedHere' | 'heartbeats'>
+/** Returns the round trip to a node in milliseconds, or undefined if it has not been measured. */
+export type Distance = (node: number) => number | undefined
+type Leased = Pick<Leaseholder, 'leases' | 'reads'>
 
-  /** @param distance the round trip to a node, in milliseconds; undefined: not measured */
-  constructor(
-    host: Host,
-    machine: TransactionMachine,
-    leaseholder: Leaseholder,
-    distance: (node: number) => number | undefined,
-  ) {
+export class FollowerReads {
+  readonly #host: FollowerHost
+  readonly #machine: TransactionMachine
+  readonly #leaseholder: Leased
+  readonly #distance: Distance
+
+  constructor(host: FollowerHost, machine: TransactionMachine, leaseholder: Leased, distance: Distance) {
     this.#host = host
     this.#machine = machine
     this.#leaseholder = leaseholder
@@ -54,7 +54,7 @@ export class FollowerReads {
     const oldest = Math.max(floor, this.#host.closed.acknowledgedBy(sinceMicros))
     let snapshot = Number.POSITIVE_INFINITY
     for (const route of routes) {
-      if (this.#leaseholder.serves(route.partition.start, 0) !== undefined) continue
+      if (this.#leaseholder.leases.serves(route.partition.start, 0) !== undefined) continue
       const at = this.#readableAt(route)
       if (at >= oldest && at < snapshot) snapshot = at
     }
@@ -128,7 +128,7 @@ export class FollowerReads {
     const edge = scanEdge(this.#host.router, span, reverse)
     const replica = edge === undefined ? undefined : this.serves(edge, at)
     if (replica === undefined) return undefined
-    this.#leaseholder.requireKept(at)
+    this.#leaseholder.leases.requireKept(at)
     const part = intersect(span, replica.partition)
     return { span: part, rest: rest(span, reverse, part, undefined) }
   }
@@ -138,12 +138,12 @@ export class FollowerReads {
   /** Raises Misrouted when neither a lease nor a closed timestamp covers the request, or when it would have to wait. */
   async read(request: ReadRequest): Promise<ReadAnswer> {
     const { key, at } = request
-    if (this.#leaseholder.serves(key, at) !== undefined) return this.#leaseholder.read(request)
+    if (this.#leaseholder.leases.serves(key, at) !== undefined) return this.#leaseholder.reads.read(request)
     const found = this.#host.engine.found()
     const text = keyText(key, 0, key.length)
     for (;;) {
       if (this.serves(key, at) === undefined || this.blocking(text, at) !== undefined) throw new Misrouted(undefined)
-      this.#leaseholder.requireKept(at)
+      this.#leaseholder.leases.requireKept(at)
       const step = this.#host.engine.get(key, at, found)
       if (step === WAIT) {
         await found.ready()
@@ -158,12 +158,13 @@ export class FollowerReads {
     const { span, reverse, at } = request
     const host = this.#host
     const edge = scanEdge(host.router, span, reverse)
-    if (edge !== undefined && this.#leaseholder.serves(edge, at) !== undefined) return this.#leaseholder.scan(request)
+    if (edge !== undefined && this.#leaseholder.leases.serves(edge, at) !== undefined)
+      return this.#leaseholder.reads.scan(request)
     const part = this.localPart(span, reverse, at)?.span
     if (part === undefined || this.blockingSpan(part, at) !== undefined) throw new Misrouted(undefined)
     const cursor = host.engine.cursor(part, at, reverse ? { reverse: true } : undefined)
     try {
-      return await collect(cursor, request, part, at, this.#leaseholder.programOf(request.program))
+      return await collect(cursor, request, part, at, this.#leaseholder.reads.programOf(request.program))
     } finally {
       cursor.close()
     }

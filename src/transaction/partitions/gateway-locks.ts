@@ -118,7 +118,7 @@ export class GatewayLocks {
   #lockDry(key: Uint8Array, text: string, mode: number): Step {
     const { store, owner, batch } = this.#transaction
     if (this.#refused.has(text) || (this.quota ?? 1) <= 0) throw abandoned
-    const answer = store.leaseholder.lockNow(this.#request(key, mode, 'skip'), owner)
+    const answer = store.leaseholder.locks.lockNow(this.#request(key, mode, 'skip'), owner)
     if (answer === undefined) batch.wantLock(key, text, mode)
     else this.prefetched({ key, text, mode, assumedAbsent: false }, answer, this.epoch)
     return ROW
@@ -130,7 +130,7 @@ export class GatewayLocks {
     // The lock may guard a span that was scanned without it.
     if (this.guardedPages !== undefined) this.#guarded = undefined
     if (pending.byName.size === 0 || !pending.byName.has(name)) {
-      const answer = store.leaseholder.lockNow(this.#request(key, mode, policy), owner)
+      const answer = store.leaseholder.locks.lockNow(this.#request(key, mode, policy), owner)
       if (answer !== undefined) return answer
     }
     if (policy === 'wait' && this.#refused.has(text)) this.releaseSpare()
@@ -159,7 +159,7 @@ export class GatewayLocks {
     if (known !== undefined) this.#forgetVersion(text)
     const request = { key, at: latestTimestamp, uncertainTo: 0, chosenBy: 0 }
     const name = `latest ${text}`
-    const local = pending.byName.has(name) ? undefined : store.leaseholder.readNow(request)
+    const local = pending.byName.has(name) ? undefined : store.leaseholder.reads.readNow(request)
     if (local !== undefined) return local
     if (batch.mode !== 'dry')
       return pending.get(name, () => store.routing.ask(readOperation, key, request, batch.traffic))?.value

@@ -8,7 +8,7 @@
  * What is validated behind the registration stays true until it ends: whoever would change it waits. It waits for nobody
  * itself; what it meets makes it let go and begin again, so that no two wait for each other.
  *
- * Not here: applying (machine.ts), chunks' bytes (chunks.ts), transactions of one entry (leaseholder.ts).
+ * Not here: applying (machine.ts), chunks' bytes (chunks.ts), transactions of one entry (commits.ts).
  */
 import { maxTimestamp, ROW, type Timestamp, WAIT } from '../../base/index.ts'
 import { stampSet, WriteSetReader } from '../../encoding/index.ts'
@@ -17,96 +17,40 @@ import type { Found, Span } from '../../storage/index.ts'
 import { KeyTable } from '../buffer/key-table.ts'
 import { keyText } from '../buffer/key-text.ts'
 import { type Chunk, type Chunked, decodePointer, encodeChunk, type Part, type Pointer } from './chunks.ts'
+import { keyChanged } from './commit-validator.ts'
 import { encodePrepare, stampWrite, writeHeader } from './entry.ts'
-import { type Blocking, mayWait } from './in-flight.ts'
 import type { Leaseholder } from './leaseholder.ts'
-import { aborted, Misrouted, Regroup } from './misrouted.ts'
+import { aborted, Misrouted } from './misrouted.ts'
+import { type Blocking, Flight, mayWait } from './pending-writes.ts'
 import type { Checks, CommitRequest, OwnerId, PrepareRequest, SpanCheck } from './requests.ts'
 
 /** Keys that are checked between two turns of the loop. */
 const sliceKeys = 512
 
-/** A large write between its registration and its end. */
-class LargeFlight implements Blocking {
-  readonly transaction: number
-  readonly timestamp: Timestamp
-  readonly keys: readonly string[] = []
-  readonly waitsForNobody = true
-  readonly chunked: Chunked
-  readonly replica: PartitionReplica
-  readonly #waiters: (() => void)[] = []
-  done = false
-
-  constructor(transaction: number, timestamp: Timestamp, chunked: Chunked, replica: PartitionReplica) {
-    this.transaction = transaction
-    this.timestamp = timestamp
-    this.chunked = chunked
-    this.replica = replica
-  }
-
-  ready(): Promise<void> {
-    if (this.done) return Promise.resolve()
-    return new Promise((done) => this.#waiters.push(done))
-  }
-
-  wake(): void {
-    for (const done of this.#waiters.splice(0)) done()
-  }
-}
+export type CommitParts = Pick<Leaseholder, 'host' | 'machine' | 'leases' | 'pending' | 'locks'>
 
 export class LargeCommits {
-  readonly #at: Leaseholder
-  readonly #flights = new Set<LargeFlight>()
+  readonly #at: CommitParts
 
-  constructor(leaseholder: Leaseholder) {
-    this.#at = leaseholder
-  }
-
-  get busy(): boolean {
-    return this.#flights.size > 0
-  }
-
-  blocking(text: string, at: Timestamp, transaction: number): Blocking | undefined {
-    for (const one of this.#flights)
-      if (one.timestamp <= at && one.transaction !== transaction && one.chunked.has(text)) return one
-    return undefined
-  }
-
-  blockingSpan(start: string, end: string | undefined, at: Timestamp, transaction: number): Blocking | undefined {
-    for (const one of this.#flights)
-      if (one.timestamp <= at && one.transaction !== transaction && one.chunked.overlaps(start, end)) return one
-    return undefined
-  }
-
-  /** Whether the transaction is being committed in the replica's partition. */
-  commits(transaction: number): boolean {
-    for (const one of this.#flights) if (one.transaction === transaction) return true
-    return false
-  }
-
-  quiescent(replica: PartitionReplica): boolean {
-    for (const one of this.#flights) if (one.replica === replica) return false
-    return true
-  }
-
-  leaseLost(replica: PartitionReplica): void {
-    for (const one of this.#flights) if (one.replica === replica) one.wake()
+  constructor(parts: CommitParts) {
+    this.#at = parts
   }
 
   async chunk(chunk: Chunk): Promise<Timestamp> {
-    const { engine, clock, machine, host } = this.#at
+    const { machine, host } = this.#at
+    const { engine, clock } = host
     for (;;) {
-      const replica = this.#at.serving(chunk.first, 0)
+      const replica = this.#at.leases.serving(chunk.first, 0)
       // What has begun is let in: a cut waits for its end.
       if (replica.frozen && !machine.state(replica).chunks.has(chunk.transaction)) throw new Misrouted(undefined)
       const isSecond = machine.state(replica).hasOtherShare(chunk.transaction, chunk.first)
       if (isSecond || !covers(replica.partition, chunk.low) || !covers(replica.partition, chunk.high))
-        throw new Regroup(host.routes.routeOf(replica))
+        throw this.#at.leases.regroup(replica)
       if (engine.stalled) {
         await engine.unstalled()
         continue
       }
-      this.#at.requireSpace(replica, chunk.writes)
+      this.#at.leases.requireSpace(replica, chunk.writes)
       const room = host.log.makeRoom(chunk.writes.length)
       if (room !== undefined) {
         await room
@@ -115,7 +59,7 @@ export class LargeCommits {
       const timestamp = clock.next()
       const entry = encodeChunk(replica.partition.generation, chunk)
       stampSet(new DataView(entry.buffer), entry.length - chunk.writes.length, timestamp)
-      const applied = await this.#at.propose(replica, entry, chunk.transaction, timestamp, [])
+      const applied = await this.#at.pending.propose(replica, entry, chunk.transaction, timestamp, [])
       if (applied === 'stale') continue
       if (applied === 0 && !replica.removed && machine.state(replica).hasOtherShare(chunk.transaction, chunk.first))
         continue
@@ -169,22 +113,23 @@ export class LargeCommits {
     entry: (replica: PartitionReplica, timestamp: Timestamp) => Uint8Array,
     waitsFor: (met: Blocking) => boolean,
   ): Promise<Timestamp | undefined> {
-    const { engine, clock, machine } = this.#at
-    const replica = this.#at.serving(first, 0)
+    const { machine, pending, host } = this.#at
+    const { engine, clock } = host
+    const replica = this.#at.leases.serving(first, 0)
     const { term } = replica.raft
     const state = machine.state(replica)
     const known = state.outcome(transaction)
     if (known !== undefined) return known
     const chunked = state.chunks.get(transaction)
     if (!chunked?.complete(count)) throw aborted('its staged write set is incomplete')
-    this.#at.inside(replica, checks)
+    this.#at.leases.inside(replica, checks)
     if (engine.stalled) {
       await engine.unstalled()
       return undefined
     }
     if (!(await this.#learnKeys(replica, chunked, checks.tails))) throw new Misrouted(undefined)
     this.#stillServing(replica, term, first)
-    const standing = this.#standing(chunked)
+    const standing = pending.blockingChunks(chunked)
     if (standing !== undefined) {
       // Perhaps it is only between our keys.
       const exact = [...chunked.parts.values()].every((part) => part.keys !== undefined)
@@ -192,21 +137,21 @@ export class LargeCommits {
       else await this.#learnKeys(replica, chunked, [])
       return undefined
     }
-    const flight = new LargeFlight(transaction, clock.next(), chunked, replica)
-    this.#flights.add(flight)
+    const flight = new Flight(transaction, clock.next(), chunked, replica)
+    pending.beginLarge(flight)
     try {
       const met = await this.#validate(flight, checks, owner)
       if (met !== undefined) {
-        this.#end(flight)
+        pending.endLarge(flight)
         await this.#wait(met, waitsFor)
         return undefined
       }
       this.#stillServing(replica, term, first)
       const timestamp = clock.next()
-      const applied = await this.#at.propose(replica, entry(replica, timestamp), transaction, timestamp, [])
+      const applied = await this.#at.pending.propose(replica, entry(replica, timestamp), transaction, timestamp, [])
       return applied === 'stale' ? undefined : applied
     } finally {
-      this.#end(flight)
+      pending.endLarge(flight)
     }
   }
 
@@ -215,15 +160,9 @@ export class LargeCommits {
     await met.ready()
   }
 
-  #end(flight: LargeFlight): void {
-    this.#flights.delete(flight)
-    flight.done = true
-    flight.wake()
-  }
-
   /** Raises Misrouted when another node may have led since the term. */
   #stillServing(replica: PartitionReplica, term: number, first: Uint8Array): void {
-    if (replica.raft.term !== term || this.#at.serving(first, 0) !== replica) throw new Misrouted(undefined)
+    if (replica.raft.term !== term || this.#at.leases.serving(first, 0) !== replica) throw new Misrouted(undefined)
   }
 
   /** Reads which keys chunks hold, but of those that nobody else writes among: appended rows. */
@@ -244,35 +183,27 @@ export class LargeCommits {
     return !host.io.dead
   }
 
-  /** A write of another transaction to one of the keys that has not ended. */
-  #standing(chunked: Chunked): Blocking | undefined {
-    for (const one of this.#flights)
-      if (one.transaction !== chunked.transaction && chunked.meets(one.chunked)) return one
-    return this.#at.standing(chunked)
-  }
-
   /** Undefined: all holds. Raises serialization_failure; else what to wait for. */
   async #validate(
-    { transaction, chunked, replica }: LargeFlight,
+    { transaction, keys: chunked, replica }: Flight<Chunked>,
     checks: Checks,
     owner: OwnerId,
   ): Promise<Blocking | undefined> {
-    const { engine, host } = this.#at
-    const { io } = host
+    const { engine, io } = this.#at.host
     const found = engine.found()
     for (let i = 0; i < checks.keys.length; i++) {
       const { key, at, mode } = checks.keys[i]
       const text = keyText(key, 0, key.length)
       if (this.#at.locks.hasKept(this.#at.locks.heldBy(owner), text, mode, at)) continue
-      const met = this.#at.blocking(text, maxTimestamp, transaction)
+      const met = this.#at.pending.blocking(text, maxTimestamp, transaction)
       if (met !== undefined) return met
       while (engine.get(key, maxTimestamp, found) === WAIT) await found.ready()
-      if (this.#at.keyChanged(key, found, at))
+      if (keyChanged(engine, key, found, at))
         throw aborted('a row that it depends on was changed by another transaction')
       if (i % sliceKeys === sliceKeys - 1) await io.tasks.yield()
     }
     for (const span of checks.spans) {
-      const met = this.#at.blockingSpan(span, maxTimestamp, transaction)
+      const met = this.#at.pending.blockingSpan(span, maxTimestamp, transaction)
       if (met !== undefined) return met
       if (span.at < engine.collectedBefore || (await this.#changed(span, found)))
         throw aborted('rows that it read were changed by another transaction')
@@ -286,7 +217,7 @@ export class LargeCommits {
 
   async #changed(span: SpanCheck, found: Found): Promise<boolean> {
     for (;;) {
-      const step = this.#at.engine.changed(span, span.at, maxTimestamp, found)
+      const step = this.#at.host.engine.changed(span, span.at, maxTimestamp, found)
       if (step !== WAIT) return step === ROW
       await found.ready()
     }
@@ -299,9 +230,9 @@ export class LargeCommits {
     chunked: Chunked,
     replica: PartitionReplica,
   ): Promise<Blocking | undefined> {
-    const { engine } = this.#at
+    const { engine } = this.#at.host
     const changed = await this.#changed(tail, engine.found())
-    if (!changed && this.#at.blockingSpan(tail, maxTimestamp, transaction) === undefined) return undefined
+    if (!changed && this.#at.pending.blockingSpan(tail, maxTimestamp, transaction) === undefined) return undefined
     const { start, end } = boundsOf(tail)
     for (const [number, part] of chunked.parts) {
       if (part.high < start || part.low >= end) continue
@@ -318,7 +249,8 @@ export class LargeCommits {
     chunked: Chunked,
     replica: PartitionReplica,
   ): Promise<Blocking | undefined> {
-    const { engine, machine, host } = this.#at
+    const { machine, host } = this.#at
+    const { engine } = host
     const keys: Uint8Array[] = []
     const there = await machine.readChunk(replica, chunked, number, (writes) => {
       const read = new WriteSetReader(writes)

@@ -10,7 +10,7 @@
  * A record is accepted only while its anchor's prepare stands: whoever gave the transaction up has taken that away
  * first, in the same log. So commit and abort cannot both happen.
  *
- * Not here: who may propose what (leaseholder.ts).
+ * Not here: who may propose what (commits.ts).
  */
 import { assert, type HybridClock, maxTimestamp, ROW, type Timestamp, WAIT } from '../../base/index.ts'
 import {
@@ -72,7 +72,6 @@ export interface MachineEvents {
   leaseAcquired(replica: PartitionReplica): void
   leaseLost(replica: PartitionReplica): void
   quiescent(replica: PartitionReplica): boolean
-  split(left: PartitionReplica, right: PartitionReplica): void
   exportLocks(replica: PartitionReplica): Uint8Array
   importLocks(replica: PartitionReplica, locks: Uint8Array): void
 }
@@ -561,7 +560,6 @@ export class TransactionMachine implements PartitionMachine {
     if (right === undefined) return
     state.inherit(from, right.applied)
     this.#states.set(right, state)
-    this.events.split(left, right)
   }
 
   exportOutcomes(replica: PartitionReplica): Uint8Array {

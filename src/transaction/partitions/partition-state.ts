@@ -5,7 +5,7 @@
  * Prepares, chunks and records are kept in the store under addressed keys. Recent outcomes are not: they are what the last
  * `keptOutcomes` entries of the log say, so that every replica gives the same answer, restarted or not.
  *
- * Not here: deciding (machine.ts), waiting for outcomes (leaseholder.ts).
+ * Not here: deciding (machine.ts), waiting for outcomes (pending-writes.ts).
  */
 import type { Timestamp } from '../../base/index.ts'
 import { ByteReader, ByteWriter, WriteSetReader } from '../../encoding/index.ts'

@@ -5,7 +5,7 @@
  *   of few writes    each key by itself
  *   of large ones    the chunks, by their bounds, or by their keys where these are known
  *
- * Not here: what prepares are (partition-state.ts), waiting (leaseholder.ts, follower-reads.ts).
+ * Not here: what prepares are (partition-state.ts), waiting (pending-writes.ts, follower-reads.ts).
  */
 import type { Timestamp } from '../../base/index.ts'
 import type { Chunked } from './chunks.ts'

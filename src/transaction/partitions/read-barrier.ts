@@ -15,6 +15,8 @@ import type { Leaseholder } from './leaseholder.ts'
 import { Misrouted } from './misrouted.ts'
 import { intersect } from './scan-part.ts'
 
+type BarrierParts = Pick<Leaseholder, 'host' | 'leases' | 'pending'>
+
 export interface BarrierRequest {
   /** All in one partition. */
   readonly spans: readonly Span[]
@@ -61,27 +63,33 @@ export const barrierResponse: Codec<BarrierResponse> = {
   }),
 }
 
-export async function serveBarrier(leaseholder: Leaseholder, request: BarrierRequest): Promise<BarrierResponse> {
+export async function serveBarrier(leaseholder: BarrierParts, request: BarrierRequest): Promise<BarrierResponse> {
   const { spans } = request
-  const arrived = leaseholder.clock.last
-  const at = leaseholder.chosen(request.at)
-  const found = leaseholder.engine.found()
+  const arrived = leaseholder.host.clock.last
+  const at = leaseholder.leases.chosen(request.at)
+  const found = leaseholder.host.engine.found()
   retry: for (;;) {
-    const replica = leaseholder.serving(spans[0].start, at)
+    const replica = leaseholder.leases.serving(spans[0].start, at)
     if (!spans.every((span) => coversSpan(replica.partition, span)))
       throw new Misrouted(leaseholder.host.routes.routeOf(replica))
-    const to = leaseholder.uncertaintyLimit(request, at, arrived)
+    const to = leaseholder.leases.uncertaintyLimit(request, at, arrived)
     let uncertain = false
     for (const span of spans) {
-      const blocking = leaseholder.blockingSpan(span, at, 0, to)
-      const step = blocking !== undefined || to <= at ? undefined : leaseholder.engine.changed(span, at, to, found)
+      const blocking = leaseholder.pending.blockingSpan(span, at, 0, to)
+      const step = blocking !== undefined || to <= at ? undefined : leaseholder.host.engine.changed(span, at, to, found)
       if (blocking !== undefined || step === WAIT) {
         await (blocking ?? found).ready()
         continue retry
       }
       uncertain ||= step === ROW
     }
-    return { partition: replica.partition.id, index: replica.applied, at, clock: leaseholder.clock.last, uncertain }
+    return {
+      partition: replica.partition.id,
+      index: replica.applied,
+      at,
+      clock: leaseholder.host.clock.last,
+      uncertain,
+    }
   }
 }
 

@@ -80,7 +80,7 @@ export class RequestBatch implements BatchedAccess {
   }
 
   joinSnapshot(at: Timestamp): void {
-    this.#transaction.store.leaseholder.observe(at)
+    this.#transaction.store.leaseholder.leases.observe(at)
     this.#transaction.readAt(at)
   }
 

@@ -78,6 +78,9 @@ const forgetRequest: Codec<{ transaction: number; anchor: Uint8Array }> = {
   },
 }
 
+const operations = new Map<number, Operation<any, any>>()
+
+/** Defines an operation and registers it with the server. */
 function operation<Q, A>(
   code: number,
   request: Codec<Q>,
@@ -85,20 +88,24 @@ function operation<Q, A>(
   run: (at: Leaseholder, request: Q) => A | Promise<A>,
   repeatable = true,
 ): Operation<Q, A> {
-  return { code, request, answer, run, repeatable }
+  const defined = { code, request, answer, run, repeatable }
+  operations.set(code, defined)
+  return defined
 }
 
-export const readOperation = operation(1, readRequest, readAnswer, (at, r) => at.read(r))
-export const batchOperation = operation(2, batchRequest, batchAnswer, (at, r) => serveBatch(at, at, r))
-export const lockOperation = operation(3, lockRequest, lockAnswer, (at, r) => at.lock(r))
-export const revokeFenceOperation = operation(15, span, number, (at, r) => at.revokeFence(r))
-export const commitOperation = operation(4, commitRequest, number, (at, r) => at.commit(r), false)
-export const prepareOperation = operation(5, prepareRequest, number, (at, r) => at.prepare(r), false)
-export const validateOperation = operation(6, validateRequest, nothing, (at, r) => at.validate(r), true)
-export const recordOperation = operation(7, recordRequest, number, (at, r) => at.record(r), false)
-export const resolveOperation = operation(8, resolveRequest, nothing, (at, r) => at.resolve(r))
-export const outcomeOperation = operation(9, outcomeRequest, number, (at, r) => at.outcome(r))
-export const forgetOperation = operation(10, forgetRequest, nothing, (at, r) => at.forget(r.transaction, r.anchor))
+export const readOperation = operation(1, readRequest, readAnswer, (at, r) => at.reads.read(r))
+export const batchOperation = operation(2, batchRequest, batchAnswer, (at, r) => serveBatch(at, at.reads, r))
+export const lockOperation = operation(3, lockRequest, lockAnswer, (at, r) => at.locks.lock(r))
+export const revokeFenceOperation = operation(15, span, number, (at, r) => at.commits.revokeFence(r))
+export const commitOperation = operation(4, commitRequest, number, (at, r) => at.commits.commit(r), false)
+export const prepareOperation = operation(5, prepareRequest, number, (at, r) => at.commits.prepare(r), false)
+export const validateOperation = operation(6, validateRequest, nothing, (at, r) => at.validator.validate(r))
+export const recordOperation = operation(7, recordRequest, number, (at, r) => at.commits.record(r), false)
+export const resolveOperation = operation(8, resolveRequest, nothing, (at, r) => at.commits.resolve(r))
+export const outcomeOperation = operation(9, outcomeRequest, number, (at, r) => at.commits.outcome(r))
+export const forgetOperation = operation(10, forgetRequest, nothing, (at, r) =>
+  at.commits.forget(r.transaction, r.anchor),
+)
 /** The same of nodes that need not lead: see FollowerReads. */
 export const nearBatchOperation = operation(12, batchRequest, batchAnswer, (at, r) => serveBatch(at, at.followers, r))
 export const chunkOperation = operation(14, chunkRequest, number, (at, r) => at.large.chunk(r))
@@ -110,32 +117,6 @@ export const watchOperation = operation(20, feedRequest, nothing, serveWatch)
 export const holdOperation = operation(21, number, nothing, (at, timestamp) => at.machine.history.hold(timestamp))
 export const barrierOperation = operation(22, barrierRequest, barrierResponse, serveBarrier)
 const releaseOperation = operation(11, releaseRequest, nothing, (at, r) => at.locks.release(r))
-
-const operations = new Map<number, Operation<any, any>>(
-  [
-    readOperation,
-    batchOperation,
-    lockOperation,
-    revokeFenceOperation,
-    commitOperation,
-    prepareOperation,
-    validateOperation,
-    recordOperation,
-    resolveOperation,
-    outcomeOperation,
-    forgetOperation,
-    releaseOperation,
-    nearBatchOperation,
-    chunkOperation,
-    grantOperation,
-    leaseLeftOperation,
-    feedClockOperation,
-    historyOperation,
-    watchOperation,
-    holdOperation,
-    barrierOperation,
-  ].map((o) => [o.code, o as Operation<any, any>]),
-)
 
 interface Wait {
   readonly key: Uint8Array
@@ -151,15 +132,18 @@ interface Wait {
   readonly fail: (error: DbError) => void
 }
 
+type RoutingHost = Pick<Host, 'io' | 'nodeId' | 'now' | 'transport' | 'peers' | 'liveness' | 'heartbeats'> &
+  Pick<Host, 'router' | 'replicas' | 'replicaFor' | 'lifecycle'>
+
 export class Routing {
-  readonly #host: Host
+  readonly #host: RoutingHost
   readonly #transport: Transport
   readonly #leaseholder: Leaseholder
   /** Requests under way to other nodes. */
   readonly #waits = new Set<Wait>()
   #watching = false
 
-  constructor(host: Host, leaseholder: Leaseholder) {
+  constructor(host: RoutingHost, leaseholder: Leaseholder) {
     this.#host = host
     this.#transport = host.transport
     this.#leaseholder = leaseholder
@@ -372,11 +356,11 @@ export class Routing {
   }
 
   #runFor<Q, A>(gateway: number, op: Operation<Q, A>, request: Q): A | Promise<A> {
-    this.#leaseholder.origin = gateway
+    this.#leaseholder.leases.origin = gateway
     try {
       return op.run(this.#leaseholder, request)
     } finally {
-      this.#leaseholder.origin = this.#host.nodeId
+      this.#leaseholder.leases.origin = this.#host.nodeId
     }
   }
 
@@ -402,7 +386,7 @@ function encoded<T>(tag: number, codec: Codec<T>, value: T): Uint8Array {
   return endMessage(out)
 }
 
-function describeOutage({ router, liveness }: Host, key: Uint8Array): string {
+function describeOutage({ router, liveness }: RoutingHost, key: Uint8Array): string {
   const route = router.find(key)
   if (route === undefined) return 'partition is unavailable: its replicas are unknown'
   const { partition, nodes } = route
@@ -413,7 +397,7 @@ function describeOutage({ router, liveness }: Host, key: Uint8Array): string {
     : `${summary} (unreachable nodes: ${down.join(', ')})`
 }
 
-function unavailable(host: Host, key: Uint8Array): DbError {
+function unavailable(host: RoutingHost, key: Uint8Array): DbError {
   return new DbError('connection_failure', describeOutage(host, key), {
     detail: `This node found no leaseholder for ${patienceMs / 1000} s.`,
     hint: 'Retry when a majority of the partition’s replicas is up and reachable.',

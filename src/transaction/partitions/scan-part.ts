@@ -4,7 +4,7 @@
  *   span       ├────────── part ──────────┤ rest …
  *   answer     rows up to a limit, and where to go on
  *
- * Not here: who may answer (leaseholder.ts, follower-reads.ts), going on (cluster-cursor.ts).
+ * Not here: who may answer (leased-reads.ts, follower-reads.ts), going on (cluster-cursor.ts).
  */
 
 import { END, type Timestamp, WAIT } from '../../base/index.ts'

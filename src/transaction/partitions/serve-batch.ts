@@ -5,6 +5,7 @@
 import { DbError, maxTimestamp } from '../../base/index.ts'
 import { uncertaintyMicros } from '../../replication/index.ts'
 import { keyText } from '../buffer/key-text.ts'
+import type { LeasedReads } from './leased-reads.ts'
 import type { Leaseholder } from './leaseholder.ts'
 import { Misrouted } from './misrouted.ts'
 import {
@@ -18,18 +19,20 @@ import {
   type ScanAnswer,
 } from './requests.ts'
 
+type BatchParts = Pick<Leaseholder, 'host' | 'leases' | 'pending' | 'reads' | 'locks'>
+
 /** Work between two turns of the event loop, in point reads. */
 const sliceWork = 1024
 const scanWork = 16
 
-/** @param reader the leaseholder itself, or its followers for a stale snapshot */
+/** @param reader the leased reads, or the follower reads for a stale snapshot */
 export async function serveBatch(
-  leaseholder: Leaseholder,
-  reader: Pick<Leaseholder, 'read' | 'scan'>,
+  leaseholder: BatchParts,
+  reader: Pick<LeasedReads, 'read' | 'scan'>,
   request: BatchRequest,
 ): Promise<BatchAnswer> {
   const { nodeId: node, io } = leaseholder.host
-  const at = leaseholder.chosen(request.at)
+  const at = leaseholder.leases.chosen(request.at)
   const chooses = request.at === chooseTimestamp
   const uncertainTo = chooses ? at + uncertaintyMicros : request.uncertainTo
   const chosenBy = chooses ? node : request.chosenBy
@@ -48,7 +51,7 @@ export async function serveBatch(
   for (const { key, mode } of request.locks) {
     if (bytesLeft <= 0 || quota <= 0) break
     const one: LockRequest = { owner, transaction: owner.session, key, mode, policy: 'skip' }
-    let answer = leaseholder.lockNow(one, holder!)
+    let answer = leaseholder.locks.lockNow(one, holder!)
     if (answer === undefined || ++work % sliceWork === 0) {
       if (answer !== undefined) await io.tasks.yield()
       answer ??= await lockAfterCommits(leaseholder, one, request.quota === undefined).catch(unanswered)
@@ -63,7 +66,7 @@ export async function serveBatch(
     if (bytesLeft <= 0) break
     if (++work % sliceWork === 0) await io.tasks.yield()
     const one = { key, at, uncertainTo, chosenBy }
-    const answer = leaseholder.readNow(one) ?? (await reader.read(one).catch(unanswered))
+    const answer = leaseholder.reads.readNow(one) ?? (await reader.read(one).catch(unanswered))
     reads.push(answer)
     bytesLeft -= answer?.value?.length ?? 0
   }
@@ -84,9 +87,9 @@ export async function serveBatch(
 }
 
 /** A commit in flight waits for no lock, so waiting for it cannot deadlock. */
-async function lockAfterCommits(leaseholder: Leaseholder, request: LockRequest, waits: boolean): Promise<LockAnswer> {
+async function lockAfterCommits(leaseholder: BatchParts, request: LockRequest, waits: boolean): Promise<LockAnswer> {
   const { key, transaction } = request
-  leaseholder.serving(key, 0)
-  if (waits) await leaseholder.blocking(keyText(key, 0, key.length), maxTimestamp, transaction)?.ready()
-  return leaseholder.lock(request)
+  leaseholder.leases.serving(key, 0)
+  if (waits) await leaseholder.pending.blocking(keyText(key, 0, key.length), maxTimestamp, transaction)?.ready()
+  return leaseholder.locks.lock(request)
 }

@@ -111,7 +111,7 @@ export class Snapshot {
     const edge = store.edge(span, reverse)
     const part = this.#final.part(store.host.replicaFor(edge), edge, span)
     if (part === undefined) return undefined
-    store.leaseholder.requireKept(this.at)
+    store.leaseholder.leases.requireKept(this.at)
     if (!this.#tracksSpans) this.trackSpan(part)
     return part
   }
@@ -123,7 +123,7 @@ export class Snapshot {
   /** Whether this node can read the key without a request. */
   isLocal(key: Uint8Array): boolean {
     const { leaseholder } = this.#transaction.store
-    if (this.#isFinal(key) || leaseholder.serves(key, this.at) !== undefined) return true
+    if (this.#isFinal(key) || leaseholder.leases.serves(key, this.at) !== undefined) return true
     return this.stale && leaseholder.followers.serves(key, this.at) !== undefined
   }
 
@@ -131,7 +131,7 @@ export class Snapshot {
     const transaction = this.#transaction
     if (this.#isFinal(key)) {
       const { store, found } = transaction
-      store.leaseholder.requireKept(this.at)
+      store.leaseholder.leases.requireKept(this.at)
       if (!this.#tracksSpans) this.track(key, undefined)
       const step = store.engine.get(key, this.at, found)
       return step === WAIT ? transaction.waitFor(found) : step
@@ -163,12 +163,13 @@ export class Snapshot {
 
   #readEngine(key: Uint8Array): Step {
     const transaction = this.#transaction
-    const { leaseholder, engine } = transaction.store
+    const { leaseholder, engine, host } = transaction.store
+    const { leases, pending } = leaseholder
     this.chooseHere()
-    leaseholder.requireKept(this.at)
-    if (!this.stale) leaseholder.host.replicaFor(key)?.load.note(leaseholder.origin, key)
+    leases.requireKept(this.at)
+    if (!this.stale) host.replicaFor(key)?.load.note(leases.origin, key)
     const limit = this.localLimit()
-    const blocking = leaseholder.busy ? leaseholder.blocking(transaction.text(key), this.at, 0, limit) : undefined
+    const blocking = pending.busy ? pending.blocking(transaction.text(key), this.at, 0, limit) : undefined
     if (blocking !== undefined) return transaction.waitFor(blocking)
     const step = engine.get(key, limit, transaction.found)
     return step === WAIT ? transaction.waitFor(transaction.found) : step
@@ -176,7 +177,7 @@ export class Snapshot {
 
   /** The end of the uncertainty interval on this node. */
   localLimit(): Timestamp {
-    return this.#transaction.store.leaseholder.uncertainty.limit(this.at, this.uncertainTo, this.#observed)
+    return this.#transaction.store.leaseholder.leases.uncertainty.limit(this.at, this.uncertainTo, this.#observed)
   }
 
   /** Returns an uncertain version's timestamp in a local span, 0 for none, or -1 for WAIT. */

@@ -133,7 +133,7 @@ export class CatalogSync {
 
   async #confirm(table: number, fence: Uint8Array): Promise<boolean> {
     const at = this.fenceOf(table)
-    if ((await this.#cluster.store.leaseholder.fences.read(fence)) > at) return false
+    if ((await this.#cluster.store.leaseholder.commits.fences.read(fence)) > at) return false
     // A leaseholder that has the catalog lease shows that only this node is cut off.
     return (
       this.#cluster.leads(fence) || (await this.#cluster.askLeader(fence, outageTopic, [table, at], outageMs)) === true

@@ -184,7 +184,7 @@ export class Database implements SqlDatabase {
         this.#copy = new CatalogCopy(this.io, options.directory, () => sync.entries(), this.encryption?.keys)
       sync.copy = this.#copy
       this.fenceOf = (table) => sync.fenceOf(table)
-      options.cluster!.store.leaseholder.compileProgram = (bytes) => programs.compile(bytes)
+      options.cluster!.store.leaseholder.reads.compileProgram = (bytes) => programs.compile(bytes)
     }
     this.jobs = new JobRunner(options.io, options.store, options.cluster)
     this.parses = new ParseQueue(options.io.tasks)

@@ -148,11 +148,15 @@ export const leasePlants: readonly Plant[] = [
     breaks: 'A read does not wait for a prepare in its uncertainty interval.',
     edits: [
       {
-        file: 'transaction/partitions/leaseholder.ts',
+        file: 'transaction/partitions/pending-writes.ts',
         find: 'blocking(text, preparedTo,',
         replace: 'blocking(text, at,',
       },
-      { file: 'transaction/partitions/leaseholder.ts', find: '(start, end, preparedTo,', replace: '(start, end, at,' },
+      {
+        file: 'transaction/partitions/pending-writes.ts',
+        find: '(start, end, preparedTo,',
+        replace: '(start, end, at,',
+      },
     ],
     wishes: {},
     test: 'test/sim/unresolved-commit.test.ts',

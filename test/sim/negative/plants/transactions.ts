@@ -3,8 +3,9 @@
  */
 import type { Plant } from '../plant.ts'
 
-const leaseholder = 'transaction/partitions/leaseholder.ts'
-const locks = 'transaction/partitions/lock-owners.ts'
+const pending = 'transaction/partitions/pending-writes.ts'
+const validator = 'transaction/partitions/commit-validator.ts'
+const locks = 'transaction/partitions/row-locks.ts'
 const machine = 'transaction/partitions/machine.ts'
 const coordinator = 'transaction/partitions/coordinator.ts'
 const store = 'transaction/partitions/cluster-store.ts'
@@ -18,10 +19,10 @@ export const transactionPlants: readonly Plant[] = [
     breaks: 'commits do not look whether what they relied on has changed',
     edits: [
       {
-        file: leaseholder,
-        find: '    for (const text of own) {\n      const blocking = this.blocking(text, maxTimestamp, transaction)',
+        file: validator,
+        find: '    for (const text of own) {\n      const blocking = this.#pending.blocking(text, maxTimestamp, transaction)',
         replace:
-          '    if (upTo > 0) return undefined\n    for (const text of own) {\n      const blocking = this.blocking(text, maxTimestamp, transaction)',
+          '    if (upTo > 0) return undefined\n    for (const text of own) {\n      const blocking = this.#pending.blocking(text, maxTimestamp, transaction)',
       },
     ],
     wishes: { ...spread, isolation: 'serializable', faults: ['transfer', 'kill'], workloads: ['lists', 'bank'] },
@@ -37,7 +38,7 @@ export const transactionPlants: readonly Plant[] = [
   {
     name: 'optimistic-reads-unchecked',
     breaks: 'an optimistic write commits although its replica lagged',
-    edits: [{ file: leaseholder, find: 'optimistic ? this.#found.timestamp !== at', replace: 'optimistic ? false' }],
+    edits: [{ file: validator, find: 'optimistic ? this.#found.timestamp !== at', replace: 'optimistic ? false' }],
     wishes: { ...spread, faults: ['split', 'slow'], workloads: ['registers'] },
     guards: /^not-linearizable/,
   },
@@ -73,13 +74,12 @@ export const transactionPlants: readonly Plant[] = [
     breaks: 'a read goes past a prepared write below its timestamp',
     edits: [
       {
-        file: leaseholder,
-        find: '    if (this.machine.prepared.size > 0) {\n      const one = this.machine.prepared.blocking(',
-        replace:
-          '    if (this.machine.prepared.size > 0 && transaction !== 0) {\n      const one = this.machine.prepared.blocking(',
+        file: pending,
+        find: '    if (this.#prepared.size > 0) {\n      const one = this.#prepared.blocking(',
+        replace: '    if (this.#prepared.size > 0 && transaction !== 0) {\n      const one = this.#prepared.blocking(',
       },
       {
-        file: leaseholder,
+        file: pending,
         find: '    if (prepared !== undefined) return prepared\n',
         replace: '    if (transaction !== 0 && prepared !== undefined) return prepared\n',
       },
@@ -92,12 +92,12 @@ export const transactionPlants: readonly Plant[] = [
     breaks: 'a read goes past a write that is on its way to the log with a lower timestamp',
     edits: [
       {
-        file: leaseholder,
+        file: pending,
         find: '    if (this.#inFlightKeys.size > 0) {\n      const one',
         replace: '    if (this.#inFlightKeys.size > 0 && transaction !== 0) {\n      const one',
       },
       {
-        file: leaseholder,
+        file: pending,
         find: '    for (const one of this.#inFlight)\n      if (one.timestamp',
         replace: '    for (const one of this.#inFlight)\n      if (transaction !== 0 && one.timestamp',
       },

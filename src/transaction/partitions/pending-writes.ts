@@ -1,0 +1,195 @@
+/**
+ * The undecided writes that reads, locks and commits of the same keys must wait for: entries that are proposed but not yet
+ * applied, prepared transactions (prepared-keys.ts), and large commits from their registration to their end.
+ */
+import type { Timestamp } from '../../base/index.ts'
+import type { Host, Outcome, PartitionReplica } from '../../replication/index.ts'
+import type { Span } from '../../storage/index.ts'
+import { keyText } from '../buffer/key-text.ts'
+import type { Chunked } from './chunks.ts'
+import type { Applied } from './machine.ts'
+import { Misrouted, outcomeUnknown } from './misrouted.ts'
+import type { PreparedKeys } from './prepared-keys.ts'
+
+export interface Blocking {
+  readonly transaction: number
+  readonly timestamp: Timestamp
+  /** It waits for no other transaction, so any may wait for it. */
+  readonly waitsForNobody?: boolean
+  ready(): Promise<void>
+}
+
+/** Only later transactions wait for earlier ones, which rules out deadlocks. */
+export function mayWait(transaction: number, blocking: Blocking): boolean {
+  return transaction > blocking.transaction || blocking.waitsForNobody === true
+}
+
+/** A write in flight. `keys` are those of one entry, or the staged chunks of a large commit. */
+export class Flight<Keys> implements Blocking {
+  readonly transaction: number
+  readonly timestamp: Timestamp
+  readonly keys: Keys
+  readonly replica: PartitionReplica
+  waitsForNobody = false
+  /** The log index of its entry. */
+  index = 0
+  readonly #waiters: (() => void)[] = []
+  #done = false
+
+  constructor(transaction: number, timestamp: Timestamp, keys: Keys, replica: PartitionReplica) {
+    this.transaction = transaction
+    this.timestamp = timestamp
+    this.keys = keys
+    this.replica = replica
+  }
+
+  ready(): Promise<void> {
+    if (this.#done) return Promise.resolve()
+    return new Promise((done) => this.#waiters.push(done))
+  }
+
+  end(): void {
+    this.#done = true
+    this.wake()
+  }
+
+  /** Makes its waiters check again. */
+  wake(): void {
+    for (const done of this.#waiters.splice(0)) done()
+  }
+}
+
+class Proposal extends Flight<readonly string[]> {
+  sinceMicros = 0
+  /** Tells the proposer that the outcome is unknown. The entry may still be applied. */
+  giveUp!: () => void
+}
+
+export class PendingWrites {
+  readonly #host: Pick<Host, 'now'>
+  readonly #prepared: PreparedKeys
+  /** In the order of proposal. */
+  readonly #inFlight = new Set<Proposal>()
+  readonly #inFlightKeys = new Map<string, Proposal>()
+  readonly #large = new Set<Flight<Chunked>>()
+
+  constructor(host: Pick<Host, 'now'>, prepared: PreparedKeys) {
+    this.#host = host
+    this.#prepared = prepared
+  }
+
+  /**
+   * Returns another transaction's undecided write to the key, at or below the timestamp.
+   * @param preparedTo a read's uncertainty limit: a prepared transaction may have committed on another node already
+   */
+  blocking(text: string, at: Timestamp, transaction: number, preparedTo = at): Blocking | undefined {
+    if (this.#inFlightKeys.size > 0) {
+      const one = this.#inFlightKeys.get(text)
+      if (one !== undefined && one.timestamp <= at && one.transaction !== transaction) return one
+    }
+    if (this.#prepared.size > 0) {
+      const one = this.#prepared.blocking(text, preparedTo, transaction)
+      if (one !== undefined) return one
+    }
+    if (this.#large.size === 0) return undefined
+    for (const one of this.#large)
+      if (one.timestamp <= at && one.transaction !== transaction && one.keys.has(text)) return one
+    return undefined
+  }
+
+  /** False if no key is blocked. */
+  get busy(): boolean {
+    return this.#inFlightKeys.size > 0 || this.#prepared.size > 0 || this.#large.size > 0
+  }
+
+  blockingSpan(span: Span, at: Timestamp, transaction: number, preparedTo = at): Blocking | undefined {
+    if (this.#inFlight.size === 0 && this.#prepared.size + this.#large.size === 0) return undefined
+    const start = keyText(span.start, 0, span.start.length)
+    const end = span.end === undefined ? undefined : keyText(span.end, 0, span.end.length)
+    const inside = (text: string) => text >= start && (end === undefined || text < end)
+    for (const one of this.#inFlight)
+      if (one.timestamp <= at && one.transaction !== transaction && one.keys.some(inside)) return one
+    const prepared = this.#prepared.blockingSpan(start, end, preparedTo, transaction)
+    if (prepared !== undefined) return prepared
+    for (const one of this.#large)
+      if (one.timestamp <= at && one.transaction !== transaction && one.keys.overlaps(start, end)) return one
+    return undefined
+  }
+
+  /** Returns another transaction's undecided write to a key of the chunks. */
+  blockingChunks(chunked: Chunked): Blocking | undefined {
+    for (const one of this.#large) if (one.transaction !== chunked.transaction && chunked.meets(one.keys)) return one
+    for (const one of this.#inFlight)
+      if (one.transaction !== chunked.transaction && one.keys.some((text) => chunked.has(text))) return one
+    return this.#prepared.among(chunked)
+  }
+
+  /** Replicates an entry; its keys are in flight until it is applied. Throws Misrouted, statement_completion_unknown. */
+  propose(
+    replica: PartitionReplica,
+    payload: Uint8Array,
+    transaction: number,
+    timestamp: Timestamp,
+    keys: readonly string[],
+  ): Promise<Applied> {
+    return new Promise((done, fail) => {
+      const flight = new Proposal(transaction, timestamp, keys, replica)
+      flight.sinceMicros = this.#host.now()
+      flight.giveUp = () => fail(outcomeUnknown())
+      const end = (outcome: Outcome) => {
+        this.#land(flight)
+        if (outcome.kind === 'applied') done(outcome.result as Applied)
+        else if (outcome.kind === 'dropped') fail(new Misrouted(undefined))
+        else fail(outcomeUnknown())
+      }
+      if (!replica.propose(payload, transaction, end, keys.length === 0)) {
+        fail(new Misrouted(undefined))
+        return
+      }
+      flight.index = replica.raft.lastIndex
+      this.#inFlight.add(flight)
+      for (const key of keys) this.#inFlightKeys.set(key, flight)
+    })
+  }
+
+  /** Reports an unknown outcome for proposals that no quorum has acknowledged in time. */
+  expire(afterMicros: number): void {
+    const now = this.#host.now()
+    for (const one of this.#inFlight) {
+      if (now - one.sinceMicros < afterMicros) return
+      // A committed entry will be applied, however long that takes.
+      if (one.index > one.replica.raft.commit) one.giveUp()
+    }
+  }
+
+  #land(flight: Proposal): void {
+    this.#inFlight.delete(flight)
+    for (const key of flight.keys) if (this.#inFlightKeys.get(key) === flight) this.#inFlightKeys.delete(key)
+    flight.end()
+  }
+
+  /** Returns the transaction's entry in flight in the partition. */
+  proposalOf(transaction: number, replica: PartitionReplica): Blocking | undefined {
+    return [...this.#inFlight].find((one) => one.transaction === transaction && one.replica === replica)
+  }
+
+  /** Blocks the keys of a large commit until `endLarge`. */
+  beginLarge(flight: Flight<Chunked>): void {
+    flight.waitsForNobody = true
+    this.#large.add(flight)
+  }
+
+  endLarge(flight: Flight<Chunked>): void {
+    this.#large.delete(flight)
+    flight.end()
+  }
+
+  isCommittingLarge(transaction: number): boolean {
+    return [...this.#large].some((one) => one.transaction === transaction)
+  }
+
+  /** Returns the writes in flight in a partition. */
+  flightsOf(replica: PartitionReplica): Flight<unknown>[] {
+    return [...this.#inFlight, ...this.#large].filter((one) => one.replica === replica)
+  }
+}

@@ -1,0 +1,275 @@
+/**
+ * The row locks that this node grants as a leaseholder, to the transactions of all nodes.
+ *
+ * An owner is named "node:transaction". Each lock records since when it has been held: a lost lease loses its locks, and a
+ * lock that is taken again is a new one. lock-table.ts queues the waiters.
+ */
+import { DbError, maxTimestamp, ROW, type Timestamp, WAIT } from '../../base/index.ts'
+import { copyOf } from '../../encoding/index.ts'
+import { covers, type LocalNode } from '../../replication/index.ts'
+import type { Found, Span } from '../../storage/index.ts'
+import { keyText, textKey } from '../buffer/key-text.ts'
+import { LockSet } from '../buffer/lock-set.ts'
+import { endWait, forKeyShare, LockOwner, type LockTable } from '../lock-table.ts'
+import { rowLockNotAvailable } from '../transaction.ts'
+import type { Leases } from './leases.ts'
+import { aborted, Misrouted } from './misrouted.ts'
+import type { PendingWrites } from './pending-writes.ts'
+import type { KeyCheck, LockAnswer, LockRequest, OwnerId, ReleaseRequest } from './requests.ts'
+
+/** A lease transfer carries the partition's locks in one message. */
+const maxExportedLocks = 200_000
+
+function ownerName({ node, session }: OwnerId): string {
+  return `${node}:${session}`
+}
+
+const superseded = new DbError('query_canceled', 'the transaction requested another lock')
+
+export class RowLocks {
+  readonly #host: LocalNode
+  readonly #leases: Leases
+  readonly #pending: PendingWrites
+  readonly #rows: LockTable
+  readonly #found: Found
+  readonly #owners = new Map<string, LockOwner>()
+  /** Each lock's timestamp is the start of its unbroken tenure. That of an imported lock is unknown, and maximal. */
+  readonly #held = new Map<LockOwner, LockSet>()
+
+  constructor(host: LocalNode, leases: Leases, pending: PendingWrites, rows: LockTable) {
+    this.#host = host
+    this.#leases = leases
+    this.#pending = pending
+    this.#rows = rows
+    this.#found = host.engine.found()
+  }
+
+  get byName(): ReadonlyMap<string, LockOwner> {
+    return this.#owners
+  }
+
+  of(id: OwnerId): LockOwner {
+    const name = ownerName(id)
+    let owner = this.#owners.get(name)
+    if (owner === undefined) {
+      owner = new LockOwner(id.session)
+      this.#owners.set(name, owner)
+    }
+    return owner
+  }
+
+  /** Makes a session of this node known as the owner that its id names. */
+  adopt(id: OwnerId, owner: LockOwner): void {
+    this.#owners.set(ownerName(id), owner)
+  }
+
+  /** Returns undefined if the lock cannot be granted without waiting. The caller then uses `lock`. */
+  lockNow(request: LockRequest, owner: LockOwner): LockAnswer | undefined {
+    const { key, mode } = request
+    if (owner.waiting !== undefined) return undefined
+    const replica = this.#leases.serves(key, 0)
+    if (replica === undefined || replica.frozen) return undefined
+    const text = keyText(key, 0, key.length)
+    if (this.#pending.blocking(text, maxTimestamp, request.transaction) !== undefined) return undefined
+    if (!this.#rows.tryAcquire(owner, text, mode)) return undefined
+    return this.#lockAnswer(key, this.#found, this.#hold(owner, text, mode, this.#host.clock.next()))
+  }
+
+  /** Throws lock_not_available, deadlock_detected, Misrouted. */
+  async lock(request: LockRequest): Promise<LockAnswer> {
+    const owner = this.of(request.owner)
+    try {
+      return await this.#lock(request, owner)
+    } catch (error) {
+      if (error !== superseded) this.#rows.giveUp(owner)
+      throw error
+    }
+  }
+
+  async #lock(request: LockRequest, owner: LockOwner): Promise<LockAnswer> {
+    const { key, mode, policy } = request
+    const name = ownerName(request.owner)
+    const text = keyText(key, 0, key.length)
+    for (;;) {
+      // The transaction ended during the wait, so nobody would release the lock.
+      if (this.#owners.get(name) !== owner) throw new DbError('query_canceled', 'the transaction has ended')
+      // A transfer has already sent the locks to the next leader, which would never learn of this one.
+      if (this.#leases.serving(key, 0).frozen) throw new Misrouted(undefined)
+      const blocking = this.#pending.blocking(text, maxTimestamp, request.transaction)
+      if (blocking !== undefined) {
+        if (policy === 'nowait') throw rowLockNotAvailable()
+        if (policy === 'skip') return notGranted(this.#host.nodeId)
+        await blocking.ready()
+        continue
+      }
+      // An earlier request was cancelled or timed out, so nobody waits for its lock.
+      const former = owner.waiting
+      if (former !== undefined && former.lock.key !== text) endWait(owner, superseded)
+      if (policy === 'wait') {
+        if (!this.#rows.acquire(owner, text, mode)) {
+          const wait = owner.waiting!
+          await wait.promise
+          if (wait.error !== undefined && owner.waiting !== wait) throw wait.error
+          continue
+        }
+      } else if (!this.#rows.tryAcquire(owner, text, mode)) {
+        if (policy === 'nowait') throw rowLockNotAvailable()
+        return notGranted(this.#host.nodeId)
+      }
+      const since = this.#hold(owner, text, mode, this.#host.clock.next())
+      const found = this.#host.engine.found()
+      const answer = this.#lockAnswer(key, found, since)
+      if (answer !== undefined) return answer
+      await found.ready()
+    }
+  }
+
+  #lockAnswer(key: Uint8Array, found: Found, since: Timestamp): LockAnswer | undefined {
+    const step = this.#host.engine.get(key, maxTimestamp, found)
+    if (step === WAIT) return undefined
+    const value = step === ROW ? copyOf(found.slab.bytes, found.valueStart, found.valueEnd) : undefined
+    return {
+      granted: true,
+      node: this.#host.nodeId,
+      at: this.#host.clock.next(),
+      since,
+      timestamp: found.timestamp,
+      value,
+    }
+  }
+
+  /** Takes the lock that an optimistic run went without. Throws serialization_failure instead of waiting. */
+  lockLate(id: OwnerId, { key, at, mode }: KeyCheck, text: string, upTo: Timestamp): void {
+    if (at > upTo) throw aborted('it read a version above its commit timestamp')
+    if (mode === undefined) return
+    const owner = this.of(id)
+    if (this.#leases.serving(key, 0).frozen || !this.#rows.tryAcquire(owner, text, mode))
+      throw aborted('a row that it needs is locked')
+    this.#hold(owner, text, mode, this.#host.clock.next())
+  }
+
+  /** Records a granted lock. Returns since when the owner has held a lock on the row. */
+  #hold(owner: LockOwner, text: string, mode: number, now: Timestamp): Timestamp {
+    let locks = this.#held.get(owner)
+    if (locks === undefined) this.#held.set(owner, (locks = new LockSet()))
+    const id = locks.intern(text)
+    const since = locks.mode(id) < 0 ? now : locks.timestamp(id)
+    locks.set(id, Math.max(mode, locks.mode(id)), since)
+    if (locks.large) this.#rows.keepImplicit(owner, locks)
+    return since
+  }
+
+  heldBy(id: OwnerId): LockSet | undefined {
+    const owner = this.#owners.get(ownerName(id))
+    return owner && this.#held.get(owner)
+  }
+
+  /**
+   * Whether a lock FOR KEY SHARE has kept the row's key since `at`: then other changes to the row do not matter. What a former
+   * leader told of may be late, when others have had the row since. Raises serialization_failure when the lock is gone: it died
+   * with a leader, and others may have relied on there being none.
+   */
+  hasKept(held: LockSet | undefined, text: string, mode: number | undefined, at: Timestamp): boolean {
+    if (mode === undefined) return false
+    const id = held?.find(text) ?? -1
+    const since = id < 0 ? undefined : held!.timestamp(id)
+    if (since === undefined) throw aborted('one of its row locks was lost in a leader change')
+    return mode === forKeyShare && since <= at
+  }
+
+  release({ owner: id, keys }: ReleaseRequest): void {
+    const name = ownerName(id)
+    const owner = this.#owners.get(name)
+    if (owner === undefined) return
+    if (keys === undefined) {
+      if (owner.waiting !== undefined) endWait(owner, new DbError('query_canceled', 'the transaction has ended'))
+      this.releaseAll(owner)
+      this.#owners.delete(name)
+      return
+    }
+    const locks = this.#held.get(owner)
+    for (const key of keys) {
+      const lock = locks?.find(keyText(key, 0, key.length)) ?? -1
+      if (lock >= 0) this.#releaseOne(owner, locks!, lock)
+    }
+  }
+
+  #releaseOne(owner: LockOwner, locks: LockSet, id: number): void {
+    locks.release(id)
+    this.#rows.release(owner, locks.text(id))
+  }
+
+  releaseAll(owner: LockOwner): void {
+    const locks = this.#held.get(owner)
+    if (locks === undefined) return
+    this.#held.delete(owner)
+    this.#rows.releaseSet(owner, locks)
+  }
+
+  /** Releases the locks in a partition that this node no longer leads. */
+  lose(span: Span): void {
+    const { start, end } = span
+    for (const [owner, locks] of this.#held)
+      for (let id = 0; id < locks.size; id++) if (locks.isHeldIn(id, start, end)) this.#releaseOne(owner, locks, id)
+    this.abortWaits(span)
+  }
+
+  /** Makes the requests that wait for locks in the span look for the leaseholder again. */
+  abortWaits(span: Span): void {
+    this.#rows.abortWaits((text) => covers(span, textKey(text)), new Misrouted(undefined))
+  }
+
+  /** Transactions that hold or wait for locks here, by node. */
+  transactions(): Map<number, number[]> {
+    const out = new Map<number, number[]>()
+    for (const name of this.#owners.keys()) {
+      const [node, session] = name.split(':').map(Number)
+      const list = out.get(node)
+      if (list === undefined) out.set(node, [session])
+      else list.push(session)
+    }
+    return out
+  }
+
+  /** A gateway is gone: nobody will release what its sessions hold. */
+  forgetNode(node: number): void {
+    for (const [name, owner] of [...this.#owners]) {
+      if (!name.startsWith(`${node}:`)) continue
+      endWait(owner, new DbError('connection_failure', "the transaction's gateway is down"))
+      this.releaseAll(owner)
+      this.#owners.delete(name)
+    }
+  }
+
+  /** Encodes a partition's locks for its next leader. Throws object_in_use if they are too many. */
+  export({ start, end }: Span): Uint8Array {
+    const out: [string, string, number][] = []
+    for (const [name, owner] of this.#owners) {
+      const locks = this.#held.get(owner)
+      for (let id = 0; locks !== undefined && id < locks.size; id++) {
+        if (!locks.isHeldIn(id, start, end)) continue
+        if (out.push([name, locks.text(id), 1 << locks.mode(id)]) > maxExportedLocks) throw tooManyLocks()
+      }
+    }
+    return Buffer.from(JSON.stringify(out))
+  }
+
+  import(locks: Uint8Array): void {
+    for (const [name, text, modes] of JSON.parse(Buffer.from(locks).toString()) as [string, string, number][]) {
+      const [node, session] = name.split(':').map(Number)
+      const owner = this.of({ node, session })
+      for (let mode = 0; mode < 4; mode++)
+        if (modes & (1 << mode) && this.#rows.tryAcquire(owner, text, mode)) this.#hold(owner, text, mode, maxTimestamp)
+    }
+  }
+}
+
+function notGranted(node: number): LockAnswer {
+  return { granted: false, node, at: 0, since: 0, timestamp: 0, value: undefined }
+}
+
+function tooManyLocks(): DbError {
+  return new DbError('object_in_use', `the lease cannot move while more than ${maxExportedLocks} rows are locked`, {
+    hint: 'Retry when the large transaction has ended.',
+  })
+}

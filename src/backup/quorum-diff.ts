@@ -2,7 +2,7 @@
  * Reduces a scan of the quorum tables to its differences from earlier backups, by a merge join in key order.
  * Replicas purge tombstones within seconds, so a row that has vanished since gets a tombstone here.
  */
-import { DbError } from '../base/index.ts'
+import { DbError, sameBytes } from '../base/index.ts'
 import {
   compareStamps,
   decodeRecord,
@@ -10,7 +10,6 @@ import {
   mergeEncoded,
   noBytes,
   noRecord,
-  sameBytes,
 } from '../replication/quorum/index.ts'
 import { compareKeys } from '../storage/index.ts'
 import type { Manifest } from './repository/manifest.ts'

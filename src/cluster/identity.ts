@@ -9,7 +9,7 @@
  *
  * Not here: the data below (storage/data-directory.ts), what the ranges are for (identifiers.ts).
  */
-import { checkVersion, DbError, formats } from '../base/index.ts'
+import { checkVersion, DbError, formats, Mutex } from '../base/index.ts'
 import { type Io, readText } from '../io/index.ts'
 import { checksum } from './checksum.ts'
 import { type IdentifierRange, isRange } from './identifiers.ts'
@@ -50,7 +50,7 @@ export class IdentityFile {
   readonly #io: Io
   readonly #directory: string
   #identity: NodeIdentity
-  #saving: Promise<void> = Promise.resolve()
+  readonly #mutex = new Mutex()
 
   private constructor(io: Io, directory: string, identity: NodeIdentity) {
     this.#io = io
@@ -93,13 +93,11 @@ export class IdentityFile {
 
   /** Changes what is kept; durable when it returns. Changes are written in the order of the calls. */
   save(change: Partial<Pick<NodeIdentity, 'incarnation' | 'ranges' | 'clusterVersion' | 'deposit'>>): Promise<void> {
-    const saved = this.#saving.then(async () => {
+    return this.#mutex.run(async () => {
       const next = { ...this.#identity, ...change }
       await this.#write(next)
       this.#identity = next
     })
-    this.#saving = saved.catch(() => {})
-    return saved
   }
 
   async #write(identity: NodeIdentity): Promise<void> {

@@ -4,6 +4,7 @@
  * Each start is a run with a random id, and a position that rises as the node writes. A node durably remembers the last run
  * and position that it saw of each peer, and talks to the peer only if they lie on the history that the peer presents.
  */
+import { Mutex } from '../base/index.ts'
 import type { NodeId } from './transport.ts'
 
 export type Run = readonly [incarnation: number, id: string, position: number]
@@ -37,7 +38,7 @@ export class NodeHistory {
   #durable: StoredHistory
   #latest: StoredHistory
   readonly #write: (history: StoredHistory) => Promise<void>
-  #saving = Promise.resolve()
+  readonly #mutex = new Mutex()
 
   /** Begins a run. Call `save` before presenting it. */
   constructor(stored: StoredHistory, run: Run, write: (history: StoredHistory) => Promise<void>) {
@@ -84,12 +85,10 @@ export class NodeHistory {
   }
 
   save(force = false): Promise<void> {
-    const saved = this.#saving.then(async () => {
+    return this.#mutex.run(async () => {
       const latest = this.#latest
       if (force || latest !== this.#durable) await this.#write(latest)
       this.#durable = latest
     })
-    this.#saving = saved.catch(() => {})
-    return saved
   }
 }

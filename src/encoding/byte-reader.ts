@@ -2,17 +2,13 @@
  * A bounds-checked reader of the big-endian formats that `ByteWriter` writes. The bytes may come from a disk, a node or a
  * sync peer. Browsers load this module, so it does not use Buffer.
  */
-import { DbError } from '../base/index.ts'
+import { DbError, getU32 } from '../base/index.ts'
 
 const decoder = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true })
 const scratch = new DataView(new ArrayBuffer(8))
 
 function corrupted(cause: string): DbError {
   return new DbError('data_corrupted', `malformed message: ${cause}`)
-}
-
-export function getU32(b: Uint8Array, at: number): number {
-  return ((b[at] << 24) | (b[at + 1] << 16) | (b[at + 2] << 8) | b[at + 3]) >>> 0
 }
 
 export class ByteReader {

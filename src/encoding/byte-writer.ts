@@ -2,6 +2,8 @@
  * A growable byte buffer to append to: protocol messages, row tuples, keys, write sets. Big-endian, as PostgreSQL's
  * protocol and our keys are. One instance is reused for many values; `bytes` is a view, `copy` a copy.
  */
+import { putU32 } from '../base/index.ts'
+
 const { copy } = Buffer.prototype
 
 /** Copies a part between any byte arrays, without the view of it that `set` wants. */
@@ -74,22 +76,13 @@ export class ByteWriter {
   /** Also writes a signed 32-bit integer: the bits are the same. */
   u32(value: number): void {
     this.reserve(4)
-    const b = this.buffer
-    let at = this.length
-    b[at++] = value >>> 24
-    b[at++] = value >>> 16
-    b[at++] = value >>> 8
-    b[at++] = value
-    this.length = at
+    putU32(this.buffer, this.length, value)
+    this.length += 4
   }
 
   /** Overwrites four bytes written earlier, at `position`. */
   u32At(position: number, value: number): void {
-    const b = this.buffer
-    b[position] = value >>> 24
-    b[position + 1] = value >>> 16
-    b[position + 2] = value >>> 8
-    b[position + 3] = value
+    putU32(this.buffer, position, value)
   }
 
   /** A safe integer, negative ones in two's complement, as 8 bytes. */

@@ -12,7 +12,7 @@
  *
  * Not here: which layout a table has (the catalog), what variable bytes mean (the column's type).
  */
-import { assert } from '../base/index.ts'
+import { assert, putU32 } from '../base/index.ts'
 import type { ByteWriter } from './byte-writer.ts'
 
 /** 'date' and 'timestamp' are i32 and i64 whose extremes stand for ∓Infinity. */
@@ -155,10 +155,10 @@ function writeFixed(b: Buffer, at: number, kind: ColumnKind, value: any): void {
       return
     case 'i32':
     case 'u32':
-      writeInt32(b, at, value)
+      putU32(b, at, value)
       return
     case 'date':
-      writeInt32(
+      putU32(
         b,
         at,
         value === Number.POSITIVE_INFINITY ? 0x7fffffff : value === Number.NEGATIVE_INFINITY ? -0x80000000 : value,
@@ -183,19 +183,12 @@ function writeFixed(b: Buffer, at: number, kind: ColumnKind, value: any): void {
   }
 }
 
-function writeInt32(b: Uint8Array, at: number, value: number): void {
-  b[at] = value >>> 24
-  b[at + 1] = value >>> 16
-  b[at + 2] = value >>> 8
-  b[at + 3] = value
-}
-
 function writeInt64(b: Buffer, at: number, value: number | bigint): void {
   if (typeof value === 'bigint') {
     b.writeBigInt64BE(value, at)
     return
   }
   const high = Math.floor(value / 0x1_0000_0000)
-  writeInt32(b, at, high | 0)
-  writeInt32(b, at + 4, (value - high * 0x1_0000_0000) | 0)
+  putU32(b, at, high | 0)
+  putU32(b, at + 4, (value - high * 0x1_0000_0000) | 0)
 }

@@ -11,6 +11,7 @@
  *
  * Keys are unique within a set, in any order.
  */
+import { getU32 } from '../base/index.ts'
 import { ByteWriter } from './byte-writer.ts'
 
 export const writeSetHeader = 12
@@ -112,8 +113,8 @@ export class WriteSetReader {
 
   constructor(bytes: Uint8Array) {
     this.bytes = bytes
-    this.timestamp = u32(bytes, 0) * 0x1_0000_0000 + u32(bytes, 4)
-    this.count = u32(bytes, 8)
+    this.timestamp = getU32(bytes, 0) * 0x1_0000_0000 + getU32(bytes, 4)
+    this.count = getU32(bytes, 8)
     this.left = this.count
   }
 
@@ -157,8 +158,4 @@ export class WriteSetReader {
     } while (byte >= 0x80)
     return value
   }
-}
-
-function u32(b: Uint8Array, at: number): number {
-  return ((b[at] << 24) | (b[at + 1] << 16) | (b[at + 2] << 8) | b[at + 3]) >>> 0
 }

@@ -7,7 +7,7 @@
  *
  * Not here: the asking side (sync.ts), bytes (replication/sync/message.ts).
  */
-import { DbError } from '../../base/index.ts'
+import { DbError, sameBytes } from '../../base/index.ts'
 import {
   type AnswerMessage,
   answerRanges,
@@ -23,7 +23,6 @@ import {
   type Offer,
   type OfferMessage,
   type Stretch,
-  sameBytes,
   sameLife,
   sameMark,
 } from '../../replication/sync/index.ts'

@@ -10,7 +10,7 @@
  *
  * Not here: waiting, reading (mapped-event-store.ts).
  */
-import type { Timestamp } from '../../base/index.ts'
+import { sameBytes, type Timestamp } from '../../base/index.ts'
 import {
   type ByteOutput,
   byRank,
@@ -23,7 +23,6 @@ import {
   joinCells,
   othersKept,
   recordKey,
-  sameBytes,
   sameValue,
   toHex,
   travelling,

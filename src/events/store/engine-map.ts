@@ -12,10 +12,9 @@
  *
  * Not here: what is in the maps, whose stream and prefix these are (the composition root).
  */
-import { DbError, END, maxTimestamp, microtask, ROW, WAIT } from '../../base/index.ts'
+import { DbError, END, getU32, maxTimestamp, microtask, putU32, ROW, WAIT } from '../../base/index.ts'
 import { WriteSetBuilder } from '../../encoding/index.ts'
 import type { Tasks } from '../../io/index.ts'
-import { getU32, putU32 } from '../../replication/sync/index.ts'
 import { type CommitLog, diskFull, type Engine, type EntryBatch, maxKeyBytes } from '../../storage/index.ts'
 import type { Change, Entry, OrderedMap, ScanOptions } from './ordered-map.ts'
 

@@ -5,8 +5,9 @@
  *
  * Not here: times and texts of keys (store-reader.ts).
  */
-import { compareBytes, recordKey } from '../../replication/sync/index.ts'
-import { type EventFinder, successor } from './finder.ts'
+import { compareBytes, successor } from '../../base/index.ts'
+import { recordKey } from '../../replication/sync/index.ts'
+import type { EventFinder } from './finder.ts'
 import { readEventValue, type StoredCell } from './layout.ts'
 import type { OrderedMap, ScanOptions } from './ordered-map.ts'
 import { type Run, readRun, runKey, runsFrom, runsTo } from './run.ts'

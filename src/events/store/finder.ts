@@ -9,8 +9,8 @@
  *
  * Not here: bytes (layout.ts, run.ts), what readers get of it (store-reader.ts).
  */
-import { assert } from '../../base/index.ts'
-import { compareBytes, ulidBytes } from '../../replication/sync/index.ts'
+import { assert, compareBytes, successor } from '../../base/index.ts'
+import { ulidBytes } from '../../replication/sync/index.ts'
 import {
   eventKey,
   readEventValue,
@@ -265,11 +265,4 @@ function ascending(keys: readonly Uint8Array[]): boolean {
 function compareTail(inSpace: Uint8Array, key: Uint8Array): number {
   for (let i = 0; i < ulidBytes; i++) if (inSpace[1 + i] !== key[i]) return inSpace[1 + i] - key[i]
   return 0
-}
-
-/** The first key behind one. */
-export function successor(key: Uint8Array): Uint8Array {
-  const out = new Uint8Array(key.length + 1)
-  out.set(key)
-  return out
 }

@@ -12,15 +12,13 @@
  *
  * Not here: records (replication/sync/record.ts), when what is written (commit-group.ts).
  */
-import { DbError, formats } from '../../base/index.ts'
+import { DbError, formats, getU32, putU32 } from '../../base/index.ts'
 import {
   ByteOutput,
   getSafe64,
-  getU32,
   hashBytes,
   incarnationBytes,
   putSafe64,
-  putU32,
   stampBytes,
   storeBytes,
   syncReader,
@@ -42,10 +40,8 @@ const lifeFormat = formats.eventStore.current
 export const lifeKey = Uint8Array.of(0)
 export const peersFrom = Uint8Array.of(peerSpace)
 export const peersTo = Uint8Array.of(peerSpace + 1)
-export const othersFrom = Uint8Array.of(otherSpace)
 export const othersTo = Uint8Array.of(otherSpace + 1)
 export const eventsTo = Uint8Array.of(eventSpace + 1)
-export const receptionTo = Uint8Array.of(receptionSpace + 1)
 
 export function eventKey(key: Uint8Array): Uint8Array {
   const out = new Uint8Array(eventKeyBytes)

@@ -10,11 +10,10 @@
  * Not here: bytes (layout.ts), what a group changes (commit-group.ts), what waits for what (write-queue.ts), talking to
  * other stores (sync.ts, answer-sync.ts).
  */
-import { DbError } from '../../base/index.ts'
+import { compareBytes, DbError, sameBytes } from '../../base/index.ts'
 import type { Clock, Random } from '../../io/index.ts'
 import {
   checkContentType,
-  compareBytes,
   formatUlid,
   type Hashed,
   hashRecord,
@@ -30,7 +29,6 @@ import {
   readRecord,
   recordKey,
   type Stretch,
-  sameBytes,
   storeBytes,
   toHex,
   ulidBytes,

@@ -5,8 +5,7 @@
  *
  * Not here: durability.
  */
-import { DbError } from '../../base/index.ts'
-import { compareBytes } from '../../replication/sync/index.ts'
+import { compareBytes, DbError } from '../../base/index.ts'
 import type { Change, Entry, OrderedMap, ScanOptions } from './ordered-map.ts'
 
 const chunkEntries = 512

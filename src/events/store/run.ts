@@ -15,13 +15,11 @@
  *
  * Not here: when runs are written (commit-group.ts), who looks for a key (finder.ts).
  */
-import type { Timestamp } from '../../base/index.ts'
+import { compareBytes, getU32, type Timestamp } from '../../base/index.ts'
 import {
   ByteOutput,
-  compareBytes,
   digestInto,
   getSafe64,
-  getU32,
   hashBytes,
   hashRecord,
   headKeyAt,

@@ -3,10 +3,9 @@
  *
  * Not here: writes (store-writer.ts).
  */
-import { DbError } from '../../base/index.ts'
+import { compareBytes, DbError, sameBytes, successor } from '../../base/index.ts'
 import {
   beginning,
-  compareBytes,
   fromHex,
   type Hashed,
   hashBytes,
@@ -18,13 +17,12 @@ import {
   parseUlid,
   putUlidTime,
   recordKey,
-  sameBytes,
   toHex,
   ulidBytes,
 } from '../../replication/sync/index.ts'
 import { cellsWithin } from './event-range.ts'
 import type { ChangesPage, Conflict, ConflictsPage, RangePage, StoredEvent } from './event-store.ts'
-import { Ahead, EventFinder, successor } from './finder.ts'
+import { Ahead, EventFinder } from './finder.ts'
 import { eventKey, eventsTo, type Life, otherKey, othersOfKey, othersTo, type StoredCell } from './layout.ts'
 import type { OrderedMap } from './ordered-map.ts'
 import { byTime, storedEvent } from './stored-event.ts'

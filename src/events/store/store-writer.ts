@@ -9,7 +9,7 @@
  *
  * Not here: bytes (layout.ts), reading (store-reader.ts), checks that need nothing of the store (mapped-event-store.ts).
  */
-import { DbError, HybridClock } from '../../base/index.ts'
+import { DbError, HybridClock, sameBytes } from '../../base/index.ts'
 import type { Clock, Random } from '../../io/index.ts'
 import {
   ByteOutput,
@@ -26,7 +26,6 @@ import {
   recordHead,
   recordKey,
   redactionOf,
-  sameBytes,
   sameLife,
   sameValue,
   stampBytes,

@@ -10,13 +10,12 @@
  *
  * Not here: the answering side (answer-sync.ts), channels (wire/http).
  */
-import { DbError } from '../../base/index.ts'
+import { compareBytes, DbError, sameBytes } from '../../base/index.ts'
 import {
   type AnswerMessage,
   beginning,
   type CarriedMessage,
   Comparison,
-  compareBytes,
   decodeMessage,
   encodeMessage,
   formatUlid,
@@ -27,7 +26,6 @@ import {
   type Offer,
   type RangeId,
   type Stretch,
-  sameBytes,
   sameLife,
   sameMark,
   toHex,

@@ -1,10 +1,9 @@
 /** The writer of a table with a TTL. It deletes an expired row that holds a unique key which another row needs. */
-import { ROW } from '../../base/index.ts'
+import { ROW, sameBytes } from '../../base/index.ts'
 import { type Execution, patiently } from '../../sql/execute/execution.ts'
 import { latest, lock } from '../../sql/execute/modify/row-locks.ts'
 import {
   type ConflictingRow,
-  equalBytes,
   RowWriter,
   type WriterOptions,
   type Writing,
@@ -59,12 +58,12 @@ export class ExpiringWriter extends RowWriter {
   override *update(x: Execution, oldKey: Uint8Array, old: readonly Value[], values: readonly Value[]): Writing {
     const { access, indexes } = this.options
     const key = access.keyColumns.length === 0 ? oldKey : this.keyOf(x, values)
-    const moved = equalBytes(key, oldKey) ? [] : [access.primary!]
+    const moved = sameBytes(key, oldKey) ? [] : [access.primary!]
     for (const index of indexes) {
       if (!index.access.info.unique) continue
       const entry = (row: readonly Value[]) => patiently(x, () => this.indexEntry(x, index, row, oldKey))
       const [before, after] = [yield* entry(old), yield* entry(values)]
-      if (after?.unique && (before === undefined || !equalBytes(before.key, after.key))) moved.push(index.access)
+      if (after?.unique && (before === undefined || !sameBytes(before.key, after.key))) moved.push(index.access)
     }
     // A live row that is found here makes the update fail below.
     for (const { descriptor } of moved) yield* this.findConflict(x, values, key, new Set([descriptor.oid]))

@@ -4,7 +4,7 @@
  *
  * Not here: what such a view computes (local/group-view.ts).
  */
-import { DbError } from '../../base/index.ts'
+import { DbError, Mutex } from '../../base/index.ts'
 import { ParameterTypes } from '../../sql/bind/context.ts'
 import type { Catalog, Change } from '../../sql/catalog/catalog.ts'
 import type { RelationDescriptor } from '../../sql/catalog/descriptors.ts'
@@ -23,7 +23,7 @@ export class ContinuousViews {
   readonly #added = new Map<number, Promise<OpenTable>>()
   readonly #sessions: OwnSessions
   /** Adding and removing, one after the other. */
-  #turn: Promise<unknown> = Promise.resolve()
+  readonly #mutex = new Mutex()
 
   constructor(database: Database, tables: LocalTables) {
     this.#database = database
@@ -62,7 +62,7 @@ export class ContinuousViews {
    * Returns another name when a view of another SQL database has this one, as after a restore beside the original.
    */
   check(database: number, name: string, query: Query, catalog: Catalog): Promise<string | undefined> {
-    return this.#after(async () => {
+    return this.#mutex.run(async () => {
       const table = groupedTable(query, catalog)
       checkGroupQuery(this.#scope(database, query))
       const { views } = await this.#tables.open(storeName(catalog, table), false)
@@ -87,7 +87,7 @@ export class ContinuousViews {
   #add(database: number, relation: RelationDescriptor): Promise<OpenTable> {
     let added = this.#added.get(relation.oid)
     if (added === undefined) {
-      added = this.#after(() => this.#make(database, relation))
+      added = this.#mutex.run(() => this.#make(database, relation))
       this.#added.set(relation.oid, added)
       added.catch((error) => {
         this.#added.delete(relation.oid)
@@ -121,19 +121,15 @@ export class ContinuousViews {
     if (added === undefined) return
     this.#added.delete(relation.oid)
     const name = storeName(before, relation)
-    this.#after(async () => (await added).views.remove(name)).catch((error) => {
-      this.#database.io.log.error('continuous-view-stays', { view: name, reason: String(error) })
-    })
-  }
-
-  #after<T>(run: () => Promise<T>): Promise<T> {
-    const result = this.#turn.then(run)
-    this.#turn = result.catch(() => {})
-    return result
+    this.#mutex
+      .run(async () => (await added).views.remove(name))
+      .catch((error) => {
+        this.#database.io.log.error('continuous-view-stays', { view: name, reason: String(error) })
+      })
   }
 
   /** Waits for what is being added or removed. */
   async close(): Promise<void> {
-    await this.#turn
+    await this.#mutex.settled()
   }
 }

@@ -1,13 +1,7 @@
 /** Turns the conditions on a quorum table into the keys or spans to read. The scan tests all conditions again. */
+import { sameBytes } from '../../base/index.ts'
 import { ByteWriter } from '../../encoding/index.ts'
-import {
-  indexSpace,
-  maxIndexedBytes,
-  partitionKey,
-  sameBytes,
-  startTable,
-  tokenKey,
-} from '../../replication/quorum/index.ts'
+import { indexSpace, maxIndexedBytes, partitionKey, startTable, tokenKey } from '../../replication/quorum/index.ts'
 import type { Eval, Execution } from '../../sql/execute/execution.ts'
 import { after, type KeyCodec, present } from '../../sql/execute/tables.ts'
 import type { Value } from '../../sql/types/type.ts'

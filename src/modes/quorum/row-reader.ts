@@ -2,6 +2,7 @@
  * Reads a statement's rows, a page at a time: reconciled across replicas, with the transaction's own writes applied, and
  * without the deleted and expired ones. Filters, LIMIT and aggregates come after that.
  */
+import { sameBytes } from '../../base/index.ts'
 import {
   type Consistency,
   decodeRecord,
@@ -17,7 +18,6 @@ import {
   partitionKeyOf,
   type RowRecord,
   rowSpace,
-  sameBytes,
   shardPart,
   tableSpan,
 } from '../../replication/quorum/index.ts'

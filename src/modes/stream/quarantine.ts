@@ -1,6 +1,6 @@
 /** The newest broker messages that could not be read. They are recorded and skipped. */
+import { Mutex } from '../../base/index.ts'
 import type { BrokerMessage } from '../../io/index.ts'
-import { Mutex } from '../../replication/stream/index.ts'
 import { streamKey, streamSpaces, streamSpan, type TransactionStore, transact } from '../../transaction/index.ts'
 
 const maxEntries = 1000

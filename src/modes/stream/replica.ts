@@ -1,8 +1,7 @@
 /** The stream tables of a peer with their progress. Every change to both is one batch, committed atomically. */
-import { DbError } from '../../base/index.ts'
+import { DbError, Mutex } from '../../base/index.ts'
 import {
   emptyVector,
-  Mutex,
   meet,
   type Position,
   Progress,

@@ -1,5 +1,5 @@
 /** Merges row states into a table: it stores the merged versions and makes the table show the visible one. */
-import { DbError, ROW, type Step, WAIT } from '../../base/index.ts'
+import { DbError, ROW, type Step, sameBytes, WAIT } from '../../base/index.ts'
 import {
   absentRow,
   emptyVector,
@@ -13,7 +13,7 @@ import {
   type Vector,
   type Version,
 } from '../../replication/stream/index.ts'
-import { equalBytes, type Writing } from '../../sql/execute/modify/row-writer.ts'
+import type { Writing } from '../../sql/execute/modify/row-writer.ts'
 import type { WorkerContext } from '../../sql/session/contexts.ts'
 import { releaseSavepoint } from '../../sql/session/transaction/savepoints.ts'
 import type { Value } from '../../sql/types/type.ts'
@@ -54,7 +54,7 @@ function byKey(pending: PendingRow[]): PendingRow[] {
   const rows: PendingRow[] = []
   for (const row of pending.sort((a, b) => compareKeys(a.key, b.key))) {
     const last = rows.at(-1)
-    if (last === undefined || !equalBytes(last.key, row.key)) rows.push(row)
+    if (last === undefined || !sameBytes(last.key, row.key)) rows.push(row)
     else {
       last.incoming.push(...row.incoming)
       rows[rows.length - 1] = { ...row, incoming: last.incoming }
@@ -186,7 +186,7 @@ export class RowMerger {
     const live = table.mergesRows ? siblings.filter((version) => !version.deleted) : []
     if (visible === undefined) {
       // A damaged row may hold another row's key.
-      if (values === undefined || (rewrite && !equalBytes(table.keyOf(values), key))) tx.delete(key)
+      if (values === undefined || (rewrite && !sameBytes(table.keyOf(values), key))) tx.delete(key)
       else this.#deletes.push(values)
     } else if (live.length > 1) yield* this.#writeMerged(live)
     else if (rewrite || stored.siblings.length > 1 || !sameVersion(visible, shown))

@@ -8,7 +8,7 @@
  * Not here: routes (wire/http), where spaces are kept (the caller's `openMap`).
  */
 
-import { DbError, logStreams, nodeLocalSpaces } from '../../base/index.ts'
+import { DbError, logStreams, Mutex, nodeLocalSpaces } from '../../base/index.ts'
 import { EngineMaps } from '../../events/store/engine-map.ts'
 import { type OrderedMap, openEventStore, type SyncReport, type SyncStore } from '../../events/store/index.ts'
 import { openViews } from '../../events/store/views/index.ts'
@@ -62,7 +62,7 @@ export class NodeEventDatabases implements EventDatabases {
   /** Told of views that clients have added by definition here, or removed: undefined. */
   onView: ((name: string, view: string, definition: unknown) => void) | undefined
   /** Changes of the register, one after the other. */
-  #turn: Promise<unknown> = Promise.resolve()
+  readonly #mutex = new Mutex()
 
   private constructor(options: EventDatabasesOptions, register: OrderedMap, registered: Map<string, Registered>) {
     this.#options = options
@@ -90,7 +90,7 @@ export class NodeEventDatabases implements EventDatabases {
   }
 
   create(name: string, { schema, bySql }: Registered): Promise<boolean> {
-    return this.#inTurn(async () => {
+    return this.#mutex.run(async () => {
       const present = this.#registered.get(name)
       if (present !== undefined && schema === undefined) return false
       if (schema !== undefined) await checkNewSchema(schema)
@@ -160,7 +160,7 @@ export class NodeEventDatabases implements EventDatabases {
   }
 
   #setPeers(name: string, change: (peers: readonly Peer[]) => readonly Peer[]): Promise<void> {
-    return this.#inTurn(async () => {
+    return this.#mutex.run(async () => {
       const registered = this.#registered.get(name)!
       await this.#write(name, { ...registered, peers: change(registered.peers ?? []) })
     })
@@ -172,15 +172,9 @@ export class NodeEventDatabases implements EventDatabases {
     this.onRegistered?.(name, registered)
   }
 
-  #inTurn<T>(run: () => Promise<T>): Promise<T> {
-    const result = this.#turn.then(run)
-    this.#turn = result.catch(() => {})
-    return result
-  }
-
   async close(): Promise<void> {
     this.#options.onClose?.()
-    await this.#turn
+    await this.#mutex.settled()
     for (const opening of this.#opened.values()) {
       const opened = await opening.catch(() => undefined)
       await opened?.links.close()

@@ -4,7 +4,7 @@
  * Placement 1 used SQL's log stream and no key prefix, so SQL would take its keys for dropped tables. Every step is
  * idempotent, and the old keys go last, in one manifest edit: after a crash the migration runs again.
  */
-import { logStreams } from '../../base/index.ts'
+import { logStreams, successor } from '../../base/index.ts'
 import { EngineMaps, spacePrefix } from '../../events/store/engine-map.ts'
 import { answerSync, type OrderedMap, openEventStore, syncWith } from '../../events/store/index.ts'
 import { openViews, viewFromDefinition } from '../../events/store/views/index.ts'
@@ -52,10 +52,6 @@ function spansOf({ key, number }: LegacySpace): Span[] {
     { start: key, end: successor(key) },
     { start, end: Buffer.concat([start, lastKey]) },
   ]
-}
-
-function successor(key: Uint8Array): Uint8Array {
-  return Buffer.concat([key, Uint8Array.of(0)])
 }
 
 /** A byte-for-byte copy keeps the store's identity, positions and sync state. */

@@ -7,7 +7,7 @@
  * A node issues only working identifiers, and asks nobody to do so. Its reserve changes only by transactions, so it can
  * be reclaimed at any time, even from a node that is merely cut off. A crash can lose a range but never copy it.
  */
-import { DbError } from '../../base/index.ts'
+import { DbError, Mutex } from '../../base/index.ts'
 import {
   type IdentifierAllocator,
   type IdentifierRange,
@@ -56,7 +56,7 @@ export class IdentifierSupply {
   store: ClusterStore | undefined
   readonly #options: SupplyOptions
   #known = false
-  #granting: Promise<unknown> = Promise.resolve()
+  readonly #mutex = new Mutex()
 
   constructor(options: SupplyOptions) {
     this.#options = options
@@ -75,12 +75,10 @@ export class IdentifierSupply {
 
   /** Returns a range for a joining node. One at a time, since each may need a refill first. */
   grant(): Promise<IdentifierRange> {
-    const granted = this.#granting.then(async () => {
+    return this.#mutex.run(async () => {
       if (this.#options.allocator.size + this.reserve < 4 * low) await this.#refill()
       return this.#give()
     })
-    this.#granting = granted.catch(() => {})
-    return granted
   }
 
   /** Refills or deposits as needed. Calls must not overlap. */

@@ -6,15 +6,15 @@
  *   request    varint index │ block first key
  *   response   varint current index │ varint count │ (u8 replicas │ varint table)* │ block next key │ entries
  */
-import { END, WAIT } from '../../base/index.ts'
+import { END, sameBytes, successor, WAIT } from '../../base/index.ts'
 import type { NodeId } from '../../cluster/index.ts'
 import type { ByteReader, ByteWriter } from '../../encoding/index.ts'
-import { type Entry, keyAfter, rangeOf, replicasOf, rowSpace, spaceSpan } from './keys.ts'
+import { type Entry, rangeOf, replicasOf, rowSpace, spaceSpan } from './keys.ts'
 import { entryAt, keyView } from './local-scan.ts'
 import { operations, readEntries, writeEntries } from './messages.ts'
 import type { Peers } from './peers.ts'
 import { active } from './range-states.ts'
-import { noBytes, sameBytes } from './record.ts'
+import { noBytes } from './record.ts'
 import { maxResponseBytes, type QuorumReplica } from './replica.ts'
 
 /** Bounds the work of one request. */
@@ -80,10 +80,10 @@ async function collectChanges(replica: QuorumReplica, after: number, start: Uint
         if (batch.valueStart[i] < 0 || !isActive) continue
         into.push(entryAt(batch, i))
         bytes += last.length + batch.valueEnd[i] - batch.valueStart[i]
-        if (bytes > maxResponseBytes) return keyAfter(last)
+        if (bytes > maxResponseBytes) return successor(last)
       }
       examined += batch.count
-      if (examined >= maxExamined) return keyAfter(keyView(batch, batch.count - 1))
+      if (examined >= maxExamined) return successor(keyView(batch, batch.count - 1))
     }
     return noBytes
   } finally {

@@ -2,10 +2,10 @@
  * Hinted handoff: a coordinator stores the writes that a replica missed, and delivers them when it returns. Hints only
  * speed up convergence. They never count toward a level, and anti-entropy makes up for lost ones.
  */
-import { DbError } from '../../base/index.ts'
+import { DbError, getU32, Mutex, successor } from '../../base/index.ts'
 import type { NodeId } from '../../cluster/index.ts'
 import { ByteWriter } from '../../encoding/index.ts'
-import { type Entry, hintSpace, keyAfter, spaceSpan, startKey, u32At } from './keys.ts'
+import { type Entry, hintSpace, spaceSpan, startKey } from './keys.ts'
 import { firstEntries, keyView, scanLocal } from './local-scan.ts'
 import { encodeEntries, operations } from './messages.ts'
 import type { CoordinatorContext } from './write-coordinator.ts'
@@ -25,7 +25,7 @@ export class Hints {
   readonly #key = new ByteWriter(32)
   #bytes = 0
   #full = false
-  #draining: Promise<unknown> = Promise.resolve()
+  readonly #mutex = new Mutex()
 
   constructor(context: CoordinatorContext, maxBytes: number) {
     this.#context = context
@@ -34,7 +34,7 @@ export class Hints {
 
   async restore(): Promise<void> {
     await scanLocal(this.#context.replica, spaceSpan(hintSpace), {}, (batch, i) => {
-      this.#count(u32At(keyView(batch, i), nodeAt), 1, batch.valueEnd[i] - batch.valueStart[i])
+      this.#count(getU32(keyView(batch, i), nodeAt), 1, batch.valueEnd[i] - batch.valueStart[i])
       return true
     })
   }
@@ -80,9 +80,7 @@ export class Hints {
   }
 
   #drain(node: NodeId, deliver: boolean): Promise<void> {
-    const draining = this.#draining.then(() => this.#drainNow(node, deliver))
-    this.#draining = draining.catch(() => undefined)
-    return draining
+    return this.#mutex.run(() => this.#drainNow(node, deliver))
   }
 
   async #drainNow(node: NodeId, deliver: boolean): Promise<void> {
@@ -99,7 +97,7 @@ export class Hints {
       this.#count(node, -hints.length, -hints.reduce((sum, { record }) => sum + record.length, 0))
       stats[deliver ? 'hintsDelivered' : 'hintsDropped'] += hints.length
       this.#full = false
-      start = keyAfter(hints[hints.length - 1].key)
+      start = successor(hints[hints.length - 1].key)
     }
   }
 

@@ -10,7 +10,7 @@
  * The partition length counts the bytes before the clustering key. It is 0 in tables without clustering columns, which
  * have no partition records. Key columns start with a non-zero byte, so a partition's record precedes its rows.
  */
-import { nodeLocalSpaces } from '../../base/index.ts'
+import { getU32, nodeLocalSpaces } from '../../base/index.ts'
 import { ByteWriter } from '../../encoding/index.ts'
 import type { Span } from '../../storage/index.ts'
 
@@ -73,17 +73,13 @@ export function firstToken(range: number): number {
   return range * 2 ** rangeShift
 }
 
-export function u32At(bytes: Uint8Array, at: number): number {
-  return ((bytes[at] << 24) | (bytes[at + 1] << 16) | (bytes[at + 2] << 8) | bytes[at + 3]) >>> 0
-}
-
 export const spaceOf = (key: Uint8Array): number => key[spaceAt]
 export const replicasOf = (key: Uint8Array): number => key[replicasAt]
-export const tableOf = (key: Uint8Array): number => u32At(key, tableAt)
+export const tableOf = (key: Uint8Array): number => getU32(key, tableAt)
 
 /** Returns the range of a row key that starts at `start`. A bound without a token is in range 0. */
 export function rangeOf(key: Uint8Array, start = 0): number {
-  return u32At(key, start + tokenAt) >>> rangeShift
+  return getU32(key, start + tokenAt) >>> rangeShift
 }
 
 /** Returns the last range that a span of one table's rows can reach. */
@@ -113,12 +109,6 @@ export function partitionKey(prefix: Uint8Array, length = prefix.length): Uint8A
 export function partitionKeyOf(key: Uint8Array): Uint8Array | undefined {
   const length = partitionLength(key)
   return length === 0 ? undefined : partitionKey(key, length)
-}
-
-export function keyAfter(key: Uint8Array): Uint8Array {
-  const next = new Uint8Array(key.length + 1)
-  next.set(key)
-  return next
 }
 
 /** Returns the key as a string for maps and sets. */

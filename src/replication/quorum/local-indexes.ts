@@ -2,12 +2,11 @@
  * Local secondary indexes: each replica indexes its own records, in the same write as the record. Entries are only
  * candidates, and the coordinator rechecks the reconciled rows. A replica builds an index when it learns the definition.
  */
-import { DbError } from '../../base/index.ts'
+import { DbError, getU32, sameBytes, successor } from '../../base/index.ts'
 import { ByteWriter, type WriteSetBuilder } from '../../encoding/index.ts'
 import {
   type Entry,
   indexSpace,
-  keyAfter,
   replicasOf,
   rowSpace,
   startKey,
@@ -16,10 +15,9 @@ import {
   tableOf,
   tableSpan,
   tokenAt,
-  u32At,
 } from './keys.ts'
 import { firstEntries, type LocalStore } from './local-scan.ts'
-import { cellOf, decodeRecord, noBytes, sameBytes } from './record.ts'
+import { cellOf, decodeRecord, noBytes } from './record.ts'
 import type { Change, WriteQueue } from './write-queue.ts'
 
 export interface IndexDefinition {
@@ -59,7 +57,7 @@ export class LocalIndexes {
   }
 
   restore({ key, record }: Entry): void {
-    this.#stored.set(u32At(key, key.length - 4), { replicas: key[key.length - 5], built: record[0] === built[0] })
+    this.#stored.set(getU32(key, key.length - 4), { replicas: key[key.length - 5], built: record[0] === built[0] })
   }
 
   /** Replaces the definitions. The first call must precede the first write, or built indexes would miss it. */
@@ -138,7 +136,7 @@ export class LocalIndexes {
         keys: rows.map(({ key }) => key),
         run: (changes) => changes.forEach((change) => void (change.after = change.after.subarray())),
       })
-      start = keyAfter(rows[rows.length - 1].key)
+      start = successor(rows[rows.length - 1].key)
     }
     await this.#setState(replicas, id, built)
   }

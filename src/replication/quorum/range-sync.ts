@@ -5,12 +5,12 @@
  *
  * An incremental sync covers only the records with a write above the floor.
  */
-import type { Timestamp } from '../../base/index.ts'
+import { sameBytes, successor, type Timestamp } from '../../base/index.ts'
 import type { NodeId } from '../../cluster/index.ts'
 import { ByteReader, ByteWriter, copyOf } from '../../encoding/index.ts'
 import { compareKeys } from '../../storage/index.ts'
 import { digestOf, entryHash } from './hash.ts'
-import { type Entry, keyAfter, keyName, rangeOf, rowSpace, tableSpan } from './keys.ts'
+import { type Entry, keyName, rangeOf, rowSpace, tableSpan } from './keys.ts'
 import { keyView, recordView, scanLocal } from './local-scan.ts'
 import {
   inBatches,
@@ -24,7 +24,7 @@ import {
   writeEntries,
 } from './messages.ts'
 import type { Peers } from './peers.ts'
-import { newestAt, noBytes, sameBytes } from './record.ts'
+import { newestAt, noBytes } from './record.ts'
 import { maxResponseBytes, type QuorumReplica } from './replica.ts'
 import type { RangeSet, Ring } from './ring.ts'
 import type { QuorumStats } from './stats.ts'
@@ -79,7 +79,7 @@ async function list(
       listing.newest.push(newest)
     }
     if (++rows < scale * chunkRows && listing.keys.length < scale * chunkRecords) return true
-    listing.end = keyAfter(keyView(batch, i))
+    listing.end = successor(keyView(batch, i))
     return false
   })
   return listing

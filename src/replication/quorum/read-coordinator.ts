@@ -2,14 +2,15 @@
  * Coordinates reads: merges the records of as many replicas as the level needs, and repairs those that were stale before
  * it returns, so that a later quorum read cannot see an older value.
  */
+import { sameBytes, successor } from '../../base/index.ts'
 import type { NodeId } from '../../cluster/index.ts'
 import type { ByteReader, ByteWriter } from '../../encoding/index.ts'
 import { compareKeys } from '../../storage/index.ts'
 import { type Consistency, firstUnmet, type Requirement, requirementsOf, unmetLevel } from './consistency.ts'
 import { gather, nearestQuorum, Shortfall, withRetries } from './gather.ts'
-import { type Entry, indexSpace, keyAfter, lastRangeOf, rangeOf, replicasOf, spaceOf } from './keys.ts'
+import { type Entry, indexSpace, lastRangeOf, rangeOf, replicasOf, spaceOf } from './keys.ts'
 import { operations, readBlocks, readEntries, writeBlocks, writeEntries } from './messages.ts'
-import { mergeEncoded, noBytes, sameBytes } from './record.ts'
+import { mergeEncoded, noBytes } from './record.ts'
 import type { Placement, Ring } from './ring.ts'
 import type { CoordinatorContext } from './write-coordinator.ts'
 
@@ -234,6 +235,6 @@ function mergePages(request: PageRequest, pages: readonly ReplicaPage[], reconci
   return {
     entries,
     partition,
-    rest: request.reverse ? { start: request.start, end: last } : { start: keyAfter(last), end: request.end },
+    rest: request.reverse ? { start: request.start, end: last } : { start: successor(last), end: request.end },
   }
 }

@@ -9,7 +9,7 @@
  * The base is the last INSERT (live) or DELETE (a tombstone); timestamp 0 means that there is none. Parts are later
  * changes. A base removes all older parts, and parts never make a row visible without a live base.
  */
-import type { Timestamp } from '../../base/index.ts'
+import { sameBytes, type Timestamp } from '../../base/index.ts'
 import { ByteReader, ByteWriter } from '../../encoding/index.ts'
 import { compareKeys } from '../../storage/index.ts'
 
@@ -100,10 +100,6 @@ export function encodeRecord({ timestamp, writer, cells, expires, parts }: RowRe
 
 export function compareStamps(a: Stamp, b: Stamp): number {
   return a.timestamp - b.timestamp || a.writer - b.writer
-}
-
-export function sameBytes(a: Uint8Array, b: Uint8Array): boolean {
-  return a.length === b.length && compareKeys(a, b) === 0
 }
 
 /** The canonical order of parts. Two versions of one part compare equal. */

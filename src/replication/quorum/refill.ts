@@ -2,13 +2,13 @@
  * Self-repair of a quorum replica. The rows of a damaged block are read at QUORUM from the other replicas and written
  * above it. Only then is the block dropped, so it stays, and fails reads, while too few other replicas have its rows.
  */
-import { DbError } from '../../base/index.ts'
+import { DbError, sameBytes } from '../../base/index.ts'
 import { type Integrity, intersection, type Span } from '../../storage/index.ts'
 import { type Entry, hintSpace, indexSpace, keyName, rangeOf, rowSpace, spaceSpan, stateSpace } from './keys.ts'
 import { entryAt, scanLocal } from './local-scan.ts'
 import { active } from './range-states.ts'
 import type { ReadCoordinator } from './read-coordinator.ts'
-import { decodeRecord, newestOf, noBytes, sameBytes } from './record.ts'
+import { decodeRecord, newestOf, noBytes } from './record.ts'
 import type { QuorumReplica } from './replica.ts'
 import type { TableSummary } from './table-summary.ts'
 

@@ -1,6 +1,6 @@
 /** Serves the requests of messages.ts from this node's replica. */
 
-import { DbError } from '../../base/index.ts'
+import { DbError, sameBytes } from '../../base/index.ts'
 import { ByteReader, ByteWriter } from '../../encoding/index.ts'
 import type { CellClock } from './cell-clock.ts'
 import { serveChanges } from './changes.ts'
@@ -20,7 +20,7 @@ import {
 } from './messages.ts'
 import { active } from './range-states.ts'
 import { serveCompare } from './range-sync.ts'
-import { noBytes, sameBytes } from './record.ts'
+import { noBytes } from './record.ts'
 import { maxResponseBytes, type QuorumReplica, WrongEpoch } from './replica.ts'
 import { type RangeSet, Ring } from './ring.ts'
 

@@ -1,9 +1,10 @@
 /** A replica's local maintenance: the survey after a restart, purging up to the floor, and clearing ranges that moved away. */
+import { sameBytes, successor } from '../../base/index.ts'
 import { ByteReader } from '../../encoding/index.ts'
-import { type Entry, isPartitionKey, keyAfter, rangeOf } from './keys.ts'
+import { type Entry, isPartitionKey, rangeOf } from './keys.ts'
 import { firstEntries, keyView, recordView, scanLocal } from './local-scan.ts'
 import { absent, active, leftover } from './range-states.ts'
-import { decodeRecord, encodeRecord, noBytes, type Part, sameBytes } from './record.ts'
+import { decodeRecord, encodeRecord, noBytes, type Part } from './record.ts'
 import type { QuorumReplica } from './replica.ts'
 import { type RangeSet, type Ring, selectRanges } from './ring.ts'
 import type { TableSummary } from './table-summary.ts'
@@ -32,7 +33,7 @@ async function* batches(
     const entries = await firstEntries(replica, { start, end }, batchRows, ranges)
     if (entries.length === 0) return
     yield entries
-    start = keyAfter(entries[entries.length - 1].key)
+    start = successor(entries[entries.length - 1].key)
   }
 }
 

@@ -109,14 +109,3 @@ export class Scope {
 function stopped(): DbError {
   return new DbError('cannot_connect_now', 'stream replication has stopped on this node', { hint: 'Retry.' })
 }
-
-/** Runs asynchronous work one call at a time, in order. */
-export class Mutex {
-  #last: Promise<unknown> = Promise.resolve()
-
-  run<T>(work: () => Promise<T>): Promise<T> {
-    const result = this.#last.then(work)
-    this.#last = result.catch(() => {})
-    return result
-  }
-}

@@ -4,6 +4,8 @@
  *
  * Not here: row tuples and protocol messages of the server (encoding/).
  */
+import { putU32 } from '../../base/index.ts'
+
 const encoder = new TextEncoder()
 
 export class ByteOutput {
@@ -86,13 +88,6 @@ export class ByteOutput {
     grown.set(this.buffer.subarray(0, this.length))
     this.buffer = grown
   }
-}
-
-export function putU32(b: Uint8Array, at: number, value: number): void {
-  b[at] = value >>> 24
-  b[at + 1] = value >>> 16
-  b[at + 2] = value >>> 8
-  b[at + 3] = value
 }
 
 export function putSafe64(b: Uint8Array, at: number, value: number): void {

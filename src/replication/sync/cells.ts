@@ -15,8 +15,7 @@
  * Shapiro et al., "A comprehensive study of convergent and commutative replicated data types" (2011); Almeida et al., "Delta
  * state replicated data types" (2018). Not here: rows (cell-row.ts), bytes (cell-codec.ts), columns and SQL.
  */
-import { assert, type Timestamp } from '../../base/index.ts'
-import { compareBytes } from './key-bytes.ts'
+import { assert, compareBytes, type Timestamp } from '../../base/index.ts'
 
 /** When and where something was written. No origin gives a timestamp out twice. */
 export interface CellTime {

@@ -1,12 +1,12 @@
 import { strict as assert } from 'node:assert'
 import { test } from 'node:test'
+import { compareBytes } from '../../base/index.ts'
 import { SimRandom } from '../../testing/sim-random.ts'
 import {
   answerRanges,
   type ComparedMessage,
   type CompareMessage,
   Comparison,
-  compareBytes,
   decodeMessage,
   encodeMessage,
   type KeyRange,

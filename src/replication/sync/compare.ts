@@ -10,7 +10,7 @@
  *
  * Not here: bytes (message.ts), who sends the events then (events/store/sync.ts).
  */
-import { compareBytes, sameBytes } from './key-bytes.ts'
+import { compareBytes, sameBytes } from '../../base/index.ts'
 import { fingerprintBytes, type KeyRange, type RangeIndex, type RangePart } from './range-index.ts'
 
 /** With so few on one side, ids are cheaper than another round. */

@@ -13,9 +13,9 @@
  *
  * Not here: who keeps which marks (events/store/peers.ts).
  */
+import { sameBytes } from '../../base/index.ts'
 import type { ByteReader } from '../../encoding/byte-reader.ts'
 import type { ByteOutput } from './byte-output.ts'
-import { sameBytes } from './key-bytes.ts'
 
 export const stampBytes = 8
 export const storeBytes = 16

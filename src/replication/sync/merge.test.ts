@@ -1,12 +1,12 @@
 import { strict as assert } from 'node:assert'
 import { test } from 'node:test'
 import fc from 'fast-check'
+import { compareBytes } from '../../base/index.ts'
 import {
   ByteOutput,
   type Cell,
   cellHash,
   cellOf,
-  compareBytes,
   hashRecord,
   headKeyAt,
   isRedaction,

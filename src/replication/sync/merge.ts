@@ -13,8 +13,8 @@
  *
  * Shapiro et al., "Conflict-free replicated data types" (2011). Not here: where cells are kept (events/store).
  */
+import { compareBytes, sameBytes } from '../../base/index.ts'
 import { digestInto } from './digest.ts'
-import { compareBytes, sameBytes } from './key-bytes.ts'
 import { type EventRecord, hashBytes, isRedaction, isRefused, readRecord } from './record.ts'
 
 /** Others of one key that are kept; those of greater hashes go. */

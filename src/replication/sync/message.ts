@@ -17,7 +17,7 @@
  * Not here: the conversation (events/store/sync.ts, answer-sync.ts).
  */
 
-import { DbError, type ErrorCode, formats, isErrorCode } from '../../base/index.ts'
+import { DbError, type ErrorCode, formats, getU32, isErrorCode } from '../../base/index.ts'
 import type { ByteReader } from '../../encoding/byte-reader.ts'
 import { ByteOutput } from './byte-output.ts'
 import { checksum } from './checksum.ts'
@@ -25,7 +25,7 @@ import { type AskedRange, askedRangeLeast, type RangeAnswer, type RangeId } from
 import { type Mark, readMark, writeMark } from './mark.ts'
 import { fingerprintBytes, type RangePart } from './range-index.ts'
 import { hashBytes } from './record.ts'
-import { getU32, malformed, syncReader } from './sync-reader.ts'
+import { malformed, syncReader } from './sync-reader.ts'
 import { ulidBytes } from './ulid.ts'
 
 const version = formats.eventSync.current

@@ -19,9 +19,8 @@
  * Not here: what is asked and answered (compare.ts).
  */
 
-import { putU32 } from './byte-output.ts'
+import { getU32, putU32 } from '../../base/index.ts'
 import { digestInto } from './digest.ts'
-import { getU32 } from './sync-reader.ts'
 
 const leafEntries = 512
 const words = 8

@@ -1,8 +1,6 @@
 /** Reads what `ByteOutput` writes. A peer may send any bytes, so malformed input is a protocol_violation. */
-import { DbError } from '../../base/index.ts'
-import { ByteReader, getU32 } from '../../encoding/byte-reader.ts'
-
-export { getU32 }
+import { DbError, getU32 } from '../../base/index.ts'
+import { ByteReader } from '../../encoding/byte-reader.ts'
 
 export function syncReader(bytes: Uint8Array): ByteReader {
   return new ByteReader(bytes, 0, malformed)

@@ -1,9 +1,9 @@
 import { strict as assert } from 'node:assert'
 import { test } from 'node:test'
 import fc from 'fast-check'
-import { DbError } from '../../base/index.ts'
+import { compareBytes, DbError } from '../../base/index.ts'
 import { SimRandom } from '../../testing/sim-random.ts'
-import { compareBytes, formatUlid, maxUlidMs, parseUlid, putUlidTime, UlidSource, ulidTimeMs } from './index.ts'
+import { formatUlid, maxUlidMs, parseUlid, putUlidTime, UlidSource, ulidTimeMs } from './index.ts'
 
 fc.configureGlobal({ seed: Number(process.env.SEED ?? 1) })
 

@@ -384,8 +384,3 @@ export function triggerCondition(s: DeparseContext, t: TriggerDescriptor, pretty
 }
 
 const order = ['insert', 'delete', 'update', 'truncate']
-
-/** Whether a name without schema finds a function. */
-export function functionVisible(s: DeparseContext, f: FunctionDescriptor): boolean {
-  return effectivePath(s.names).includes(f.schema)
-}

@@ -3,9 +3,8 @@
  *
  * Not here: their texts and order (types/network.ts).
  */
-import { DbError } from '../../base/index.ts'
+import { compareBytes, DbError } from '../../base/index.ts'
 import { type Address, formatAddress, formatHost, maskedBytes, parseAddress } from '../types/network.ts'
-import { compareBytes } from '../types/string/bytea.ts'
 import type { FunctionCode } from './function.ts'
 import { type Int8, toInt8 } from './number/integer.ts'
 

@@ -1,10 +1,10 @@
 /** Adds one existing row to an index that writers already maintain. Repeating it is harmless. */
-import { ROW } from '../../base/index.ts'
+import { ROW, sameBytes } from '../../base/index.ts'
 import { forNoKeyUpdate } from '../../transaction/index.ts'
 import { duplicateKeyError } from '../ddl/index/indexes.ts'
 import { type Execution, patiently } from '../execute/execution.ts'
 import { latest, lock } from '../execute/modify/row-locks.ts'
-import { equalBytes, type RowWriter } from '../execute/modify/row-writer.ts'
+import type { RowWriter } from '../execute/modify/row-writer.ts'
 import { isDry } from '../execute/speculation.ts'
 import type { Steps } from './job-session.ts'
 
@@ -18,7 +18,7 @@ export function* backfillRow(x: Execution, writer: RowWriter, oid: number, key: 
   if (entry?.unique) {
     if (!(yield* lock(x, entry.key, forNoKeyUpdate, 'skip'))) return false
     const owner = yield* writer.entryOwner(x, entry.key)
-    if (isDry(x) || (owner !== undefined && equalBytes(owner, key))) return true
+    if (isDry(x) || (owner !== undefined && sameBytes(owner, key))) return true
     if (owner !== undefined) throw yield* duplicateKeyError(writer, x, ordered!.access, values)
   }
   if (isDry(x)) return true

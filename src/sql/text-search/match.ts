@@ -9,7 +9,6 @@
  * Not here: ranks (rank.ts), which rows to look at (indexes/inverted/tokens.ts).
  */
 import { charge } from '../../base/index.ts'
-import { compareText } from '../types/string/code-points.ts'
 import type { JoinNode, QueryNode, TsQuery, WordNode } from '../types/string/tsquery.ts'
 import { type Places, positionOf, type TsVector, weightOf } from '../types/string/tsvector.ts'
 
@@ -140,9 +139,4 @@ export function matchesNode(node: QueryNode, document: Document): boolean {
 
 export function matches(vector: TsVector, { root }: TsQuery): boolean {
   return root !== undefined && matchesNode(root, new VectorDocument(vector))
-}
-
-/** Words and what they may end in, as order and equality have them. */
-export function sameWord(a: WordNode, b: WordNode): boolean {
-  return a.prefix === b.prefix && compareText(a.text, b.text) === 0
 }

@@ -8,10 +8,9 @@
  * Not here: operators and functions (functions/network.ts).
  */
 
-import { DbError } from '../../base/index.ts'
+import { compareBytes, DbError } from '../../base/index.ts'
 import type { ByteWriter } from '../../encoding/index.ts'
 import { BaseType, invalidSyntax, type TypeFacts } from './base-type.ts'
-import { compareBytes } from './string/bytea.ts'
 import type { TypeContext } from './type.ts'
 
 /** An address taken apart: 4 or 16 bytes and how many bits are the network. */

@@ -2,11 +2,11 @@
  * Deletes versions that no reader can see: excised spans, aborted generations, and versions superseded below the
  * retention threshold. It judges by the oldest open snapshot, and works one bounded batch at a time.
  */
-import type { Timestamp } from '../../base/index.ts'
+import { successor, type Timestamp } from '../../base/index.ts'
 import type { Tasks } from '../../io/index.ts'
 import type { Span } from '../engine.ts'
 import { compareKeys } from '../key-order.ts'
-import { keyAfter, type Mutation } from './key-value-store.ts'
+import type { Mutation } from './key-value-store.ts'
 import { StorageCounts, sampleKey } from './statistics.ts'
 import { hides, isVisible, type Tombstone, withoutUncommitted } from './store-state.ts'
 import { boundOf, generationOf, keyOf, kinds, spanOfStorage, storageOf, timestampOf } from './version-keys.ts'
@@ -163,7 +163,7 @@ export class GarbageCollector {
         judge({ stored: new Uint8Array(stored), key: keyOf(stored), kind: record[0], bytes: size }, garbage)
         bytes += size
         if (++steps < batchLimits.entries && bytes < 4 * batchLimits.bytes) return true
-        from = keyAfter(stored)
+        from = successor(stored)
         return false
       })
       const final = ended ? last?.() : undefined
@@ -179,7 +179,7 @@ export class GarbageCollector {
     const counts = new StorageCounts()
     for (const { stored, key, kind, bytes } of garbage) {
       // A purge may have deleted it while the sweep held it back.
-      if (kind === kinds.deletion && this.#store.scan(stored, keyAfter(stored), false, () => false)) continue
+      if (kind === kinds.deletion && this.#store.scan(stored, successor(stored), false, () => false)) continue
       mutations.push([stored, undefined])
       const sample = sampleKey(stored, bytes)
       if (sample !== undefined) mutations.push([sample, undefined])

@@ -46,10 +46,3 @@ export function backendError(directory: string, cause: unknown): DbError {
     })
   return new DbError('io_error', `could not access the store in ${directory}: ${message}`, { cause })
 }
-
-/** Returns the smallest key that is greater than `key`. */
-export function keyAfter(key: Uint8Array): Uint8Array {
-  const next = new Uint8Array(key.length + 1)
-  next.set(key)
-  return next
-}

@@ -6,9 +6,11 @@
  *
  * A link sorts exactly where the keys behind it belong, so a scan descends into it and keeps the order.
  */
+
 import { createHash } from 'node:crypto'
+import { successor } from '../../base/index.ts'
 import { compareKeys } from '../key-order.ts'
-import { type KeyValueStore, keyAfter, type Mutation, maxBackendKeyBytes, type Visitor } from './key-value-store.ts'
+import { type KeyValueStore, type Mutation, maxBackendKeyBytes, type Visitor } from './key-value-store.ts'
 
 const hashBytes = 20
 const chunkBytes = maxBackendKeyBytes - hashBytes - 2
@@ -25,7 +27,7 @@ function rangeOf(path: Uint8Array): Uint8Array {
 /** The stored key of the entry or link that holds the chunk of `key` at `offset`. */
 function storedKey(key: Uint8Array, offset: number): Uint8Array {
   const chunk = key.subarray(offset, offset + chunkBytes)
-  return Buffer.concat([rangeOf(key.subarray(0, offset)), key.length > offset + chunkBytes ? keyAfter(chunk) : chunk])
+  return Buffer.concat([rangeOf(key.subarray(0, offset)), key.length > offset + chunkBytes ? successor(chunk) : chunk])
 }
 
 /** Keys must not begin with 0xff. */

@@ -1,5 +1,5 @@
 /** The durable half of the MVCC layer: a backend, its current state, the readers of older states, and a write queue. */
-import type { Timestamp } from '../../base/index.ts'
+import { Mutex, type Timestamp } from '../../base/index.ts'
 import type { Ballast } from '../ballast.ts'
 import { Retention } from '../retention.ts'
 import { backendError, type KeyValueStore, type Mutation, type Visitor } from './key-value-store.ts'
@@ -43,7 +43,7 @@ export class VersionStore {
   readonly #ballast: Ballast | undefined
   /** Oldest first. */
   readonly #snapshots = new Set<Snapshot>()
-  #queue: Promise<unknown> = Promise.resolve()
+  readonly #mutex = new Mutex()
   #lastGeneration: number
 
   constructor(backend: KeyValueStore, directory: string, ballast?: Ballast) {
@@ -121,12 +121,12 @@ export class VersionStore {
   }
 
   async close(): Promise<void> {
-    await this.#queue
+    await this.#mutex.settled()
     await this.#backend.close()
   }
 
   #enqueue(write: () => Promise<void>): Promise<void> {
-    const done = this.#queue.then(async () => {
+    return this.#mutex.run(async () => {
       for (;;) {
         try {
           return await write()
@@ -136,7 +136,5 @@ export class VersionStore {
         }
       }
     })
-    this.#queue = done.catch(() => undefined)
-    return done
   }
 }

@@ -1,5 +1,7 @@
 /** The data keys of an encrypted directory, and the encryption of its files and records. */
+
 import type { KeyObject } from 'node:crypto'
+import { Mutex } from '../../base/index.ts'
 import type { File, Io, OpenOptions } from '../../io/index.ts'
 import type { FileOpener } from '../replace-file.ts'
 import { decrypt, deriveKey, encrypt, keyBytes, nonceBytes, notAuthentic, tagBytes } from './cipher.ts'
@@ -20,7 +22,7 @@ export class Keyring implements FileOpener {
   /** Keeps retired keys too: reads and writes that began before a rotation may still need them. */
   readonly #keys = new Map<number, Buffer>()
   readonly #recordKeys = new Map<string, KeyObject>()
-  #turn: Promise<unknown> = Promise.resolve()
+  readonly #mutex = new Mutex()
 
   constructor(io: Io, directory: string, master: Uint8Array, state: KeysState) {
     this.#io = io
@@ -127,9 +129,7 @@ export class Keyring implements FileOpener {
 
   /** Serializes key changes and the replacement of small files, which a rotation rewrites too. */
   exclusive<T>(work: () => Promise<T>): Promise<T> {
-    const turn = this.#turn.then(work)
-    this.#turn = turn.catch(() => undefined)
-    return turn
+    return this.#mutex.run(work)
   }
 
   #change(master: Uint8Array | undefined, next: (state: KeysState) => KeysState): Promise<void> {

@@ -6,7 +6,7 @@
  *
  * After a crash the local file wins over a stub, and a sweep deletes the objects that no stub names.
  */
-import { asDbError, DbError } from '../../base/index.ts'
+import { asDbError, DbError, Mutex } from '../../base/index.ts'
 import { type Io, PeriodicTask } from '../../io/index.ts'
 import type { TierStats } from '../engine.ts'
 import type { ResealProgress } from '../resealable.ts'
@@ -20,7 +20,7 @@ const sweepMicros = 3_600e6
 export class TableMover {
   readonly #io: Io
   readonly #set: TableSet
-  #turn: Promise<unknown> = Promise.resolve()
+  readonly #mutex = new Mutex()
   readonly #moving: PeriodicTask
   #moves = 0
   /** The objects that were in use at the last sweep or uploaded since. */
@@ -100,7 +100,7 @@ export class TableMover {
 
   async stop(): Promise<void> {
     void this.#moving.stop()
-    await this.#turn
+    await this.#mutex.settled()
   }
 
   async #upload(file: TableFile): Promise<void> {
@@ -114,7 +114,7 @@ export class TableMover {
   }
 
   #sweep(): Promise<void> {
-    return this.#inTurn(async () => {
+    return this.#mutex.run(async () => {
       const { cold, unconfirmed } = this.#set.storage
       if (cold === undefined || this.#moving.stopped) return
       const used = this.#set.coldObjects()
@@ -128,17 +128,11 @@ export class TableMover {
 
   /** Skips a table that has been dropped. */
   #withFile(file: TableFile, work: () => Promise<void>): Promise<void> {
-    return this.#inTurn(async () => {
+    return this.#mutex.run(async () => {
       if (this.#moving.stopped) throw new DbError('admin_shutdown', 'the storage engine is closing')
       if (file.dropped) return
       file.references++
       await work().finally(() => file.release())
     })
-  }
-
-  #inTurn(work: () => Promise<void>): Promise<void> {
-    const turn = this.#turn.then(work)
-    this.#turn = turn.catch(() => undefined)
-    return turn
   }
 }

@@ -7,7 +7,7 @@
  */
 
 import { dirname } from 'node:path'
-import { DbError, type Timestamp } from '../../base/index.ts'
+import { DbError, Mutex, type Timestamp } from '../../base/index.ts'
 import type { Io } from '../../io/index.ts'
 import { recordFeature } from '../data-directory.ts'
 import type { ColumnarShape } from '../engine.ts'
@@ -62,7 +62,7 @@ export class TableSet {
   collected: Timestamp = 0
   /** Asked before each edit: what the threshold is by then. */
   currentCollected: () => Timestamp = () => this.collected
-  #turn: Promise<unknown> = Promise.resolve()
+  readonly #mutex = new Mutex()
   /** Streams that were forgotten; their numbers are not used again. */
   readonly #forgotten = new Set<number>()
   /** Those of them that the manifest still has a position of. */
@@ -121,13 +121,7 @@ export class TableSet {
 
   /** Starts a new manifest after the queued edits. */
   renewManifest(): Promise<void> {
-    return this.#inTurn(() => this.#renew())
-  }
-
-  #inTurn(work: () => Promise<void>): Promise<void> {
-    const turn = this.#turn.then(work)
-    this.#turn = turn.catch(() => undefined)
-    return turn
+    return this.#mutex.run(() => this.#renew())
   }
 
   /** Writes a table's bytes and syncs the file; the directory is synced by the edit that adds it. */
@@ -211,7 +205,7 @@ export class TableSet {
       installed?.()
       if (this.#manifest!.overgrown) await this.#renew()
     }
-    return this.#inTurn(run)
+    return this.#mutex.run(run)
   }
 
   /** Drops a stream's position; the next edit makes that durable. */
@@ -230,7 +224,7 @@ export class TableSet {
   }
 
   async close(): Promise<void> {
-    await this.#turn
+    await this.#mutex.settled()
     await this.#manifest?.close()
     for (const file of this.#files.values()) await file.close()
     this.#files.clear()

@@ -4,12 +4,11 @@
  *
  * It runs with or without a broker, so the outbox stays short and the feed's history needs no protection.
  */
-import type { Timestamp } from '../../base/index.ts'
+import { Mutex, type Timestamp } from '../../base/index.ts'
 import {
   decodeMessage,
   encodeMessage,
   type LogMessage,
-  Mutex,
   type Position,
   positionAfter,
   positionAt,

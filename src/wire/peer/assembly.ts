@@ -3,8 +3,8 @@
  *
  * Not here: frames (frame.ts).
  */
-import { DbError } from '../../base/index.ts'
-import { get32, maxPayloadBytes, pieceHeaderBytes } from './frame.ts'
+import { DbError, getU32 } from '../../base/index.ts'
+import { maxPayloadBytes, pieceHeaderBytes } from './frame.ts'
 
 /** Bytes of unfinished payloads per connection; a peer of ours stays below it. */
 const maxUnfinishedBytes = 8 * maxPayloadBytes
@@ -21,8 +21,8 @@ export class Assembly {
   /** The whole payload once its last piece is here. Raises protocol_violation for pieces that do not fit. */
   add(kind: number, id: number, piece: Uint8Array): Uint8Array | undefined {
     if (piece.length <= pieceHeaderBytes) throw misfit()
-    const total = get32(piece, 0)
-    const offset = get32(piece, 4)
+    const total = getU32(piece, 0)
+    const offset = getU32(piece, 4)
     const key = kind * 0x1_0000_0000 + id
     let payload = this.#unfinished.get(key)
     if (payload === undefined) {

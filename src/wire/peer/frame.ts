@@ -13,7 +13,7 @@
  *
  * Not here: in which order frames leave (outbox.ts), putting pieces together (assembly.ts).
  */
-import { DbError } from '../../base/index.ts'
+import { DbError, getU32, putU32 } from '../../base/index.ts'
 import { checksum } from '../../cluster/index.ts'
 
 export const headerBytes = 16
@@ -34,17 +34,6 @@ export const kindPong = 6
 export const flagPiece = 1
 
 const nothing = new Uint8Array(0)
-
-function put32(into: Uint8Array, at: number, value: number): void {
-  into[at] = value >>> 24
-  into[at + 1] = value >>> 16
-  into[at + 2] = value >>> 8
-  into[at + 3] = value
-}
-
-export function get32(from: Uint8Array, at: number): number {
-  return ((from[at] << 24) | (from[at + 1] << 16) | (from[at + 2] << 8) | from[at + 3]) >>> 0
-}
 
 /** Writes a whole frame at `at`; returns the position behind it. The caller has made room. */
 export function putFrame(
@@ -71,20 +60,20 @@ export function putPiece(
   count: number,
 ): number {
   const body = at + headerBytes
-  put32(into, body, payload.length)
-  put32(into, body + 4, offset)
+  putU32(into, body, payload.length)
+  putU32(into, body + 4, offset)
   into.set(payload.subarray(offset, offset + count), body + pieceHeaderBytes)
   return seal(into, at, body + pieceHeaderBytes + count, kind, flagPiece, service, id)
 }
 
 function seal(into: Buffer, at: number, end: number, kind: number, flags: number, service: number, id: number): number {
-  put32(into, at, end - at)
+  putU32(into, at, end - at)
   into[at + 8] = kind
   into[at + 9] = flags
   into[at + 10] = service >>> 8
   into[at + 11] = service
-  put32(into, at + 12, id)
-  put32(into, at + 4, checksum(into.subarray(at + 8, end)))
+  putU32(into, at + 12, id)
+  putU32(into, at + 4, checksum(into.subarray(at + 8, end)))
   return end
 }
 
@@ -152,7 +141,7 @@ export class PeerFrameReader {
 
   #deliver(bytes: Uint8Array, at: number, length: number): void {
     const end = at + length
-    if (checksum(bytes.subarray(at + 8, end)) !== get32(bytes, at + 4)) {
+    if (checksum(bytes.subarray(at + 8, end)) !== getU32(bytes, at + 4)) {
       throw new DbError('protocol_violation', 'peer frame checksum mismatch')
     }
     const service = (bytes[at + 10] << 8) | bytes[at + 11]
@@ -160,14 +149,14 @@ export class PeerFrameReader {
       bytes[at + 8],
       bytes[at + 9],
       service,
-      get32(bytes, at + 12),
+      getU32(bytes, at + 12),
       bytes.subarray(at + headerBytes, end),
     )
   }
 }
 
 function lengthAt(bytes: Uint8Array, at: number): number {
-  const length = get32(bytes, at)
+  const length = getU32(bytes, at)
   if (length >= headerBytes && length <= maxFrameBytes) return length
   throw new DbError('protocol_violation', `invalid peer frame length ${length}`)
 }

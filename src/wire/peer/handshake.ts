@@ -13,9 +13,16 @@
  *
  * Not here: who is let in (acceptor.ts), joining (join.ts).
  */
-import { DbError, type ErrorCode, formats, formatsOn, isErrorCode, type VersionRange } from '../../base/index.ts'
+import {
+  DbError,
+  type ErrorCode,
+  formats,
+  formatsOn,
+  getU32,
+  isErrorCode,
+  type VersionRange,
+} from '../../base/index.ts'
 import { checksum, isRun, type Run } from '../../cluster/index.ts'
-import { get32 } from './frame.ts'
 
 /** Versions of the protocol between nodes that this program speaks. */
 export const lowestProtocol: number = formats.peer.oldest
@@ -239,12 +246,12 @@ export class PacketReader {
     const known = Math.min(bytes.length, magic.length)
     if (bytes.compare(magic, 0, known, 0, known) !== 0) throw garbage()
     if (bytes.length < headBytes) return undefined
-    const length = get32(bytes, 16)
+    const length = getU32(bytes, 16)
     if (length > (bytes[12] === packetJoined ? maxJoinedBytes : maxBodyBytes)) throw garbage()
     const end = headBytes + length
     if (bytes.length < end) return undefined
     const text = bytes.subarray(headBytes, end)
-    if (checksum(text) !== get32(bytes, 20)) throw garbage()
+    if (checksum(text) !== getU32(bytes, 20)) throw garbage()
     const packet = {
       lowest: bytes.readUInt16BE(8),
       highest: bytes.readUInt16BE(10),

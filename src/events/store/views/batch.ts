@@ -11,12 +11,13 @@
  *
  * Not here: reading what was received (builder.ts), what readers do (views.ts).
  */
+import { successor } from '../../../base/index.ts'
 import type { Change } from '../ordered-map.ts'
 import type { Applied, BuildSpace } from './build-space.ts'
 import { Folding, type Pace } from './folding.ts'
 import { keyHistory, type Source, wholeHistory } from './history.ts'
 import { type Item, itemOf, keyOf, partsOf } from './item.ts'
-import { after, feedKey, firstMark, keyedMark, lastMark, type Mark, markAtEnd, stateKey } from './space-keys.ts'
+import { feedKey, firstMark, keyedMark, lastMark, type Mark, markAtEnd, stateKey } from './space-keys.ts'
 import type { View } from './view.ts'
 import { encodeKeyRecord, encodeSnapshot, type KeyRecord } from './view-record.ts'
 
@@ -225,7 +226,7 @@ export class Batch {
         if (!anew.has(markAtEnd(entry.key))) this.changes.push({ key: entry.key, value: undefined })
       }
       if (found.length < page) return
-      begin = after(found[found.length - 1].key)
+      begin = successor(found[found.length - 1].key)
       if (pace.due) await pace.rest()
     }
   }

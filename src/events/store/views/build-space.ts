@@ -4,6 +4,7 @@
  *
  * Not here: how builds come about (builder.ts), the keys (space-keys.ts).
  */
+import { successor } from '../../../base/index.ts'
 import type { Change, OrderedMap } from '../ordered-map.ts'
 import type { EventParts } from './item.ts'
 import * as keys from './space-keys.ts'
@@ -46,7 +47,7 @@ export class BuildSpace {
     const out: { key: string; record: KeyRecord }[] = []
     const { to } = keys.kindRange(this.build, 's')
     let from = keys.stateKey(this.build, options.from ?? '')
-    if (options.behind !== undefined) from = keys.after(keys.stateKey(this.build, options.behind))
+    if (options.behind !== undefined) from = successor(keys.stateKey(this.build, options.behind))
     while (out.length < options.limit) {
       const found = await this.map.scan({ from, to, limit: page })
       for (const { key, value } of found) {
@@ -54,7 +55,7 @@ export class BuildSpace {
         if (record.answer !== undefined && out.length < options.limit) out.push({ key: keys.keyOfState(key), record })
       }
       if (found.length < page) break
-      from = keys.after(found[found.length - 1].key)
+      from = successor(found[found.length - 1].key)
     }
     return out
   }
@@ -72,7 +73,7 @@ export class BuildSpace {
   async snapshotsBehind(key: string, mark: keys.Mark, limit: number): Promise<Snapshot[]> {
     const from = keys.keyedMark(this.build, 'n', key, mark)
     const to = keys.keyedMark(this.build, 'n', key, keys.lastMark)
-    const found = await this.map.scan({ from: mark === keys.firstMark ? from : keys.after(from), to, limit })
+    const found = await this.map.scan({ from: mark === keys.firstMark ? from : successor(from), to, limit })
     return found.map((e) => decodeSnapshot(e.value))
   }
 
@@ -91,7 +92,7 @@ export class BuildSpace {
   async marks(key: string, after: keys.Mark, limit: number): Promise<keys.Mark[]> {
     const from = keys.keyedMark(this.build, 'k', key, after)
     const found = await this.map.scan({
-      from: after === keys.firstMark ? from : keys.after(from),
+      from: after === keys.firstMark ? from : successor(from),
       to: keys.keyedMark(this.build, 'k', key, keys.lastMark),
       limit,
     })

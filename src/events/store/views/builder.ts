@@ -7,6 +7,7 @@
  *
  * Not here: one step (batch.ts), versions and readers (views.ts).
  */
+import { Mutex } from '../../../base/index.ts'
 import type { EventStore } from '../event-store.ts'
 import { type AnswerChange, Batch, type Held, type Workplace } from './batch.ts'
 import type { BuildSpace } from './build-space.ts'
@@ -42,7 +43,7 @@ export class Builder {
   #limit: number
   /** Grows when snapshots may have lost their validity. */
   #generation = 0
-  #turn: Promise<unknown> = Promise.resolve()
+  readonly #mutex = new Mutex()
 
   /** @param progress as it was kept; undefined for a new build. */
   constructor(
@@ -102,7 +103,7 @@ export class Builder {
    * to do. Throws ViewFailure: the state is then that before the event; other errors are the stores' and the map's.
    */
   step(): Promise<AnswerChange[] | undefined> {
-    return this.#exclusive(async () => {
+    return this.#mutex.run(async () => {
       for (;;) {
         try {
           const answers = this.scanned ? await this.#follow() : await this.#scan()
@@ -115,12 +116,6 @@ export class Builder {
         }
       }
     })
-  }
-
-  #exclusive<T>(run: () => Promise<T>): Promise<T> {
-    const result = this.#turn.then(run)
-    this.#turn = result.catch(() => {})
-    return result
   }
 
   async #scan(): Promise<AnswerChange[]> {
@@ -258,7 +253,7 @@ export class Builder {
 
   /** What came late has cost snapshots of views that did not have to fold again; who folds that way puts them back. */
   #addSnapshots(key: string, snapshots: readonly Snapshot[], generation: number): Promise<void> {
-    return this.#exclusive(async () => {
+    return this.#mutex.run(async () => {
       if (this.#generation !== generation) return
       const { build, map } = this.space
       await map.write(snapshots.map((s) => ({ key: keyedMark(build, 'n', key, s.last), value: encodeSnapshot(s) })))

@@ -107,12 +107,6 @@ export function stateKey(build: number, key: string): Uint8Array {
 export function keyOfState(bytes: Uint8Array): string {
   return decoder.decode(bytes.subarray(head))
 }
-/** The least key above another. */
-export function after(bytes: Uint8Array): Uint8Array {
-  const out = new Uint8Array(bytes.length + 1)
-  out.set(bytes)
-  return out
-}
 
 export function keyedMark(build: number, kind: 'n' | 'k', key: string, mark: Mark): Uint8Array {
   const text = encoder.encode(key)

@@ -8,7 +8,7 @@
  *
  * Not here: folding (builder.ts), HTTP (wire/http).
  */
-import { DbError } from '../../../base/index.ts'
+import { DbError, Mutex } from '../../../base/index.ts'
 import type { Clock, Tasks } from '../../../io/ports.ts'
 import type { EventStore } from '../event-store.ts'
 import type { OrderedMap } from '../ordered-map.ts'
@@ -169,7 +169,7 @@ class StoredViews implements Views {
   readonly #unsubscribe: (() => void)[] = []
   #closed = false
   /** Adding and removing, one after the other. */
-  #turn: Promise<unknown> = Promise.resolve()
+  readonly #mutex = new Mutex()
 
   constructor(options: ViewsOptions) {
     this.#options = options
@@ -193,7 +193,7 @@ class StoredViews implements Views {
     if (this.#waiting.size === 0 || this.#watching) return
     this.#watching = true
     // What fails here is tried again when something else comes.
-    void this.#after(() => this.#forgetErased()).catch(() => undefined)
+    void this.#mutex.run(() => this.#forgetErased()).catch(() => undefined)
   }
 
   #watchesOf({ answering, building }: ViewNote): ErasureWatch[] {
@@ -214,14 +214,8 @@ class StoredViews implements Views {
     }
   }
 
-  #after<T>(run: () => Promise<T>): Promise<T> {
-    const result = this.#turn.then(run)
-    this.#turn = result.catch(() => {})
-    return result
-  }
-
   add(view: View): Promise<void> {
-    return this.#after(async () => {
+    return this.#mutex.run(async () => {
       if (this.#closed) throw closed()
       const stores = this.#storesOf(checked(view))
       const running = this.#views.get(view.name)
@@ -263,7 +257,7 @@ class StoredViews implements Views {
   }
 
   remove(name: string): Promise<void> {
-    return this.#after(async () => {
+    return this.#mutex.run(async () => {
       const running = this.#views.get(name)
       await running?.stop()
       this.#views.delete(name)
@@ -407,7 +401,7 @@ class StoredViews implements Views {
   async close(): Promise<void> {
     this.#closed = true
     for (const unsubscribe of this.#unsubscribe.splice(0)) unsubscribe()
-    await this.#after(async () => {
+    await this.#mutex.run(async () => {
       for (const view of this.#views.values()) {
         await view.stop()
         view.end(closed())

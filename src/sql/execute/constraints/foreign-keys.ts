@@ -4,7 +4,7 @@
  *
  * Checks run when the statement ends, or at commit when deferred. They read newest versions, own writes included.
  */
-import { DbError, ROW, WAIT } from '../../../base/index.ts'
+import { DbError, ROW, sameBytes, WAIT } from '../../../base/index.ts'
 import { ByteWriter } from '../../../encoding/index.ts'
 import { forKeyShare, forNoKeyUpdate, forUpdate, keyText } from '../../../transaction/index.ts'
 import type { Catalog } from '../../catalog/catalog.ts'
@@ -14,7 +14,7 @@ import type { Value } from '../../types/type.ts'
 import { type Execution, evaluate, patiently } from '../execution.ts'
 import { PartitionRouter } from '../modify/partition-router.ts'
 import { concurrent, latest, latestEntry, lock, newest } from '../modify/row-locks.ts'
-import { equalBytes, type RowWriter, type Writing } from '../modify/row-writer.ts'
+import type { RowWriter, Writing } from '../modify/row-writer.ts'
 import { forEachPrefetched, windowRows } from '../prefetch.ts'
 import { ChildScan } from '../scan/child-scan.ts'
 import { isDry, requireRealRun } from '../speculation.ts'
@@ -248,7 +248,7 @@ function* lockByIndex(
       if (x.tx.isolation !== 'read committed' && (yield* newest(x, entry)) > x.tx.snapshot) throw concurrent('delete')
       return false
     }
-    if (index === table.primary || equalBytes(tail(table, x), rowKey)) return true
+    if (index === table.primary || sameBytes(tail(table, x), rowKey)) return true
     requireRealRun(x)
   }
 }

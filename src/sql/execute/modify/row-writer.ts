@@ -8,7 +8,7 @@
  * Not here: foreign keys (foreign-keys.ts), which rows to write (modify.ts).
  */
 
-import { DbError, END, ROW, type Step } from '../../../base/index.ts'
+import { DbError, END, ROW, type Step, sameBytes } from '../../../base/index.ts'
 import { ByteWriter } from '../../../encoding/index.ts'
 import { maxKeyBytes } from '../../../storage/index.ts'
 import { forNoKeyUpdate, forShare, forUpdate, conflict as serializationFailure } from '../../../transaction/index.ts'
@@ -280,7 +280,7 @@ export class RowWriter {
     if (!toChange && x.tx.hasLocked(row)) return row
     // Who moves or deletes the row has not locked its entry.
     if (!(yield* this.#lockAlone(x, row, toChange ? forNoKeyUpdate : forShare, locks))) return 'again'
-    if ((yield* latestEntry(x, entry, row)) === ROW && equalBytes(this.#rowFound(x), row)) return row
+    if ((yield* latestEntry(x, entry, row)) === ROW && sameBytes(this.#rowFound(x), row)) return row
     requireRealRun(x)
     return 'again'
   }
@@ -306,7 +306,7 @@ export class RowWriter {
     if (!entry.unique) return true
     yield* lock(x, entry.key, forNoKeyUpdate)
     const owner = yield* this.entryOwner(x, entry.key)
-    return owner === undefined || equalBytes(owner, row)
+    return owner === undefined || sameBytes(owner, row)
   }
 
   #rowFound({ tx: { found } }: Execution): Uint8Array {
@@ -430,7 +430,7 @@ export class RowWriter {
       const before = this.indexEntry(x, index, oldValues, oldKey)
       const { info } = index.access
       let after = this.indexEntry(x, index, values, key)
-      let moved = before === undefined || after === undefined ? before !== after : !equalBytes(before.key, after.key)
+      let moved = before === undefined || after === undefined ? before !== after : !sameBytes(before.key, after.key)
       if (info.build !== undefined) {
         moved ||= keyChanged
         if (isDeleteOnly(info)) after = undefined
@@ -441,7 +441,7 @@ export class RowWriter {
         let owner: Uint8Array | 'free' | 'again' = 'again'
         while (owner === 'again') owner = yield* this.#claimEntry(x, after.key, false, locks)
         // The entry may be this row's own, when only its case or the like changed and back.
-        if (owner !== 'free' && !equalBytes(owner, oldKey))
+        if (owner !== 'free' && !sameBytes(owner, oldKey))
           throw yield* this.#violation(x, values, { key: owner, index: index.access })
       }
       if (moved && before !== undefined && (!info.build || (yield* this.#owns(x, before, oldKey))))
@@ -594,10 +594,4 @@ export class RowWriter {
     const { descriptor } = this.options.access
     return { schema: x.session.catalog.schema(descriptor.schema)?.name, table: descriptor.name }
   }
-}
-
-export function equalBytes(a: Uint8Array, b: Uint8Array): boolean {
-  if (a.length !== b.length) return false
-  for (let i = 0; i < a.length; i++) if (a[i] !== b[i]) return false
-  return true
 }

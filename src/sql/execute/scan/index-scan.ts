@@ -2,7 +2,7 @@
  * Index scans over key ranges, and look-ups of single keys. Index entries hold the tail of the row's key; rows are fetched
  * by it, unless entries hold all that is asked for (entry-reader.ts). The primary key's entries are the rows themselves, so that ranges of it come in batches of rows.
  */
-import { END, ROW, type Step, WAIT, YIELD } from '../../../base/index.ts'
+import { compareBytes, END, ROW, type Step, WAIT, YIELD } from '../../../base/index.ts'
 import { ByteWriter, copyOf } from '../../../encoding/index.ts'
 import type { EngineCursor, EntryBatch } from '../../../storage/index.ts'
 import type { BatchedAccess } from '../../../transaction/index.ts'
@@ -427,10 +427,4 @@ function marked(prefix: Uint8Array, marker: number): Uint8Array {
   out.set(prefix)
   out[prefix.length] = marker
   return out
-}
-
-export function compareBytes(a: Uint8Array, b: Uint8Array): number {
-  const n = Math.min(a.length, b.length)
-  for (let i = 0; i < n; i++) if (a[i] !== b[i]) return a[i] - b[i]
-  return a.length - b.length
 }

@@ -5,11 +5,10 @@
  * takes, the rest is split into quarters, which skips the stretches of the Z-order curve that leave the box. So dense and
  * sparse data need no statistics. A probe finds the next level that has entries.
  */
-import { END, ROW, type Step, WAIT } from '../../../base/index.ts'
+import { compareBytes, END, ROW, type Step, WAIT } from '../../../base/index.ts'
 import { ByteWriter } from '../../../encoding/index.ts'
 import type { EngineCursor, EntryBatch, Span } from '../../../storage/index.ts'
 import type { Execution } from '../../execute/execution.ts'
-import { compareBytes } from '../../execute/scan/index-scan.ts'
 import { RowKeys } from '../../execute/scan/key-scan.ts'
 import { overlaps } from '../../functions/spatial/point-box.ts'
 import type { Box } from '../../types/spatial/geometry.ts'

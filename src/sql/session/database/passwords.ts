@@ -6,7 +6,7 @@
  *
  * Not here: hashing (functions/extensions/password-job.ts).
  */
-import { type DbError, WAIT } from '../../../base/index.ts'
+import { type DbError, Mutex, WAIT } from '../../../base/index.ts'
 import type { Tasks } from '../../../io/index.ts'
 import { checkSalt, type PasswordInput, passwordJob } from '../../functions/extensions/password-job.ts'
 import type { FunctionMaker } from '../../functions/function.ts'
@@ -21,7 +21,7 @@ interface Hashing {
 
 export class PasswordQueue {
   readonly #tasks: Tasks
-  #last: Promise<unknown> = Promise.resolve()
+  readonly #mutex = new Mutex()
 
   constructor(tasks: Tasks) {
     this.#tasks = tasks
@@ -29,9 +29,7 @@ export class PasswordQueue {
 
   /** @param wanted asked when its turn comes */
   hash(input: PasswordInput, wanted: () => boolean): Promise<string | undefined> {
-    const turn = this.#last.then(() => (wanted() ? this.#tasks.cpu(passwordJob, input) : undefined))
-    this.#last = turn.catch(() => {})
-    return turn
+    return this.#mutex.run(() => (wanted() ? this.#tasks.cpu(passwordJob, input) : undefined))
   }
 }
 

@@ -3,7 +3,7 @@
  *
  * Not here: functions of bytes (functions/string/bytea.ts).
  */
-import { DbError } from '../../../base/index.ts'
+import { compareBytes, DbError } from '../../../base/index.ts'
 import type { ByteWriter } from '../../../encoding/index.ts'
 import { BaseType, invalidSyntax, type TypeFacts } from '../base-type.ts'
 import { keyBytes, skipKeyBytes } from '../key-encoding.ts'
@@ -72,12 +72,6 @@ function formatEscape(value: Uint8Array): string {
     else text += String.fromCharCode(byte)
   }
   return text
-}
-
-export function compareBytes(a: Uint8Array, b: Uint8Array): number {
-  const length = a.length < b.length ? a.length : b.length
-  for (let i = 0; i < length; i++) if (a[i] !== b[i]) return a[i] - b[i]
-  return a.length - b.length
 }
 
 export class ByteaType extends BaseType {

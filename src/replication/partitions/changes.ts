@@ -13,12 +13,13 @@
 
 import { DbError } from '../../base/index.ts'
 import { serviceChanges } from '../../cluster/index.ts'
-import { ByteWriter } from '../../encoding/index.ts'
+import { encode } from '../../encoding/codec.ts'
 import { type Configuration, replicasOf } from '../raft/index.ts'
 import { covers, nodeOfReplica, replicaOn } from './descriptor.ts'
 import type { Host } from './host.ts'
 import { kindSplit } from './machine.ts'
 import { MergeCoordinator, type MergeHost, type MergeRequest } from './merge-coordinator.ts'
+import { splitEntry } from './partition-entries.ts'
 import type { Outcome, PartitionReplica } from './partition-replica.ts'
 import { until } from './until.ts'
 
@@ -244,11 +245,7 @@ export class Changes {
       replica.frozen = false
       throw new DbError('object_in_use', 'the partition has transactions in flight')
     }
-    const out = new ByteWriter(key.length + 16)
-    out.u8(kindSplit)
-    out.u32(replica.partition.generation)
-    out.u32(this.#host.newId())
-    out.block(key)
+    const fields = { kind: kindSplit, generation: replica.partition.generation, id: this.#host.newId(), key }
     // Losing and regaining the leadership during the wait would have cleared it.
     replica.frozen = true
     return await new Promise((done, fail) => {
@@ -257,7 +254,7 @@ export class Changes {
         if (outcome.kind === 'applied' && outcome.result !== undefined) done(outcome.result)
         else fail(new DbError('object_not_in_prerequisite_state', 'the partition was not split'))
       }
-      if (replica.propose(out.copy(), 0, end, true)) return
+      if (replica.propose(encode(splitEntry, fields), 0, end, true)) return
       replica.frozen = false
       fail(notLeading(partition.id))
     })

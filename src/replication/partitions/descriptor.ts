@@ -13,7 +13,8 @@
  * Not here: who leads and leases (replica), where others' replicas are (router).
  */
 
-import { ByteReader, ByteWriter, type WriteSetBuilder } from '../../encoding/index.ts'
+import { type Codec, decode, encode, flag, i64, maybe, ownBlock, struct, u32 } from '../../encoding/codec.ts'
+import { ByteWriter, type WriteSetBuilder } from '../../encoding/index.ts'
 import type { Span } from '../../storage/index.ts'
 import { compareKeys } from '../../storage/index.ts'
 import { type Configuration, decodeConfiguration, encodeConfiguration } from '../raft/index.ts'
@@ -130,66 +131,38 @@ export function coversSpan(partition: Span, span: Span): boolean {
   return span.end !== undefined && compareKeys(span.end, partition.end) <= 0
 }
 
-export function encodeDescriptor(out: ByteWriter, p: PartitionDescriptor): void {
-  out.u32(p.id)
-  out.u32(p.generation)
-  out.block(p.start)
-  out.u8(p.end === undefined ? 0 : 1)
-  if (p.end !== undefined) out.block(p.end)
+export const descriptorCodec = struct<PartitionDescriptor>({
+  id: u32,
+  generation: u32,
+  start: ownBlock,
+  end: maybe(ownBlock),
+})
+
+export const configurationCodec: Codec<Configuration> = {
+  write: (out, configuration) => out.block(encodeConfiguration(configuration)),
+  read: (from) => decodeConfiguration(from.block()),
 }
 
-export function decodeDescriptor(read: ByteReader): PartitionDescriptor {
-  const id = read.u32()
-  const generation = read.u32()
-  const start = read.block().slice()
-  const end = read.u8() === 0 ? undefined : read.block().slice()
-  return { id, generation, start, end }
-}
-
-export function encodeReplicaState(state: ReplicaState): Uint8Array {
-  const out = new ByteWriter(128)
-  encodeDescriptor(out, state.partition)
-  out.i64(state.replica)
-  out.block(encodeConfiguration(state.configuration))
-  out.i64(state.baseIndex)
-  out.i64(state.baseTerm)
-  out.u8(state.initialized ? 1 : 0)
-  writeMergeState(out, state.merge)
-  return out.copy()
-}
-
-export function decodeReplicaState(bytes: Uint8Array): ReplicaState {
-  const read = new ByteReader(bytes)
-  const partition = decodeDescriptor(read)
-  const replica = read.i64()
-  const configuration = decodeConfiguration(read.block())
-  const baseIndex = read.i64()
-  const baseTerm = read.i64()
-  return {
-    partition,
-    replica,
-    configuration,
-    baseIndex,
-    baseTerm,
-    initialized: read.u8() === 1,
-    merge: readMergeState(read),
-  }
-}
+const mergeFields = struct<MergeState>({ right: u32, rightEpoch: u32, sealed: flag, epoch: u32 })
 
 /** An optional last field of replica records and snapshot headers. */
-export function writeMergeState(out: ByteWriter, merge: MergeState | undefined): void {
-  if (merge === undefined) return
-  out.u32(merge.right)
-  out.u32(merge.rightEpoch)
-  out.u8(merge.sealed ? 1 : 0)
-  out.u32(merge.epoch)
+export const mergeCodec: Codec<MergeState | undefined> = {
+  write: (out, merge) => merge && mergeFields.write(out, merge),
+  read: (from) => (from.done ? undefined : mergeFields.read(from)),
 }
 
-export function readMergeState(read: ByteReader): MergeState | undefined {
-  return read.done
-    ? undefined
-    : { right: read.u32(), rightEpoch: read.u32(), sealed: read.u8() === 1, epoch: read.u32() }
-}
+const replicaState = struct<ReplicaState>({
+  partition: descriptorCodec,
+  replica: i64,
+  configuration: configurationCodec,
+  baseIndex: i64,
+  baseTerm: i64,
+  initialized: flag,
+  merge: mergeCodec,
+})
+
+export const encodeReplicaState = (state: ReplicaState): Uint8Array => encode(replicaState, state)
+export const decodeReplicaState = (bytes: Uint8Array): ReplicaState => decode(replicaState, bytes)
 
 /** Returns the distinct nodes of the replicas, ascending. */
 export function nodesOf(replicas: readonly number[]): number[] {

@@ -9,9 +9,11 @@
  *   unseal   right   u32 epoch
  *   end      left
  */
+
 import type { Timestamp } from '../../base/index.ts'
+import { block, i64, struct } from '../../encoding/codec.ts'
 import { ByteReader, ByteWriter } from '../../encoding/index.ts'
-import { decodeDescriptor, encodeDescriptor, type PartitionDescriptor } from './descriptor.ts'
+import { descriptorCodec, type PartitionDescriptor } from './descriptor.ts'
 import { kindMerge } from './machine.ts'
 
 export interface MergeCommit {
@@ -30,6 +32,7 @@ export type MergeEntry =
   | { readonly step: 'end' }
 
 const steps = ['begin', 'seal', 'commit', 'unseal', 'end'] as const
+const commitFields = struct({ merged: descriptorCodec, sealIndex: i64, timestamp: i64, outcomes: block })
 
 export function encodeMerge(generation: number, entry: MergeEntry): Uint8Array {
   const out = new ByteWriter(64)
@@ -38,12 +41,7 @@ export function encodeMerge(generation: number, entry: MergeEntry): Uint8Array {
   out.u8(steps.indexOf(entry.step))
   if (entry.step === 'begin') out.u32(entry.right)
   if ('epoch' in entry) out.u32(entry.epoch)
-  if (entry.step === 'commit') {
-    encodeDescriptor(out, entry.merged)
-    out.i64(entry.sealIndex)
-    out.i64(entry.timestamp)
-    out.block(entry.outcomes)
-  }
+  if (entry.step === 'commit') commitFields.write(out, entry)
   return out.copy()
 }
 
@@ -51,14 +49,7 @@ export function decodeMerge(payload: Uint8Array): MergeEntry {
   const read = new ByteReader(payload, 5)
   const step = steps[read.u8()]
   if (step === 'begin') return { step, right: read.u32(), epoch: read.u32() }
-  if (step === 'commit')
-    return {
-      step,
-      merged: decodeDescriptor(read),
-      sealIndex: read.i64(),
-      timestamp: read.i64(),
-      outcomes: read.block(),
-    }
+  if (step === 'commit') return { step, ...commitFields.read(read) }
   return step === 'end' ? { step } : { step, epoch: read.u32() }
 }
 

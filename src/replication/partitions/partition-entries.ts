@@ -1,6 +1,8 @@
 /** Applies the log entries that change a partition itself: configurations, splits and merges. The machine applies all others. */
+
 import { microtask } from '../../base/index.ts'
-import { ByteReader, WriteSetBuilder } from '../../encoding/index.ts'
+import { decode, ownBlock, struct, u8, u32 } from '../../encoding/codec.ts'
+import { WriteSetBuilder } from '../../encoding/index.ts'
 import { decodeConfiguration, replicasOf } from '../raft/index.ts'
 import {
   encodeReplicaState,
@@ -16,6 +18,8 @@ import { decodeMerge, type MergeCommit, type MergeEntry, mergeCommitOf } from '.
 import type { PartitionReplica } from './partition-replica.ts'
 import { birthState } from './replica-lifecycle.ts'
 
+/** `id` is that of the right side, which starts at `key`. */
+export const splitEntry = struct({ kind: u8, generation: u32, id: u32, key: ownBlock })
 const emptyWriteSet = new Uint8Array(12)
 
 type EntryHost = LocalNode & Pick<Host, 'lifecycle' | 'routes'>
@@ -53,10 +57,7 @@ export class PartitionEntries {
 
   /** Returns the id of the right side, or undefined if the entry is stale. */
   applySplit(left: PartitionReplica, payload: Uint8Array, index: number): number | undefined {
-    const read = new ByteReader(payload, 1)
-    const generation = read.u32()
-    const id = read.u32()
-    const key = read.block().slice()
+    const { generation, id, key } = decode(splitEntry, payload)
     const { partition, configuration } = left.state
     if (generation !== partition.generation) {
       this.applyNothing(left, index)

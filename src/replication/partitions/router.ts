@@ -9,9 +9,9 @@
  * Not here: asking (the transaction layer's remote calls), gossip.
  */
 
-import { ByteReader, ByteWriter } from '../../encoding/index.ts'
+import { decode, encode, i64, listOf, struct, u16, u32 } from '../../encoding/codec.ts'
 import { compareKeys, type Span } from '../../storage/index.ts'
-import { covers, decodeDescriptor, encodeDescriptor, firstKey, type PartitionDescriptor } from './descriptor.ts'
+import { covers, descriptorCodec, firstKey, type PartitionDescriptor } from './descriptor.ts'
 
 export interface Route {
   readonly partition: PartitionDescriptor
@@ -113,40 +113,19 @@ export function overlap(a: PartitionDescriptor, b: PartitionDescriptor): boolean
   return before(a.start, b.end) && before(b.start, a.end)
 }
 
-export function encodeRoute(route: Route): Uint8Array {
-  const out = new ByteWriter(96)
-  encodeDescriptor(out, route.partition)
-  out.i64(route.term)
-  out.i64(route.index)
-  out.u32(route.leader)
-  writeNodes(out, route.nodes)
-  writeNodes(out, route.learners)
-  out.i64(route.bytes)
-  out.i64(route.entries)
-  return out.copy()
-}
+const routeCodec = struct<Route>({
+  partition: descriptorCodec,
+  term: i64,
+  index: i64,
+  leader: u32,
+  nodes: listOf(u32, u16),
+  learners: listOf(u32, u16),
+  bytes: i64,
+  entries: i64,
+})
 
-function writeNodes(out: ByteWriter, nodes: readonly number[]): void {
-  out.u16(nodes.length)
-  for (const node of nodes) out.u32(node)
-}
-
-function readNodes(read: ByteReader): number[] {
-  const nodes: number[] = []
-  for (let n = read.u16(); n > 0; n--) nodes.push(read.u32())
-  return nodes
-}
-
-export function decodeRoute(bytes: Uint8Array): Route {
-  const read = new ByteReader(bytes)
-  const partition = decodeDescriptor(read)
-  const term = read.i64()
-  const index = read.i64()
-  const leader = read.u32()
-  const nodes = readNodes(read)
-  const learners = readNodes(read)
-  return { partition, term, index, leader, nodes, learners, bytes: read.i64(), entries: read.i64() }
-}
+export const encodeRoute = (route: Route): Uint8Array => encode(routeCodec, route)
+export const decodeRoute = (bytes: Uint8Array): Route => decode(routeCodec, bytes)
 
 /** Decodes a gossiped route. Undefined if it is corrupt. */
 export function readRoute(base64: string): Route | undefined {

@@ -16,22 +16,21 @@
 
 import { assert, DbError, END, ROW, WAIT } from '../../base/index.ts'
 import { checksum, serviceSnapshot } from '../../cluster/index.ts'
+import { decode, encode, i64, ownBlock, struct, u8, u32 } from '../../encoding/codec.ts'
 import { ByteReader, ByteWriter } from '../../encoding/index.ts'
 import type { EngineCursor, Span } from '../../storage/index.ts'
 import { ColdStoreError } from '../../storage/index.ts'
-import { decodeConfiguration, encodeConfiguration } from '../raft/index.ts'
 import {
   addressedSpan,
-  decodeDescriptor,
-  encodeDescriptor,
+  configurationCodec,
+  descriptorCodec,
   encodeReplicaState,
+  mergeCodec,
   nodeOfReplica,
   type PartitionDescriptor,
   type ReplicaState,
-  readMergeState,
   replicaStateKey,
   spanOf,
-  writeMergeState,
 } from './descriptor.ts'
 import type { Host, LocalNode } from './host.ts'
 import type { PartitionReplica } from './partition-replica.ts'
@@ -48,6 +47,18 @@ const catchUpMs = 100
 /** After a failure, the receiver ignores that leader's offers for a time that doubles between these bounds. */
 const minBackoffMs = 100
 const maxBackoffMs = 10_000
+
+/** `id` is the partition to open, or the token. */
+const request = struct({ operation: u8, id: u32 })
+const header = struct({
+  token: u32,
+  index: i64,
+  term: i64,
+  partition: descriptorCodec,
+  configuration: configurationCodec,
+  machineState: ownBlock,
+  merge: mergeCodec,
+})
 
 interface Sending {
   readonly cursors: EngineCursor[]
@@ -72,10 +83,8 @@ export class SnapshotSender {
   }
 
   #answer(from: number, body: Uint8Array): Uint8Array | Promise<Uint8Array> {
-    const read = new ByteReader(body)
-    const operation = read.u8()
-    if (operation === openOperation) return this.#open(from, read.u32())
-    return this.#next(read.u32())
+    const { operation, id } = decode(request, body)
+    return operation === openOperation ? this.#open(from, id) : this.#next(id)
   }
 
   async #open(from: number, partition: number): Promise<Uint8Array> {
@@ -91,16 +100,16 @@ export class SnapshotSender {
       host.engine.versions(spanOf(state.partition)),
     ]
     this.#sending.set(token, { cursors, timer: this.#timer(token) })
-    const out = new ByteWriter(256)
-    out.u32(token)
-    out.i64(applied)
-    out.i64(replica.window.term(applied)!)
-    encodeDescriptor(out, state.partition)
-    out.block(encodeConfiguration(state.configuration))
-    out.block(host.machine.exportState(replica))
-    writeMergeState(out, state.merge)
     host.io.log.info('snapshot-sending', { partition, to: from, index: applied })
-    return out.copy()
+    const term = replica.window.term(applied)!
+    return encode(header, {
+      ...state,
+      merge: state.merge,
+      token,
+      index: applied,
+      term,
+      machineState: host.machine.exportState(replica),
+    })
   }
 
   #timer(token: number): { cancel(): void } {
@@ -217,16 +226,10 @@ export class SnapshotReceiver {
     const node = nodeOfReplica(offer.from)
     replica.rebuilding = replica.damage !== undefined
     if (replica.rebuilding) await new Promise<void>((done) => host.io.tasks.after(catchUpMs, done))
-    const ask = new ByteWriter(8)
-    ask.u8(openOperation)
-    ask.u32(replica.partition.id)
-    const head = new ByteReader(await transport.request(node, serviceSnapshot, ask.copy(), requestMs))
-    const token = head.u32()
-    const index = head.i64()
-    const term = head.i64()
-    const partition = decodeDescriptor(head)
-    const configuration = decodeConfiguration(head.block())
-    const machineState = head.block().slice()
+    const ask = (operation: number, id: number): Promise<Uint8Array> =>
+      transport.request(node, serviceSnapshot, encode(request, { operation, id }), requestMs)
+    const head = decode(header, await ask(openOperation, replica.partition.id))
+    const { token, index, term, partition, configuration, machineState, merge } = head
     if (replica.rebuilding ? index < replica.raft.lastIndex : index <= replica.applied) return
     if (host.lifecycle.overlaps(partition, replica, this.#absorbedBy(replica, partition))) {
       throw new DbError('object_not_in_prerequisite_state', 'a local replica still overlaps the span')
@@ -239,17 +242,14 @@ export class SnapshotReceiver {
       baseIndex: index,
       baseTerm: term,
       initialized: true,
-      merge: readMergeState(head),
+      merge,
     }
     const writer = engine.versionWriter()
     let installed = false
     try {
       writer.add(replicaStateKey(stream), host.clock.next(), encodeReplicaState(state))
       for (;;) {
-        const next = new ByteWriter(8)
-        next.u8(nextOperation)
-        next.u32(token)
-        const chunk = await transport.request(node, serviceSnapshot, next.copy(), requestMs)
+        const chunk = await ask(nextOperation, token)
         if (host.io.dead || replica.removed) return
         if (new DataView(chunk.buffer, chunk.byteOffset).getUint32(1) !== checksum(chunk.subarray(5)))
           throw new DbError('data_corrupted', 'snapshot chunk checksum mismatch')

@@ -11,13 +11,14 @@
  *
  * Not here: applying (machine.ts), proposing (large-commits.ts), sending (coordinator.ts).
  */
+
 import type { Timestamp } from '../../base/index.ts'
+import { block, i64, rest, struct, u32 } from '../../encoding/codec.ts'
 import { ByteReader, ByteWriter, type WriteSetBuilder, WriteSetReader, writeSetHeader } from '../../encoding/index.ts'
 import { addressedKey } from '../../replication/index.ts'
 import type { KeyTable } from '../buffer/key-table.ts'
 import { borrowKey, keyText } from '../buffer/key-text.ts'
 
-export const kindChunk = 22
 export const chunkMark = 0x43
 /** Their deletion is one step of the engine. */
 export const maxChunks = 4000
@@ -35,38 +36,15 @@ export interface Chunk {
   readonly writes: Uint8Array
 }
 
-export function encodeChunk(generation: number, chunk: Chunk): Uint8Array {
-  const out = new ByteWriter(chunk.writes.length + 128)
-  out.u8(kindChunk)
-  out.u32(generation)
-  writeChunk(out, chunk)
-  return out.take()
-}
-
-/** The fields of a chunk in the order of the entry. */
-export function writeChunk(out: ByteWriter, chunk: Chunk): void {
-  out.i64(chunk.transaction)
-  out.u32(chunk.number)
-  out.u32(chunk.gateway)
-  out.block(chunk.first)
-  out.block(chunk.low)
-  out.block(chunk.high)
-  out.raw(chunk.writes)
-}
-
-/** Where the fields begin in an entry. */
-export const chunkHeader = 5
-
-/** Views of the bytes that are read, to their end. */
-export function readChunk(read: ByteReader): Chunk {
-  const transaction = read.i64()
-  const number = read.u32()
-  const gateway = read.u32()
-  const first = read.block()
-  const low = read.block()
-  const high = read.block()
-  return { transaction, number, gateway, first, low, high, writes: read.rest() }
-}
+export const chunkEntry = struct<Chunk>({
+  transaction: i64,
+  number: u32,
+  gateway: u32,
+  first: block,
+  low: block,
+  high: block,
+  writes: rest,
+})
 
 export function chunkKey(first: Uint8Array, transaction: number, number: number): Uint8Array {
   const suffix = new ByteWriter(13)

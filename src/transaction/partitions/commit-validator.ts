@@ -2,9 +2,9 @@
 import { END, maxTimestamp, ROW, type Timestamp, WAIT } from '../../base/index.ts'
 import type { Engine, Found, Span } from '../../storage/index.ts'
 import { keyText, textKey } from '../buffer/key-text.ts'
+import { conflict } from '../transaction.ts'
 import { fenceBytes } from './fence-cache.ts'
 import type { Leases } from './leases.ts'
-import { aborted } from './misrouted.ts'
 import { mayWait, type PendingWrites } from './pending-writes.ts'
 import type { CommitRequest, ValidateRequest } from './requests.ts'
 import type { RowLocks } from './row-locks.ts'
@@ -49,7 +49,7 @@ export class CommitValidator {
       const blocking = this.#pending.blocking(text, maxTimestamp, transaction)
       if (blocking === undefined) continue
       if (wait || mayWait(transaction, blocking)) return blocking.ready()
-      throw aborted('a row that it changes is being changed by another transaction')
+      throw conflict('a row that it changes is being changed by another transaction')
     }
     const held = this.#locks.heldBy(owner)
     for (const check of checks.keys) {
@@ -61,23 +61,23 @@ export class CommitValidator {
       const blocking = this.#pending.blocking(text, limit, transaction)
       if (blocking !== undefined) {
         if (wait || mayWait(transaction, blocking)) return blocking.ready()
-        throw aborted('a row that it depends on is being changed by another transaction')
+        throw conflict('a row that it depends on is being changed by another transaction')
       }
       if (!optimistic && checks.keys.length > manyChecks && this.#isUntouched(key, at, limit)) continue
       if (this.#engine.get(key, limit, this.#found) === WAIT) return this.#found.ready()
       if (optimistic ? this.#found.timestamp !== at : keyChanged(this.#engine, key, this.#found, at))
-        throw aborted('a row that it depends on was changed by another transaction')
+        throw conflict('a row that it depends on was changed by another transaction')
     }
     for (const span of checks.spans) {
       const blocking = this.#pending.blockingSpan(span, upTo, transaction)
       if (blocking !== undefined) {
         if (wait || mayWait(transaction, blocking)) return blocking.ready()
-        throw aborted('rows that it read are being changed by another transaction')
+        throw conflict('rows that it read are being changed by another transaction')
       }
       const step = this.#engine.changed(span, span.at, upTo, this.#found)
       if (step === WAIT) return this.#found.ready()
       if (step === ROW || span.at < this.#engine.collectedBefore)
-        throw aborted('rows that it read were changed by another transaction')
+        throw conflict('rows that it read were changed by another transaction')
     }
     for (const tail of checks.tails) {
       const pending = this.#checkTail(tail, own, upTo, transaction)
@@ -108,7 +108,7 @@ export class CommitValidator {
     for (const text of own) {
       if (text < start || text >= end) continue
       if (this.#engine.get(textKey(text), upTo, this.#found) === WAIT) return this.#found.ready()
-      if (this.#found.timestamp > tail.at) throw aborted('another transaction inserted the same key')
+      if (this.#found.timestamp > tail.at) throw conflict('another transaction inserted the same key')
     }
     return undefined
   }

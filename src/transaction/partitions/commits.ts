@@ -3,20 +3,24 @@
  * Validating, choosing the timestamp and proposing happen in one synchronous step, under a lease checked in that step.
  */
 import { maxTimestamp, type Timestamp } from '../../base/index.ts'
-import { stampSet } from '../../encoding/index.ts'
 import { coversSpan, type PartitionReplica } from '../../replication/index.ts'
 import type { Span } from '../../storage/index.ts'
 import { storageId } from '../buffer/overlay.ts'
+import { conflict } from '../transaction.ts'
 import { isPointer } from './chunks.ts'
 import type { CommitValidator } from './commit-validator.ts'
 import {
-  encodeAnchor,
+  anchorEntry,
+  encodeEntry,
   encodePrepare,
-  encodeRecord,
-  encodeResolve,
   keysOf,
   kindFence,
   kindForget,
+  kindRecord,
+  kindResolve,
+  type RecordEntry,
+  recordEntry,
+  resolveEntry,
   stampWrite,
   writeHeader,
 } from './entry.ts'
@@ -24,14 +28,12 @@ import { FenceCache, isCachedFence } from './fence-cache.ts'
 import type { CommitParts, LargeCommits } from './large-commits.ts'
 import type { LeaseHost, Leases } from './leases.ts'
 import type { TransactionMachine } from './machine.ts'
-import { aborted } from './misrouted.ts'
 import type { PendingWrites } from './pending-writes.ts'
 import {
   type Checks,
   type CommitRequest,
   type OutcomeRequest,
   type PrepareRequest,
-  type RecordRequest,
   type ResolveRequest,
   undecided,
 } from './requests.ts'
@@ -86,7 +88,7 @@ export class Commits {
       stampWrite(payload, replica.partition.generation, timestamp)
       const applied = await this.#pending.propose(replica, payload, transaction, timestamp, keys)
       if (applied === 'stale') continue
-      if (applied === 0) throw aborted('recovery intervened while its outcome was unknown')
+      if (applied === 0) throw conflict('recovery intervened while its outcome was unknown')
       // Another gateway sends no release after this response.
       if (owner.node === this.#host.nodeId) this.#locks.releaseAll(this.#locks.of(owner))
       else this.#locks.release({ owner, keys: undefined })
@@ -113,7 +115,7 @@ export class Commits {
     if (check === undefined) return undefined
     const { version, loading } = this.fences.get(replica, check.key)
     if (version === undefined) return loading
-    if (version > check.at) throw aborted('the definition of a table that it writes was changed')
+    if (version > check.at) throw conflict('the definition of a table that it writes was changed')
     this.#host.clock.observe(version)
     return undefined
   }
@@ -146,7 +148,7 @@ export class Commits {
     this.#host.replicaFor(first)?.load.note(this.#leases.origin, first, last)
     for (;;) {
       // A prepare now would block the transaction's own next attempt until recovery resolves it.
-      if (turn.givenUp) throw aborted('recovery intervened before it was prepared')
+      if (turn.givenUp) throw conflict('recovery intervened before it was prepared')
       const replica = this.#leases.writable(first, keys)
       if (this.#machine.state(replica).hasOtherShare(transaction, first)) throw this.#leases.regroup(replica)
       this.#leases.inside(replica, request.checks)
@@ -161,27 +163,19 @@ export class Commits {
       }
       this.#leases.requireSpace(replica, writes)
       const timestamp = this.#host.clock.next()
-      stampSet(new DataView(writes.buffer, writes.byteOffset, writes.length), 0, timestamp)
-      const { generation } = replica.partition
-      const entry = encodePrepare({
-        generation,
-        transaction,
-        gateway: request.owner.node,
-        anchor: request.anchor,
-        writes,
-      })
+      const entry = encodePrepare(replica, request, timestamp)
       const applied = await this.#pending.propose(replica, entry, transaction, timestamp, keys)
       if (applied === 'stale') continue
       if (applied === 0 && !replica.removed && this.#machine.state(replica).hasOtherShare(transaction, first)) continue
-      if (applied === 0) throw aborted('recovery intervened before all partitions had prepared it')
+      if (applied === 0) throw conflict('recovery intervened before all partitions had prepared it')
       return timestamp
     }
   }
 
-  async record(request: RecordRequest): Promise<Timestamp> {
+  async record(request: RecordEntry): Promise<Timestamp> {
     for (;;) {
       const replica = this.#leases.serving(request.anchor, request.timestamp)
-      const entry = encodeRecord({ generation: replica.partition.generation, ...request })
+      const entry = encodeEntry(kindRecord, replica.partition.generation, recordEntry, request)
       const applied = await this.#pending.propose(replica, entry, request.transaction, request.timestamp, [])
       if (applied !== 'stale') return applied
     }
@@ -208,7 +202,7 @@ export class Commits {
       // The anchor's leaseholder moves its clock past the commit timestamp before the commit point.
       const { anchor, timestamp: preparedAt } = prepared.get(transaction)!
       if (this.#leases.serves(anchor, 0) === undefined) this.#leases.uncertainty.noteCommit(preparedAt, timestamp)
-      const entry = encodeResolve({ generation: replica.partition.generation, transaction, timestamp })
+      const entry = encodeEntry(kindResolve, replica.partition.generation, resolveEntry, request)
       if ((await this.#pending.propose(replica, entry, transaction, timestamp, [])) !== 'stale') return
     }
   }
@@ -221,7 +215,7 @@ export class Commits {
       const known = this.#machine.state(replica).outcome(transaction)
       if (known !== undefined) return known
       if (!request.fence) return undecided
-      const entry = encodeAnchor(kindFence, { generation: replica.partition.generation, transaction, anchor: key })
+      const entry = encodeEntry(kindFence, replica.partition.generation, anchorEntry, { transaction, anchor: key })
       const applied = await this.#pending.propose(replica, entry, transaction, 0, [])
       if (applied !== 'stale') return applied
     }
@@ -231,7 +225,7 @@ export class Commits {
     for (;;) {
       const replica = this.#leases.serving(anchor, 0)
       if (!this.#machine.state(replica).records.has(transaction)) return
-      const entry = encodeAnchor(kindForget, { generation: replica.partition.generation, transaction, anchor })
+      const entry = encodeEntry(kindForget, replica.partition.generation, anchorEntry, { transaction, anchor })
       if ((await this.#pending.propose(replica, entry, 0, 0, [])) !== 'stale') return
     }
   }

@@ -19,7 +19,7 @@ import { storageEnd } from '../transaction.ts'
 import type { ClusterStore } from './cluster-store.ts'
 import { encodeWrite } from './entry.ts'
 import { isCachedFence } from './fence-cache.ts'
-import { OutcomeUnknown, outcomeUnknown, Regroup } from './misrouted.ts'
+import { OutcomeUnknown, Regroup } from './misrouted.ts'
 import type { Checks, OwnerId, SpanCheck } from './requests.ts'
 import {
   commitOperation,
@@ -225,7 +225,7 @@ async function settle(store: ClusterStore, transaction: number, key: Uint8Array)
   try {
     return await store.routing.ask(outcomeOperation, key, { transaction, key, fence: true })
   } catch (error) {
-    throw error instanceof DbError ? outcomeUnknown() : error
+    throw error instanceof DbError ? new OutcomeUnknown() : error
   }
 }
 

@@ -14,9 +14,13 @@
  *
  * Not here: applying (machine.ts).
  */
+
 import { assert, type Timestamp } from '../../base/index.ts'
-import { ByteReader, ByteWriter, stampSet, WriteSetReader } from '../../encoding/index.ts'
+import { block, type Codec, decode, i64, listOf, ownBlock, rest, struct, u16, u32 } from '../../encoding/codec.ts'
+import { ByteWriter, stampSet, WriteSetReader } from '../../encoding/index.ts'
+import type { PartitionReplica } from '../../replication/index.ts'
 import { keyText } from '../buffer/key-text.ts'
+import type { PrepareRequest } from './requests.ts'
 
 export const kindWrite = 16
 export const kindPrepare = 17
@@ -24,8 +28,9 @@ export const kindResolve = 18
 export const kindRecord = 19
 export const kindFence = 20
 export const kindForget = 21
+export const kindChunk = 22
 
-/** Where a write entry's write set begins. */
+/** The length of an entry's kind and generation. A write entry's write set follows them. */
 export const writeHeader = 5
 
 /** @param bytes a write set, or what names chunks in its place */
@@ -44,7 +49,6 @@ export function stampWrite(payload: Uint8Array, generation: number, timestamp: T
 }
 
 export interface PrepareEntry {
-  readonly generation: number
   readonly transaction: number
   /** The node that coordinates. */
   readonly gateway: number
@@ -53,105 +57,45 @@ export interface PrepareEntry {
   readonly writes: Uint8Array
 }
 
-export function encodePrepare(e: PrepareEntry): Uint8Array {
-  const out = new ByteWriter(e.writes.length + e.anchor.length + 32)
-  out.u8(kindPrepare)
-  out.u32(e.generation)
-  out.i64(e.transaction)
-  out.u32(e.gateway)
-  out.block(e.anchor)
-  out.raw(e.writes)
-  return out.copy()
-}
-
-export function decodePrepare(payload: Uint8Array): PrepareEntry {
-  const read = new ByteReader(payload, 1)
-  const generation = read.u32()
-  const transaction = read.i64()
-  const gateway = read.u32()
-  const anchor = read.block()
-  return { generation, transaction, gateway, anchor, writes: read.rest() }
-}
-
-export interface ResolveEntry {
-  readonly generation: number
+export interface RecordEntry {
   readonly transaction: number
   readonly timestamp: Timestamp
-}
-
-export function encodeResolve(e: ResolveEntry): Uint8Array {
-  const out = new ByteWriter(24)
-  out.u8(kindResolve)
-  out.u32(e.generation)
-  out.i64(e.transaction)
-  out.i64(e.timestamp)
-  return out.copy()
-}
-
-export function decodeResolve(payload: Uint8Array): ResolveEntry {
-  const read = new ByteReader(payload, 1)
-  const generation = read.u32()
-  const transaction = read.i64()
-  return { generation, transaction, timestamp: read.i64() }
-}
-
-export interface RecordEntry extends ResolveEntry {
   readonly anchor: Uint8Array
   /** A key of every other participant's writes. */
   readonly participants: readonly Uint8Array[]
 }
 
-export function encodeRecord(e: RecordEntry): Uint8Array {
-  const out = new ByteWriter(64)
-  out.u8(kindRecord)
-  out.u32(e.generation)
-  writeRecord(out, e)
-  return out.copy()
-}
+// The fields after an entry's header. Stored prepares and records, and the record and forget requests, have the same layouts.
+export const prepareEntry = struct<PrepareEntry>({ transaction: i64, gateway: u32, anchor: block, writes: rest })
+export const resolveEntry = struct({ transaction: i64, timestamp: i64 })
+export const anchorEntry = struct({ transaction: i64, anchor: block })
+export const recordEntry = struct<RecordEntry>({
+  transaction: i64,
+  timestamp: i64,
+  anchor: ownBlock,
+  participants: listOf(ownBlock, u16),
+})
 
-export function writeRecord(out: ByteWriter, e: RecordEntry): void {
-  out.i64(e.transaction)
-  out.i64(e.timestamp)
-  out.block(e.anchor)
-  out.u16(e.participants.length)
-  for (const key of e.participants) out.block(key)
-}
-
-export function decodeRecord(payload: Uint8Array): RecordEntry {
-  const read = new ByteReader(payload, 1)
-  const generation = read.u32()
-  return { generation, ...readRecord(read) }
-}
-
-export function readRecord(read: ByteReader): Omit<RecordEntry, 'generation'> {
-  const transaction = read.i64()
-  const timestamp = read.i64()
-  const anchor = read.block().slice()
-  const participants: Uint8Array[] = []
-  for (let n = read.u16(); n > 0; n--) participants.push(read.block().slice())
-  return { transaction, timestamp, anchor, participants }
-}
-
-export interface AnchorEntry {
-  readonly generation: number
-  readonly transaction: number
-  readonly anchor: Uint8Array
-}
-
-export function encodeAnchor(kind: typeof kindFence | typeof kindForget, e: AnchorEntry): Uint8Array {
-  const out = new ByteWriter(e.anchor.length + 24)
+/** @param size the length of the entry's write set, if it has one */
+export function encodeEntry<T>(kind: number, generation: number, codec: Codec<T>, fields: T, size = 0): Uint8Array {
+  const out = new ByteWriter(size + 128)
   out.u8(kind)
-  out.u32(e.generation)
-  out.i64(e.transaction)
-  out.block(e.anchor)
-  return out.copy()
+  out.u32(generation)
+  codec.write(out, fields)
+  // A chunk is too large to copy.
+  return kind === kindChunk ? out.take() : out.copy()
 }
 
-export function decodeAnchor(payload: Uint8Array): AnchorEntry {
-  const read = new ByteReader(payload, 1)
-  const generation = read.u32()
-  const transaction = read.i64()
-  return { generation, transaction, anchor: read.block() }
+/** Stamps the request's write set, and returns its entry. */
+export function encodePrepare({ partition }: PartitionReplica, request: PrepareRequest, at: Timestamp): Uint8Array {
+  const { transaction, owner, anchor, writes } = request
+  stampSet(new DataView(writes.buffer, writes.byteOffset, writes.length), 0, at)
+  const fields = { transaction, gateway: owner.node, anchor, writes }
+  return encodeEntry(kindPrepare, partition.generation, prepareEntry, fields, writes.length)
+}
+
+export function decodeEntry<T>(codec: Codec<T>, payload: Uint8Array): T {
+  return decode(codec, payload, writeHeader)
 }
 
 /** The keys of the write set that starts at an offset. */

@@ -4,12 +4,14 @@
  *
  * A request may name spans of many partitions. The node must lead the first, and returns those that it does not lead.
  */
+
 import type { Timestamp } from '../../base/index.ts'
+import { flag, i64, listOf, struct } from '../../encoding/codec.ts'
 import type { PartitionReplica } from '../../replication/index.ts'
 import { readChange, writeChange } from '../feed/change-codec.ts'
 import type { HistoryPage, HistoryRequest } from '../feed/node-history.ts'
 import type { SpanUpTo } from '../feed/recent-writes.ts'
-import { type Codec, span } from './codec.ts'
+import { spanChecks } from './codec.ts'
 import type { Leaseholder } from './leaseholder.ts'
 import { Misrouted } from './misrouted.ts'
 import { intersect, rest } from './scan-part.ts'
@@ -84,36 +86,7 @@ export async function serveWatch(leaseholder: FeedParts, { spans, after }: Histo
   if (others.length === 0) await leaseholder.machine.history.watch(led, after)
 }
 
-const spanList: Codec<readonly SpanUpTo[]> = {
-  write(out, spans) {
-    out.varint(spans.length)
-    for (const one of spans) {
-      span.write(out, one)
-      out.i64(one.at)
-    }
-  },
-  read: (from) => Array.from({ length: from.varint() }, () => ({ ...span.read(from), at: from.i64() })),
-}
+const changes = listOf({ write: writeChange, read: readChange })
 
-export const feedRequest: Codec<HistoryRequest> = {
-  write(out, { spans, after, previous }) {
-    spanList.write(out, spans)
-    out.i64(after)
-    out.u8(previous ? 1 : 0)
-  },
-  read: (from) => ({ spans: spanList.read(from), after: from.i64(), previous: from.u8() === 1 }),
-}
-
-export const feedResponse: Codec<FeedResponse> = {
-  write(out, { clock, rest, changes }) {
-    out.i64(clock)
-    spanList.write(out, rest)
-    out.varint(changes.length)
-    for (const change of changes) writeChange(out, change)
-  },
-  read: (from) => ({
-    clock: from.i64(),
-    rest: spanList.read(from),
-    changes: Array.from({ length: from.varint() }, () => readChange(from)),
-  }),
-}
+export const feedRequest = struct<HistoryRequest>({ spans: spanChecks, after: i64, previous: flag })
+export const feedResponse = struct<FeedResponse>({ clock: i64, rest: spanChecks, changes })

@@ -16,11 +16,12 @@ import { covers, type PartitionReplica } from '../../replication/index.ts'
 import type { Found, Span } from '../../storage/index.ts'
 import { KeyTable } from '../buffer/key-table.ts'
 import { keyText } from '../buffer/key-text.ts'
-import { type Chunk, type Chunked, decodePointer, encodeChunk, type Part, type Pointer } from './chunks.ts'
+import { conflict } from '../transaction.ts'
+import { type Chunk, type Chunked, chunkEntry, decodePointer, type Part, type Pointer } from './chunks.ts'
 import { keyChanged } from './commit-validator.ts'
-import { encodePrepare, stampWrite, writeHeader } from './entry.ts'
+import { encodeEntry, encodePrepare, kindChunk, stampWrite, writeHeader } from './entry.ts'
 import type { Leaseholder } from './leaseholder.ts'
-import { aborted, Misrouted } from './misrouted.ts'
+import { Misrouted } from './misrouted.ts'
 import { type Blocking, Flight, mayWait } from './pending-writes.ts'
 import type { Checks, CommitRequest, OwnerId, PrepareRequest, SpanCheck } from './requests.ts'
 
@@ -57,13 +58,13 @@ export class LargeCommits {
         continue
       }
       const timestamp = clock.next()
-      const entry = encodeChunk(replica.partition.generation, chunk)
+      const entry = encodeEntry(kindChunk, replica.partition.generation, chunkEntry, chunk, chunk.writes.length)
       stampSet(new DataView(entry.buffer), entry.length - chunk.writes.length, timestamp)
       const applied = await this.#at.pending.propose(replica, entry, chunk.transaction, timestamp, [])
       if (applied === 'stale') continue
       if (applied === 0 && !replica.removed && machine.state(replica).hasOtherShare(chunk.transaction, chunk.first))
         continue
-      if (applied === 0) throw aborted('recovery intervened before its write set was fully staged')
+      if (applied === 0) throw conflict('recovery intervened before its write set was fully staged')
       return applied
     }
   }
@@ -80,7 +81,7 @@ export class LargeCommits {
     for (;;) {
       const timestamp = await this.#attempt(request, pointer, entry, () => true)
       if (timestamp === undefined) continue
-      if (timestamp === 0) throw aborted('recovery intervened while its outcome was unknown')
+      if (timestamp === 0) throw conflict('recovery intervened while its outcome was unknown')
       this.#at.locks.releaseAll(owner)
       return timestamp
     }
@@ -91,17 +92,14 @@ export class LargeCommits {
    * earlier ones: this one may be prepared in other partitions already.
    */
   async prepare(request: PrepareRequest, turn: { readonly givenUp: boolean }): Promise<Timestamp> {
-    const { transaction, anchor, writes } = request
+    const { transaction, writes } = request
     const pointer = decodePointer(writes)
-    const entry = ({ partition: { generation } }: PartitionReplica, timestamp: Timestamp) => {
-      stampSet(new DataView(writes.buffer, writes.byteOffset, writes.length), 0, timestamp)
-      return encodePrepare({ generation, transaction, gateway: request.owner.node, anchor, writes })
-    }
+    const entry = (replica: PartitionReplica, timestamp: Timestamp) => encodePrepare(replica, request, timestamp)
     for (;;) {
-      if (turn.givenUp) throw aborted('recovery intervened before it was prepared')
+      if (turn.givenUp) throw conflict('recovery intervened before it was prepared')
       const timestamp = await this.#attempt(request, pointer, entry, (met) => mayWait(transaction, met))
       if (timestamp === undefined) continue
-      if (timestamp === 0) throw aborted('recovery intervened before all partitions had prepared it')
+      if (timestamp === 0) throw conflict('recovery intervened before all partitions had prepared it')
       return timestamp
     }
   }
@@ -121,7 +119,7 @@ export class LargeCommits {
     const known = state.outcome(transaction)
     if (known !== undefined) return known
     const chunked = state.chunks.get(transaction)
-    if (!chunked?.complete(count)) throw aborted('its staged write set is incomplete')
+    if (!chunked?.complete(count)) throw conflict('its staged write set is incomplete')
     this.#at.leases.inside(replica, checks)
     if (engine.stalled) {
       await engine.unstalled()
@@ -156,7 +154,7 @@ export class LargeCommits {
   }
 
   async #wait(met: Blocking, waitsFor: (met: Blocking) => boolean): Promise<void> {
-    if (!waitsFor(met)) throw aborted('a row that it writes or depends on is being changed by another transaction')
+    if (!waitsFor(met)) throw conflict('a row that it writes or depends on is being changed by another transaction')
     await met.ready()
   }
 
@@ -199,14 +197,14 @@ export class LargeCommits {
       if (met !== undefined) return met
       while (engine.get(key, maxTimestamp, found) === WAIT) await found.ready()
       if (keyChanged(engine, key, found, at))
-        throw aborted('a row that it depends on was changed by another transaction')
+        throw conflict('a row that it depends on was changed by another transaction')
       if (i % sliceKeys === sliceKeys - 1) await io.tasks.yield()
     }
     for (const span of checks.spans) {
       const met = this.#at.pending.blockingSpan(span, maxTimestamp, transaction)
       if (met !== undefined) return met
       if (span.at < engine.collectedBefore || (await this.#changed(span, found)))
-        throw aborted('rows that it read were changed by another transaction')
+        throw conflict('rows that it read were changed by another transaction')
     }
     for (const tail of checks.tails) {
       const met = await this.#validateTail(tail, transaction, chunked, replica)
@@ -263,7 +261,7 @@ export class LargeCommits {
       const text = keyText(keys[i], 0, keys[i].length)
       if (text < start || text >= end) continue
       while (engine.get(keys[i], maxTimestamp, found) === WAIT) await found.ready()
-      if (found.timestamp > tail.at) throw aborted('another transaction inserted the same key')
+      if (found.timestamp > tail.at) throw conflict('another transaction inserted the same key')
       if (i % sliceKeys === sliceKeys - 1) await host.io.tasks.yield()
     }
     return undefined

@@ -4,16 +4,18 @@ import { WriteSetReader } from '../../encoding/index.ts'
 import { mergeCommitOf, type PartitionReplica } from '../../replication/index.ts'
 import type { CommitLog } from '../../storage/index.ts'
 import {
-  decodePrepare,
-  decodeRecord,
-  decodeResolve,
+  decodeEntry,
   kindPrepare,
   kindRecord,
   kindResolve,
   kindWrite,
+  prepareEntry,
+  type RecordEntry,
+  recordEntry,
+  resolveEntry,
   writeHeader,
 } from './entry.ts'
-import type { PartitionState, TransactionRecord } from './partition-state.ts'
+import type { PartitionState } from './partition-state.ts'
 
 export interface LogEvidence {
   /** Of the first and last write or prepare in the log, which has them in timestamp order. 0 if it has none. */
@@ -24,7 +26,7 @@ export interface LogEvidence {
   /** The anchor key of each transaction that was prepared here. */
   readonly anchors: Map<number, Uint8Array>
   readonly commits: Map<number, Timestamp>
-  readonly records: Map<number, TransactionRecord>
+  readonly records: Map<number, RecordEntry>
 }
 
 /** The replica must have applied its whole log. */
@@ -46,7 +48,7 @@ export async function readLogEvidence(
     evidence.first ||= timestamp
     evidence.last = Math.max(evidence.last, timestamp)
   }
-  const noteRecord = (record: TransactionRecord): void => {
+  const noteRecord = (record: RecordEntry): void => {
     // A fence may have aborted the transaction before its record arrived.
     if (record.timestamp === 0 || state.outcome(record.transaction) === 0) return
     evidence.records.set(record.transaction, record)
@@ -60,13 +62,13 @@ export async function readLogEvidence(
         evidence.merged = true
         evidence.first = evidence.last = merge.timestamp
       } else if (payload[0] === kindWrite) noteWrites(payload.subarray(writeHeader))
-      else if (payload[0] === kindRecord) noteRecord(decodeRecord(new Uint8Array(payload)))
+      else if (payload[0] === kindRecord) noteRecord(decodeEntry(recordEntry, new Uint8Array(payload)))
       else if (payload[0] === kindPrepare) {
-        const { transaction, anchor, writes } = decodePrepare(payload)
+        const { transaction, anchor, writes } = decodeEntry(prepareEntry, payload)
         evidence.anchors.set(transaction, new Uint8Array(anchor))
         noteWrites(writes)
       } else if (payload[0] === kindResolve) {
-        const { transaction, timestamp } = decodeResolve(payload)
+        const { transaction, timestamp } = decodeEntry(resolveEntry, payload)
         if (timestamp > 0) evidence.commits.set(transaction, timestamp)
       }
     })

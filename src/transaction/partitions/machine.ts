@@ -12,15 +12,10 @@
  *
  * Not here: who may propose what (commits.ts).
  */
+
 import { assert, type HybridClock, maxTimestamp, ROW, type Timestamp, WAIT } from '../../base/index.ts'
-import {
-  ByteReader,
-  ByteWriter,
-  stampSet,
-  WriteSetBuilder,
-  WriteSetReader,
-  writeSetHeader,
-} from '../../encoding/index.ts'
+import { decode, encode } from '../../encoding/codec.ts'
+import { ByteWriter, stampSet, WriteSetBuilder, WriteSetReader, writeSetHeader } from '../../encoding/index.ts'
 import type { Io } from '../../io/index.ts'
 import {
   addressedSpan,
@@ -36,12 +31,11 @@ import {
 import { type Engine, visitAll } from '../../storage/index.ts'
 import { NodeHistory } from '../feed/node-history.ts'
 import { applyInSlices } from '../sliced-apply.ts'
-import { Chunked, chunkHeader, chunkKey, decodePointer, isPointer, kindChunk, readChunk } from './chunks.ts'
+import { Chunked, chunkEntry, chunkKey, decodePointer, isPointer } from './chunks.ts'
 import {
-  decodeAnchor,
-  decodePrepare,
-  decodeRecord,
-  decodeResolve,
+  anchorEntry,
+  decodeEntry,
+  kindChunk,
   kindFence,
   kindForget,
   kindPrepare,
@@ -49,11 +43,13 @@ import {
   kindResolve,
   kindWrite,
   type PrepareEntry,
-  readRecord,
+  prepareEntry,
+  type RecordEntry,
+  recordEntry,
+  resolveEntry,
   writeHeader,
-  writeRecord,
 } from './entry.ts'
-import { markOf, PartitionState, Prepared, prepareKey, recordKey, type TransactionRecord } from './partition-state.ts'
+import { markOf, PartitionState, Prepared, prepareKey, recordKey } from './partition-state.ts'
 import { PreparedKeys } from './prepared-keys.ts'
 
 /** Write sets above this are applied over several turns of the loop. Bytes. */
@@ -126,13 +122,13 @@ export class TransactionMachine implements PartitionMachine {
   }
 
   async #readAddressed(replica: PartitionReplica, state: PartitionState): Promise<void> {
-    const prepares: Omit<PrepareEntry, 'generation'>[] = []
+    const prepares: PrepareEntry[] = []
     await visitAll(this.#engine.cursor(addressedSpan(replica.partition), maxTimestamp), (key, value, timestamp) => {
       const mark = markOf(key)
       if (mark === 'chunk') this.#noteChunk(state, value, timestamp, false)
-      else if (mark === 'prepare') prepares.push(readPrepared(value.slice()))
+      else if (mark === 'prepare') prepares.push(decode(prepareEntry, value.slice()))
       else {
-        const record = readRecord(new ByteReader(value))
+        const record = decode(recordEntry, value)
         state.records.set(record.transaction, record)
       }
     })
@@ -140,7 +136,7 @@ export class TransactionMachine implements PartitionMachine {
   }
 
   /** Notes a prepare, to which its chunks belong from now on; undefined: they are not all here. */
-  #prepare(state: PartitionState, entry: Omit<PrepareEntry, 'generation'>): Prepared | undefined {
+  #prepare(state: PartitionState, entry: PrepareEntry): Prepared | undefined {
     const { transaction, writes } = entry
     let chunked: Chunked | undefined
     if (isPointer(writes, 0)) {
@@ -192,11 +188,13 @@ export class TransactionMachine implements PartitionMachine {
       case kindPrepare:
         return this.#applyPrepare(replica, payload, index)
       case kindResolve: {
-        const { transaction, timestamp } = decodeResolve(payload)
+        const { transaction, timestamp } = decodeEntry(resolveEntry, payload)
         return this.#resolve(replica, transaction, timestamp, undefined, index)
       }
-      case kindRecord:
-        return this.#applyRecord(replica, payload, index)
+      case kindRecord: {
+        const record = decodeEntry(recordEntry, payload)
+        return this.#resolve(replica, record.transaction, record.timestamp, record, index)
+      }
       case kindFence:
         return this.#applyFence(replica, payload, index)
       default:
@@ -222,8 +220,8 @@ export class TransactionMachine implements PartitionMachine {
     if (prepared === undefined || (prepared.chunked === undefined && prepared.writes.length < slicedBytes))
       return undefined
     if (generationOf(payload) !== replica.partition.generation) return undefined
-    const record = kind === kindRecord ? decodeRecord(payload) : undefined
-    const { timestamp } = record ?? decodeResolve(payload)
+    const record = kind === kindRecord ? decodeEntry(recordEntry, payload) : undefined
+    const { timestamp } = record ?? decodeEntry(resolveEntry, payload)
     return timestamp === 0 ? undefined : this.#resolveSlices(replica, prepared, timestamp, record, index)
   }
 
@@ -265,7 +263,7 @@ export class TransactionMachine implements PartitionMachine {
     replica: PartitionReplica,
     prepared: Prepared,
     timestamp: Timestamp,
-    record: TransactionRecord | undefined,
+    record: RecordEntry | undefined,
     index: number,
   ): Promise<() => Applied> {
     const { transaction, chunked } = prepared
@@ -335,7 +333,7 @@ export class TransactionMachine implements PartitionMachine {
         continue
       }
       assert(step === ROW, 'a chunk stays until its transaction ends')
-      visit(readChunk(new ByteReader(found.slab.bytes.subarray(found.valueStart, found.valueEnd))).writes)
+      visit(decode(chunkEntry, found.slab.bytes.subarray(found.valueStart, found.valueEnd)).writes)
       return true
     }
   }
@@ -394,8 +392,8 @@ export class TransactionMachine implements PartitionMachine {
 
   #applyChunk(replica: PartitionReplica, payload: Uint8Array, index: number): Applied {
     const state = this.state(replica)
-    const fields = payload.subarray(chunkHeader)
-    const { transaction, number, first, writes } = readChunk(new ByteReader(fields))
+    const fields = payload.subarray(writeHeader)
+    const { transaction, number, first, writes } = decode(chunkEntry, fields)
     const timestamp = setTimestamp(writes)
     const foreign = state.hasOtherShare(transaction, first)
     const twice = !foreign && state.chunks.get(transaction)?.parts.has(number) === true
@@ -419,7 +417,7 @@ export class TransactionMachine implements PartitionMachine {
   }
 
   #noteChunk(state: PartitionState, fields: Uint8Array, timestamp: Timestamp, keeps: boolean): void {
-    const chunk = readChunk(new ByteReader(fields))
+    const chunk = decode(chunkEntry, fields)
     const { transaction, gateway } = chunk
     let chunked = state.chunks.get(transaction)
     if (chunked === undefined) {
@@ -431,7 +429,7 @@ export class TransactionMachine implements PartitionMachine {
 
   #applyPrepare(replica: PartitionReplica, payload: Uint8Array, index: number): Applied {
     const state = this.state(replica)
-    const e = decodePrepare(payload)
+    const e = decodeEntry(prepareEntry, payload)
     if (state.outcome(e.transaction) !== undefined || state.hasOtherShare(e.transaction, firstKeyOf(e.writes))) {
       this.#engine.apply(this.#empty, replica.stream, index)
       return 0
@@ -439,7 +437,7 @@ export class TransactionMachine implements PartitionMachine {
     const prepared = this.#prepare(state, e)
     if (prepared === undefined) return this.#dropChunks(replica, state, e.transaction, index)
     const set = new WriteSetBuilder()
-    set.put(prepareKey(prepared), encodePrepared(prepared))
+    set.put(prepareKey(prepared), encode(prepareEntry, prepared, prepared.writes.length + 128))
     // Below the prepare's timestamp, so that the deletion at the commit timestamp is always above it.
     this.#engine.apply(set.finish(prepared.timestamp - 1), replica.stream, index)
     this.prepared.add(prepared)
@@ -447,17 +445,12 @@ export class TransactionMachine implements PartitionMachine {
     return prepared.timestamp
   }
 
-  #applyRecord(replica: PartitionReplica, payload: Uint8Array, index: number): Applied {
-    const { transaction, timestamp, anchor, participants } = decodeRecord(payload)
-    return this.#resolve(replica, transaction, timestamp, { transaction, timestamp, anchor, participants }, index)
-  }
-
   /** Ends a prepared transaction here; with `record`, its outcome becomes known to all. */
   #resolve(
     replica: PartitionReplica,
     transaction: number,
     timestamp: Timestamp,
-    record: TransactionRecord | undefined,
+    record: RecordEntry | undefined,
     index: number,
   ): Applied {
     const state = this.state(replica)
@@ -482,13 +475,9 @@ export class TransactionMachine implements PartitionMachine {
   }
 
   /** What goes, and what stays to be asked, when a prepared transaction ends. */
-  #endsOf(prepared: Prepared, record: TransactionRecord | undefined): WriteSetBuilder {
+  #endsOf(prepared: Prepared, record: RecordEntry | undefined): WriteSetBuilder {
     const set = new WriteSetBuilder()
-    if (record !== undefined) {
-      const value = new ByteWriter(64)
-      writeRecord(value, { generation: 0, ...record })
-      set.put(recordKey(record.anchor, prepared.transaction), value.copy())
-    }
+    if (record !== undefined) set.put(recordKey(record.anchor, prepared.transaction), encode(recordEntry, record))
     set.delete(prepareKey(prepared))
     prepared.chunked?.deleteFrom(set)
     return set
@@ -496,7 +485,7 @@ export class TransactionMachine implements PartitionMachine {
 
   #applyFence(replica: PartitionReplica, payload: Uint8Array, index: number): Applied {
     const state = this.state(replica)
-    const { transaction } = decodeAnchor(payload)
+    const { transaction } = decodeEntry(anchorEntry, payload)
     const known = state.outcome(transaction)
     // A prepare whose coordinator was given up: it goes, and with it the chance to commit.
     if (known === undefined && state.prepared.has(transaction))
@@ -511,7 +500,7 @@ export class TransactionMachine implements PartitionMachine {
 
   #applyForget(replica: PartitionReplica, payload: Uint8Array, index: number): Applied {
     const state = this.state(replica)
-    const { transaction } = decodeAnchor(payload)
+    const { transaction } = decodeEntry(anchorEntry, payload)
     const record = state.records.get(transaction)
     if (record === undefined) {
       this.#engine.apply(this.#empty, replica.stream, index)
@@ -527,7 +516,7 @@ export class TransactionMachine implements PartitionMachine {
   #drop(state: PartitionState, prepared: Prepared): void {
     state.prepared.delete(prepared.transaction)
     this.prepared.delete(prepared)
-    prepared.resolve()
+    prepared.end()
   }
 
   leaseAcquired(replica: PartitionReplica): void {
@@ -624,9 +613,9 @@ function decisionOf(payload: Uint8Array, prepared: boolean): Timestamp | undefin
     case kindWrite:
       return setTimestamp(payload.subarray(writeHeader))
     case kindResolve:
-      return decodeResolve(payload).timestamp
+      return decodeEntry(resolveEntry, payload).timestamp
     case kindRecord:
-      return prepared ? decodeRecord(payload).timestamp : undefined
+      return prepared ? decodeEntry(recordEntry, payload).timestamp : undefined
     case kindFence:
       return 0
     default:
@@ -659,21 +648,4 @@ function withRows(rows: Uint8Array, ends: WriteSetBuilder, timestamp: Timestamp)
   stampSet(new DataView(out.buffer), 0, timestamp)
   out.writeUInt32BE(new WriteSetReader(rows).count + ends.count, 8)
   return out
-}
-
-function encodePrepared(p: Prepared): Uint8Array {
-  const out = new ByteWriter(p.writes.length + p.anchor.length + 24)
-  out.i64(p.transaction)
-  out.u32(p.gateway)
-  out.block(p.anchor)
-  out.raw(p.writes)
-  return out.copy()
-}
-
-function readPrepared(bytes: Uint8Array): Omit<PrepareEntry, 'generation'> {
-  const read = new ByteReader(bytes)
-  const transaction = read.i64()
-  const gateway = read.u32()
-  const anchor = read.block()
-  return { transaction, gateway, anchor, writes: read.rest() }
 }

@@ -13,6 +13,7 @@ import { addressedKey } from '../../replication/index.ts'
 import { keyText } from '../buffer/key-text.ts'
 import { type Chunked, chunkMark } from './chunks.ts'
 import type { PrepareEntry, RecordEntry } from './entry.ts'
+import { Undecided } from './pending-writes.ts'
 
 /** Entries back in the log within which a transaction's outcome is known. */
 export const keptOutcomes = 20_000
@@ -21,7 +22,7 @@ const prepareMark = 0x50
 const recordMark = 0x52
 
 /** A prepared transaction's writes in one partition. */
-export class Prepared {
+export class Prepared extends Undecided {
   readonly transaction: number
   readonly gateway: number
   readonly anchor: Uint8Array
@@ -35,14 +36,13 @@ export class Prepared {
   readonly keys: readonly string[]
   /** When this node learnt of it; monotonic. */
   readonly sinceMicros: number
-  resolved = false
-  readonly #waiters: (() => void)[] = []
 
   constructor(
-    { transaction, gateway, anchor, writes }: Omit<PrepareEntry, 'generation'>,
+    { transaction, gateway, anchor, writes }: PrepareEntry,
     chunked: Chunked | undefined,
     sinceMicros: number,
   ) {
+    super()
     this.transaction = transaction
     this.gateway = gateway
     this.anchor = anchor.slice()
@@ -60,29 +60,11 @@ export class Prepared {
     this.firstKey = first!
     this.keys = keys
   }
-
-  /** Resolves once the outcome is applied here. */
-  ready(): Promise<void> {
-    if (this.resolved) return Promise.resolve()
-    return new Promise((done) => this.#waiters.push(done))
-  }
-
-  resolve(): void {
-    this.resolved = true
-    this.wake()
-  }
-
-  /** Those who wait look again: the lease is lost, the outcome will be known elsewhere. */
-  wake(): void {
-    for (const done of this.#waiters.splice(0)) done()
-  }
 }
-
-export type TransactionRecord = Omit<RecordEntry, 'generation'>
 
 export class PartitionState {
   readonly prepared = new Map<number, Prepared>()
-  readonly records = new Map<number, TransactionRecord>()
+  readonly records = new Map<number, RecordEntry>()
   /** Chunks of transactions that are neither prepared nor committed yet. */
   readonly chunks = new Map<number, Chunked>()
   /** Commit timestamps (0: aborted) of transactions that recent entries decided, oldest first, with the entry's index. */

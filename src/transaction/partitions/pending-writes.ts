@@ -8,7 +8,7 @@ import type { Span } from '../../storage/index.ts'
 import { keyText } from '../buffer/key-text.ts'
 import type { Chunked } from './chunks.ts'
 import type { Applied } from './machine.ts'
-import { Misrouted, outcomeUnknown } from './misrouted.ts'
+import { Misrouted, OutcomeUnknown } from './misrouted.ts'
 import type { PreparedKeys } from './prepared-keys.ts'
 
 export interface Blocking {
@@ -24,24 +24,10 @@ export function mayWait(transaction: number, blocking: Blocking): boolean {
   return transaction > blocking.transaction || blocking.waitsForNobody === true
 }
 
-/** A write in flight. `keys` are those of one entry, or the staged chunks of a large commit. */
-export class Flight<Keys> implements Blocking {
-  readonly transaction: number
-  readonly timestamp: Timestamp
-  readonly keys: Keys
-  readonly replica: PartitionReplica
-  waitsForNobody = false
-  /** The log index of its entry. */
-  index = 0
+/** A write whose outcome others can wait for. */
+export class Undecided {
   readonly #waiters: (() => void)[] = []
   #done = false
-
-  constructor(transaction: number, timestamp: Timestamp, keys: Keys, replica: PartitionReplica) {
-    this.transaction = transaction
-    this.timestamp = timestamp
-    this.keys = keys
-    this.replica = replica
-  }
 
   ready(): Promise<void> {
     if (this.#done) return Promise.resolve()
@@ -56,6 +42,25 @@ export class Flight<Keys> implements Blocking {
   /** Makes its waiters check again. */
   wake(): void {
     for (const done of this.#waiters.splice(0)) done()
+  }
+}
+
+/** A write in flight. `keys` are those of one entry, or the staged chunks of a large commit. */
+export class Flight<Keys> extends Undecided implements Blocking {
+  readonly transaction: number
+  readonly timestamp: Timestamp
+  readonly keys: Keys
+  readonly replica: PartitionReplica
+  waitsForNobody = false
+  /** The log index of its entry. */
+  index = 0
+
+  constructor(transaction: number, timestamp: Timestamp, keys: Keys, replica: PartitionReplica) {
+    super()
+    this.transaction = transaction
+    this.timestamp = timestamp
+    this.keys = keys
+    this.replica = replica
   }
 }
 
@@ -135,12 +140,12 @@ export class PendingWrites {
     return new Promise((done, fail) => {
       const flight = new Proposal(transaction, timestamp, keys, replica)
       flight.sinceMicros = this.#host.now()
-      flight.giveUp = () => fail(outcomeUnknown())
+      flight.giveUp = () => fail(new OutcomeUnknown())
       const end = (outcome: Outcome) => {
         this.#land(flight)
         if (outcome.kind === 'applied') done(outcome.result as Applied)
         else if (outcome.kind === 'dropped') fail(new Misrouted(undefined))
-        else fail(outcomeUnknown())
+        else fail(new OutcomeUnknown())
       }
       if (!replica.propose(payload, transaction, end, keys.length === 0)) {
         fail(new Misrouted(undefined))

@@ -7,10 +7,12 @@
  * If a new snapshot meets an uncertain version, it moves to the highest of the leaseholders' clocks, above which none can be.
  * A partition that does not respond quickly is left out, and is read through its leaseholder as usual.
  */
+
 import { ROW, type Timestamp, WAIT } from '../../base/index.ts'
+import { flag, i64, listOf, struct } from '../../encoding/codec.ts'
 import { covers, coversSpan, type PartitionReplica } from '../../replication/index.ts'
 import type { Span } from '../../storage/index.ts'
-import { type Codec, span as spanCodec } from './codec.ts'
+import { span as spanCodec } from './codec.ts'
 import type { Leaseholder } from './leaseholder.ts'
 import { Misrouted } from './misrouted.ts'
 import { intersect } from './scan-part.ts'
@@ -37,31 +39,19 @@ export interface BarrierResponse {
   readonly uncertain: boolean
 }
 
-export const barrierRequest: Codec<BarrierRequest> = {
-  write(out, { spans, at, uncertainTo, chosenBy }) {
-    out.varint(spans.length)
-    for (const span of spans) spanCodec.write(out, span)
-    for (const number of [at, uncertainTo, chosenBy]) out.i64(number)
-  },
-  read(from) {
-    const spans = Array.from({ length: from.varint() }, () => spanCodec.read(from))
-    return { spans, at: from.i64(), uncertainTo: from.i64(), chosenBy: from.i64() }
-  },
-}
-
-export const barrierResponse: Codec<BarrierResponse> = {
-  write(out, { partition, index, at, clock, uncertain }) {
-    for (const number of [partition, index, at, clock]) out.i64(number)
-    out.u8(Number(uncertain))
-  },
-  read: (from) => ({
-    partition: from.i64(),
-    index: from.i64(),
-    at: from.i64(),
-    clock: from.i64(),
-    uncertain: from.u8() === 1,
-  }),
-}
+export const barrierRequest = struct<BarrierRequest>({
+  spans: listOf(spanCodec),
+  at: i64,
+  uncertainTo: i64,
+  chosenBy: i64,
+})
+export const barrierResponse = struct<BarrierResponse>({
+  partition: i64,
+  index: i64,
+  at: i64,
+  clock: i64,
+  uncertain: flag,
+})
 
 export async function serveBarrier(leaseholder: BarrierParts, request: BarrierRequest): Promise<BarrierResponse> {
   const { spans } = request

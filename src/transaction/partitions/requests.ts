@@ -175,13 +175,6 @@ export interface ValidateRequest {
   readonly wait: boolean
 }
 
-export interface RecordRequest {
-  readonly transaction: number
-  readonly timestamp: Timestamp
-  readonly anchor: Uint8Array
-  readonly participants: readonly Uint8Array[]
-}
-
 export interface ResolveRequest {
   readonly transaction: number
   readonly timestamp: Timestamp

@@ -8,31 +8,30 @@
  *
  * Not here: what is asked (leaseholder.ts), bytes (codec.ts).
  */
+
 import { DbError } from '../../base/index.ts'
 import { RemoteFailure, serviceTransaction, type Transport } from '../../cluster/index.ts'
+import { type Codec, i64, nothing } from '../../encoding/codec.ts'
 import { ByteReader, ByteWriter, beginMessage, endMessage } from '../../encoding/index.ts'
 import { decodeRoute, encodeRoute, type Host, nodeOfReplica } from '../../replication/index.ts'
 import type { Traffic } from '../batched-access.ts'
+import { chunkEntry } from './chunks.ts'
 import {
   batchAnswer,
   batchRequest,
-  type Codec,
-  chunkRequest,
   commitRequest,
   lockAnswer,
   lockRequest,
-  nothing,
-  number,
   outcomeRequest,
   prepareRequest,
   readAnswer,
   readRequest,
-  recordRequest,
   releaseRequest,
   resolveRequest,
   span,
   validateRequest,
 } from './codec.ts'
+import { anchorEntry, recordEntry } from './entry.ts'
 import { feedRequest, feedResponse, serveClock, serveHistory, serveWatch } from './feed-service.ts'
 import type { Leaseholder } from './leaseholder.ts'
 import { Misrouted, OutcomeUnknown, Regroup } from './misrouted.ts'
@@ -67,17 +66,6 @@ export interface Operation<Q, A> {
   readonly repeatable: boolean
 }
 
-const forgetRequest: Codec<{ transaction: number; anchor: Uint8Array }> = {
-  write(out, r) {
-    out.i64(r.transaction)
-    out.block(r.anchor)
-  },
-  read(from) {
-    const transaction = from.i64()
-    return { transaction, anchor: from.block() }
-  },
-}
-
 const operations = new Map<number, Operation<any, any>>()
 
 /** Defines an operation and registers it with the server. */
@@ -96,25 +84,25 @@ function operation<Q, A>(
 export const readOperation = operation(1, readRequest, readAnswer, (at, r) => at.reads.read(r))
 export const batchOperation = operation(2, batchRequest, batchAnswer, (at, r) => serveBatch(at, at.reads, r))
 export const lockOperation = operation(3, lockRequest, lockAnswer, (at, r) => at.locks.lock(r))
-export const revokeFenceOperation = operation(15, span, number, (at, r) => at.commits.revokeFence(r))
-export const commitOperation = operation(4, commitRequest, number, (at, r) => at.commits.commit(r), false)
-export const prepareOperation = operation(5, prepareRequest, number, (at, r) => at.commits.prepare(r), false)
+export const revokeFenceOperation = operation(15, span, i64, (at, r) => at.commits.revokeFence(r))
+export const commitOperation = operation(4, commitRequest, i64, (at, r) => at.commits.commit(r), false)
+export const prepareOperation = operation(5, prepareRequest, i64, (at, r) => at.commits.prepare(r), false)
 export const validateOperation = operation(6, validateRequest, nothing, (at, r) => at.validator.validate(r))
-export const recordOperation = operation(7, recordRequest, number, (at, r) => at.commits.record(r), false)
+export const recordOperation = operation(7, recordEntry, i64, (at, r) => at.commits.record(r), false)
 export const resolveOperation = operation(8, resolveRequest, nothing, (at, r) => at.commits.resolve(r))
-export const outcomeOperation = operation(9, outcomeRequest, number, (at, r) => at.commits.outcome(r))
-export const forgetOperation = operation(10, forgetRequest, nothing, (at, r) =>
+export const outcomeOperation = operation(9, outcomeRequest, i64, (at, r) => at.commits.outcome(r))
+export const forgetOperation = operation(10, anchorEntry, nothing, (at, r) =>
   at.commits.forget(r.transaction, r.anchor),
 )
 /** The same of nodes that need not lead: see FollowerReads. */
 export const nearBatchOperation = operation(12, batchRequest, batchAnswer, (at, r) => serveBatch(at, at.followers, r))
-export const chunkOperation = operation(14, chunkRequest, number, (at, r) => at.large.chunk(r))
-export const grantOperation = operation(16, number, nothing, (at, node) => at.catalogLeases.grant(node))
-export const leaseLeftOperation = operation(17, number, number, (at, node) => at.catalogLeases.leftMs(node))
+export const chunkOperation = operation(14, chunkEntry, i64, (at, r) => at.large.chunk(r))
+export const grantOperation = operation(16, i64, nothing, (at, node) => at.catalogLeases.grant(node))
+export const leaseLeftOperation = operation(17, i64, i64, (at, node) => at.catalogLeases.leftMs(node))
 export const feedClockOperation = operation(18, feedRequest, feedResponse, serveClock)
 export const historyOperation = operation(19, feedRequest, feedResponse, serveHistory)
 export const watchOperation = operation(20, feedRequest, nothing, serveWatch)
-export const holdOperation = operation(21, number, nothing, (at, timestamp) => at.machine.history.hold(timestamp))
+export const holdOperation = operation(21, i64, nothing, (at, timestamp) => at.machine.history.hold(timestamp))
 export const barrierOperation = operation(22, barrierRequest, barrierResponse, serveBarrier)
 const releaseOperation = operation(11, releaseRequest, nothing, (at, r) => at.locks.release(r))
 

@@ -11,9 +11,9 @@ import type { Found, Span } from '../../storage/index.ts'
 import { keyText, textKey } from '../buffer/key-text.ts'
 import { LockSet } from '../buffer/lock-set.ts'
 import { endWait, forKeyShare, LockOwner, type LockTable } from '../lock-table.ts'
-import { rowLockNotAvailable } from '../transaction.ts'
+import { conflict, rowLockNotAvailable } from '../transaction.ts'
 import type { Leases } from './leases.ts'
-import { aborted, Misrouted } from './misrouted.ts'
+import { Misrouted } from './misrouted.ts'
 import type { PendingWrites } from './pending-writes.ts'
 import type { KeyCheck, LockAnswer, LockRequest, OwnerId, ReleaseRequest } from './requests.ts'
 
@@ -140,11 +140,11 @@ export class RowLocks {
 
   /** Takes the lock that an optimistic run went without. Throws serialization_failure instead of waiting. */
   lockLate(id: OwnerId, { key, at, mode }: KeyCheck, text: string, upTo: Timestamp): void {
-    if (at > upTo) throw aborted('it read a version above its commit timestamp')
+    if (at > upTo) throw conflict('it read a version above its commit timestamp')
     if (mode === undefined) return
     const owner = this.of(id)
     if (this.#leases.serving(key, 0).frozen || !this.#rows.tryAcquire(owner, text, mode))
-      throw aborted('a row that it needs is locked')
+      throw conflict('a row that it needs is locked')
     this.#hold(owner, text, mode, this.#host.clock.next())
   }
 
@@ -173,7 +173,7 @@ export class RowLocks {
     if (mode === undefined) return false
     const id = held?.find(text) ?? -1
     const since = id < 0 ? undefined : held!.timestamp(id)
-    if (since === undefined) throw aborted('one of its row locks was lost in a leader change')
+    if (since === undefined) throw conflict('one of its row locks was lost in a leader change')
     return mode === forKeyShare && since <= at
   }
 

@@ -48,7 +48,7 @@ export const transactionPlants: readonly Plant[] = [
     edits: [
       {
         file: locks,
-        find: "if (since === undefined) throw aborted('one of its row locks was lost in a leader change')",
+        find: "if (since === undefined) throw conflict('one of its row locks was lost in a leader change')",
         replace: 'if (since === undefined) return mode === forKeyShare',
       },
     ],

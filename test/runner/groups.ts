@@ -75,6 +75,7 @@ const alone = [
   'src/sql/methods/index-method.test.ts',
   'src/sql/methods/table-method.test.ts',
   'test/models/graph-traversal.test.ts',
+  'test/sql/reference/reference.test.ts',
 ]
 
 interface Group {

@@ -26,8 +26,11 @@ export function nodeCertificateName(nodeId?: number): string {
 export function readNodeCertificate(der: Uint8Array | undefined): NodeCertificate {
   if (der === undefined) throw refused('no certificate was presented')
   const certificate = new X509Certificate(der)
-  const name: unknown = certificate.toLegacyObject().subject?.CN
-  if (typeof name !== 'string') throw refused('the certificate has no single common name')
+  // `toLegacyObject` would break node:tls for the whole process if that module is not loaded yet.
+  const [name, ...others] = [...(certificate.subject ?? '').matchAll(/(?:^| \+ )CN=(.*?)(?= \+ |$)/gm)].map(
+    ([, cn]) => cn,
+  )
+  if (name === undefined || others.length > 0) throw refused('the certificate has no single common name')
   if (!(certificate.keyUsage ?? []).includes(serverAuth))
     throw refused(`the certificate of "${name}" is a client certificate`)
   const match = /^node(?:-([1-9][0-9]{0,9}))?$/.exec(name)

@@ -20,7 +20,7 @@ export interface RunOptions {
 
 const batchFile = join(import.meta.dirname, 'batch.ts')
 /** Makes a hanging test fail by name. */
-const timeout = 600_000
+const timeout = 300_000
 
 export async function runBatches(batches: readonly (readonly string[])[], options: RunOptions): Promise<void> {
   const queue = [...batches]

@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { checkMechanisms } from './mechanisms.ts'
 import { checkCalls, checkFile, checkImports, isTest, read, show, sources } from './rules.ts'
 
 const files = sources().filter((f) => !isTest(f))
@@ -53,4 +54,41 @@ test('a planted long file and a planted empty name are found', () => {
   assert.equal(checkFile('src/sql/x.ts', 'a\n'.repeat(900)).length, 1)
   assert.equal(checkFile('src/sql/string-utils.ts', '').length, 1)
   assert.equal(checkFile('src/sql/helpers/x.ts', '').length, 1)
+})
+
+test('each basic mechanism exists once', () => {
+  const violations = files.flatMap((f) => checkMechanisms(f, read(f)))
+  assert.equal(violations.length, 0, `\n${show(violations)}`)
+})
+
+test('a planted copy of each mechanism is found, and its proper use is not', () => {
+  const found = (text: string) => checkMechanisms('src/sql/x.ts', text).map(({ what }) => what)
+  for (const [text, rule] of [
+    ['await new Promise<void>((done) => io.tasks.after(5, done))', /sleep/],
+    ['return new Promise((resolve) =>\n  this.#tasks.after(Math.min(a, b), resolve),\n)', /sleep/],
+    ['class A { #later() { this.io.tasks.after(5, () => void work().then(() => this.#later())) } }', /sets itself/],
+    ['const tick = () => { tasks.after(5, tick) }', /sets itself/],
+    ['function poll() { tasks.after(5, () => poll()) }', /sets itself/],
+    ['for (let pauseMs = 5; ; pauseMs *= 2) {}', /backoff/],
+    ['this.#pauseMs = Math.min(this.#pauseMs * 2, 2000)', /backoff/],
+    ['ms = Math.min(200, 2 * ms)', /backoff/],
+    ['const delay = firstMs * 2 ** attempt', /backoff/],
+    ['transport.onRequest(serviceNew, handler)', /Rpc/],
+    ['await transport.request(node, servicePool, body, 1000)', /Rpc/],
+    ['class Input { varint(): number { return 0 } }', /byte reader/],
+    ['const varint = (): number => { return 0 }', /byte reader/],
+    ['database.jobs.register(kind, job)', /jobKinds/],
+    ['if (table.timeSeries !== undefined) return', /table method/],
+    ["const ttl = optionOf(table, 'ttl')", /table method/],
+  ] as const) {
+    assert.equal(found(text).length, 1, text)
+    assert.match(found(text)[0], rule)
+  }
+  for (const text of [
+    'await sleep(io.tasks, backoff.next())',
+    'class A { close() { this.#timer = tasks.after(5, () => this.#socket.close()) } }',
+    'await transport.request(node, serviceSnapshot, body, 1000)',
+    '// table.timeSeries, pauseMs *= 2',
+  ])
+    assert.deepEqual(found(text), [], text)
 })

@@ -2,8 +2,10 @@
  * Node discovery and least-connections load balancing, with a circuit breaker for each node.
  * The SDKs in other languages follow the same rules: docs/reference/sdks.md.
  */
+
 import { DbError } from '../../base/index.ts'
 import type { Io } from '../../io/index.ts'
+import { Backoff } from '../../io/timers.ts'
 import type { NodeStatus } from '../client.ts'
 import type { Channel } from './channel.ts'
 import type { Host, RemoteAddress } from './connection-string.ts'
@@ -17,7 +19,7 @@ export interface DiscoveryOptions {
 }
 
 const failuresToOpen = 3
-const maxDoublings = 5
+const maxCooldownFactor = 32
 
 /** Loopback addresses count only if the client reached this node by one. Through a tunnel they name other servers. */
 const members = String.raw`select sql_address, liveness = 'alive' and state in ('write', 'read')
@@ -35,6 +37,7 @@ interface Node {
   requests: number
   /** Consecutive refused or lost connections. */
   failures: number
+  readonly cooldown: Backoff
   openUntilMs: number
 }
 
@@ -129,6 +132,7 @@ export class Balancer {
       sessions: 0,
       requests: 0,
       failures: 0,
+      cooldown: new Backoff(this.#cooldownMs, maxCooldownFactor * this.#cooldownMs),
       openUntilMs: 0,
     })
   }
@@ -164,8 +168,8 @@ export class Balancer {
   #ended(node: Node, failed: boolean): void {
     node.sessions--
     if (!failed || this.#breaker(node) === 'open') return
-    const doublings = Math.min(Math.max(0, ++node.failures - failuresToOpen), maxDoublings)
-    node.openUntilMs = this.#nowMs() + this.#cooldownMs * 2 ** doublings
+    if (++node.failures <= failuresToOpen) node.cooldown.reset()
+    node.openUntilMs = this.#nowMs() + node.cooldown.next()
   }
 
   #breaker(node: Node): NodeStatus['breaker'] {

@@ -1,5 +1,5 @@
 /**
- * The effort budget of a built-in call. The call blocks the event loop, so no timer fires until it returns. Loops whose
+ * The effort budget of a built-in call or of planning. Both block the event loop, so no timer fires. Loops whose
  * length a user controls `charge` their steps, and allocations `reserve` their bytes first. The budget enforces a fixed
  * number of steps, the statement's memory limit and its timeout.
  */
@@ -31,13 +31,17 @@ let current: Effort | undefined
 
 export class Effort {
   readonly limits: CallLimits | undefined
+  readonly #maxSteps: number
+  readonly #exceeded: () => DbError
   #steps = 0
   #bytes = 0
   /** Carries over between calls, so that many short ones are interrupted too. */
   #untilCheck = stepsPerCheck
 
-  constructor(limits?: CallLimits) {
+  constructor(limits?: CallLimits, maxSteps = maxCallSteps, exceeded = tooMuchForOneCall) {
     this.limits = limits
+    this.#maxSteps = maxSteps
+    this.#exceeded = exceeded
   }
 
   /** Returns the budget of the running call. Outside a call, returns a new one that limits only steps. */
@@ -63,10 +67,10 @@ export class Effort {
     current = undefined
   }
 
-  /** Throws program_limit_exceeded above `maxCallSteps`, and query_canceled. */
+  /** Throws above the step limit, and query_canceled. */
   spend(steps: number): void {
     this.#steps += steps
-    if (this.#steps > maxCallSteps) throw tooMuchForOneCall()
+    if (this.#steps > this.#maxSteps) throw this.#exceeded()
     this.progress(steps)
   }
 

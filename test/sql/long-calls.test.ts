@@ -23,6 +23,15 @@ for (const [sql, answer] of [
   [`${ranges(0)} * ${ranges(1)} = '{}'`, true],
   [`${ranges(0)} - ${ranges(1)} = ${ranges(0)}`, true],
   ["(select max(repeat('x', 1000000) || g) like '%x999' from generate_series(1, 999) g)", true],
+  ...[
+    "replace(%, 'b', 'xy') like 'axyaxy%'",
+    "split_part(%, 'b', -2) = 'a'",
+    "regexp_replace(%, 'b', '') ~ '^aab'",
+    "cardinality(string_to_array(%, 'c')) = 1",
+    "length(quote_literal(format('<%s>', %))) = 40000004",
+    "length(to_json(%)::text::jsonb #>> '{}') = 40000000",
+    'length(%::bytea) = 40000000',
+  ].map((sql) => [sql.replace(/%(?=[,):])/, "repeat('ab', 20000000)"), true] as const),
   ["upper(repeat('ä', 50000000)) = repeat('Ä', 50000000)", true],
 ] as const) {
   test(sql, async () => {
@@ -70,4 +79,11 @@ test('a slow-query log that fails does not fail a committed statement', async (t
   await db.script('set lattice.slow_query_threshold = 0; insert into logged values (1); reset all')
   assert.ok(record.mock.callCount() > 0)
   assert.deepEqual((await db.query('table logged')).rows, [{ id: 1 }])
+})
+
+test('an aggregate runs under the memory limit of a built-in call', async () => {
+  await db.script("begin; set local lattice.statement_memory = '1MB'")
+  const digits = "select jsonb_agg(format('[%s1]', repeat('1,', 100000))::json)"
+  await assert.rejects(db.query(digits), { sqlstate: '53200', message: /function call/ })
+  await db.query('rollback')
 })

@@ -1,42 +1,41 @@
 /**
- * A bound on binding and on planning, during which nobody else is answered. A short statement can stand for a huge one: views
- * that read the one below twice, `x + x` of a column that is `x + x`, BETWEEN of a BETWEEN. So whatever walks, copies or
- * weighs counts steps, and a statement is refused that takes far more than its length explains. Steps, not time: the answer
- * does not depend on the machine. One is about a look at a node of an expression.
+ * The effort budget (base/effort.ts) of binding and planning. A short statement can stand for a huge one, such as views that
+ * each read the one below twice. So every walk or copy spends steps, about one per expression node, and a statement that needs
+ * far more than its length explains is rejected. A built-in call that the planner folds has a budget of its own.
  *
- * The count is the module's, as neither binding nor planning ever waits.
- *
- * Not here: depth, which the stack bounds.
+ * The budget is the module's, because neither binding nor planning waits. The stack bounds depth.
  */
-import { DbError } from '../../base/index.ts'
+import { DbError, Effort } from '../../base/index.ts'
 import type { BindContext } from './context.ts'
 
 const stepsForAll = 20_000_000
 const stepsPerCharacter = 200
 
-let left = Number.POSITIVE_INFINITY
+let effort: Effort | undefined
 
 /** Whether steps are being counted. */
 export function isBounded(): boolean {
-  return left !== Number.POSITIVE_INFINITY
+  return effort !== undefined
 }
 
-/** Counts the steps of `work`, with those of the work that it is a part of. */
-export function bounded<T>({ text }: BindContext, work: () => T): T {
+/** Runs `work` under a new budget, or under that of the work around it. */
+export function bounded<T>({ text, types }: BindContext, work: () => T): T {
   if (isBounded()) return work()
-  left = stepsForAll + stepsPerCharacter * text.length
+  effort = new Effort(types.limits, stepsForAll + stepsPerCharacter * text.length, tooComplex)
   try {
     return work()
   } finally {
-    left = Number.POSITIVE_INFINITY
+    effort = undefined
   }
 }
 
-/** Raises statement_too_complex. */
+/** Throws statement_too_complex and query_canceled. */
 export function spend(steps: number): void {
-  left -= steps
-  if (left < 0)
-    throw new DbError('statement_too_complex', 'statement is too complex to be planned', {
-      hint: 'Move repeated subqueries and expressions into WITH … AS MATERIALIZED.',
-    })
+  effort?.spend(steps)
+}
+
+function tooComplex(): DbError {
+  return new DbError('statement_too_complex', 'statement is too complex to be planned', {
+    hint: 'Move repeated subqueries and expressions into WITH … AS MATERIALIZED.',
+  })
 }

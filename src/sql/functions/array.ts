@@ -12,6 +12,7 @@ import type { Type, TypeContext, Value } from '../types/type.ts'
 import { rowBytes, valueBytes } from '../types/value-bytes.ts'
 import type { CallSite, FunctionCode, FunctionMaker } from './function.ts'
 import { int4Range } from './number/integer.ts'
+import { countOf, pieceBytes } from './string/text-builder.ts'
 
 /** The type of the items of the array argument at `position`. */
 function elementType(site: CallSite, context: TypeContext, position: number): Type {
@@ -188,6 +189,7 @@ function trimEnd(array: SqlArray, count: number): SqlArray {
 /** string_to_array: no delimiter splits into characters, an empty one does not split. */
 export function splitText(text: string, delimiter: string | null, nullText: string | null): (string | null)[] {
   if (text === '') return []
+  if (delimiter !== '') reserve(pieceBytes * (delimiter === null ? text.length : countOf(text, delimiter)))
   const parts = delimiter === null ? [...text] : delimiter === '' ? [text] : text.split(delimiter)
   return nullText === null ? parts : parts.map((part) => (part === nullText ? null : part))
 }

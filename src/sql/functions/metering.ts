@@ -1,24 +1,28 @@
 /** Runs built-in functions under the effort budget (base/effort.ts), and charges it for their arguments and results. */
 import { Effort } from '../../base/index.ts'
 import { SqlArray } from '../types/container/array.ts'
-import { byteaOid } from '../types/oids.ts'
-import type { TypeContext, Value } from '../types/type.ts'
-import type { CallSite, FunctionCode, FunctionRow } from './function.ts'
+import { byteaOid, jsonbOid, jsonOid } from '../types/oids.ts'
+import type { Type, TypeContext, Value } from '../types/type.ts'
+import type { AggregateCode, CallSite, FunctionCode, FunctionRow } from './function.ts'
 
 /** Bytes reserved for each character or byte of an argument. A function may split it, or build its result piece by piece. */
 const splitBytes = 32
-/** The same for the functions of `flat`. */
+/** The same for the arguments of `flat` functions, and the first argument of `flatFirst` functions. */
 const flatBytes = 2
 
-/** Functions that allocate no object per character. test/sql/effort checks each of them. */
+/** Functions that allocate no object per character, or reserve each. test/sql/effort checks each of them. */
 const flat = new RegExp(
   `^(${[
     '(text|bpchar|bytea)(octet)?len|bit_length.*|(text|bytea)(cat|pos|send|overlay.*|_substr.*|_larger|_smaller)',
     'text_(left|right|starts_with|concat|concat_ws)|(any)?textanycat|anytextcat|[blr]trim1?|[lr]pad.*|repeat|upper|lower|ascii',
     '(text|bytea)n?like|md5_.*|sha\\d+_bytea|pg_(digest|hmac)|hash(text|varlena|bpchar).*|bytea[GS]et(Bit|Byte)',
     'varchar|bpchar|pg_typeof|pg_column_size|pg_num_(non)?nulls|pg_convert_(to|from)|binary_(en|de)code',
+    'replace_text|split_part|initcap|text_reverse|quote_(ident|literal|nullable)|unicode_.*|pg_convert|length_in_encoding',
+    'text_to_(array|table).*|text_format|to_jsonb?|jsonb?_build_.*|jsonb?_(object_field|array_element|extract_path).*',
+    'jsonb?_(typeof|array_length|each.*|object_keys)',
   ].join('|')})$`,
 )
+const flatFirst = /^(translate|(text|bpchar)(ic)?regex.*|regexp_.*|texticn?like)$/
 
 /** Comparisons and basic arithmetic allocate little and run for each row, so they skip the budget. */
 const unmetered = /(eq|ne|lt|le|gt|ge|cmp)$/
@@ -33,27 +37,52 @@ export function meterFunction(
 ): FunctionCode {
   const { source, name, result } = row
   const isComparison = unmetered.test(name) && site.argTypes.length === 2 && (result === 16 || name.endsWith('cmp'))
-  if ((isComparison && !/like$|regex/.test(name)) || arithmetic.test(source)) return code
+  if ((isComparison && !/like$|regex|privilege$|role$/.test(name)) || arithmetic.test(source)) return code
   if (![...site.argTypes, site.resultType].some((oid) => context.types.type(oid).length < 0)) return code
   const isFlat = flat.test(source) || (result === byteaOid && source.endsWith('send'))
-  return meter(context, code, isFlat ? flatBytes : splitBytes)
+  return meter(context, code, isFlat ? Number.POSITIVE_INFINITY : Number(flatFirst.test(source)))
 }
 
-/** @param bytesPerUnit reserved for each character or byte of the arguments */
-export function meter(context: TypeContext, code: FunctionCode, bytesPerUnit = splitBytes): FunctionCode {
+/** Returns a type's input function under the budget. */
+export function meterInput(context: TypeContext, type: Type): FunctionCode {
+  const isFlat = [byteaOid, jsonOid, jsonbOid].includes(type.oid)
+  return meter(context, (text, types) => type.parse(text, -1, types), Number(isFlat))
+}
+
+/** Their steps only add, compare or keep a value, and run for each row. */
+const plainSteps = /^(count|sum|avg|min|max|string_agg|array_agg)$/
+
+/** Returns `code`, with each step and the result under the budget if a value has variable length. */
+export function meterAggregate(row: FunctionRow, context: TypeContext, code: AggregateCode): AggregateCode {
+  if (
+    ![...row.args, row.result].some((oid) => {
+      const { length, category } = context.types.type(oid)
+      return length < 0 || category === 'P'
+    })
+  )
+    return code
+  const all = Number.POSITIVE_INFINITY
+  const step = plainSteps.test(row.name) ? code.step : meter(context, code.step.bind(code), all)
+  return { ...code, step, finish: meter(context, code.finish.bind(code), all) }
+}
+
+/** @param flatArguments how many leading arguments reserve `flatBytes` */
+function meter(context: TypeContext, code: FunctionCode, flatArguments: number): FunctionCode {
   const effort = new Effort(context.limits)
   return (...args: Value[]) => {
     if (!effort.enter()) return code(...args)
     try {
+      let bytes = 0
       let units = 0
-      let items = 0
       for (let i = 0; i < args.length; i++) {
         const arg = args[i]
-        if (typeof arg === 'string' || arg instanceof Uint8Array) units += arg.length
-        else if (arg instanceof SqlArray) items += arg.items.length
+        if (typeof arg === 'string' || arg instanceof Uint8Array) {
+          bytes += arg.length * (i < flatArguments ? flatBytes : splitBytes)
+          units += arg.length
+        } else if (arg instanceof SqlArray) units += arg.items.length
       }
-      effort.requireFit(units * bytesPerUnit)
-      effort.progress(units + items)
+      effort.requireFit(bytes)
+      effort.progress(units)
       const value = code(...args)
       // V8 concatenates lazily, so a long result has not been allocated yet.
       if (typeof value === 'string') effort.requireFit(value.length)

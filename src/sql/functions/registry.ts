@@ -12,7 +12,7 @@ import type { TypeContext } from '../types/type.ts'
 import { aggregateKey } from './aggregate/aggregates.ts'
 import { builtinAggregates, builtinCode, builtinMakers, builtinSetMakers, builtinWindows } from './builtin-code.ts'
 import type { AggregateCode, CallSite, FunctionCode, FunctionMaker, FunctionRow, WindowCode } from './function.ts'
-import { meterFunction } from './metering.ts'
+import { meterAggregate, meterFunction } from './metering.ts'
 
 export * from './catalog-rows.ts'
 export { setJsonbPath } from './json/jsonb-change.ts'
@@ -64,6 +64,12 @@ export function setCodeOf(row: FunctionRow, site: CallSite, context: TypeContext
 /** Aggregates go by name and argument types ("sum(int4)"), or by name where all overloads share the code. */
 export function aggregateOf(row: FunctionRow): AggregateCode | undefined {
   return aggregates.get(aggregateKey(row)) ?? aggregates.get(row.name)
+}
+
+/** The aggregate's code for one call site. */
+export function aggregateCodeOf(row: FunctionRow, context: TypeContext): AggregateCode | undefined {
+  const code = aggregateOf(row)
+  return code && meterAggregate(row, context, code)
 }
 
 export function windowOf(row: FunctionRow): WindowCode | undefined {

@@ -7,7 +7,7 @@
  * without end.
  * Not here: SQL functions (regexp.ts), syntax (regexp-translate.ts), the automaton (regexp-automaton.ts).
  */
-import { charge, DbError, progress, TextCache } from '../../base/index.ts'
+import { charge, DbError, progress, reserve, TextCache } from '../../base/index.ts'
 import { Automaton } from './regexp-automaton.ts'
 import { parseRegexp } from './regexp-parts.ts'
 import { applyFlags, type RegexpOptions, type Translated, translateRegexp } from './regexp-translate.ts'
@@ -93,7 +93,7 @@ export class Regexp {
   matches(text: string, start: number, most = Number.POSITIVE_INFINITY): Iterable<Match> {
     const found = this.#matches(text, start, most)
     const endless = text.length > this.#longest && (this.#looks || this.#all === undefined)
-    return endless ? this.#limited(() => [...found]) : found
+    return endless ? this.#limited(() => Array.from(found, kept)) : found
   }
 
   *#matches(text: string, start: number, most: number): Iterable<Match> {
@@ -169,6 +169,11 @@ export class Regexp {
     regexp.lastIndex = start
     return this.#limited(() => regexp.exec(text))?.indices?.slice(1) ?? new Array(this.groups)
   }
+}
+
+function kept(match: Match): Match {
+  reserve(128 + 32 * match.groups.length)
+  return match
 }
 
 const cache = new TextCache<Regexp>(512, 262_144)

@@ -4,6 +4,8 @@ import { spawnSync } from 'node:child_process'
 import { join } from 'node:path'
 import { test } from 'node:test'
 
+/** Ends a loop that charges nothing. The whole sweep takes a small part of this. */
+const timeout = 600_000
 const seed = process.env.SEED ?? '1'
 
 /** Returns the bad calls, and the number of all calls. A process that dies is restarted at the next function. */
@@ -19,7 +21,11 @@ function callAll(pattern: string, planted = ''): { failures: string[]; calls: nu
       pattern,
       planted,
     ]
-    const { stdout, stderr, status } = spawnSync(process.execPath, args, { encoding: 'utf8', maxBuffer: 1 << 26 })
+    const { stdout, stderr, status, error } = spawnSync(process.execPath, args, {
+      encoding: 'utf8',
+      maxBuffer: 1 << 26,
+      timeout,
+    })
     let call: string | undefined
     for (const line of stdout.split('\n')) {
       if (line === 'done') return { failures, calls }
@@ -29,6 +35,7 @@ function callAll(pattern: string, planted = ''): { failures: string[]; calls: nu
       calls++
     }
     assert.ok(call !== undefined, stderr)
+    assert.equal(error, undefined, `${call} does not end`)
     if (status !== 0)
       failures.push(`${call}: ${/out of memory/.test(stderr) ? 'exhausts the heap' : stderr.slice(0, 300)}`)
     first = Number(call.split(' ')[1]) + 1
@@ -38,7 +45,7 @@ function callAll(pattern: string, planted = ''): { failures: string[]; calls: nu
 test('every function takes huge, deep and repetitive arguments under a 512 MiB heap', () => {
   const { failures, calls } = callAll(process.env.FUNCTIONS ?? '')
   assert.deepEqual(failures, [], `Replay: SEED=${seed} FUNCTIONS=name node --test test/sql/effort/effort.test.ts`)
-  assert.ok(calls > (process.env.FUNCTIONS === undefined ? 5000 : 0), `${calls} calls`)
+  assert.ok(calls > (process.env.FUNCTIONS === undefined ? 20_000 : 0), `${calls} calls`)
 })
 
 test('a function that does not reserve its result is caught', () => {
@@ -47,4 +54,8 @@ test('a function that does not reserve its result is caught', () => {
 
 test('a function that does not reserve its working memory is caught', () => {
   assert.match(callAll('^upper$', 'unreserved-allocation').failures.join(), /exhausts the heap/)
+})
+
+test('an aggregate that does not reserve its result is caught', () => {
+  assert.match(callAll('^string_agg$', 'unreserved-aggregate').failures.join(), /returns \d+ bytes/)
 })

@@ -1,14 +1,14 @@
 /** Hostile arguments, as text, by type name. The first of each list is an ordinary value. */
 
-/** Linear work on this many items takes milliseconds, and quadratic work takes minutes. */
-const n = 100_000
+/** Linear work on this many items takes milliseconds, and quadratic work takes many seconds. */
+const n = 30_000
 const list = (count: number, item: (i: number) => string | number, separator = ','): string =>
   Array.from({ length: count }, (_, i) => item(i)).join(separator)
 const nested = (open: string, inner: string, close: string, depth: number): string =>
   open.repeat(depth) + inner + close.repeat(depth)
 
 /** One object per character of this text exceeds the heap. */
-export const hugeText = 'ā'.repeat(20_000_000)
+export const hugeText = 'aā'.repeat(10_000_000)
 
 const text = [
   'a',
@@ -136,6 +136,12 @@ export const samples: Readonly<Record<string, readonly string[]>> = {
   _aclitem: ['{}'],
   wide: ['(1,a)', `(1,${'a'.repeat(n)})`],
   mood: ['ok'],
+  ...Object.fromEntries(
+    ['oid', 'regclass', 'regtype', 'regproc', 'regprocedure', 'regnamespace', 'regrole', 'xid', 'xid8'].map((name) => [
+      name,
+      ['1259'],
+    ]),
+  ),
 }
 
 /** The types that stand in for polymorphic ones, in two rounds. */

@@ -5,6 +5,7 @@
  * The text has been checked when it became a json value, so nothing is checked again.
  * Not here: jsonb (types/json/jsonb.ts), checking (types/json/json-parser.ts).
  */
+import { reserve } from '../../../base/index.ts'
 import { parseJson } from '../../types/json/json-parser.ts'
 
 export type JsonNodeKind = 'object' | 'array' | 'string' | 'number' | 'boolean' | 'null'
@@ -21,6 +22,7 @@ export interface JsonNode {
 
 const scalarEnd = /[\s,\]}]|$/g
 const stringMark = /["\\]/g
+const nodeBytes = 96
 const none: readonly never[] = []
 
 /** Raises untranslatable_character for a NUL, which json may hold and no text: keys of indexes end with it. */
@@ -37,6 +39,7 @@ class NodeReader {
   }
 
   read(): JsonNode {
+    reserve(nodeBytes)
     this.#blanks()
     const start = this.#at
     switch (this.#text[start]) {

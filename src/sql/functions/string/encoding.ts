@@ -3,10 +3,13 @@
  *
  * Not here: bytea's own text forms (types/string/bytea.ts), bytes as a sequence (bytea.ts).
  */
+
 import { createHash } from 'node:crypto'
 import { DbError } from '../../../base/index.ts'
 import { formatHex, parseEscape, parseHex } from '../../types/string/bytea.ts'
+import { codePointLength } from '../../types/string/code-points.ts'
 import type { FunctionCode } from '../function.ts'
+import { TextBuilder } from './text-builder.ts'
 
 function viewOf(bytes: Uint8Array): Buffer {
   return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length)
@@ -27,12 +30,12 @@ function encode(bytes: Uint8Array, format: string): string {
 
 /** The escape format of encode(): only NUL, high bytes and backslash are escaped. */
 function encodeEscape(bytes: Uint8Array): string {
-  let text = ''
+  const text = new TextBuilder()
   for (const byte of bytes) {
-    if (byte === 0 || byte > 127) text += `\\${byte.toString(8).padStart(3, '0')}`
-    else text += byte === 0x5c ? '\\\\' : String.fromCharCode(byte)
+    if (byte === 0 || byte > 127) text.add(`\\${byte.toString(8).padStart(3, '0')}`)
+    else text.add(byte === 0x5c ? '\\\\' : String.fromCharCode(byte))
   }
-  return text
+  return text.finish()
 }
 
 function decode(text: string, format: string): Uint8Array {
@@ -57,7 +60,7 @@ function decodeBase64(text: string): Uint8Array {
   if (bad !== null) {
     throw new DbError('invalid_parameter_value', `invalid symbol "${bad[0]}" found while decoding base64 sequence`)
   }
-  const padding = /=*$/.exec(packed)![0].length
+  const padding = /(?<!=)=*$/.exec(packed)![0].length
   if (packed.slice(0, packed.length - padding).includes('=')) {
     throw new DbError('invalid_parameter_value', 'unexpected "=" while decoding base64 sequence')
   }
@@ -162,7 +165,7 @@ export const encodingCode: Record<string, FunctionCode> = {
   pg_convert_from: (bytes: Uint8Array, from: string) => fromCharset(bytes, from),
   pg_convert_to: toCharset,
   pg_convert: (bytes: Uint8Array, from: string, to: string) => toCharset(fromCharset(bytes, from), to),
-  length_in_encoding: (bytes: Uint8Array, name: string) => [...fromCharset(bytes, name, '')].length,
+  length_in_encoding: (bytes: Uint8Array, name: string) => codePointLength(fromCharset(bytes, name, '')),
   md5_text: (text: string) => createHash('md5').update(text).digest('hex'),
   md5_bytea: (bytes: Uint8Array) => createHash('md5').update(bytes).digest('hex'),
   sha224_bytea: digest('sha224'),

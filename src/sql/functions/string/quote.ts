@@ -3,8 +3,10 @@
  *
  * Not here: format() (text-format.ts).
  */
+
 import pgKeywords from '../../catalog/data/pg_keywords.json' with { type: 'json' }
 import { catalogCells } from '../../types/catalog-table.ts'
+import { replaceText } from './text-builder.ts'
 
 /** Words that need quotes as identifiers: all keywords but the unreserved ones. */
 const keywords = new Set<string>()
@@ -14,11 +16,11 @@ for (const line of pgKeywords.rows) {
 }
 
 export function quoteIdentifier(name: string): string {
-  return /^[a-z_][a-z0-9_]*$/.test(name) && !keywords.has(name) ? name : `"${name.replaceAll('"', '""')}"`
+  return /^[a-z_][a-z0-9_]*$/.test(name) && !keywords.has(name) ? name : `"${replaceText(name, '"', '""')}"`
 }
 
 /** With backslashes it becomes an escape string, E'…'. */
 export function quoteLiteral(text: string): string {
-  const body = text.replace(/['\\]/g, '$&$&')
+  const body = replaceText(replaceText(text, "'", "''"), '\\', '\\\\')
   return text.includes('\\') ? `E'${body}'` : `'${body}'`
 }

@@ -3,6 +3,7 @@
  *
  * Not here: the expressions themselves (regexp-translate.ts, regexp-match.ts).
  */
+
 import { DbError, progress, reserve } from '../../../base/index.ts'
 import { compileRegexp, type Match, type Regexp } from '../../regexp/regexp-match.ts'
 import { arrayOf, type SqlArray } from '../../types/container/array.ts'
@@ -11,6 +12,7 @@ import { codePointLength } from '../../types/string/code-points.ts'
 import type { FunctionCode, FunctionMaker } from '../function.ts'
 import { similarPattern } from './like.ts'
 import { offsetOf } from './text.ts'
+import { pieceBytes, TextBuilder } from './text-builder.ts'
 
 /** A test whose expression is compiled again only when the pattern changes. */
 function testing(flags: string, negated: boolean): FunctionMaker {
@@ -64,6 +66,7 @@ function* split(text: string, pattern: string, flags: string, name: string | und
   for (const match of compileRegexp(pattern, plain).matches(text, 0)) {
     const end = match.index + match.text.length
     if (match.index < text.length && end > lastEnd) {
+      reserve(pieceBytes)
       yield text.slice(from, match.index)
       from = end
     }
@@ -87,15 +90,15 @@ function expand(replacement: string, match: Match): string {
 
 /** Replaces match number `n` from `start` on, all of them when `n` is 0. */
 function replace(text: string, regexp: Regexp, replacement: string, start: number, n: number): string {
-  let out = ''
+  const out = new TextBuilder()
   let from = 0
   let count = 0
   for (const match of regexp.matches(text, start, n > 0 ? n : undefined)) {
     if (++count < n) continue
-    out += text.slice(from, match.index) + expand(replacement, match)
+    out.add(text.slice(from, match.index) + expand(replacement, match))
     from = match.index + match.text.length
   }
-  return out + text.slice(from)
+  return out.finish() + text.slice(from)
 }
 
 function replaceFlagged(text: string, pattern: string, replacement: string, flags: string): string {

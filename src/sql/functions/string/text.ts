@@ -3,12 +3,14 @@
  *
  * Not here: patterns (like.ts, regexp.ts), formatting (text-format.ts), bytes (bytea.ts).
  */
+
 import { charge, DbError, reserve } from '../../../base/index.ts'
 import { codePointLength, isPlain, slicePoints, unitIndex, utf8Length } from '../../types/string/code-points.ts'
 import { lowerCase, upperCase } from '../../types/string/letter-case.ts'
 import { trimBlanks, truncateName } from '../../types/string/text.ts'
 import type { FunctionCode } from '../function.ts'
 import { quoteIdentifier, quoteLiteral } from './quote.ts'
+import { countOf, replaceText, TextBuilder } from './text-builder.ts'
 
 /** The longest string of the runtime; PostgreSQL's limit is about twice that. */
 const maxLength = 0x1fffffe8
@@ -84,21 +86,38 @@ function trimEnd(text: string, set: string): string {
 }
 
 function initialCapitals(text: string): string {
-  let out = ''
+  const out = new TextBuilder()
   let inside = false
   for (const letter of text) {
-    out += inside ? lowerCase(letter) : upperCase(letter)
+    out.add(inside ? lowerCase(letter) : upperCase(letter))
     inside = /[\p{L}\p{N}]/u.test(letter)
   }
-  return out
+  return out.finish()
 }
 
 function splitPart(text: string, delimiter: string, field: number): string {
   if (field === 0) throw new DbError('invalid_parameter_value', 'field position must not be zero')
   if (text === '') return ''
   if (delimiter === '') return field === 1 || field === -1 ? text : ''
-  const parts = text.split(delimiter)
-  return parts.at(field > 0 ? field - 1 : field) ?? ''
+  let skipped = field > 0 ? field - 1 : countOf(text, delimiter) + 1 + field
+  let start = 0
+  for (; skipped > 0; skipped--) {
+    const at = text.indexOf(delimiter, start)
+    if (at < 0) return ''
+    start = at + delimiter.length
+  }
+  const end = text.indexOf(delimiter, start)
+  return skipped < 0 ? '' : text.slice(start, end < 0 ? undefined : end)
+}
+
+function reverse(text: string): string {
+  const out = new TextBuilder()
+  for (let end = text.length; end > 0; ) {
+    const start = end - (end > 1 && text.codePointAt(end - 2)! > 0xffff ? 2 : 1)
+    out.add(text.slice(start, end))
+    end = start
+  }
+  return out.finish()
 }
 
 function translate(text: string, from: string, to: string): string {
@@ -109,9 +128,9 @@ function translate(text: string, from: string, to: string): string {
   source.forEach((c, i) => {
     if (!map.has(c)) map.set(c, target[i] ?? '')
   })
-  let out = ''
-  for (const c of text) out += map.get(c) ?? c
-  return out
+  const out = new TextBuilder()
+  for (const c of text) out.add(map.get(c) ?? c)
+  return out.finish()
 }
 
 function repeat(text: string, count: number): string {
@@ -236,14 +255,8 @@ export const textCode: Record<string, FunctionCode> = {
   split_part: splitPart,
   translate,
   repeat,
-  replace_text: (a: string, from: string, to: string) =>
-    from === ''
-      ? a
-      : a.replaceAll(from, () => {
-          reserve(to.length)
-          return to
-        }),
-  text_reverse: (a: string) => [...a].reverse().join(''),
+  replace_text: replaceText,
+  text_reverse: reverse,
   text_left: left,
   text_right: right,
   text_starts_with: (a: string, b: string) => a.startsWith(b),

@@ -11,7 +11,7 @@ import { type AggregateCall, Aggregation, type GroupingSet, type GroupKey } from
 import { type Computation, Project } from '../../execute/operators/basic.ts'
 import { Sort } from '../../execute/operators/sort.ts'
 import { BatchedScan, SeqScan } from '../../execute/scan/scan.ts'
-import { aggregateOf, aggregateRow } from '../../functions/registry.ts'
+import { aggregateCodeOf, aggregateRow } from '../../functions/registry.ts'
 import type { Aggregate, Expr, Grouping, Query, SortItem } from '../../query.ts'
 import { int4Oid, textOid } from '../../types/oids.ts'
 import { plainContext } from '../../types/type.ts'
@@ -231,7 +231,7 @@ export function planCall(scope: PlanScope, a: Aggregate, waiting: Computation[])
   const row = functionRow(context, a.func)!
   const user = context.names.catalog.function(a.func)
   if (user === undefined) requireBuiltinExecute(context.names.rights, row)
-  const code = user === undefined ? aggregateOf(row) : userAggregate(scope, user, a)
+  const code = user === undefined ? aggregateCodeOf(row, context.types) : userAggregate(scope, user, a)
   if (code === undefined) throw new DbError('feature_not_supported', `aggregate function ${row.name} is not supported`)
   const uses = new Set<number>()
   const evaluate = (e: Expr, filter?: Eval): Eval => {

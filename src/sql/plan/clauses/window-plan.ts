@@ -6,7 +6,7 @@ import { exprKey, forEachChild } from '../../bind/scope.ts'
 import type { Eval, Operator } from '../../execute/execution.ts'
 import { type Computation, Project } from '../../execute/operators/basic.ts'
 import { type WindowFunction, WindowOperator } from '../../execute/operators/window.ts'
-import { aggregateOf, windowOf } from '../../functions/registry.ts'
+import { aggregateCodeOf, windowOf } from '../../functions/registry.ts'
 import type { Expr, FrameBound, SortItem, WindowCall } from '../../query.ts'
 import { minMaxType } from '../expressions/collation.ts'
 import { callable, compile, computeBelow, typeOf } from '../expressions/compile.ts'
@@ -87,7 +87,7 @@ function planFunction(scope: PlanScope, call: WindowCall, below: Computation[]):
   const window = call.aggregate ? undefined : windowOf(row)
   const aggregate = call.aggregate
     ? user === undefined
-      ? aggregateOf(row)
+      ? aggregateCodeOf(row, context.types)
       : userAggregate(scope, user, call)
     : undefined
   if (window === undefined && aggregate === undefined)

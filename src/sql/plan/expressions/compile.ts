@@ -21,7 +21,7 @@ import { readingExpressions } from '../../execute/lookahead.ts'
 import type { Computation } from '../../execute/operators/basic.ts'
 import { checkedInput } from '../../execute/user-calls.ts'
 import type { CallSite, FunctionCode } from '../../functions/function.ts'
-import { meter } from '../../functions/metering.ts'
+import { meterInput } from '../../functions/metering.ts'
 import { castBetween, codeOf, operatorByOid, slowCode } from '../../functions/registry.ts'
 import type { Case, Const, CurrentRow, Expr, Func } from '../../query.ts'
 import type { SqlArray } from '../../types/container/array.ts'
@@ -29,6 +29,7 @@ import { CompositeType } from '../../types/container/record.ts'
 import { isRelativeTime } from '../../types/datetime/datetime-types.ts'
 import { recordOid } from '../../types/oids.ts'
 import type { Type, Value } from '../../types/type.ts'
+import { valueBytes } from '../../types/value-bytes.ts'
 import { readsPerRow, volatileCall } from '../cluster-planning.ts'
 import { requireBuiltinExecute } from '../query-privileges.ts'
 import { type PlanScope, rowPresence } from '../scope.ts'
@@ -38,6 +39,9 @@ import { compileArray, compileField, compileRow, compileSubscript, recordAs } fr
 import { isFixed, isImmutable, withCaseValue } from './constant-folding.ts'
 import { compileRoutine } from './routine.ts'
 import { compileSublink } from './sublink.ts'
+
+/** A plan with a larger folded constant is not cached, because no limit counts the memory of cached plans. */
+const maxCachedBytes = 256 * 1024
 
 export interface Compiled {
   readonly eval: Eval
@@ -139,7 +143,9 @@ function build(scope: PlanScope, expr: Expr, c: Collector): Node {
     return node
   // All it is made of is known: so is the result, unless it raises, which is left to the time it runs.
   try {
-    return literal(node.eval({ types: scope.builder.context.types, r: [] as Value[] } as Execution))
+    const value = node.eval({ types: scope.builder.context.types, r: [] as Value[] } as Execution)
+    if (valueBytes(value) > maxCachedBytes) scope.builder.reuse = 'never'
+    return literal(value)
   } catch (error) {
     if (error instanceof DbError) return node
     throw error
@@ -584,7 +590,7 @@ function buildViaText(scope: PlanScope, expr: Expr & { kind: 'viatext' }, c: Col
   const { typmod } = expr
   const toText = to.category === 'S' && typmod < 0 && to.oid !== 1042 && to.oid !== 18 && to.oid !== 19
   if (toText) return mapped(arg, (v, x) => from.format(v, x.types))
-  const parse = meter(scope.builder.context.types, (text, types) => to.parse(text, -1, types))
+  const parse = meterInput(scope.builder.context.types, to)
   const read = (v: Value, x: Execution) => {
     const parsedValue = parse(from.format(v, x.types), x.types)
     return typmod < 0 ? parsedValue : to.coerce(parsedValue, typmod, expr.form === 'cast')

@@ -4,7 +4,7 @@
  *
  * Not here: the document's form in memory (jsonb.ts).
  */
-import { DbError, withEffort } from '../../../base/index.ts'
+import { DbError, reserve, withEffort } from '../../../base/index.ts'
 import { type Numeric, parseNumeric } from '../number/numeric.ts'
 import { type Jsonb, jsonNull, objectOf } from './jsonb.ts'
 
@@ -15,6 +15,9 @@ const numberPattern = /-?(?:0|[1-9]\d*)(?:\.\d+)?(?:[eE][+-]?\d+)?/y
 const tokenPattern =
   /(?:-|(?=[0-9]))(?:0|[1-9]\d*|)(?:\.\d*)?(?:[eE][+-]?\d*)?[A-Za-z0-9_\u0080-\uffff]*|[A-Za-z0-9_\u0080-\uffff]+/y
 const plainText = /[^"\\\u0000-\u001f]*/y
+
+/** The memory of a parsed value, or of an escape in a string. */
+const valueBytes = 64
 
 class JsonReader {
   readonly #text: string
@@ -44,6 +47,7 @@ class JsonReader {
   }
 
   #value(expected: string): Jsonb {
+    if (this.#build) reserve(valueBytes)
     this.#blanks()
     switch (this.#text.charCodeAt(this.#at)) {
       case 0x22:
@@ -160,6 +164,7 @@ class JsonReader {
         const code = c.charCodeAt(0).toString(16).padStart(2, '0')
         throw this.#invalid(start, this.#at, `Character with value 0x${code} must be escaped.`)
       }
+      reserve(valueBytes)
       value += this.#escape(start)
     }
   }
@@ -245,7 +250,8 @@ class JsonReader {
     const text = this.#text
     const before = text.slice(0, end)
     const lineStart = before.lastIndexOf('\n') + 1
-    const line = before.split('\n').length
+    let line = 1
+    for (let at = before.indexOf('\n'); at >= 0; at = before.indexOf('\n', at + 1)) line++
     let start = lineStart
     if (end - start >= 50) start = end - 50 + 1
     if (start <= lineStart + 3) start = lineStart

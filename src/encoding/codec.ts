@@ -16,12 +16,28 @@ export const u32: Codec<number> = { write: (out, value) => out.u32(value), read:
 export const i64: Codec<number> = { write: (out, value) => out.i64(value), read: (from) => from.i64() }
 export const varint: Codec<number> = { write: (out, value) => out.varint(value), read: (from) => from.varint() }
 export const flag: Codec<boolean> = { write: (out, value) => out.u8(value ? 1 : 0), read: (from) => from.u8() === 1 }
+export const text: Codec<string> = { write: (out, value) => out.text(value), read: (from) => from.text() }
 export const nothing: Codec<void> = { write() {}, read() {} }
 /** Bytes after their length. `block` reads a view of the input, and `ownBlock` a copy. */
 export const block: Codec<Uint8Array> = { write: (out, bytes) => out.block(bytes), read: (from) => from.block() }
 export const ownBlock: Codec<Uint8Array> = { write: block.write, read: (from) => from.block().slice() }
 /** The bytes up to the end of the input, as a view. */
 export const rest: Codec<Uint8Array> = { write: (out, bytes) => out.raw(bytes), read: (from) => from.rest() }
+
+/** Bytes after their length plus one, or 0 for none. */
+export const optionalBlock = {
+  write(out: ByteWriter, value: Uint8Array | undefined): void {
+    if (value === undefined) out.varint(0)
+    else {
+      out.varint(value.length + 1)
+      out.raw(value)
+    }
+  },
+  read(from: ByteReader): Uint8Array | undefined {
+    const length = from.varint()
+    return length === 0 ? undefined : from.raw(length - 1)
+  },
+}
 
 /** A flag, and the value if there is one. */
 export function maybe<T>(codec: Codec<T>): Codec<T | undefined> {

@@ -86,10 +86,7 @@ const rules: readonly Rule[] = [
   },
 ]
 
-const unconverted = ['src/replication/partitions/', 'src/sql/session/', 'src/transaction/partitions/']
-
 export function checkMechanisms(file: string, text: string): Violation[] {
-  if (unconverted.some((folder) => file.startsWith(folder))) return []
   return rules
     .filter(
       ({ owners, within = ['src/'] }) => !owners.includes(file) && within.some((folder) => file.startsWith(folder)),

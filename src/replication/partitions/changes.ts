@@ -12,8 +12,9 @@
  */
 
 import { DbError } from '../../base/index.ts'
-import { serviceChanges } from '../../cluster/index.ts'
+import { Rpc, serviceChanges } from '../../cluster/index.ts'
 import { encode } from '../../encoding/codec.ts'
+import { Backoff, sleep } from '../../io/index.ts'
 import { type Configuration, replicasOf } from '../raft/index.ts'
 import { covers, nodeOfReplica, replicaOn } from './descriptor.ts'
 import type { Host } from './host.ts'
@@ -41,6 +42,8 @@ export type Change =
   | { readonly kind: 'split'; readonly partition: number; readonly key: string }
   | { readonly kind: 'locks'; readonly partition: number; readonly locks: string }
 
+const changeRpc = new Rpc<Change, unknown>(serviceChanges)
+
 const catchUpMs = 60_000
 const configurationMs = 10_000
 const quiescenceMs = 3_000
@@ -58,19 +61,13 @@ export class Changes {
   constructor(host: ChangeHost) {
     this.#host = host
     this.#merges = new MergeCoordinator(host, (node, request, timeoutMs) => this.ask(node, request, timeoutMs))
-    host.transport.onRequest(serviceChanges, async (_from, body) => {
-      const change = JSON.parse(Buffer.from(body).toString()) as Change
-      return Buffer.from(JSON.stringify((await this.run(change)) ?? null))
-    })
+    changeRpc.serve(host.transport, (change) => this.run(change))
   }
 
   /** Asks a partition's leader, here or elsewhere. */
   async ask(leader: number, change: Change, timeoutMs: number = catchUpMs + configurationMs): Promise<unknown> {
     if (leader === this.#host.nodeId) return await this.run(change)
-    const body = Buffer.from(JSON.stringify(change))
-    return JSON.parse(
-      Buffer.from(await this.#host.transport.request(leader, serviceChanges, body, timeoutMs)).toString(),
-    )
+    return changeRpc.call(this.#host.transport, leader, change, timeoutMs)
   }
 
   /** Raises object_not_in_prerequisite_state when this node does not lead the partition or the change did not end. */
@@ -183,8 +180,9 @@ export class Changes {
 
   /** A node that was just handed the leadership needs a Raft round before it serves. */
   async #askWhenLeading(node: number, change: Change): Promise<void> {
-    for (let pauseMs = 5; ; pauseMs *= 2) {
-      await new Promise<void>((done) => this.#host.io.tasks.after(pauseMs, done))
+    for (const backoff = new Backoff(5, transferMs); ; ) {
+      const pauseMs = backoff.next()
+      await sleep(this.#host.io.tasks, pauseMs)
       try {
         await this.ask(node, change)
         return
@@ -224,8 +222,7 @@ export class Changes {
     replica.frozen = true
     try {
       const locks = Buffer.from(machine.exportLocks(replica)).toString('base64')
-      const body = Buffer.from(JSON.stringify({ kind: 'locks', partition: replica.partition.id, locks }))
-      await transport.request(to, serviceChanges, body, transferMs)
+      await changeRpc.call(transport, to, { kind: 'locks', partition: replica.partition.id, locks }, transferMs)
       if (!replica.serving || !replica.transfer(to)) throw notLeading(replica.partition.id)
       await until(this.#host, replica, () => replica.raft.role !== 'leader' || !replica.transferring, transferMs)
       if (replica.raft.role === 'leader')

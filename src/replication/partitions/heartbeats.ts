@@ -7,7 +7,7 @@
  */
 import type { Timestamp } from '../../base/index.ts'
 import { channelLiveness } from '../../cluster/index.ts'
-import type { Timer } from '../../io/index.ts'
+import { PeriodicTask } from '../../io/index.ts'
 import type { Host } from './host.ts'
 import { clocksOf, heartbeatMs, isHeartbeat, leaseMicros, livenessBytes } from './liveness.ts'
 
@@ -30,6 +30,7 @@ type HeartbeatHost = Pick<Host, 'io' | 'nodeId' | 'now' | 'clock' | 'clockGuard'
   Pick<Host, 'liveness' | 'closings' | 'closed' | 'replicas' | 'ticker' | 'restarted'>
 
 export class Heartbeats {
+  readonly task: PeriodicTask
   readonly #host: HeartbeatHost
   readonly #options: HeartbeatOptions
   /** Monotonic microseconds. */
@@ -40,12 +41,11 @@ export class Heartbeats {
   #lastRoundMicros = 0
   /** The end of this node's last stall, whose silence is not the fault of others. */
   #stalledMicros = 0
-  #timer: Timer | undefined
-  #stopped = false
 
   constructor(host: HeartbeatHost, options: HeartbeatOptions) {
     this.#host = host
     this.#options = options
+    this.task = new PeriodicTask(host.io, 'heartbeats', heartbeatMs, () => this.#beat(), { keepAlive: true })
     host.transport.onMessage(channelLiveness, (from, bytes) => this.#receive(from, bytes))
     host.transport.onPeer((node, event) => {
       if (event === 'up') this.#disconnected.delete(node)
@@ -59,7 +59,7 @@ export class Heartbeats {
 
   /** Exchanges heartbeats with a node until it has responded and is no longer needed. */
   monitor(node: number): void {
-    if (this.#mesh || this.#stopped || node === this.#host.nodeId) return
+    if (this.#mesh || this.task.stopped || node === this.#host.nodeId) return
     const now = this.#host.now()
     if (this.#keep(node, now)) this.#send(node)
   }
@@ -71,9 +71,8 @@ export class Heartbeats {
     return since === undefined || this.#host.now() - since < withinMicros
   }
 
-  start(): void {
+  #beat(): void {
     const host = this.#host
-    if (this.#stopped || host.io.dead) return
     const { clockGuard, liveness, replicas } = host
     clockGuard.evaluate()
     host.closings.close((at) => this.#closable(at))
@@ -85,12 +84,6 @@ export class Heartbeats {
       const leaseless = replica.raft.role === 'leader' && !replica.raft.leaseHolds()
       if (leaseless || lapsed.includes(replica.leaderNode)) host.ticker.activate(replica)
     }
-    this.#timer = host.io.tasks.after(heartbeatMs, () => this.start())
-  }
-
-  stop(): void {
-    this.#stopped = true
-    this.#timer?.cancel()
   }
 
   /** Returns true if the node was not monitored before. */
@@ -147,7 +140,7 @@ export class Heartbeats {
 
   #receive(from: number, bytes: Uint8Array): void {
     const host = this.#host
-    if (this.#stopped || host.io.dead) return
+    if (this.task.stopped) return
     const answer = host.liveness.receive(from, bytes, (node) => host.restarted(node))
     const clocks = this.#mesh ? undefined : clocksOf(bytes)
     if (clocks !== undefined) host.closed.noteResponse(from, clocks)

@@ -71,7 +71,7 @@ export class Host {
   readonly closed: ClosedTimestamps
   readonly lifecycle: ReplicaLifecycle
   readonly entries = new PartitionEntries(this)
-  readonly ticker = new RaftTicker(this, (replica) => this.lifecycle.checkOrphan(replica))
+  readonly ticker: RaftTicker
   readonly routes: RoutePublisher
   readonly snapshots = new SnapshotReceiver(this)
   readonly newId: HostOptions['newId']
@@ -116,6 +116,7 @@ export class Host {
     this.closings = new Closings(options.incarnation, clock, () => this.clockGuard.wallMicros())
     this.closed = new ClosedTimestamps((partition) => this.#readable(partition)?.applied ?? -1)
     this.lifecycle = new ReplicaLifecycle(this)
+    this.ticker = new RaftTicker(this, (replica) => this.lifecycle.checkOrphan(replica))
     this.routes = new RoutePublisher(this, options.publish)
     this.#sender = new SnapshotSender(this)
     transport.onMessage(channelRaft, (from, bytes) => this.#receiveRaft(from, bytes))
@@ -136,7 +137,7 @@ export class Host {
   /** Opens every stored replica, and then joins their groups. */
   async open(): Promise<void> {
     await this.lifecycle.replay()
-    this.heartbeats.start()
+    this.heartbeats.task.runNow()
     for (const replica of this.replicas.values()) this.ticker.activate(replica)
   }
 
@@ -157,8 +158,8 @@ export class Host {
 
   #stop(): void {
     this.lifecycle.stopped = true
-    this.ticker.stop()
-    this.heartbeats.stop()
+    void this.ticker.task.stop()
+    void this.heartbeats.task.stop()
   }
 
   replicaFor(key: Uint8Array): PartitionReplica | undefined {

@@ -3,6 +3,7 @@
 import { microtask } from '../../base/index.ts'
 import { decode, ownBlock, struct, u8, u32 } from '../../encoding/codec.ts'
 import { WriteSetBuilder } from '../../encoding/index.ts'
+import { sleep } from '../../io/index.ts'
 import { decodeConfiguration, replicasOf } from '../raft/index.ts'
 import {
   encodeReplicaState,
@@ -90,7 +91,7 @@ export class PartitionEntries {
     const right = this.#host.replicas.get(left.merge.right)
     if (right !== undefined && !right.installing && right.applied >= commit.sealIndex) return undefined
     void right?.replay()
-    return new Promise((done) => this.#host.io.tasks.after(1, done))
+    return sleep(this.#host.io.tasks, 1)
   }
 
   applyMerge(replica: PartitionReplica, payload: Uint8Array, index: number): void {

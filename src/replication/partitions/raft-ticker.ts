@@ -1,5 +1,5 @@
 /** Drives the Raft timers of a node's replicas from one timer. A replica with nothing outstanding is not ticked. */
-import type { Timer } from '../../io/index.ts'
+import { PeriodicTask } from '../../io/index.ts'
 import type { Host } from './host.ts'
 import type { PartitionReplica } from './partition-replica.ts'
 
@@ -16,23 +16,19 @@ export class RaftTicker {
   /** The smoothed duration of a durable log write, and the number of such writes. */
   syncMicros = 0
   syncs = 0
+  readonly task: PeriodicTask
   readonly #host: TickerHost
   readonly #onOrphan: (replica: PartitionReplica) => void
   readonly #active = new Set<PartitionReplica>()
   /** By replica without a leader: when it lost it, or was last reported. */
   readonly #orphans = new Map<PartitionReplica, number>()
-  #timer: Timer | undefined
   #ticking = false
-  #stopped = false
 
   constructor(host: TickerHost, onOrphan: (replica: PartitionReplica) => void) {
     this.#host = host
     this.#onOrphan = onOrphan
-  }
-
-  stop(): void {
-    this.#stopped = true
-    this.#timer?.cancel()
+    const periodMs = (): number => (this.#ticking ? tickMs : Number.POSITIVE_INFINITY)
+    this.task = new PeriodicTask(host.io, 'Raft ticks', periodMs, () => this.#tick())
   }
 
   noteSync(micros: number): void {
@@ -53,9 +49,9 @@ export class RaftTicker {
   /** Ticks the replica until nothing is outstanding in it. */
   activate(replica: PartitionReplica): void {
     this.#active.add(replica)
-    if (this.#ticking || this.#stopped) return
+    if (this.#ticking) return
     this.#ticking = true
-    this.#timer = this.#host.io.tasks.after(tickMs, () => this.#tick())
+    this.task.start()
   }
 
   forget(replica: PartitionReplica): void {
@@ -64,8 +60,6 @@ export class RaftTicker {
   }
 
   #tick(): void {
-    this.#ticking = false
-    if (this.#stopped || this.#host.io.dead) return
     for (const replica of [...this.#active]) {
       if (replica.removed || replica.raft.quiet) {
         this.forget(replica)
@@ -74,8 +68,7 @@ export class RaftTicker {
       replica.tick()
       this.#checkOrphan(replica)
     }
-    const next = this.#active.values().next().value
-    if (next !== undefined) this.activate(next)
+    this.#ticking = this.#active.size > 0
   }
 
   #checkOrphan(replica: PartitionReplica): void {

@@ -18,6 +18,7 @@ import { assert, DbError, END, ROW, WAIT } from '../../base/index.ts'
 import { checksum, serviceSnapshot } from '../../cluster/index.ts'
 import { decode, encode, i64, ownBlock, struct, u8, u32 } from '../../encoding/codec.ts'
 import { ByteReader, ByteWriter } from '../../encoding/index.ts'
+import { Backoff, sleep } from '../../io/index.ts'
 import type { EngineCursor, Span } from '../../storage/index.ts'
 import { ColdStoreError } from '../../storage/index.ts'
 import {
@@ -185,7 +186,7 @@ export class SnapshotReceiver {
   #queue: Promise<void> = Promise.resolve()
   readonly #fetching = new Set<PartitionReplica>()
   /** By partition, because a move that times out starts over with a new replica. */
-  readonly #backoffs = new Map<number, { from: number; ms: number; untilMicros: number }>()
+  readonly #backoffs = new Map<number, { from: number; delays: Backoff; untilMicros: number }>()
 
   constructor(host: ReceiverHost) {
     this.#host = host
@@ -206,8 +207,9 @@ export class SnapshotReceiver {
         this.#backoffs.delete(id)
       } catch (error) {
         if (io.dead) return
-        const ms = backoff === undefined ? minBackoffMs : Math.min(maxBackoffMs, 2 * backoff.ms)
-        this.#backoffs.set(id, { from: offer.from, ms, untilMicros: io.clock.monotonicMicros() + ms * 1000 })
+        const delays = backoff?.delays ?? new Backoff(minBackoffMs, maxBackoffMs)
+        const ms = delays.next()
+        this.#backoffs.set(id, { from: offer.from, delays, untilMicros: io.clock.monotonicMicros() + ms * 1000 })
         // The leader offers again. What is not an operating condition is a bug and ends the node.
         if (!(error instanceof DbError) || error.code === 'io_error')
           io.fatal('a snapshot could not be installed', error)
@@ -225,7 +227,7 @@ export class SnapshotReceiver {
     const { transport, engine } = host
     const node = nodeOfReplica(offer.from)
     replica.rebuilding = replica.damage !== undefined
-    if (replica.rebuilding) await new Promise<void>((done) => host.io.tasks.after(catchUpMs, done))
+    if (replica.rebuilding) await sleep(host.io.tasks, catchUpMs)
     const ask = (operation: number, id: number): Promise<Uint8Array> =>
       transport.request(node, serviceSnapshot, encode(request, { operation, id }), requestMs)
     const head = decode(header, await ask(openOperation, replica.partition.id))

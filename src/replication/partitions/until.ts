@@ -1,4 +1,5 @@
 /** Polling for the steps of a change that a partition's leader carries out. */
+import { Backoff, sleep } from '../../io/index.ts'
 import type { Host } from './host.ts'
 import type { PartitionReplica } from './partition-replica.ts'
 
@@ -15,9 +16,9 @@ export async function until(
   ms: number,
 ): Promise<boolean> {
   const end = host.now() + ms * 1000
-  for (let pauseMs = firstPollMs; ; pauseMs = Math.min(pollMs, 2 * pauseMs)) {
+  for (const backoff = new Backoff(firstPollMs, pollMs); ; ) {
     if (holds()) return true
     if (host.now() > end || replica.removed || replica.raft.role !== 'leader') return holds()
-    await new Promise<void>((done) => host.io.tasks.after(pauseMs, done))
+    await sleep(host.io.tasks, backoff.next())
   }
 }

@@ -3,6 +3,7 @@
  *
  *   i64 timestamp │ varint length │ key │ varint length + 1 │ value │ varint length + 1 │ previous value
  */
+import { optionalBlock } from '../../encoding/codec.ts'
 import type { ByteReader, ByteWriter } from '../../encoding/index.ts'
 import type { KeyChange } from './change-feed.ts'
 
@@ -17,21 +18,12 @@ export function changeBytes({ key, value, previous }: KeyChange): number {
 export function writeChange(out: ByteWriter, change: KeyChange): void {
   out.i64(change.timestamp)
   out.block(change.key)
-  writeValue(out, change.value)
-  writeValue(out, change.previous)
+  optionalBlock.write(out, change.value)
+  optionalBlock.write(out, change.previous)
 }
 
 /** The change's bytes are views of the reader's. */
 export function readChange(from: ByteReader): KeyChange {
-  return { timestamp: from.i64(), key: from.block(), value: readValue(from), previous: readValue(from) }
-}
-
-function writeValue(out: ByteWriter, value: Uint8Array | undefined): void {
-  out.varint(value === undefined ? 0 : value.length + 1)
-  if (value !== undefined) out.raw(value)
-}
-
-function readValue(from: ByteReader): Uint8Array | undefined {
-  const length = from.varint()
-  return length === 0 ? undefined : from.raw(length - 1)
+  const { read } = optionalBlock
+  return { timestamp: from.i64(), key: from.block(), value: read(from), previous: read(from) }
 }

@@ -1,5 +1,7 @@
 /** The gateway's side of a read barrier (read-barrier.ts). */
+
 import type { Timestamp } from '../../base/index.ts'
+import { waitAtMost } from '../../io/index.ts'
 import { type PartitionReplica, uncertaintyMicros } from '../../replication/index.ts'
 import type { Span } from '../../storage/index.ts'
 import type { ClusterTransaction } from './cluster-transaction.ts'
@@ -81,14 +83,6 @@ async function caughtUp(
   const { partition, index } = response!
   const replica = host.closedHere(partition)?.replica
   if (replica === undefined) return undefined
-  if (replica.applied < index) {
-    await new Promise<void>((done) => {
-      const timer = host.io.tasks.after(catchUpMs, done)
-      void replica.appliedTo(index).then(() => {
-        timer.cancel()
-        done()
-      })
-    })
-  }
+  if (replica.applied < index) await waitAtMost(host.io.tasks, catchUpMs, replica.appliedTo(index))
   return replica.applied >= index ? [replica, spans] : undefined
 }

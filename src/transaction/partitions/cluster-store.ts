@@ -9,8 +9,9 @@
 
 import { DbError, type Timestamp } from '../../base/index.ts'
 import { serviceEnded, serviceTableLocks } from '../../cluster/index.ts'
+import { decode, encode, flag, i64, struct, text, u8 } from '../../encoding/codec.ts'
 import { ByteReader, ByteWriter } from '../../encoding/index.ts'
-import type { Io } from '../../io/index.ts'
+import { type Io, PeriodicTask } from '../../io/index.ts'
 import type { Host, Route } from '../../replication/index.ts'
 import { type Engine, type Span, visitAll } from '../../storage/index.ts'
 import type { Traffic } from '../batched-access.ts'
@@ -43,6 +44,10 @@ const tableLockMs = 60_000
 const chunksAfterMicros = 60_000_000
 /** A proposal that no quorum has answered for so long is of unknown outcome. */
 const unansweredMicros = 3_000_000
+
+/** A request to take a table lock. One to release all of an owner's locks ends after the session. */
+const tableLock = struct({ take: flag, session: i64, mode: u8, wait: flag, table: text })
+const tableOwner = struct({ take: flag, session: i64 })
 
 export interface ClusterStoreOptions {
   readonly io: Io
@@ -81,8 +86,7 @@ export class ClusterStore extends StoreState implements TransactionStore {
   readonly #sweeping = new Set<string>()
   readonly #detector: DeadlockDetector
   readonly #tableOwners = new Map<string, { owner: LockOwner; tables: string[] }>()
-  #sweep: { cancel(): void } | undefined
-  #stopped = false
+  readonly #sweep: PeriodicTask
 
   constructor(options: ClusterStoreOptions) {
     super(options.io, options.engine, options.host.clock)
@@ -101,7 +105,7 @@ export class ClusterStore extends StoreState implements TransactionStore {
     options.host.transport.onRequest(serviceTableLocks, (from, body) => this.#answerTableLock(from, body))
     options.host.transport.onRequest(serviceEnded, (_from, body) => this.#ended(body))
     this.#detector = new DeadlockDetector(options.host, this.waitSource())
-    this.#schedule()
+    this.#sweep = new PeriodicTask(this.io, 'transaction recovery', sweepMs, () => this.#sweepOnce()).start()
   }
 
   waitSource(): WaitSource {
@@ -116,9 +120,8 @@ export class ClusterStore extends StoreState implements TransactionStore {
   }
 
   stop(): void {
-    this.#stopped = true
-    this.#sweep?.cancel()
-    this.#detector.stop()
+    void this.#sweep.stop()
+    void this.#detector.task.stop()
   }
 
   begin(owner: LockOwner, isolation: Isolation, readOnly = false): ClusterTransaction {
@@ -264,7 +267,7 @@ export class ClusterStore extends StoreState implements TransactionStore {
       (error) => {
         if (this.io.dead) return
         if (!(error instanceof DbError)) this.io.fatal('could not delete keys', error)
-        else if (error.retryable && !this.#stopped) this.tryDelete(keys, done)
+        else if (error.retryable && !this.#sweep.stopped) this.tryDelete(keys, done)
         else done?.(false)
       },
     )
@@ -277,13 +280,7 @@ export class ClusterStore extends StoreState implements TransactionStore {
    * and the check of what was scanned (`cursorRelied`).
    */
   async lockTableEverywhere(owner: OwnerId, table: string, mode: number, wait: boolean): Promise<number[]> {
-    const out = new ByteWriter(64)
-    out.u8(1)
-    out.i64(owner.session)
-    out.u8(mode)
-    out.u8(wait ? 1 : 0)
-    out.text(table)
-    const body = out.copy()
+    const body = encode(tableLock, { take: true, session: owner.session, mode, wait, table })
     const nodes = [...this.host.peers()].sort((a, b) => a - b)
     const lockAt = (node: number) =>
       this.host.transport.request(node, serviceTableLocks, body, tableLockMs).catch((error) => {
@@ -299,25 +296,18 @@ export class ClusterStore extends StoreState implements TransactionStore {
   }
 
   releaseTables(nodes: Iterable<number>, owner: OwnerId): void {
-    const out = new ByteWriter(16)
-    out.u8(0)
-    out.i64(owner.session)
-    const body = out.copy()
+    const body = encode(tableOwner, { take: false, session: owner.session })
     for (const node of nodes) this.host.transport.request(node, serviceTableLocks, body, tableLockMs).catch(() => {})
   }
 
   async #answerTableLock(from: number, body: Uint8Array): Promise<Uint8Array> {
-    const read = new ByteReader(body)
-    const take = read.u8() === 1
-    const session = read.i64()
+    const { take, session } = decode(tableOwner, body)
     const name = `${from}:${session}`
     if (!take) {
       this.#releaseTableOwner(name)
       return new Uint8Array(0)
     }
-    const mode = read.u8()
-    const wait = read.u8() === 1
-    const table = read.text()
+    const { mode, wait, table } = decode(tableLock, body)
     let held = this.#tableOwners.get(name)
     if (held === undefined) this.#tableOwners.set(name, (held = { owner: new LockOwner(session), tables: [] }))
     const { owner } = held
@@ -355,14 +345,6 @@ export class ClusterStore extends StoreState implements TransactionStore {
   }
 
   // ---- leftovers
-
-  #schedule(): void {
-    this.#sweep = this.io.tasks.after(sweepMs, () => {
-      if (this.#stopped || this.io.dead) return
-      this.#sweepOnce()
-      this.#schedule()
-    })
-  }
 
   #sweepOnce(): void {
     this.leaseholder.pending.expire(unansweredMicros)
@@ -444,9 +426,7 @@ export class ClusterStore extends StoreState implements TransactionStore {
   /** A large commit takes long, so age alone does not show that its coordinator has stopped. */
   async #isAbandoned(gateway: number, transaction: number): Promise<boolean> {
     if (this.#isGone(gateway) || !this.host.liveness.hears(gateway)) return true
-    const out = new ByteWriter(8)
-    out.i64(transaction)
-    return (await this.host.transport.request(gateway, serviceEnded, out.copy(), sweepMs * 4)).length > 0
+    return (await this.host.transport.request(gateway, serviceEnded, encode(i64, transaction), sweepMs * 4)).length > 0
   }
 
   /** Asks for the outcome where the transaction is anchored, and applies it here. */

@@ -7,8 +7,19 @@
  *
  * Not here: framing, errors of other kinds (the transport carries DbErrors).
  */
-import { block, type Codec, flag, i64, listOf, maybe, struct, u8, u32, varint } from '../../encoding/codec.ts'
-import type { ByteReader, ByteWriter } from '../../encoding/index.ts'
+import {
+  block,
+  type Codec,
+  flag,
+  i64,
+  listOf,
+  maybe,
+  optionalBlock,
+  struct,
+  u8,
+  u32,
+  varint,
+} from '../../encoding/codec.ts'
 import type { Span } from '../../storage/index.ts'
 import type {
   BatchAnswer,
@@ -43,20 +54,6 @@ const policy: Codec<LockRequest['policy']> = {
   read: (from) => policies[from.u8()],
 }
 
-const optional = {
-  write(out: ByteWriter, value: Uint8Array | undefined): void {
-    if (value === undefined) out.varint(0)
-    else {
-      out.varint(value.length + 1)
-      out.raw(value)
-    }
-  },
-  read(from: ByteReader): Uint8Array | undefined {
-    const length = from.varint()
-    return length === 0 ? undefined : from.raw(length - 1)
-  },
-}
-
 // ---- once per row, and therefore written by hand
 
 const keyCheck: Codec<KeyCheck> = {
@@ -80,14 +77,14 @@ export const readAnswer: Codec<ReadAnswer> = {
     out.u32(a.node)
     out.i64(a.uncertain)
     out.i64(a.timestamp)
-    optional.write(out, a.value)
+    optionalBlock.write(out, a.value)
   },
   read(from) {
     const at = from.i64()
     const node = from.u32()
     const uncertain = from.i64()
     const timestamp = from.i64()
-    return { at, node, uncertain, timestamp, value: optional.read(from) }
+    return { at, node, uncertain, timestamp, value: optionalBlock.read(from) }
   },
 }
 
@@ -98,7 +95,7 @@ export const lockAnswer: Codec<LockAnswer> = {
     out.i64(a.at)
     out.i64(a.since)
     out.i64(a.timestamp)
-    optional.write(out, a.value)
+    optionalBlock.write(out, a.value)
   },
   read(from) {
     const granted = from.u8() === 1
@@ -106,7 +103,7 @@ export const lockAnswer: Codec<LockAnswer> = {
     const at = from.i64()
     const since = from.i64()
     const timestamp = from.i64()
-    return { granted, node, at, since, timestamp, value: optional.read(from) }
+    return { granted, node, at, since, timestamp, value: optionalBlock.read(from) }
   },
 }
 
@@ -125,7 +122,7 @@ const readItems = listOf<{ readonly key: Uint8Array }>({
 // ---- once per request or scan
 
 const checks = struct<Checks>({ keys: listOf(keyCheck), spans: spanChecks, tails: spanChecks })
-const scanItem = struct<ScanItem>({ span, latest: flag, reverse: flag, limit: varint, program: optional })
+const scanItem = struct<ScanItem>({ span, latest: flag, reverse: flag, limit: varint, program: optionalBlock })
 const scanAnswer = struct<ScanAnswer>({ at: i64, uncertain: i64, entries: block, resume: maybe(span) })
 
 export const readRequest = struct<ReadRequest>({ key: block, at: i64, uncertainTo: i64, chosenBy: u32 })

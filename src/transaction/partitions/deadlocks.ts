@@ -10,8 +10,10 @@
  *
  * Not here: advisory locks (their one leader sees all of them), waits for prepared transactions (those never wait).
  */
+
 import { DbError } from '../../base/index.ts'
-import { serviceWaits } from '../../cluster/index.ts'
+import { optionalJsonBody, Rpc, serviceWaits, textBody } from '../../cluster/index.ts'
+import { PeriodicTask } from '../../io/index.ts'
 import type { Host } from '../../replication/index.ts'
 import type { LockOwner, LockTable } from '../lock-table.ts'
 
@@ -20,6 +22,8 @@ const answerMs = 1_000
 
 /** "node:transaction" waits for "node:transaction". */
 type Edge = readonly [waiter: string, holder: string]
+
+const waitsRpc = new Rpc<string, Edge[] | undefined>(serviceWaits, { request: textBody, response: optionalJsonBody })
 
 export interface WaitSource {
   readonly tables: readonly LockTable[]
@@ -31,38 +35,21 @@ export interface WaitSource {
 type DetectorHost = Pick<Host, 'io' | 'nodeId' | 'transport' | 'peers' | 'router' | 'replicas'>
 
 export class DeadlockDetector {
+  readonly task: PeriodicTask
   readonly #host: DetectorHost
   readonly #source: WaitSource
   #suspected = new Set<string>()
-  #timer: { cancel(): void } | undefined
-  #stopped = false
 
   constructor(host: DetectorHost, source: WaitSource) {
     this.#host = host
     this.#source = source
-    host.transport.onRequest(serviceWaits, (_from, body) => this.#answer(Buffer.from(body).toString()))
-    this.#later()
-  }
-
-  stop(): void {
-    this.#stopped = true
-    this.#timer?.cancel()
-  }
-
-  #later(): void {
-    const { io } = this.#host
-    this.#timer = io.tasks.after(periodMs, () => {
-      if (this.#stopped || io.dead) return
-      this.#look().then(
-        () => this.#later(),
-        (error) => io.fatal('deadlock detection failed', error),
-      )
-    })
+    waitsRpc.serve(host.transport, (victim) => this.#answer(victim))
+    this.task = new PeriodicTask(host.io, 'deadlock detection', periodMs, () => this.#look()).start()
   }
 
   /** An empty question asks for edges, a name gives up what that transaction waits for here. */
-  #answer(victim: string): Uint8Array {
-    if (victim === '') return Buffer.from(JSON.stringify(this.#edges()))
+  #answer(victim: string): Edge[] | undefined {
+    if (victim === '') return this.#edges()
     for (const owner of this.#source.ownersOf(victim)) {
       owner.waiting?.abort(
         new DbError('deadlock_detected', 'deadlock detected', {
@@ -71,7 +58,7 @@ export class DeadlockDetector {
         }),
       )
     }
-    return new Uint8Array(0)
+    return undefined
   }
 
   #edges(): Edge[] {
@@ -105,13 +92,8 @@ export class DeadlockDetector {
 
   async #ask(node: number, question: string): Promise<Edge[]> {
     try {
-      const { transport } = this.#host
-      const body = Buffer.from(question)
-      const answer =
-        node === this.#host.nodeId
-          ? this.#answer(question)
-          : await transport.request(node, serviceWaits, body, answerMs)
-      return answer.length === 0 ? [] : JSON.parse(Buffer.from(answer).toString())
+      const { transport, nodeId } = this.#host
+      return (node === nodeId ? this.#answer(question) : await waitsRpc.call(transport, node, question, answerMs)) ?? []
     } catch (error) {
       if (!(error instanceof DbError)) throw error
       return []

@@ -13,6 +13,7 @@ import { DbError } from '../../base/index.ts'
 import { RemoteFailure, serviceTransaction, type Transport } from '../../cluster/index.ts'
 import { type Codec, i64, nothing } from '../../encoding/codec.ts'
 import { ByteReader, ByteWriter, beginMessage, endMessage } from '../../encoding/index.ts'
+import { PeriodicTask, sleep } from '../../io/index.ts'
 import { decodeRoute, encodeRoute, type Host, nodeOfReplica } from '../../replication/index.ts'
 import type { Traffic } from '../batched-access.ts'
 import { chunkEntry } from './chunks.ts'
@@ -129,12 +130,15 @@ export class Routing {
   readonly #leaseholder: Leaseholder
   /** Requests under way to other nodes. */
   readonly #waits = new Set<Wait>()
+  readonly #watch: PeriodicTask
   #watching = false
 
   constructor(host: RoutingHost, leaseholder: Leaseholder) {
     this.#host = host
     this.#transport = host.transport
     this.#leaseholder = leaseholder
+    const periodMs = (): number => (this.#watching ? watchMs : Number.POSITIVE_INFINITY)
+    this.#watch = new PeriodicTask(host.io, 'request supervision', periodMs, () => this.#checkWaits())
     host.transport.onRequest(serviceTransaction, (from, body) => this.#answer(from, body))
   }
 
@@ -182,7 +186,7 @@ export class Routing {
         deadline = this.#host.now() + patienceMs * 1000
       if (this.#host.now() > deadline) throw unavailable(this.#host, key)
       // The first failure is mostly a stale route; afterwards an election is under way.
-      if (turn > 0) await this.#pause()
+      if (turn > 0) await sleep(io.tasks, pauseMs[0] + io.random.below(pauseMs[1] - pauseMs[0]))
     }
   }
 
@@ -205,7 +209,8 @@ export class Routing {
         fail,
       }
       this.#waits.add(wait)
-      this.#watch()
+      if (!this.#watching) this.#watch.start(watchMs)
+      this.#watching = true
       const settle =
         <T>(pass: (outcome: T) => void) =>
         (outcome: T) => {
@@ -216,27 +221,21 @@ export class Routing {
     })
   }
 
-  #watch(): void {
-    if (this.#watching) return
-    this.#watching = true
-    const { io } = this.#host
-    io.tasks.after(watchMs, () => {
-      this.#watching = false
-      if (io.dead || this.#waits.size === 0) return
-      for (const { key, node, heard, sinceMicros, leader, guessUntil, fail } of this.#waits) {
-        if (this.#host.now() - sinceMicros >= watchMs * 1000) this.#host.heartbeats.monitor(node)
-        if (heard && !this.#host.liveness.hears(node)) {
-          fail(new RemoteFailure('connection_failure', `node ${node} is unreachable`, true))
-          continue
-        }
-        const now = this.leaderOf(key)
-        // Asked though another was known to lead, it would have said at once that it does not.
-        const guessed = now === leader && this.#host.now() < guessUntil
-        if (now === 0 || now === node || guessed) continue
-        fail(new RemoteFailure('connection_failure', `node ${node} no longer leads the partition`, true))
+  /** Fails the requests whose node has lost the lease or become unreachable. */
+  #checkWaits(): void {
+    this.#watching = this.#waits.size > 0
+    for (const { key, node, heard, sinceMicros, leader, guessUntil, fail } of this.#waits) {
+      if (this.#host.now() - sinceMicros >= watchMs * 1000) this.#host.heartbeats.monitor(node)
+      if (heard && !this.#host.liveness.hears(node)) {
+        fail(new RemoteFailure('connection_failure', `node ${node} is unreachable`, true))
+        continue
       }
-      this.#watch()
-    })
+      const now = this.leaderOf(key)
+      // Asked though another was known to lead, it would have said at once that it does not.
+      const guessed = now === leader && this.#host.now() < guessUntil
+      if (now === 0 || now === node || guessed) continue
+      fail(new RemoteFailure('connection_failure', `node ${node} no longer leads the partition`, true))
+    }
   }
 
   /** Who leads the key's partition, as far as this node knows; 0 when nobody is known to. */
@@ -244,11 +243,6 @@ export class Routing {
     const own = this.#host.replicaFor(key)
     if (own !== undefined && own.raft.leader !== 0) return nodeOfReplica(own.raft.leader)
     return this.#host.router.find(key)?.leader ?? 0
-  }
-
-  #pause(): Promise<void> {
-    const { io } = this.#host
-    return new Promise((done) => io.tasks.after(pauseMs[0] + io.random.below(pauseMs[1] - pauseMs[0]), done))
   }
 
   /** The node that probably leads the key's partition; when that has just failed, another of its nodes. */

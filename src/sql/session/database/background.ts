@@ -1,6 +1,6 @@
 /** Work of the node's own, in slices with rests between them: clients' statements come first. */
 import { type Step, WAIT } from '../../../base/index.ts'
-import type { Io } from '../../../io/index.ts'
+import { type Io, sleep } from '../../../io/index.ts'
 import type { WorkerContext } from '../contexts.ts'
 import { asOwner } from '../restricted.ts'
 import type { Database } from './database.ts'
@@ -36,7 +36,7 @@ export async function inBackground<T>(
       }
       if (result.value === WAIT) await session.ready()
       else if (restMs === 0) await tasks.yield()
-      else await new Promise<void>((resolve) => tasks.after(restMs, resolve))
+      else await sleep(tasks, restMs)
     }
     return undefined
   } finally {

@@ -7,7 +7,7 @@
 
 import { crc32 } from 'node:zlib'
 import { DbError } from '../../../base/index.ts'
-import { type Io, readText, type Timer } from '../../../io/index.ts'
+import { type Io, PeriodicTask, readText } from '../../../io/index.ts'
 import type { Keyring } from '../../../storage/index.ts'
 import type { Change } from '../../catalog/catalog.ts'
 import type { CatalogEntry } from '../../catalog/catalog-store.ts'
@@ -32,9 +32,8 @@ export class CatalogCopy {
   #wanted = false
   #dirty = false
   #restMs = delayMs
-  #timer: Timer | undefined
+  readonly #task: PeriodicTask
   #saving: Promise<void> | undefined
-  #closed = false
 
   constructor(io: Io, directory: string, entries: () => readonly CatalogEntry[], keys?: Keyring) {
     this.#keys = keys
@@ -42,6 +41,8 @@ export class CatalogCopy {
     this.#directory = directory
     this.#path = `${directory}/${fileName}`
     this.#entries = entries
+    const periodMs = (): number => (this.#dirty ? this.#restMs : Number.POSITIVE_INFINITY)
+    this.#task = new PeriodicTask(io, 'catalog copy', periodMs, () => this.#flush())
   }
 
   /** Returns undefined if there is no copy, or if it is damaged. */
@@ -67,32 +68,21 @@ export class CatalogCopy {
   /** Schedules a write if the changes call for one. */
   changed(changes: readonly Change[]): void {
     if (!changes.some(this.#wanted ? isCopied : needsCopy)) return
+    if (!this.#dirty) this.#task.start(this.#restMs)
     this.#wanted = this.#dirty = true
-    this.#schedule()
   }
 
   /** Resolves once the changes so far are durable, or their write has failed. */
   async #flush(): Promise<void> {
     await this.#saving
-    await (this.#dirty && !this.#closed && !this.#io.dead ? this.#saveNext() : this.#saving)
+    await (this.#dirty && !this.#task.stopped ? this.#saveNext() : this.#saving)
   }
 
   /** Writes pending changes. */
   async close(): Promise<void> {
-    this.#closed = true
-    this.#timer?.cancel()
+    await this.#task.stop()
     await this.#saving
     if (this.#dirty && !this.#io.dead) await this.#saveInTurn()
-  }
-
-  #schedule(): void {
-    if (!this.#dirty || this.#timer !== undefined || this.#closed || this.#io.dead) return
-    this.#timer = this.#io.tasks.after(this.#restMs, () => {
-      void this.#flush().then(() => {
-        this.#timer = undefined
-        this.#schedule()
-      })
-    })
   }
 
   /** Callers that arrive during a write share the next one. */

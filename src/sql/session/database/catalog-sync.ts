@@ -9,9 +9,11 @@
  *
  * Not here: the catalog (catalog/), locks of tables (transaction/partitions), who waits for the lease (admission.ts).
  */
+
 import { crc32 } from 'node:zlib'
 import { DbError, type Timestamp } from '../../../base/index.ts'
-import { ByteWriter } from '../../../encoding/index.ts'
+import { PeriodicTask } from '../../../io/index.ts'
+import { storageEnd } from '../../../transaction/index.ts'
 import type { Change } from '../../catalog/catalog.ts'
 import {
   type CatalogEntry,
@@ -70,12 +72,13 @@ export class CatalogSync {
   #loaded = false
   /** After a start from the local copy: the start-up steps that must succeed before the first lease. */
   #catchUp: (() => Promise<void>) | undefined
-  #timer: { cancel(): void } | undefined
-  #stopped = false
+  readonly #renewals: PeriodicTask
 
   constructor(database: Database, cluster: SqlCluster) {
     this.#database = database
     this.#cluster = cluster
+    // Statements that need the lease report a failed renewal.
+    this.#renewals = new PeriodicTask(database.io, 'catalog lease', renewMs, () => this.renew().catch(ignoreDbError))
     cluster.onBroadcast(topic, (message: Message) => this.#receive(message))
     cluster.onBroadcast(
       outageTopic,
@@ -92,17 +95,7 @@ export class CatalogSync {
       this.#leasedUntil = Math.min(this.#leasedUntil, store.host.now())
     }
     this.#loaded = true
-    void this.#keepLease()
-  }
-
-  async #keepLease(): Promise<void> {
-    const { io } = this.#database
-    try {
-      await this.renew()
-    } catch (error) {
-      if (!(error instanceof DbError)) throw error
-    }
-    if (!this.#stopped && !io.dead) this.#timer = io.tasks.after(renewMs, () => void this.#keepLease())
+    this.#renewals.runNow()
   }
 
   /** Whether all DDL is known here that was acknowledged until so long ago. */
@@ -149,7 +142,8 @@ export class CatalogSync {
     const doubts = this.#doubts
     // In this order: DDL that the look comes too early for learns of the lease.
     const until = await this.#cluster.lease()
-    if (await this.#cluster.store.changedSince({ ...catalogSpan(), at: this.#readAt })) {
+    const catalog = { start: storageEnd(catalogStorage - 1), end: storageEnd(catalogStorage), at: this.#readAt }
+    if (await this.#cluster.store.changedSince(catalog)) {
       // One that is under way may have begun before the change.
       await this.#refreshing
       await this.refresh()
@@ -159,8 +153,7 @@ export class CatalogSync {
   }
 
   stop(): void {
-    this.#stopped = true
-    this.#timer?.cancel()
+    void this.#renewals.stop()
   }
 
   /** Records the versions from which the catalogs are built. */
@@ -246,9 +239,7 @@ export class CatalogSync {
 
   /** Something relied on a definition that others have changed: look what it is. */
   refreshSoon(): void {
-    this.refresh().catch((error) => {
-      if (!(error instanceof DbError)) throw error
-    })
+    this.refresh().catch(ignoreDbError)
   }
 
   refresh(): Promise<void> {
@@ -298,14 +289,10 @@ export function lastOf(changes: readonly Change[]): Change[] {
   return [...last.values()]
 }
 
-function nameOf({ database, kind, oid, sub }: StoredChange): string {
-  return `${isShared(kind) ? 0 : database} ${kind} ${oid} ${sub}`
+function ignoreDbError(error: unknown): void {
+  if (!(error instanceof DbError)) throw error
 }
 
-function catalogSpan(): { start: Uint8Array; end: Uint8Array } {
-  const start = new ByteWriter(4)
-  start.u32(catalogStorage)
-  const end = new ByteWriter(4)
-  end.u32(catalogStorage + 1)
-  return { start: start.copy(), end: end.copy() }
+function nameOf({ database, kind, oid, sub }: StoredChange): string {
+  return `${isShared(kind) ? 0 : database} ${kind} ${oid} ${sub}`
 }

@@ -8,7 +8,9 @@
  *
  * Not here: binding and running anew, and taking back (session-api.ts says what drivers do).
  */
+
 import { DbError } from '../../../base/index.ts'
+import { Backoff, fullJitter, sleep } from '../../../io/index.ts'
 import type { NodeAccess, TransactionControl, Waiting } from '../contexts.ts'
 
 const mostTimes = 10
@@ -17,12 +19,14 @@ const firstPauseMs = 2
 
 export class Repetition {
   readonly #session: NodeAccess & Waiting & TransactionControl
-  #times = 0
+  readonly #backoff: Backoff
   #forbidden = false
   #beganMicros = 0
 
   constructor(session: NodeAccess & Waiting & TransactionControl) {
     this.#session = session
+    // The session has no database yet.
+    this.#backoff = new Backoff(firstPauseMs, Infinity, (ms) => fullJitter(session.database.io.random)(ms))
   }
 
   /** The statement has done something that rolling back does not undo, or asks for the error itself. */
@@ -32,14 +36,14 @@ export class Repetition {
 
   /** The client has its answer. */
   end(): void {
-    this.#times = 0
+    this.#backoff.reset()
     this.#forbidden = false
   }
 
   /** What is left of a statement's time: it runs from the first attempt. Milliseconds. */
   leftOf(timeoutMs: number): number {
     const now = this.#session.clock.monotonicMicros()
-    if (this.#times === 0) this.#beganMicros = now
+    if (this.#backoff.attempts === 0) this.#beganMicros = now
     return Math.max(0, timeoutMs - (now - this.#beganMicros) / 1000)
   }
 
@@ -48,17 +52,17 @@ export class Repetition {
     const session = this.#session
     if (!(error instanceof DbError) || error.code !== 'serialization_failure') return false
     // A transaction that has ended and is still there was committed.
-    if (this.#forbidden || this.#times >= mostTimes || session.tx?.ended) return false
+    if (this.#forbidden || this.#backoff.attempts >= mostTimes || session.tx?.ended) return false
     session.fail()
-    const ready = this.#pause(firstPauseMs * 2 ** this.#times++)
+    const ready = this.#pause(this.#backoff.next())
     session.blocker = { ready: () => ready }
     return true
   }
 
-  async #pause(longestMs: number): Promise<void> {
+  async #pause(ms: number): Promise<void> {
     const session = this.#session
     const { io, sync } = session.database
-    await new Promise<void>((done) => io.tasks.after(1 + io.random.below(longestMs), done))
+    await sleep(io.tasks, ms)
     try {
       await sync?.refresh()
     } catch (error) {

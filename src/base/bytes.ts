@@ -31,3 +31,8 @@ export function putU32(b: Uint8Array, at: number, value: number): void {
   b[at + 2] = value >>> 8
   b[at + 3] = value
 }
+
+/** Returns the storage id that a key begins with. */
+export function storageOfKey(bytes: Uint8Array, keyStart = 0): number {
+  return getU32(bytes, keyStart)
+}

@@ -1,5 +1,5 @@
 /** The placement parameters of tables, as rules over the keyspace. SQL derives them from the catalog. */
-import { storageIds } from '../base/index.ts'
+import { storageIds, storageOfKey } from '../base/index.ts'
 
 /** Holds from the first key of a storage to the next rule. */
 export interface SpanRule {
@@ -19,10 +19,6 @@ export interface SpanRule {
 
 export function storageKey(storage: number, rest: Uint8Array = new Uint8Array(0)): Uint8Array {
   return Uint8Array.of(storage >>> 24, storage >>> 16, storage >>> 8, storage, ...rest)
-}
-
-export function storageOfKey(key: Uint8Array): number {
-  return ((key[0] << 24) | (key[1] << 16) | (key[2] << 8) | key[3]) >>> 0
 }
 
 /** Whether a partition that starts at the key holds the catalog or other system data. */

@@ -95,9 +95,13 @@ export async function openDatabase(
   })
 }
 
+let registered = false
+
 /** Registers the built-in functions, views and methods for the process. A repeated call has no effect. */
 export async function registerBuiltins(): Promise<void> {
   await loadParser()
+  if (registered) return
+  registered = true
   registerSessionFunctions()
   registerCatalogFunctions()
   registerPrivilegeFunctions()

@@ -5,9 +5,9 @@
  *
  * Scans of untouched spans use the engine's cursor as it is.
  */
-import { END, ROW, type Step, WAIT } from '../base/index.ts'
+import { END, ROW, type Step, storageOfKey, WAIT } from '../base/index.ts'
 import type { EngineCursor, EntryBatch, Slab, Span } from '../storage/index.ts'
-import { type Overlay, storageId } from './buffer/overlay.ts'
+import type { Overlay } from './buffer/overlay.ts'
 import type { KeyWalk } from './buffer/sorted-keys.ts'
 
 export const batchCapacity = 1024
@@ -70,7 +70,7 @@ export function withOwnWrites(
   before: number,
   reverse: boolean,
 ): EngineCursor {
-  const storage = storageId(span.start)
+  const storage = storageOfKey(span.start)
   const own = overlay.walk(storage, span, reverse)
   return own === undefined ? cursor : new MergedCursor(cursor, overlay, storage, own, before)
 }

@@ -1,9 +1,9 @@
 /** Protected timestamps: durable, named holds on MVCC garbage collection (docs/formats/change-feed.md). */
-import { storageIds, type Timestamp } from '../base/index.ts'
+import { storageIds, successor, type Timestamp } from '../base/index.ts'
 import { ByteReader, ByteWriter } from '../encoding/index.ts'
 import type { TransactionStore } from './store.ts'
 import { readForUpdate, transact } from './transact.ts'
-import { storageEnd, successor } from './transaction.ts'
+import { storageEnd } from './transaction.ts'
 
 export interface Protection {
   readonly at: Timestamp

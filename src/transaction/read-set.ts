@@ -1,8 +1,7 @@
 /** The spans that a transaction has read at one snapshot. A large set widens to whole storages. */
-import type { Timestamp } from '../base/index.ts'
+import { storageOfKey, successor, type Timestamp } from '../base/index.ts'
 import type { Span } from '../storage/index.ts'
-import { storageId } from './buffer/overlay.ts'
-import { storageEnd, successor } from './transaction.ts'
+import { storageEnd } from './transaction.ts'
 
 export interface ReadSpan extends Span {
   readonly at: Timestamp
@@ -16,16 +15,16 @@ export class ReadSet {
 
   /** Adds [start, end), or the single key `start`. */
   add(start: Uint8Array, end: Uint8Array | undefined): void {
-    if (this.#storages?.has(storageId(start))) return
+    if (this.#storages?.has(storageOfKey(start))) return
     const span = { start: new Uint8Array(start), end: end === undefined ? successor(start) : new Uint8Array(end) }
     if (this.#spans.push(span) <= maxSpans) return
     this.#storages ??= new Set()
-    for (const { start } of this.#spans) this.#storages.add(storageId(start))
+    for (const { start } of this.#spans) this.#storages.add(storageOfKey(start))
     this.#spans = []
   }
 
   hasStorage(storage: number): boolean {
-    return this.#storages?.has(storage) || this.#spans.some(({ start }) => storageId(start) === storage)
+    return this.#storages?.has(storage) || this.#spans.some(({ start }) => storageOfKey(start) === storage)
   }
 
   spans(at: Timestamp): ReadSpan[] {

@@ -1,16 +1,26 @@
 /** The bookkeeping that both kinds of transaction share: the write buffer, held locks, savepoints and hooks. */
-import { DbError, END, maxTimestamp, ROW, type Step, type Timestamp, WAIT } from '../base/index.ts'
+import {
+  DbError,
+  END,
+  maxTimestamp,
+  ROW,
+  type Step,
+  storageOfKey,
+  successor,
+  type Timestamp,
+  WAIT,
+} from '../base/index.ts'
 import type { EngineCursor, Found, Span } from '../storage/index.ts'
 import { growInts, noInts } from './buffer/columns.ts'
 import { compareRanges } from './buffer/key-table.ts'
 import { keyText } from './buffer/key-text.ts'
 import { LockSet } from './buffer/lock-set.ts'
-import { Overlay, storageId } from './buffer/overlay.ts'
+import { Overlay } from './buffer/overlay.ts'
 import { withOwnWrites } from './cursor.ts'
 import { forKeyShare, type LockOwner } from './lock-table.ts'
 import type { ReadSpan } from './read-set.ts'
 import type { StoreState } from './store-state.ts'
-import { type Isolation, type Savepoint, storageEnd, successor } from './transaction.ts'
+import { type Isolation, type Savepoint, storageEnd } from './transaction.ts'
 
 /** A cursor over the newest committed versions, and a timestamp up to which it has seen every commit. */
 export interface LatestScan {
@@ -87,7 +97,7 @@ export abstract class TransactionState<Store extends StoreState = StoreState> {
   }
 
   put(key: Uint8Array, value: Uint8Array, valueStart = 0, valueEnd = value.length): void {
-    if (!this.store.versionGate.finalized) this.store.versionGate.requireStorage(storageId(key))
+    if (!this.store.versionGate.finalized) this.store.versionGate.requireStorage(storageOfKey(key))
     if (this.admitsWrite(valueEnd - valueStart))
       this.overlay.write(key, key.length, value, valueStart, valueEnd, this.statement, false)
   }
@@ -97,7 +107,7 @@ export abstract class TransactionState<Store extends StoreState = StoreState> {
   }
 
   append(key: Uint8Array, keyLength: number, value: Uint8Array, valueLength: number): boolean {
-    const start = this.tails?.get(storageId(key))?.start
+    const start = this.tails?.get(storageOfKey(key))?.start
     if (start !== undefined && compareRanges(key, 0, keyLength, start, 0, start.length) < 0) return false
     if (!this.admitsWrite(valueLength)) return this.overlay.find(key.subarray(0, keyLength)) < 0
     return this.overlay.write(key, keyLength, value, 0, valueLength, this.statement, true)
@@ -160,7 +170,7 @@ export abstract class TransactionState<Store extends StoreState = StoreState> {
   }
 
   protected isMade(key: Uint8Array): boolean {
-    return this.#made?.has(storageId(key)) === true
+    return this.#made?.has(storageOfKey(key)) === true
   }
 
   hasLocked(key: Uint8Array): boolean {

@@ -151,13 +151,6 @@ export function storageEnd(storage: number): Uint8Array {
   return Uint8Array.of(next >>> 24, next >>> 16, next >>> 8, next)
 }
 
-/** The first key after this one. */
-export function successor(key: Uint8Array): Uint8Array {
-  const next = new Uint8Array(key.length + 1)
-  next.set(key)
-  return next
-}
-
 export function conflict(why: string): DbError {
   return new DbError(
     'serialization_failure',

@@ -1,7 +1,6 @@
 /** Commit-time validation on a standalone node. Each check throws serialization_failure, and waits on the transaction's `probe`. */
-import { END, maxTimestamp, ROW, type Step, WAIT, YIELD } from '../base/index.ts'
+import { END, maxTimestamp, ROW, type Step, storageOfKey, WAIT, YIELD } from '../base/index.ts'
 import { copyOf } from '../encoding/index.ts'
-import { storageId } from './buffer/overlay.ts'
 import { forKeyShare } from './lock-table.ts'
 import type { ReadSpan } from './read-set.ts'
 import type { StandaloneTransaction } from './standalone-transaction.ts'
@@ -61,7 +60,7 @@ export function checkReads(
   for (const read of reads) {
     const step = store.visible > read.at ? store.engine.changed(read, read.at, maxTimestamp, probe) : END
     if (step === WAIT) return false
-    if (step === ROW || inFlight.some(({ overlay }) => overlay.walk(storageId(read.start), read) !== undefined))
+    if (step === ROW || inFlight.some(({ overlay }) => overlay.walk(storageOfKey(read.start), read) !== undefined))
       throw conflict('another transaction changed rows that it read')
   }
   return true

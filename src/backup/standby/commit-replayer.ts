@@ -2,13 +2,13 @@
  * Replays a primary's transactions through a standby's commit log. Each is one atomic commit with its original
  * timestamp, so `store.visible` is both the readers' snapshot and the point at which replay resumes after a crash.
  */
-import { logStreams, storageIds, type Timestamp } from '../../base/index.ts'
+import { logStreams, storageIds, storageOfKey, type Timestamp } from '../../base/index.ts'
 import { WriteSetBuilder } from '../../encoding/index.ts'
 import { partsOf } from '../../replication/solo.ts'
 import type { CommitLog } from '../../storage/index.ts'
 import type { StandaloneStore } from '../../transaction/index.ts'
 import { withoutNodeId } from '../stream/engine-loader.ts'
-import { EntryReader, storageOf } from '../stream/entries.ts'
+import { EntryReader } from '../stream/entries.ts'
 
 export type ReplayedWrite = readonly [key: Uint8Array, value: Uint8Array | undefined]
 
@@ -45,7 +45,7 @@ export class CommitReplayer {
     const { store } = this.#target
     for (const entry = new EntryReader(bytes); entry.next(); ) {
       const { key, value, timestamp } = entry
-      const storage = storageOf(key)
+      const storage = storageOfKey(key)
       if (storage > this.highestStorage) this.highestStorage = storage
       if (timestamp <= store.visible) continue
       if (timestamp !== this.#timestamp) await this.commitBefore(timestamp)

@@ -1,6 +1,6 @@
 /** A standby's position in its primary's archive. It commits with the last transaction of each segment. */
-import type { Timestamp } from '../../base/index.ts'
-import { successor, type TransactionStore } from '../../transaction/index.ts'
+import { successor, type Timestamp } from '../../base/index.ts'
+import type { TransactionStore } from '../../transaction/index.ts'
 import { stateKey } from '../state.ts'
 
 export interface StandbyPosition {

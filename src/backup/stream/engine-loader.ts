@@ -1,14 +1,14 @@
 /** Applies snapshot and change batches to an engine that nothing else writes to. Every key keeps its commit timestamp. */
-import { logStreams, storageIds, type Timestamp } from '../../base/index.ts'
+import { logStreams, storageIds, storageOfKey, type Timestamp } from '../../base/index.ts'
 import { WriteSetBuilder } from '../../encoding/index.ts'
 import type { Engine, VersionWriter } from '../../storage/index.ts'
-import { EntryReader, storageOf } from './entries.ts'
+import { EntryReader } from './entries.ts'
 
 const stream = logStreams.restore
 
 /** A node delivers only the outbox entries that carry its id, and a standalone node's id is 0. */
 export function withoutNodeId(key: Uint8Array): Uint8Array {
-  return storageOf(key) === storageIds.outbox ? key.slice().fill(0, 4, 8) : key
+  return storageOfKey(key) === storageIds.outbox ? key.slice().fill(0, 4, 8) : key
 }
 
 export class EngineLoader {

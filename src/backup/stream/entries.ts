@@ -3,7 +3,7 @@
  *
  *   entry   block key │ i64 timestamp │ varint value length + 1, or 0 for a deletion │ value
  */
-import type { Timestamp } from '../../base/index.ts'
+import { storageOfKey, type Timestamp } from '../../base/index.ts'
 import { ByteReader, ByteWriter } from '../../encoding/index.ts'
 
 /**
@@ -23,9 +23,6 @@ export interface Batch {
 }
 
 export const defaultBatchBytes = 4 * 1024 * 1024
-
-export const storageOf = (bytes: Uint8Array, at = 0): number =>
-  ((bytes[at] << 24) | (bytes[at + 1] << 16) | (bytes[at + 2] << 8) | bytes[at + 3]) >>> 0
 
 export class BatchBuilder {
   readonly #section: Section
@@ -83,7 +80,7 @@ export class BatchBuilder {
     this.#count = 0
     if (this.#section !== 'snapshot') return [batch]
     const lastKey = bytes.slice(this.#lastKeyAt, this.#lastKeyAt + this.#lastKeyBytes)
-    return [{ ...batch, lastKey, storages: [storageOf(bytes, this.#firstKeyAt), storageOf(lastKey)] }]
+    return [{ ...batch, lastKey, storages: [storageOfKey(bytes, this.#firstKeyAt), storageOfKey(lastKey)] }]
   }
 }
 

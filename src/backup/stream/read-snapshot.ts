@@ -1,7 +1,7 @@
 /** Reads a whole database as batches: the transactional store at one timestamp, and the other stores as they are now. */
-import { END, type Timestamp, WAIT } from '../../base/index.ts'
+import { END, successor, type Timestamp, WAIT } from '../../base/index.ts'
 import { compareKeys } from '../../storage/index.ts'
-import { LockOwner, successor } from '../../transaction/index.ts'
+import { LockOwner } from '../../transaction/index.ts'
 import { type Batch, BatchBuilder } from './entries.ts'
 import { readEvents } from './event-entries.ts'
 import { readQuorumTables } from './quorum-entries.ts'

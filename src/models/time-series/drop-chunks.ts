@@ -5,7 +5,7 @@
  *   2. if the table has secondary indexes, their entries are deleted in batches, and `unindexedBefore` follows
  *   3. each node discards the keys below `unindexedBefore`, like those of a dropped table
  */
-import { DbError, ROW, WAIT } from '../../base/index.ts'
+import { DbError, ROW, successor, WAIT } from '../../base/index.ts'
 import type { Job, JobKind, JobSpec } from '../../jobs/index.ts'
 import { descriptorKey } from '../../sql/catalog/catalog-store.ts'
 import type { RelationDescriptor, TimeSeries } from '../../sql/catalog/descriptors.ts'
@@ -24,7 +24,7 @@ import { releaseSavepoint } from '../../sql/session/transaction/savepoints.ts'
 import { lockKeys, lockTable } from '../../sql/session/transaction/table-locks.ts'
 import { dayMicros, type Micros } from '../../sql/types/datetime/calendar.ts'
 import type { Span } from '../../storage/index.ts'
-import { keyText, rowExclusive, successor, textKey } from '../../transaction/index.ts'
+import { keyText, rowExclusive, textKey } from '../../transaction/index.ts'
 import { durationOf, timeKey } from './chunks.ts'
 import { viewsOf } from './view-definition.ts'
 import { backlogOf, bucketsOf, recompute, timeOfKey } from './view-refresh.ts'

@@ -9,7 +9,6 @@ export { TimeSeriesService } from './time-series-service.ts'
 
 /** Call this after registering the consensus method, which owns all other materialized views. */
 export function registerTimeSeries(consensus: TableMethod): void {
-  if (sharedTableHooks.has(timeSeriesHooks)) return
   sharedTableHooks.add(timeSeriesHooks)
   registerTableMethod(continuousAggregateMethod(consensus))
   registerChunkFunctions()

@@ -1,6 +1,6 @@
 /** The `expire rows` job, which deletes the expired rows of one table, and the timer that starts it. */
 
-import { ROW, WAIT } from '../../base/index.ts'
+import { ROW, successor, WAIT } from '../../base/index.ts'
 import { PeriodicTask } from '../../io/index.ts'
 import type { Job, JobKinds } from '../../jobs/index.ts'
 import type { RelationDescriptor } from '../../sql/catalog/descriptors.ts'
@@ -16,7 +16,7 @@ import { Turns } from '../../sql/session/database/background.ts'
 import type { Database } from '../../sql/session/database/database.ts'
 import { asOwner } from '../../sql/session/restricted.ts'
 import { lockTable } from '../../sql/session/transaction/table-locks.ts'
-import { forUpdate, keyText, rowExclusive, successor, textKey } from '../../transaction/index.ts'
+import { forUpdate, keyText, rowExclusive, textKey } from '../../transaction/index.ts'
 import { type ExpiringWriter, isExpired } from './expiring-writer.ts'
 import { expiryColumn } from './expiry.ts'
 

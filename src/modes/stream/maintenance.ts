@@ -1,4 +1,5 @@
 /** Background work on stored versions: purging stable tombstones, and fitting versions to a changed schema. */
+import { successor } from '../../base/index.ts'
 import {
   absentRow,
   dominates,
@@ -8,7 +9,7 @@ import {
   StateReader,
   type Vector,
 } from '../../replication/stream/index.ts'
-import { readPage, type StoredEntry, successor } from '../../transaction/index.ts'
+import { readPage, type StoredEntry } from '../../transaction/index.ts'
 import type { ApplyBatch } from './apply-batch.ts'
 import { TableFailure } from './apply-batch.ts'
 import type { Replica } from './replica.ts'

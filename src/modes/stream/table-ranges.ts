@@ -1,11 +1,11 @@
 /** Key ranges of a stream table with their checksums. Keys here omit the storage id, so they are equal on all peers. */
 import { hash } from 'node:crypto'
-import { ROW } from '../../base/index.ts'
+import { ROW, successor } from '../../base/index.ts'
 import { copyOf } from '../../encoding/index.ts'
 import { absentRow, type Row, type RowState, StateReader } from '../../replication/stream/index.ts'
 import { storageSpan } from '../../sql/execute/tables.ts'
 import type { Span } from '../../storage/index.ts'
-import { readPage, type StoredEntry, settle, successor, type Transaction } from '../../transaction/index.ts'
+import { readPage, type StoredEntry, settle, type Transaction } from '../../transaction/index.ts'
 import { type StreamTable, versionSpaces, withColumns } from './stream-table.ts'
 
 export interface RangeRow {

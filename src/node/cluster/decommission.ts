@@ -10,8 +10,8 @@
  * Not here: where replicas go (cluster/placement.ts), who carries them there (controller.ts).
  */
 
-import { DbError } from '../../base/index.ts'
-import { asReady, isPresent, optionalJsonBody, Rpc, serviceDecommission, storageOfKey } from '../../cluster/index.ts'
+import { DbError, storageOfKey } from '../../base/index.ts'
+import { asReady, isPresent, optionalJsonBody, Rpc, serviceDecommission } from '../../cluster/index.ts'
 import { PeriodicTask, sleep } from '../../io/index.ts'
 import type { Route } from '../../replication/index.ts'
 import type { QuorumNode } from '../../replication/quorum/index.ts'

@@ -1,13 +1,6 @@
 /** The controller's plan for partition boundaries: splits that placement rules require, co-location, and merges. */
-import {
-  idleLoad,
-  isSystemKey,
-  type Membership,
-  type SpanRules,
-  storageKey,
-  storageOfKey,
-  takesLeases,
-} from '../../cluster/index.ts'
+import { storageOfKey } from '../../base/index.ts'
+import { idleLoad, isSystemKey, type Membership, type SpanRules, storageKey, takesLeases } from '../../cluster/index.ts'
 import type { Route, Router } from '../../replication/index.ts'
 import type { ChangeRunner } from './change-runner.ts'
 import { type PlannedPartition, type PlanningView, pinnedSplitKey } from './planning-view.ts'

@@ -2,7 +2,8 @@
  * Lost partitions: those whose every replica is on a dead node. One that holds a table waits for its node. Once its tables
  * are dropped, the controller replaces it with an empty partition, so that backups, feeds and decommissioning can go on.
  */
-import { isPresent, type Membership, storageOfKey } from '../../cluster/index.ts'
+import { storageOfKey } from '../../base/index.ts'
+import { isPresent, type Membership } from '../../cluster/index.ts'
 import { firstKey, type Host } from '../../replication/index.ts'
 import type { Span } from '../../storage/index.ts'
 import { leavingKey, type PoolMap } from './pool-map.ts'

@@ -1,7 +1,6 @@
 /** Measures the live rows of the partitions that this node leads, and splits those that have grown too large. */
-import { DbError, END, maxTimestamp, WAIT } from '../../base/index.ts'
+import { DbError, END, maxTimestamp, storageOfKey, WAIT } from '../../base/index.ts'
 import { type Changes, type Host, type PartitionReplica, spanOf } from '../../replication/index.ts'
-import { storageId } from '../../transaction/index.ts'
 
 /** The result of a scan, with the replica's written bytes at that time. */
 interface Survey {
@@ -98,7 +97,7 @@ export class PartitionSizes {
           seen += b.valueEnd[i] - b.valueStart[i] + b.keyEnd[i] - b.keyStart[i]
           const last = cumulative[cumulative.length - 1]
           const at = b.keyStart[i]
-          if (last === undefined || storageId(last.key) !== storageId(bytes, at))
+          if (last === undefined || storageOfKey(last.key) !== storageOfKey(bytes, at))
             cumulative.push({ key: bytes.slice(at, at + 4), bytes: seen })
           else if (seen - last.bytes > total / 64) cumulative.push({ key: bytes.slice(at, b.keyEnd[i]), bytes: seen })
         }

@@ -140,11 +140,7 @@ function archiveRows(session: CallContext): Cells[] {
   }))
 }
 
-let registered = false
-
 export function registerBackupFunctions(): void {
-  if (registered) return
-  registered = true
   superuserFunction('lattice_backup', backUp)
   superuserFunction('lattice_restore', restore)
   superuserFunction('lattice_schedule_backup', schedule)

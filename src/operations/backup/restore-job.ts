@@ -10,10 +10,9 @@ import {
   Repository,
   readSteps,
   sourceId,
-  storageOf,
   textRule,
 } from '../../backup/index.ts'
-import { DbError, storageIds, YIELD } from '../../base/index.ts'
+import { DbError, storageIds, storageOfKey, YIELD } from '../../base/index.ts'
 import { redactLocation } from '../../io/index.ts'
 import type { Job, JobKind } from '../../jobs/index.ts'
 import { Catalog } from '../../sql/catalog/catalog.ts'
@@ -83,7 +82,7 @@ async function* replay(
   )
   for await (const { bytes, after, until } of readSteps(repository, steps, ['snapshot', 'changes'])) {
     for (const entry = new EntryReader(bytes); entry.next(); )
-      if (entry.timestamp > after && entry.timestamp <= until && storages.has(storageOf(entry.key))) visit(entry)
+      if (entry.timestamp > after && entry.timestamp <= until && storages.has(storageOfKey(entry.key))) visit(entry)
     yield
   }
 }
@@ -92,9 +91,9 @@ async function readDefinitions(source: RestoreSource, name: string) {
   const changes = new Map<string, StoredChange>()
   const counters = new Map<number, Uint8Array | undefined>()
   const visit = ({ key, value }: EntryReader): void => {
-    if (storageOf(key) === storageIds.sequences) return void counters.set(storageOf(key, 4), value?.slice())
+    if (storageOfKey(key) === storageIds.sequences) return void counters.set(storageOfKey(key, 4), value?.slice())
     const change = decodeCatalogChange(key, value)
-    if (change !== undefined) changes.set(keyText(key, 0, key.length), { ...change, database: storageOf(key, 4) })
+    if (change !== undefined) changes.set(keyText(key, 0, key.length), { ...change, database: storageOfKey(key, 4) })
   }
   await collect(replay(source, new Set([storageIds.catalog, storageIds.sequences]), visit))
   const stored = [...changes.values()].filter(({ descriptor }) => descriptor !== undefined)
@@ -195,7 +194,7 @@ function* copyRows(session: DdlContext, job: Job, source: RestoreSource, copy: C
   const lastRowIds = new Map(keyless.map((storage) => [storage, 0]))
   let rows = 0
   const parts = replay(source, new Set(storages.keys()), ({ key, value }) => {
-    const from = storageOf(key)
+    const from = storageOfKey(key)
     // A key of four bytes is a schema fence.
     if (key.length === 4) return
     if (lastRowIds.has(from)) lastRowIds.set(from, Math.max(lastRowIds.get(from)!, rowIdOf(key)))

@@ -38,11 +38,7 @@ function standbyRows({ database, rights }: CatalogAccess & NodeAccess): Cells[] 
   return [{ state, current_as_of: currentAsOf - microsTo2000, lag_seconds: lagSeconds, ...locations }]
 }
 
-let registered = false
-
 export function registerStandbyFunctions(): void {
-  if (registered) return
-  registered = true
   sessionFunction('pg_is_in_recovery', ({ database }) => database.inRecovery)
   sessionFunction('pg_last_xact_replay_timestamp', ({ database }) => {
     const at = database.standby?.lastCommit

@@ -5,7 +5,7 @@
  * Within a commit the order is: catalog, truncations, deletes, updates, inserts. A consumer with unique indexes then frees a
  * value before it is reused. update-order.ts orders the updates among themselves.
  */
-import { DbError, storageIds, type Timestamp } from '../../base/index.ts'
+import { DbError, storageIds, storageOfKey, type Timestamp } from '../../base/index.ts'
 import type { Catalog, Change } from '../../sql/catalog/catalog.ts'
 import {
   catalogAfter,
@@ -16,7 +16,7 @@ import {
 } from '../../sql/catalog/catalog-history.ts'
 import type { PublicationAction, RelationDescriptor } from '../../sql/catalog/descriptors.ts'
 import { CatalogTypes } from '../../sql/catalog/type-lookup.ts'
-import { storageOfKey, storageSpan, TableAccess } from '../../sql/execute/tables.ts'
+import { storageSpan, TableAccess } from '../../sql/execute/tables.ts'
 import type { QueryContext } from '../../sql/session/contexts.ts'
 import { plainContext, type Value } from '../../sql/types/type.ts'
 import { requireOnHistory } from '../../transaction/downtimes.ts'

@@ -55,11 +55,7 @@ function cancelJob(session: CallContext, id: number | bigint): boolean {
   return suspendFor(session.running!, cancelJob, () => database.jobs.cancel(Number(id), authorize))
 }
 
-let registered = false
-
 export function registerAdministration(): void {
-  if (registered) return
-  registered = true
   define('lattice_jobs', listJobs, 'live')
   sessionFunction('lattice_cancel_job', cancelJob)
 }

@@ -1,8 +1,11 @@
 /** SQL's side of the self-managing pool: placement parameters, the pool's views and global ids. */
+
 import { sharedTableHooks, type TableHooks } from '../../sql/ddl/table-hooks.ts'
+import { sessionFunction } from '../../sql/system/functions/session-functions.ts'
 import { registerGlobalIds } from './global-ids.ts'
 import { parameterHooks } from './parameters.ts'
 import { registerPoolViews } from './pool-views.ts'
+import { scrubNow } from './scrub.ts'
 import { TablePlacement } from './table-rules.ts'
 
 export { tablePlacement } from './table-rules.ts'
@@ -15,8 +18,8 @@ const placementHooks: TableHooks = {
 }
 
 export function registerPlacement(): void {
-  if (sharedTableHooks.has(placementHooks)) return
   sharedTableHooks.add(placementHooks)
   registerPoolViews()
   registerGlobalIds()
+  sessionFunction('lattice_scrub', scrubNow)
 }

@@ -15,7 +15,6 @@ import { storageSpan } from '../../sql/execute/tables.ts'
 import type { CallContext } from '../../sql/session/contexts.ts'
 import { type Database, superuser } from '../../sql/session/database/database.ts'
 import type { DatabaseService } from '../../sql/session/modules.ts'
-import { sessionFunction } from '../../sql/system/functions/session-functions.ts'
 import type { Span } from '../../storage/index.ts'
 
 const kind = 'scrub'
@@ -38,8 +37,6 @@ type Request =
 const textOf = (key: Uint8Array): string => Buffer.from(key).toString('base64')
 const specOf = (id: number): JobSpec => ({ id, kind, description: 'scrub', database: 0, owner: superuser, payload: {} })
 
-let registered = false
-
 export class Scrub implements DatabaseService {
   readonly jobKinds: JobKinds = { [kind]: { run: (job) => this.#run(job) } }
   readonly #database: Database
@@ -55,8 +52,6 @@ export class Scrub implements DatabaseService {
     this.#schedule = new PeriodicTask(database.io, 'scrub scheduler', tickMs, () => this.#startIfDue())
     database.cluster?.onBroadcast(kind, (request: Request) => this.#serve(request))
     database.io.problems.watch(() => this.#findings())
-    if (!registered) sessionFunction('lattice_scrub', scrubNow)
-    registered = true
   }
 
   start(): void {
@@ -213,7 +208,7 @@ export class Scrub implements DatabaseService {
 }
 
 /** Runs a scrub and waits for it. Returns the job's id. */
-function scrubNow(session: CallContext): number {
+export function scrubNow(session: CallContext): number {
   const { database, rights } = session
   if (!rights.superuser) throw new DbError('insufficient_privilege', 'must be superuser to start a scrub')
   return suspendFor(session.running!, scrubNow, async () => {

@@ -257,11 +257,6 @@ function sameIndexes(catalog: Catalog, access: TableAccess): boolean {
   return true
 }
 
-/** Which table's row a key is of. */
-export function storageOfKey(key: Uint8Array): number {
-  return ((key[0] << 24) | (key[1] << 16) | (key[2] << 8) | key[3]) >>> 0
-}
-
 /** The span of all keys that start with `prefix`. */
 export function prefixSpan(prefix: Uint8Array): { start: Uint8Array; end: Uint8Array | undefined } {
   return { start: prefix, end: after(prefix) }

@@ -3,8 +3,8 @@
  * The batch waits for a row lock only while it holds none, so it cannot deadlock a writer. Busy rows go to the next batch.
  */
 
-import { ROW, WAIT } from '../../base/index.ts'
-import { forShare, keyText, rowExclusive, successor, textKey } from '../../transaction/index.ts'
+import { ROW, successor, WAIT } from '../../base/index.ts'
+import { forShare, keyText, rowExclusive, textKey } from '../../transaction/index.ts'
 import type { RelationDescriptor } from '../catalog/descriptors.ts'
 import { relay, writerFor } from '../ddl/index/indexes.ts'
 import type { Execution } from '../execute/execution.ts'

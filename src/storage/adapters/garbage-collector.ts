@@ -2,14 +2,14 @@
  * Deletes versions that no reader can see: excised spans, aborted generations, and versions superseded below the
  * retention threshold. It judges by the oldest open snapshot, and works one bounded batch at a time.
  */
-import { successor, type Timestamp } from '../../base/index.ts'
+import { storageOfKey, successor, type Timestamp } from '../../base/index.ts'
 import type { Tasks } from '../../io/index.ts'
 import type { Span } from '../engine.ts'
 import { compareKeys } from '../key-order.ts'
 import type { Mutation } from './key-value-store.ts'
 import { StorageCounts, sampleKey } from './statistics.ts'
 import { hides, isVisible, type Tombstone, withoutUncommitted } from './store-state.ts'
-import { boundOf, generationOf, keyOf, kinds, spanOfStorage, storageOf, timestampOf } from './version-keys.ts'
+import { boundOf, generationOf, keyOf, kinds, spanOfStorage, timestampOf } from './version-keys.ts'
 import { batchLimits, type Snapshot, type VersionStore } from './version-store.ts'
 
 /** A storage is swept when this share of its versions is unswept, so a write costs at most four reads. */
@@ -184,7 +184,7 @@ export class GarbageCollector {
       const sample = sampleKey(stored, bytes)
       if (sample !== undefined) mutations.push([sample, undefined])
       if (!committed) continue
-      const change = counts.of(storageOf(key))
+      const change = counts.of(storageOfKey(key))
       change.entries--
       change.bytes -= bytes
       if (kind === kinds.counted) change.live--

@@ -1,12 +1,12 @@
 /** Writes one generation in bounded batches. It stays invisible until `commitGenerations`. */
-import { assert, type Timestamp } from '../../base/index.ts'
+import { assert, storageOfKey, type Timestamp } from '../../base/index.ts'
 import type { BuiltTable, Span, VersionWriter } from '../engine.ts'
 import { checkKeyLength, compareKeys } from '../key-order.ts'
 import { storageIdBytes } from '../lsm/key-counts.ts'
 import type { Mutation } from './key-value-store.ts'
 import { encodeSample, StorageCounts, sampleKey } from './statistics.ts'
 import { withoutUncommitted, withTombstones } from './store-state.ts'
-import { kinds, storageOf, versionKey } from './version-keys.ts'
+import { kinds, versionKey } from './version-keys.ts'
 import { batchLimits, type VersionStore } from './version-store.ts'
 
 export class GenerationWriter implements VersionWriter {
@@ -46,7 +46,7 @@ export class GenerationWriter implements VersionWriter {
     this.#batchBytes += bytes
     const sample = sampleKey(stored, bytes)
     if (sample !== undefined) this.#batch.push([sample, encodeSample(bytes)])
-    const counts = this.counts.of(storageOf(key))
+    const counts = this.counts.of(storageOfKey(key))
     counts.entries++
     counts.unswept++
     counts.bytes += bytes

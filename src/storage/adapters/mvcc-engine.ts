@@ -6,7 +6,7 @@
  *
  * The commit log is the write-ahead log. The store's state records how far each stream is flushed.
  */
-import { assert, DbError, END, ROW, type Step, type Timestamp } from '../../base/index.ts'
+import { assert, DbError, END, ROW, type Step, storageOfKey, type Timestamp } from '../../base/index.ts'
 import type { Io, PeriodicTask } from '../../io/index.ts'
 import type { Ballast } from '../ballast.ts'
 import type {
@@ -39,7 +39,7 @@ import { MemtableFlush } from './memtable-flush.ts'
 import { StoreFeed } from './store-feed.ts'
 import { ChangeChecker, estimateSpan, findVersion, storagesIn } from './store-reader.ts'
 import { withTombstones } from './store-state.ts'
-import { kinds, storageOf } from './version-keys.ts'
+import { kinds } from './version-keys.ts'
 import type { VersionStore } from './version-store.ts'
 import { WriteBuffer } from './write-buffer.ts'
 
@@ -141,7 +141,7 @@ export class MvccEngine implements Engine {
     const buffered = this.#buffer.get(key, at, found)
     if (buffered !== undefined) return buffered
     const store = this.#store
-    const version = store.counts.has(storageOf(key)) ? findVersion(store, store.state, key, at) : undefined
+    const version = store.counts.has(storageOfKey(key)) ? findVersion(store, store.state, key, at) : undefined
     found.timestamp = version?.timestamp ?? 0
     if (version === undefined || version.record[0] === kinds.deletion) return END
     const { record } = version
@@ -279,7 +279,7 @@ export class MvccEngine implements Engine {
   }
 
   liveKeys(span: Span): number {
-    const storage = storageOf(span.start)
+    const storage = storageOfKey(span.start)
     let keys = this.#store.counts.get(storage)?.live ?? 0
     for (const memtable of this.#buffer.memtables)
       keys += memtable.keyCounts.get(storage) ?? this.#buffer.measure(memtable, span).entries

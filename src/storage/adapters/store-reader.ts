@@ -1,5 +1,5 @@
 /** Point reads, change checks and size estimates on a key-value store. */
-import { END, ROW, type Step, type Timestamp, WAIT } from '../../base/index.ts'
+import { END, ROW, type Step, storageOfKey, type Timestamp, WAIT } from '../../base/index.ts'
 import type { Found, Span } from '../engine.ts'
 import { compareKeys } from '../key-order.ts'
 import { type Counts, decodeSample } from './statistics.ts'
@@ -12,7 +12,6 @@ import {
   maxGeneration,
   spaces,
   spanOfStorage,
-  storageOf,
   timestampOf,
   versionKey,
 } from './version-keys.ts'
@@ -43,8 +42,8 @@ export function findVersion(
 
 /** Returns the storages with committed versions that the span may overlap. */
 export function storagesIn(store: VersionStore, span: Span): [number, Counts][] {
-  const first = storageOf(span.start)
-  const last = span.end === undefined ? Number.POSITIVE_INFINITY : storageOf(span.end)
+  const first = storageOfKey(span.start)
+  const last = span.end === undefined ? Number.POSITIVE_INFINITY : storageOfKey(span.end)
   const candidates = last - first > 1 ? [...store.counts.keys()] : first === last ? [first] : [first, last]
   const found: [number, Counts][] = []
   for (const storage of candidates) {
@@ -125,7 +124,7 @@ function estimatePart(store: VersionStore, { start, end }: Span, counts: Counts)
   })
   if (ended) return exact
   const isEmpty = (from?: Uint8Array, to?: Uint8Array) => store.scan(boundOf(from), boundOf(to), false, () => false)
-  const whole = spanOfStorage(storageOf(start))
+  const whole = spanOfStorage(storageOfKey(start))
   // The rows of a table begin after its schema fence, which is the bare storage id.
   if (start.length <= 5 && isEmpty(end, whole.end) && (start[4] ?? 0) === 0) return counts
   const sampled = { bytes: 0, entries: 0 }

@@ -75,12 +75,7 @@ export function keyOf(stored: Uint8Array): Uint8Array {
   return key
 }
 
-/** The first four bytes of a key, padded with zeros. */
-export function storageOf(key: Uint8Array): number {
-  return (((key[0] ?? 0) << 24) | ((key[1] ?? 0) << 16) | ((key[2] ?? 0) << 8) | (key[3] ?? 0)) >>> 0
-}
-
-/** The keys that `storageOf` maps to a storage id. */
+/** The keys that `storageOfKey` maps to a storage id. */
 export function spanOfStorage(storage: number): Span {
   return { start: firstKeyOf(storage), end: storage === word - 1 ? undefined : firstKeyOf(storage + 1) }
 }

@@ -4,12 +4,11 @@
  * The first locks are kept in a map, the rest in flat memory. Once a set is `large`, the lock table consults it in place of
  * keeping an entry per row, so millions of locks cost no heap and still block only their own rows.
  */
-import type { Timestamp } from '../../base/index.ts'
+import { storageOfKey, type Timestamp } from '../../base/index.ts'
 import { copyOf } from '../../encoding/index.ts'
 import { growFloats, growInts, noFloats, noInts } from './columns.ts'
 import { KeyTable } from './key-table.ts'
 import { borrowKey, keyText, textKey } from './key-text.ts'
-import { storageId } from './overlay.ts'
 
 const maxMapped = 1024
 
@@ -93,8 +92,8 @@ export class LockSet {
   }
 
   storage(id: number): number {
-    if (id < maxMapped) return storageId(borrowKey(this.#texts[id]))
-    return storageId(this.#overflow!.bytes, this.#overflow!.start(id - maxMapped))
+    if (id < maxMapped) return storageOfKey(borrowKey(this.#texts[id]))
+    return storageOfKey(this.#overflow!.bytes, this.#overflow!.start(id - maxMapped))
   }
 
   /** Whether the lock is held and its key lies in [start, end). */

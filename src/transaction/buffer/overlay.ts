@@ -12,7 +12,7 @@
  *
  * Not here: merging with the engine (../cursor.ts), locks.
  */
-import { DbError } from '../../base/index.ts'
+import { DbError, storageOfKey } from '../../base/index.ts'
 import { copyBytes, type WriteSetBuilder } from '../../encoding/index.ts'
 import { maxKeyBytes, type Slab, type Span } from '../../storage/index.ts'
 import { growInts, noInts } from './columns.ts'
@@ -127,7 +127,7 @@ export class Overlay {
   /** Returns the newest version of a key that was written before statement `before`. */
   find(key: Uint8Array, before = Number.POSITIVE_INFINITY): number {
     if (this.#next === 0) return -1
-    const writes = this.#storages.get(storageId(key))
+    const writes = this.#storages.get(storageOfKey(key))
     const id = writes === undefined ? -1 : writes.keys.find(key, 0, key.length)
     return id < 0 ? -1 : this.#visible(writes!.newest[id], before)
   }
@@ -183,7 +183,7 @@ export class Overlay {
     requireKeyLength(keyLength)
     const length = keyLength + valueEnd - valueStart
     if (this.#at + length > this.#end) this.#addSlab(length)
-    const writes = this.#writesOf(storageId(key))
+    const writes = this.#writesOf(storageOfKey(key))
     const { size } = writes.keys
     const id = writes.keys.intern(key, 0, keyLength)
     const older = id === size ? -1 : writes.newest[id]
@@ -333,8 +333,4 @@ export function requireKeyLength(length: number): void {
 export function addToWriteSet({ slab, keyStart, keyEnd, valueEnd }: OverlayEntry, set: WriteSetBuilder): void {
   if (valueEnd < 0) set.deleteRange(slab.bytes, keyStart, keyEnd)
   else set.putRange(slab.bytes, keyStart, keyEnd, keyEnd, valueEnd)
-}
-
-export function storageId(key: Uint8Array, at = 0): number {
-  return ((key[at] << 24) | (key[at + 1] << 16) | (key[at + 2] << 8) | key[at + 3]) >>> 0
 }

@@ -3,11 +3,20 @@
  *
  * Not here: snapshot reads (snapshot.ts), row locks (gateway-locks.ts), the commit protocol (coordinator.ts).
  */
-import { assert, DbError, END, maxSkewMicros, ROW, type Step, type Timestamp, WAIT } from '../../base/index.ts'
+import {
+  assert,
+  DbError,
+  END,
+  maxSkewMicros,
+  ROW,
+  type Step,
+  storageOfKey,
+  type Timestamp,
+  WAIT,
+} from '../../base/index.ts'
 import type { EngineCursor, Span } from '../../storage/index.ts'
 import { abandoned } from '../batched-access.ts'
 import { keyText } from '../buffer/key-text.ts'
-import { storageId } from '../buffer/overlay.ts'
 import { slabOf } from '../buffer/spill-file.ts'
 import { withOwnWrites } from '../cursor.ts'
 import { type LockOwner, rowExclusive } from '../lock-table.ts'
@@ -192,7 +201,7 @@ export class ClusterTransaction extends TransactionState<ClusterStore> implement
 
   cursor(span: Span, reverse = false, program?: ScanProgram): EngineCursor {
     if (this.#access() !== undefined) throw abandoned
-    const written = this.overlay.hasStorage(storageId(span.start))
+    const written = this.overlay.hasStorage(storageOfKey(span.start))
     const cursor = new ClusterCursor(this, span, reverse, false, written ? undefined : program)
     return withOwnWrites(cursor, this.overlay, span, this.statement, reverse)
   }
@@ -210,7 +219,7 @@ export class ClusterTransaction extends TransactionState<ClusterStore> implement
     const { cursor, read } = this.scanLatest(span, false)
     if (this.#relied.length >= maxReliedSpans) this.#relied = widened(this.#relied)
     if (this.batch.mode !== 'dry')
-      this.#relied.push({ start: span.start, end: span.end ?? storageEnd(storageId(span.start)), read })
+      this.#relied.push({ start: span.start, end: span.end ?? storageEnd(storageOfKey(span.start)), read })
     return withOwnWrites(cursor, this.overlay, span, Number.POSITIVE_INFINITY, false)
   }
 
@@ -349,7 +358,7 @@ export class ClusterTransaction extends TransactionState<ClusterStore> implement
 /** One span per storage, as of the oldest read in it. */
 function widened(spans: readonly ReliedSpan[]): ReliedSpan[] {
   return Array.from(
-    Map.groupBy(spans, ({ start }) => storageId(start)),
+    Map.groupBy(spans, ({ start }) => storageOfKey(start)),
     ([storage, group]) => ({
       start: storageEnd(storage - 1),
       end: storageEnd(storage),

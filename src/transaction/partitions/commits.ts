@@ -2,10 +2,9 @@
  * The leaseholder's side of commits: in one Raft round, or by the prepare, record and resolve steps of two-phase commit.
  * Validating, choosing the timestamp and proposing happen in one synchronous step, under a lease checked in that step.
  */
-import { maxTimestamp, type Timestamp } from '../../base/index.ts'
+import { maxTimestamp, storageOfKey, type Timestamp } from '../../base/index.ts'
 import { coversSpan, type PartitionReplica } from '../../replication/index.ts'
 import type { Span } from '../../storage/index.ts'
-import { storageId } from '../buffer/overlay.ts'
 import { conflict } from '../transaction.ts'
 import { isPointer } from './chunks.ts'
 import type { CommitValidator } from './commit-validator.ts'
@@ -84,7 +83,7 @@ export class Commits {
       this.#leases.requireSpace(replica, payload.subarray(writeHeader))
       const timestamp = this.#host.clock.next()
       if (checks.keys.length < request.checks.keys.length)
-        this.fences.lastUsed.set(storageId(replica.partition.start), timestamp)
+        this.fences.lastUsed.set(storageOfKey(replica.partition.start), timestamp)
       stampWrite(payload, replica.partition.generation, timestamp)
       const applied = await this.#pending.propose(replica, payload, transaction, timestamp, keys)
       if (applied === 'stale') continue
@@ -126,7 +125,7 @@ export class Commits {
     if (!coversSpan(replica.partition, span)) throw this.#leases.regroup(replica)
     this.fences.revoke(replica)
     // A lease starts above all commits of the leaseholders before.
-    return 1 + Math.max(this.#leases.uncertainty.leaseStart, this.fences.lastUsed.get(storageId(span.start)) ?? 0)
+    return 1 + Math.max(this.#leases.uncertainty.leaseStart, this.fences.lastUsed.get(storageOfKey(span.start)) ?? 0)
   }
 
   async prepare(request: PrepareRequest): Promise<Timestamp> {

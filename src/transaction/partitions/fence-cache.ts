@@ -5,9 +5,8 @@
  * after it has prepared the fence, and commits above every timestamp they were used at. A read that refills the cache
  * waits for that prepare.
  */
-import type { Timestamp } from '../../base/index.ts'
+import { storageOfKey, type Timestamp } from '../../base/index.ts'
 import type { PartitionDescriptor, PartitionReplica } from '../../replication/index.ts'
-import { storageId } from '../buffer/overlay.ts'
 
 /** A fence's key is the bare storage id. */
 export const fenceBytes = 4
@@ -20,7 +19,7 @@ interface Cached {
 
 /** Whether the key is the fence of the table that the partition starts inside. */
 export function isCachedFence({ start }: PartitionDescriptor, key: Uint8Array): boolean {
-  return key.length === fenceBytes && start.length > fenceBytes && storageId(start) === storageId(key)
+  return key.length === fenceBytes && start.length > fenceBytes && storageOfKey(start) === storageOfKey(key)
 }
 
 export class FenceCache {

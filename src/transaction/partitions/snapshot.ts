@@ -4,10 +4,9 @@
  * The first leaseholder that is read chooses the timestamp. A version slightly above it on another node may be older in
  * real time (the uncertainty interval). The snapshot then moves up to that version, if nothing it has read has changed.
  */
-import { DbError, ROW, type Step, type Timestamp, WAIT } from '../../base/index.ts'
+import { DbError, ROW, type Step, storageOfKey, type Timestamp, WAIT } from '../../base/index.ts'
 import { uncertaintyMicros } from '../../replication/index.ts'
 import type { Span } from '../../storage/index.ts'
-import { storageId } from '../buffer/overlay.ts'
 import { ReadSet, type ReadSpan } from '../read-set.ts'
 import { conflict, rerunStatement, storageEnd } from '../transaction.ts'
 import type { Barrier } from './barrier-gateway.ts'
@@ -192,7 +191,7 @@ export class Snapshot {
   }
 
   trackSpan({ start, end }: Span): void {
-    this.track(start, end ?? storageEnd(storageId(start)))
+    this.track(start, end ?? storageEnd(storageOfKey(start)))
   }
 
   track(start: Uint8Array, end: Uint8Array | undefined): void {

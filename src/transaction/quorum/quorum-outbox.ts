@@ -4,7 +4,7 @@
  *
  *   storage id 9 │ i64 transaction │ u32 ordinal of the first mutation  →  u8 level │ i64 seen │ (block key │ block draft)*
  */
-import { DbError, storageIds, type Timestamp } from '../../base/index.ts'
+import { DbError, storageIds, successor, type Timestamp } from '../../base/index.ts'
 import { ByteReader, ByteWriter } from '../../encoding/index.ts'
 import {
   type Consistency,
@@ -24,7 +24,7 @@ import {
 } from '../../replication/quorum/index.ts'
 import type { TransactionStore } from '../store.ts'
 import { readForUpdate, transact } from '../transact.ts'
-import { storageEnd, successor, type Transaction } from '../transaction.ts'
+import { storageEnd, type Transaction } from '../transaction.ts'
 
 export interface OutboxEntry {
   readonly key: Uint8Array

@@ -4,7 +4,7 @@
  *
  * It runs with or without a broker, so the outbox stays short and the feed's history needs no protection.
  */
-import { Mutex, type Timestamp } from '../../base/index.ts'
+import { Mutex, successor, type Timestamp } from '../../base/index.ts'
 import {
   decodeMessage,
   encodeMessage,
@@ -20,7 +20,7 @@ import type { FeedBatch, KeyChange } from '../feed/change-feed.ts'
 import { latestValue, readPage } from '../reads.ts'
 import type { TransactionStore } from '../store.ts'
 import { transact } from '../transact.ts'
-import { successor, type Transaction } from '../transaction.ts'
+import type { Transaction } from '../transaction.ts'
 import { readRecord, replaceRecord, streamKey, streamSpaces, streamSpan } from './keys.ts'
 
 const messageBytes = 64 * 1024

@@ -1,5 +1,5 @@
 /** Names the relation, in any database, that a storage key or an OID belongs to. */
-import { storageOfKey } from '../../../sql/execute/tables.ts'
+import { storageOfKey } from '../../../base/index.ts'
 import type { Database } from '../../../sql/session/database/database.ts'
 
 export interface RelationNames {

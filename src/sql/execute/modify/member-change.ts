@@ -6,7 +6,7 @@
  *
  * Not here: writing a row (modify.ts).
  */
-import { DbError } from '../../../base/index.ts'
+import { DbError, storageOfKey } from '../../../base/index.ts'
 import { forNoKeyUpdate } from '../../../transaction/index.ts'
 import type { RelationDescriptor } from '../../catalog/descriptors.ts'
 import type { Value } from '../../types/type.ts'
@@ -14,7 +14,6 @@ import { referencesToRows } from '../constraints/foreign-keys.ts'
 import type { TriggerEvent } from '../constraints/triggers.ts'
 import { type Eval, type Execution, evaluate, type NodeDescription, patiently } from '../execution.ts'
 import { relationOf } from '../scan/scan.ts'
-import { storageOfKey } from '../tables.ts'
 import { lockFound, type Recheck } from './lock-rows.ts'
 import { changeOf, type Delete, type Insert, Modify, type ModifyOptions, show, type Update } from './modify.ts'
 import type { PartitionRouter } from './partition-router.ts'

@@ -1,7 +1,6 @@
 /** Access to the one row of a table that a cursor has come to, by its key. */
-import { END, ROW, type Step, WAIT } from '../../../base/index.ts'
+import { END, ROW, type Step, storageOfKey, WAIT } from '../../../base/index.ts'
 import type { Eval, Execution, NodeDescription } from '../execution.ts'
-import { storageOfKey } from '../tables.ts'
 import { type ScanOptions, TableScan } from './scan.ts'
 
 export interface CurrentRowOptions extends ScanOptions {

@@ -1,6 +1,6 @@
 /** INSERT, UPDATE and DELETE: the rows to write as a plan, and the writer of the target table. */
 
-import { DbError } from '../../../base/index.ts'
+import { DbError, storageOfKey } from '../../../base/index.ts'
 import { coerce } from '../../bind/coerce.ts'
 import { relationEntry } from '../../bind/from.ts'
 import { defaultOf } from '../../bind/modify.ts'
@@ -17,7 +17,7 @@ import { partitionTest } from '../../execute/modify/partition-router.ts'
 import type { CompiledIndex, RowWriter } from '../../execute/modify/row-writer.ts'
 import type { Computation } from '../../execute/operators/basic.ts'
 import { RowDecoder } from '../../execute/scan/decoder.ts'
-import { type IndexAccess, storageOfKey, type TableAccess } from '../../execute/tables.ts'
+import type { IndexAccess, TableAccess } from '../../execute/tables.ts'
 import type { Expr, Modify, Query, Target } from '../../query.ts'
 import { compile } from '../expressions/compile.ts'
 import { exprText } from '../expressions/expr-text.ts'

@@ -50,11 +50,7 @@ function encryptionStatus({ rights, database, running }: CallContext): string {
   })
 }
 
-let registered = false
-
 export function registerEncryptionFunctions(): void {
-  if (registered) return
-  registered = true
   sessionFunction('lattice_rotate_master_key', rotateMasterKey)
   sessionFunction('lattice_rotate_data_key', rotateDataKey)
   sessionFunction('lattice_encryption_status', encryptionStatus)

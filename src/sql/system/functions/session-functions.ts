@@ -29,11 +29,7 @@ export function sessionFunction(source: string, code: Code): void {
   })
 }
 
-let registered = false
-
 export function registerSessionFunctions(): void {
-  if (registered) return
-  registered = true
   identity()
   settings()
   sequences()

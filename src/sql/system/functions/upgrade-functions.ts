@@ -11,10 +11,6 @@ function finalizeUpgrade(session: CallContext): number {
   return suspendFor(session.running!, finalizeUpgrade, () => cluster.finalizeUpgrade())
 }
 
-let registered = false
-
 export function registerUpgradeFunctions(): void {
-  if (registered) return
-  registered = true
   sessionFunction('lattice_finalize_upgrade', finalizeUpgrade)
 }

@@ -98,6 +98,27 @@ test('a repeatable read transaction keeps a table that the primary drops', async
   await assert.rejects(site.rows('table t'), { sqlstate: '42P01' })
 })
 
+for (const revoke of [
+  'revoke readers from u',
+  'revoke select on t from readers',
+  'alter table t enable row level security',
+])
+  test(`a repeatable read transaction obeys: ${revoke}`, async () => {
+    await using pair = await startPair()
+    const { site, replicate } = pair
+    await replicate(
+      'create table t as select 1 a; create role readers; create role u in role readers; grant select on t to readers',
+    )
+    const read = site.db.transaction(async (tx) => {
+      await tx.script(
+        'set transaction isolation level repeatable read; set local role u; set local row_security = off; table t',
+      )
+      await replicate(revoke)
+      await tx.query('table t')
+    })
+    await assert.rejects(site.drive(read), { sqlstate: '42501' })
+  })
+
 test('a standby waits for an unreachable archive, and reports a gap or another archive', async () => {
   await using pair = await startPair()
   const { cluster, site, replicate } = pair

@@ -130,6 +130,24 @@ test('past snapshots are read-only, and have the present role attributes', async
   await c('reset lattice.as_of')
 })
 
+test('a view does not admit a removed member under a past snapshot', async () => {
+  await su('create role staff role b')
+  await a(`create table secret as select 1 n; create table reader as select 'staff'::name grp, 'b' usr;
+    create view by_role as select n from secret where pg_has_role('staff', 'member');
+    create view by_join as select n from secret join reader on pg_has_role(grp, 'member');
+    create view me as select from reader where usr = current_user;
+    create view nested as select n from secret where exists (table me);
+    create view plain as select n from secret, reader; grant select on by_role, by_join, nested, plain to b`)
+  const [position] = await b('select pg_current_wal_lsn()::text')
+  await su('revoke staff from b; delete from a.reader')
+  const inThePast = async (view: string): Promise<unknown[]> => {
+    await b(`begin isolation level repeatable read; set transaction snapshot '${position}'`)
+    return b(`table a.${view}`).finally(() => b('rollback'))
+  }
+  assert.deepEqual([await inThePast('by_role'), await inThePast('plain')], [[], [1]])
+  for (const view of ['by_join', 'nested']) await assert.rejects(inThePast(view), { code: '0A000', message: /view/ })
+})
+
 test('a policy does not admit a removed member under a past snapshot', async () => {
   await a(`create table member (name text); insert into member values ('b'); grant select on member to b;
     create function is_member() returns boolean stable language sql as 'select current_user in (table a.member)'`)
@@ -259,7 +277,8 @@ test('statement_timeout and statement memory reach into a built-in call', async 
   for (const call of [
     "array_fill(repeat('a', 10000), array[10000])",
     "replace(repeat('a', 10000), 'a', repeat('b', 10000))",
-    "reverse(repeat('a', 1000000))",
+    "reverse(repeat('a', 3000000))",
+    "to_tsvector(repeat('a', 1000000))",
     "('[' || repeat('1,', 1000000) || '1]')::jsonb",
   ])
     await assert.rejects(

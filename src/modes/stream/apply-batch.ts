@@ -27,6 +27,8 @@ export interface BatchHost {
   readonly stats: { appliedRows: number; conflicts: number }
   /** Whether the tables have several owners, who must not delay each other. */
   readonly isShared: boolean
+  /** By owner: when a table last exceeded its time in a shared batch, on the monotonic clock. */
+  readonly slowOwners?: Map<number, number>
   applier(databaseOid: number): Applier
 }
 
@@ -43,6 +45,8 @@ export class TableFailure extends DbError {
 const flushRows = 4096
 /** The time that one table may take of a batch which other owners wait for, and the addition for each row. */
 const [sharedLimitMs, rowLimitMs] = [3_000, 2]
+/** The first of these for an owner who has exceeded it, and how long that lasts. Its rows then merge outside shared batches. */
+const [slowOwnerLimitMs, slowOwnerMicros] = [100, 3_600e6]
 /** A function can raise any SQLSTATE, so a table is paused after this many transient errors in a row from its functions. */
 const maxRetries = 5
 const retries = new WeakMap<RelationDescriptor, number>()
@@ -139,9 +143,11 @@ export class ApplyBatch {
   async #runAsOwner(session: WorkerContext, table: RelationDescriptor, steps: Writing, rows: number): Promise<void> {
     const { clock } = session
     const name = table.streamName!
-    const left = this.#allowances.get(name) ?? this.#limitMs
-    const limitMs = left === undefined ? undefined : Math.max(1, Math.ceil(left + rows * rowLimitMs))
     const began = clock.monotonicMicros()
+    const { isShared, slowOwners } = this.#host
+    const isSlow = isShared && began - (slowOwners?.get(table.owner) ?? Number.NEGATIVE_INFINITY) < slowOwnerMicros
+    const left = this.#allowances.get(name) ?? (isSlow ? slowOwnerLimitMs : this.#limitMs)
+    const limitMs = left === undefined ? undefined : Math.max(1, Math.ceil(left + rows * rowLimitMs))
     const elapsedMs = (): number => (clock.monotonicMicros() - began) / 1000
     try {
       await drive(
@@ -151,6 +157,7 @@ export class ApplyBatch {
       )
       if (limitMs !== undefined) this.#allowances.set(name, limitMs - elapsedMs())
     } catch (error) {
+      if (error instanceof TimeLimitExceeded) slowOwners?.set(table.owner, began)
       if (error instanceof DbError && (error instanceof TimeLimitExceeded || isCausedByTable(table, error)))
         throw new TableFailure(name, error)
       throw error

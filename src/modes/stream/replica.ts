@@ -55,6 +55,7 @@ function isConflict(error: DbError): boolean {
 }
 
 export class Replica implements BatchHost {
+  readonly slowOwners = new Map<number, number>()
   readonly database: Database
   readonly scope: Scope
   readonly log: StreamLog

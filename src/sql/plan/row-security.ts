@@ -9,17 +9,21 @@
  *
  * Not here: CREATE POLICY (ddl/access/policies.ts), keeping hidden rows from the query's conditions (barrier.ts).
  */
+
 import { DbError } from '../../base/index.ts'
+import { functionRow } from '../bind/calls.ts'
 import { forEachChild, forEachQueryExpr, forEachSubquery } from '../bind/scope.ts'
 import { isInvoker, openView, substitute, type ViewEvent } from '../bind/view-target.ts'
 import type { Policy, RelationDescriptor } from '../catalog/descriptors.ts'
 import { isSecured, Rights } from '../catalog/privileges.ts'
 import type { RowRule } from '../execute/modify/modify.ts'
 import type { Expr, Query } from '../query.ts'
-import { boolOid } from '../types/oids.ts'
+import { boolOid, firstUserOid } from '../types/oids.ts'
 import { compile } from './expressions/compile.ts'
 import { checkRights } from './query-privileges.ts'
 import type { PlanScope } from './scope.ts'
+
+const roleFunctions = /^((current_|session_)?user|current_role|getpgusername|pg_has_role|has_.*_privilege)$/
 
 type Command = 'r' | 'a' | 'w' | 'd'
 
@@ -118,6 +122,38 @@ function mayReadRows(rights: Rights, test: Expr): boolean {
   return found
 }
 
+/** Another role's view that asks who is reading, and may look that up in other rows, acts as a policy with a subquery. */
+export function noteViewFilter({ builder }: PlanScope, view: RelationDescriptor, query: Query): void {
+  const { context } = builder
+  const { rights, catalog } = context.names
+  if (view.oid < firstUserOid || rights.owns(view.owner) || rights.role.bypassRls || isInvoker(view)) return
+  let [asksRole, sources] = [false, 0]
+  const visitExpr = (e: Expr): void => {
+    const isRoutine = 'func' in e && (catalog.function(e.func)?.volatility ?? 'i') !== 'i'
+    const name = e.kind === 'sqlvalue' ? e.name : 'func' in e ? functionRow(context, e.func)?.name : undefined
+    asksRole ||= isRoutine || roleFunctions.test(name ?? '')
+    if (isRoutine) sources++
+    if (e.kind === 'sublink') visit(e.query)
+    forEachChild(e, visitExpr)
+  }
+  const visit = (part: Query): void => {
+    for (const entry of part.entries) {
+      const inner = entry.kind === 'relation' ? catalog.relation(entry.relation) : undefined
+      if (inner === undefined) continue
+      if (inner.relkind !== 'v' || seen.has(inner)) sources++
+      else {
+        seen.add(inner)
+        visit(inner.view!)
+      }
+    }
+    forEachQueryExpr(part, visitExpr)
+    forEachSubquery(part, visit)
+  }
+  const seen = new Set([view])
+  visit(query)
+  if (asksRole && sources > 1) builder.policyReadsRows = `the filter of view "${view.name}"`
+}
+
 /** The conditions under which rows of an entry are there for the query. */
 export function rowConditions(scope: PlanScope, entry: number, table: RelationDescriptor): Expr[] {
   const { modify, command, marks } = scope.query
@@ -132,7 +168,8 @@ export function rowConditions(scope: PlanScope, entry: number, table: RelationDe
   if (!isTarget || command === 'merge' || readsTarget(scope.query)) commands.push('r')
   const tests = commands.flatMap((c) => rulesFor(rights, table, c, false).map((r) => r.test))
   checkTests(rights, table, tests)
-  if (tests.some((test) => mayReadRows(rights, test))) scope.builder.policyReadsRows = table.name
+  if (tests.some((test) => mayReadRows(rights, test)))
+    scope.builder.policyReadsRows = `row-level security policy of "${table.name}"`
   return tests.map((test) => over(table, entry, test))
 }
 

@@ -13,7 +13,7 @@ export class TimeLimitExceeded extends DbError {
   constructor(limitMs: number) {
     super(
       'query_canceled',
-      `a function or a lock wait took more than ${Math.round(limitMs / 1000)} s, while other work was waiting`,
+      `a function or a lock wait took more than ${Math.round(limitMs / 100) / 10} s, while other work was waiting`,
       {
         hint: 'Look for a slow function, or a transaction that holds a lock on the object.',
       },

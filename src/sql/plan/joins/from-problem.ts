@@ -51,7 +51,7 @@ import { memberPaths } from '../paths/member-paths.ts'
 import { membersOf } from '../paths/members.ts'
 import { planQuery } from '../plan-query.ts'
 import { ownerRights, requireBuiltinExecute } from '../query-privileges.ts'
-import { rowConditions, viewReader } from '../row-security.ts'
+import { noteViewFilter, rowConditions, viewReader } from '../row-security.ts'
 import { PlanScope, refersOut } from '../scope.ts'
 import { tablePlanners } from '../table-planner.ts'
 import { withoutUnread } from '../unread-columns.ts'
@@ -145,6 +145,7 @@ function addEntry(problem: Problem, scope: PlanScope, index: number, nullable: b
     const view = viewQuery(scope, entry.relation)
     if (view !== undefined) {
       const descriptor = scope.builder.context.names.catalog.relation(entry.relation)
+      if (descriptor !== undefined) noteViewFilter(scope, descriptor, view)
       return addQuery(view, viewReader(scope, descriptor), descriptor !== undefined && isBarrier(descriptor))
     }
     // A sequence is read like a system relation: its one row is not in the store.

@@ -46,18 +46,14 @@ export function requireWritable(session: StatementContext, plan: Plan): void {
 
 /** Throws if a policy would read past rows, which would still admit a member who has been removed. */
 export function requirePresentPolicies(session: StatementContext, plan: Plan): void {
-  const table = plan.builder.policyReadsRows
-  if (table === undefined) return
+  const filter = plan.builder.policyReadsRows
+  if (filter === undefined) return
   const tx = session.tx!
   if (tx.readsStale || hasImportedSnapshot(tx) || session.asOf.catalog !== undefined)
-    throw new DbError(
-      'feature_not_supported',
-      `row-level security policy of "${table}" cannot be checked in the past`,
-      {
-        detail: 'The policy has a subquery or calls a function, which would read past rows.',
-        hint: 'Read the table in a transaction without SET TRANSACTION SNAPSHOT, lattice.as_of and lattice.max_staleness, or as a role with BYPASSRLS.',
-      },
-    )
+    throw new DbError('feature_not_supported', `${filter} cannot be checked in the past`, {
+      detail: 'It has a subquery or a join, or calls a function, which would read past rows.',
+      hint: 'Read the table in a transaction without SET TRANSACTION SNAPSHOT, lattice.as_of and lattice.max_staleness, or as a role with BYPASSRLS.',
+    })
 }
 
 /** The transaction's work relies on the definitions of the tables that the plan writes to, as they are known now. */

@@ -1,10 +1,12 @@
 /** lattice.as_of: read-only transactions at a past timestamp, with the tables as they were defined then. */
+
 import { formatTime, parseTime } from '../../../backup/time-text.ts'
 import { DbError, type Timestamp } from '../../../base/index.ts'
 import type { Transaction } from '../../../transaction/index.ts'
 import { readHistoryWindow, windowStart } from '../../../transaction/protections.ts'
-import type { Catalog, Change } from '../../catalog/catalog.ts'
+import type { Catalog } from '../../catalog/catalog.ts'
 import { readCatalogAt } from '../../catalog/catalog-history.ts'
+import { PresentPrivileges } from '../../catalog/present-privileges.ts'
 import { supports, tableTraits } from '../../catalog/table-traits.ts'
 import type { Identity, NodeAccess } from '../contexts.ts'
 
@@ -22,22 +24,6 @@ interface PastView {
   keepsDropped(): boolean
 }
 
-/** Adds the present roles and databases, and gives functions their present owners and grants. */
-function withPresentPrivileges(past: Catalog, present: Catalog): Catalog {
-  const functions = Array.from(past.functions(), (f) => {
-    const now = present.function(f.oid)
-    const { owner, acl } = now ?? f
-    return {
-      ...f,
-      owner,
-      acl,
-      securityDefiner: f.securityDefiner && now?.securityDefiner === true && owner === f.owner,
-    }
-  })
-  const all = [...present.roles(), ...present.databases(), ...functions]
-  return past.with(all.map((d): Change => ({ kind: d.kind, oid: d.oid, sub: 0, descriptor: d })))
-}
-
 export class AsOf {
   readonly #session: Identity & NodeAccess
   readonly #views = new Map<string, PastView>()
@@ -45,7 +31,7 @@ export class AsOf {
   #selected: PastView | undefined
   /** The view of the current transaction. */
   #pinned: PastView | undefined
-  #merged: { readonly past: Catalog; readonly present: Catalog; readonly catalog: Catalog } | undefined
+  readonly #privileges = new PresentPrivileges()
 
   constructor(session: Identity & NodeAccess) {
     this.#session = session
@@ -54,14 +40,10 @@ export class AsOf {
   /** Undefined in the present. */
   get catalog(): Catalog | undefined {
     const past = (this.#pinned ?? this.#selected)?.catalog
-    if (past === undefined) return undefined
-    const present = this.#session.database.catalog(this.#session.databaseOid)
-    if (this.#merged?.past !== past || this.#merged.present !== present)
-      this.#merged = { past, present, catalog: withPresentPrivileges(past, present) }
-    return this.#merged.catalog
+    return past && this.#privileges.over(past, this.#session.database.catalog(this.#session.databaseOid))
   }
 
-  /** Past table privileges and policies would otherwise let a role undo a REVOKE. */
+  /** A dropped table has no present privileges, and a policy cannot hide past rows. */
   #requirePrivilege(): void {
     const { rights } = this.#session
     if (!rights.superuser && !(rights.roles.has(readAllData) && rights.role.bypassRls))

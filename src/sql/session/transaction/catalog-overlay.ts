@@ -8,9 +8,11 @@
  *
  * Not here: writing the changes to the store (session.ts), who may change what (ddl/object-locks.ts).
  */
+
 import { DbError } from '../../../base/index.ts'
 import type { Catalog, Change } from '../../catalog/catalog.ts'
 import type { RelationDescriptor } from '../../catalog/descriptors.ts'
+import { PresentPrivileges } from '../../catalog/present-privileges.ts'
 
 export class OwnCatalog {
   readonly #everybodys: () => Catalog
@@ -22,13 +24,15 @@ export class OwnCatalog {
   #atSnapshot: Catalog | undefined
   /** On a standby, the catalog of a lasting snapshot: no table lock holds back replayed DDL. */
   #pinned: Catalog | undefined
+  readonly #privileges = new PresentPrivileges()
 
   constructor(everybodys: () => Catalog) {
     this.#everybodys = everybodys
   }
 
   get current(): Catalog {
-    const now = this.#pinned ?? this.#everybodys()
+    const present = this.#everybodys()
+    const now = this.#pinned === undefined ? present : this.#privileges.over(this.#pinned, present)
     if (this.#changes.length === 0) return now
     if (this.#base !== now || this.#laid === undefined) {
       this.#base = now

@@ -1,7 +1,9 @@
 /**
  * All planted bugs.
  */
+
 import type { Plant } from '../plant.ts'
+import { accessPlants } from './access.ts'
 import { feedPlants } from './feed.ts'
 import { historyPlants } from './history.ts'
 import { leasePlants } from './leases.ts'
@@ -33,6 +35,7 @@ export const plants: readonly Plant[] = [
   ...operationPlants,
   ...historyPlants,
   ...repairPlants,
+  ...accessPlants,
   ...toolPlants,
   ...timeSeriesPlants,
   ...queryPlants,

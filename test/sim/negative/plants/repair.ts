@@ -1,7 +1,7 @@
 /** Planted bugs of self-repair, the scrub, placement rules and the outboxes. */
 import type { Plant } from '../plant.ts'
 
-const plantOf =
+export const plantOf =
   (test: string) =>
   (name: string, breaks: string, guards: RegExp, file: string, find: string, replace: string): Plant => ({
     name,

@@ -74,6 +74,7 @@ const alone = [
   'src/sql/functions/registry.test.ts',
   'src/sql/methods/index-method.test.ts',
   'src/sql/methods/table-method.test.ts',
+  'src/testing/sim-test.test.ts',
   'test/models/graph-traversal.test.ts',
   'test/sql/reference/reference.test.ts',
 ]

@@ -42,7 +42,9 @@ async function runBatch(files: readonly string[], { cwd, report, log }: RunOptio
   let failures = 0
   let failuresBefore = 0
   let succeeded = false
-  const fail = (name: string, cause: string): void => {
+  const fail = (name: string, text: string): void => {
+    // A replay command names the process's main file.
+    const cause = text.replace(/(node --test .*)test\/runner\/batch\.ts/g, `$1${current()}`)
     failures++
     report.failed(current(), name, cause)
     log(`FAIL ${current()}: ${name}\n${cause}\n`)

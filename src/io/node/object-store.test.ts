@@ -58,7 +58,7 @@ async function scripted(
     done()
     return { cancel() {} }
   }
-  const random = { below: (bound: number) => bound, bytes: () => new Uint8Array() }
+  const random = { below: (bound: number) => bound - 1, bytes: () => new Uint8Array() }
   const endpoint = `http://127.0.0.1:${(server.address() as AddressInfo).port}`
   const location = `s3://bucket?endpoint=${endpoint}${parameters}`
   return { store: new S3ObjectStore({ tasks: { after }, random }, location, {}), delays, requests }

@@ -77,7 +77,7 @@ export class Changes {
     if (change.kind === 'locks') {
       this.#host.clockGuard.check()
       if (replica.damage !== undefined) throw new DbError('object_not_in_prerequisite_state', replica.damage)
-      this.#host.machine.importLocks(replica, Buffer.from(change.locks, 'base64'))
+      this.#host.machine.events.importLocks(Buffer.from(change.locks, 'base64'))
       return undefined
     }
     if (change.kind === 'confirm') return this.#merges.serve(replica, change)
@@ -221,10 +221,10 @@ export class Changes {
     const { machine, transport } = this.#host
     replica.frozen = true
     try {
-      const locks = Buffer.from(machine.exportLocks(replica)).toString('base64')
+      const locks = Buffer.from(machine.events.exportLocks(replica)).toString('base64')
       await changeRpc.call(transport, to, { kind: 'locks', partition: replica.partition.id, locks }, transferMs)
       if (!replica.serving || !replica.transfer(to)) throw notLeading(replica.partition.id)
-      await until(this.#host, replica, () => replica.raft.role !== 'leader' || !replica.transferring, transferMs)
+      await until(this.#host, replica, () => replica.raft.role !== 'leader' || !replica.raft.transferring, transferMs)
       if (replica.raft.role === 'leader')
         throw new DbError('object_not_in_prerequisite_state', `node ${to} did not take the leadership`)
     } finally {

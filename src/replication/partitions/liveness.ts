@@ -113,19 +113,13 @@ interface Support {
 }
 
 export class NodeLiveness {
+  readonly #options: LivenessOptions
   readonly #self: number
-  readonly #incarnation: number
   readonly #clock: HybridClock
   readonly #guard: ClockGuard
-  readonly #wall: () => number
   readonly #now: () => number
   readonly #started: number
   readonly #fresh: boolean
-  readonly #life: number
-  readonly #durable: () => number
-  readonly #full: () => boolean
-  readonly #lost: () => void
-  readonly #presumes: LivenessOptions['presumes']
   /** Other nodes whose disks are full. */
   readonly #fullNodes = new Set<number>()
   /** What was durable when this life began. */
@@ -140,34 +134,15 @@ export class NodeLiveness {
   /** What others promised to us. */
   readonly #supports = new Map<number, Support>()
 
-  constructor({
-    self,
-    incarnation,
-    life,
-    clock,
-    guard,
-    wall,
-    now,
-    fresh,
-    durable,
-    full,
-    lost,
-    presumes,
-  }: LivenessOptions) {
-    this.#presumes = presumes
-    this.#self = self
-    this.#incarnation = incarnation
-    this.#clock = clock
-    this.#guard = guard
-    this.#wall = wall
-    this.#now = now
-    this.#started = now()
-    this.#fresh = fresh
-    this.#life = life
-    this.#durable = durable
-    this.#full = full
-    this.#lost = lost
-    this.#found = durable()
+  constructor(options: LivenessOptions) {
+    this.#options = options
+    this.#self = options.self
+    this.#clock = options.clock
+    this.#guard = options.guard
+    this.#now = options.now
+    this.#fresh = options.fresh
+    this.#started = options.now()
+    this.#found = options.durable()
   }
 
   /** False for one lease duration after a restart: promises of the former life may still be counted on. */
@@ -184,7 +159,7 @@ export class NodeLiveness {
 
   /** Whether the node is reachable, as far as is known. No safety property rests on this. */
   hears(node: number, withinMicros = leaseMicros): boolean {
-    return this.responded(node, withinMicros) || this.#presumes(node, withinMicros)
+    return this.responded(node, withinMicros) || this.#options.presumes(node, withinMicros)
   }
 
   /** Whether the node has answered a heartbeat lately. */
@@ -194,12 +169,12 @@ export class NodeLiveness {
 
   /** Whether the node's disk has room, as far as it has said. */
   hasRoom(node: number): boolean {
-    return node === this.#self ? !this.#full() : !this.#fullNodes.has(node)
+    return node === this.#self ? !this.#options.full() : !this.#fullNodes.has(node)
   }
 
   /** Whether no node is known to have a full disk. */
   get allHaveRoom(): boolean {
-    return this.#fullNodes.size === 0 && !this.#full()
+    return this.#fullNodes.size === 0 && !this.#options.full()
   }
 
   /** Whether the node's promise to us holds now. */
@@ -257,10 +232,10 @@ export class NodeLiveness {
     out.f64(this.#now())
     out.f64(this.#clock.next() + this.#room())
     out.f64(heard === undefined ? -1 : this.#now() - heard)
-    out.f64(this.#incarnation)
-    out.f64(this.#life)
-    out.f64(this.#durable())
-    out.u8(this.#full() ? 1 : 0)
+    out.f64(this.#options.incarnation)
+    out.f64(this.#options.life)
+    out.f64(this.#options.durable())
+    out.u8(this.#options.full() ? 1 : 0)
     return out.copy()
   }
 
@@ -287,7 +262,7 @@ export class NodeLiveness {
     if (kind !== supportKind && kind !== echoKind)
       throw new DbError('protocol_violation', `liveness message of kind ${kind}`)
     const incarnation = view.getFloat64(17)
-    if (view.getFloat64(25) > this.#found) this.#lost()
+    if (view.getFloat64(25) > this.#found) this.#options.lost()
     this.#measure(from, this.#now() - sent)
     const silent = this.#now() - (this.#heard.get(from) ?? Number.NEGATIVE_INFINITY) > leaseMicros
     this.#heard.set(from, this.#now())
@@ -354,9 +329,9 @@ export class NodeLiveness {
     out.u8(promises ? supportKind : echoKind)
     out.f64(sent)
     out.f64(ceiling)
-    out.f64(this.#incarnation)
+    out.f64(this.#options.incarnation)
     out.f64(this.#logs.get(from)?.before ?? 0)
-    out.f64(this.#wall())
+    out.f64(this.#options.wall())
     out.f64(this.#clock.last)
     out.u8(this.#guard.trusted ? 1 : 0)
     return out.copy()

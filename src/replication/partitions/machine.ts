@@ -15,7 +15,18 @@ export const kindBase = 4
 /** First kind that belongs to the machine. */
 export const firstMachineKind = 16
 
+/** Tells the leaseholder when a lease begins, ends or moves. */
+export interface LeaseEvents {
+  /** The replica serves from now on. The clock is above every timestamp that earlier leaseholders may have served. */
+  leaseAcquired(replica: PartitionReplica): void
+  leaseLost(replica: PartitionReplica): void
+  /** A cooperative transfer carries the partition's row locks to the next leaseholder. */
+  exportLocks(replica: PartitionReplica): Uint8Array
+  importLocks(locks: Uint8Array): void
+}
+
 export interface PartitionMachine {
+  readonly events: LeaseEvents
   /** A replica was opened, or a snapshot has replaced what it holds: read what is kept beside rows. */
   opened(replica: PartitionReplica): Promise<void>
   /**
@@ -35,9 +46,6 @@ export interface PartitionMachine {
     transactionId: number,
     index: number,
   ): Promise<() => unknown> | undefined
-  /** This replica serves from now on; the clock stands above all that others may have served. */
-  leaseAcquired(replica: PartitionReplica): void
-  leaseLost(replica: PartitionReplica): void
   /** Whether the partition may be cut now: nothing prepared or in flight lies in it. False: ask again a little later. */
   quiescent(replica: PartitionReplica): boolean
   /** Whether a large commit is in progress. A split would block other writers while it waited for that. */
@@ -54,9 +62,6 @@ export interface PartitionMachine {
   /** What followers must have beside rows and their addressed keys: goes with snapshots. */
   exportState(replica: PartitionReplica): Uint8Array
   importState(replica: PartitionReplica, state: Uint8Array): void
-  /** For a cooperative transfer: what the next leaseholder should know of locks; and taking it in. */
-  exportLocks(replica: PartitionReplica): Uint8Array
-  importLocks(replica: PartitionReplica, locks: Uint8Array): void
   /** The replica is gone from this node. */
   removed(replica: PartitionReplica): void
 }

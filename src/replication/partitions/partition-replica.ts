@@ -90,9 +90,7 @@ export class PartitionReplica {
   readonly #host: ReplicaHost
   readonly #log: CommitLog
   readonly #pending = new Map<number, Pending>()
-  readonly #reads = new Map<number, (index: number | undefined) => void>()
   readonly #waiters: { readonly index: number; readonly done: () => void }[] = []
-  #nextRead = 1
   #durable: number
   /** Syncs under way, oldest first, with what leaves when they are done. */
   readonly #syncs: Sync[] = []
@@ -256,14 +254,6 @@ export class PartitionReplica {
     return true
   }
 
-  /** The index at which a read is linearizable here, once a quorum has confirmed the leadership; undefined: no longer. */
-  readIndex(): Promise<number | undefined> {
-    const token = this.#nextRead++
-    if (!this.raft.readIndex(token)) return Promise.resolve(undefined)
-    this.schedule()
-    return new Promise((done) => this.#reads.set(token, done))
-  }
-
   /** Applies what is known to be committed, after opening. */
   replay(): Promise<void> {
     this.#apply()
@@ -362,10 +352,6 @@ export class PartitionReplica {
     if (ready.lostLeadership) this.#loseLeadership()
     if (ready.becameLeader) this.#host.clock.observe(this.raft.electionCeiling)
     if (ready.snapshot !== undefined) this.#host.snapshots.receive(this, ready.snapshot)
-    for (const { token, index } of ready.reads) {
-      this.#reads.get(token)?.(index)
-      this.#reads.delete(token)
-    }
     this.#apply()
   }
 
@@ -516,24 +502,17 @@ export class PartitionReplica {
     this.serving = true
     this.load = new LoadSampler()
     this.forgetLease()
-    this.#host.machine.leaseAcquired(this)
+    this.#host.machine.events.leaseAcquired(this)
     this.#host.routes.update(this)
   }
 
   #loseLeadership(): void {
     this.forgetLease()
-    for (const done of this.#reads.values()) done(undefined)
-    this.#reads.clear()
     this.frozen = this.#sealing = false
     if (!this.serving) return
     this.serving = false
-    this.#host.machine.leaseLost(this)
+    this.#host.machine.events.leaseLost(this)
     this.#host.routes.update(this)
-  }
-
-  /** A cooperative transfer has ended without a new leader. */
-  get transferring(): boolean {
-    return this.raft.transferring !== 0
   }
 
   #loadWanted(): void {

@@ -7,7 +7,7 @@ import { makePlan } from '../plan/plan.ts'
 import type { Identity, PreparedStatements, RoutineContext, StatementLifecycle, Waiting } from '../session/contexts.ts'
 import { withKeys } from '../session/portals/current-row.ts'
 import { type Cursor, cursorNamed, openCursor, type Passage } from '../session/portals/cursor.ts'
-import type { Command, CommandTable } from '../session/portals/utility-portal.ts'
+import { type Command, type CommandTable, PlainPortal } from '../session/portals/utility-portal.ts'
 import { requireUnrestricted } from '../session/restricted.ts'
 import type { Field, Portal, RowSink } from '../session-api.ts'
 
@@ -64,10 +64,8 @@ export function fetchPortal(session: RoutineContext & StatementLifecycle, node: 
   return new FetchPortal(session, cursorNamed(session, node.portalname), node, last)
 }
 
-class FetchPortal implements Portal {
-  readonly fields: readonly Field[] | undefined
-  readonly copy = undefined
-  tag = ''
+class FetchPortal extends PlainPortal {
+  override readonly fields: readonly Field[] | undefined
   readonly #session: StatementLifecycle & Waiting
   readonly #cursor: Cursor
   readonly #node: any
@@ -77,6 +75,7 @@ class FetchPortal implements Portal {
   #count = 0
 
   constructor(session: StatementLifecycle & Waiting, cursor: Cursor, node: any, last: boolean) {
+    super()
     this.#session = session
     this.#cursor = cursor
     this.#node = node
@@ -115,17 +114,10 @@ class FetchPortal implements Portal {
     return this.#last ? this.#session.finishImplicit() : END
   }
 
-  ready(): Promise<void> {
+  override ready(): Promise<void> {
     return this.#session.ready()
   }
-  copyIn(): Step {
-    throw new DbError('protocol_violation', 'unexpected copy data')
-  }
-  copyDone(): Step {
-    throw new DbError('protocol_violation', 'unexpected end of copy')
-  }
-  copyFail(): void {}
-  close(): void {
+  override close(): void {
     this.#timer?.cancel()
   }
 }

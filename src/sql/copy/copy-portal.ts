@@ -3,12 +3,14 @@
  *
  * COPY TO formats the rows of a plan. COPY FROM is in copy-in.ts.
  */
+
 import { DbError, END, type Step, WAIT } from '../../base/index.ts'
 import { ByteWriter } from '../../encoding/index.ts'
 import { lookUpRelation } from '../bind/from.ts'
 import { contextOf } from '../ddl/context.ts'
 import type { Node } from '../parse/parser.ts'
 import type { CommandContext, Planning, RoutineContext, StatementLifecycle } from '../session/contexts.ts'
+import { PlainPortal } from '../session/portals/utility-portal.ts'
 import type { Portal, RowSink } from '../session-api.ts'
 import { CopyIn, columnsOf } from './copy-in.ts'
 import { binarySignature, type CopyOptions, checkForcedColumns, copyOptions, RowWriterText } from './format.ts'
@@ -25,10 +27,8 @@ export function copyPortal(session: CommandContext, node: any, text: string, las
   return new CopyOut(session, node, options, text, last)
 }
 
-class CopyOut implements Portal {
-  readonly fields = undefined
-  readonly copy: Portal['copy']
-  tag = ''
+class CopyOut extends PlainPortal {
+  override readonly copy: Portal['copy']
   readonly #session: RoutineContext & StatementLifecycle
   readonly #inner: Portal
   readonly #last: boolean
@@ -48,6 +48,7 @@ class CopyOut implements Portal {
     text: string,
     last: boolean,
   ) {
+    super()
     this.#session = session
     this.#last = last
     this.#options = options
@@ -110,17 +111,10 @@ class CopyOut implements Portal {
     if (this.#last && this.#session.finishImplicit() === WAIT) return WAIT
     return END
   }
-  ready(): Promise<void> {
+  override ready(): Promise<void> {
     return this.#session.ready()
   }
-  copyIn(): Step {
-    throw new DbError('protocol_violation', 'unexpected copy data')
-  }
-  copyDone(): Step {
-    throw new DbError('protocol_violation', 'unexpected end of copy')
-  }
-  copyFail(): void {}
-  close(): void {
+  override close(): void {
     this.#inner.close()
   }
 }

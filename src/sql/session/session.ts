@@ -449,9 +449,6 @@ export class Session implements SqlSession, CommandContext {
   }
   cancel(error = new DbError('query_canceled', 'canceling statement due to user request')): void {
     this.cancelled = error
-    this.#abortWaits(error)
-  }
-  #abortWaits(error: DbError): void {
     this.owner.waiting?.abort(error)
     this.owner.remote?.abort(error)
     this.reading.abort(error)

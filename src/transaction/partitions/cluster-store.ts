@@ -45,6 +45,9 @@ const chunksAfterMicros = 60_000_000
 /** A proposal that no quorum has answered for so long is of unknown outcome. */
 const unansweredMicros = 3_000_000
 
+/** The failures that `tryDelete` retries. Others, such as disk_full, would recur at once. */
+const transient = ['serialization_failure', 'connection_failure']
+
 /** A request to take a table lock. One to release all of an owner's locks ends after the session. */
 const tableLock = struct({ take: flag, session: i64, mode: u8, wait: flag, table: text })
 const tableOwner = struct({ take: flag, session: i64 })
@@ -267,7 +270,7 @@ export class ClusterStore extends StoreState implements TransactionStore {
       (error) => {
         if (this.io.dead) return
         if (!(error instanceof DbError)) this.io.fatal('could not delete keys', error)
-        else if (error.retryable && !this.#sweep.stopped) this.tryDelete(keys, done)
+        else if (transient.includes(error.code) && !this.#sweep.stopped) this.tryDelete(keys, done)
         else done?.(false)
       },
     )
@@ -378,14 +381,11 @@ export class ClusterStore extends StoreState implements TransactionStore {
 
   /** Releases what messages that were lost, or leases that moved, have left locked. */
   async #releaseEnded(): Promise<void> {
-    const owners = this.leaseholder.locks.transactions()
-    for (const name of this.#tableOwners.keys()) {
-      const [node, transaction] = name.split(':').map(Number)
-      owners.set(node, [...(owners.get(node) ?? []), transaction])
-    }
-    for (const [node, transactions] of owners) {
-      const out = new ByteWriter(8 * transactions.length)
-      for (const t of transactions) out.i64(t)
+    const names = [...this.leaseholder.locks.byName.keys(), ...this.#tableOwners.keys()]
+    const ids = names.map((name) => name.split(':').map(Number))
+    for (const [node, owners] of Map.groupBy(ids, ([gateway]) => gateway)) {
+      const out = new ByteWriter(8 * owners.length)
+      for (const [, transaction] of owners) out.i64(transaction)
       try {
         const read = new ByteReader(await this.host.transport.request(node, serviceEnded, out.copy(), sweepMs * 2))
         while (!read.done) {

@@ -1,5 +1,5 @@
 /** Commit-time validation at the leaseholder: a transaction's locked rows, read spans and appended keys must be unchanged. */
-import { END, maxTimestamp, ROW, type Timestamp, WAIT } from '../../base/index.ts'
+import { END, maxTimestamp, ROW, successor, type Timestamp, WAIT } from '../../base/index.ts'
 import type { Engine, Found, Span } from '../../storage/index.ts'
 import { keyText, textKey } from '../buffer/key-text.ts'
 import { conflict } from '../transaction.ts'
@@ -89,9 +89,7 @@ export class CommitValidator {
   /** Looks only at SSTables with versions after `at`. Reading many cold rows instead would restart the check for each block. */
   #isUntouched(key: Uint8Array, at: Timestamp, upTo: Timestamp): boolean {
     if (at < this.#engine.collectedBefore) return false
-    const end = new Uint8Array(key.length + 1)
-    end.set(key)
-    return this.#engine.changed({ start: key, end }, at, upTo, this.#found) === END
+    return this.#engine.changed({ start: key, end: successor(key) }, at, upTo, this.#found) === END
   }
 
   #checkTail(

@@ -107,12 +107,7 @@ function transactionOf(name: string): number {
 
 /** One cycle through each set of transactions that wait for each other. Depth-first. */
 export function cyclesOf(edges: readonly Edge[]): string[][] {
-  const next = new Map<string, string[]>()
-  for (const [from, to] of edges) {
-    const list = next.get(from)
-    if (list === undefined) next.set(from, [to])
-    else list.push(to)
-  }
+  const next = Map.groupBy(edges, ([waiter]) => waiter)
   const out: string[][] = []
   const done = new Set<string>()
   for (const start of next.keys()) {
@@ -127,7 +122,7 @@ export function cyclesOf(edges: readonly Edge[]): string[][] {
     if (!done.has(start)) enter(start)
     while (path.length > 0) {
       const name = path[path.length - 1]
-      const to = next.get(name)?.[at[at.length - 1]++]
+      const to = next.get(name)?.[at[at.length - 1]++]?.[1]
       if (to === undefined) {
         done.add(name)
         onPath.delete(name)

@@ -65,7 +65,7 @@ export class Leaseholder implements MachineEvents {
     return this.locks.export(partition)
   }
 
-  importLocks(_replica: PartitionReplica, locks: Uint8Array): void {
+  importLocks(locks: Uint8Array): void {
     this.locks.import(locks)
   }
 }

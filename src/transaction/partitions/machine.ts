@@ -23,6 +23,7 @@ import {
   entryData,
   firstMachineKind,
   kindSplit,
+  type LeaseEvents,
   mergeCommitOf,
   type PartitionMachine,
   type PartitionReplica,
@@ -63,13 +64,9 @@ const mergedOutcomes = 2_000
 /** What an entry came to. A timestamp, 0 for an aborted transaction, or that it was made for another generation. */
 export type Applied = Timestamp | 'stale'
 
-/** Told of what the leaseholder's side must know. */
-export interface MachineEvents {
-  leaseAcquired(replica: PartitionReplica): void
-  leaseLost(replica: PartitionReplica): void
+export interface MachineEvents extends LeaseEvents {
+  /** Whether no write is in flight in the partition. */
   quiescent(replica: PartitionReplica): boolean
-  exportLocks(replica: PartitionReplica): Uint8Array
-  importLocks(replica: PartitionReplica, locks: Uint8Array): void
 }
 
 export class TransactionMachine implements PartitionMachine {
@@ -175,11 +172,7 @@ export class TransactionMachine implements PartitionMachine {
   }
 
   apply(replica: PartitionReplica, payload: Uint8Array, transactionId: number, index: number): Applied {
-    const { stream } = replica
-    if (generationOf(payload) !== replica.partition.generation) {
-      this.#engine.apply(this.#empty, stream, index)
-      return 'stale'
-    }
+    if (generationOf(payload) !== replica.partition.generation) return this.#skip(replica, index, 'stale')
     switch (payload[0]) {
       case kindWrite:
         return this.#applyWrite(replica, payload, transactionId, index)
@@ -201,6 +194,12 @@ export class TransactionMachine implements PartitionMachine {
         assert(payload[0] === kindForget, `entry kind ${payload[0]} is known`)
         return this.#applyForget(replica, payload, index)
     }
+  }
+
+  /** Advances the engine's applied index over an entry that writes nothing. */
+  #skip(replica: PartitionReplica, index: number, result: Applied): Applied {
+    this.#engine.apply(this.#empty, replica.stream, index)
+    return result
   }
 
   applySlices(
@@ -357,10 +356,7 @@ export class TransactionMachine implements PartitionMachine {
 
   #applyWrite(replica: PartitionReplica, payload: Uint8Array, transaction: number, index: number): Applied {
     const state = this.state(replica)
-    if (transaction !== 0 && state.outcome(transaction) === 0) {
-      this.#engine.apply(this.#empty, replica.stream, index)
-      return 0
-    }
+    if (transaction !== 0 && state.outcome(transaction) === 0) return this.#skip(replica, index, 0)
     const set = payload.subarray(writeHeader)
     if (isPointer(set, 0)) return this.#applyPointer(replica, state, transaction, index)
     this.#engine.apply(set, replica.stream, index)
@@ -374,9 +370,9 @@ export class TransactionMachine implements PartitionMachine {
   /** It names chunks that are not all here, or not any more. */
   #applyPointer(replica: PartitionReplica, state: PartitionState, transaction: number, index: number): Applied {
     const known = state.outcome(transaction)
-    if (known === undefined) return this.#dropChunks(replica, state, transaction, index)
-    this.#engine.apply(this.#empty, replica.stream, index)
-    return known
+    return known === undefined
+      ? this.#dropChunks(replica, state, transaction, index)
+      : this.#skip(replica, index, known)
   }
 
   /** The transaction will not commit. */
@@ -397,10 +393,8 @@ export class TransactionMachine implements PartitionMachine {
     const timestamp = setTimestamp(writes)
     const foreign = state.hasOtherShare(transaction, first)
     const twice = !foreign && state.chunks.get(transaction)?.parts.has(number) === true
-    if (foreign || twice || state.outcome(transaction) !== undefined) {
-      this.#engine.apply(this.#empty, replica.stream, index)
-      return twice ? timestamp : 0
-    }
+    if (foreign || twice || state.outcome(transaction) !== undefined)
+      return this.#skip(replica, index, twice ? timestamp : 0)
     const set = this.#chunkSet
     set.reset()
     set.put(chunkKey(first, transaction, number), fields)
@@ -430,10 +424,8 @@ export class TransactionMachine implements PartitionMachine {
   #applyPrepare(replica: PartitionReplica, payload: Uint8Array, index: number): Applied {
     const state = this.state(replica)
     const e = decodeEntry(prepareEntry, payload)
-    if (state.outcome(e.transaction) !== undefined || state.hasOtherShare(e.transaction, firstKeyOf(e.writes))) {
-      this.#engine.apply(this.#empty, replica.stream, index)
-      return 0
-    }
+    if (state.outcome(e.transaction) !== undefined || state.hasOtherShare(e.transaction, firstKeyOf(e.writes)))
+      return this.#skip(replica, index, 0)
     const prepared = this.#prepare(state, e)
     if (prepared === undefined) return this.#dropChunks(replica, state, e.transaction, index)
     const set = new WriteSetBuilder()
@@ -456,10 +448,9 @@ export class TransactionMachine implements PartitionMachine {
     const state = this.state(replica)
     const prepared = state.prepared.get(transaction)
     if (prepared === undefined) {
-      this.#engine.apply(this.#empty, replica.stream, index)
       const known = state.outcome(transaction)
       if (known === undefined) state.note(transaction, record === undefined ? timestamp : 0, index)
-      return known ?? 0
+      return this.#skip(replica, index, known ?? 0)
     }
     assert(timestamp === 0 || prepared.chunked === undefined, 'what chunks hold is made visible in slices')
     const ends = this.#endsOf(prepared, record)
@@ -492,20 +483,15 @@ export class TransactionMachine implements PartitionMachine {
       return this.#resolve(replica, transaction, 0, undefined, index)
     if (known === undefined && state.chunks.has(transaction))
       return this.#dropChunks(replica, state, transaction, index)
-    this.#engine.apply(this.#empty, replica.stream, index)
-    if (known !== undefined) return known
-    state.note(transaction, 0, index)
-    return 0
+    if (known === undefined) state.note(transaction, 0, index)
+    return this.#skip(replica, index, known ?? 0)
   }
 
   #applyForget(replica: PartitionReplica, payload: Uint8Array, index: number): Applied {
     const state = this.state(replica)
     const { transaction } = decodeEntry(anchorEntry, payload)
     const record = state.records.get(transaction)
-    if (record === undefined) {
-      this.#engine.apply(this.#empty, replica.stream, index)
-      return 0
-    }
+    if (record === undefined) return this.#skip(replica, index, 0)
     const set = new WriteSetBuilder()
     set.delete(recordKey(record.anchor, transaction))
     this.#engine.apply(set.finish(record.timestamp + 1), replica.stream, index)
@@ -517,14 +503,6 @@ export class TransactionMachine implements PartitionMachine {
     state.prepared.delete(prepared.transaction)
     this.prepared.delete(prepared)
     prepared.end()
-  }
-
-  leaseAcquired(replica: PartitionReplica): void {
-    this.events.leaseAcquired(replica)
-  }
-
-  leaseLost(replica: PartitionReplica): void {
-    this.events.leaseLost(replica)
   }
 
   quiescent(replica: PartitionReplica): boolean {
@@ -575,14 +553,6 @@ export class TransactionMachine implements PartitionMachine {
     // The snapshot lacks the versions that its sender has collected. An earlier release does not send its threshold.
     if (!rest.done) this.#engine.collectBefore(rest.i64())
     this.#states.set(replica, state)
-  }
-
-  exportLocks(replica: PartitionReplica): Uint8Array {
-    return this.events.exportLocks(replica)
-  }
-
-  importLocks(replica: PartitionReplica, locks: Uint8Array): void {
-    this.events.importLocks(replica, locks)
   }
 
   removed(replica: PartitionReplica): void {

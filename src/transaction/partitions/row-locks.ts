@@ -219,18 +219,6 @@ export class RowLocks {
     this.#rows.abortWaits((text) => covers(span, textKey(text)), new Misrouted(undefined))
   }
 
-  /** Transactions that hold or wait for locks here, by node. */
-  transactions(): Map<number, number[]> {
-    const out = new Map<number, number[]>()
-    for (const name of this.#owners.keys()) {
-      const [node, session] = name.split(':').map(Number)
-      const list = out.get(node)
-      if (list === undefined) out.set(node, [session])
-      else list.push(session)
-    }
-    return out
-  }
-
   /** A gateway is gone: nobody will release what its sessions hold. */
   forgetNode(node: number): void {
     for (const [name, owner] of [...this.#owners]) {

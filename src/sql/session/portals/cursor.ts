@@ -6,17 +6,19 @@
  *
  * Not here: SQL's commands (cursor-commands.ts), PL/pgSQL's (plpgsql/cursors.ts).
  */
+
 import { DbError, END, ROW, type Step, WAIT, YIELD } from '../../../base/index.ts'
 import { rerunStatement, type Transaction } from '../../../transaction/index.ts'
 import { Account } from '../../execute/execution.ts'
 import { KeptRows } from '../../execute/operators/row-store.ts'
 import type { Plan } from '../../plan/plan.ts'
-import type { Field, Portal, RowSink } from '../../session-api.ts'
+import type { Field, RowSink } from '../../session-api.ts'
 import type { Value } from '../../types/type.ts'
 import type { PreparedStatements, RoutineContext } from '../contexts.ts'
 import { Effects } from '../transaction/statement-undo.ts'
 import { lockedPlan } from './plan-locks.ts'
 import { PlanRun } from './run-plan.ts'
+import { PlainPortal } from './utility-portal.ts'
 
 export interface CursorOptions {
   /** Undefined: where it costs nothing. */
@@ -56,16 +58,14 @@ export function cursorNamed(session: PreparedStatements, name: string): Cursor {
 
 const all = 0x7fffffff
 
-export class Cursor implements Portal {
-  readonly fields: readonly Field[] | undefined
-  readonly copy = undefined
+export class Cursor extends PlainPortal {
+  override readonly fields: readonly Field[] | undefined
   /** It outlives its transaction. */
   held: boolean
   readonly scroll: boolean
   readonly text: string
   /** When it was opened, microseconds since 2000. */
   readonly declaredMicros: number
-  tag = ''
   /** Rows read so far; `at` is the current one, 0 before the first. */
   readonly rows: KeptRows
   at = 0
@@ -91,6 +91,7 @@ export class Cursor implements Portal {
   #failed = false
 
   constructor(session: RoutineContext, plan: Plan, values: readonly Value[], options: CursorOptions) {
+    super()
     this.#session = session
     this.scroll = options.scroll ?? plan.query.marks.length === 0
     this.held = options.held
@@ -282,17 +283,10 @@ export class Cursor implements Portal {
     }
     return ROW
   }
-  ready(): Promise<void> {
+  override ready(): Promise<void> {
     return this.#session.ready()
   }
-  copyIn(): Step {
-    throw new DbError('protocol_violation', 'unexpected copy data')
-  }
-  copyDone(): Step {
-    throw new DbError('protocol_violation', 'unexpected end of copy')
-  }
-  copyFail(): void {}
-  close(): void {
+  override close(): void {
     this.#run.close()
     this.rows.close(this.#account)
   }

@@ -13,8 +13,8 @@ export const partitionPlants: readonly Plant[] = [
     edits: [
       {
         file: machine,
-        find: 'if (generationOf(payload) !== replica.partition.generation) {',
-        replace: 'if (generationOf(payload) > replica.partition.generation) {',
+        find: 'if (generationOf(payload) !== replica.partition.generation) return this.#skip(',
+        replace: 'if (generationOf(payload) > replica.partition.generation) return this.#skip(',
       },
       {
         file: 'replication/partitions/changes.ts',

@@ -235,7 +235,6 @@ export abstract class TransactionState<Store extends StoreState = StoreState> {
       overlay: this.overlay.mark,
       rowLocks: this.lockCount,
       tableLocks: this.#tableLocks.length,
-      statement: this.statement,
       hooks: this.#onCommit.length,
     }
   }

@@ -30,7 +30,6 @@ export interface Savepoint {
   readonly overlay: number
   readonly rowLocks: number
   readonly tableLocks: number
-  readonly statement: number
   readonly hooks: number
 }
 

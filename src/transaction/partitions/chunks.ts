@@ -14,7 +14,7 @@
 
 import type { Timestamp } from '../../base/index.ts'
 import { block, i64, rest, struct, u32 } from '../../encoding/codec.ts'
-import { ByteReader, ByteWriter, type WriteSetBuilder, WriteSetReader, writeSetHeader } from '../../encoding/index.ts'
+import { ByteReader, ByteWriter, type WriteSetBuilder, writeSetHeader } from '../../encoding/index.ts'
 import { addressedKey } from '../../replication/index.ts'
 import type { KeyTable } from '../buffer/key-table.ts'
 import { borrowKey, keyText } from '../buffer/key-text.ts'
@@ -84,7 +84,6 @@ export function decodePointer(set: Uint8Array): Pointer {
 export interface Part {
   readonly low: string
   readonly high: string
-  readonly entries: number
   /** The keys, once they matter; without, every key between the bounds counts. */
   keys: KeyTable | undefined
   /** The write set, while there is memory to spare reading it back. */
@@ -117,11 +116,9 @@ export class Chunked {
     keeps: boolean,
   ): void {
     if (keeps) this.keptBytes += writes.length
-    const { count: entries } = new WriteSetReader(writes)
     const part = {
       low: keyText(low, 0, low.length),
       high: keyText(high, 0, high.length),
-      entries,
       keys: undefined,
       writes: keeps ? writes : undefined,
     }

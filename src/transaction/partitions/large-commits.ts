@@ -17,7 +17,7 @@ import type { Found, Span } from '../../storage/index.ts'
 import { KeyTable } from '../buffer/key-table.ts'
 import { keyText } from '../buffer/key-text.ts'
 import { conflict } from '../transaction.ts'
-import { type Chunk, type Chunked, chunkEntry, decodePointer, type Part, type Pointer } from './chunks.ts'
+import { type Chunk, type Chunked, chunkEntry, decodePointer, type Pointer } from './chunks.ts'
 import { keyChanged } from './commit-validator.ts'
 import { encodeEntry, encodePrepare, kindChunk, stampWrite, writeHeader } from './entry.ts'
 import type { Leaseholder } from './leaseholder.ts'
@@ -206,10 +206,7 @@ export class LargeCommits {
       if (span.at < engine.collectedBefore || (await this.#changed(span, found)))
         throw conflict('rows that it read were changed by another transaction')
     }
-    for (const tail of checks.tails) {
-      const met = await this.#validateTail(tail, transaction, chunked, replica)
-      if (met !== undefined) return met
-    }
+    for (const tail of checks.tails) await this.#validateTail(tail, chunked, replica)
     return undefined
   }
 
@@ -221,32 +218,16 @@ export class LargeCommits {
     }
   }
 
-  /** Others may have added rows behind where we began; only the same rows are a conflict. */
-  async #validateTail(
-    tail: SpanCheck,
-    transaction: number,
-    chunked: Chunked,
-    replica: PartitionReplica,
-  ): Promise<Blocking | undefined> {
-    const { engine } = this.#at.host
-    const changed = await this.#changed(tail, engine.found())
-    if (!changed && this.#at.pending.blockingSpan(tail, maxTimestamp, transaction) === undefined) return undefined
+  /** Other transactions may have appended rows too. Only the same keys conflict. Throws serialization_failure. */
+  async #validateTail(tail: SpanCheck, chunked: Chunked, replica: PartitionReplica): Promise<void> {
+    const changed = await this.#changed(tail, this.#at.host.engine.found())
+    if (!changed && this.#at.pending.blockingSpan(tail, maxTimestamp, chunked.transaction) === undefined) return
     const { start, end } = boundsOf(tail)
-    for (const [number, part] of chunked.parts) {
-      if (part.high < start || part.low >= end) continue
-      const met = await this.#validateRows(tail, part, number, chunked, replica)
-      if (met !== undefined) return met
-    }
-    return undefined
+    for (const [number, part] of chunked.parts)
+      if (part.high >= start && part.low < end) await this.#validateRows(tail, number, chunked, replica)
   }
 
-  async #validateRows(
-    tail: SpanCheck,
-    part: Part,
-    number: number,
-    chunked: Chunked,
-    replica: PartitionReplica,
-  ): Promise<Blocking | undefined> {
+  async #validateRows(tail: SpanCheck, number: number, chunked: Chunked, replica: PartitionReplica): Promise<void> {
     const { machine, host } = this.#at
     const { engine } = host
     const keys: Uint8Array[] = []
@@ -257,14 +238,13 @@ export class LargeCommits {
     if (!there) throw new Misrouted(undefined)
     const found = engine.found()
     const { start, end } = boundsOf(tail)
-    for (let i = 0; i < part.entries; i++) {
+    for (let i = 0; i < keys.length; i++) {
       const text = keyText(keys[i], 0, keys[i].length)
       if (text < start || text >= end) continue
       while (engine.get(keys[i], maxTimestamp, found) === WAIT) await found.ready()
       if (found.timestamp > tail.at) throw conflict('another transaction inserted the same key')
       if (i % sliceKeys === sliceKeys - 1) await host.io.tasks.yield()
     }
-    return undefined
   }
 }
 

@@ -71,7 +71,7 @@ export async function openDatabase(
       (opened) => new IndexUse(opened.io.clock),
       (opened, given) => new Diagnostics(opened, given.directory),
       tablePlacement,
-      (opened) => new Scrub(opened),
+      (opened, { quorum }) => new Scrub(opened, quorum),
       (opened) => opened.cluster && new FragmentService(opened),
       (opened) => new ReplicationSlots(opened),
       ...indexMethodServices(),

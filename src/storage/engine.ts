@@ -214,7 +214,7 @@ export interface Engine extends Resealable {
 export interface Integrity {
   /** The keys that unreadable blocks may hold, as far as reads, compactions and `verify` have found them. */
   damaged(): (Span & { readonly path: string })[]
-  /** Reads every local block from disk. `pace` gets the bytes of each read, and throws to stop. */
+  /** Reads every local file from disk, and rewrites damaged metadata. `pace` gets the bytes of each read, and throws to stop. */
   verify(pace: (bytes: number) => Promise<void>): Promise<void>
   /** Removes the span's part of the damaged keys from the damaged SSTables. Other SSTables keep their versions. */
   dropDamaged(span: Span): Promise<void>

@@ -1,21 +1,24 @@
 /**
  * The scrub job. Each node in turn verifies the checksums of its SSTables. Then the replicas of each consensus table are
  * compared by a digest of their rows at one timestamp. Self-repair rebuilds the replicas that it finds damaged.
+ * The replicas of quorum tables are compared by token range, and a difference fails the job.
  */
 
 import { crc32 } from 'node:zlib'
-import { DbError, END, type Timestamp, WAIT } from '../../base/index.ts'
+import { DbError, END, nodeLocalSpaces, type Timestamp, WAIT } from '../../base/index.ts'
 import { type Observation, PeriodicTask, sleep } from '../../io/index.ts'
 import { isFinished, type Job, type JobKinds, type JobSpec } from '../../jobs/index.ts'
 import { coversSpan } from '../../replication/index.ts'
-import { storagesOf } from '../../sql/catalog/descriptors.ts'
-import { layoutOf } from '../../sql/catalog/table-traits.ts'
+import { type RangeDigest, rangeDigests } from '../../replication/quorum/index.ts'
+import { type RelationDescriptor, storagesOf } from '../../sql/catalog/descriptors.ts'
+import { layoutOf, replicationOf } from '../../sql/catalog/table-traits.ts'
 import { suspendFor } from '../../sql/execute/awaited.ts'
 import { storageSpan } from '../../sql/execute/tables.ts'
+import type { SqlQuorum } from '../../sql/ports/quorum.ts'
 import type { CallContext } from '../../sql/session/contexts.ts'
 import { type Database, superuser } from '../../sql/session/database/database.ts'
 import type { DatabaseService } from '../../sql/session/modules.ts'
-import type { Span } from '../../storage/index.ts'
+import { intersection, type Span } from '../../storage/index.ts'
 
 const kind = 'scrub'
 const intervalMicros = 7 * 86_400e6
@@ -28,25 +31,37 @@ const pollMs = 200
 /** Followers have applied everything at a timestamp this old. */
 const lagMicros = 1_000_000
 
+const eventSpace = {
+  start: Uint8Array.of(0, 0, 0, 0, nodeLocalSpaces.events),
+  end: Uint8Array.of(0, 0, 0, 0, nodeLocalSpaces.events + 1),
+}
+const eventHint =
+  'The block may hold events or local tables, which are not rebuilt in place. In a cluster, replace the node: its successor syncs them from the others. Otherwise restore a backup.'
+const standaloneHint = 'If queries fail only through an index, run REINDEX. Otherwise restore a backup.'
+
 /** Keys are in base64. */
 type Request =
   | { readonly act: 'verify'; readonly job: number }
   | { readonly act: 'digest'; readonly start: string; readonly end: string; readonly at: Timestamp }
+  | { readonly act: 'ranges'; readonly storage: number }
   | { readonly act: 'diverged'; readonly start: string }
 
 const textOf = (key: Uint8Array): string => Buffer.from(key).toString('base64')
+const isQuorum = (table: RelationDescriptor): boolean => table.relkind === 'r' && replicationOf(table) === 'quorum'
 const specOf = (id: number): JobSpec => ({ id, kind, description: 'scrub', database: 0, owner: superuser, payload: {} })
 
 export class Scrub implements DatabaseService {
   readonly jobKinds: JobKinds = { [kind]: { run: (job) => this.#run(job) } }
   readonly #database: Database
+  readonly #quorum: SqlQuorum | undefined
   readonly #schedule: PeriodicTask
   /** This node's checksum pass for a job. */
   #pass: { readonly job: number; done: boolean; error?: unknown } | undefined
   #nextCheckMicros: number
   #stopped = false
 
-  constructor(database: Database) {
+  constructor(database: Database, quorum: SqlQuorum | undefined) {
+    this.#quorum = quorum
     this.#database = database
     this.#nextCheckMicros = database.io.clock.monotonicMicros() + checkMicros
     this.#schedule = new PeriodicTask(database.io, 'scrub scheduler', tickMs, () => this.#startIfDue())
@@ -67,8 +82,10 @@ export class Scrub implements DatabaseService {
     const { cluster, store } = this.#database
     const hint =
       'A cluster rebuilds consensus and quorum replicas by itself. If this stays, replace the node or restore a backup.'
-    for (const { path } of store.engine.integrity?.damaged() ?? [])
-      yield ['storage', path, new DbError('data_corrupted', 'a block fails its checksum', { hint })]
+    for (const damaged of store.engine.integrity?.damaged() ?? []) {
+      const remedy = intersection(damaged, eventSpace) ? eventHint : cluster === undefined ? standaloneHint : hint
+      yield ['storage', damaged.path, new DbError('data_corrupted', 'a block fails its checksum', { hint: remedy })]
+    }
     for (const { partition, damage } of cluster?.store.host.replicas.values() ?? [])
       if (damage !== undefined)
         yield ['storage', `partition ${partition.id}`, new DbError('data_corrupted', damage, { hint })]
@@ -108,12 +125,40 @@ export class Scrub implements DatabaseService {
       }
       await job.save({ phase: 'comparing replicas' })
     }
+    const nodes = cluster ? [cluster.nodeId, ...others.map(({ nodeId }) => nodeId)] : []
+    for (const { storage } of nodes.length > 1 ? this.#relations().filter(isQuorum) : []) {
+      await job.awaitWindow()
+      await this.#compareRanges(storage, nodes)
+      await job.save({ phase: 'comparing replicas' })
+    }
+  }
+
+  async #compareRanges(storage: number, nodes: readonly number[]): Promise<void> {
+    const all = (await Promise.all(nodes.map((node) => this.#ask(node, { act: 'ranges', storage })))) as RangeDigest[][]
+    const outliers = new Set<number>()
+    for (const [i, digests] of all.entries())
+      for (const [range, own] of digests.entries()) {
+        const peers = all.map((other) => other[range]).filter((other) => own !== null && other?.[0] === own[0])
+        if (peers.length > 0 && 2 * peers.filter((other) => other![1] === own![1]).length <= peers.length)
+          outliers.add(nodes[i])
+      }
+    if (outliers.size > 0 && this.#storages().includes(storage))
+      throw new DbError(
+        'data_corrupted',
+        `the quorum replicas of storage ${storage} differ on nodes ${[...outliers].join(', ')}`,
+        {
+          hint: 'Replace a node that differs from the majority. Without a majority, restore the table from a backup.',
+        },
+      )
+  }
+
+  #relations(): RelationDescriptor[] {
+    return [...this.#database.databases()].flatMap(({ oid }) => [...this.#database.catalog(oid).relations()])
   }
 
   /** Returns the storages whose replicas must be equal. */
   #storages(): number[] {
-    const database = this.#database
-    const relations = [...database.databases()].flatMap(({ oid }) => [...database.catalog(oid).relations()])
+    const relations = this.#relations()
     const compared = relations.filter((relation) => !layoutOf(relation)?.discardsLocally)
     const skipped = relations.filter((relation) => !compared.includes(relation)).flatMap(storagesOf)
     return [...new Set(compared.flatMap(storagesOf))].filter((storage) => storage !== 0 && !skipped.includes(storage))
@@ -138,6 +183,10 @@ export class Scrub implements DatabaseService {
 
   async #serve(request: Request): Promise<unknown> {
     if (request.act === 'verify') return this.#verify(request.job)
+    if (request.act === 'ranges')
+      return rangeDigests(this.#quorum!.node.replica, request.storage, (bytes) => this.#pace(bytes)).catch(
+        (error: unknown) => ((error as DbError).code === 'data_corrupted' ? [] : Promise.reject(error)),
+      )
     const start = Buffer.from(request.start, 'base64')
     if (request.act === 'digest') return this.#digest({ start, end: Buffer.from(request.end, 'base64') }, request.at)
     const { host, io } = this.#database.cluster!.store

@@ -2,13 +2,16 @@
  * Local secondary indexes: each replica indexes its own records, in the same write as the record. Entries are only
  * candidates, and the coordinator rechecks the reconciled rows. A replica builds an index when it learns the definition.
  */
+
 import { DbError, getU32, sameBytes, successor } from '../../base/index.ts'
 import { ByteWriter, type WriteSetBuilder } from '../../encoding/index.ts'
+import { intersection } from '../../storage/index.ts'
 import {
   type Entry,
   indexSpace,
   replicasOf,
   rowSpace,
+  spaceSpan,
   startKey,
   startTable,
   stateSpace,
@@ -47,10 +50,6 @@ export class LocalIndexes {
   readonly #stored = new Map<number, { readonly replicas: number; readonly built: boolean }>()
   #restored = false
 
-  get isEmpty(): boolean {
-    return this.#stored.size + this.#wanted.length === 0
-  }
-
   constructor(store: LocalStore, queue: WriteQueue) {
     this.#store = store
     this.#queue = queue
@@ -88,8 +87,14 @@ export class LocalIndexes {
     }
   }
 
-  /** Deletes the indexes that are no longer defined, and builds the new ones. */
+  /** Deletes the indexes that are no longer defined, and builds the new and the damaged ones. */
   async reconcile(stopped: () => boolean): Promise<void> {
+    const { integrity } = this.#store.engine
+    for (const span of integrity?.damaged().flatMap((one) => intersection(one, spaceSpan(indexSpace)) ?? []) ?? []) {
+      for (const [id, { replicas }] of [...this.#stored])
+        if (intersection(span, tableSpan(indexSpace, replicas, id))) await this.#setState(replicas, id, building)
+      await integrity!.dropDamaged(span)
+    }
     for (const [id, { replicas }] of [...this.#stored]) if (!this.#isWanted(id)) await this.#drop(replicas, id)
     for (const index of this.#wanted) if (!this.#stored.get(index.id)?.built) await this.#build(index, stopped)
   }

@@ -2,29 +2,34 @@
  * Self-repair of a quorum replica. The rows of a damaged block are read at QUORUM from the other replicas and written
  * above it. Only then is the block dropped, so it stays, and fails reads, while too few other replicas have its rows.
  */
+
+import { crc32 } from 'node:zlib'
 import { DbError, sameBytes } from '../../base/index.ts'
 import { type Integrity, intersection, type Span } from '../../storage/index.ts'
-import { type Entry, hintSpace, indexSpace, keyName, rangeOf, rowSpace, spaceSpan, stateSpace } from './keys.ts'
+import { type Entry, hintSpace, keyName, rangeCount, rangeOf, rowSpace, spaceSpan, stateSpace } from './keys.ts'
 import { entryAt, scanLocal } from './local-scan.ts'
-import { active } from './range-states.ts'
+import { active, type RangeStates } from './range-states.ts'
 import type { ReadCoordinator } from './read-coordinator.ts'
 import { decodeRecord, newestOf, noBytes } from './record.ts'
 import type { QuorumReplica } from './replica.ts'
+import { batches } from './sweep.ts'
 import type { TableSummary } from './table-summary.ts'
+import { purgeableAt } from './tombstones.ts'
 
 const pageRows = 512
+
+export type RangeDigest = readonly [floor: number, digest: number] | null
 
 /** Throws connection_failure if the other replicas cannot supply some rows. */
 export async function refillDamaged(replica: QuorumReplica, reads: ReadCoordinator): Promise<void> {
   const { integrity } = replica.engine
   for (const damaged of integrity?.damaged() ?? []) {
-    const [rows, entries, hints, states] = [rowSpace, indexSpace, hintSpace, stateSpace].map((space) =>
+    const [rows, hints, states] = [rowSpace, hintSpace, stateSpace].map((space) =>
       intersection(damaged, spaceSpan(space)),
     )
     if (states !== undefined) await replica.rewriteStates()
     // Anti-entropy delivers whatever the hints held.
-    for (const span of [states, hints, replica.indexes.isEmpty ? entries : undefined])
-      if (span !== undefined) await integrity!.dropDamaged(span)
+    for (const span of [states, hints]) if (span !== undefined) await integrity!.dropDamaged(span)
     if (rows === undefined) continue
     for (const table of [...replica.tables.values()]) {
       const span = intersection(rows, table.span)
@@ -80,4 +85,36 @@ async function refill(
         if (sameBytes(change.after, revived[i].record)) change.after = noBytes
     },
   })
+}
+
+/**
+ * Returns each range's floor and digest for the scrub. Replicas with the same floor must have the same digest. It is null for a
+ * range that this node does not hold, or that has rows to repair or purge.
+ */
+export async function rangeDigests(
+  replica: QuorumReplica,
+  id: number,
+  pace: (bytes: number) => Promise<void>,
+): Promise<RangeDigest[]> {
+  const table = replica.tables.get(id)
+  if (table === undefined) return []
+  const states = (): RangeStates => replica.keyspaces.get(table.replicas)!.states
+  const floors = states().floor.slice()
+  const digests = Array.from({ length: rangeCount }, (_, range): number | null =>
+    states().status[range] === active ? 0 : null,
+  )
+  for await (const entries of batches(replica, table.span, undefined)) {
+    let bytes = 0
+    for (const { key, record } of entries) {
+      const [range, row] = [rangeOf(key), decodeRecord(record)]
+      const isSettled = newestOf(row) <= floors[range] && purgeableAt(row) === Number.POSITIVE_INFINITY
+      digests[range] = isSettled && digests[range] !== null ? crc32(record, crc32(key, digests[range])) : null
+      bytes += key.length + record.length
+    }
+    await pace(bytes)
+  }
+  const { floor, status } = states()
+  return digests.map((digest, range) =>
+    digest === null || floor[range] !== floors[range] || status[range] !== active ? null : [floor[range], digest],
+  )
 }

@@ -24,7 +24,7 @@ export async function survey(replica: QuorumReplica, table: TableSummary, stoppe
   })
 }
 
-async function* batches(
+export async function* batches(
   replica: QuorumReplica,
   span: TableSummary['span'],
   ranges: RangeSet | undefined,

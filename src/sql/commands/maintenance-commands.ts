@@ -6,12 +6,13 @@ import { diskFull } from '../../storage/index.ts'
 import { share } from '../../transaction/index.ts'
 import { lookUpRelation } from '../bind/from.ts'
 import type { RelationDescriptor } from '../catalog/descriptors.ts'
-import { supports } from '../catalog/table-traits.ts'
+import { replicationOf, supports } from '../catalog/table-traits.ts'
 import { requireRelationOwner } from '../ddl/access/privileges.ts'
 import { contextOf, lockRelation, refuseInBlock } from '../ddl/context.ts'
-import { indexDefiners, maintainIndexes } from '../ddl/index/index-definer.ts'
+import { maintainIndexes } from '../ddl/index/index-definer.ts'
 import { fillIndex } from '../ddl/index/indexes.ts'
 import { withClaims } from '../ddl/object-locks.ts'
+import { storageReplaced } from '../ddl/table-hooks.ts'
 import { awaited } from '../execute/awaited.ts'
 import type { CallContext, CatalogAccess, DdlContext, Notices } from '../session/contexts.ts'
 import type { Command, CommandTable } from '../session/portals/utility-portal.ts'
@@ -85,18 +86,32 @@ function* checkpoint(session: CallContext): Command {
 function* reindex(session: DdlContext, node: any): Command {
   if (node.params?.some((o: any) => o.DefElem.defname === 'concurrently'))
     refuseInBlock(session, 'REINDEX CONCURRENTLY')
-  // Indexes always match their rows, so only those that degrade with use are rebuilt.
-  if (node.relation === undefined) return { tag: 'REINDEX' }
-  const relation = lookUpRelation(contextOf(session), node.relation)
-  requireRelationOwner(session, relation)
-  const table = relation.index === undefined ? relation : session.catalog.relationOf(relation.index.table)
-  for (const oid of relation.index === undefined ? relation.indexes : [relation.oid]) {
-    if (!indexDefiners.of(session.catalog.relationOf(oid).index!).degrades) continue
-    yield* lockRelation(session, table.oid, share)
-    const index = session.catalog.relationOf(oid)
+  const { catalog } = session
+  let named: RelationDescriptor[]
+  if (node.relation !== undefined) {
+    named = [lookUpRelation(contextOf(session), node.relation)]
+    requireRelationOwner(session, named[0])
+  } else {
+    const schema = node.kind === 'REINDEX_OBJECT_SCHEMA' ? catalog.schemaNamed(node.name)?.oid : undefined
+    const isMeant = (r: RelationDescriptor): boolean => node.kind === 'REINDEX_OBJECT_DATABASE' || r.schema === schema
+    named = [...catalog.relations()].filter((r) => isMeant(r) && r.persistence !== 't' && session.rights.owns(r.owner))
+  }
+  const oids = new Set(named.flatMap((relation) => (relation.index === undefined ? relation.indexes : [relation.oid])))
+  for (const oid of oids) {
+    const index = catalog.relationOf(oid)
+    const table = catalog.relationOf(index.index!.table)
+    if (table.partitioning !== undefined) {
+      for (const part of catalog.relations()) if (part.index?.partOf === oid) oids.add(part.oid)
+      continue
+    }
+    // A primary key is the table's own storage, and the replicas of a quorum table repair their indexes themselves.
+    const isFilled = (index.index!.build ?? 'filled') === 'filled'
+    if (index.storage === table.storage || !isFilled || replicationOf(table) === 'quorum') continue
+    yield* lockRelation(session, table.oid, share, catalog)
     session.dropStorage(index.storage)
     session.change('relation', oid, { ...index, storage: session.newOid() })
-    yield* fillIndex(session, table, session.catalog.relationOf(table.oid), oid)
+    yield* storageReplaced(session, [table])
+    yield* fillIndex(session, table, table, oid)
   }
   return { tag: 'REINDEX' }
 }

@@ -52,10 +52,22 @@ export class Compactor {
   async once(byHand: boolean): Promise<boolean> {
     const { rules } = this.#settings
     const applied: PickRules = byHand ? { ...rules, ...everything } : rules
-    const pick = this.#picker.next(this.#levels(), this.#collected(), applied)
+    const pick = this.#damagedPick() ?? this.#picker.next(this.#levels(), this.#collected(), applied)
     if (pick === undefined) return false
     await this.#run(pick)
     return !this.stopped()
+  }
+
+  /** Picks a table with damaged metadata for a rewrite. The tables of level 0 overlap, so they all move down. */
+  #damagedPick(): Pick | undefined {
+    for (const [level, tables] of this.#set.version.levels.entries()) {
+      const table = tables.find(({ file }) => file.needsRewrite && file.damagedBlocks.size === 0)
+      if (table === undefined) continue
+      if (level > 0) return { level, outputLevel: level, upper: [table.meta], lower: [], move: false }
+      const [upper, below] = this.#levels()
+      return { level, outputLevel: 1, upper, lower: overlapping(below, upper), move: false }
+    }
+    return undefined
   }
 
   #levels(): Levels {

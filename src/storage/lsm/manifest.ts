@@ -90,6 +90,19 @@ export class Manifest {
     this.#length += record.length
   }
 
+  /** Whether every record on the disk matches its checksum. */
+  async isSound(): Promise<boolean> {
+    const bytes = Buffer.alloc(this.#length)
+    await this.#file.read(bytes, 0, bytes.length, 0)
+    const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length)
+    for (let at = 0, sequence = 1; sequence <= this.#sequence; sequence++) {
+      const length = recordAt(view, bytes, at, this.#number, sequence)
+      if (length === 0) return false
+      at += (recordHeader + length + 7) & ~7
+    }
+    return true
+  }
+
   async close(): Promise<void> {
     await this.#file.close()
   }

@@ -63,6 +63,8 @@ export class TableFile {
   dropped = false
   /** The blocks that failed their checksum when they were last read. */
   readonly damagedBlocks = new Set<number>()
+  /** Its filter, index or footer is damaged on disk. The copies in memory serve reads until a compaction replaces it. */
+  needsRewrite = false
   readonly #io: Io
   #file: File
   /** Reads in flight on `#file`. */
@@ -258,6 +260,22 @@ export class TableFile {
       else if (this.#tryDecode(i, section.subarray(0, stored[i])) !== undefined) this.damagedBlocks.delete(i)
     }
     return offset[end - 1] + stored[end - 1] - offset[first]
+  }
+
+  /** Checks the filter, index, properties and footer on the disk, and sets `needsRewrite`. */
+  async verifyMetadata(): Promise<void> {
+    const file = this.#file
+    await readParts(file, this.number, this.bytes).catch((error: unknown) => {
+      // `switchTo` has closed it.
+      if (file !== this.#file) return
+      if (!isCorruption(error) && (error as DbError).code !== 'incompatible_format') throw error
+      this.#io.log.error('storage-corrupted', {
+        during: 'scrub',
+        error: (error as DbError).message,
+        detail: `File ${this.path}.`,
+      })
+      this.needsRewrite = true
+    })
   }
 
   #tryRead(block: number): Promise<Buffer | undefined> {

@@ -11,7 +11,7 @@ export class TableIntegrity implements Integrity {
   readonly #set: TableSet
   readonly #changed: () => void
 
-  /** @param changed called after damaged keys were removed */
+  /** @param changed called when a compaction may be due */
   constructor(set: TableSet, changed: () => void) {
     this.#set = set
     this.#changed = changed
@@ -24,8 +24,12 @@ export class TableIntegrity implements Integrity {
   }
 
   async verify(pace: (bytes: number) => Promise<void>): Promise<void> {
+    await this.#set.repairManifest()
     for (const file of this.#set.liveFiles()) {
-      if (file.coldObject !== undefined) continue
+      if (file.coldObject !== undefined || file.dropped) continue
+      file.references++
+      await file.verifyMetadata().finally(() => file.release())
+      if (file.needsRewrite) this.#changed()
       for (let first = 0; first < file.index.count && !file.dropped; first += blocksPerRead) {
         file.references++
         const bytes = await file.verify(first, blocksPerRead).finally(() => file.release())

@@ -119,6 +119,15 @@ export class TableSet {
     return new Set([...this.#files.values(), ...this.#dropped].flatMap((file) => file.coldObject ?? []))
   }
 
+  /** Replaces the manifest if its file is damaged. */
+  repairManifest(): Promise<void> {
+    return this.#mutex.run(async () => {
+      if (await this.#manifest!.isSound()) return
+      this.#io.log.error('storage-corrupted', { during: 'scrub', error: 'manifest corrupted', detail: this.directory })
+      await this.#renew()
+    })
+  }
+
   /** Starts a new manifest after the queued edits. */
   renewManifest(): Promise<void> {
     return this.#mutex.run(() => this.#renew())

@@ -1,8 +1,11 @@
 /** Flipped bits and diverged replicas: the scrub finds them, and healthy replicas replace them. */
+
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { maxTimestamp } from '../../../src/base/index.ts'
 import { WriteSetBuilder } from '../../../src/encoding/index.ts'
+import { indexSpace, noBytes, rowSpace, spaceSpan } from '../../../src/replication/quorum/index.ts'
+import { firstEntries, scanLocal } from '../../../src/replication/quorum/local-scan.ts'
 import { storageSpan } from '../../../src/sql/execute/tables.ts'
 import { visitAll } from '../../../src/storage/index.ts'
 import { type SimCluster, simCluster } from '../../../src/testing/index.ts'
@@ -10,7 +13,7 @@ import { type SimCluster, simCluster } from '../../../src/testing/index.ts'
 const rows = 1500
 
 async function load(cluster: SimCluster, options: string): Promise<void> {
-  await cluster.connect(1).query(`create table t (id int primary key, pad text) ${options}`)
+  await cluster.connect(1).script(`create table t (id int primary key, pad text) ${options}`)
   await cluster
     .connect(1)
     .query(`insert into t select i, md5(i::text) || md5((-i)::text) from generate_series(1, ${rows}) i`)
@@ -117,4 +120,74 @@ test('a scrub starts by itself, once', async () => {
   assert.deepEqual(await states(), [])
   for (let i = 0; i < 2; i++) await cluster.advance('400s')
   assert.deepEqual(await states(), [{ state: 'succeeded' }])
+})
+
+test('the scrub rewrites damaged SSTable metadata and a damaged manifest', async () => {
+  const { cluster, disks } = await start(1, 4)
+  await using _ = cluster
+  const disk = disks.get('node1')!
+  await load(cluster, '')
+  // The first round damages a table of level 0, which its rewrite moves to level 1.
+  for (const fromEnd of [5, 200]) {
+    await cluster.connect(1).query('checkpoint')
+    for (const path of disk.paths())
+      if (path.endsWith('.table')) disk.flipBit(path, disk.file(path).written - fromEnd, 1)
+      else if (path.includes('MANIFEST')) disk.flipBit(path, 20, 1)
+    await cluster.connect(1).query('select lattice_scrub()')
+    await cluster.advance('5s')
+    await cluster.restart(1)
+    assert.equal(await count(cluster, 1, "t where pad > ''"), rows)
+  }
+})
+
+test('a damaged index of a quorum table is rebuilt', async () => {
+  const { cluster, disks } = await start(3, 5)
+  await using _ = cluster
+  await load(cluster, 'with (replication = quorum); create index on t (pad)')
+  await cluster.advance('25s')
+  await flip(cluster, 2, disks.get('node2')!, 20_000)
+  await cluster.connect(1).query('select lattice_scrub()')
+  await cluster.advance('10s')
+  assert.equal(damaged(cluster, 2), 0)
+  const { replica } = cluster.opened(2).quorum.node
+  let entries = 0
+  void scanLocal(replica, spaceSpan(indexSpace), {}, () => ++entries > 0)
+  await cluster.advance('1s')
+  assert.deepEqual([entries, replica.indexes.unbuilt], [rows, 0])
+})
+
+test('the scrub names a quorum replica whose rows differ', async () => {
+  await using cluster = await simCluster({ nodes: 3, seed: 6 })
+  await load(cluster, 'with (replication = quorum)')
+  await cluster.connect(1).query('delete from t where id = 7')
+  await cluster.connect(1).query('select lattice_scrub()')
+  await cluster.advance('25s')
+  await cluster.connect(1).query('select lattice_scrub()')
+  const { replica } = cluster.opened(2).quorum.node
+  void firstEntries(replica, spaceSpan(rowSpace), 1).then(([{ key }]) =>
+    replica.queue.push({ keys: [key], run: ([change]) => void (change.after = noBytes) }),
+  )
+  await cluster.advance('1s')
+  await assert.rejects(cluster.connect(1).query('select lattice_scrub()'), { message: /differ on nodes 2$/ })
+})
+
+test('REINDEX restores lost entries, and notices the duplicates that they admitted', async () => {
+  await using cluster = await simCluster({ nodes: 1, seed: 7 })
+  const db = cluster.connect(1)
+  await db.script(`create table t (id int, n int) partition by list (n); create table p partition of t default;
+    create unique index u on t (n); insert into t values (1, 1); set enable_seqscan = off`)
+  const loseEntries = async (): Promise<void> => {
+    const { rows } = await db.query<{ n: number }>("select relfilenode::int n from pg_class where relname = 'p_n_idx'")
+    void cluster.opened(1).opened.engine.discard([storageSpan(rows[0].n)])
+    await cluster.advance('1s')
+    assert.deepEqual((await db.query('select id from t where n = 1')).rows, [])
+  }
+  for (const object of ['index u', 'table t', 'schema public', 'database lattice']) {
+    await loseEntries()
+    await db.query(`reindex ${object}`)
+    assert.deepEqual((await db.query('select id from t where n = 1')).rows, [{ id: 1 }], object)
+  }
+  await loseEntries()
+  await db.query('insert into t values (2, 1)')
+  await assert.rejects(db.query('reindex index u'), { sqlstate: '23505' })
 })

@@ -50,10 +50,28 @@ test('what is no JSON is refused, whatever it is', async () => {
   await using store = await EventStore.open('bad')
   const round: unknown[] = []
   round.push(round)
-  for (const value of [undefined, 1n, { n: 1n }, round, () => 1]) {
+  for (const value of [
+    undefined,
+    1n,
+    { n: 1n },
+    round,
+    () => 1,
+    Number.NaN,
+    [undefined],
+    { m: new Map([[1, 2]]) },
+    new Date(Number.NaN),
+    Uint8Array.of(1),
+  ]) {
     await assert.rejects(store.append(value as never), { code: 'invalid_json_text' })
   }
   assert.equal(store.events.count, 0)
+})
+
+test('a large integer that another store wrote is read exactly', async () => {
+  await using store = await EventStore.open('large')
+  const value = new TextEncoder().encode('{"id": 9007199254740993}')
+  const [key] = await store.events.append([{ value, contentType: 'application/json' }])
+  assert.deepEqual((await store.get(key))?.value, { id: 9007199254740993n })
 })
 
 test('a view whose code throws answers as before, says where it stopped, and goes on with better code', async () => {

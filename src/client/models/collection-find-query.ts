@@ -3,12 +3,12 @@
  * conditions follow from the filter, and are there so that the planner can use an index.
  */
 import { DbError } from '../../base/index.ts'
+import { isPlainObject, jsonOf, type Replacer, readJson, requireDefined } from '../../encoding/json.ts'
 import { compileFilter } from '../../models/documents/filter.ts'
 import { invalid, parsePath } from '../../models/documents/paths.ts'
 import { compileProjection } from '../../models/documents/projection.ts'
 import { parseJson } from '../../sql/types/json/json-parser.ts'
 import { checkOptions } from '../options.ts'
-import { isPlainObject, jsonOf, type Replacer, readJson, requireDefined } from '../values/json.ts'
 import { type IndexedPaths, readTextIndex } from './collection-indexes.ts'
 import type { Document, FindOptions } from './collection-types.ts'
 import { type ModelTable, Parameters, quoteLiteral, type Statement } from './model-table.ts'

@@ -6,9 +6,9 @@
  */
 import { createHash } from 'node:crypto'
 import { DbError } from '../../base/index.ts'
+import { isPlainObject } from '../../encoding/json.ts'
 import { invalid, parsePath } from '../../models/documents/paths.ts'
 import { checkOptions } from '../options.ts'
-import { isPlainObject } from '../values/json.ts'
 import { quoteIdentifier } from '../values/values.ts'
 import type { IndexKeys, IndexOptions } from './collection-types.ts'
 import { checkName, type ModelTable, maxNameBytes, quoteLiteral } from './model-table.ts'

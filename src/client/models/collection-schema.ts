@@ -1,10 +1,10 @@
 /** A collection's JSON Schema is a CHECK constraint, named after the schema's hash. */
 import { DbError } from '../../base/index.ts'
+import { isPlainObject, jsonOf } from '../../encoding/json.ts'
 import { invalid } from '../../models/documents/paths.ts'
 import { parseJson } from '../../sql/types/json/json-parser.ts'
 import { formatJsonb } from '../../sql/types/json/jsonb.ts'
 import type { Queryable } from '../client.ts'
-import { isPlainObject, jsonOf } from '../values/json.ts'
 import { digest } from './collection-indexes.ts'
 import { quoteLiteral } from './model-table.ts'
 

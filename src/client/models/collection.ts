@@ -1,10 +1,11 @@
 /** A collection of JSON documents with MongoDB's API, stored as the table `(doc jsonb, id jsonb PRIMARY KEY)`. */
+
+import { isPlainObject, jsonOf, requireDefined } from '../../encoding/json.ts'
 import { invalid } from '../../models/documents/paths.ts'
 import { compileUpdate } from '../../models/documents/update.ts'
 import { parseJson } from '../../sql/types/json/json-parser.ts'
 import type { Queryable } from '../client.ts'
 import { checkOptions } from '../options.ts'
-import { isPlainObject, jsonOf, requireDefined } from '../values/json.ts'
 import { findQuery, operandsOf, select } from './collection-find-query.ts'
 import { createIndex, dropIndex, IndexedPaths } from './collection-indexes.ts'
 import { applySchema } from './collection-schema.ts'

@@ -1,9 +1,9 @@
 /** Features on the globe, stored as the table `(id text PRIMARY KEY, geometry geography, properties jsonb)`. */
 import { DbError } from '../../base/index.ts'
+import { jsonOf, requireDefined } from '../../encoding/json.ts'
 import { invalid } from '../../models/documents/paths.ts'
 import type { AnyRow, Queryable } from '../client.ts'
 import { checkOptions } from '../options.ts'
-import { jsonOf, requireDefined } from '../values/json.ts'
 import { ModelTable, Parameters, type Results, resultsOf } from './model-table.ts'
 
 /** Degrees on WGS 84. */

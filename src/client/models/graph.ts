@@ -1,8 +1,8 @@
 /** `db.graph(name)`: a property graph over ordinary tables. Each change is one statement. See docs/reference/graphs.md. */
 import { DbError } from '../../base/index.ts'
+import { isPlainObject } from '../../encoding/json.ts'
 import type { AnyRow, Queryable, QueryOptions } from '../client.ts'
 import { checkOptions } from '../options.ts'
-import { isPlainObject } from '../values/json.ts'
 import { bytesAsText, formatValue, quoteIdentifier } from '../values/values.ts'
 import { quoteLiteral } from './model-table.ts'
 

@@ -1,9 +1,9 @@
 /** A key-value namespace, stored as the table `(key text PRIMARY KEY, value jsonb)`. */
 import { DbError } from '../../base/index.ts'
+import { jsonOf, readJson } from '../../encoding/json.ts'
 import { invalid } from '../../models/documents/paths.ts'
 import type { ChangeOptions, ChangeStream, Client, Queryable } from '../client.ts'
 import { checkOptions } from '../options.ts'
-import { jsonOf, readJson } from '../values/json.ts'
 import { ModelTable, Parameters, quoteLiteral, type Results, resultsOf } from './model-table.ts'
 
 /** An interval such as '30 minutes', or milliseconds. */

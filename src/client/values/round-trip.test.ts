@@ -2,8 +2,8 @@
 import assert from 'node:assert/strict'
 import { after, test } from 'node:test'
 import fc from 'fast-check'
+import { jsonOf, readJson } from '../../encoding/json.ts'
 import { open } from '../open/open.ts'
-import { jsonOf, readJson } from './json.ts'
 
 fc.configureGlobal({ seed: Number(process.env.SEED ?? 1) })
 

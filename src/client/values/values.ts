@@ -6,8 +6,8 @@
  * Not here: which parameters a statement has (the channels).
  */
 import { DbError } from '../../base/index.ts'
+import { jsonOf, readJson } from '../../encoding/json.ts'
 import { dateOfMillis } from '../../io/node/index.ts'
-import { jsonOf, readJson } from './json.ts'
 
 export type ValueParser = (text: string) => unknown
 

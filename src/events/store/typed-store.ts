@@ -8,7 +8,9 @@
  *
  * Not here: the store itself (event-store.ts), meeting others (client/events), views (views/).
  */
+
 import { DbError } from '../../base/index.ts'
+import { jsonOf, type Replacer, readJson, requireJson } from '../../encoding/json.ts'
 import type { EventStore, NewEvent, StoredEvent, StoreIdentity } from './event-store.ts'
 import { timeOfKey } from './key-time.ts'
 import type { ValueCheck } from './typed-schema.ts'
@@ -201,21 +203,24 @@ function millisOf(at: Instant): number {
   return typeof at === 'number' ? at : 'getTime' in at ? at.getTime() : at.epochMilliseconds
 }
 
+/** Views keep their state as plain JSON, which has no bigint. */
+const requireEventJson: Replacer = function (key, value) {
+  if (typeof value === 'bigint') throw new Error('a bigint must be given as a string')
+  return requireJson.call(this, key, value)
+}
+
 function encode(value: unknown): Uint8Array {
-  let json: string | undefined
   try {
-    json = JSON.stringify(value)
+    return encoder.encode(jsonOf(value, requireEventJson))
   } catch (cause) {
     const reason = cause instanceof Error ? cause.message : String(cause)
     throw new DbError('invalid_json_text', `a value must be JSON: ${reason}`, { cause })
   }
-  if (json !== undefined) return encoder.encode(json)
-  throw new DbError('invalid_json_text', `a value must be JSON, not ${typeof value}`)
 }
 
 function typed<T>(event: StoredEvent): TypedEvent<T> {
   const { key, position, redacted, contentType, origin, sequence, timestamp } = event
-  const value = redacted ? undefined : jsonOf(event)
+  const value = redacted ? undefined : decode(event)
   const at = timeOfKey(key)
   return {
     key,
@@ -231,10 +236,10 @@ function typed<T>(event: StoredEvent): TypedEvent<T> {
   }
 }
 
-function jsonOf({ value, contentType }: StoredEvent): unknown {
+function decode({ value, contentType }: StoredEvent): unknown {
   if (!/^application\/(json|[^;]*\+json) *(;|$)/i.test(contentType)) return undefined
   try {
-    return JSON.parse(decoder.decode(value))
+    return readJson(decoder.decode(value))
   } catch {
     return undefined
   }

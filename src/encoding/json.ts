@@ -1,8 +1,8 @@
 /**
- * The client's JSON codec, for SQL values and all data models. Writing rejects a value that JSON.stringify would change.
+ * The client's JSON codec, for SQL values, data models and event stores. Writing rejects a value that JSON.stringify would change.
  * Reading returns a bigint for an integer that no number prints as.
  */
-import { DbError } from '../../base/index.ts'
+import { DbError } from '../base/index.ts'
 
 /** Source text access, which Node has and the compiler's library lacks. */
 const json = JSON as unknown as {
@@ -24,8 +24,9 @@ function integerOf(literal: string): bigint | undefined {
 }
 
 function exactInteger(_key: string, value: unknown, { source }: { source?: string }): unknown {
-  if (typeof value !== 'number' || Math.abs(value) <= Number.MAX_SAFE_INTEGER) return value
-  const exact = integerOf(source!)
+  // An older browser gives no source text.
+  if (typeof value !== 'number' || source === undefined || Math.abs(value) <= Number.MAX_SAFE_INTEGER) return value
+  const exact = integerOf(source)
   return exact === undefined || (Number.isFinite(value) && exact === integerOf(String(value))) ? value : exact
 }
 

@@ -183,3 +183,23 @@ test('a restart adds a store, passwords apply, and no store outlives a killed su
   host.child.kill('SIGKILL')
   await host.ended
 })
+
+test('rotating the master key rewraps every store', options, async () => {
+  const start = async () => {
+    host = launch('encrypted', '--processes', '2', '--key-file', 'master.key')
+    return session((await host.logged('stores-ready')).pgPort)
+  }
+  const stop = (): Promise<number> => {
+    host.child.kill('SIGTERM')
+    return host.ended
+  }
+  writeFileSync(join(directory, 'master.key'), Buffer.alloc(32, 1))
+  const client = await start()
+  await client.query('create table secret as select 1 n')
+  writeFileSync(join(directory, 'master.key'), Buffer.alloc(32, 2))
+  await client.query('select lattice_rotate_master_key()')
+  await host.logged('master-key-rotated', 2)
+  await stop()
+  assert.deepEqual(await rows(await start(), 'table secret'), [{ n: 1 }])
+  assert.equal(await stop(), 0)
+})

@@ -1,9 +1,13 @@
 /** A standby on simulated ports: SQL behaviour, stalls, one seed with faults, and the planted bugs. */
+
 import assert from 'node:assert/strict'
 import { execFile } from 'node:child_process'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { promisify } from 'node:util'
+import { PrometheusMetrics } from '../../src/node/metrics/metrics.ts'
+import { registerStandbyMetrics } from '../../src/node/metrics/standby-metrics.ts'
+import type { Database } from '../../src/sql/session/database/database.ts'
 import { simCluster } from '../../src/testing/index.ts'
 import { standbyPlants } from '../sim/standby/plants.ts'
 import { runStandbySeed } from '../sim/standby/run.ts'
@@ -141,6 +145,8 @@ test('a standby waits for an unreachable archive, and reports a gap or another a
     String(await site.rows('select state, error from lattice_standby')),
     /^behind retention.*empty directory/,
   )
+  registerStandbyMetrics(new PrometheusMetrics(), site.opened.standby!, (site.opened.database as Database).io.problems)
+  assert.match(String(await site.rows('select kind, cause from lattice_problems')), /^standby,.*empty directory/)
   await cluster.connect(1).query("select lattice_backup('s3://sim/other')")
   await assert.rejects(site.start('s3://sim/other'), /has diverged/)
   await assert.rejects(site.start(null), /belongs to a standby/)

@@ -200,3 +200,33 @@ test('a rewrite and TRUNCATE keep the replicas and regions of a table', async ()
     assert.deepEqual(await cluster.replicasOf('eu'), [1])
   }
 })
+
+test('a key rotation on a full disk is a problem, which other nodes show too', async () => {
+  await using cluster = await simCluster({ nodes: 3, seed: 11, encrypted: true })
+  await cluster.connect(3).script(`create table t as select ${padding(1)}; checkpoint`)
+  await cluster.connect(3).query('select lattice_rotate_data_key()')
+  cluster.disk(3).fill(0)
+  await cluster.advance('5s')
+  const problems = "lattice_problems where node_id = 3 and subject = 'key rotation'"
+  assert.equal(await count(cluster, 1, problems), 1)
+  cluster.disk(3).heal()
+  await cluster.advance('40s')
+  assert.equal(await count(cluster, 1, problems), 0)
+})
+
+test('a backup that waits for a node says so', async () => {
+  await using cluster = await simCluster({ nodes: 3, seed: 12 })
+  const db = cluster.connect(1)
+  await db.script(
+    'create table q (id int primary key) with (replication = quorum, replicas = 1); insert into q select generate_series(1, 30)',
+  )
+  await cluster.crash(3)
+  await cluster.advance('10s')
+  await db.query(`select lattice_backup('s3://sim/b', '{"detached": true}')`)
+  await cluster.advance('40s')
+  const { rows } = await db.query<{ cause: string }>("select cause from lattice_problems where kind = 'backup'")
+  assert.match(rows[0].cause, /nodes?:? 3/)
+  await cluster.restart(3)
+  await cluster.advance('40s')
+  assert.equal(await count(cluster, 1, "lattice_jobs where kind = 'backup' and state = 'succeeded'"), 1)
+})

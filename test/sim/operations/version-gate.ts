@@ -14,6 +14,7 @@ const released = [
 ]
 const added = [
   'select lattice_scrub()',
+  'revoke execute on function pg_sleep(float8) from public',
   'create view troubles as table lattice_problems',
   "alter system set lattice.max_statement_memory = '1GB'",
 ]

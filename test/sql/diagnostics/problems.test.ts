@@ -150,3 +150,23 @@ test(
     assert.equal(await problems(node), '')
   }),
 )
+
+test(
+  'row expiry that fails is a problem until it succeeds',
+  observed(async (node) => {
+    await node.run(
+      'create table gate (open boolean)',
+      `create function key(n int) returns int immutable language plpgsql as $$ begin
+        if exists (table public.gate) then raise 'gate is shut'; end if; return n; end $$`,
+      "create table t (id int primary key) with (ttl = '1 second')",
+      'create index on t (key(id))',
+      'insert into t values (1)',
+      'insert into gate values (false)',
+    )
+    await node.advance(130)
+    assert.match(await problems(node), /^job \| row expiry of t \(\d+\) \| gate is shut$/)
+    await node.run('delete from gate')
+    await node.advance(130)
+    assert.equal(await problems(node), '')
+  }),
+)

@@ -209,8 +209,10 @@ test('what cannot be applied stops its table alone, and goes on when it can', as
       (await accounts(b)).map((r) => r.id),
       [1, 9],
     )
+    const problems = () => b.rows("select from lattice_problems where subject like 'bridge%' and cause like '%small%'")
+    await until(async () => (await problems()).length === 1)
     await b.client.script('alter table account drop constraint small')
-    await until(async () => (await accounts(b)).length === 4)
+    await until(async () => (await accounts(b)).length === 4 && (await problems()).length === 0)
   } finally {
     await a.close()
     await b.close()

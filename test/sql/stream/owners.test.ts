@@ -36,6 +36,7 @@ for (const [what, body] of [
         "select relname from lattice_stream_tables where state = 'paused' and problem is not null",
         ['other'],
       )
+      await world.expect(y, "select kind from lattice_problems where subject like 'table %other'", ['stream'])
       await y.rows('alter table other disable trigger t')
       await world.expect(y, 'select count from other', ['1'], 120_000)
     }),

@@ -28,6 +28,8 @@ const suitesFor = (seed: number): readonly Suite[] => [
   { file: 'test/bad-input/sql-fuzz.test.ts', env: { SEED: String(seed), STATEMENTS: '100000' } },
   { file: 'test/cluster/kill.test.ts', env: { SEED: String(seed), KILLS: '20' } },
   { file: 'test/cluster/failover.test.ts', env: { KILLS: '20', STALLS: '10' } },
+  { file: 'test/engines/processes.test.ts', env: { SEED: String(seed), KILLS: '5' } },
+  { file: 'src/cluster/members.test.ts', env: { SEEDS: '200' } },
   { file: 'test/cluster/faults.test.ts', env: { CUTS: '6' } },
   { file: 'test/sim/events/events.test.ts', env: { SEED: String(seed), EVENT_RUNS: '3000' } },
   { file: 'test/sim/quorum/quorum.test.ts', env: { SEED: String(seed * 100), QUORUM_RUNS: '40' } },

@@ -10,7 +10,7 @@ import { decodeGossip, encodeGossip } from './gossip-message.ts'
 import { isPresent, type Member } from './member.ts'
 import { defaultGossip, type Effects, type MemberEvent, Members } from './members.ts'
 
-const count = Number(process.env.SEEDS ?? 12)
+const count = Number(process.env.SEEDS ?? 6)
 const seeds = process.env.SEED ? [process.env.SEED] : Array.from({ length: count }, (_, i) => String(i + 1))
 
 function record(nodeId: number, incarnation = 1, protocol = 1): Member {

@@ -149,14 +149,15 @@ export async function connect(node: NodeProcess): Promise<pg.Client> {
 export async function until(what: string, ms: number, holds: () => Promise<boolean>): Promise<void> {
   const end = performance.now() + ms
   let last: unknown
-  while (performance.now() < end) {
+  // A long wait polls less often, which leaves the cores to the nodes.
+  for (let pauseMs = 20; performance.now() < end; pauseMs = Math.min(250, pauseMs * 1.2)) {
     try {
       if (await holds()) return
       last = undefined
     } catch (error) {
       last = error
     }
-    await new Promise((done) => setTimeout(done, 20))
+    await new Promise((done) => setTimeout(done, pauseMs))
   }
   throw new Error(`waited ${ms} ms in vain for ${what}`, { cause: last })
 }

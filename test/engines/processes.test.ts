@@ -1,4 +1,4 @@
-/** Real processes on each backend: kill -9, a full disk, and a cluster. */
+/** Real processes on each backend: kill -9, a full disk, and a cluster. KILLS=5 repeats the kills. */
 import assert from 'node:assert/strict'
 import { spawnSync } from 'node:child_process'
 import { join } from 'node:path'
@@ -24,7 +24,7 @@ for (const engine of chosenAdapters) {
         `--test-name-pattern=^${pattern}`,
         join(import.meta.dirname, '..', file),
       ]
-      const env = { ...process.env, NODE_TEST_CONTEXT: undefined, TEST_ENGINE: engine }
+      const env = { KILLS: '1', ...process.env, NODE_TEST_CONTEXT: undefined, TEST_ENGINE: engine }
       const { status, stdout } = spawnSync(process.execPath, args, { env, encoding: 'utf8' })
       assert.equal(status, 0, stdout)
       const skipped = /# SKIP (.*)/.exec(stdout)

@@ -13,14 +13,15 @@ import type { SimIo } from '../../src/testing/index.ts'
 import { droppingCheckpoints, raiseGhost, withPorts } from './faulty-log.ts'
 import { type Plan, torture } from './torture.ts'
 
-async function failuresOf(plan: Plan, cuts: number): Promise<number> {
+/** Returns whether one of `cuts` runs fails. */
+async function someFails(plan: Plan, cuts: number): Promise<boolean> {
   const total = await torture({ ...plan, lives: 1 }, undefined)
-  let failures = 0
-  for (let i = 0; i < cuts; i++) {
+  let failed = false
+  for (let i = 0; i < cuts && !failed; i++) {
     const cut = 1 + Math.floor((total * (i + 1)) / (cuts + 1))
-    await torture({ ...plan, seed: `${plan.seed} ${i}` }, cut).catch(() => failures++)
+    await torture({ ...plan, seed: `${plan.seed} ${i}` }, cut).catch(() => (failed = true))
   }
-  return failures
+  return failed
 }
 
 const seeds = (process.env.TORTURE_SEED ?? 'storage 1,storage 2').split(',')
@@ -56,8 +57,8 @@ for (const [i, seed] of seeds.entries()) {
 
 /** A planted fault makes runs fail that pass without it. */
 async function noticed(plan: Plan, fault: Partial<Plan>): Promise<void> {
-  assert.equal(await failuresOf(plan, 20), 0, 'without the fault nothing fails')
-  assert.ok((await failuresOf({ ...plan, ...fault }, 20)) > 0, 'with it something does')
+  assert.equal(await someFails(plan, 20), false, 'without the fault nothing fails')
+  assert.ok(await someFails({ ...plan, ...fault }, 20), 'with it something does')
 }
 
 test('the torture notices a disk that does not sync', async () => {

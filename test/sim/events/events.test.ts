@@ -4,7 +4,7 @@ import { plants } from './plants.ts'
 import { runEvents } from './run.ts'
 
 /** Runs over plain memory, and where their seeds begin; the long suites ask for more. */
-const runs = Number(process.env.EVENT_RUNS ?? 600)
+const runs = Number(process.env.EVENT_RUNS ?? 300)
 const first = Number(process.env.SEED ?? 0)
 
 const replay = (seed: string) => `npm run sim -- --workload events --seed ${seed}`

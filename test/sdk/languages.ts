@@ -39,6 +39,7 @@ export const languages: readonly Language[] = [
     steps: [
       ['cargo', 'fmt', '--check'],
       ['cargo', 'build', '--examples', ...target],
+      ['cargo', 'test', '--lib', ...target],
       ['cargo', 'clippy', '--all-targets', ...target, '--', '-D', 'warnings'],
       ['cargo', 'package', '--allow-dirty', ...target],
     ],

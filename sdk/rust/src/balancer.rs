@@ -73,13 +73,21 @@ impl Balancer {
         Self { nodes, cooldown, picks: 0 }
     }
 
-    /// Reserves a serving node, or else a seed.
+    /// Whether a seed remains to be tried, should this advertised address fail.
+    pub fn has_fallback(&self, address: &str, tried: &[String]) -> bool {
+        let is_unproven = self.nodes.get(address).is_some_and(|node| !node.seed && node.requests == 0);
+        is_unproven && self.nodes.iter().any(|(address, n)| n.seed && n.admits() && !tried.contains(address))
+    }
+
+    /// Reserves a serving node, or else a seed. Seeds come first once an address that never responded has failed.
     pub fn pick(&mut self, tried: &[String], open: impl Fn(&str) -> Pool) -> Option<(String, Pool)> {
+        let is_silent = |address| self.nodes.get(address).is_some_and(|node| node.requests == 0);
+        let prefers_seed = tried.iter().any(is_silent);
         let (address, node) = self
             .nodes
             .iter_mut()
             .filter(|(address, n)| (n.serving || n.seed) && n.admits() && !tried.contains(address))
-            .min_by_key(|(_, n)| (!n.serving, n.active, n.last_pick))?;
+            .min_by_key(|(_, n)| (prefers_seed && !n.seed, !n.serving, n.active, n.last_pick))?;
         self.picks += 1;
         node.last_pick = self.picks;
         node.active += 1;
@@ -125,5 +133,23 @@ impl Balancer {
             requests: node.requests,
         };
         self.nodes.iter().map(status).collect()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use deadpool_postgres::Manager;
+
+    #[test]
+    fn a_seed_follows_the_first_silent_address() {
+        let open = |_: &str| Pool::builder(Manager::new(Default::default(), tokio_postgres::NoTls)).build().unwrap();
+        let mut balancer = Balancer::new(vec!["seed".into()], Duration::from_secs(1));
+        balancer.update(["a", "b", "c"].map(|address| (address.into(), true)).into());
+        let (first, _) = balancer.pick(&[], open).unwrap();
+        assert!(balancer.has_fallback(&first, &[]));
+        balancer.release(&first, Some(true));
+        assert_eq!(balancer.pick(&[first], open).unwrap().0, "seed");
+        assert!(!balancer.has_fallback("seed", &[]));
     }
 }

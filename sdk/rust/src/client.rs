@@ -12,6 +12,9 @@ use tokio_postgres::{Config, NoTls, Socket};
 use crate::balancer::Balancer;
 use crate::{Error, NodeStatus};
 
+/// The connect timeout of an advertised address that has never responded, while a seed can take the call.
+const FIRST_CONTACT: Duration = Duration::from_secs(1);
+
 /// Loopback addresses count only if the client reached this node by one. Through a tunnel they name other servers.
 const MEMBERS: &str = r"select sql_address, coalesce(liveness = 'alive' and state in ('write', 'read'), false)
 from pg_catalog.lattice_nodes
@@ -110,7 +113,11 @@ impl Client {
             // breaker of a silent address opens and the seeds get their turn.
             let failed = (pool.status().size == 0).then_some(true);
             let mut reservation = Reservation { client: self, address, failed };
-            match pool.get().await {
+            let mut timeouts = pool.timeouts();
+            if lock(&self.balancer).has_fallback(&reservation.address, &tried) {
+                timeouts.create = timeouts.create.min(Some(FIRST_CONTACT));
+            }
+            match pool.timeout_get(&timeouts).await {
                 Ok(connection) => {
                     reservation.failed = None;
                     self.discover(&reservation.address, &connection).await;

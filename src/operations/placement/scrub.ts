@@ -31,10 +31,8 @@ const pollMs = 200
 /** Followers have applied everything at a timestamp this old. */
 const lagMicros = 1_000_000
 
-const eventSpace = {
-  start: Uint8Array.of(0, 0, 0, 0, nodeLocalSpaces.events),
-  end: Uint8Array.of(0, 0, 0, 0, nodeLocalSpaces.events + 1),
-}
+const spaceKey = (space: number): Uint8Array => Uint8Array.of(0, 0, 0, 0, space)
+const eventSpace = { start: spaceKey(nodeLocalSpaces.events), end: spaceKey(nodeLocalSpaces.events + 1) }
 const eventHint =
   'The block may hold events or local tables, which are not rebuilt in place. In a cluster, replace the node: its successor syncs them from the others. Otherwise restore a backup.'
 const standaloneHint = 'If queries fail only through an index, run REINDEX. Otherwise restore a backup.'
@@ -143,13 +141,9 @@ export class Scrub implements DatabaseService {
           outliers.add(nodes[i])
       }
     if (outliers.size > 0 && this.#storages().includes(storage))
-      throw new DbError(
-        'data_corrupted',
-        `the quorum replicas of storage ${storage} differ on nodes ${[...outliers].join(', ')}`,
-        {
-          hint: 'Replace a node that differs from the majority. Without a majority, restore the table from a backup.',
-        },
-      )
+      throw new DbError('data_corrupted', `quorum storage ${storage} differs on nodes ${[...outliers].join(', ')}`, {
+        hint: 'Replace a node that differs from the majority. Without a majority, restore the table from a backup.',
+      })
   }
 
   #relations(): RelationDescriptor[] {

@@ -55,8 +55,9 @@ export class TablePlacement implements DatabaseService {
       return isDue ? rulesOf(session.catalog, session.catalog.relationOf(oid)) : []
     })
     if (!store.versionGate.finalized || this.#arePlaced(rules)) return
-    this.#announce([...this.#own, ...rules])
-    session.transaction().onEnd(() => this.#announce(this.#own.filter((rule) => !rules.includes(rule))))
+    const own = (): readonly SpanRule[] => this.#pending.get(this.#cluster.nodeId) ?? []
+    this.#announce([...own(), ...rules])
+    session.transaction().onEnd(() => this.#announce(own().filter((rule) => !rules.includes(rule))))
     for (let waited = 0; waited < maxWaitMs; waited += pollMs) {
       yield* awaited(session, sleep(io.tasks, pollMs))
       if (this.#arePlaced(rules)) return
@@ -64,10 +65,6 @@ export class TablePlacement implements DatabaseService {
     session.notice(`the new storage of "${tables[0].name}" does not have its replicas and regions yet`, 'WARNING', {
       hint: 'Its rows move in the background. See lattice_partitions.',
     })
-  }
-
-  get #own(): readonly SpanRule[] {
-    return this.#pending.get(this.#cluster.nodeId) ?? []
   }
 
   #announce(rules: readonly SpanRule[]): void {

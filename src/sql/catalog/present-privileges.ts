@@ -26,12 +26,8 @@ function* changesOf(past: Catalog, present: Catalog): Iterable<Change> {
   for (const f of past.functions()) {
     const now = present.function(f.oid)
     const { owner, acl } = now ?? f
-    yield put({
-      ...f,
-      owner,
-      acl,
-      securityDefiner: f.securityDefiner && now?.securityDefiner === true && owner === f.owner,
-    })
+    const securityDefiner = f.securityDefiner && now?.securityDefiner === true && owner === f.owner
+    yield put({ ...f, owner, acl, securityDefiner })
   }
   for (const relation of past.relations()) {
     const now = present.relation(relation.oid)

@@ -54,13 +54,8 @@ const plainSteps = /^(count|sum|avg|min|max|string_agg|array_agg)$/
 
 /** Returns `code`, with each step and the result under the budget if a value has variable length. */
 export function meterAggregate(row: FunctionRow, context: TypeContext, code: AggregateCode): AggregateCode {
-  if (
-    ![...row.args, row.result].some((oid) => {
-      const { length, category } = context.types.type(oid)
-      return length < 0 || category === 'P'
-    })
-  )
-    return code
+  const types = [...row.args, row.result].map((oid) => context.types.type(oid))
+  if (!types.some(({ length, category }) => length < 0 || category === 'P')) return code
   const all = Number.POSITIVE_INFINITY
   const step = plainSteps.test(row.name) ? code.step : meter(context, code.step.bind(code), all)
   return { ...code, step, finish: meter(context, code.finish.bind(code), all) }

@@ -269,11 +269,7 @@ export class TableFile {
       // `switchTo` has closed it.
       if (file !== this.#file) return
       if (!isCorruption(error) && (error as DbError).code !== 'incompatible_format') throw error
-      this.#io.log.error('storage-corrupted', {
-        during: 'scrub',
-        error: (error as DbError).message,
-        detail: `File ${this.path}.`,
-      })
+      this.#io.log.error('storage-corrupted', { during: 'scrub', error: String(error), detail: this.path })
       this.needsRewrite = true
     })
   }

@@ -168,7 +168,7 @@ test('the scrub names a quorum replica whose rows differ', async () => {
     replica.queue.push({ keys: [key], run: ([change]) => void (change.after = noBytes) }),
   )
   await cluster.advance('1s')
-  await assert.rejects(cluster.connect(1).query('select lattice_scrub()'), { message: /differ on nodes 2$/ })
+  await assert.rejects(cluster.connect(1).query('select lattice_scrub()'), { message: /differs on nodes 2$/ })
 })
 
 test('REINDEX restores lost entries, and notices the duplicates that they admitted', async () => {

@@ -11,15 +11,16 @@
  */
 import { availableParallelism } from 'node:os'
 import { parseArgs } from 'node:util'
-import { describe, type Violation } from '../history.ts'
+import { describe } from '../history.ts'
 import { guarded, type Plant } from './plant.ts'
+import type { Outcome } from './planted-process.ts'
 import { plants } from './plants/index.ts'
 import { Subject } from './subject.ts'
 
 /** Seconds of CPU. The slowest plant must fit on a machine several times slower than a developer's. */
 const defaultBudget = 480
-/** Control runs by their inputs, which many plants share. */
-const controls = new Map<string, Promise<readonly Violation[]>>()
+/** Whole control runs by their inputs, which many plants share. */
+const controls = new Map<string, Promise<Outcome>>()
 
 interface Verdict {
   readonly found: boolean
@@ -92,11 +93,11 @@ async function hunt(plant: Plant, sound: Subject): Promise<Verdict> {
   try {
     for (const seed of seedsOf(plant)) {
       if (planted.cpuSeconds >= (plant.budget ?? defaultBudget)) break
-      const sick = await planted.run(plant.name, seed)
+      const { violations: sick, stoppedAtMs } = await planted.run({ wishing: plant.name, seed: String(seed) })
       const hit = sick.find((violation) => guarded(plant, violation))
       for (const { kind } of sick) seen.add(kind)
       if (hit === undefined) continue
-      const usual = await control(plant, seed, sound)
+      const usual = (await control(plant, seed, stoppedAtMs, sound)).violations
       if (usual.length === 0)
         return verdict(true, `found by ${hit.kind}, seed ${seed}: ${hit.message.split('\n')[0].slice(0, 110)}`)
       unsound.push(`seed ${seed} of ${plant.name}: ${describe(usual, 1).slice(0, 300)}`)
@@ -109,11 +110,14 @@ async function hunt(plant: Plant, sound: Subject): Promise<Verdict> {
   }
 }
 
-function control(plant: Plant, seed: number, sound: Subject): Promise<readonly Violation[]> {
+/** Runs the seed without the bug, somewhat beyond the time at which the bug was found. */
+function control(plant: Plant, seed: number, foundAtMs: number | undefined, sound: Subject): Promise<Outcome> {
   const { wishes, quorum, feed, simulation, script, test, seconds } = plant
   const inputs = JSON.stringify([wishes, quorum, feed, simulation, script, test, seconds, seed])
-  if (!controls.has(inputs)) controls.set(inputs, sound.run(plant.name, seed))
-  return controls.get(inputs)!
+  const untilMs = foundAtMs && foundAtMs + 2000
+  const outcome = controls.get(inputs) ?? sound.run({ wishing: plant.name, seed: String(seed), untilMs })
+  if (untilMs === undefined) controls.set(inputs, outcome)
+  return outcome
 }
 
 function* seedsOf({ script, test }: Plant): Iterable<number> {

@@ -1,10 +1,7 @@
 /**
  * A process with a bug planted in it, or (plant '') with none: runs the seeds it is told under a plant's wishes.
  *
- *   node test/sim/negative/planted-process.ts <plant or ''>        parent ── { wishing, seed } ──►
- *                                                                         ◄─ { violations, cpuSeconds } ──
- *
- * Not here: which seeds, and judging (main.ts).
+ *   node test/sim/negative/planted-process.ts <plant or ''>        parent ── Order ──►  ◄── Outcome ──
  */
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -13,10 +10,18 @@ import type { Violation } from '../history.ts'
 import { plant } from './plant.ts'
 import { plants } from './plants/index.ts'
 
-interface Order {
+export interface Order {
   /** The plant whose wishes are drawn by. */
   readonly wishing: string
   readonly seed: string
+  /** The simulated time at which a run of the swarm ends. */
+  readonly untilMs?: number
+}
+
+export interface Outcome {
+  readonly violations: readonly Violation[]
+  /** Set if a violation ended a run of the swarm while faults were still injected. */
+  readonly stoppedAtMs?: number
 }
 
 const bug = plants.find(({ name }) => name === process.argv[2])
@@ -30,24 +35,27 @@ function cpuSeconds(): number {
 }
 
 /** Imports the engine late: the bug must be in place first, and a test file loads its own copy. */
-async function run({ wishing, seed }: Order): Promise<readonly Violation[]> {
+async function run({ wishing, seed, untilMs }: Order): Promise<Outcome> {
   const { wishes, seconds = 30, script, quorum, feed, simulation, test } = plants.find(({ name }) => name === wishing)!
-  if (test !== undefined) return failedTests(test)
-  if (script !== undefined) return playAll(script)
+  if (test !== undefined) return { violations: await failedTests(test) }
+  if (script !== undefined) return { violations: await playAll(script) }
   if (simulation !== undefined) {
     const { simulations } = await import('../simulations.ts')
-    return (await simulations[simulation]({ seed, seconds })).violations
+    return { violations: (await simulations[simulation]({ seed, seconds })).violations }
   }
   if (feed) {
     const { runFeedSeed } = await import('../feed/run.ts')
-    return (await runFeedSeed(seed, seconds)).violations
+    return { violations: (await runFeedSeed(seed, seconds)).violations }
   }
   if (quorum !== undefined) {
     const { runQuorumSeed } = await import('../quorum/run.ts')
-    return (await runQuorumSeed({ seed, seconds, plan: quorum })).violations
+    return { violations: (await runQuorumSeed({ seed, seconds, plan: quorum })).violations }
   }
   const { runSeed } = await import('../swarm/run.ts')
-  return (await runSeed({ seed, seconds, wishes, hasty: true, leastCommitted: 0, leastFaults: 0 })).violations
+  const options = { seed, seconds, wishes, untilMs, hasty: true, leastCommitted: 0, leastFaults: 0 }
+  const { violations, simulatedMs, events } = await runSeed(options)
+  const isHealed = events.some((event) => event.includes('stage-a quorum'))
+  return { violations, stoppedAtMs: isHealed ? undefined : simulatedMs }
 }
 
 /** Runs the tests that guard the bug. The control run covers the guards of all the file's plants at once. */
@@ -77,9 +85,9 @@ async function playAll(script: string): Promise<readonly Violation[]> {
 let counted = 0
 process.on('message', (order: Order) => {
   run(order).then(
-    (violations) => {
+    (outcome) => {
       const now = cpuSeconds()
-      process.send!({ violations, cpuSeconds: now - counted })
+      process.send!({ ...outcome, cpuSeconds: now - counted })
       counted = now
     },
     (error) => {

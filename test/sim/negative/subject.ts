@@ -6,7 +6,7 @@
 import { type ChildProcess, fork } from 'node:child_process'
 import { join } from 'node:path'
 import { testEnvironment, testFlags } from '../../runner/process.ts'
-import type { Violation } from '../history.ts'
+import type { Order, Outcome } from './planted-process.ts'
 
 /** A bug may make a run endless. */
 const patienceMs = 300_000
@@ -23,7 +23,7 @@ export class Subject {
   }
 
   /** What is wrong with the seed under a plant's wishes. Raises when the process ends or does not answer. */
-  async run(wishing: string, seed: number): Promise<readonly Violation[]> {
+  async run(order: Order): Promise<Outcome> {
     this.#child ??= fork(join(import.meta.dirname, 'planted-process.ts'), [this.#planted], {
       execArgv: testFlags,
       env: testEnvironment(),
@@ -31,22 +31,22 @@ export class Subject {
     })
     const child = this.#child
     return await new Promise((done, fail) => {
-      const answer = ({ violations, cpuSeconds }: { violations: readonly Violation[]; cpuSeconds: number }) => {
+      const answer = ({ cpuSeconds, ...outcome }: Outcome & { cpuSeconds: number }) => {
         child.off('exit', ended)
         clearTimeout(timer)
         this.cpuSeconds += cpuSeconds
-        done(violations)
+        done(outcome)
       }
       const ended = (code: number | null, signal: string | null) => {
         child.off('message', answer)
         clearTimeout(timer)
         this.#child = undefined
-        fail(new Error(`seed ${seed}: the process ended with ${code ?? signal}`))
+        fail(new Error(`seed ${order.seed}: the process ended with ${code ?? signal}`))
       }
       const timer = setTimeout(() => child.kill('SIGKILL'), patienceMs)
       child.once('message', answer)
       child.once('exit', ended)
-      child.send({ wishing, seed: String(seed) })
+      child.send(order)
     })
   }
 

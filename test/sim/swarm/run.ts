@@ -26,6 +26,8 @@ export interface RunOptions {
   readonly leastFaults?: number
   /** Gives up as soon as something is wrong. */
   readonly hasty?: boolean
+  /** Ends the run at this simulated time, without the final checks. */
+  readonly untilMs?: number
   /** Keeps a line for every call of every port: to find where two runs part. */
   readonly record?: boolean
 }
@@ -84,7 +86,7 @@ class Run {
 
   async run(): Promise<RunResult> {
     const { world } = this.#nodes
-    const { hasty } = this.#options
+    const { hasty, untilMs = Infinity } = this.#options
     const strays: unknown[] = []
     const onStray = (error: unknown) => {
       strays.push(error)
@@ -96,7 +98,7 @@ class Run {
       strays.length > 0 || (hasty === true && (this.#nodes.fatal.length > 0 || this.#watch.violations.length > 0))
     const enough = () => {
       this.#watch.tick()
-      return world.nowMicros > limit || wrong()
+      return world.nowMicros > Math.min(limit, untilMs * 1000) || wrong()
     }
     try {
       await world.run(() => this.#main(), enough)

@@ -135,9 +135,10 @@ test('with lattice.fill_in_order, new replicas go to the lowest nodes with space
       (await partitionsOf(cluster, undefined, 4)).slice(1).filter((p) => `${p.replicas}` === '1').length === 6,
   )
   await cluster.advance('30s')
+  // The six shards, and the partitions before and after them, which have three replicas.
   assert.deepEqual(
     await db.sql`select replicas from lattice_nodes`,
-    [7, 1, 1, 0].map((replicas) => ({ replicas })),
+    [8, 2, 2, 0].map((replicas) => ({ replicas })),
   )
   await db.query('alter system reset lattice.fill_in_order')
   await eventually(cluster, 60, async () => (await db.sql`select from lattice_nodes where replicas < 2`).length === 0)

@@ -23,7 +23,10 @@ const uncaught: unknown[] = []
 process.on('uncaughtExceptionMonitor', (error) => uncaught.push(error))
 process.on('unhandledRejection', (error) => uncaught.push(error))
 
-for (const file of process.argv.splice(2)) {
+const files = process.argv.splice(2)
+// node:test gives this name to tests as their `filePath`.
+if (files.length === 1) process.argv[1] = resolve(files[0])
+for (const file of files) {
   parentTracking?.enable()
   await describe(file, async () => {
     await import(pathToFileURL(resolve(file)).href)

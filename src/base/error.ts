@@ -296,13 +296,18 @@ export function asDbError(error: unknown): DbError {
   if (error instanceof RangeError && /call stack/i.test(error.message)) {
     return tooComplex(error)
   }
-  if (error instanceof Error && /^(Invalid string length|Cannot create a string longer)/.test(error.message)) {
-    return new DbError('program_limit_exceeded', 'requested length too large', {
-      hint: 'The maximum string length is 536,870,888 characters.',
-      cause: error,
-    })
-  }
+  if (error instanceof Error && /^(Invalid string length|Cannot create a string longer)/.test(error.message))
+    return stringTooLong(error)
   const message = error instanceof Error ? error.message : String(error)
   const kind = error instanceof AssertionError ? 'failed assertion: ' : ''
   return new DbError('internal_error', kind + message, { cause: error })
+}
+
+export const maxStringLength = 536_870_888
+
+export function stringTooLong(cause?: unknown): DbError {
+  return new DbError('program_limit_exceeded', 'requested length too large', {
+    hint: 'The maximum string length is 536,870,888 characters.',
+    cause,
+  })
 }

@@ -1,5 +1,5 @@
 /** Builds a long text from short pieces under the effort budget. A chain of `+=` would keep an object for each piece. */
-import { reserve } from '../../../base/index.ts'
+import { maxStringLength, reserve, stringTooLong } from '../../../base/index.ts'
 
 /** The memory of a short string in an array. */
 export const pieceBytes = 32
@@ -23,6 +23,9 @@ export class TextBuilder {
 export function replaceText(text: string, from: string, to: string): string {
   let at = from === '' ? -1 : text.indexOf(from)
   if (at < 0) return text
+  const mayOverflow = text.length * to.length > maxStringLength
+  if (mayOverflow && text.length + countOf(text, from) * (to.length - from.length) > maxStringLength)
+    throw stringTooLong()
   const out = new TextBuilder()
   let start = 0
   for (; at >= 0; at = text.indexOf(from, start)) {

@@ -9,7 +9,7 @@ import type { RelationDescriptor } from '../catalog/descriptors.ts'
 import { replicationOf, supports } from '../catalog/table-traits.ts'
 import { requireRelationOwner } from '../ddl/access/privileges.ts'
 import { contextOf, lockRelation, refuseInBlock } from '../ddl/context.ts'
-import { maintainIndexes } from '../ddl/index/index-definer.ts'
+import { indexDefiners, maintainIndexes } from '../ddl/index/index-definer.ts'
 import { fillIndex } from '../ddl/index/indexes.ts'
 import { withClaims } from '../ddl/object-locks.ts'
 import { storageReplaced } from '../ddl/table-hooks.ts'
@@ -84,8 +84,8 @@ function* checkpoint(session: CallContext): Command {
 }
 
 function* reindex(session: DdlContext, node: any): Command {
-  if (node.params?.some((o: any) => o.DefElem.defname === 'concurrently'))
-    refuseInBlock(session, 'REINDEX CONCURRENTLY')
+  const isConcurrent = node.params?.some((o: any) => o.DefElem.defname === 'concurrently')
+  if (isConcurrent) refuseInBlock(session, 'REINDEX CONCURRENTLY')
   const { catalog } = session
   let named: RelationDescriptor[]
   if (node.relation !== undefined) {
@@ -107,6 +107,12 @@ function* reindex(session: DdlContext, node: any): Command {
     // A primary key is the table's own storage, and the replicas of a quorum table repair their indexes themselves.
     const isFilled = (index.index!.build ?? 'filled') === 'filled'
     if (index.storage === table.storage || !isFilled || replicationOf(table) === 'quorum') continue
+    if (isConcurrent && !indexDefiners.of(index.index!).degrades) {
+      session.notice(`index "${index.name}" is not rebuilt, because it does not degrade with use`, 'NOTICE', {
+        hint: 'To repair it, run REINDEX without CONCURRENTLY, which blocks writes.',
+      })
+      continue
+    }
     yield* lockRelation(session, table.oid, share, catalog)
     session.dropStorage(index.storage)
     session.change('relation', oid, { ...index, storage: session.newOid() })

@@ -189,5 +189,7 @@ test('REINDEX restores lost entries, and notices the duplicates that they admitt
   }
   await loseEntries()
   await db.query('insert into t values (2, 1)')
+  // Routine maintenance takes no lock and rebuilds nothing.
+  await db.query('reindex index concurrently u')
   await assert.rejects(db.query('reindex index u'), { sqlstate: '23505' })
 })

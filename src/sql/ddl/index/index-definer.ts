@@ -45,6 +45,8 @@ export interface IndexBuild {
 
 export interface IndexDefiner extends IndexTraits {
   readonly accessMethods?: readonly AccessMethod[]
+  /** Set if the index degrades with use, so that REINDEX rebuilds it even with CONCURRENTLY. */
+  readonly degrades?: true
   /** Set if an index has one column, even where its access method allows several. */
   readonly singleColumn?: true
   /** Returns the options that a column's operator class accepts. */

@@ -45,6 +45,7 @@ function accessMethod(name: string, oid: number, parameters: IndexParameters): A
 
 export const vectorMethod: IndexMethod = {
   name: 'vector',
+  degrades: true,
   owns: ({ method }) => method === 'hnsw' || method === 'ivfflat',
   accessMethods: [
     accessMethod('ivfflat', 15_597, { lists: [1, 32768] }),

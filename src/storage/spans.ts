@@ -18,3 +18,19 @@ export function difference(span: Span, others: readonly Span[]): Span[] {
   }
   return parts
 }
+
+/** The span of all keys that start with `prefix`. */
+export function prefixSpan(prefix: Uint8Array): Span {
+  return { start: prefix, end: prefixEnd(prefix) }
+}
+
+/** The first key after all that start with `prefix`; undefined when there is none. */
+export function prefixEnd(prefix: Uint8Array): Uint8Array | undefined {
+  for (let i = prefix.length - 1; i >= 0; i--) {
+    if (prefix[i] === 0xff) continue
+    const out = prefix.slice(0, i + 1)
+    out[i]++
+    return out
+  }
+  return undefined
+}

@@ -12,10 +12,20 @@
  *
  * Not here: what is in the maps, whose stream and prefix these are (the composition root).
  */
-import { DbError, END, getU32, maxTimestamp, microtask, putU32, ROW, WAIT } from '../../base/index.ts'
+import { DbError, END, getU32, Mutex, maxTimestamp, microtask, putU32, ROW, WAIT } from '../../base/index.ts'
 import { WriteSetBuilder } from '../../encoding/index.ts'
 import type { Tasks } from '../../io/index.ts'
-import { type CommitLog, diskFull, type Engine, type EntryBatch, maxKeyBytes } from '../../storage/index.ts'
+import {
+  type CommitLog,
+  difference,
+  diskFull,
+  type Engine,
+  type EntryBatch,
+  intersection,
+  maxKeyBytes,
+  prefixSpan,
+  type Span,
+} from '../../storage/index.ts'
 import type { Change, Entry, OrderedMap, ScanOptions } from './ordered-map.ts'
 
 export interface EngineMapsOptions {
@@ -42,6 +52,7 @@ const keptBytes = 512 * 1024
 /** What a write set takes for the lengths of a key and its value, at most. */
 const lengthsBytes = 8
 const encoder = new TextEncoder()
+const decoder = new TextDecoder()
 
 export class EngineMaps {
   readonly #log: CommitLog | undefined
@@ -54,6 +65,10 @@ export class EngineMaps {
   /** Where a key is put together for the builder, which copies it. */
   readonly #scratch = new Uint8Array(maxKeyBytes)
   readonly #numbers = new Map<string, Promise<number>>()
+  /** All names, once `loadNames` has read them. They outlive damage to their block. */
+  readonly #stored = new Map<string, number>()
+  /** Serializes changes of names. */
+  readonly #naming = new Mutex()
   #index: number
   #flushing: Promise<void> | undefined
   #released = 0
@@ -170,27 +185,92 @@ export class EngineMaps {
     return out
   }
 
+  async loadNames(): Promise<void> {
+    const all = { from: new Uint8Array(0), to: Uint8Array.of(255), limit: Number.MAX_SAFE_INTEGER }
+    for (const { key, value } of await this.scan(all, this.#names)) {
+      const name = decoder.decode(key)
+      if (!this.#stored.has(name)) this.#stored.set(name, getU32(value, 0))
+    }
+  }
+
+  /**
+   * Rewrites the names if their block is damaged, and drops damaged keys that belong to no map. Returns the names of the
+   * damaged maps. Call `loadNames` while they are readable.
+   */
+  async repairNames(): Promise<string[]> {
+    const { integrity } = this.#engine
+    const damaged = integrity?.damaged().flatMap((span) => intersection(span, prefixSpan(this.#prefix)) ?? []) ?? []
+    if (damaged.length === 0) return []
+    const isDamaged = (span: Span): boolean => damaged.some((one) => intersection(one, span) !== undefined)
+    const names = prefixSpan(this.#names)
+    if (isDamaged(names)) {
+      await this.#naming.run(() => this.#setNumbers([...this.#stored]))
+      await integrity!.dropDamaged(names)
+    }
+    const used = [names, ...[...this.#stored.keys()].map((name) => this.#spanOf(name))]
+    for (const span of damaged.flatMap((one) => difference(one, used))) await integrity!.dropDamaged(span)
+    return [...this.#stored.keys()].filter((name) => isDamaged(this.#spanOf(name)))
+  }
+
+  /** Drops a map's damaged keys after `write` has written all its entries again. Its keys must never have been deleted. */
+  async rewrite(name: string, write: () => Promise<void>): Promise<void> {
+    await write()
+    await this.#engine.integrity!.dropDamaged(this.#spanOf(name))
+  }
+
+  /** Returns the name of a new, empty map, which `replace` can give another name. */
+  async spare(): Promise<string> {
+    return this.#naming.run(async () => {
+      const number = this.#lastNumber + 1
+      await this.#setNumbers([[`spare/${number}`, number]])
+      return `spare/${number}`
+    })
+  }
+
+  /** Atomically gives each name the entries of a spare map, and discards those that it had. */
+  async replace(pairs: readonly (readonly [name: string, spare: string])[]): Promise<void> {
+    const old = pairs.map(([name]) => this.#spanOf(name))
+    await this.#naming.run(() => this.#setNumbers(pairs.map(([name, spare]) => [name, this.#stored.get(spare)!])))
+    for (const [name] of pairs) this.#numbers.delete(name)
+    // What a failure leaves belongs to no map, and `repairNames` drops its damaged keys.
+    void this.#engine.discard(old).catch(() => undefined)
+  }
+
+  #spanOf(name: string): Span {
+    return prefixSpan(spacePrefix(this.#prefix, this.#stored.get(name)!))
+  }
+
+  get #lastNumber(): number {
+    return [...this.#stored.values()].reduce((a, b) => Math.max(a, b), 0)
+  }
+
+  get #names(): Uint8Array {
+    return join(this.#prefix, Uint8Array.of(namesPart))
+  }
+
   async #numberOf(name: string): Promise<number> {
-    const names = join(this.#prefix, Uint8Array.of(namesPart))
-    const key = encoder.encode(name)
-    const [known] = await this.get([key], names)
+    const [known] = this.#stored.has(name) ? [] : await this.get([encoder.encode(name)], this.#names)
     if (known !== undefined) return getU32(known, 0)
-    // Numbers are given out one after the other; those of a name that is being made are not seen by others yet.
-    const making = this.#making.then(async () => {
-      const all = await this.scan(
-        { from: new Uint8Array(0), to: Uint8Array.of(255), limit: Number.MAX_SAFE_INTEGER },
-        names,
-      )
-      const number = all.reduce((max, { value }) => Math.max(max, getU32(value, 0)), 0) + 1
+    return (
+      this.#stored.get(name) ??
+      this.#naming.run(async () => {
+        await this.loadNames()
+        const number = this.#lastNumber + 1
+        await this.#setNumbers([[name, number]])
+        return number
+      })
+    )
+  }
+
+  async #setNumbers(numbers: readonly (readonly [name: string, number: number])[]): Promise<void> {
+    const changes = numbers.map(([name, number]) => {
       const value = new Uint8Array(numberBytes)
       putU32(value, 0, number)
-      await this.write([{ key, value }], names, undefined)
-      return number
+      return { key: encoder.encode(name), value }
     })
-    this.#making = making.catch(() => 0)
-    return making
+    await this.write(changes, this.#names, undefined)
+    for (const [name, number] of numbers) this.#stored.set(name, number)
   }
-  #making: Promise<number> = Promise.resolve(0)
 
   /** In the order of the calls. */
   #wait(first: Promise<void>, bytes: number): Promise<void> {

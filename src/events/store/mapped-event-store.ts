@@ -110,6 +110,7 @@ class MappedEventStore implements SyncStore {
   /** The index once it is asked for; complete when `#ranges` has resolved. */
   #index: RangeIndex | undefined
   #closed = false
+  #readOnly = false
 
   constructor(options: EventStoreOptions, life: Life, peers: Peers) {
     this.name = options.name
@@ -145,7 +146,7 @@ class MappedEventStore implements SyncStore {
       chosen = events.map((e) => (e.key === undefined ? undefined : parseUlid(e.key)))
     }
     const work: AppendWork = { kind: 'append', events, chosen, keys: [], error: undefined }
-    await this.#queue.add(work, bytes)
+    await this.#write(work, bytes)
     if (work.error !== undefined) throw work.error
     return work.keys
   }
@@ -153,7 +154,7 @@ class MappedEventStore implements SyncStore {
   async redact(keys: readonly string[]): Promise<void> {
     this.#check()
     if (keys.length === 0) return
-    await this.#queue.add({ kind: 'redact', keys: keys.map((key) => parseUlid(key)) }, keys.length * 100)
+    await this.#write({ kind: 'redact', keys: keys.map((key) => parseUlid(key)) }, keys.length * 100)
   }
 
   async get(keys: readonly string[], maxBytes?: number): Promise<(StoredEvent | undefined)[]> {
@@ -198,17 +199,27 @@ class MappedEventStore implements SyncStore {
 
   async renewIncarnation(): Promise<void> {
     this.#check()
-    await this.#queue.add({ kind: 'renew' }, 0)
+    await this.#write({ kind: 'renew' }, 0)
   }
 
   async close(): Promise<void> {
     if (this.#closed) return
     this.#closed = true
     // A map that has failed takes nothing more, and what is lost then is not needed.
-    if (this.#writer.unsaved) await this.#queue.add({ kind: 'save' }, 0).catch(() => undefined)
+    if (this.#writer.unsaved && !this.#readOnly) await this.#queue.add({ kind: 'save' }, 0).catch(() => undefined)
     await this.#queue.idle()
     this.#listeners.clear()
     await this.#map.close()
+  }
+
+  async setReadOnly(readOnly: boolean): Promise<void> {
+    this.#readOnly = readOnly
+    await this.#queue.idle()
+  }
+
+  #write(work: Work, bytes: number): Promise<void> {
+    if (!this.#readOnly) return this.#queue.add(work, bytes)
+    throw new DbError('store_closed', `the event store ${this.name} is being repaired`, { hint: 'Retry the write.' })
   }
 
   mark(): Mark {
@@ -280,7 +291,7 @@ class MappedEventStore implements SyncStore {
     }
     const sound = skewed === undefined ? claim : undefined
     const work: ReceiveWork = { kind: 'receive', peer, records: kept, claim: sound, newest, added: 0, conflicts: 0 }
-    await this.#queue.add(work, bytes)
+    await this.#write(work, bytes)
     if (skewed !== undefined) throw skew(formatUlid(skewed.key), skewed.timestamp - wallMicros)
     return { added: work.added, conflicts: work.conflicts }
   }

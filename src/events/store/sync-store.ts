@@ -74,6 +74,8 @@ export interface SyncStore extends EventStore {
     claim: Stretch | undefined,
     expected?: ReadonlyMap<string, Uint8Array | undefined>,
   ): Promise<Received>
+  /** While it is set, writes fail with store_closed. Resolves when the earlier ones are durable. */
+  setReadOnly(readOnly: boolean): Promise<void>
   /** Fingerprints over all events; loaded when it is first asked for, kept since. */
   ranges(): Promise<RangeIndex>
 }

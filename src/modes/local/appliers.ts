@@ -60,6 +60,10 @@ export class Appliers {
     if (source !== undefined) this.#running.set(oid, new Bridge(this.#database, this.#local, database, oid, source))
   }
 
+  reopen(source: string): void {
+    for (const bridge of this.#running.values()) if (bridge.source === source) bridge.reopen()
+  }
+
   async close(): Promise<void> {
     await Promise.all([...this.#running.values()].map((a) => a.stop()))
   }
@@ -95,6 +99,12 @@ class Bridge {
 
   wake(): void {
     this.#task.runNow()
+  }
+
+  reopen(): void {
+    this.#unsubscribe?.()
+    this.#opened = undefined
+    this.wake()
   }
 
   /** Resolves when it does nothing any more. */

@@ -38,6 +38,12 @@ export class ContinuousViews {
     }
   }
 
+  /** Adds the views again. A database that has one keeps its state. */
+  reopen(): void {
+    this.#added.clear()
+    this.start()
+  }
+
   /** @param before the catalog that the changes are laid over. */
   changed(before: Catalog, database: number, changes: readonly Change[]): void {
     for (const { kind, oid, descriptor } of changes) {

@@ -21,6 +21,11 @@ export class LocalService implements DatabaseService {
     this.tables = new LocalTables(io, events, { store, node: cluster?.nodeId ?? 0, cluster })
     this.views = new ContinuousViews(database, this.tables)
     this.#appliers = new Appliers(database, this.tables)
+    events.onReopened = (name) => {
+      this.tables.forget(name)
+      this.views.reopen()
+      this.#appliers.reopen(name)
+    }
   }
 
   start(): void {

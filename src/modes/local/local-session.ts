@@ -23,7 +23,7 @@ export class LocalSession implements TransactionParticipant {
   readonly writes = new LocalWrites()
   /** Tables whose restore this transaction completes. Their rows are not changes, and are not published. */
   readonly restored = new Set<number>()
-  readonly #bounds = new Map<string, number>()
+  readonly #bounds = new Map<string, Pick<OpenTable, 'store'> & { readonly position: number }>()
   readonly views: ContinuousViews
   readonly #session: Omit<PublishingSession, 'restored'>
   #commit: LocalCommit | undefined
@@ -53,10 +53,12 @@ export class LocalSession implements TransactionParticipant {
   /** The last position that the transaction may see; undefined: whatever there is. */
   boundOf(tx: Transaction, { name, store }: OpenTable): number | undefined {
     if (tx.isolation === 'read committed') return undefined
-    const known = this.#bounds.get(name)
-    if (known !== undefined) return known
-    this.#bounds.set(name, store.position)
-    return store.position
+    const known = this.#bounds.get(name) ?? { store, position: store.position }
+    this.#bounds.set(name, known)
+    if (known.store === store) return known.position
+    throw new DbError('serialization_failure', `the event database "${name}" was repaired during the transaction`, {
+      hint: 'Retry the transaction.',
+    })
   }
 
   /** What the last WAIT waits for. */

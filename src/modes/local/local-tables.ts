@@ -81,6 +81,10 @@ export class LocalTables {
     return opened
   }
 
+  forget(name: string): void {
+    for (const kind of 'me') this.#opened.delete(`${kind} ${name}`)
+  }
+
   async #open(name: string, merging: boolean): Promise<OpenTable> {
     await this.#drained()
     const { store, views } = await this.#events.open(name)

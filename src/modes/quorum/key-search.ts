@@ -3,9 +3,9 @@ import { sameBytes } from '../../base/index.ts'
 import { ByteWriter } from '../../encoding/index.ts'
 import { indexSpace, maxIndexedBytes, partitionKey, startTable, tokenKey } from '../../replication/quorum/index.ts'
 import type { Eval, Execution } from '../../sql/execute/execution.ts'
-import { after, type KeyCodec, present } from '../../sql/execute/tables.ts'
+import { type KeyCodec, present } from '../../sql/execute/tables.ts'
 import type { Value } from '../../sql/types/type.ts'
-import { compareKeys } from '../../storage/index.ts'
+import { compareKeys, prefixEnd } from '../../storage/index.ts'
 import type { RowCodec } from './row-codec.ts'
 import type { RowSpan } from './row-reader.ts'
 
@@ -71,7 +71,7 @@ function boundedSpan(
     const value = bound.value(x)
     if (value === null) return undefined
     const key = extended((out) => codec.write(column, value, out))
-    return bound.inclusive === (isEnd === 1) ? after(key) : key
+    return bound.inclusive === (isEnd === 1) ? prefixEnd(key) : key
   })
   return start && end && compareKeys(start, end) < 0 ? { start, end } : undefined
 }
@@ -112,6 +112,6 @@ export function indexSpans(
     .flatMap((one) => boundedSpan(x, prefix, codec, 0, one) ?? [])
     .map(({ start, end }) => ({
       start: start.subarray(0, limit),
-      end: end.length > limit ? after(end.subarray(0, limit))! : end,
+      end: end.length > limit ? prefixEnd(end.subarray(0, limit))! : end,
     }))
 }

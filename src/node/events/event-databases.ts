@@ -46,6 +46,14 @@ interface Opened {
   readonly links: EventLinks
 }
 
+/** A store that is being filled in order to take another's place. */
+export interface Replacement {
+  readonly store: SyncStore
+  /** Stops the old store's writes, lets `finish` read its last events, and switches. After an error the old one goes on. */
+  commit(finish: (old: SyncStore) => Promise<unknown>): Promise<void>
+}
+
+export const registerMap = 'register'
 const housekeepingMs = 5_000
 const encoder = new TextEncoder()
 const decoder = new TextDecoder()
@@ -61,6 +69,8 @@ export class NodeEventDatabases implements EventDatabases {
   onRegistered: ((name: string, settings: Registered) => void) | undefined
   /** Told of views that clients have added by definition here, or removed: undefined. */
   onView: ((name: string, view: string, definition: unknown) => void) | undefined
+  /** Called when a database's store and views may be replaced. Their users must `open` it again. */
+  readonly onReopened = new Set<(name: string) => void>()
   /** Changes of the register, one after the other. */
   readonly #mutex = new Mutex()
 
@@ -71,7 +81,7 @@ export class NodeEventDatabases implements EventDatabases {
   }
 
   static async open(options: EventDatabasesOptions): Promise<NodeEventDatabases> {
-    const register = await options.openMap('register')
+    const register = await options.openMap(registerMap)
     const entries = await register.scan({ from: new Uint8Array(0), to: end, limit: Number.MAX_SAFE_INTEGER })
     const registered = entries.map(({ key, value }) => [decoder.decode(key), readRegistered(value)] as const)
     const databases = new NodeEventDatabases(options, register, new Map(registered))
@@ -167,22 +177,66 @@ export class NodeEventDatabases implements EventDatabases {
   }
 
   async #write(name: string, registered: Registered): Promise<void> {
-    await this.#register.write([{ key: encoder.encode(name), value: encoder.encode(JSON.stringify(registered)) }])
+    await this.#register.write([entryOf(name, registered)])
     this.#registered.set(name, registered)
     this.onRegistered?.(name, registered)
+  }
+
+  rewriteRegister(): Promise<void> {
+    return this.#mutex.run(() =>
+      this.#register.write([...this.#registered].map(([name, registered]) => entryOf(name, registered))),
+    )
+  }
+
+  async beginReplacement(name: string, maps: EngineMaps): Promise<Replacement> {
+    const { clock, random } = this.#options.io
+    const [events, views] = [await maps.spare(), await maps.spare()]
+    const store = await openEventStore({ name, map: await maps.map(events), clock, random })
+    const commit: Replacement['commit'] = (finish) =>
+      this.#reopen(name, async (old) => {
+        await finish(old)
+        await maps.replace([
+          [`events/${name}`, events],
+          [`views/${name}`, views],
+        ])
+        await store.close()
+      })
+    return { store, commit }
+  }
+
+  /** Opens a database again once `change` has succeeded, which runs while its store takes no writes. Calls of `open` wait. */
+  #reopen(name: string, change: (old: SyncStore) => Promise<void>): Promise<void> {
+    return this.#mutex.run(async () => {
+      const old = await this.#find(name)!
+      const { store } = old.database
+      const changed = store.setReadOnly(true).then(() => change(store))
+      const opened = changed.then(
+        () => closeOpened(old).then(() => this.#open(name, this.#registered.get(name)!)),
+        () => store.setReadOnly(false).then(() => old),
+      )
+      this.#opened.set(name, opened)
+      opened.catch(() => this.#opened.delete(name))
+      for (const listener of this.onReopened) listener(name)
+      await Promise.all([changed, opened])
+    })
   }
 
   async close(): Promise<void> {
     this.#options.onClose?.()
     await this.#mutex.settled()
-    for (const opening of this.#opened.values()) {
-      const opened = await opening.catch(() => undefined)
-      await opened?.links.close()
-      await opened?.database.views.close()
-      await opened?.database.store.close()
-    }
+    for (const opening of this.#opened.values()) await opening.then(closeOpened, () => undefined)
     await this.#register.close()
   }
+}
+
+async function closeOpened({ links, database }: Opened): Promise<void> {
+  await links.close()
+  await database.views.close()
+  await database.store.close()
+}
+
+function entryOf(name: string, registered: Registered): { key: Uint8Array; value: Uint8Array } {
+  return { key: encoder.encode(name), value: encoder.encode(JSON.stringify(registered)) }
 }
 
 function readRegistered(value: Uint8Array): Registered {
@@ -213,9 +267,10 @@ export async function openEventDatabases(
   io: Io,
   { log, engine }: OpenedStore,
   { syncPeers }: EventOptions = {},
+  given?: EngineMaps,
 ): Promise<NodeEventDatabases> {
   const { nodeWeb: web } = await import('../../io/node/node-web.ts')
-  const maps = await openNodeMaps(io, log, engine)
+  const maps = given ?? (await openNodeMaps(io, log, engine))
   const openMap = (space: string) => maps.map(space)
   const reclaiming = new PeriodicTask(io, 'event store garbage collection', housekeepingMs, () => void maps.reclaim())
   if (log !== undefined) reclaiming.runNow()

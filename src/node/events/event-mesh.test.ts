@@ -4,7 +4,7 @@ import { test } from 'node:test'
 import { viewFromDefinition } from '../../events/store/views/index.ts'
 import { SimWorld } from '../../testing/index.ts'
 import { openCluster } from '../cluster/cluster.ts'
-import { openEventDatabases } from './event-databases.ts'
+import { openEventDatabases, openNodeMaps } from './event-databases.ts'
 import { EventMesh } from './event-mesh.ts'
 
 test('what is appended at any node, or while nodes are apart, is at all of them in the end', async () => {
@@ -25,8 +25,9 @@ test('what is appended at any node, or while nodes are apart, is at all of them 
       memtableBytes: 1 << 20,
       insecure: true,
     })
-    const databases = await openEventDatabases(io, opened)
-    const mesh = new EventMesh(databases, opened)
+    const maps = await openNodeMaps(io, opened.log, opened.engine)
+    const databases = await openEventDatabases(io, opened, {}, maps)
+    const mesh = new EventMesh(databases, maps, opened)
     return { databases, mesh, opened }
   }
   const value = (n: number) => ({ value: new TextEncoder().encode(String(n)), contentType: 'text/plain' })

@@ -12,11 +12,13 @@
 import { DbError, type ErrorCode } from '../../base/index.ts'
 import { serviceEvents } from '../../cluster/index.ts'
 import { ByteReader, ByteWriter } from '../../encoding/index.ts'
-import { answerSync, type SyncStore, syncWith } from '../../events/store/index.ts'
+import type { EngineMaps } from '../../events/store/engine-map.ts'
+import { answerSync, type SyncExchange, type SyncStore, syncWith } from '../../events/store/index.ts'
 import { viewFromDefinition } from '../../events/store/views/index.ts'
 import { PeriodicTask, sleep } from '../../io/index.ts'
 import type { OpenedCluster } from '../cluster/cluster.ts'
 import type { NodeEventDatabases, Registered } from './event-databases.ts'
+import { EventRepair } from './event-repair.ts'
 import { eventTopic } from './sql-events.ts'
 
 const viewTopic = 'view '
@@ -43,8 +45,9 @@ export class EventMesh {
   readonly #unreplicated = new Map<string, Map<string, () => void>>()
   readonly #abort = new AbortController()
   readonly #sweep: PeriodicTask
+  readonly #repair: EventRepair
 
-  constructor(databases: NodeEventDatabases, opened: OpenedCluster) {
+  constructor(databases: NodeEventDatabases, maps: EngineMaps, opened: OpenedCluster) {
     this.#databases = databases
     this.#opened = opened
     const { transport, membership } = opened
@@ -61,11 +64,17 @@ export class EventMesh {
     }
     for (const [name, settings] of databases.registered()) this.#registered(name, settings)
     this.#sweep = new PeriodicTask(opened.store.io, 'event store sync', sweepMs, () => this.#syncAll()).start()
+    this.#repair = new EventRepair(databases, maps, opened, (name, node) => this.#exchange(name, node))
+    databases.onReopened.add((name) => {
+      this.#meetings.delete(name)
+      this.#registered(name, databases.registered().get(name)!)
+    })
   }
 
   stop(): void {
     this.#abort.abort()
     void this.#sweep.stop()
+    void this.#repair.task.stop()
   }
 
   whenReplicated(name: string, id: string, done: () => void): void {
@@ -156,25 +165,27 @@ export class EventMesh {
   }
 
   async #meet(name: string, store: SyncStore, node: number, meeting: Meeting): Promise<void> {
-    const { transport, store: rows } = this.#opened
     meeting.running = true
     try {
       while (meeting.due && !this.#stopped) {
-        await sleep(rows.io.tasks, gatherMs)
+        await sleep(this.#opened.store.io.tasks, gatherMs)
         meeting.due = false
-        const exchange = (request: Uint8Array) => {
-          const out = new ByteWriter(request.length + name.length + 8)
-          out.text(name)
-          out.raw(request)
-          return transport.request(node, serviceEvents, out.copy(), requestMs)
-        }
         const waiting = this.#unreplicated.get(name)
         const covered = [...(waiting ?? [])]
-        await syncWith(store, exchange, { signal: this.#abort.signal })
+        await syncWith(store, this.#exchange(name, node), { signal: this.#abort.signal })
         for (const [id, done] of covered) if (waiting!.delete(id) && !this.#stopped) done()
       }
     } finally {
       meeting.running = false
+    }
+  }
+
+  #exchange(name: string, node: number): SyncExchange {
+    return (request) => {
+      const out = new ByteWriter(request.length + name.length + 8)
+      out.text(name)
+      out.raw(request)
+      return this.#opened.transport.request(node, serviceEvents, out.copy(), requestMs)
     }
   }
 

@@ -24,6 +24,7 @@ export interface EventOptions {
 }
 
 export class NodeSqlEvents implements SqlEvents {
+  onReopened: ((name: string) => void) | undefined
   readonly #io: Io
   readonly #opened: OpenedStore
   readonly #options: EventOptions
@@ -60,11 +61,14 @@ export class NodeSqlEvents implements SqlEvents {
   }
 
   async #open(): Promise<NodeEventDatabases> {
-    const { openEventDatabases } = await import('./event-databases.ts')
-    const databases = await openEventDatabases(this.#io, this.#opened, this.#options)
+    const { openEventDatabases, openNodeMaps } = await import('./event-databases.ts')
+    const maps = await openNodeMaps(this.#io, this.#opened.log, this.#opened.engine)
+    const databases = await openEventDatabases(this.#io, this.#opened, this.#options, maps)
     if (this.#cluster === undefined) return databases
     const { EventMesh } = await import('./event-mesh.ts')
-    if (!this.#closed) this.#mesh = new EventMesh(databases, this.#cluster)
+    await maps.loadNames()
+    databases.onReopened.add((name) => this.onReopened?.(name))
+    if (!this.#closed) this.#mesh = new EventMesh(databases, maps, this.#cluster)
     return databases
   }
 

@@ -34,7 +34,7 @@ const lagMicros = 1_000_000
 const spaceKey = (space: number): Uint8Array => Uint8Array.of(0, 0, 0, 0, space)
 const eventSpace = { start: spaceKey(nodeLocalSpaces.events), end: spaceKey(nodeLocalSpaces.events + 1) }
 const eventHint =
-  'The block may hold events or local tables, which are not rebuilt in place. In a cluster, replace the node: its successor syncs them from the others. Otherwise restore a backup.'
+  'The block may hold events or local tables. A cluster rebuilds them from another node; if this persists, replace the node. Otherwise restore a backup.'
 const standaloneHint = 'If queries fail only through an index, run REINDEX. Otherwise restore a backup.'
 
 /** Keys are in base64. */

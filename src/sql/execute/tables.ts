@@ -8,7 +8,7 @@
 
 import { assert, DbError } from '../../base/index.ts'
 import { ByteWriter, RowLayout } from '../../encoding/index.ts'
-import type { Found, Span } from '../../storage/index.ts'
+import { type Found, prefixEnd, type Span } from '../../storage/index.ts'
 import type { Catalog } from '../catalog/catalog.ts'
 import type { IndexColumn, IndexInfo, RelationDescriptor } from '../catalog/descriptors.ts'
 import { indexTraits } from '../catalog/index-traits.ts'
@@ -257,27 +257,11 @@ function sameIndexes(catalog: Catalog, access: TableAccess): boolean {
   return true
 }
 
-/** The span of all keys that start with `prefix`. */
-export function prefixSpan(prefix: Uint8Array): { start: Uint8Array; end: Uint8Array | undefined } {
-  return { start: prefix, end: after(prefix) }
-}
-
-/** The first key after all that start with `prefix`; undefined when there is none. */
-export function after(prefix: Uint8Array): Uint8Array | undefined {
-  for (let i = prefix.length - 1; i >= 0; i--) {
-    if (prefix[i] === 0xff) continue
-    const out = prefix.slice(0, i + 1)
-    out[i]++
-    return out
-  }
-  return undefined
-}
-
 /** Where a storage's rows lie. The bare storage id below them is its fence (session/database/catalog-sync.ts). */
 export function storageSpan(storage: number): { start: Uint8Array; end: Uint8Array | undefined } {
   const out = new ByteWriter(5)
   out.u32(storage)
-  const end = after(out.copy())
+  const end = prefixEnd(out.copy())
   out.u8(0)
   return { start: out.copy(), end }
 }

@@ -19,8 +19,10 @@ export interface SqlEvents {
   checkName(name: string): void
   /** True when there is no such event database, or only an empty one that SQL created, as a rollback leaves it. */
   isUnused(name: string): Promise<boolean>
-  /** The event database of that name, made when it is not there; the same one for as long as the node runs. */
+  /** The event database of that name, created if it does not exist. It is the same one until `onReopened`. */
   open(name: string): Promise<LocalStore>
+  /** Called when a repair closes a database. Its successor has other positions, and no views that were added by code. */
+  onReopened?: (name: string) => void
   /** Calls `done` once another node has the database's present events, or at once without a cluster. One call per id. */
   whenReplicated(name: string, id: string, done: () => void): void
   /** All event databases, for backups. */

@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { maxTimestamp } from '../../../src/base/index.ts'
+import { DbError, maxTimestamp } from '../../../src/base/index.ts'
 import { WriteSetBuilder } from '../../../src/encoding/index.ts'
 import { indexSpace, noBytes, rowSpace, spaceSpan } from '../../../src/replication/quorum/index.ts'
 import { firstEntries, scanLocal } from '../../../src/replication/quorum/local-scan.ts'
@@ -73,6 +73,78 @@ for (const [mode, finder] of [
     await db.query("set lattice.consistency = 'one'")
     assert.deepEqual((await db.query("select count(*)::int n from t where pad > ''")).rows, [{ n: rows }])
   })
+
+/** Appends the change that another cluster's bridge would. */
+async function publish(cluster: SimCluster, id: number): Promise<void> {
+  const change = { op: 'insert', table: 'target', key: { id }, row: { id }, origin: 'elsewhere', commit: 1 }
+  const event = { value: Buffer.from(JSON.stringify(change)), contentType: 'application/json' }
+  void (await cluster.opened(2).events()).open('changes').then((database) => database!.store.append([event]))
+  await cluster.advance('1s')
+}
+
+async function loadLocal(cluster: SimCluster): Promise<void> {
+  await cluster.connect(1).script(`create table t (pad text) with (replication = local);
+    create table stock (id int primary key, n int) with (replication = local, "merge.n" = 'counter');
+    create table target (id int primary key) with ("apply.from" = 'changes')`)
+  await cluster
+    .connect(1)
+    .query('create materialized view v with (continuous) as select pad is null as k, count(*) as n from t group by 1')
+  await cluster.connect(1).script(`insert into t select md5(i::text) from generate_series(1, ${rows}) i;
+    insert into stock values (1, 5)`)
+  await cluster.advance('1s')
+  await publish(cluster, 0)
+  await cluster.advance('5s')
+}
+
+for (const step of [30_000, 500])
+  test(`damaged local tables are rebuilt, with a flipped bit every ${step} bytes`, async () => {
+    const { cluster, disks } = await start(3, 1)
+    await using _ = cluster
+    await loadLocal(cluster)
+    const victim = await cluster.leaderOf()
+    const db = cluster.connect(victim)
+    assert.equal(await count(cluster, victim, 'v'), 1)
+    const reader = await db.begin({ isolation: 'repeatable read' })
+    await reader.query('select from t limit 1')
+    await flip(cluster, victim, disks.get(`node${victim}`)!, step)
+    await cluster.connect((victim % 3) + 1).query('select lattice_scrub()')
+    await cluster.advance('20s')
+    assert.equal(damaged(cluster, victim), 0)
+    await assert.rejects(reader.query('table t'), { sqlstate: '40001' })
+    await reader.rollback()
+    for (const round of [1, 2]) {
+      await db.script(`insert into t values ('new'); update stock set n = n + 1`)
+      await publish(cluster, round)
+      await cluster.advance('5s')
+      const all =
+        'select (select count(*) from t)::int t, (select n from v)::int v, n, (select count(*) from target)::int c from stock'
+      for (const node of cluster.nodes)
+        assert.deepEqual((await cluster.connect(node).query(all)).rows, [
+          { t: rows + round, v: rows + round, n: 5 + round, c: 1 + round },
+        ])
+      assert.equal(await count(cluster, victim, 'lattice_problems'), 0)
+      await cluster.restart(victim)
+    }
+  })
+
+test('a rebuilt event store keeps the events that no other node has', async () => {
+  const { cluster, disks } = await start(3, 2)
+  await using _ = cluster
+  await loadLocal(cluster)
+  const { opened, events } = cluster.opened(3)
+  const old = (await (await events()).open('t'))!.store
+  await flip(cluster, 3, disks.get('node3')!, 30_000)
+  // The store is cut off from the regular sync, so only the repair can carry the new event.
+  old.knows = () => Promise.reject(new DbError('connection_failure', 'planted'))
+  old.markAt = () => Promise.reject(new DbError('connection_failure', 'planted'))
+  void old.append([{ value: Buffer.from('{"pad":"late"}'), contentType: 'application/json' }])
+  await cluster.advance('5s')
+  assert.equal(await count(cluster, 1), rows)
+  void opened.engine.integrity!.verify(async () => {})
+  await cluster.advance('20s')
+  assert.equal(damaged(cluster, 3), 0)
+  for (const node of cluster.nodes) assert.equal(await count(cluster, node), rows + 1)
+})
 
 test('the only copy stays, and shows as a problem', async () => {
   const { cluster, disks } = await start(1, 2)

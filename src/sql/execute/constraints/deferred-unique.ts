@@ -4,7 +4,9 @@
  *
  * Not here: other unique keys, which are looked up before a row is written (row-writer.ts).
  */
+
 import { END, ROW, WAIT } from '../../../base/index.ts'
+import { prefixEnd } from '../../../storage/index.ts'
 import { forUpdate } from '../../../transaction/index.ts'
 import { byteaOid } from '../../types/oids.ts'
 import { builtinType } from '../../types/registry.ts'
@@ -12,7 +14,6 @@ import type { Value } from '../../types/type.ts'
 import type { Execution } from '../execution.ts'
 import { lock } from '../modify/row-locks.ts'
 import type { CompiledIndex, RowWriter, Writing } from '../modify/row-writer.ts'
-import { after } from '../tables.ts'
 import { queueCheck } from './checks.ts'
 
 /** @param alone what begins the index keys of all rows that are equal to the one written. */
@@ -42,7 +43,7 @@ export function checkLater(
 function* count(x: Execution, alone: Uint8Array): Writing<number> {
   yield* lock(x, alone, forUpdate)
   // Relied on: the lock may get lost with its node.
-  const cursor = x.tx.cursorRelied({ start: alone, end: after(alone) })
+  const cursor = x.tx.cursorRelied({ start: alone, end: prefixEnd(alone) })
   let found = 0
   try {
     for (;;) {

@@ -6,12 +6,12 @@
  */
 import { ROW, WAIT, YIELD } from '../../../base/index.ts'
 import { ByteWriter, copyOf } from '../../../encoding/index.ts'
-import type { EngineCursor } from '../../../storage/index.ts'
+import { type EngineCursor, prefixEnd } from '../../../storage/index.ts'
 import type { Value } from '../../types/type.ts'
 import type { Execution } from '../execution.ts'
 import { latest } from '../modify/row-locks.ts'
 import type { Writing } from '../modify/row-writer.ts'
-import { after, type IndexAccess, rowSpan, type TableAccess } from '../tables.ts'
+import { type IndexAccess, rowSpan, type TableAccess } from '../tables.ts'
 
 /** Where keys are put together, each within one step. */
 const out = new ByteWriter(64)
@@ -43,7 +43,7 @@ export class ChildScan {
     for (let i = 0; i < this.#columns.length; i++)
       index.codec.write(i, this.#key[this.#columns.indexOf(index.info.columns[i].column)], out)
     const start = out.copy()
-    return { start, end: after(start) }
+    return { start, end: prefixEnd(start) }
   }
 
   /** Returns the next candidate. Only `stillHas` shows that the row has the values now. */

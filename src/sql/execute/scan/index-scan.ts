@@ -4,12 +4,12 @@
  */
 import { compareBytes, END, ROW, type Step, WAIT, YIELD } from '../../../base/index.ts'
 import { ByteWriter, copyOf } from '../../../encoding/index.ts'
-import type { EngineCursor, EntryBatch } from '../../../storage/index.ts'
+import { type EngineCursor, type EntryBatch, prefixEnd } from '../../../storage/index.ts'
 import type { BatchedAccess } from '../../../transaction/index.ts'
 import type { Value } from '../../types/type.ts'
 import type { Eval, Execution, NodeDescription } from '../execution.ts'
 import { fetchWanted, windowRows } from '../prefetch.ts'
-import { after, type IndexAccess, type KeyCodec, storageSpan } from '../tables.ts'
+import { type IndexAccess, type KeyCodec, storageSpan } from '../tables.ts'
 import { EntryReader } from './entry-reader.ts'
 import { BatchedScan, type ScanOptions } from './scan.ts'
 import { SharedEntries } from './shared-entries.ts'
@@ -371,7 +371,7 @@ export class IndexScan extends BatchedScan {
     if (this.options.unique) return { start: prefix, end: undefined }
     if (range.lower === undefined && range.upper === undefined && !range.notNull) {
       if (values.length === 0) return storageSpan(this.#codec.storage)
-      return { start: prefix, end: after(prefix) }
+      return { start: prefix, end: prefixEnd(prefix) }
     }
     return this.#bounded(x, prefix, values.length)
   }
@@ -396,11 +396,11 @@ export class IndexScan extends BatchedScan {
     let end: Uint8Array | undefined = marked(prefix, 2)
     if (first !== undefined) {
       const at = encode(firstValue)
-      start = first.inclusive ? at : (after(at) ?? at)
+      start = first.inclusive ? at : (prefixEnd(at) ?? at)
     }
     if (last !== undefined) {
       const at = encode(lastValue)
-      end = last.inclusive ? after(at) : at
+      end = last.inclusive ? prefixEnd(at) : at
     }
     if (end !== undefined && compareBytes(start, end) >= 0) return undefined
     return { start, end }

@@ -7,14 +7,15 @@
  *
  * Not here: when it runs (auto-analyze.ts, maintenance-commands.ts).
  */
+
 import { DbError, ROW, type Step, WAIT, YIELD } from '../../../base/index.ts'
+import { prefixSpan } from '../../../storage/index.ts'
 import { forUpdate, keyText, rowExclusive } from '../../../transaction/index.ts'
 import type { RelationDescriptor } from '../../catalog/descriptors.ts'
 import { relay, writerFor } from '../../ddl/index/indexes.ts'
 import { type Execution, patiently } from '../../execute/execution.ts'
 import { latest, lock } from '../../execute/modify/row-locks.ts'
 import type { CompiledIndex, RowWriter, Writing } from '../../execute/modify/row-writer.ts'
-import { prefixSpan } from '../../execute/tables.ts'
 import type { DdlContext } from '../../session/contexts.ts'
 import { type Background, inBackground } from '../../session/database/background.ts'
 import {

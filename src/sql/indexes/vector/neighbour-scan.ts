@@ -11,14 +11,14 @@
  */
 import { END, ROW, type Step, WAIT, YIELD } from '../../../base/index.ts'
 import { ByteWriter } from '../../../encoding/index.ts'
-import type { EngineCursor } from '../../../storage/index.ts'
+import { type EngineCursor, prefixSpan } from '../../../storage/index.ts'
 import { keyText } from '../../../transaction/index.ts'
 import type { Eval, Execution, NodeDescription, Operator } from '../../execute/execution.ts'
 import { limitOf } from '../../execute/operators/basic.ts'
 import { windowRows } from '../../execute/prefetch.ts'
 import { FetchingScan } from '../../execute/scan/keyed-scan.ts'
 import type { ScanOptions } from '../../execute/scan/scan.ts'
-import { type IndexAccess, prefixSpan } from '../../execute/tables.ts'
+import type { IndexAccess } from '../../execute/tables.ts'
 import {
   childrenMark,
   fullCell,

@@ -1,8 +1,8 @@
 /** Divides a table among the nodes that hold its replicas, and finds the rows of other tables that join each share. */
-import type { Span } from '../../../storage/index.ts'
+import { prefixEnd, type Span } from '../../../storage/index.ts'
 import type { Catalog } from '../../catalog/catalog.ts'
 import type { RelationDescriptor } from '../../catalog/descriptors.ts'
-import { after, present, storageSpan } from '../../execute/tables.ts'
+import { present, storageSpan } from '../../execute/tables.ts'
 import type { ReplicatedSpan, SqlCluster } from '../../ports/cluster.ts'
 import type { Type } from '../../types/type.ts'
 
@@ -73,7 +73,7 @@ export function byKeyPrefix(type: Type, storage: number): Alignment {
         const isTableEnd = Buffer.compare(end!.subarray(0, 4), start.subarray(0, 4)) !== 0
         return {
           start: prefix(start) ?? translated(start),
-          end: isTableEnd ? whole.end : last ? after(last) : translated(end!),
+          end: isTableEnd ? whole.end : last ? prefixEnd(last) : translated(end!),
         }
       }),
     )

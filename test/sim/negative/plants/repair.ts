@@ -24,6 +24,22 @@ export const repairPlants: readonly Plant[] = [
     'false',
   ),
   repairPlant(
+    'repair-forgets-own-events',
+    'a rebuilt event store lacks the events that only its predecessor had',
+    /no other node has/,
+    'node/events/event-repair.ts',
+    'while (after < end) {',
+    'while (after < 0 * end) {',
+  ),
+  repairPlant(
+    'repair-keeps-closed-store',
+    'local tables go on using an event store that a repair has replaced',
+    /local tables are rebuilt.*30000/,
+    'modes/local/local-service.ts',
+    'this.tables.forget(name)',
+    '',
+  ),
+  repairPlant(
     'repair-drops-only-copy',
     'a damaged block is dropped although a replica owns it',
     /only copy/,

@@ -1,5 +1,6 @@
 /** The groups of test files, and their division into batches. */
-import { globSync } from 'node:fs'
+import { globSync, readFileSync } from 'node:fs'
+import { resolve } from 'node:path'
 
 /** Files that are too long for `npm test`. */
 const extended = [
@@ -79,6 +80,15 @@ const alone = [
   'test/sql/reference/reference.test.ts',
 ]
 
+/** A helper module is evaluated once in a process, so the hooks that it declares would serve only the first test file. */
+const helpersWithHooks = /\/(at-rest-helpers|held-workers\.fixture|open-engine)\.ts'/
+
+function runsAlone(file: string): boolean {
+  return (
+    alone.includes(file) || helpersWithHooks.test(readFileSync(resolve(import.meta.dirname, '../..', file), 'utf8'))
+  )
+}
+
 interface Group {
   readonly patterns: readonly string[]
   /** The most files that share a process. */
@@ -119,12 +129,12 @@ export function filesOf(root: string, group: string): string[] {
   })
 }
 
-/** Splits the files into batches of about equal length. The result depends on the names alone, so a run can be repeated. */
+/** Splits the files into batches of about equal length. The same files give the same batches, so a run can be repeated. */
 export function batchesOf(files: readonly string[], group?: string): string[][] {
-  const shared = files.filter((file) => !alone.includes(file))
+  const shared = files.filter((file) => !runsAlone(file))
   const count = Math.ceil(shared.length / (group === undefined ? Math.max(1, shared.length) : groups[group].batch))
   const batches = Array.from({ length: count }, (_, i) =>
     shared.slice(Math.floor((i * shared.length) / count), Math.floor(((i + 1) * shared.length) / count)),
   )
-  return [...batches, ...files.filter((file) => alone.includes(file)).map((file) => [file])]
+  return [...batches, ...files.filter(runsAlone).map((file) => [file])]
 }

@@ -4,6 +4,7 @@
  *   npm run sim:negative                     all; exits with 1 when one is not found within its budget
  *   npm run sim:negative -- stale-lease …    some
  *   npm run sim:negative -- --list
+ *   npm run sim:negative -- --only tests     those that a test file guards; `simulations` selects the others
  *   npm run sim:negative -- --workers 1 --start-within 600    starts no plant after 600 s, and names those left out
  *
  * A seed finds a bug when one of the bug's guards reports a violation and the control run, the same seed without the bug,
@@ -33,14 +34,21 @@ interface Verdict {
 
 const { values: options, positionals: names } = parseArgs({
   allowPositionals: true,
-  options: { list: { type: 'boolean' }, workers: { type: 'string' }, 'start-within': { type: 'string' } },
+  options: {
+    list: { type: 'boolean' },
+    only: { type: 'string' },
+    workers: { type: 'string' },
+    'start-within': { type: 'string' },
+  },
 })
 const unknown = names.filter((word) => !plants.some(({ name }) => name === word))
 if (unknown.length > 0) throw new Error(`there is no plant ${unknown.join(', ')}`)
 if (options.list) for (const { name, breaks } of plants) console.log(`${name}: ${breaks}`)
 else {
   const named = names.length === 0 ? plants : plants.filter(({ name }) => names.includes(name))
-  process.exitCode = await runAll(named, wholeNumber('start-within', Infinity))
+  if (![undefined, 'tests', 'simulations'].includes(options.only)) throw new Error('--only takes tests or simulations')
+  const chosen = named.filter(({ test }) => options.only !== (test === undefined ? 'tests' : 'simulations'))
+  process.exitCode = await runAll(chosen, wholeNumber('start-within', Infinity))
 }
 
 function wholeNumber(option: 'workers' | 'start-within', fallback: number): number {

@@ -1,12 +1,16 @@
 /** Built-in functions return or are refused within the effort budget, whatever their arguments. */
 import assert from 'node:assert/strict'
 import { spawnSync } from 'node:child_process'
+import { closeSync, openSync, readFileSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { test } from 'node:test'
+import { after, test } from 'node:test'
 
 /** Ends a loop that charges nothing. The whole sweep takes a small part of this. */
 const timeout = 600_000
 const seed = process.env.SEED ?? '1'
+const outputPath = join(tmpdir(), `lattice-effort-${process.pid}.log`)
+after(() => rmSync(outputPath, { force: true }))
 
 /** Returns the bad calls, and the number of all calls. A process that dies is restarted at the next function. */
 function callAll(pattern: string, planted = ''): { failures: string[]; calls: number } {
@@ -21,11 +25,15 @@ function callAll(pattern: string, planted = ''): { failures: string[]; calls: nu
       pattern,
       planted,
     ]
-    const { stdout, stderr, status, error } = spawnSync(process.execPath, args, {
+    // The process writes each line before its call, which a full pipe would refuse.
+    const output = openSync(outputPath, 'w')
+    const { stderr, status, error } = spawnSync(process.execPath, args, {
       encoding: 'utf8',
-      maxBuffer: 1 << 26,
+      stdio: ['ignore', output, 'pipe'],
       timeout,
     })
+    closeSync(output)
+    const stdout = readFileSync(outputPath, 'utf8')
     let call: string | undefined
     for (const line of stdout.split('\n')) {
       if (line === 'done') return { failures, calls }

@@ -186,6 +186,7 @@ export class CompoundFaults {
 
   async handover(): Promise<boolean> {
     const leaders = this.#nodes.alive().filter((node) => !node.io.paused && served(node).length > 0)
+    if (this.#nodes.alive().length === 0) return false
     const slow = this.#random.pick(this.#nodes.alive())
     const from = leaders.filter((node) => node !== slow)
     if (from.length === 0) return false

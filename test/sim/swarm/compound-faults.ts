@@ -148,6 +148,7 @@ export class CompoundFaults {
 
   async exile(): Promise<boolean> {
     const { internet } = this.#nodes.world
+    if (this.#nodes.alive().length === 0) return false
     const exiled = this.#random.pick(this.#nodes.alive())
     const others = this.#nodes.members().filter((node) => node !== exiled)
     const ends = others.flatMap(({ host }) => [internet.block(exiled.host, host), internet.block(host, exiled.host)])

@@ -104,6 +104,17 @@ export interface CursorOptions {
   fillCache?: boolean
 }
 
+/** The work of reads. Each count rises within the synchronous call that does the work, so callers can attribute it. */
+export interface ReadCounts {
+  /** Blocks that were in memory, and those that had to be read from a file. */
+  blocksHit: number
+  blocksRead: number
+  /** The size of the blocks that were read, after decompression. */
+  bytesDecoded: number
+  /** Old, deleted and too new versions that scans stepped over. */
+  versionsSkipped: number
+}
+
 /** Position of an applied entry: (stream, index) of the commit log. */
 export interface LogPosition {
   readonly stream: number
@@ -204,6 +215,8 @@ export interface Engine extends Resealable {
   compressWith?(codecs: () => ReadonlyMap<number, Codec>): void
   /** Sets the source of the storage ids whose rows new SSTables store by column. Absent in engines without SSTables. */
   storeColumnsOf?(shapes: () => ReadonlyMap<number, ColumnarShape>): void
+  /** Totals since the engine opened. Absent in engines without SSTables. */
+  readonly reads?: ReadCounts
   stats(): EngineStats
   /** Lists the SSTables by level. Absent in engines without SSTables. */
   sstables?(): SSTableInfo[]

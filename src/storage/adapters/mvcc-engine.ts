@@ -30,6 +30,7 @@ import type { Memtable } from '../lsm/memtable.ts'
 import { MemtableFeed } from '../lsm/memtable-feed.ts'
 import { MergeCursor } from '../lsm/merge-cursor.ts'
 import { borrowKey } from '../lsm/order.ts'
+import { SkipCounter } from '../lsm/skip-counter.ts'
 import { Source } from '../lsm/source.ts'
 import { VersionCursor } from '../lsm/version-cursor.ts'
 import { SingleTimestampWriter } from '../single-timestamp-writer.ts'
@@ -161,8 +162,9 @@ export class MvccEngine implements Engine {
     const end = span.end && borrowKey(span.end)
     const own = { start: new Uint8Array(span.start), end: span.end && new Uint8Array(span.end) }
     const { snapshot, memtables, feeds } = this.#read(own, at)
-    const sources = feeds.map((feed, priority) => new Source(feed, priority, at, deletions, reverse ? undefined : end))
-    return new MergeCursor(snapshot, memtables, sources, reverse, start, end)
+    const skips = new SkipCounter(at)
+    const sources = feeds.map((feed, i) => new Source(feed, i, at, deletions, reverse ? undefined : end, skips))
+    return new MergeCursor(snapshot, memtables, sources, reverse, start, end, skips)
   }
 
   versions(span: Span, after?: Timestamp): EngineCursor {

@@ -9,6 +9,7 @@
  *
  * Not here: reading blocks (table-file.ts).
  */
+import type { ReadCounts } from '../engine.ts'
 import type { Run } from './run.ts'
 
 interface CachedBlock {
@@ -25,6 +26,7 @@ export class BlockCache {
   bytes = 0
   hits = 0
   misses = 0
+  readonly reads: ReadCounts = { blocksHit: 0, blocksRead: 0, bytesDecoded: 0, versionsSkipped: 0 }
   #ring: CachedBlock[] = []
   /** Bytes of dropped blocks that the ring may still hold on to. */
   #dropped = 0

@@ -19,9 +19,11 @@ export interface Feed {
   /** Finds the run with the last user key < key, or the last one of all; `high` is behind that entry. */
   seekBefore(key: DataView | undefined, keyStart: number, keyLength: number): Step
   next(): Step
-  /** As `next`, but skips the remaining versions of the run's last key. Absent in feeds where a seek may wait. */
+  /** As `next`, but skips the remaining versions of the run's last key. */
   nextKey?(): Step
   previous(): Step
+  /** As `previous`, but may skip versions of the run's first key that are older than its newest one up to `at`. */
+  previousVersion?(at: number): Step
   /** Repeats what answered WAIT. */
   again(): Step
   /** Returns all entries of the current run, which is an outline. Absent in feeds that have none. */

@@ -53,6 +53,14 @@ export class LevelTable {
     return sum
   }
 
+  /** Returns whether [start, end) covers one of the file's blocks. */
+  coversBlock(start: BoundView, end: BoundView): boolean {
+    const { file } = this
+    if (!reaches(this, this, start, end)) return false
+    const first = file.blockOf(start.view, 0, start.length, Number.MAX_SAFE_INTEGER)
+    return file.blockOf(end.view, 0, end.length, Number.MAX_SAFE_INTEGER) > first + 1
+  }
+
   overlaps(span: Span): boolean {
     return (
       compareKeys(this.meta.end, span.start) > 0 &&

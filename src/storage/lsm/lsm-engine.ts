@@ -9,7 +9,7 @@
  * Not here: reading (lsm-reader.ts, merge-cursor.ts), tables on disk (table-set.ts), choosing compactions (compaction/).
  */
 
-import { assert, DbError, type Step, type Timestamp } from '../../base/index.ts'
+import { assert, DbError, maxTimestamp, type Step, type Timestamp } from '../../base/index.ts'
 import { WriteSetReader } from '../../encoding/index.ts'
 import type { Io, PeriodicTask } from '../../io/index.ts'
 import { ColdStore, ColdStoreError } from '../cold/cold-store.ts'
@@ -25,6 +25,7 @@ import type {
   EngineStats,
   Found,
   LogPosition,
+  ReadCounts,
   Span,
   SSTableInfo,
   TableWriter,
@@ -40,6 +41,7 @@ import { BlockCache } from './block-cache.ts'
 import type { Codec } from './codec.ts'
 import { flushMemtable } from './compaction/flush.ts'
 import { Compactor } from './compactor.ts'
+import { DeadSpans } from './dead-spans.ts'
 import { deepestFree, excise } from './excise.ts'
 import type { Feed } from './feed.ts'
 import { reaches } from './level-table.ts'
@@ -50,6 +52,7 @@ import { Memtable } from './memtable.ts'
 import { MemtableFeed } from './memtable-feed.ts'
 import { MergeCursor } from './merge-cursor.ts'
 import { borrowKey, boundView, SearchKey } from './order.ts'
+import { SkipCounter } from './skip-counter.ts'
 import { Source } from './source.ts'
 import { TableFeed } from './table-feed.ts'
 import { TableIntegrity } from './table-integrity.ts'
@@ -85,12 +88,14 @@ const tableRoom = (memtableBytes: number): number => memtableBytes + (memtableBy
 
 export class LsmEngine implements Engine {
   readonly integrity: TableIntegrity
+  readonly reads: ReadCounts
   readonly #io: Io
   readonly #settings: LsmSettings
   readonly #set: TableSet
   readonly #cache: BlockCache
   readonly #retention: Retention
   readonly #reader = new LsmReader()
+  readonly #dead: DeadSpans
   readonly #compactor: Compactor
   readonly #mover: TableMover
   readonly #flushing: PeriodicTask
@@ -121,14 +126,27 @@ export class LsmEngine implements Engine {
     this.#settings = settings
     this.#set = set
     this.#cache = cache
+    this.reads = cache.reads
     this.#retention = new Retention(set.collected)
     set.currentCollected = () => this.#retention.collected
     this.#applied = new Map(set.positions)
     this.#arenas = new Arenas(io.tasks, settings.memtableBytes, memtablesKept)
     this.#rooms = new Arenas(io.tasks, tableRoom(settings.memtableBytes), 1)
     this.#memtables = [new Memtable(this.#arenas.take(0))]
+    this.#dead = new DeadSpans(
+      {
+        newest: (span, reverse) => this.cursor(span, maxTimestamp, { reverse, deletions: true }),
+        isLarge: (start, end) =>
+          this.#memtables.some((memtable) => memtable.coversLeaf(start, end)) || set.version.coversBlock(start, end),
+        collectedBefore: () => this.collectedBefore,
+      },
+      settings.deadSpanVersions,
+    )
     this.#compactor = new Compactor(io, set, settings, () => this.#retention.collected)
-    this.integrity = new TableIntegrity(set, () => this.#compacting.runNow())
+    this.integrity = new TableIntegrity(set, (spans) => {
+      this.#dead.invalidate(spans)
+      this.#compacting.runNow()
+    })
     this.#mover = new TableMover(io, set)
     this.#flushing = engineTask(
       io,
@@ -151,7 +169,7 @@ export class LsmEngine implements Engine {
     this.#checkNext(stream, index)
     const reader = new WriteSetReader(writeSet)
     if (reader.count > sliceEntries) this.#applySlices(reader, reader.count)
-    else this.#roomFor(writeSet.length, reader.count).apply(reader, writeSet.length, reader.count)
+    else this.#insert(reader, writeSet.length, writeSet.length, reader.count)
     this.#memtables[0].applied.set(stream, index)
     this.#applied.set(stream, index)
   }
@@ -223,7 +241,9 @@ export class LsmEngine implements Engine {
     const { version } = this.#set
     const sources: Source[] = []
     const memtables: Memtable[] = []
-    const add = (feed: Feed) => sources.push(new Source(feed, sources.length, at, deletions, reverse ? undefined : end))
+    const skips = new SkipCounter(at, this.reads, deletions ? undefined : this.#dead)
+    const until = reverse ? undefined : end
+    const add = (feed: Feed) => sources.push(new Source(feed, sources.length, at, deletions, until, skips))
     for (const memtable of this.#memtables) {
       if (memtable.entries === 0 || memtable.oldest > at || !memtable.overlaps(start, end)) continue
       memtable.retain()
@@ -239,7 +259,7 @@ export class LsmEngine implements Engine {
       if (tables.length === 0 || !reaches(tables[0], tables[tables.length - 1], start, end)) continue
       add(new TableFeed(tables, end, fillCache, !reverse))
     }
-    return new MergeCursor(version, memtables, sources, reverse, start, end)
+    return new MergeCursor(version, memtables, sources, reverse, start, end, skips)
   }
 
   versions(span: Span, after: Timestamp = -1): EngineCursor {
@@ -328,6 +348,7 @@ export class LsmEngine implements Engine {
         return { removed, added, positions: new Map([[stream, index]]) }
       },
       () => {
+        this.#dead.invalidate([...metas, ...excised])
         if (!this.#set.hasForgotten(stream)) this.#applied.set(stream, index)
       },
     )
@@ -340,12 +361,19 @@ export class LsmEngine implements Engine {
 
   async discard(spans: readonly Span[]): Promise<void> {
     // On a full disk it is what tables hold of them that makes room for the flush.
-    await this.#edit((version) => excise(metasOf(version), spans))
+    await this.#excise(spans)
     // Each call would put another memtable behind one that finds no room.
     if (this.#settings.ballast?.full) await this.#flushing.idle()
     await this.#flushAll()
-    await this.#edit((version) => excise(metasOf(version), spans))
+    await this.#excise(spans)
     this.#compacting.runNow()
+  }
+
+  #excise(spans: readonly Span[]): Promise<void> {
+    return this.#edit(
+      (version) => excise(metasOf(version), spans),
+      () => this.#dead.invalidate(spans),
+    )
   }
 
   /** An edit that no background work would try again. */
@@ -470,10 +498,11 @@ export class LsmEngine implements Engine {
     }
   }
 
-  /** The memtable that takes so many entries of so many bytes. */
-  #roomFor(bytes: number, count: number): Memtable {
+  /** Inserts the reader's next `count` entries, which have `bytes` bytes and end at `end`. */
+  #insert(reader: WriteSetReader, bytes: number, end: number, count: number): void {
+    this.#dead.noteWrites(reader, count)
     if (!this.#memtables[0].fits(bytes, count)) this.#freeze(Memtable.need(bytes, count))
-    return this.#memtables[0]
+    this.#memtables[0].apply(reader, end, count)
   }
 
   /** Applies the next `count` entries of a write set, few at a time. */
@@ -486,7 +515,7 @@ export class LsmEngine implements Engine {
       const least = Math.max(end, reader.left - sliceEntries)
       while (ahead.left > least && ahead.at - from < most) ahead.next()
       const entries = reader.left - ahead.left
-      this.#roomFor(ahead.at - from, entries).apply(reader, ahead.at, entries)
+      this.#insert(reader, ahead.at - from, ahead.at, entries)
     }
   }
 

@@ -54,14 +54,17 @@ export interface LsmSettings {
   readonly rules: PickRules
   readonly stallMemtables: number
   readonly stallTables: number
+  /** See `DeadSpans.minVersions`. It shrinks with the memtable, so that the small stores of simulations have dead spans too. */
+  readonly deadSpanVersions: number
   readonly ballast: Ballast | undefined
   readonly holdFlush: boolean
 }
 
 export function settingsOf(options: LsmOptions): LsmSettings {
+  const { memtableBytes = 32 << 20 } = options
   return {
     cacheBytes: Math.max(1 << 20, options.cacheBytes ?? 256 << 20),
-    memtableBytes: options.memtableBytes ?? 32 << 20,
+    memtableBytes,
     tableBytes: options.tableBytes ?? 8 << 20,
     blockBytes: options.blockBytes ?? 16 << 10,
     codecs: options.codecs ?? ['lz4', 'lz4', 'lz4', 'lz4', 'lz4', 'lz4', 'zstd'],
@@ -69,6 +72,7 @@ export function settingsOf(options: LsmOptions): LsmSettings {
     rules: { level0Tables: options.level0Tables ?? 4, baseBytes: options.baseBytes ?? 64 << 20, garbageShare: 0.25 },
     stallMemtables: options.stallMemtables ?? 3,
     stallTables: options.stallTables ?? 20,
+    deadSpanVersions: Math.min(256, Math.max(2, memtableBytes >> 14)),
     ballast: options.ballast,
     holdFlush: options.holdFlush ?? false,
   }

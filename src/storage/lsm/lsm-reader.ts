@@ -10,7 +10,7 @@ import type { Found, Slab, Span } from '../engine.ts'
 import { filterHas, hashKey } from './hash.ts'
 import type { LevelTable } from './level-table.ts'
 import { lengthMask, type Memtable } from './memtable.ts'
-import { type BoundView, compareAt, SearchKey } from './order.ts'
+import { type BoundView, compareAt, firstEndingAfter, SearchKey } from './order.ts'
 import { deletionBit, type Run } from './run.ts'
 import type { TableFile } from './table-file.ts'
 import type { Version } from './version.ts'
@@ -48,10 +48,10 @@ export class LsmFound implements Found {
   /** A block, if it is in memory; else notes that it is wanted. */
   block(file: TableFile, block: number): Run | undefined {
     const run = file.block(block)
-    if (run !== undefined) return run.columnar === undefined ? run : file.expanded(block, run)
+    if (run !== undefined) return file.expanded(block, file.count(run))
     if (this.loaded !== undefined) {
       for (const held of this.loaded)
-        if (held.file === file && held.block === block) return file.expanded(block, held.run)
+        if (held.file === file && held.block === block) return file.expanded(block, file.count(held.run))
     }
     this.wantedFile = file
     this.wantedBlock = block
@@ -86,7 +86,7 @@ export class LsmReader {
     for (let level = 1; level <= lowest; level++) {
       const tables = levels[level]
       if (tables.length === 0) continue
-      const table = tables[this.#tableOf(tables)]
+      const table = tables[firstEndingAfter(tables, wanted.view, 0, wanted.length)]
       if (table === undefined) continue
       const step = this.#inTable(table, at, level === lowest, found)
       if (step !== -1) return step
@@ -139,20 +139,6 @@ export class LsmReader {
     found.valueStart = start
     found.valueEnd = start + value - 1
     return ROW
-  }
-
-  /** Index of the only table of a sorted level that may hold the key; beyond the level when none may. */
-  #tableOf(tables: readonly LevelTable[]): number {
-    const { view, length } = this.#key
-    let low = 0
-    let high = tables.length
-    while (low < high) {
-      const middle = (low + high) >>> 1
-      const { end } = tables[middle]
-      if (compareAt(end.view, 0, end.length, view, 0, length) <= 0) low = middle + 1
-      else high = middle
-    }
-    return low
   }
 
   /**

@@ -84,6 +84,15 @@ export class MemtableFeed implements Feed {
     return this.#before(leaf, memtable.slot)
   }
 
+  previousVersion(at: number): Step {
+    const memtable = this.#memtable
+    const { words } = memtable
+    const { run } = this
+    const leaf = memtable.seek(memtable.view, run.start[0], run.keyLength(0), at)
+    if (memtable.slot === words[leaf]) return this.#before(words[leaf + 2], 1)
+    return this.#before(leaf, memtable.slot + 1, firstEntries)
+  }
+
   again(): Step {
     assert(false, 'a memtable never waits')
   }

@@ -214,6 +214,13 @@ export class Memtable implements Slab {
     )
   }
 
+  /** Returns whether [start, end) covers a whole leaf. */
+  coversLeaf(start: BoundView, end: BoundView): boolean {
+    const first = this.seek(start.view, 0, start.length, Number.MAX_SAFE_INTEGER)
+    const last = this.seek(end.view, 0, end.length, Number.MAX_SAFE_INTEGER)
+    return first !== last && this.words[first + 2] !== last
+  }
+
   /** Versions and bytes of keys in [start, end). */
   measure(start: SearchKey, end: BoundView | undefined): { entries: number; bytes: number } {
     const { words, view } = this

@@ -13,6 +13,7 @@ import type { EngineCursor, EntryBatch } from '../engine.ts'
 import { batchCapacity, returnBatch, type SlabBatch, takeBatch } from '../entry-batch.ts'
 import type { Memtable } from './memtable.ts'
 import { type BoundView, boundView, commonPrefix, compareBounds, returnKey, SearchKey } from './order.ts'
+import type { SkipCounter } from './skip-counter.ts'
 import type { Source } from './source.ts'
 import type { Version } from './version.ts'
 
@@ -22,6 +23,9 @@ export class MergeCursor implements EngineCursor {
   readonly #memtables: readonly Memtable[]
   readonly #reverse: boolean
   readonly #all: Source[]
+  readonly #skips: SkipCounter
+  /** Rows returned in earlier batches. */
+  #rows = 0
   /** Borrowed until the cursor closes. */
   readonly #start: SearchKey
   readonly #end: SearchKey | undefined
@@ -44,7 +48,9 @@ export class MergeCursor implements EngineCursor {
     reverse: boolean,
     start: SearchKey,
     end: SearchKey | undefined,
+    skips: SkipCounter,
   ) {
+    this.#skips = skips
     this.#version = version
     version.retain()
     this.#memtables = memtables
@@ -70,9 +76,12 @@ export class MergeCursor implements EngineCursor {
     if (!this.#opened) this.#open()
     else if (this.#waiting.length > 0) this.#resume()
     while (this.#waiting.length === 0 && this.#count > 0 && out.count < most && out.columns === undefined) {
-      if (this.#reverse) this.#advanceReverse(out, most)
+      if (this.#skips.isDue) this.#skipDeadSpan(this.#rows + out.count)
+      else if (this.#reverse) this.#advanceReverse(out, most)
       else this.#advance(out, most)
     }
+    this.#rows += out.count
+    this.#skips.report()
     if (out.count > 0 || out.columns !== undefined) return ROW
     return this.#waiting.length > 0 ? WAIT : END
   }
@@ -112,6 +121,19 @@ export class MergeCursor implements EngineCursor {
         : source.seek(position!.view, position!.length)
       this.#place(source, step)
     }
+  }
+
+  #skipDeadSpan(rows: number): void {
+    const { run, i } = this.#sources[0]
+    const target = this.#skips.pause(run, i, rows, this.#reverse)
+    if (target === undefined) return
+    const end = this.#end
+    const isLast = this.#reverse
+      ? compareBounds(target, this.#start) <= 0
+      : end !== undefined && compareBounds(target, end) >= 0
+    this.#position = target
+    if (isLast) this.#count = 0
+    else this.#open()
   }
 
   #resume(): void {
@@ -174,7 +196,7 @@ export class MergeCursor implements EngineCursor {
     let [a, b] = this.#sources
     let stepA: Step = ROW
     let stepB: Step = ROW
-    while (out.count < limit && (third === undefined || b.compareTo(third) < 0)) {
+    while (out.count < limit && !this.#skips.isDue && (third === undefined || b.compareTo(third) < 0)) {
       const order = a.compareTo(b)
       // Of two that stand at one key the newer decides.
       if (order > 0 || (order === 0 && b.priority < a.priority)) [a, b] = [b, a]

@@ -123,3 +123,21 @@ export function boundView(key: Uint8Array): BoundView {
   own.set(key)
   return { bytes: own, view: new DataView(own.buffer, own.byteOffset, own.length), length: own.length }
 }
+
+/** Returns the index of the first of disjoint, sorted ranges that ends after the key, or their number. */
+export function firstEndingAfter(
+  ranges: readonly { readonly end: BoundView }[],
+  key: DataView,
+  keyStart: number,
+  keyLength: number,
+): number {
+  let low = 0
+  let high = ranges.length
+  while (low < high) {
+    const middle = (low + high) >>> 1
+    const { end } = ranges[middle]
+    if (compareAt(end.view, 0, end.length, key, keyStart, keyLength) <= 0) low = middle + 1
+    else high = middle
+  }
+  return low
+}

@@ -36,6 +36,8 @@ export class Run implements Slab {
   directory = 0
   /** Set by those who read a cached block, for the cache to know. */
   used = false
+  /** Whether a reader has taken the block since it was decoded. */
+  taken = false
   /** Key words behind the prefix, in blocks: a search touches these few lines instead of keys all over the block. */
   words: Uint32Array | undefined
   bytes: Uint8Array

@@ -5,6 +5,7 @@ import { WriteSetBuilder, WriteSetReader } from '../../encoding/index.ts'
 import { batchCapacity, SlabBatch } from '../entry-batch.ts'
 import { Memtable } from './memtable.ts'
 import { MemtableFeed } from './memtable-feed.ts'
+import { SkipCounter } from './skip-counter.ts'
 import { Source } from './source.ts'
 
 test('a scan seeks past the old versions of frequently updated keys', (t) => {
@@ -23,7 +24,7 @@ test('a scan seeks past the old versions of frequently updated keys', (t) => {
   for (const at of [1, 9, 700, 3_999, 4_000, versions]) {
     const feed = new MemtableFeed(memtable)
     const next = t.mock.method(feed, 'next')
-    const source = new Source(feed, 0, at, false, undefined)
+    const source = new Source(feed, 0, at, false, undefined, new SkipCounter(at))
     const out = new SlabBatch()
     source.seek(new DataView(new ArrayBuffer(8)), 0)
     assert.equal(source.drain(out, batchCapacity, undefined), END)

@@ -9,13 +9,14 @@
  *
  * Not here: choosing among sources (merge-cursor.ts).
  */
-import { END, ROW, type Step } from '../../base/index.ts'
+import { END, maxTimestamp, ROW, type Step } from '../../base/index.ts'
 import type { Slab } from '../engine.ts'
 import { batchCapacity, type SlabBatch } from '../entry-batch.ts'
 import type { Feed } from './feed.ts'
 import { MergeKey } from './merge-key.ts'
 import type { BoundView } from './order.ts'
 import { deletionBit, keyLengthMask, type Run, sameKeyBit } from './run.ts'
+import type { SkipCounter } from './skip-counter.ts'
 
 /** After this many old versions of one key, a seek is likely to cost less than stepping over the rest. */
 const maxSequentialSkips = 8
@@ -28,6 +29,7 @@ export class Source {
   readonly #deletions: boolean
   /** Forward: where it ends. */
   readonly #until: BoundView | undefined
+  readonly #skips: SkipCounter
   readonly #key = new MergeKey()
   run: Run
   /** The current entry. */
@@ -49,8 +51,16 @@ export class Source {
   #heldInfo = 0
   #heldTimestamp = 0
 
-  constructor(feed: Feed, priority: number, at: number, deletions: boolean, until: BoundView | undefined) {
+  constructor(
+    feed: Feed,
+    priority: number,
+    at: number,
+    deletions: boolean,
+    until: BoundView | undefined,
+    skips: SkipCounter,
+  ) {
     this.#until = until
+    this.#skips = skips
     this.feed = feed
     this.priority = priority
     this.#at = at
@@ -124,7 +134,7 @@ export class Source {
       if (this.i < end) return this.settle()
       if (end < this.#high) return ROW
       const step = this.#adoptForward(this.#next())
-      if (step !== ROW || out.count === limit) return step
+      if (step !== ROW || out.count === limit || this.#skips.isDue) return step
       // The next run may begin at or beyond the bound.
       if (stop !== undefined && this.compareKey(stop.view, stop.keyStart, stop.keyLength) >= 0) return ROW
     }
@@ -148,10 +158,9 @@ export class Source {
     for (;;) {
       const { info } = this.run
       const from = this.i
-      while (this.i < this.#high) {
-        if (!this.#taken || (info[this.i] & sameKeyBit) === 0) return ROW
-        this.i++
-      }
+      while (this.#taken && this.i < this.#high && (info[this.i] & sameKeyBit) !== 0) this.i++
+      this.#skips.skipped += this.i - from
+      if (this.i < this.#high) return ROW
       const seeks = this.i - from >= maxSequentialSkips && !this.#last && this.feed.nextKey !== undefined
       const step = seeks ? this.feed.nextKey!() : this.#next()
       if (step !== ROW) return this.#adoptForward(step)
@@ -189,7 +198,11 @@ export class Source {
       for (; this.i < this.#high; this.i++) {
         if (!first && (run.info[this.i] & sameKeyBit) === 0) return END
         first = false
-        if (run.timestamp[this.i] > this.#at) continue
+        if (run.timestamp[this.i] > this.#at) {
+          this.#skips.skipped++
+          continue
+        }
+        if (run.info[this.i] >= deletionBit && !this.#deletions) this.#skips.skipped++
         this.#push(out, run, this.i)
         this.#taken = true
         this.i++
@@ -205,6 +218,7 @@ export class Source {
     if (this.run.columnar !== undefined) this.#expand()
     this.#taken = true
     this.i++
+    this.#skips.skipped++
     return this.settle()
   }
 
@@ -228,13 +242,13 @@ export class Source {
           start = run.lowerBound(stop, stopStart, stopLength, inclusive ? Number.MAX_SAFE_INTEGER : -1)
         }
       }
+      const before = this.i + out.count
       while (this.i >= start && out.count < limit) this.#passKey(out, run, start)
+      this.#skips.skipped += before - this.i - out.count
       if (this.i >= start || bounded) return ROW
-      const step = this.#adoptReverse(this.feed.previous())
-      if (step !== ROW) {
-        if (step === END) this.#emitHeld(out)
-        return step
-      }
+      const step = this.#previous()
+      if (step === END) this.#emitHeld(out)
+      if (step !== ROW || this.#skips.isDue) return step
     }
   }
 
@@ -245,9 +259,12 @@ export class Source {
       while (this.i >= this.#low) {
         this.#hold(run, this.i)
         const last = (run.info[this.i--] & sameKeyBit) === 0
-        if (last) return this.#emitHeld(out) ? ROW : END
+        const { count } = out
+        const isVisible = last && this.#emitHeld(out)
+        if (out.count === count) this.#skips.skipped++
+        if (last) return isVisible ? ROW : END
       }
-      const step = this.#adoptReverse(this.feed.previous())
+      const step = this.#previous()
       if (step === END) return this.#emitHeld(out) ? ROW : END
       if (step !== ROW) return step
     }
@@ -257,14 +274,25 @@ export class Source {
     for (;;) {
       const { info } = this.run
       while (this.i >= this.#low) {
+        this.#skips.skipped++
         if ((info[this.i--] & sameKeyBit) === 0) {
           this.#held = false
           return this.settleReverse()
         }
       }
-      const step = this.#adoptReverse(this.feed.previous())
+      const step = this.#previous()
       if (step !== ROW) return step
     }
+  }
+
+  /** Moves to the previous run, or seeks to the visible version of a key that has many. */
+  #previous(): Step {
+    const { feed, run } = this
+    const low = this.#low
+    let older = 0
+    while (older < maxSequentialSkips && low + older < feed.high && (run.info[low + older] & sameKeyBit) !== 0) older++
+    if (older < maxSequentialSkips || feed.previousVersion === undefined) return this.#adoptReverse(feed.previous())
+    return this.#adoptReverse(feed.previousVersion(run.timestamp[low] > this.#at ? maxTimestamp : this.#at))
   }
 
   /** Brings the entry before the ones passed within reach. */
@@ -335,6 +363,7 @@ export class Source {
       timestamps[count] = version
       count++
     }
+    this.#skips.skipped += i - this.i - (count - out.count)
     out.count = count
     this.i = i
     this.#taken = taken

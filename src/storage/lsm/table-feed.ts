@@ -10,7 +10,7 @@
 import { END, ROW, type Step, WAIT } from '../../base/index.ts'
 import type { Feed } from './feed.ts'
 import type { LevelTable } from './level-table.ts'
-import { type BoundView, compareAt } from './order.ts'
+import { type BoundView, compareAt, firstEndingAfter } from './order.ts'
 import { Run } from './run.ts'
 
 const longestReadahead = 32
@@ -68,15 +68,7 @@ export class TableFeed implements Feed {
     const tables = this.#tables
     this.#backwards = false
     this.#cachedBytes = 0
-    // The first table that ends behind the key.
-    let low = 0
-    let high = tables.length
-    while (low < high) {
-      const middle = (low + high) >>> 1
-      const { end } = tables[middle]
-      if (compareAt(end.view, 0, end.length, key, keyStart, keyLength) <= 0) low = middle + 1
-      else high = middle
-    }
+    const low = firstEndingAfter(tables, key, keyStart, keyLength)
     this.#table = low
     if (low === tables.length || this.#beyond(tables[low])) return END
     const table = tables[low]
@@ -125,6 +117,22 @@ export class TableFeed implements Feed {
     return this.#find(start.view, 0, start.length, Number.MAX_SAFE_INTEGER, takeFrom)
   }
 
+  nextKey(): Step {
+    this.#block = Math.max(this.#block, this.#blockOfEntry(this.high - 1, -1) - 1)
+    return this.next()
+  }
+
+  previousVersion(at: number): Step {
+    // The version may be the first of the block after the one that the index names.
+    this.#block = Math.min(this.#block, this.#blockOfEntry(this.low, at) + 2)
+    return this.previous()
+  }
+
+  #blockOfEntry(i: number, at: number): number {
+    const { run } = this
+    return this.#tables[this.#table].file.blockOf(run.view, run.start[i], run.keyLength(i), at)
+  }
+
   previous(): Step {
     const table = this.#tables[this.#table]
     const { start } = table
@@ -146,7 +154,7 @@ export class TableFeed implements Feed {
     const run = table.file.block(this.#block) ?? this.#loaded ?? this.#uncachedBlock(table)
     this.#loaded = undefined
     if (run === undefined) return WAIT
-    this.#take(table, run)
+    this.#take(table, table.file.count(run))
     if (run.columnar !== undefined && !this.#keepsOutline(run)) this.#take(table, this.expand())
     if (this.low < this.high) return ROW
     return this.#backwards ? this.previous() : this.next()

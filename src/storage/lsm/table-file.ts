@@ -195,6 +195,18 @@ export class TableFile {
     return run
   }
 
+  /** Counts a reader's use of a block. Its first reader is charged for reading it, also if it was read ahead. */
+  count(run: Run): Run {
+    const { reads } = this.#cache
+    if (run.taken) reads.blocksHit++
+    else {
+      run.taken = true
+      reads.blocksRead++
+      reads.bytesDecoded += run.bytes.length
+    }
+    return run
+  }
+
   /** Returns all entries of a block that `block` or a load has returned. */
   expanded(index: number, run: Run, fillCache = true): Run {
     if (run.columnar === undefined) return run

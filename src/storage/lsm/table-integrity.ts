@@ -9,10 +9,10 @@ const blocksPerRead = 32
 
 export class TableIntegrity implements Integrity {
   readonly #set: TableSet
-  readonly #changed: () => void
+  readonly #changed: (spans: readonly Span[]) => void
 
-  /** @param changed called when a compaction may be due */
-  constructor(set: TableSet, changed: () => void) {
+  /** @param changed called when a compaction may be due, and as soon as keys of the spans are removed */
+  constructor(set: TableSet, changed: (spans: readonly Span[]) => void) {
     this.#set = set
     this.#changed = changed
   }
@@ -29,7 +29,7 @@ export class TableIntegrity implements Integrity {
       if (file.coldObject !== undefined || file.dropped) continue
       file.references++
       await file.verifyMetadata().finally(() => file.release())
-      if (file.needsRewrite) this.#changed()
+      if (file.needsRewrite) this.#changed([])
       for (let first = 0; first < file.index.count && !file.dropped; first += blocksPerRead) {
         file.references++
         const bytes = await file.verify(first, blocksPerRead).finally(() => file.release())
@@ -39,16 +39,18 @@ export class TableIntegrity implements Integrity {
   }
 
   async dropDamaged(span: Span): Promise<void> {
-    await this.#set.edit(({ levels }) => {
-      const cuts = levels.flatMap((tables, level) =>
-        tables.map((table) => {
-          const spans = damagedSpans(table).flatMap((damaged) => intersection(damaged, span) ?? [])
-          return excise([...levels.slice(0, level).map(() => []), [table.meta]], spans)
-        }),
-      )
-      return { removed: cuts.flatMap(({ removed }) => removed), added: cuts.flatMap(({ added }) => added) }
-    })
-    this.#changed()
+    await this.#set.edit(
+      ({ levels }) => {
+        const cuts = levels.flatMap((tables, level) =>
+          tables.map((table) => {
+            const spans = damagedSpans(table).flatMap((damaged) => intersection(damaged, span) ?? [])
+            return excise([...levels.slice(0, level).map(() => []), [table.meta]], spans)
+          }),
+        )
+        return { removed: cuts.flatMap(({ removed }) => removed), added: cuts.flatMap(({ added }) => added) }
+      },
+      () => this.#changed([span]),
+    )
   }
 }
 

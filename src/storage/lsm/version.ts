@@ -10,6 +10,7 @@
 import type { Span } from '../engine.ts'
 import { compareKeys } from '../key-order.ts'
 import type { LevelTable } from './level-table.ts'
+import { type BoundView, compareBounds, firstEndingAfter } from './order.ts'
 
 export const levelCount = 7
 
@@ -34,6 +35,19 @@ export class Version {
     this.#references--
     if (this.#references > 0) return
     for (const tables of this.levels) for (const { file } of tables) file.release()
+  }
+
+  /** Returns whether [start, end) covers a whole block, or reaches over several tables of a level. */
+  coversBlock(start: BoundView, end: BoundView): boolean {
+    const [level0, ...sorted] = this.levels
+    return (
+      level0.some((table) => table.coversBlock(start, end)) ||
+      sorted.some((tables) => {
+        const first = firstEndingAfter(tables, start.view, 0, start.length)
+        const next = tables[first + 1]
+        return tables[first]?.coversBlock(start, end) || (next !== undefined && compareBounds(next.start, end) < 0)
+      })
+    )
   }
 
   /** The tables of a level that overlap a span, in order. */

@@ -40,7 +40,7 @@ const switches = [
   'wal',
 ] as const
 
-/** There are no pages and no shared buffers: BUFFERS and WAL have nothing to add. */
+/** WAL adds nothing: a statement writes no log before it commits. */
 function optionsOf(node: any): Options {
   const given = new Map<string, boolean>()
   let format: Options['format'] = 'text'
@@ -71,6 +71,7 @@ function optionsOf(node: any): Options {
     verbose: given.get('verbose') ?? false,
     costs: given.get('costs') ?? true,
     timing: given.get('timing') ?? analyze,
+    buffers: given.get('buffers') ?? false,
     summary: given.get('summary') ?? analyze,
     settings: given.get('settings') ?? false,
     consistency: given.get('consistency') ?? false,
@@ -113,7 +114,8 @@ export function* explainCommand(session: DdlContext, node: any, text: string, gi
   const plan = options.analyze ? yield* lockedPlan(session, make) : make()
   const planned = session.clock.monotonicMicros()
   const roots = [plan.operator, ...plan.builder.subplans.map((s) => s.plan)]
-  const measured = options.analyze ? instrument(roots, session.clock, options.timing) : undefined
+  const reads = options.buffers ? session.database.store.engine.reads : undefined
+  const measured = options.analyze ? instrument(roots, session.clock, options.timing, reads) : undefined
   const traffic = measured && session.transaction().batch?.traffic
   const before = { requests: 0, bytes: 0, ...traffic }
   if (measured !== undefined) yield* runPlan(session, plan, [], values)

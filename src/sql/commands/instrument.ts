@@ -4,6 +4,7 @@
  */
 import { END, ROW } from '../../base/index.ts'
 import type { Clock } from '../../io/index.ts'
+import type { ReadCounts } from '../../storage/index.ts'
 import { Gather } from '../execute/distributed/gather.ts'
 import type { Eval, Execution, Operator } from '../execute/execution.ts'
 import { Filter } from '../execute/operators/basic.ts'
@@ -21,16 +22,20 @@ export interface Counts {
   startupMicros: number
   /** Rows that did not pass the operator's own condition. */
   rejected: number
+  /** Of the operator and its inputs, in all loops. */
+  readonly reads: ReadCounts
 }
 
 export interface Measured {
   of(operator: Operator): Counts | undefined
 }
 
-export function instrument(roots: readonly Operator[], clock: Clock, timing = true): Measured {
+/** @param totals the store's counts, if the operators' shares are wanted */
+export function instrument(roots: readonly Operator[], clock: Clock, timing = true, totals?: ReadCounts): Measured {
   const counts = new Map<Operator, Counts>()
   const wrap = (operator: Operator): void => {
-    const c: Counts = { rows: 0, loops: 0, micros: 0, startupMicros: 0, rejected: 0 }
+    const reads = { blocksHit: 0, blocksRead: 0, bytesDecoded: 0, versionsSkipped: 0 }
+    const c: Counts = { rows: 0, loops: 0, micros: 0, startupMicros: 0, rejected: 0, reads }
     counts.set(operator, c)
     const open = operator.open.bind(operator)
     const next = operator.next.bind(operator)
@@ -40,6 +45,7 @@ export function instrument(roots: readonly Operator[], clock: Clock, timing = tr
       // A join's `next` calls its own `batches.start`.
       if (running) return run()
       running = true
+      if (totals !== undefined) addReads(reads, totals, -1)
       const before = clock.monotonicMicros()
       try {
         return run()
@@ -48,6 +54,7 @@ export function instrument(roots: readonly Operator[], clock: Clock, timing = tr
         const spent = clock.monotonicMicros() - before
         c.micros += spent
         if (starting) c.startupMicros += spent
+        if (totals !== undefined) addReads(reads, totals, 1)
       }
     }
     operator.open = (x: Execution) => {
@@ -82,6 +89,13 @@ export function instrument(roots: readonly Operator[], clock: Clock, timing = tr
   }
   for (const root of roots) wrap(root)
   return { of: (operator) => counts.get(operator) }
+}
+
+function addReads(to: ReadCounts, from: ReadCounts, sign: 1 | -1): void {
+  to.blocksHit += sign * from.blocksHit
+  to.blocksRead += sign * from.blocksRead
+  to.bytesDecoded += sign * from.bytesDecoded
+  to.versionsSkipped += sign * from.versionsSkipped
 }
 
 /** Counts where the operator's condition is tested: row by row, and a batch at a time. */

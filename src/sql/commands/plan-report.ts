@@ -3,6 +3,7 @@
  *
  * Not here: running the plan (explain.ts), what is expected of its nodes (plan/cost/plan-estimates.ts).
  */
+import type { ReadCounts } from '../../storage/index.ts'
 import type { Catalog } from '../catalog/catalog.ts'
 import type { Estimate, NodeDescription, Operator } from '../execute/execution.ts'
 import { Join } from '../execute/join/join.ts'
@@ -18,6 +19,7 @@ export interface ReportOptions {
   readonly verbose: boolean
   readonly costs: boolean
   readonly timing: boolean
+  readonly buffers?: boolean
 }
 
 interface Node extends NodeDescription {
@@ -144,6 +146,7 @@ export class PlanReport {
       if (label === 'Filter' && rejected > 0)
         detail(`Rows Removed by Filter: ${Math.round(rejected / Math.max(1, measured!.loops))}`)
     }
+    if (this.#options.buffers && measured !== undefined) for (const line of readLines(measured.reads)) detail(line)
     for (const { node: input, name: subplan } of node.inputs) {
       if (subplan !== undefined) detail(subplan)
       this.#write(lines, input, subplan === undefined ? inner : inner + 2)
@@ -196,9 +199,25 @@ export class PlanReport {
     }
     if (measured !== undefined && out.Filter !== undefined)
       out['Rows Removed by Filter'] = Math.round(rejected / Math.max(1, measured.loops))
+    if (this.#options.buffers && measured !== undefined) {
+      out['Shared Hit Blocks'] = measured.reads.blocksHit
+      out['Shared Read Blocks'] = measured.reads.blocksRead
+      out['Bytes Decoded'] = measured.reads.bytesDecoded
+      out['Versions Skipped'] = measured.reads.versionsSkipped
+    }
     if (node.inputs.length > 0) out.Plans = node.inputs.map((input) => this.#json(input))
     return out
   }
+}
+
+/** Leaves out counts of zero, as PostgreSQL does. */
+function readLines({ blocksHit, blocksRead, bytesDecoded, versionsSkipped }: ReadCounts): string[] {
+  const blocks = `${blocksHit > 0 ? ` hit=${blocksHit}` : ''}${blocksRead > 0 ? ` read=${blocksRead}` : ''}`
+  return [
+    blocks && `Buffers: shared${blocks}`,
+    bytesDecoded > 0 ? `Bytes Decoded: ${bytesDecoded}` : '',
+    versionsSkipped > 0 ? `Versions Skipped: ${versionsSkipped}` : '',
+  ].filter((line) => line !== '')
 }
 
 /** None only where that is certain. */

@@ -22,14 +22,15 @@ export interface System extends AsyncDisposable {
   resetPeak(): void
 }
 
-export async function startSystem(name: SystemName): Promise<System> {
+/** @param args flags for each LatticeDB node */
+export async function startSystem(name: SystemName, args: readonly string[] = []): Promise<System> {
   await using cleanup = new AsyncDisposableStack()
   const directory = mkdtempSync(join(tmpdir(), `bench-${name}-`))
   chmodSync(directory, 0o755)
   cleanup.defer(() => rmSync(directory, { recursive: true, force: true }))
   const started = name.startsWith('postgresql')
     ? postgres(name, directory, cleanup)
-    : await lattice(name, directory, cleanup)
+    : await lattice(name, directory, args, cleanup)
   const owned = cleanup.move()
   return { name, url: started.urls[0], ...started, [Symbol.asyncDispose]: () => owned.disposeAsync() }
 }
@@ -44,15 +45,20 @@ function kibibytes(pid: number, file: string, field: string): number {
   }
 }
 
-async function lattice(name: SystemName, directory: string, cleanup: AsyncDisposableStack): Promise<Started> {
+async function lattice(
+  name: SystemName,
+  directory: string,
+  args: readonly string[],
+  cleanup: AsyncDisposableStack,
+): Promise<Started> {
   let nodes: NodeProcess[]
   if (name === 'standalone') {
-    nodes = [await startNode(join(directory, 'data'))]
+    nodes = [await startNode(join(directory, 'data'), { args })]
     cleanup.defer(async () => void (await nodes[0].end('SIGKILL')))
   } else {
     const cluster = new ProcessCluster(directory)
     cleanup.defer(() => cluster.end())
-    await cluster.form()
+    await cluster.form(3, () => ({ args }))
     const leader = await cluster.leader(1)
     nodes = [1, 2, 3].map((step) => cluster.node(((leader + step - 1) % 3) + 1))
   }

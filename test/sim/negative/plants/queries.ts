@@ -69,7 +69,7 @@ export const queryPlants: readonly Plant[] = [
   {
     name: 'colocated-slice-too-short',
     breaks: 'A cut within one key value hides the rows of the other table that join it.',
-    edits: [{ file: 'sql/plan/distributed/assignment.ts', find: 'last ? after(last)', replace: 'last ? last' }],
+    edits: [{ file: 'sql/plan/distributed/assignment.ts', find: 'last ? prefixEnd(last)', replace: 'last ? last' }],
     wishes: {},
     test: 'test/sql/distributed/differential.test.ts',
     guards: /by broadcast/,

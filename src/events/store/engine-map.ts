@@ -42,6 +42,7 @@ export interface EngineMapsOptions {
 const namesPart = 0
 const entriesPart = 1
 const numberBytes = 4
+const sparePrefix = 'spare/'
 /** Entries between two looks at what keeps the log long. */
 const housekeepingEvery = 256
 const replayedAtOnce = 10_000
@@ -67,6 +68,8 @@ export class EngineMaps {
   readonly #numbers = new Map<string, Promise<number>>()
   /** All names, once `loadNames` has read them. They outlive damage to their block. */
   readonly #stored = new Map<string, number>()
+  /** The spare maps that are being filled. Any other spare name only keeps its number from being used again. */
+  readonly #spares = new Set<string>()
   /** Serializes changes of names. */
   readonly #naming = new Mutex()
   #index: number
@@ -107,15 +110,16 @@ export class EngineMaps {
       this.#numbers.set(name, number)
       number.catch(() => this.#numbers.delete(name))
     }
-    return new EngineMap(this, spacePrefix(this.#prefix, await number))
+    return new EngineMap(this, spacePrefix(this.#prefix, await number), this.#spares.has(name))
   }
 
-  async write(changes: readonly Change[], prefix: Uint8Array, accepted: (() => void) | undefined): Promise<void> {
+  /** @param isRepair the write is taken even while damage stalls compaction, since it ends that stall */
+  async write(changes: readonly Change[], prefix: Uint8Array, isRepair: boolean, accepted?: () => void): Promise<void> {
     let bytes = 0
     for (const { key, value } of changes) bytes += prefix.length + key.length + (value?.length ?? 0) + lengthsBytes
     const obstacle = this.#turn ?? this.#obstacle(bytes)
     if (obstacle !== undefined) await this.#wait(obstacle, bytes)
-    const refusal = this.#log?.full ? diskFull() : this.#engine.damage()
+    const refusal = this.#log?.full ? diskFull() : isRepair ? undefined : this.#engine.damage()
     if (refusal !== undefined) throw refusal
     const builder = this.#builders.pop() ?? new WriteSetBuilder()
     builder.reset()
@@ -207,14 +211,15 @@ export class EngineMaps {
       await this.#naming.run(() => this.#setNumbers([...this.#stored]))
       await integrity!.dropDamaged(names)
     }
-    const used = [names, ...[...this.#stored.keys()].map((name) => this.#spanOf(name))]
+    const maps = [...this.#stored.keys()].filter((name) => !name.startsWith(sparePrefix) || this.#spares.has(name))
+    const used = [names, ...maps.map((name) => this.#spanOf(name))]
     for (const span of damaged.flatMap((one) => difference(one, used))) await integrity!.dropDamaged(span)
-    return [...this.#stored.keys()].filter((name) => isDamaged(this.#spanOf(name)))
+    return maps.filter((name) => isDamaged(this.#spanOf(name)))
   }
 
-  /** Drops a map's damaged keys after `write` has written all its entries again. Its keys must never have been deleted. */
-  async rewrite(name: string, write: () => Promise<void>): Promise<void> {
-    await write()
+  /** Writes all of a map's entries again, and drops its damaged keys. Its keys must never have been deleted. */
+  async rewrite(name: string, entries: readonly Entry[]): Promise<void> {
+    await this.write(entries, this.#spanOf(name).start, true)
     await this.#engine.integrity!.dropDamaged(this.#spanOf(name))
   }
 
@@ -222,8 +227,10 @@ export class EngineMaps {
   async spare(): Promise<string> {
     return this.#naming.run(async () => {
       const number = this.#lastNumber + 1
-      await this.#setNumbers([[`spare/${number}`, number]])
-      return `spare/${number}`
+      const name = `${sparePrefix}${number}`
+      await this.#setNumbers([[name, number]])
+      this.#spares.add(name)
+      return name
     })
   }
 
@@ -231,7 +238,10 @@ export class EngineMaps {
   async replace(pairs: readonly (readonly [name: string, spare: string])[]): Promise<void> {
     const old = pairs.map(([name]) => this.#spanOf(name))
     await this.#naming.run(() => this.#setNumbers(pairs.map(([name, spare]) => [name, this.#stored.get(spare)!])))
-    for (const [name] of pairs) this.#numbers.delete(name)
+    for (const [name, spare] of pairs) {
+      this.#numbers.delete(name)
+      this.#spares.delete(spare)
+    }
     // What a failure leaves belongs to no map, and `repairNames` drops its damaged keys.
     void this.#engine.discard(old).catch(() => undefined)
   }
@@ -249,17 +259,15 @@ export class EngineMaps {
   }
 
   async #numberOf(name: string): Promise<number> {
-    const [known] = this.#stored.has(name) ? [] : await this.get([encoder.encode(name)], this.#names)
+    if (this.#stored.has(name)) return this.#stored.get(name)!
+    const [known] = await this.get([encoder.encode(name)], this.#names)
     if (known !== undefined) return getU32(known, 0)
-    return (
-      this.#stored.get(name) ??
-      this.#naming.run(async () => {
-        await this.loadNames()
-        const number = this.#lastNumber + 1
-        await this.#setNumbers([[name, number]])
-        return number
-      })
-    )
+    return this.#naming.run(async () => {
+      await this.loadNames()
+      const number = this.#lastNumber + 1
+      await this.#setNumbers([[name, number]])
+      return number
+    })
   }
 
   async #setNumbers(numbers: readonly (readonly [name: string, number: number])[]): Promise<void> {
@@ -268,7 +276,7 @@ export class EngineMaps {
       putU32(value, 0, number)
       return { key: encoder.encode(name), value }
     })
-    await this.write(changes, this.#names, undefined)
+    await this.write(changes, this.#names, true)
     for (const [name, number] of numbers) this.#stored.set(name, number)
   }
 
@@ -309,16 +317,18 @@ export class EngineMaps {
 class EngineMap implements OrderedMap {
   readonly #maps: EngineMaps
   readonly #prefix: Uint8Array
+  readonly #isSpare: boolean
   #closed = false
 
-  constructor(maps: EngineMaps, prefix: Uint8Array) {
+  constructor(maps: EngineMaps, prefix: Uint8Array, isSpare: boolean) {
+    this.#isSpare = isSpare
     this.#maps = maps
     this.#prefix = prefix
   }
 
   async write(changes: readonly Change[], accepted?: () => void): Promise<void> {
     this.#check()
-    return this.#maps.write(changes, this.#prefix, accepted)
+    return this.#maps.write(changes, this.#prefix, this.#isSpare, accepted)
   }
 
   async get(keys: readonly Uint8Array[]): Promise<(Uint8Array | undefined)[]> {

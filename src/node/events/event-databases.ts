@@ -182,10 +182,11 @@ export class NodeEventDatabases implements EventDatabases {
     this.onRegistered?.(name, registered)
   }
 
-  rewriteRegister(): Promise<void> {
-    return this.#mutex.run(() =>
-      this.#register.write([...this.#registered].map(([name, registered]) => entryOf(name, registered))),
-    )
+  rewriteRegister(maps: EngineMaps): Promise<void> {
+    return this.#mutex.run(() => {
+      const entries = [...this.#registered].map(([name, registered]) => entryOf(name, registered))
+      return maps.rewrite(registerMap, entries)
+    })
   }
 
   async beginReplacement(name: string, maps: EngineMaps): Promise<Replacement> {

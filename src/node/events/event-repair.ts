@@ -39,7 +39,7 @@ export class EventRepair {
 
   async #repair(): Promise<void> {
     const damaged = await this.#maps.repairNames()
-    if (damaged.includes(registerMap)) await this.#maps.rewrite(registerMap, () => this.#databases.rewriteRegister())
+    if (damaged.includes(registerMap)) await this.#databases.rewriteRegister(this.#maps)
     const names = [...this.#databases.registered().keys()]
     const due = names.filter((name) => damaged.includes(`events/${name}`) || damaged.includes(`views/${name}`))
     const failed = (await Promise.allSettled(due.map((name) => this.#rebuild(name)))).find(

@@ -4,6 +4,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { DbError, maxTimestamp } from '../../../src/base/index.ts'
 import { WriteSetBuilder } from '../../../src/encoding/index.ts'
+import { openNodeMaps } from '../../../src/node/events/event-databases.ts'
 import { indexSpace, noBytes, rowSpace, spaceSpan } from '../../../src/replication/quorum/index.ts'
 import { firstEntries, scanLocal } from '../../../src/replication/quorum/local-scan.ts'
 import { storageSpan } from '../../../src/sql/execute/tables.ts'
@@ -144,6 +145,31 @@ test('a rebuilt event store keeps the events that no other node has', async () =
   await cluster.advance('20s')
   assert.equal(damaged(cluster, 3), 0)
   for (const node of cluster.nodes) assert.equal(await count(cluster, node), rows + 1)
+})
+
+test('damage in the store of an abandoned repair is dropped', async () => {
+  const { cluster, disks } = await start(3, 3)
+  await using _ = cluster
+  await loadLocal(cluster)
+  const { opened } = cluster.opened(3)
+  const abandon = async (): Promise<void> => {
+    // A repair's writes, as a crash before its switch leaves them.
+    const { engine, log, store } = opened
+    await (await cluster.opened(3).events()).close()
+    const maps = await openNodeMaps(store.io, log, engine)
+    await maps.loadNames()
+    const spare = await maps.map(await maps.spare())
+    const entry = (i: number) => ({ key: Buffer.from(`${i}`), value: store.io.random.bytes(200) })
+    await spare.write(Array.from({ length: 2000 }, (_, i) => entry(i)))
+  }
+  void abandon()
+  await cluster.advance('100ms')
+  await cluster.restart(3)
+  await flip(cluster, 3, disks.get('node3')!, 30_000)
+  await cluster.connect(1).query('select lattice_scrub()')
+  await cluster.advance('20s')
+  assert.equal(damaged(cluster, 3), 0)
+  assert.equal(await count(cluster, 3), rows)
 })
 
 test('the only copy stays, and shows as a problem', async () => {

@@ -104,7 +104,7 @@ class Run {
       const { cluster, events, expect } = this.#scenario
       await cluster.connect(node).query('checkpoint')
       const { path } = cluster.disk(node).corrupt(/\.table$/)
-      // The remedy for event stores, and for an SSTable's index or footer, is to replace the node.
+      // An event store is not rebuilt if the block holds events that it has not sent yet. The remedy is to replace the node.
       if (!(await this.#selfRepair(node))) return this.#replace(node)
       const refusal = await cluster.restart(node).catch((error: DbError) => error)
       if (!refusal && (await this.#selfRepair(node))) return

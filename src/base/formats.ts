@@ -27,8 +27,10 @@ export const formats = {
   /** The set of files in a directory. storage/data-directory.ts migrates it. */
   directory: { title: 'data directory', current: 4, oldest: 3, media: ['disk'] },
   commitLog: { title: 'commit log', current: 3, oldest: 3, media: ['disk'] },
-  /** Version 5 adds columnar blocks. An SSTable without them is written as version 4. */
-  sstable: { title: 'SSTable', current: 5, oldest: 3, media: ['disk'] },
+  /** Version 5 adds columnar blocks, and 6 blocks with one timestamp. An SSTable without either is written as version 4. */
+  sstable: { title: 'SSTable', current: 6, oldest: 3, media: ['disk'] },
+  /** The blocks of a bulk load, in the parts and chunks of a large commit. */
+  tableSegment: { title: 'SSTable segment', current: 1, oldest: 1, media: ['disk', 'peer'] },
   manifest: { title: 'manifest', current: 3, oldest: 3, media: ['disk'] },
   /** Versions, counts and state in a key-value store. A directory records at most one of these, which selects its engine. */
   sqliteStore: { title: 'SQLite store', current: 1, oldest: 1, media: ['engine'] },
@@ -54,11 +56,11 @@ export const formats = {
   /** Log entries of a standalone node, including the parts of large commits. */
   standaloneLog: { title: 'standalone log entry', current: 1, oldest: 1, media: ['disk'] },
 
-  /** Write sets, row tuples, keys, index entries and sequence values. */
-  rows: { title: 'row', current: 1, oldest: 1, media: ['disk', 'peer'] },
-  /** The entries of spatial indexes, and of hash indexes that store hashes. */
-  indexEntries: { title: 'spatial or hash index entry', current: 1, oldest: 1, media: ['disk', 'peer'] },
-  /** Descriptors as JSON, with their bound queries and statistics. Version 3 adds publications, stream tables and system settings, and 4 privileges on built-in functions. */
+  /** Write sets, row tuples, keys, index entries and sequence values. Version 2 adds binary jsonb, out-of-line values and INCLUDE columns. */
+  rows: { title: 'row', current: 2, oldest: 1, media: ['disk', 'peer'] },
+  /** The entries of spatial indexes, and of hash indexes that store hashes. Version 2 adds ranges by length and collation keys. */
+  indexEntries: { title: 'index entry', current: 2, oldest: 1, media: ['disk', 'peer'] },
+  /** Descriptors as JSON, with their bound queries and statistics. Version 3 adds publications, stream tables and system settings, and 4 privileges on built-in functions, collations and extension members. */
   catalog: { title: 'catalog', current: 4, oldest: 1, media: ['disk', 'peer'] },
   /** The CATALOG file of a cluster node. Its descriptors have the catalog format. */
   catalogCopy: { title: 'catalog copy', current: 1, oldest: 1, media: ['disk'] },
@@ -72,6 +74,7 @@ export const formats = {
   job: { title: 'job record', current: 2, oldest: 1, media: ['disk', 'peer'] },
   protection: { title: 'protected timestamp', current: 1, oldest: 1, media: ['disk', 'peer'] },
   replicationSlot: { title: 'replication slot', current: 1, oldest: 1, media: ['disk', 'peer'] },
+  subscription: { title: 'subscription', current: 1, oldest: 1, media: ['disk', 'peer'] },
   /** The states, index entries and messages of the HTTP broker's topics. */
   topic: { title: 'broker topic', current: 1, oldest: 1, media: ['disk', 'peer'] },
   /** The backup source id, backup schedules and archive leases. */
@@ -173,9 +176,13 @@ export const storageIds = {
   topics: 13,
   /** The backup source id, backup schedules and archive leases. */
   backups: 14,
+  subscriptions: 15,
   /** Tables and indexes have ids from here on. */
   firstUser: 16_384,
 } as const
+
+/** The fifth byte of the keys of a table's out-of-line values, which follow all its rows. */
+export const largeValueMark = 0xff
 
 /** The fifth byte of a key under storage id 0. Only transaction state is replicated by Raft. */
 export const nodeLocalSpaces = { replicas: 0, transactions: 1, events: 2, quorum: 3 } as const

@@ -11,13 +11,16 @@ import { registerQuorumTables } from '../modes/quorum/quorum-method.ts'
 import { registerStreamTables } from '../modes/stream/stream-method.ts'
 import { StreamService } from '../modes/stream/stream-service.ts'
 import { IndexUse } from '../monitoring/index-use.ts'
+import { UsageCounters } from '../monitoring/usage-counters.ts'
 import { registerBackupFunctions } from '../operations/backup/backup-functions.ts'
 import { BackupService } from '../operations/backup/backup-service.ts'
 import { registerStandbyFunctions } from '../operations/backup/standby-functions.ts'
 import { ReplicationSlots, registerChangeDataCapture, replicationPortal } from '../operations/cdc/index.ts'
 import { Diagnostics } from '../operations/diagnostics/diagnostics.ts'
 import { registerDiagnostics } from '../operations/diagnostics/views/index.ts'
+import { registerSubscriptions, SubscriptionService } from '../operations/import/subscriptions/index.ts'
 import { registerAdministration } from '../operations/jobs/administration.ts'
+import { LiveQueries, registerLiveQueries } from '../operations/live/live-queries.ts'
 import { registerPlacement, tablePlacement } from '../operations/placement/index.ts'
 import { Scrub } from '../operations/placement/scrub.ts'
 import { AutoAnalyze } from '../sql/background/auto-analyze.ts'
@@ -30,6 +33,7 @@ import { FragmentService } from '../sql/distributed/fragment-service.ts'
 import { btreeMethod } from '../sql/indexes/btree/btree-method.ts'
 import { hashMethod } from '../sql/indexes/hash/hash-method.ts'
 import { invertedMethod } from '../sql/indexes/inverted/inverted-method.ts'
+import { rangeMethod } from '../sql/indexes/range/range-method.ts'
 import { spatialMethod } from '../sql/indexes/spatial/spatial-method.ts'
 import { vectorMethod } from '../sql/indexes/vector/vector-method.ts'
 import { schemaJobs } from '../sql/jobs/index.ts'
@@ -47,6 +51,7 @@ import { registerCatalogFunctions } from '../sql/system/functions/catalog-functi
 import { registerEncryptionFunctions } from '../sql/system/functions/encryption-functions.ts'
 import { registerInformationFunctions } from '../sql/system/functions/information-functions.ts'
 import { registerPrivilegeFunctions } from '../sql/system/functions/privilege-functions.ts'
+import { registerServerFunctions } from '../sql/system/functions/server-functions.ts'
 import { registerSessionFunctions } from '../sql/system/functions/session-functions.ts'
 import { registerTypeFacts } from '../sql/system/functions/type-facts.ts'
 import { registerUpgradeFunctions } from '../sql/system/functions/upgrade-functions.ts'
@@ -68,12 +73,15 @@ export async function openDatabase(
       (opened) => new Reclaimer(opened),
       (opened) => new TimeSeriesService(opened),
       tableCompression,
+      (opened) => new UsageCounters(opened.io.clock),
       (opened) => new IndexUse(opened.io.clock),
       (opened, given) => new Diagnostics(opened, given.directory),
       tablePlacement,
       (opened, { quorum }) => new Scrub(opened, quorum),
       (opened) => opened.cluster && new FragmentService(opened),
       (opened) => new ReplicationSlots(opened),
+      (opened) => new LiveQueries(opened),
+      (opened, { connectPublisher }) => new SubscriptionService(opened, connectPublisher),
       ...indexMethodServices(),
       ...tableMethodServices(),
       schemaJobs,
@@ -106,6 +114,7 @@ export async function registerBuiltins(): Promise<void> {
   registerCatalogFunctions()
   registerPrivilegeFunctions()
   registerInformationFunctions()
+  registerServerFunctions()
   registerEncryptionFunctions()
   registerTypeFacts()
   registerUpgradeFunctions()
@@ -114,12 +123,14 @@ export async function registerBuiltins(): Promise<void> {
   registerPlacement()
   registerSystemCatalogs()
   registerChangeDataCapture()
+  registerLiveQueries()
+  registerSubscriptions()
   registerBackupFunctions()
   registerStandbyFunctions()
   registerDiagnostics()
   registerAdministration()
   registerGraphs()
-  for (const method of [btreeMethod, hashMethod, invertedMethod, spatialMethod, vectorMethod])
+  for (const method of [btreeMethod, hashMethod, invertedMethod, rangeMethod, spatialMethod, vectorMethod])
     registerIndexMethod(method)
   registerTableMethod(consensusMethod)
   registerTimeSeries(consensusMethod)

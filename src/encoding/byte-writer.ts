@@ -13,6 +13,24 @@ export function copyBytes(from: Uint8Array, start: number, end: number, to: Uint
   else copy.call(from as Buffer, to, at, start, end)
 }
 
+/** Bytes, and a view of the same range. */
+export interface Words {
+  readonly bytes: Uint8Array
+  readonly view: DataView
+}
+
+/** As `copyBytes`, but several times faster for a few dozen bytes. */
+export function copyWords(from: Words, start: number, end: number, to: Words, at: number): void {
+  const length = end - start
+  if (length < 4 || length > 96) copyBytes(from.bytes, start, end, to.bytes, at)
+  else {
+    const source = from.view
+    const target = to.view
+    for (let i = 0; i < length - 4; i += 4) target.setInt32(at + i, source.getInt32(start + i, true), true)
+    target.setInt32(at + length - 4, source.getInt32(end - 4, true), true)
+  }
+}
+
 /** A part as an array of its own; the `slice` of a Buffer is a view. */
 export function copyOf(bytes: Uint8Array, start: number, end: number): Uint8Array {
   const out = new Uint8Array(end - start)
@@ -25,6 +43,7 @@ export function copyOf(bytes: Uint8Array, start: number, end: number): Uint8Arra
 export class ByteWriter {
   buffer: Buffer
   length = 0
+  #slab: Words | undefined
 
   constructor(capacity = 256) {
     this.buffer = Buffer.allocUnsafeSlow(capacity)
@@ -48,6 +67,21 @@ export class ByteWriter {
   /** What was written, as a view that the next write may invalidate. */
   get bytes(): Buffer {
     return this.buffer.subarray(0, this.length)
+  }
+
+  /** The whole buffer, until it grows. */
+  get slab(): Words {
+    const { buffer } = this
+    if (this.#slab?.bytes !== buffer)
+      this.#slab = { bytes: buffer, view: new DataView(buffer.buffer, buffer.byteOffset, buffer.length) }
+    return this.#slab
+  }
+
+  /** As `range`. */
+  words(from: Words, start: number, end: number): void {
+    this.reserve(end - start)
+    copyWords(from, start, end, this.slab, this.length)
+    this.length += end - start
   }
 
   /** As `copy`, for a writer that is not used again: a large result shares its memory. */

@@ -1,6 +1,7 @@
 export * from './byte-reader.ts'
 export * from './byte-writer.ts'
 export * from './message-buffer.ts'
+export * from './out-of-line.ts'
 export * from './row.ts'
 export * from './safe-integer.ts'
 export * from './write-set.ts'

@@ -33,6 +33,8 @@ export const columnWidths: Record<ColumnKind, number> = {
 
 export interface RowCodec {
   encode(value: any, out: ByteWriter): void
+  /** As `encode`, in row format 2. */
+  store?(value: any, out: ByteWriter): void
   decode(bytes: Uint8Array, start: number, end: number): any
 }
 
@@ -69,7 +71,7 @@ export class RowLayout {
   }
 
   /** Appends the tuple of `values`, one per column, null for NULL. */
-  write(values: readonly any[], out: ByteWriter): void {
+  write(values: readonly any[], out: ByteWriter, format2 = false): void {
     const start = out.length
     out.reserve(this.variableStart)
     const end = start + this.variableStart
@@ -89,10 +91,21 @@ export class RowLayout {
         continue
       }
       if (kind === 'bytes') {
-        this.codecs[i].encode(value, out)
+        if (format2) this.codecs[i].store!(value, out)
+        else this.codecs[i].encode(value, out)
         out.u32At(start + this.endsStart + 4 * this.offsets[i], out.length - start - this.variableStart)
       } else writeFixed(out.buffer, start + this.offsets[i], kind, value)
     }
+  }
+
+  /** Sets the bounds of a variable-width column of the tuple that starts at `start`. Returns false for NULL. */
+  locate(column: number, view: DataView, start: number, bounds: { start: number; end: number }): boolean {
+    if ((view.getUint8(start + 2 + (column >> 3)) & (1 << (column & 7))) !== 0) return false
+    const ends = start + this.endsStart + 4 * this.offsets[column]
+    const base = start + this.variableStart
+    bounds.start = this.offsets[column] === 0 ? base : base + view.getUint32(ends - 4)
+    bounds.end = base + view.getUint32(ends)
+    return true
   }
 
   /** One column of the tuple that starts at `start`. */

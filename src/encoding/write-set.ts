@@ -12,7 +12,7 @@
  * Keys are unique within a set, in any order.
  */
 import { getU32 } from '../base/index.ts'
-import { ByteWriter } from './byte-writer.ts'
+import { ByteWriter, type Words } from './byte-writer.ts'
 
 export const writeSetHeader = 12
 /** The two lengths of an entry, for most. */
@@ -56,6 +56,15 @@ export class WriteSetBuilder {
       w.range(bytes, keyStart, keyEnd)
       w.range(bytes, valueStart, valueEnd)
     }
+    this.#count++
+  }
+
+  /** As `putRange`, for a value that follows its key. */
+  putEntry(from: Words, keyStart: number, keyEnd: number, valueEnd: number): void {
+    const w = this.writer
+    w.varint(keyEnd - keyStart)
+    w.varint(valueEnd - keyEnd + 1)
+    w.words(from, keyStart, valueEnd)
     this.#count++
   }
 

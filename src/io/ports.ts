@@ -41,6 +41,8 @@ export interface Disk {
   totalBytes(path: string): Promise<number>
   /** Holds the directory for this process until released; a second holder gets lock_file_exists. */
   lock(directory: string): Promise<DirectoryLock>
+  /** Until this process releases the directory, passes it the connections that the directory's owner makes to the lock. */
+  acceptAtLock?(directory: string, accept: (socket: Socket) => void): void
 }
 
 /** Without any: an existing file, for reading and writing. */
@@ -63,6 +65,8 @@ export interface File {
   size(): Promise<number>
   /** Reads up to `length` bytes; fewer only at the end of the file. Returns the count. */
   read(into: Uint8Array, intoOffset: number, length: number, position: number): Promise<number>
+  /** As `read`, at once, if that is unlikely to wait for the device. Returns whether it read all bytes, and never throws. */
+  readNow?(into: Uint8Array, length: number, position: number): boolean
   /** Writes all of the range or throws. Not durable before `sync`, unless the file was opened so; its failure is final then, too. */
   write(from: Uint8Array, fromOffset: number, length: number, position: number): Promise<void>
   /** fdatasync: data and the size needed to read it. A failure is final: the node stops, never retries. */
@@ -162,7 +166,15 @@ export interface TlsClientOptions extends TlsPolicy {
   readonly key?: string
 }
 
+export interface TlsParameters {
+  /** Such as TLSv1.3. */
+  readonly version: string
+  readonly cipher: string
+  readonly bits: number
+}
+
 export interface SecureSocket extends Socket {
+  readonly parameters: TlsParameters
   /** The peer's certificate in DER, when it showed one. */
   readonly peerCertificate: Uint8Array | undefined
   /** The application protocol agreed on (ALPN), when the client named any. */

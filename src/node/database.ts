@@ -17,6 +17,7 @@ import { type Io, sleep } from '../io/index.ts'
 import type { Database } from '../sql/session/database/database.ts'
 import { serveStoreCommands } from '../sql/session/database/store-commands.ts'
 import type { StandaloneStore } from '../transaction/index.ts'
+import { connectPublisher } from '../wire/pg-client/publisher-client.ts'
 import { type ClusterOptions, type OpenedCluster, openCluster } from './cluster/cluster.ts'
 import { type OpenedQuorum, openQuorum, type QuorumConfig } from './cluster/quorum.ts'
 import { NodeSqlCluster } from './cluster/sql-cluster.ts'
@@ -118,6 +119,7 @@ export async function openStandaloneSql(
     streams: options.streams,
     standby: options.recovery,
     forkOf: options.forkOf,
+    connectPublisher: (connection) => connectPublisher(io, connection),
   })
   const close = async () => {
     await database.close()
@@ -166,6 +168,7 @@ export async function openClusterDatabase(
         events,
         quorum,
         streams: options.streams,
+        connectPublisher: (connection) => connectPublisher(io, connection),
       }),
     )
     serveStoreCommands(database as SqlDatabase as Database)

@@ -27,6 +27,7 @@ import { PortCertificates } from './config/certificates.ts'
 import type { NodeConfig } from './config/config.ts'
 import { allowedHosts, allowedPeers, checkExposure, consoleLoginPolicy, isHttpPublic } from './config/exposure.ts'
 import type { Failpoints } from './config/failpoints.ts'
+import { serverBudget } from './config/memory.ts'
 import { standbySource } from './config/standby-source.ts'
 import { streamOptions } from './config/streams.ts'
 import { type OpenedClusterDatabase, type OpenedDatabase, openClusterDatabase, openDatabase } from './database.ts'
@@ -152,6 +153,7 @@ class StartingNode {
     else if (!opened.database.startedFromCopy) await this.#options.prepare?.(opened)
     await startArchive(io, config, opened.database, opened.standby?.promoted)
     this.#pg.serve(opened.database)
+    if (config.data !== undefined) io.disk.acceptAtLock?.(config.data, this.#pg.accept)
     this.#unready = undefined
     const millis = Math.round((io.clock.monotonicMicros() - this.#startedMicros) / 1000)
     const { port: pgPort } = this.#pg
@@ -168,6 +170,7 @@ class StartingNode {
   async #open(): Promise<OpenedDatabase> {
     const { data, memory, engine, compaction } = this.#config
     const { io, failpoints, open } = this.#options
+    const budget = serverBudget(io, memory, this.#options.supervision?.stores)
     const syncPeers = allowedPeers(this.#config)
     const streams = await streamOptions(this.#config)
     const standbyOf = await standbySource(io, this.#config)
@@ -175,6 +178,7 @@ class StartingNode {
       const ports = { pg: this.#pg!.port, http: this.#http!.port }
       this.#member = await openClusterDatabase({
         ...(await clusterOptions(io, this.#config, ports, await this.#tls('peerTls'))),
+        budget,
         syncPeers,
         streams,
         storesOnDisk: this.#options.supervision?.stores,
@@ -182,12 +186,11 @@ class StartingNode {
       this.#decommissioning = new Decommissioning(this.#member)
       return this.#member
     }
-    const cacheBytes = memory.cache
     return (open ?? openDatabase)({
       ...atRestOptions(io, this.#config),
       io,
       directory: data,
-      cacheBytes,
+      budget,
       engine,
       compaction,
       standbyOf,

@@ -23,6 +23,8 @@ export interface Replica {
    * parts is committed. Resolves when it is durable; the caller leaves it unchanged. Raises disk_full, at once.
    */
   addPart(part: Uint8Array, transactionId: number): Promise<void>
+  /** Returns what `addPart` was given for the transaction. Call it while the entry that stands for the parts is applied. */
+  readParts(transactionId: number): Parts
   /** The transaction has ended without such an entry. */
   dropParts(transactionId: number): void
   /** Lets the log drop what tables already hold. */

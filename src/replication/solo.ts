@@ -29,7 +29,7 @@ export interface SoloOptions {
   readonly progress?: (done: number, total: number) => void
 }
 
-const partsPerRead = 256
+const partsPerRead = 16
 
 /** A transaction in parts. */
 interface Large {
@@ -132,6 +132,10 @@ export class SoloReplica implements Replica {
     return durable.promise
   }
 
+  readParts(transactionId: number): Parts {
+    return loggedParts(this.#log, this.#partStream, this.#large.get(transactionId)!.first, this.term, transactionId)
+  }
+
   dropParts(transactionId: number): void {
     this.#large.delete(transactionId)
   }
@@ -163,18 +167,29 @@ export async function* partsOf(
   entry: LogRecord,
   { log, machine, partStream }: Pick<SoloOptions, 'log' | 'machine' | 'partStream'>,
 ): AsyncGenerator<Uint8Array> {
-  const { term, transactionId } = entry
-  const last = log.lastIndex(partStream)
   let found = 0
-  for (let from = log.firstIndex(partStream); last > 0 && from <= last; from += partsPerRead) {
-    const parts: Uint8Array[] = []
-    await log.read(partStream, from, Math.min(last, from + partsPerRead - 1), (part) => {
-      if (part.transactionId === transactionId && part.term === term) parts.push(new Uint8Array(part.payload))
-    })
-    found += parts.length
-    yield* parts
+  for await (const part of loggedParts(log, partStream, log.firstIndex(partStream), entry.term, entry.transactionId)) {
+    found++
+    yield part
   }
   const count = machine.partsOf(entry.payload)
   if (found !== count)
     throw new DbError('data_corrupted', `the log has ${found} of ${count} parts of entry ${entry.index}`)
+}
+
+async function* loggedParts(
+  log: CommitLog,
+  stream: number,
+  first: number,
+  term: number,
+  transactionId: number,
+): AsyncGenerator<Uint8Array> {
+  const last = log.lastIndex(stream)
+  for (let from = first; last > 0 && from <= last; from += partsPerRead) {
+    const parts: Uint8Array[] = []
+    await log.read(stream, from, Math.min(last, from + partsPerRead - 1), (part) => {
+      if (part.transactionId === transactionId && part.term === term) parts.push(new Uint8Array(part.payload))
+    })
+    yield* parts
+  }
 }

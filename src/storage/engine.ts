@@ -133,6 +133,16 @@ export interface Engine extends Resealable {
    * timestamp. A crash before counts as if nothing had been applied: the whole entry comes again.
    */
   beginApply(writeSets: readonly Uint8Array[], stream: number, index: number): ApplyTask
+  /**
+   * Turns a sorted write set of one storage id into an SSTable segment, and takes over its buffer. Returns the write set
+   * if the engine has other versions in its span. Absent in engines without SSTables.
+   */
+  segmentOf?(writeSet: Uint8Array, span: Span): Promise<Uint8Array>
+  /**
+   * Adds those of a large commit's segments as SSTables that meet no other version, and yields all other parts for
+   * `beginApply`, whose rules hold. Parts that include a segment are in key order. Absent in engines without SSTables.
+   */
+  load?(parts: AsyncIterable<Uint8Array>, timestamp: Timestamp, cancelled: () => boolean): AsyncIterable<Uint8Array>
   /** The last index applied for a stream, 0 when none. After opening: the last one found in tables. */
   applied(stream: number): number
   /** The last index of a stream whose effects are durable in tables: the log may drop records up to it. */
@@ -147,6 +157,8 @@ export interface Engine extends Resealable {
 
   /** ROW with the range in `found`, END when there is none or a deletion, WAIT. */
   get(key: Uint8Array, at: Timestamp, found: Found): Step
+  /** A hint that `get` is about to be called for keys [from, to), which have one storage id. It reads no file. */
+  prefetch?(keys: readonly Uint8Array[], from: number, to: number): void
   found(): Found
   cursor(span: Span, at: Timestamp, options?: CursorOptions): EngineCursor
   /**
@@ -315,6 +327,8 @@ export interface EngineStats {
   /** The size of the SSTable files on the local disk. Several tables of the levels can be parts of one file. */
   readonly fileBytes?: number
   readonly blockCacheBytes: number
+  /** The indexes and filters of SSTables, which take their memory from the block cache. */
+  readonly indexBytes?: number
   readonly blockCacheHits: number
   readonly blockCacheMisses: number
   readonly flushes: number

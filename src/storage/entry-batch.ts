@@ -28,7 +28,8 @@ export class SlabBatch implements EntryBatch {
   clear(): void {
     this.columns = undefined
     this.count = 0
-    this.slabs.length = 0
+    // Setting the length would call into V8's runtime, and free the array's memory.
+    while (this.slabs.length > 0) this.slabs.pop()
   }
 
   /** The number of a slab within this batch; entries come in runs, so it is nearly always the last one. */

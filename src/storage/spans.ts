@@ -1,4 +1,5 @@
 /** Set operations on key spans. */
+import { copyOf } from '../encoding/index.ts'
 import type { Span } from './engine.ts'
 import { compareKeys } from './key-order.ts'
 
@@ -28,7 +29,7 @@ export function prefixSpan(prefix: Uint8Array): Span {
 export function prefixEnd(prefix: Uint8Array): Uint8Array | undefined {
   for (let i = prefix.length - 1; i >= 0; i--) {
     if (prefix[i] === 0xff) continue
-    const out = prefix.slice(0, i + 1)
+    const out = copyOf(prefix, 0, i + 1)
     out[i]++
     return out
   }

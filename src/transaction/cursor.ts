@@ -7,8 +7,9 @@
  */
 import { END, ROW, type Step, storageOfKey, WAIT } from '../base/index.ts'
 import type { EngineCursor, EntryBatch, Slab, Span } from '../storage/index.ts'
+import { compareRanges } from './buffer/key-table.ts'
 import type { Overlay } from './buffer/overlay.ts'
-import type { KeyWalk } from './buffer/sorted-keys.ts'
+import { OwnWrites } from './buffer/own-writes.ts'
 
 export const batchCapacity = 1024
 const capacity = batchCapacity
@@ -70,18 +71,15 @@ export function withOwnWrites(
   before: number,
   reverse: boolean,
 ): EngineCursor {
-  const storage = storageOfKey(span.start)
-  const own = overlay.walk(storage, span, reverse)
-  return own === undefined ? cursor : new MergedCursor(cursor, overlay, storage, own, before)
+  const own = OwnWrites.open(overlay, storageOfKey(span.start), span, before, reverse)
+  return own === undefined ? cursor : new MergedCursor(cursor, own, reverse)
 }
 
 class MergedCursor implements EngineCursor {
   readonly batch = new MergedBatch()
   readonly #engine: EngineCursor
-  readonly #overlay: Overlay
-  readonly #storage: number
-  readonly #before: number
-  readonly #own: KeyWalk
+  readonly #own: OwnWrites
+  readonly #direction: number
   #engineAt = 0
   #engineCount = 0
   /** Grows, because own deletions may hide any number of the engine's entries. */
@@ -89,13 +87,11 @@ class MergedCursor implements EngineCursor {
   #blocker: { ready(): Promise<void> }
   #engineDone = false
 
-  constructor(engine: EngineCursor, overlay: Overlay, storage: number, own: KeyWalk, before: number) {
+  constructor(engine: EngineCursor, own: OwnWrites, reverse: boolean) {
     this.#engine = engine
     this.#blocker = engine
-    this.#overlay = overlay
-    this.#storage = storage
     this.#own = own
-    this.#before = before
+    this.#direction = reverse ? -1 : 1
   }
 
   next(limit = capacity): Step {
@@ -103,6 +99,7 @@ class MergedCursor implements EngineCursor {
     out.reset()
     const most = Math.min(limit, capacity)
     const own = this.#own
+    let ownStep: Step | undefined
     while (out.count < most) {
       if (this.#engineAt === this.#engineCount && !this.#engineDone) {
         // The engine's next batch overwrites the last: hand out first what refers to it.
@@ -115,29 +112,29 @@ class MergedCursor implements EngineCursor {
         this.#engineDone = step === END
         this.#engineCount = step === END ? 0 : this.#engine.batch.count
       }
-      if (own.id < 0 && this.#engineDone) break
+      ownStep ??= own.current()
+      if (ownStep === WAIT) {
+        this.#blocker = own
+        return out.count > 0 ? ROW : WAIT
+      }
+      if (ownStep === END && this.#engineDone) break
       const b = this.#engine.batch
       const i = this.#engineAt
-      let order = own.id < 0 ? 1 : -1
-      if (own.id >= 0 && !this.#engineDone)
-        order = own.direction * own.keys.compare(own.id, b.slabs[b.slab[i]].bytes, b.keyStart[i], b.keyEnd[i])
+      let order = ownStep === END ? 1 : -1
+      if (ownStep === ROW && !this.#engineDone) {
+        const { bytes } = b.slabs[b.slab[i]]
+        order =
+          this.#direction * compareRanges(own.slab.bytes, own.keyStart, own.keyEnd, bytes, b.keyStart[i], b.keyEnd[i])
+      }
       if (order > 0) {
         out.add(b.slabs[b.slab[i]], b.keyStart[i], b.keyEnd[i], b.valueStart[i], b.valueEnd[i], b.timestamps[i])
         this.#engineAt++
         continue
       }
-      const version = this.#overlay.versionOf(this.#storage, own.id, this.#before)
-      // Without a version from before this statement, the engine's version shows.
-      if (version >= 0) {
-        const entry = this.#overlay.read(version)
-        if (entry === undefined) {
-          this.#blocker = this.#overlay
-          return out.count > 0 ? ROW : WAIT
-        }
-        const { slab, keyStart, keyEnd, valueEnd } = entry
-        if (valueEnd >= 0) out.add(slab, keyStart, keyEnd, keyEnd, valueEnd, Number.MAX_SAFE_INTEGER)
-        if (order === 0) this.#engineAt++
-      }
+      const { slab, keyStart, keyEnd, valueEnd } = own
+      if (valueEnd >= 0) out.add(slab, keyStart, keyEnd, keyEnd, valueEnd, Number.MAX_SAFE_INTEGER)
+      if (order === 0) this.#engineAt++
+      ownStep = undefined
       own.advance()
     }
     return out.count > 0 ? ROW : END

@@ -5,6 +5,7 @@
  * Not here: whether the disk is full (storage/ballast.ts).
  */
 import { WriteSetReader } from '../encoding/index.ts'
+import { isSegment } from '../storage/index.ts'
 
 /** Keys begin with a storage id; below this one are catalog, sequences and the cluster's own. */
 const firstTable = 16_384
@@ -14,7 +15,7 @@ const maxBytes = 256 * 1024
 
 /** Whether a write set has to wait for room. */
 export function needsRoom(set: Uint8Array): boolean {
-  if (set.length > maxBytes) return true
+  if (set.length > maxBytes || isSegment(set)) return true
   const view = new DataView(set.buffer, set.byteOffset, set.length)
   const read = new WriteSetReader(set)
   while (read.next()) {

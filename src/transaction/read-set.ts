@@ -12,6 +12,8 @@ const maxSpans = 10_000
 export class ReadSet {
   #spans: Span[] = []
   #storages: Set<number> | undefined
+  /** The number of spans that `discardRecent` leaves. */
+  #kept = 0
 
   /** Adds [start, end), or the single key `start`. */
   add(start: Uint8Array, end: Uint8Array | undefined): void {
@@ -21,6 +23,16 @@ export class ReadSet {
     this.#storages ??= new Set()
     for (const { start } of this.#spans) this.#storages.add(storageOfKey(start))
     this.#spans = []
+    this.#kept = 0
+  }
+
+  keep(): void {
+    this.#kept = this.#spans.length
+  }
+
+  /** Removes the spans added since `keep`, unless they have been widened. */
+  discardRecent(): void {
+    this.#spans.length = this.#kept
   }
 
   hasStorage(storage: number): boolean {

@@ -1,9 +1,9 @@
-/** Applies a large committed entry over many turns of the event loop, holding two of its write sets at a time. */
+/** Applies a large committed entry over many turns of the event loop, one part at a time. */
 import type { Timestamp } from '../base/index.ts'
 import { stampSet, WriteSetReader, writeSetHeader } from '../encoding/index.ts'
 import type { Io } from '../io/index.ts'
 import type { Parts } from '../replication/index.ts'
-import type { Engine, LogPosition } from '../storage/index.ts'
+import { type Engine, type LogPosition, writeSetOf } from '../storage/index.ts'
 import type { RecentWrites } from './feed/recent-writes.ts'
 
 /** About 2 ms of work. */
@@ -25,24 +25,37 @@ export async function applyInSlices(
   sets: Parts,
   last: Uint8Array = new Uint8Array(writeSetHeader),
 ): Promise<boolean> {
-  let current: Uint8Array = new Uint8Array(writeSetHeader)
-  const task = engine.beginApply([current], stream, index)
-  const advanceTo = async (next: Uint8Array): Promise<void> => {
-    stampSet(new DataView(next.buffer, next.byteOffset), 0, timestamp)
-    task.add(next)
-    recent.record(next, timestamp)
-    const { count } = new WriteSetReader(current)
-    const perStep = Math.max(1, Math.min(sliceEntries, Math.floor((count * sliceBytes) / current.length)))
+  // The task ends with its last set, so an empty one follows each part.
+  const empty = new Uint8Array(writeSetHeader)
+  const task = engine.beginApply([empty], stream, index)
+  const stamped = (set: Uint8Array): Uint8Array => {
+    stampSet(new DataView(set.buffer, set.byteOffset), 0, timestamp)
+    return set
+  }
+  async function* recorded(): AsyncGenerator<Uint8Array> {
+    for await (const set of sets) {
+      recent.record(stamped(set), timestamp)
+      yield set
+    }
+  }
+  const apply = async (set: Uint8Array): Promise<void> => {
+    task.add(stamped(set))
+    task.add(stamped(empty))
+    task.step(1)
+    const { count } = new WriteSetReader(set)
+    const perStep = Math.max(1, Math.min(sliceEntries, Math.floor((count * sliceBytes) / set.length)))
     for (let left = Math.max(1, count); left > 0 && !cancelled(); left -= perStep) {
       task.step(perStep)
       await (engine.stalled ? engine.unstalled() : io.tasks.yield())
     }
-    current = next
   }
-  for await (const set of sets) {
-    await advanceTo(set)
+  for await (const part of engine.load?.(recorded(), timestamp, cancelled) ?? recorded()) {
     if (cancelled()) return false
+    await apply(writeSetOf(part))
   }
-  await advanceTo(last)
-  return !cancelled() && task.step(Number.MAX_SAFE_INTEGER)
+  if (cancelled()) return false
+  recent.record(stamped(last), timestamp)
+  task.add(last)
+  task.step(1)
+  return task.step(Number.MAX_SAFE_INTEGER)
 }

@@ -39,6 +39,8 @@ export class StandaloneStore extends StoreState implements TransactionStore, Sta
   applyingParts = false
   /** For each large commit that is being validated: the transactions that have committed since it began. */
   readonly watchers = new Set<TransactionState[]>()
+  /** The large commits that are being validated or are in flight, in the order of their arrival. */
+  readonly largeCommits = new Set<StandaloneTransaction>()
   /** The number of commits in flight that have added rows without a lock. */
   appending = 0
   #replica: Replica | undefined
@@ -180,6 +182,16 @@ export class StandaloneStore extends StoreState implements TransactionStore, Sta
   addPart(part: Uint8Array, transactionId: number): Promise<void> {
     this.#admit(part)
     return this.#replica!.addPart(part, transactionId)
+  }
+
+  /** Reads back all that `addPart` was given for the transaction, when its commit is applied. */
+  async *readParts(transactionId: number): AsyncGenerator<Uint8Array> {
+    try {
+      yield* this.#replica!.readParts(transactionId)
+    } catch (error) {
+      // The commit is in the log, and the next start applies it from there.
+      this.io.fatal('reading the parts of a commit failed', error)
+    }
   }
 
   /** As `commit`, of all that `addPart` was given for the transaction. */

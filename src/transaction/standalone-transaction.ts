@@ -8,7 +8,7 @@ import { ReadSet } from './read-set.ts'
 import type { StandaloneStore } from './standalone-store.ts'
 import { type LockPolicy, rowLockNotAvailable, type Transaction } from './transaction.ts'
 import { type LatestScan, TransactionState } from './transaction-state.ts'
-import { checkAppends, checkLocks, checkReads, checkTails } from './validation.ts'
+import { checkAppends, checkLocks, checkReads, checkTails, interleave } from './validation.ts'
 
 /** A transaction with more row locks validates them over several turns of the event loop. */
 const sliceLocks = 4096
@@ -42,14 +42,17 @@ export class StandaloneTransaction extends TransactionState<StandaloneStore> imp
 
   startStatement(): void {
     this.statement = ++this.statements
+    this.#reads?.keep()
     if (this.snapshot === 0 || this.isolation === 'read committed') this.snapshot = this.store.visible
   }
 
   suspendStatement(): () => void {
     const { statement, snapshot } = this
     this.#firstSuspended ||= snapshot
+    this.#reads?.keep()
     return () => {
       this.statement = statement
+      this.#reads?.keep()
       if (this.isolation === 'read committed') this.snapshot = snapshot
     }
   }
@@ -109,6 +112,10 @@ export class StandaloneTransaction extends TransactionState<StandaloneStore> imp
     return { cursor: engine.cursor(span, maxTimestamp, { reverse }), read: { at: visible } }
   }
 
+  discardReads(): void {
+    this.#reads?.discardRecent()
+  }
+
   hasRead(storage: number): boolean {
     return this.#reads?.hasStorage(storage) ?? false
   }
@@ -159,6 +166,8 @@ export class StandaloneTransaction extends TransactionState<StandaloneStore> imp
     try {
       const large = overlay.bytes > store.largeBytes || overlay.spilled || this.lockCount > sliceLocks
       if (large && !this.#isPrepared()) return WAIT
+      const earlier = large || store.largeCommits.size === 0 ? undefined : this.#interleaved(store.largeCommits)
+      if (earlier !== undefined) return this.waitUntil(earlier)
       const room = store.makeRoom(large ? 0 : overlay.bytes)
       if (room !== undefined) return this.waitUntil(room)
       if (!this.#validate()) return this.waitFor(this.probe)
@@ -197,8 +206,13 @@ export class StandaloneTransaction extends TransactionState<StandaloneStore> imp
   }
 
   async #prepare(preparation: Preparation): Promise<void> {
-    const { io, watchers } = this.store
+    const { io, watchers, largeCommits } = this.store
     const logged = await addParts(this)
+    if (this.ended) return
+    const earlier = [...largeCommits, ...this.store.inFlight()]
+    largeCommits.add(this)
+    this.onEnd(() => largeCommits.delete(this))
+    for (let end = this.#interleaved(earlier); end !== undefined; end = this.#interleaved(earlier)) await end
     if (this.ended) return
     watchers.add(preparation.concurrent)
     this.onEnd(() => watchers.delete(preparation.concurrent))
@@ -207,8 +221,15 @@ export class StandaloneTransaction extends TransactionState<StandaloneStore> imp
       id = checkLocks(this, id, end)
       await (id < end ? this.probe.ready() : io.tasks.yield())
     }
-    for (const step of checkTails(this)) await (step === WAIT ? this.probe.ready() : io.tasks.yield())
+    for (const step of checkTails(this)) await (step === WAIT ? this.blocker!.ready() : io.tasks.yield())
     preparation.logged = logged
+  }
+
+  /** Returns the end of a transaction that has to commit first, if there is one. */
+  #interleaved(others: Iterable<TransactionState>): Promise<void> | undefined {
+    for (const other of others)
+      if (!other.ended && interleave(this, other)) return new Promise((end) => other.onEnd(end))
+    return undefined
   }
 
   /** Returns false to wait for `probe`. Throws serialization_failure. */

@@ -46,8 +46,7 @@ export class StoreFeed implements ChangeFeed, SubscriptionHost {
   oldestPosition(): Timestamp {
     const since = this.store.io.clock.monotonicMicros() - this.store.retentionMs * 1000
     let oldest = Number.POSITIVE_INFINITY
-    for (const { position, activeMicros } of this.subscriptions)
-      if (activeMicros >= since) oldest = Math.min(oldest, position)
+    for (const { held, activeMicros } of this.subscriptions) if (activeMicros >= since) oldest = Math.min(oldest, held)
     return oldest
   }
 

@@ -1,9 +1,9 @@
 /** The state that both kinds of store share: lock tables, open transactions and limits. */
-import { DbError, type HybridClock, type Timestamp, VersionGate } from '../base/index.ts'
+import { DbError, type HybridClock, type MemoryBudget, MemoryPool, type Timestamp, VersionGate } from '../base/index.ts'
 import type { Io } from '../io/index.ts'
+import type { SpillSpace } from '../storage/index.ts'
 import { type Engine, snapshotTooOld } from '../storage/index.ts'
 import { ActiveTransactions } from './active.ts'
-import type { SpillSpace } from './buffer/spill-file.ts'
 import { advisoryConflicts, type LockOwner, LockTable, rowConflicts, tableConflicts } from './lock-table.ts'
 import type { Isolation, Transaction } from './transaction.ts'
 import type { TransactionState } from './transaction-state.ts'
@@ -23,6 +23,8 @@ export abstract class StoreState {
   largeBytes = 1024 * 1024
   spillBytes = 128 * 1024 * 1024
   spill: SpillSpace | undefined
+  readonly memory = new MemoryPool(256 * 1024 * 1024)
+  budget: MemoryBudget | undefined
   commits = 0
   rollbacks = 0
 
@@ -30,6 +32,11 @@ export abstract class StoreState {
     this.io = io
     this.engine = engine
     this.clock = clock
+  }
+
+  adopt(budget: MemoryBudget | undefined): void {
+    this.budget = budget
+    if (budget !== undefined) this.memory.limit = budget.transactions
   }
 
   abstract begin(owner: LockOwner, isolation: Isolation, readOnly?: boolean): Transaction

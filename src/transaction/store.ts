@@ -1,8 +1,8 @@
 /** A node's transactional key-value store. `StandaloneStore` commits to the local log, and `ClusterStore` through Raft. */
+import type { MemoryBudget, MemoryPool } from '../base/index.ts'
 import { DbError, type HybridClock, type Timestamp, type VersionGate } from '../base/index.ts'
 import type { Io } from '../io/index.ts'
-import type { Engine, Span } from '../storage/index.ts'
-import type { SpillSpace } from './buffer/spill-file.ts'
+import type { Engine, Span, SpillSpace } from '../storage/index.ts'
 import type { NodeHistory } from './feed/node-history.ts'
 import type { LockOwner, LockTable } from './lock-table.ts'
 import type { StoreFeed } from './store-feed.ts'
@@ -39,6 +39,10 @@ export interface TransactionStore {
   /** A write set above this size, in bytes, goes to a temporary file in `spill`. */
   spillBytes: number
   spill: SpillSpace | undefined
+  /** The memory of write sets and external sorts. */
+  readonly memory: MemoryPool
+  /** Undefined in memory and in simulations. */
+  readonly budget: MemoryBudget | undefined
 
   begin(owner: LockOwner, isolation: Isolation, readOnly?: boolean): Transaction
   /**

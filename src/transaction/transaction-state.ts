@@ -15,12 +15,12 @@ import { growInts, noInts } from './buffer/columns.ts'
 import { compareRanges } from './buffer/key-table.ts'
 import { keyText } from './buffer/key-text.ts'
 import { LockSet } from './buffer/lock-set.ts'
-import { Overlay } from './buffer/overlay.ts'
+import { Overlay, type OverlayEntry } from './buffer/overlay.ts'
 import { withOwnWrites } from './cursor.ts'
 import { forKeyShare, type LockOwner } from './lock-table.ts'
 import type { ReadSpan } from './read-set.ts'
 import type { StoreState } from './store-state.ts'
-import { type Isolation, type Savepoint, storageEnd } from './transaction.ts'
+import { type Isolation, rowsEnd, type Savepoint, storageEnd } from './transaction.ts'
 
 /** A cursor over the newest committed versions, and a timestamp up to which it has seen every commit. */
 export interface LatestScan {
@@ -106,16 +106,25 @@ export abstract class TransactionState<Store extends StoreState = StoreState> {
     if (this.admitsWrite(0)) this.overlay.write(key, key.length, undefined, 0, 0, this.statement, false)
   }
 
-  append(key: Uint8Array, keyLength: number, value: Uint8Array, valueLength: number): boolean {
+  append(key: Uint8Array, keyLength: number, value: Uint8Array, valueLength: number, line = 0): boolean {
     const start = this.tails?.get(storageOfKey(key))?.start
     if (start !== undefined && compareRanges(key, 0, keyLength, start, 0, start.length) < 0) return false
     if (!this.admitsWrite(valueLength)) return this.overlay.find(key.subarray(0, keyLength)) < 0
-    return this.overlay.write(key, keyLength, value, 0, valueLength, this.statement, true)
+    return this.overlay.add(key, keyLength, value, 0, valueLength, this.statement, line)
+  }
+
+  putNew(key: Uint8Array, keyLength: number, value: Uint8Array, valueStart: number, valueEnd: number): void {
+    const { overlay, statement } = this
+    if (
+      this.admitsWrite(valueEnd - valueStart) &&
+      !overlay.add(key, keyLength, value, valueStart, valueEnd, statement, -1)
+    )
+      overlay.write(key, keyLength, value, valueStart, valueEnd, statement, false)
   }
 
   claimTail(storage: number): Step {
     if (this.tails?.has(storage) || this.#made?.has(storage)) return ROW
-    const end = storageEnd(storage)
+    const end = rowsEnd(storage)
     let start = successor(storageEnd(storage - 1))
     this.#claiming ??= this.scanLatest({ start, end }, true)
     const { cursor, read } = this.#claiming
@@ -146,15 +155,28 @@ export abstract class TransactionState<Store extends StoreState = StoreState> {
 
   writtenBy(key: Uint8Array): number {
     const version = this.overlay.find(key)
-    return version < 0 ? -1 : this.overlay.statementOf(version)
+    if (version >= 0) return this.overlay.statementOf(version)
+    // The caller has just read the key, so its block is in memory.
+    const staged = this.overlay.staged(storageOfKey(key))
+    return staged?.find(key, Number.POSITIVE_INFINITY) === ROW ? staged.statement : -1
   }
 
   /** Reads what statements before `before` wrote to the key. Returns undefined if they did not write it. */
   protected readOwn(key: Uint8Array, before: number): Step | undefined {
     const version = this.overlay.find(key, before)
-    if (version < 0) return undefined
+    if (version < 0) return this.overlay.spilled ? this.#readStaged(key, before) : undefined
     const entry = this.overlay.read(version)
-    if (entry === undefined) return this.waitFor(this.overlay)
+    return entry === undefined ? this.waitFor(this.overlay) : this.#give(entry)
+  }
+
+  #readStaged(key: Uint8Array, before: number): Step | undefined {
+    const staged = this.overlay.staged(storageOfKey(key))
+    const step = staged?.find(key, before) ?? END
+    if (step === END) return undefined
+    return step === WAIT ? this.waitFor(staged!.blocker!) : this.#give(staged!.record!)
+  }
+
+  #give(entry: OverlayEntry): Step {
     if (entry.valueEnd < 0) return END
     const { found } = this
     found.slab = entry.slab

@@ -8,7 +8,7 @@
  * After a method returns WAIT, await `blocker.ready()` and call it again with the same arguments.
  * Implementations: standalone-transaction.ts and partitions/cluster-transaction.ts.
  */
-import { DbError, type Step, type Timestamp } from '../base/index.ts'
+import { DbError, largeValueMark, type Step, type Timestamp } from '../base/index.ts'
 import type { EngineCursor, Found, Span } from '../storage/index.ts'
 import type { BatchedAccess } from './batched-access.ts'
 import type { Overlay } from './buffer/overlay.ts'
@@ -64,8 +64,11 @@ export interface Transaction {
 
   /** Begins the next statement; under READ COMMITTED, with a new snapshot. */
   startStatement(): void
-  /** Call before nested statements run. The returned function resumes the current one, which does not see their writes. */
-  suspendStatement(): () => void
+  /**
+   * Call before nested statements run. The returned function resumes the current one, which does not see their writes.
+   * @param isDryRun the nested run is the statement's own, so `discardReads` still covers its reads
+   */
+  suspendStatement(isDryRun?: boolean): () => void
   /** Under READ COMMITTED, gives the current statement a new snapshot. */
   refreshSnapshot(): void
   /**
@@ -101,6 +104,11 @@ export interface Transaction {
   cursorRelied(span: Span): EngineCursor
   /** Whether a SERIALIZABLE transaction has read from the storage. */
   hasRead(storage: number): boolean
+  /**
+   * Exempts from validation the reads since a statement last started, was suspended or resumed. For a statement
+   * that lost a conflict, returned no row and called no volatile function: no later statement can depend on them.
+   */
+  discardReads(): void
   /** Makes commit fail if a schema fence has changed after the timestamp. */
   require(key: Uint8Array, at: Timestamp): void
 
@@ -113,9 +121,13 @@ export interface Transaction {
   claimTail(storage: number): Step
   /**
    * Inserts without a lock or a look-up, in the claimed tail or where no other transaction can have the key. Returns false
-   * for a key below the tail or one that is already written: lock it and `put`.
+   * for a key below the tail or one that is already written: lock it and `put`. Many keys are staged (buffer/staged-writes.ts):
+   * unless they ascend, look for duplicates among them afterwards. Await `overlay.backlog` between calls.
+   * @param line stays with a staged key, for error messages
    */
-  append(key: Uint8Array, keyLength: number, value: Uint8Array, valueLength: number): boolean
+  append(key: Uint8Array, keyLength: number, value: Uint8Array, valueLength: number, line?: number): boolean
+  /** As `put`, for a key that has no version, such as an index entry of an appended row. Many keys are staged. */
+  putNew(key: Uint8Array, keyLength: number, value: Uint8Array, valueStart: number, valueEnd: number): void
   /** Returns the number of the last statement that wrote the key, or -1. */
   writtenBy(key: Uint8Array): number
   /** Declares a storage that this transaction created. Its keys need no locks. */
@@ -148,6 +160,11 @@ export interface Transaction {
 export function storageEnd(storage: number): Uint8Array {
   const next = storage + 1
   return Uint8Array.of(next >>> 24, next >>> 16, next >>> 8, next)
+}
+
+/** The first key after a table's rows. Its out-of-line values begin there. */
+export function rowsEnd(storage: number): Uint8Array {
+  return Uint8Array.of(storage >>> 24, storage >>> 16, storage >>> 8, storage, largeValueMark)
 }
 
 export function conflict(why: string): DbError {

@@ -126,7 +126,8 @@ test('a node starts on a full disk: reads go on, deletions with a little room, r
   // Room is kept back a moment after a directory was made.
   const ballast = join(data, 'BALLAST')
   while ((statSync(ballast, { throwIfNoEntry: false })?.size ?? 0) < 32 << 20) await client.query('select 1')
-  const more = "insert into much select i, repeat('x', 10000) from generate_series(1, 200) i"
+  const more = `insert into much select i, string_agg(md5(i || '/' || j), '')
+    from generate_series(1, 200) i, generate_series(1, 320) j group by i`
   while ((await codeOf(client.query(more))) === 'done');
   await client.end()
   await first.end('SIGKILL')

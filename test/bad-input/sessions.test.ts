@@ -3,7 +3,7 @@
  * stalls of the loop beside heavy statements.
  */
 import assert from 'node:assert/strict'
-import { mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
+import { mkdtempSync, readdirSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, before, test } from 'node:test'
@@ -183,7 +183,9 @@ test('sorts spill below the data directory, which is clean afterwards and after 
   let outcome: string | undefined
   void cancelled.then((code) => (outcome = code))
   const b = await connect()
-  while (readdirSync(temporary).length < 3) {
+  const sizeOf = (name: string) => statSync(join(temporary, name), { throwIfNoEntry: false })?.size ?? 0
+  // Larger than the file of the first sort, which may not be removed yet.
+  while (!readdirSync(temporary).some((name) => sizeOf(name) > 16 << 20)) {
     assert.equal(outcome, undefined)
     await b.query('select 1')
   }

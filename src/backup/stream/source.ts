@@ -35,7 +35,7 @@ export interface NodeStores {
 /** How far each event store and each quorum replica has been read. Readers advance it in place. */
 export type Positions = Record<string, number>
 
-/** State that describes one cluster: its members, jobs, token rings, protections, replication slots and backups. */
+/** State that describes one cluster: its members, jobs, token rings, protections, replication slots, backups and subscriptions. */
 const clusterState: readonly number[] = [
   storageIds.cluster,
   storageIds.jobs,
@@ -43,6 +43,7 @@ const clusterState: readonly number[] = [
   storageIds.feed,
   storageIds.replicationSlots,
   storageIds.backups,
+  storageIds.subscriptions,
 ]
 
 /** The transactional keyspace without `clusterState`, in ascending order. */

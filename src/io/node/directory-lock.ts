@@ -1,23 +1,55 @@
 /**
  * Holds a directory for one process. Node has no flock, so the lock is a listening Unix domain socket in the
  * directory, whose name is taken over from dead processes only (unix-socket.ts). Claim files cover other mounts and machines
- * (lock-claims.ts).
+ * (lock-claims.ts). The holder may also serve the socket, which only the directory's owner can reach.
  *
  * Not here: locks of rows or tables.
  */
 import * as fs from 'node:fs'
 import { createServer } from 'node:net'
 import { DbError } from '../../base/index.ts'
-import type { DirectoryLock } from '../ports.ts'
+import type { DirectoryLock, Socket } from '../ports.ts'
 import { claimDirectory, thisProcess } from './lock-claims.ts'
+import { NodeNetwork, TcpSocket } from './node-network.ts'
+import { realPath } from './real-path.ts'
 import { systemError } from './system-error.ts'
-import { listen, listenAtName } from './unix-socket.ts'
+import { listen, listenAtName, shortWay } from './unix-socket.ts'
 
 const name = 'LOCK'
 
+/** By the real path of each directory that this process holds. */
+const acceptors = new Map<string, (socket: Socket) => void>()
+
+export function acceptAtLock(directory: string, accept: (socket: Socket) => void): void {
+  const path = realPath(directory)
+  if (acceptors.has(path)) acceptors.set(path, accept)
+}
+
+/** Connects to the process that holds the directory. Throws insufficient_privilege for another user's directory. */
+export async function connectToHolder(directory: string): Promise<Socket> {
+  let way: ReturnType<typeof shortWay> | undefined
+  try {
+    way = shortWay(realPath(directory))
+    return await new NodeNetwork().connect(`${way.path}/${name}`, 0)
+  } catch (error) {
+    throw systemError((error as Error).cause ?? error, `attach to the process that holds ${directory}`)
+  } finally {
+    way?.close()
+  }
+}
+
 export async function lockDirectory(directory: string): Promise<DirectoryLock> {
   if (process.platform === 'win32') return lockPipe(directory)
-  const server = createServer((socket) => socket.destroy())
+  const path = realPath(directory)
+  const connections = new Set<{ destroy(): void }>()
+  const server = createServer((socket) => {
+    const accept = held ? acceptors.get(path) : undefined
+    if (accept === undefined) return void socket.destroy()
+    // An attached shell must not keep the holder running.
+    connections.add(socket.unref().once('close', () => connections.delete(socket)))
+    accept(new TcpSocket(socket, true))
+  })
+  let held = false
   let releaseName: (() => void) | undefined
   let releaseClaim: () => void
   try {
@@ -35,11 +67,14 @@ export async function lockDirectory(directory: string): Promise<DirectoryLock> {
     throw systemError(error, `lock the directory ${directory}`)
   }
   server.unref()
-  let held = true
+  held = true
+  acceptors.set(path, (socket) => socket.destroy())
   return {
     async release() {
       if (!held) return
       held = false
+      acceptors.delete(path)
+      for (const socket of connections) socket.destroy()
       releaseClaim()
       releaseName?.()
       await new Promise<void>((done) => server.close(() => done()))

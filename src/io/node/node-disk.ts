@@ -11,7 +11,7 @@ import * as fs from 'node:fs'
 import { dirname, resolve } from 'node:path'
 import type { DirectoryLock, Disk, File, OpenOptions } from '../ports.ts'
 import { blockBytes } from './block-size.ts'
-import { lockDirectory } from './directory-lock.ts'
+import { acceptAtLock, lockDirectory } from './directory-lock.ts'
 import { InlineReads, maxInlineBytes } from './inline-reads.ts'
 import { systemError } from './system-error.ts'
 
@@ -104,6 +104,8 @@ export class NodeDisk implements Disk {
   lock(directory: string): Promise<DirectoryLock> {
     return lockDirectory(directory)
   }
+
+  readonly acceptAtLock = acceptAtLock
 }
 
 class NodeFile implements File {
@@ -149,6 +151,16 @@ class NodeFile implements File {
       }
       more()
     })
+  }
+
+  readNow(into: Uint8Array, length: number, position: number): boolean {
+    if (length > maxInlineBytes || !this.#open) return false
+    try {
+      return inlineReads.run(() => fs.readSync(this.#fd, into, 0, length, position)) === length
+    } catch {
+      // `read` reports the error.
+      return false
+    }
   }
 
   write(from: Uint8Array, fromOffset: number, length: number, position: number): Promise<void> {

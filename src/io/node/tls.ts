@@ -15,10 +15,13 @@ import { systemError } from './system-error.ts'
 class NodeSecureSocket extends TcpSocket implements SecureSocket {
   readonly peerCertificate: Uint8Array | undefined
   readonly protocol: string | undefined
+  readonly parameters: SecureSocket['parameters']
 
   constructor(stream: TLSSocket) {
     super(stream)
     this.peerCertificate = stream.getPeerCertificate()?.raw
+    const cipher = stream.getCipher().name
+    this.parameters = { version: stream.getProtocol()!, cipher, bits: /AES.?128/.test(cipher) ? 128 : 256 }
     this.protocol = stream.alpnProtocol || undefined
   }
 }

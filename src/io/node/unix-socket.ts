@@ -127,7 +127,7 @@ function answers(path: string): Promise<boolean> {
   })
 }
 
-function shortWay(directory: string): { path: string; close(): void } {
+export function shortWay(directory: string): { path: string; close(): void } {
   if (Buffer.byteLength(directory) < 50) return { path: directory, close: () => undefined }
   if (process.platform === 'linux') {
     const fd = fs.openSync(directory, 'r')

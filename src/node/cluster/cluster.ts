@@ -7,6 +7,7 @@
  * Not here: SQL on top (database.ts), moving replicas (controller.ts), doors (node.ts).
  */
 
+import type { MemoryBudget } from '../../base/index.ts'
 import {
   assert,
   checkVersion,
@@ -99,6 +100,8 @@ export interface ClusterOptions extends AtRestOptions, Pick<FoundingOptions, 'fo
   readonly nodeId?: number
   readonly pg: { readonly host: string; readonly port: number }
   readonly httpPort: number
+  readonly budget?: MemoryBudget
+  /** Replaces the budget's. */
   readonly cacheBytes?: number
   readonly engine?: EngineName
   readonly compaction?: CompactionStrategy
@@ -259,6 +262,7 @@ class Opening {
       roundTripMs: (node) => this.#membership.roundTripMs(node),
       snapshots: (own) => this.#exchangeSnapshots(own),
     })
+    store.adopt(this.#options.budget)
     store.versionGate = this.#version.gate
     this.#opened.push(async () => store.stop())
     this.#follow(host, store, transport)

@@ -31,7 +31,7 @@ export async function clusterOptions(
   ports: { readonly pg: number; readonly http: number },
   peerTls: PortCertificates | undefined,
 ): Promise<ClusterOptions & { readonly quorum: QuorumConfig }> {
-  const { data, peer, advertise, join, locality, nodeId, pg, memory, insecure, replicas, splitBytes } = config
+  const { data, peer, advertise, join, locality, nodeId, pg, insecure, replicas, splitBytes } = config
   const { capacity, hintBytes, streamBytesPerSecond } = config
   return {
     io,
@@ -44,7 +44,6 @@ export async function clusterOptions(
     nodeId,
     pg: { host: pg.host, port: ports.pg },
     httpPort: ports.http,
-    cacheBytes: memory.cache,
     engine: config.engine,
     compaction: config.compaction,
     ...atRestOptions(io, config),

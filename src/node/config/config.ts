@@ -3,7 +3,7 @@
  *
  *   { "data": "./data", "pg": "127.0.0.1:7432", "http": "127.0.0.1:7480",
  *     "tls": { "certificate": "node.crt", "key": "node.key", "authority": "ca.crt" },
- *     "limits": { "connections": 500, "messageBytes": "64MiB" }, "memory": { "cache": "256MiB" }, "log": "info",
+ *     "limits": { "connections": 500, "messageBytes": "64MiB" }, "memory": { "total": "4GiB" }, "log": "info",
  *     "peer": "10.0.0.1:7400", "join": ["10.0.0.2:7400"], "locality": "region=eu,zone=a", "replicas": 3,
  *     "peerTls": { "certificate": "node-1.crt", "key": "node-1.key", "authority": "ca.crt" },
  *     "tokens": [{ "name": "app", "sha256": "…", "scopes": ["read", "write"] }], "cors": ["https://app.example"] }
@@ -19,23 +19,11 @@ import { type Io, isDirectoryLocation, readEditedText } from '../../io/index.ts'
 import { compactionStrategies, engineNames } from '../../storage/index.ts'
 import { type ListenAddress, parseAddress } from './address.ts'
 import { coldLocation } from './at-rest.ts'
-
-const units: Record<string, number> = { b: 1, kib: 1024, mib: 1024 ** 2, gib: 1024 ** 3, kb: 1000, mb: 1e6, gb: 1e9 }
-const sizePattern = /^\s*(\d+(?:\.\d+)?)\s*([kmg]?i?b)\s*$/i
+import { sizeOf, sizePattern } from './memory.ts'
 
 /** Bytes as a number, or with a unit: "64MiB". */
 const bytes = v.union(
-  [
-    v.pipe(v.number(), v.integer(), v.minValue(1)),
-    v.pipe(
-      v.string(),
-      v.regex(sizePattern),
-      v.transform((text) => {
-        const [, count, unit] = sizePattern.exec(text)!
-        return Math.round(Number(count) * units[unit.toLowerCase()])
-      }),
-    ),
-  ],
+  [v.pipe(v.number(), v.integer(), v.minValue(1)), v.pipe(v.string(), v.regex(sizePattern), v.transform(sizeOf))],
   (issue) => `invalid size ${issue.received}; expected a value such as "64MiB"`,
 )
 
@@ -183,8 +171,8 @@ const schema = v.strictObject({
     }),
     {},
   ),
-  /** `cache` is the size of the block cache. */
-  memory: v.optional(v.strictObject({ cache: v.optional(bytes, 256 * 1024 * 1024) }), {}),
+  /** `total` is the [memory budget](../../../docs/operating/running.md#memory), by default a third of the machine or container. `cache` replaces the block cache's share of it. */
+  memory: v.optional(v.strictObject({ total: v.optional(bytes), cache: v.optional(bytes) }), {}),
 })
 
 type Read = 'pg' | 'http' | 'peer' | 'advertise' | 'join' | 'locality'

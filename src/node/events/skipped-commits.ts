@@ -5,7 +5,7 @@
 import { logStreams, maxTimestamp, WAIT } from '../../base/index.ts'
 import { WriteSetBuilder, WriteSetReader } from '../../encoding/index.ts'
 import { partsOf, type SoloReplica } from '../../replication/solo.ts'
-import type { CommitLog, Engine, LogRecord } from '../../storage/index.ts'
+import { type CommitLog, type Engine, type LogRecord, writeSetOf } from '../../storage/index.ts'
 import type { StandaloneStore } from '../../transaction/index.ts'
 
 /** Commits again each write that is newer than its key's newest version. Idempotent. */
@@ -36,7 +36,7 @@ export async function recoverSkippedCommits(
     // Below the GC threshold an absent key may have been deleted.
     if (timestamp <= engine.collectedBefore) break
     for await (const part of partsOf(commit, { log, machine: store, partStream })) {
-      const writes = await missingWrites(engine, part, timestamp)
+      const writes = await missingWrites(engine, writeSetOf(part), timestamp)
       if (writes.count > 0)
         await new Promise<void>((applied) => replica.propose(writes.finish(clock.next()), 0, applied))
     }

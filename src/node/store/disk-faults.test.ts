@@ -11,6 +11,9 @@ import { openDatabase } from '../database.ts'
 const mebibyte = 1 << 20
 const pass = (io: Io, ms: number) => new Promise<void>((done) => io.tasks.after(ms, done))
 
+/** A subquery for a text that does not compress to less than half its length. */
+const noise = (bytes: number) => `(select string_agg(md5(i::text), '') from generate_series(1, ${bytes / 32}) i)`
+
 /** Housekeeping keeps simulated time going: what hangs would do so for ever. */
 function soon<T>(io: Io, work: Promise<T>): Promise<T> {
   return Promise.race([work, pass(io, 60_000).then(() => assert.fail('it hangs'))])
@@ -38,7 +41,7 @@ test('rows that the log finds no room for are refused, however large; the node s
       await node.run("create table t (v text); insert into t values ('kept')")
       // One segment, and there is no ballast yet.
       sim.disk.capacityBytes = sim.disk.usedBytes() + 1.05 * mebibyte
-      const large = `insert into t select repeat('x', ${bytes}) from generate_series(1, ${rows})`
+      const large = `insert into t select ${noise(bytes)} from generate_series(1, ${rows})`
       await assert.rejects(node.run(large), { code: 'disk_full' })
       assert.equal(await node.count('t'), 1)
       await node.close()
@@ -61,7 +64,7 @@ test('a cluster refuses a row that is larger than the room on its disks, and tak
   await db.query('create table t (v text)')
   await cluster.advance('2s')
   for (const node of cluster.nodes) cluster.disk(node).fill(1.5 * mebibyte)
-  const large = `insert into t values (repeat('x', ${4 * mebibyte}))`
+  const large = `insert into t values (${noise(4 * mebibyte)})`
   await assert.rejects(db.query(large), { code: 'disk_full' })
   await db.query("insert into t values ('small')")
   for (const node of cluster.nodes) cluster.disk(node).heal()
@@ -170,7 +173,7 @@ test('a transaction that is too large for the disk does not leave it full', asyn
     const node = await start(sim.io)
     await node.run('create table t (v text)')
     await pass(sim.io, 2000)
-    const large = "insert into t select repeat('x', 100000) from generate_series(1, 80)"
+    const large = `insert into t select ${noise(100_000)} from generate_series(1, 80)`
     await assert.rejects(node.run(large), { code: 'disk_full' })
     await pass(sim.io, 12_000)
     await node.run("insert into t values ('small')")
@@ -184,7 +187,7 @@ test('nor those of a cluster', async () => {
   await db.query('create table t (v text)')
   await cluster.advance('2s')
   for (const node of cluster.nodes) cluster.disk(node).fill(5 * mebibyte)
-  const large = "insert into t select repeat('x', 100000) from generate_series(1, 150)"
+  const large = `insert into t select ${noise(100_000)} from generate_series(1, 150)`
   await assert.rejects(db.query(large), { code: 'disk_full' })
   await cluster.advance('30s')
   await db.query("insert into t values ('small')")

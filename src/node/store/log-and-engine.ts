@@ -1,4 +1,5 @@
 /** Opens the storage of a locked data directory, in order: keys, engine choice, commit log, engine. */
+import type { MemoryBudget } from '../../base/index.ts'
 import type { Io } from '../../io/index.ts'
 import {
   type CommitLog,
@@ -14,6 +15,8 @@ import { type AtRestOptions, openAtRest } from '../config/at-rest.ts'
 interface DirectoryOptions extends AtRestOptions, EngineChoice {
   readonly io: Io
   readonly directory: string
+  readonly budget?: MemoryBudget
+  /** Replaces the budget's. */
   readonly cacheBytes?: number
   readonly segmentBytes?: number
   readonly restoring?: boolean
@@ -31,7 +34,7 @@ export async function openLogAndEngine(
   closers: (() => Promise<void>)[],
   { logBudgetBytes, ...tuning }: Tuning = {},
 ): Promise<{ keys: Keyring | undefined; log: CommitLog; engine: Engine }> {
-  const { io, directory, cold, cacheBytes, compaction, segmentBytes } = options
+  const { io, directory, cold, budget, cacheBytes = budget?.cache, compaction, segmentBytes } = options
   const keys = await openAtRest(io, directory, options)
   const name = await selectEngine(io, directory, options, options.restoring)
   const log = await openCommitLog({ io, directory, keys, segmentBytes, budgetBytes: logBudgetBytes })
@@ -39,6 +42,7 @@ export async function openLogAndEngine(
   const { ballast } = log
   const engine = await openSelectedEngine(name, {
     ...tuning,
+    memtableBytes: tuning.memtableBytes ?? budget?.memtable,
     io,
     directory,
     keys,

@@ -6,6 +6,7 @@
  * Not here: SQL on top (database.ts), doors (node.ts).
  */
 
+import type { MemoryBudget } from '../../base/index.ts'
 import { DbError, logStreams, type Timestamp } from '../../base/index.ts'
 import { readIdentity } from '../../cluster/index.ts'
 import { type Io, PeriodicTask } from '../../io/index.ts'
@@ -41,10 +42,13 @@ export interface StoreOptions extends AtRestOptions {
   readonly io: Io
   /** undefined: in memory only. */
   readonly directory: string | undefined
+  readonly budget?: MemoryBudget
+  /** Replaces the budget's. */
   readonly cacheBytes?: number
   readonly engine?: EngineName
   readonly compaction?: CompactionStrategy
   readonly segmentBytes?: number
+  readonly memtableBytes?: number
   readonly failpoints?: Failpoints
   /** Opens a directory whose restore is in flight. */
   readonly restoring?: boolean
@@ -92,7 +96,7 @@ export function openVolatile(
 }
 
 async function openDurable(options: StoreOptions, directory: string): Promise<OpenedStore<StandaloneStore>> {
-  const { io, failpoints, standby = false } = options
+  const { io, failpoints, memtableBytes, standby = false } = options
   const holdFlush = failpoints?.holdFlush === true
   await refuseForeign(io, directory)
   await io.disk.makeDirectory(directory)
@@ -103,10 +107,14 @@ async function openDurable(options: StoreOptions, directory: string): Promise<Op
     await refuseMember(io, directory)
     // A failed attempt to join a cluster leaves the versions held.
     await releaseVersions(io, directory)
-    const { keys, log, engine } = await openLogAndEngine({ ...options, directory }, opened, { holdFlush })
+    const { keys, log, engine } = await openLogAndEngine({ ...options, directory }, opened, {
+      holdFlush,
+      memtableBytes,
+    })
     const { store, replica } = await recoverStandalone(io, log, engine)
     opened.push(() => replica.close())
     store.standby = standby
+    store.adopt(options.budget)
     if (store.visible > 0) await recordDowntime(store, store.visible)
     const encryption = keys && new KeyRotation(io, directory, keys, options.encryption!.key, [log, engine])
     if (encryption !== undefined) opened.push(() => encryption.stop())

@@ -11,6 +11,7 @@ export class VolatileReplica implements Replica {
   readonly stream: number
   readonly full = false
   readonly #queue: ApplyQueue
+  readonly #parts = new Map<number, Uint8Array[]>()
   #index: number
 
   constructor(stream: number, machine: StateMachine, index = 0) {
@@ -21,14 +22,27 @@ export class VolatileReplica implements Replica {
 
   makeRoom(): undefined {}
 
-  propose(payload: Uint8Array, _transactionId: number, applied: () => void, parts?: Parts): void {
+  propose(payload: Uint8Array, transactionId: number, applied: () => void, parts?: Parts): void {
     const index = ++this.#index
-    microtask(() => this.#queue.apply(payload, index, applied, parts))
+    const dropping = (): void => {
+      this.dropParts(transactionId)
+      applied()
+    }
+    microtask(() => this.#queue.apply(payload, index, parts === undefined ? applied : dropping, parts))
   }
 
-  async addPart(): Promise<void> {}
+  async addPart(part: Uint8Array, transactionId: number): Promise<void> {
+    if (!this.#parts.has(transactionId)) this.#parts.set(transactionId, [])
+    this.#parts.get(transactionId)!.push(part)
+  }
 
-  dropParts(): void {}
+  readParts(transactionId: number): Parts {
+    return this.#parts.get(transactionId)!
+  }
+
+  dropParts(transactionId: number): void {
+    this.#parts.delete(transactionId)
+  }
 
   reclaim(): void {}
 

@@ -299,6 +299,10 @@ export class PartitionReplica {
     return this.#log.full && (this.#log.spent || this.hasRoom)
   }
 
+  get isDiskFull(): boolean {
+    return this.#log.full
+  }
+
   /** Whether a majority answers and has room on its disks, as far as is known here. */
   get hasRoom(): boolean {
     const { liveness } = this.#host

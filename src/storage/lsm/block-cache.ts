@@ -22,8 +22,10 @@ interface CachedBlock {
 const overheadBytes = 600
 
 export class BlockCache {
-  readonly budgetBytes: number
+  readonly #totalBytes: number
   bytes = 0
+  /** The indexes and filters of open tables. */
+  pinnedBytes = 0
   hits = 0
   misses = 0
   readonly reads: ReadCounts = { blocksHit: 0, blocksRead: 0, bytesDecoded: 0, versionsSkipped: 0 }
@@ -33,7 +35,12 @@ export class BlockCache {
   #hand = 0
 
   constructor(budgetBytes: number) {
-    this.budgetBytes = budgetBytes
+    this.#totalBytes = budgetBytes
+  }
+
+  /** The room for blocks. They keep a quarter of the total, however much is pinned. */
+  get budgetBytes(): number {
+    return Math.max(this.#totalBytes / 4, this.#totalBytes - this.pinnedBytes)
   }
 
   add(run: Run, slots: (Run | undefined)[], slot: number): void {

@@ -1,7 +1,7 @@
 /**
  * Sections of a table file: checksummed, perhaps compressed. docs/formats/sstable.md has the layout.
  *
- *   │ checksum │ codec │ stored bytes │ raw bytes │ stored … │        16 bytes of header
+ *   │ checksum │ codec │ flags │ stored bytes │ raw bytes │ stored … │        16 bytes of header
  *
  * Not here: which level uses which codec (engine options).
  */
@@ -11,9 +11,13 @@ import { crc32 } from 'node:zlib'
 import { DbError } from '../../base/index.ts'
 import { putSafe } from '../../encoding/index.ts'
 import { type Codec, codecs } from '../codec-names.ts'
+import { stampBlock } from './columnar/columnar-block.ts'
 import { zstdCompress, zstdDecompress } from './zstd.ts'
 
 export const sectionHeader = 16
+/** A flag: the stored bytes begin with an f64, which is the timestamp of all entries of the block. */
+export const timestampFlag = 1
+export const timestampBytes = 8
 
 export { type Codec, codecs }
 
@@ -65,12 +69,15 @@ export function decodeSection(bytes: Uint8Array, at: number, path: string, file:
   if (view.getUint32(at, true) !== sectionChecksum(bytes, at, end, file, offset)) {
     throw tableCorrupted(path, offset, 'section checksum mismatch')
   }
-  const body = bytes.subarray(at + sectionHeader, end)
+  const isStamped = (bytes[at + 5] & timestampFlag) !== 0
+  const body = bytes.subarray(at + sectionHeader + (isStamped ? timestampBytes : 0), end)
   const raw = view.getUint32(at + 12, true)
   const codec = codecs[view.getUint8(at + 4)]
   if (codec === undefined) throw tableCorrupted(path, offset, `codec ${view.getUint8(at + 4)} is unknown`)
-  const out = codec === 'none' ? body : decompress(body, codec, raw)
+  // Stamping must not change the stored bytes.
+  const out = isStamped && codec === 'none' ? new Uint8Array(body) : decodeStored(body, codec, raw)
   if (out.length !== raw) throw tableCorrupted(path, offset, 'decoded section has the wrong size')
+  if (isStamped) stampBlock(out, view.getFloat64(at + sectionHeader, true))
   return out
 }
 
@@ -78,7 +85,8 @@ export function isCompressed(bytes: Uint8Array, at: number): boolean {
   return codecs[bytes[at + 4]] !== 'none'
 }
 
-function decompress(body: Uint8Array, codec: Exclude<Codec, 'none'>, rawBytes: number): Uint8Array {
+export function decodeStored(body: Uint8Array, codec: Codec, rawBytes: number): Uint8Array {
+  if (codec === 'none') return body
   const out = codec === 'zstd' ? zstdDecompress(body, rawBytes) : native(codec).uncompressSync(body)
   // Blocks are read through typed arrays: eight-byte alignment is owed to them.
   return out.byteOffset % 8 === 0 ? out : Uint8Array.from(out)

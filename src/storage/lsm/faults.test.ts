@@ -25,6 +25,21 @@ const corrupted = (path: string) => (e: unknown) =>
 
 const tables = (sim: SimSolo) => sim.disk.paths().filter((path) => path.endsWith('.table'))
 
+test('a flush needs no space for discarded spans, and keeps the keys beside them', async () => {
+  const sim = simIo(1)
+  await sim.run(async () => {
+    const engine = await openEngine({ io: sim.io, ...small })
+    write(engine, 1, { a: 'old', c: 'old' })
+    write(engine, 2, { a: undefined })
+    write(engine, 3, { b: Buffer.from(sim.io.random.bytes(20_000)).toString('hex') })
+    sim.disk.capacityBytes = sim.disk.usedBytes() + 5000
+    await engine.discard([span('b', 'c')])
+    const found = await Promise.all(['a', 'c'].map((key) => get(engine, key, 1)))
+    assert.deepEqual(found, ['old', 'old'])
+    await engine.close()
+  })
+})
+
 test('a full disk stalls writes, and flushing goes on when there is room', async () => {
   const sim = simIo(1)
   await sim.run(async () => {

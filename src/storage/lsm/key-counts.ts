@@ -2,8 +2,10 @@
  * Live keys per storage id, for row count estimates. Memtables and SSTables count alike, so a flush changes no estimate.
  *
  * A key is live in a memtable or SSTable if its newest version there is not a deletion. A key that is only a storage id
- * is a schema fence and is not counted.
+ * is a schema fence and is not counted. Neither are out-of-line values.
  */
+import { largeValueMark } from '../../base/index.ts'
+
 export const storageIdBytes = 4
 /** Bounds the memory and file space of the counts when keys have arbitrary prefixes. */
 const maxStorages = 8192
@@ -15,8 +17,11 @@ export class KeyCounts {
 
   /** Adds `delta` to the count of the key's storage id. */
   add(view: DataView, keyStart: number, keyLength: number, delta: number): void {
-    if (keyLength <= storageIdBytes) return
-    const storage = view.getUint32(keyStart)
+    if (keyLength > storageIdBytes && view.getUint8(keyStart + storageIdBytes) !== largeValueMark)
+      this.addTo(view.getUint32(keyStart), delta)
+  }
+
+  addTo(storage: number, delta: number): void {
     if (storage !== this.#lastStorage) {
       let counter = this.#counters.get(storage)
       if (counter === undefined) {
@@ -50,7 +55,7 @@ export class KeyCounts {
   /** Reads pairs from `start` to the end of the view. */
   static decode(view: DataView, start: number): KeyCounts {
     const counts = new KeyCounts()
-    for (let at = start; at < view.byteLength; at += 8) counts.add(view, at, 8, view.getUint32(at + 4, true))
+    for (let at = start; at < view.byteLength; at += 8) counts.addTo(view.getUint32(at), view.getUint32(at + 4, true))
     return counts
   }
 }

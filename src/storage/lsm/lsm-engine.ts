@@ -38,22 +38,23 @@ import { SingleTimestampWriter } from '../single-timestamp-writer.ts'
 import { Arenas } from './arenas.ts'
 import { engineTask } from './background.ts'
 import { BlockCache } from './block-cache.ts'
+import { BulkLoad, isVacant, loadLevel } from './bulk-load.ts'
 import type { Codec } from './codec.ts'
+import { buildSegment } from './compaction/build.ts'
 import { flushMemtable } from './compaction/flush.ts'
 import { Compactor } from './compactor.ts'
 import { DeadSpans } from './dead-spans.ts'
 import { deepestFree, excise } from './excise.ts'
 import type { Feed } from './feed.ts'
-import { reaches } from './level-table.ts'
 import { codecOf, type LsmOptions, type LsmSettings, settingsOf } from './lsm-options.ts'
 import { LsmFound, LsmReader } from './lsm-reader.ts'
 import { LsmVersionWriter } from './lsm-version-writer.ts'
 import { Memtable } from './memtable.ts'
 import { MemtableFeed } from './memtable-feed.ts'
-import { MergeCursor } from './merge-cursor.ts'
-import { borrowKey, boundView, SearchKey } from './order.ts'
+import { boundView, SearchKey } from './order.ts'
+import { prefetchEntries } from './prefetch-entries.ts'
 import { SkipCounter } from './skip-counter.ts'
-import { Source } from './source.ts'
+import { SourcePool } from './source-pool.ts'
 import { TableFeed } from './table-feed.ts'
 import { TableIntegrity } from './table-integrity.ts'
 import { metaOf, type TableMeta } from './table-meta.ts'
@@ -89,6 +90,7 @@ const tableRoom = (memtableBytes: number): number => memtableBytes + (memtableBy
 export class LsmEngine implements Engine {
   readonly integrity: TableIntegrity
   readonly reads: ReadCounts
+  readonly #sources = new SourcePool()
   readonly #io: Io
   readonly #settings: LsmSettings
   readonly #set: TableSet
@@ -105,17 +107,24 @@ export class LsmEngine implements Engine {
   readonly #arenas: Arenas
   /** Where memtables are turned into tables. */
   readonly #rooms: Arenas
+  readonly #loadArenas: Arenas
   /** The one that is written first, then those waiting to be flushed, newest first. */
   #memtables: Memtable[]
   /** Write sets of which only a part is applied, by stream. */
   readonly #unfinished = new Map<number, ApplyTask>()
   #stallWaiters: (() => void)[] = []
+  /** The spans of the running calls of `discard`, which flushes leave out. */
+  readonly #discarding = new Set<readonly Span[]>()
   readonly #flushWaiters = new Map<Memtable, (() => void)[]>()
   #stalledSince = 0
   #stallMicros = 0
   #flushes = 0
   #bytesFlushed = 0
   #byHand = false
+  /** Whether a bulk load has added tables for an entry that is not applied to its end. */
+  #flushesApply = false
+  /** Resolves the next time that a table finds no free space. */
+  #diskFilled = Promise.withResolvers<false>()
   /** What the last compaction has failed of. */
   #corruption: DbError | undefined
   #locating: Promise<void> | undefined
@@ -132,6 +141,7 @@ export class LsmEngine implements Engine {
     this.#applied = new Map(set.positions)
     this.#arenas = new Arenas(io.tasks, settings.memtableBytes, memtablesKept)
     this.#rooms = new Arenas(io.tasks, tableRoom(settings.memtableBytes), 1)
+    this.#loadArenas = new Arenas(io.tasks, tableRoom(settings.loadBytes), 7)
     this.#memtables = [new Memtable(this.#arenas.take(0))]
     this.#dead = new DeadSpans(
       {
@@ -192,11 +202,52 @@ export class LsmEngine implements Engine {
         this.#unfinished.delete(stream)
         this.#memtables[0].applied.set(stream, index)
         this.#applied.set(stream, index)
+        // Until the position is flushed, the log keeps the loaded rows and a restart applies them again.
+        if (this.#flushesApply) this.#freeze(0)
+        this.#flushesApply = false
         return true
       },
     }
     this.#unfinished.set(stream, task)
     return task
+  }
+
+  async segmentOf(writeSet: Uint8Array, span: Span): Promise<Uint8Array> {
+    if (!(await isVacant(this, span))) return writeSet
+    const format = this.#set.format(codecOf(this.#settings, loadLevel), this.#settings.blockBytes)
+    return this.#io.tasks.cpu(buildSegment, { writeSet, format }, [writeSet.buffer])
+  }
+
+  load(parts: AsyncIterable<Uint8Array>, timestamp: Timestamp, cancelled: () => boolean): AsyncIterable<Uint8Array> {
+    const settings = this.#settings
+    if (settings.holdFlush || settings.ballast?.full) return parts
+    const install = (tables: readonly TableMeta[], spans: readonly Span[]): Promise<boolean> =>
+      this.#install(tables, spans, cancelled)
+    const host = { io: this.#io, engine: this, set: this.#set, settings, arenas: this.#loadArenas, install }
+    return new BulkLoad(host, timestamp, () => this.#closed || cancelled()).run(parts)
+  }
+
+  /** See `LoadHost.install`. */
+  async #install(tables: readonly TableMeta[], spans: readonly Span[], cancelled: () => boolean): Promise<boolean> {
+    // Tables must never hold an entry while an earlier one is only in the log.
+    const flushed = await Promise.race([this.#flushWhatIs(), this.#diskFilled.promise])
+    if (!flushed || this.#closed) return false
+    let isAdded = false
+    const change = (version: Version): SetChange => {
+      if (cancelled()) return {}
+      isAdded = true
+      const { removed, added } = excise(metasOf(version), spans)
+      return { removed, added: [...added, ...tables.map((meta) => ({ level: loadLevel, meta }))] }
+    }
+    try {
+      await this.#set.edit(change, () => this.#dead.invalidate(spans))
+    } catch (error) {
+      if (error instanceof DbError) return false
+      throw error
+    }
+    this.#flushesApply = true
+    this.#compacting.runNow()
+    return isAdded
   }
 
   applied(stream: number): number {
@@ -228,38 +279,17 @@ export class LsmEngine implements Engine {
     return this.#reader.get(this.#memtables, this.#set.version, key, at, found as LsmFound)
   }
 
+  prefetch(keys: readonly Uint8Array[], from: number, to: number): void {
+    prefetchEntries(this.#set.version, keys, from, to)
+  }
+
   changed(span: Span, after: Timestamp, upTo: Timestamp, found: Found): Step {
     return this.#reader.changed(this.#memtables, this.#set.version, span, after, upTo, found as LsmFound)
   }
 
   cursor(span: Span, at: Timestamp, options?: CursorOptions): EngineCursor {
-    const reverse = options?.reverse ?? false
-    const deletions = options?.deletions ?? false
-    const fillCache = options?.fillCache ?? true
-    const start = borrowKey(span.start)
-    const end = span.end && borrowKey(span.end)
-    const { version } = this.#set
-    const sources: Source[] = []
-    const memtables: Memtable[] = []
-    const skips = new SkipCounter(at, this.reads, deletions ? undefined : this.#dead)
-    const until = reverse ? undefined : end
-    const add = (feed: Feed) => sources.push(new Source(feed, sources.length, at, deletions, until, skips))
-    for (const memtable of this.#memtables) {
-      if (memtable.entries === 0 || memtable.oldest > at || !memtable.overlaps(start, end)) continue
-      memtable.retain()
-      memtables.push(memtable)
-      add(new MemtableFeed(memtable))
-    }
-    for (const table of version.levels[0]) {
-      if (table.meta.oldest > at || !reaches(table, table, start, end)) continue
-      add(new TableFeed([table], end, fillCache, !reverse))
-    }
-    for (let level = 1; level < version.levels.length; level++) {
-      const tables = version.levels[level]
-      if (tables.length === 0 || !reaches(tables[0], tables[tables.length - 1], start, end)) continue
-      add(new TableFeed(tables, end, fillCache, !reverse))
-    }
-    return new MergeCursor(version, memtables, sources, reverse, start, end, skips)
+    const skips = new SkipCounter(at, this.reads, options?.deletions ? undefined : this.#dead)
+    return this.#sources.cursor(this.#memtables, this.#set.version, span, at, options, skips)
   }
 
   versions(span: Span, after: Timestamp = -1): EngineCursor {
@@ -362,9 +392,14 @@ export class LsmEngine implements Engine {
   async discard(spans: readonly Span[]): Promise<void> {
     // On a full disk it is what tables hold of them that makes room for the flush.
     await this.#excise(spans)
-    // Each call would put another memtable behind one that finds no room.
-    if (this.#settings.ballast?.full) await this.#flushing.idle()
-    await this.#flushAll()
+    this.#discarding.add(spans)
+    try {
+      // Each call would put another memtable behind one that finds no room.
+      if (this.#settings.ballast?.full) await this.#flushing.idle()
+      await this.#flushAll()
+    } finally {
+      this.#discarding.delete(spans)
+    }
     await this.#excise(spans)
     this.#compacting.runNow()
   }
@@ -469,6 +504,7 @@ export class LsmEngine implements Engine {
       levels,
       fileBytes: tiers?.warmBytes ?? this.#set.liveFiles().reduce((sum, { bytes }) => sum + bytes, 0),
       blockCacheBytes: this.#cache.bytes,
+      indexBytes: this.#cache.pinnedBytes,
       blockCacheHits: this.#cache.hits,
       blockCacheMisses: this.#cache.misses,
       flushes: this.#flushes,
@@ -484,7 +520,7 @@ export class LsmEngine implements Engine {
     if (this.#closed) return
     this.#closed = true
     await Promise.all([this.#flushing.stop(), this.#compacting.stop(), this.#mover.stop(), this.#locating])
-    for (const kept of [this.#arenas, this.#rooms, this.#compactor.rooms]) kept.close()
+    for (const kept of [this.#arenas, this.#rooms, this.#loadArenas, this.#compactor.rooms]) kept.close()
     await this.#set.close()
   }
 
@@ -559,7 +595,9 @@ export class LsmEngine implements Engine {
     const threshold = this.#retention.collected
     const room = this.#rooms.take(tableRoom(used))
     try {
-      const image = await this.#io.tasks.cpu(flushMemtable, { arena: buffer, firstLeaf, file, format, room, threshold })
+      const discarded = [...this.#discarding].flat()
+      const input = { arena: buffer, firstLeaf, file, format, room, threshold, discarded }
+      const image = await this.#io.tasks.cpu(flushMemtable, input)
       const added = image ? [{ level: 0, meta: metaOf(file, file, image.bytes.length, image.properties) }] : []
       if (image !== undefined) await this.#set.write(file, image.bytes)
       await this.#set.edit(
@@ -588,6 +626,8 @@ export class LsmEngine implements Engine {
   /** Whatever waits for tables must not wait for room on the disk. */
   async #makeRoom(error: unknown): Promise<void> {
     if (!(error instanceof DbError) || error.code !== 'disk_full' || this.#io.dead) return
+    this.#diskFilled.resolve(false)
+    this.#diskFilled = Promise.withResolvers()
     await this.#settings.ballast?.release()
     this.#relieve()
   }

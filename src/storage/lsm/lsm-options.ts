@@ -56,6 +56,8 @@ export interface LsmSettings {
   readonly stallTables: number
   /** See `DeadSpans.minVersions`. It shrinks with the memtable, so that the small stores of simulations have dead spans too. */
   readonly deadSpanVersions: number
+  /** The keys and values in an SSTable of a bulk load. */
+  readonly loadBytes: number
   readonly ballast: Ballast | undefined
   readonly holdFlush: boolean
 }
@@ -73,6 +75,7 @@ export function settingsOf(options: LsmOptions): LsmSettings {
     stallMemtables: options.stallMemtables ?? 3,
     stallTables: options.stallTables ?? 20,
     deadSpanVersions: Math.min(256, Math.max(2, memtableBytes >> 14)),
+    loadBytes: Math.min(options.tableBytes ?? 8 << 20, memtableBytes >> 1),
     ballast: options.ballast,
     holdFlush: options.holdFlush ?? false,
   }

@@ -5,9 +5,11 @@
  *
  * Not here: scans (merge-cursor.ts).
  */
+
 import { END, ROW, type Step, type Timestamp, WAIT } from '../../base/index.ts'
 import type { Found, Slab, Span } from '../engine.ts'
 import { filterHas, hashKey } from './hash.ts'
+import { storageIdBytes } from './key-counts.ts'
 import type { LevelTable } from './level-table.ts'
 import { lengthMask, type Memtable } from './memtable.ts'
 import { type BoundView, compareAt, firstEndingAfter, SearchKey } from './order.ts'
@@ -53,6 +55,8 @@ export class LsmFound implements Found {
       for (const held of this.loaded)
         if (held.file === file && held.block === block) return file.expanded(block, file.count(held.run))
     }
+    const read = file.loadNow(block)
+    if (read !== undefined) return file.expanded(block, file.count(read))
     this.wantedFile = file
     this.wantedBlock = block
     return undefined
@@ -70,25 +74,19 @@ export class LsmReader {
     wanted.set(key)
     this.#hashed = false
     found.timestamp = 0
+    const storage = key.length < storageIdBytes ? -1 : wanted.view.getUint32(0)
     for (let i = 0; i < memtables.length; i++) {
       const memtable = memtables[i]
-      if (memtable.entries === 0 || memtable.oldest > at) continue
+      if (!memtable.mayHold(storage) || memtable.oldest > at) continue
       const header = memtable.find(wanted, at)
       if (header !== 0) return this.#inMemtable(memtable, header, found)
     }
-    const { levels } = version
-    const level0 = levels[0]
-    for (let i = 0; i < level0.length; i++) {
-      const step = this.#inTable(level0[i], at, false, found)
-      if (step !== -1) return step
-    }
-    const { lowest } = version
-    for (let level = 1; level <= lowest; level++) {
-      const tables = levels[level]
-      if (tables.length === 0) continue
-      const table = tables[firstEndingAfter(tables, wanted.view, 0, wanted.length)]
-      if (table === undefined) continue
-      const step = this.#inTable(table, at, level === lowest, found)
+    const runs = version.runs.of(storage)
+    for (let i = 0; i < runs.length; i++) {
+      const tables = runs[i]
+      const index = firstEndingAfter(tables, wanted.view, 0, wanted.length)
+      if (index === tables.length) continue
+      const step = this.#inTable(tables[index], at, i === runs.length - 1, found)
       if (step !== -1) return step
     }
     found.loaded = undefined
@@ -143,14 +141,14 @@ export class LsmReader {
 
   /**
    * ROW, END (a deletion) or WAIT; -1 when the table has no version of the key ≤ at.
+   * @param table it ends after the key
    * @param last no table behind this one may have the key: most keys that are asked for are here.
    */
   #inTable(table: LevelTable, at: Timestamp, last: boolean, found: LsmFound): Step | -1 {
-    const { meta, start, end, file } = table
+    const { meta, start, file } = table
     if (meta.oldest > at) return -1
     const { view, length } = this.#key
     if (compareAt(view, 0, length, start.view, 0, start.length) < 0) return -1
-    if (compareAt(view, 0, length, end.view, 0, end.length) >= 0) return -1
     if (!last && !this.#mayHave(file)) return -1
     let block = file.blockOf(view, 0, length, at)
     // What is in memory is looked at as quickly as the filter, which spares reads from disk.

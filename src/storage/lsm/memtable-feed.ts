@@ -8,7 +8,7 @@ import { assert, END, ROW, type Step } from '../../base/index.ts'
 import type { Feed } from './feed.ts'
 import { fanout, lengthMask, type Memtable, slotsAt, wordsAt } from './memtable.ts'
 import { smallArray } from './order.ts'
-import { deletionBit, Run, sameKeyBit } from './run.ts'
+import { deletionBit, noRun, Run, sameKeyBit } from './run.ts'
 
 const firstEntries = 12
 const resolved = Promise.resolve()
@@ -18,7 +18,7 @@ export class MemtableFeed implements Feed {
   low = 0
   high = 0
   readonly inside = false
-  readonly #memtable: Memtable
+  #attached: Memtable | undefined
   #leaf = 0
   /** The slots of the leaf that the run has. */
   #first = 0
@@ -30,7 +30,7 @@ export class MemtableFeed implements Feed {
 
   /** @param limit what was inserted when so many bytes of the arena were in use, or later, is dated to infinity. */
   constructor(memtable: Memtable, limit: number = Number.POSITIVE_INFINITY) {
-    this.#memtable = memtable
+    this.#attached = memtable
     this.#limit = limit
     this.run = new Run(
       memtable.bytes,
@@ -42,6 +42,23 @@ export class MemtableFeed implements Feed {
       smallArray(Float64Array, fanout),
     )
     this.run.words = smallArray(Uint32Array, fanout)
+  }
+
+  get #memtable(): Memtable {
+    return this.#attached!
+  }
+
+  /** Makes a recycled feed like a new one. */
+  attach(memtable: Memtable): void {
+    this.#attached = memtable
+    this.run.bytes = memtable.bytes
+    this.run.view = memtable.view
+  }
+
+  detach(): void {
+    this.#attached = undefined
+    this.run.bytes = noRun.bytes
+    this.run.view = noRun.view
   }
 
   seek(key: DataView, keyStart: number, keyLength: number, at: number): Step {

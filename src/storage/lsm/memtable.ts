@@ -21,7 +21,7 @@ import { assert, type Timestamp } from '../../base/index.ts'
 import type { WriteSetReader } from '../../encoding/index.ts'
 import type { Slab } from '../engine.ts'
 import { checkKeyLength } from '../key-order.ts'
-import { KeyCounts } from './key-counts.ts'
+import { KeyCounts, storageIdBytes } from './key-counts.ts'
 import { type BoundView, commonPrefix, compareAt, keyWord, type SearchKey } from './order.ts'
 
 export const fanout = 64
@@ -34,6 +34,7 @@ const childrenAt = slotsAt + fanout
 const leafWords = slotsAt + fanout
 const innerWords = childrenAt + fanout
 const headerBytes = 24
+const storageMask = 0xfff
 const supersededBit = 0x8000_0000
 export const lengthMask = 0x7fff_ffff
 
@@ -64,6 +65,8 @@ export class Memtable implements Slab {
   /** The node of that search, while its prefix is what it was. */
   #wordNode = 0
 
+  /** 1 at the low bits of each storage id that has a version here. */
+  readonly #storages = new Uint8Array(storageMask + 1)
   #references = 0
   #recycle: ((arena: SharedArrayBuffer) => void) | undefined
 
@@ -136,12 +139,18 @@ export class Memtable implements Slab {
       this.words[word + 2] = shift + reader.keyStart
       this.words[word + 3] = keyLength
       this.words[word + 4] = reader.valueStart < 0 ? 0 : reader.valueEnd - reader.valueStart + 1
+      if (keyLength >= storageIdBytes) this.#storages[this.view.getUint32(shift + reader.keyStart) & storageMask] = 1
       this.#insert(header)
       header += headerBytes
     }
     if (timestamp > this.newest) this.newest = timestamp
     if (timestamp < this.oldest) this.oldest = timestamp
     this.changes++
+  }
+
+  /** False if no key has the storage id. @param storage -1 for any key */
+  mayHold(storage: number): boolean {
+    return storage < 0 ? this.entries > 0 : this.#storages[storage & storageMask] === 1
   }
 
   /** The header of the first version at or behind (key, at), if it is of that key, else 0. */

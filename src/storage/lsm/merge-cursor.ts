@@ -12,10 +12,12 @@ import { assert, END, ROW, type Step, WAIT } from '../../base/index.ts'
 import type { EngineCursor, EntryBatch } from '../engine.ts'
 import { batchCapacity, returnBatch, type SlabBatch, takeBatch } from '../entry-batch.ts'
 import type { Memtable } from './memtable.ts'
-import { type BoundView, boundView, commonPrefix, compareBounds, returnKey, SearchKey } from './order.ts'
+import { type BoundView, borrowKey, commonPrefix, compareBounds, returnKey, type SearchKey } from './order.ts'
 import type { SkipCounter } from './skip-counter.ts'
 import type { Source } from './source.ts'
 import type { Version } from './version.ts'
+
+const noBytes = new Uint8Array(0)
 
 export class MergeCursor implements EngineCursor {
   #batch: SlabBatch | undefined = takeBatch()
@@ -36,10 +38,14 @@ export class MergeCursor implements EngineCursor {
   /** How many bytes all keys of the span begin with. */
   readonly #prefix: number
   #position: BoundView | undefined
+  /** The key of the last `seek`, borrowed like the bounds. */
+  #target: SearchKey | undefined
   #opened = false
   /** A key that is settled while other sources may stand at it: copied, as its source moves on. */
   #settledKey: SearchKey | undefined
   #settled = false
+  /** Undefined once a source has had to wait: its read may end after the cursor is closed. */
+  #pool: { recycle(source: Source): void } | undefined
 
   constructor(
     version: Pick<Version, 'retain' | 'release'>,
@@ -49,7 +55,9 @@ export class MergeCursor implements EngineCursor {
     start: SearchKey,
     end: SearchKey | undefined,
     skips: SkipCounter,
+    pool?: { recycle(source: Source): void },
   ) {
+    this.#pool = pool
     this.#skips = skips
     this.#version = version
     version.retain()
@@ -87,7 +95,9 @@ export class MergeCursor implements EngineCursor {
   }
 
   seek(key: Uint8Array): void {
-    const to = boundView(key)
+    const to = this.#target ?? borrowKey(key)
+    if (to === this.#target) to.set(key)
+    this.#target = to
     const bound = this.#reverse ? this.#end : this.#start
     const order = bound === undefined ? 0 : compareBounds(to, bound)
     this.#position = (this.#reverse ? order > 0 : order < 0) ? bound : to
@@ -105,14 +115,17 @@ export class MergeCursor implements EngineCursor {
     this.#batch = undefined
     returnKey(this.#start)
     returnKey(this.#end)
+    returnKey(this.#target)
+    returnKey(this.#settledKey)
     this.#version.release()
-    for (const memtable of this.#memtables) memtable.release()
+    for (let i = 0; i < this.#memtables.length; i++) this.#memtables[i].release()
+    for (let i = 0; i < this.#all.length; i++) this.#pool?.recycle(this.#all[i])
   }
 
   #open(): void {
     this.#opened = true
     this.#count = 0
-    this.#waiting.length = 0
+    while (this.#waiting.length > 0) this.#waiting.pop()
     this.#settled = false
     const position = this.#position
     for (const source of this.#all) {
@@ -145,6 +158,7 @@ export class MergeCursor implements EngineCursor {
   #place(source: Source, step: Step): void {
     if (step === WAIT) {
       this.#waiting.push(source)
+      this.#pool = undefined
       return
     }
     if (source.exhausted) return
@@ -266,7 +280,7 @@ export class MergeCursor implements EngineCursor {
 
   #copyKey(source: Source): void {
     const { keyStart, keyLength, run } = source
-    this.#settledKey ??= new SearchKey()
+    this.#settledKey ??= borrowKey(noBytes)
     this.#settledKey.setRange(run.bytes, keyStart, keyLength)
   }
 }

@@ -32,6 +32,8 @@ export class Run implements Slab {
   /** The key words of a block's ends, as signed integers. */
   firstWord = 0
   lastWord = 0
+  /** Whether each key word is where `interpolate` expects it, as those of numbered rows are. */
+  isEvenlySpaced = false
   /** In blocks: where the directory begins in `view`, so that one entry is read without going to each column. */
   directory = 0
   /** Set by those who read a cached block, for the cache to know. */
@@ -105,6 +107,10 @@ export class Run implements Slab {
     this.words = words
     this.firstWord = words[0] | 0
     this.lastWord = words[last] | 0
+    const step = words[Math.min(1, last)] - words[0]
+    let even = 1
+    while (even <= last && words[even] - words[even - 1] === step) even++
+    this.isEvenlySpaced = step > 0 && even > last
   }
 
   /** The sign of (entry i's user key) − key. */
@@ -128,24 +134,46 @@ export class Run implements Slab {
    */
   single(key: DataView, keyStart: number, keyLength: number): number {
     const { count, view } = this
+    let low = this.interpolate(key, keyStart, keyLength)
+    if (low < 0) return -1
+    // Neighbouring words differ then, so no other entry can have the key.
+    if (!this.isEvenlySpaced) {
+      const words = this.words!
+      low = this.firstWithWord(key, keyStart, keyLength, low)
+      if (low + 1 < count && words[low + 1] === words[low]) {
+        if (this.evenKeys !== keyLength) return -1
+        for (let high = this.gallopWords(low, count, words[low] + 1) - 1; low < high; ) {
+          const middle = (low + high) >>> 1
+          if (compareAt(view, this.startOf(middle), keyLength, key, keyStart, keyLength) < 0) low = middle + 1
+          else high = middle
+        }
+      }
+    }
+    if (this.evenKeys !== keyLength && (this.infoOf(low) & keyLengthMask) !== keyLength) return -1
+    return compareAt(view, this.startOf(low), keyLength, key, keyStart, keyLength) === 0 ? low : -1
+  }
+
+  /** Where the key would be if the block's words were spread evenly; -1 if its word is outside them. */
+  interpolate(key: DataView, keyStart: number, keyLength: number): number {
     const wanted = keyWord(key, keyStart, keyLength, this.prefix)
     const first = this.firstWord >>> 0
     const last = this.lastWord >>> 0
     if (wanted < first || wanted > last) return -1
-    const near = last === first ? 0 : Math.floor(((wanted - first) / (last - first)) * (count - 1) + 0.5)
-    if (this.evenKeys === keyLength && compareAt(view, this.startOf(near), keyLength, key, keyStart, keyLength) === 0)
-      return near
+    return last === first ? 0 : Math.floor(((wanted - first) / (last - first)) * (this.count - 1) + 0.5)
+  }
+
+  /** The first entry whose word is at least the key's, or the last entry. The search starts around entry `near`. */
+  firstWithWord(key: DataView, keyStart: number, keyLength: number, near: number): number {
     const words = this.words!
-    let low = 0
-    let high = count - 1
+    const wanted = keyWord(key, keyStart, keyLength, this.prefix)
+    let low = near >= 8 && words[near - 8] < wanted ? near - 7 : 0
+    let high = near + 8 < this.count && words[near + 8] >= wanted ? near + 8 : this.count - 1
     while (low < high) {
       const middle = (low + high) >>> 1
       if (words[middle] < wanted) low = middle + 1
       else high = middle
     }
-    if (words[low] !== wanted || (low + 1 < count && words[low + 1] === wanted)) return -1
-    if ((this.infoOf(low) & keyLengthMask) !== keyLength) return -1
-    return compareAt(view, this.startOf(low), keyLength, key, keyStart, keyLength) === 0 ? low : -1
+    return low
   }
 
   // One entry's columns in a block, read through the view that its bytes are compared by.
@@ -181,8 +209,8 @@ export class Run implements Slab {
         if (words[middle] < wanted) low = middle + 1
         else high = middle
       }
-      high = low
-      while (high < this.count && words[high] === wanted) high++
+      if (low === this.count || words[low] !== wanted) return low
+      high = this.gallopWords(low, this.count, wanted + 1)
     }
     while (low < high) {
       const middle = (low + high) >>> 1
@@ -252,3 +280,13 @@ export class Run implements Slab {
     return low < end ? low : end
   }
 }
+
+export const noRun = new Run(
+  new Uint8Array(0),
+  new DataView(new ArrayBuffer(0)),
+  0,
+  new Int32Array(0),
+  new Int32Array(0),
+  new Uint16Array(0),
+  new Float64Array(0),
+)

@@ -24,12 +24,12 @@ const maxSequentialSkips = 8
 export class Source {
   readonly feed: Feed
   /** Newer data first: among sources with one key the lowest decides. */
-  readonly priority: number
-  readonly #at: number
-  readonly #deletions: boolean
+  priority: number
+  #at: number
+  #deletions: boolean
   /** Forward: where it ends. */
-  readonly #until: BoundView | undefined
-  readonly #skips: SkipCounter
+  #until: BoundView | undefined
+  #skips: SkipCounter
   readonly #key = new MergeKey()
   run: Run
   /** The current entry. */
@@ -67,6 +67,22 @@ export class Source {
     this.#deletions = deletions
     this.run = feed.run
     this.#heldSlab = feed.run
+  }
+
+  /** Prepares a recycled source for another cursor, which begins with a seek. */
+  restart(priority: number, at: number, deletions: boolean, until: BoundView | undefined, skips: SkipCounter): this {
+    this.priority = priority
+    this.#at = at
+    this.#deletions = deletions
+    this.#until = until
+    this.#skips = skips
+    this.exhausted = this.#taken = this.#last = this.#held = false
+    return this
+  }
+
+  forgetRun(): void {
+    this.run = this.#heldSlab = this.feed.run
+    this.#key.changeRun()
   }
 
   /** Starts at the first entry at or behind a key. */
@@ -183,8 +199,8 @@ export class Source {
     if (until === undefined || this.feed.inside || run.compareKey(high - 1, until.view, 0, until.length) < 0)
       return true
     this.#last = true
-    const end = run.lowerBound(until.view, 0, until.length, Number.MAX_SAFE_INTEGER)
-    if (end < high) this.#high = end
+    const isEmpty = run.compareKey(low, until.view, 0, until.length) >= 0
+    this.#high = isEmpty ? low : run.gallop(low, high, until.view, 0, until.length)
     return low < this.#high
   }
 

@@ -7,22 +7,33 @@
  */
 
 import { crc32 } from 'node:zlib'
-import { formats, nodeLocalSpaces, storageIds, type Timestamp } from '../../base/index.ts'
+import { formats, nodeLocalSpaces, storageIds, storageOfKey, type Timestamp } from '../../base/index.ts'
 import { copyOf, putSafe } from '../../encoding/index.ts'
 import type { ColumnarShape } from '../engine.ts'
 import { BlockBuilder, blockEntries } from './block.ts'
-import { type Codec, codecs, encodeStored, sectionChecksum, sectionHeader } from './codec.ts'
+import {
+  type Codec,
+  codecs,
+  encodeStored,
+  sectionChecksum,
+  sectionHeader,
+  timestampBytes,
+  timestampFlag,
+} from './codec.ts'
 import { encodeColumnar } from './columnar/columnar-encoder.ts'
 import { maxColumnarEntries } from './columnar/number-codec.ts'
 import { addToFilter, filterBytes, hashKey } from './hash.ts'
 import { KeyCounts, storageIdBytes } from './key-counts.ts'
 import { deletionBit, type ExpandableBlock, keyLengthMask, sameKeyBit } from './run.ts'
 import type { TableProperties } from './table-meta.ts'
+import type { SegmentBlock, TableSegment } from './table-segment.ts'
 
 export const footerBytes = 64
 export const tableMagic = Buffer.from('LATTTBL1', 'latin1')
 
+/** A file has the lowest version that describes it. */
 const rowBlockVersion = 4
+const columnarVersion = 5
 /** A block that will be stored by column is closed at this many times the size of a row block. */
 const columnarBlockFactor = 32
 
@@ -127,7 +138,7 @@ export class TableBuilder {
     }
     const keyAt = (i: number): Uint8Array => copyOf(bytes, start[i], start[i] + info[i])
     this.#lastKey = keyAt(count - 1)
-    this.#version = formats.sstable.current
+    this.#version = Math.max(this.#version, columnarVersion)
     const offset = this.#section(block.bytes, this.#codec)
     this.#index.push({
       key: keyAt(0),
@@ -138,6 +149,48 @@ export class TableBuilder {
       entries: count,
     })
     return timestamp[count - 1]
+  }
+
+  /** Adds a segment's blocks as they are. Its keys follow all earlier ones, and `add` has not been called. */
+  addSegment({ blocks, hashes, lastKey, deletions, liveKeys, rawBytes }: TableSegment, timestamp: Timestamp): void {
+    for (const block of blocks) {
+      const offset = this.#storedSection(block, timestamp)
+      const [key, stored] = [new Uint8Array(block.firstKey), this.#length - offset]
+      this.#index.push({ key, first: timestamp, newest: timestamp, offset, stored, entries: block.entries })
+    }
+    const count = hashes.length / 4
+    this.#reserveHashes(count)
+    new Uint8Array(this.#hashes.buffer).set(hashes, 4 * this.#keys)
+    this.#keys += count
+    this.#entries += count
+    this.#deletions += deletions
+    this.#rawBytes += rawBytes
+    this.#keyCounts.addTo(storageOfKey(lastKey), liveKeys)
+    this.#oldest = this.#newest = timestamp
+    if (deletions > 0) this.#collectable = timestamp
+    this.#lastKey = new Uint8Array(lastKey)
+    this.#version = formats.sstable.current
+  }
+
+  /** As `finish`, for one version each of the keys of one storage id. The result refers to the builder's memory. */
+  finishSegment(): TableSegment {
+    if (this.#block.count > 0) this.#endBlock()
+    const out = this.#out
+    const blocks = this.#index.map(({ key, entries, offset, stored }) => ({
+      firstKey: key,
+      entries,
+      codec: out[offset + 4],
+      rawBytes: out.readUInt32LE(offset + 12),
+      stored: out.subarray(offset + sectionHeader, offset + stored),
+    }))
+    return {
+      blocks,
+      hashes: new Uint8Array(this.#hashes.buffer, 0, 4 * this.#keys),
+      lastKey: this.#lastKey,
+      deletions: this.#deletions,
+      liveKeys: this.#keyCounts.get(storageOfKey(this.#lastKey))!,
+      rawBytes: this.#rawBytes,
+    }
   }
 
   finish(): TableImage {
@@ -183,11 +236,7 @@ export class TableBuilder {
       this.#superseded++
       if (this.#lastTimestamp < this.#collectable) this.#collectable = this.#lastTimestamp
     } else {
-      if (this.#keys === this.#hashes.length) {
-        const grown = new Uint32Array(this.#keys * 2)
-        grown.set(this.#hashes)
-        this.#hashes = grown
-      }
+      if (this.#keys === this.#hashes.length) this.#reserveHashes(1)
       this.#hashes[this.#keys++] = hashKey(view, start, info & keyLengthMask)
       if ((info & deletionBit) === 0) this.#keyCounts.add(view, start, info & keyLengthMask, 1)
     }
@@ -196,6 +245,13 @@ export class TableBuilder {
       if (timestamp < this.#collectable) this.#collectable = timestamp
     }
     this.#lastTimestamp = timestamp
+  }
+
+  #reserveHashes(count: number): void {
+    if (this.#keys + count <= this.#hashes.length) return
+    const grown = new Uint32Array(2 * (this.#keys + count))
+    grown.set(this.#hashes)
+    this.#hashes = grown
   }
 
   #blockIsFull(): boolean {
@@ -223,7 +279,7 @@ export class TableBuilder {
     const key = block.firstKey()
     this.#lastKey = block.lastKey()
     const columnar = this.#shape && encodeColumnar(blockEntries(raw), this.#shape)
-    if (columnar !== undefined) this.#version = formats.sstable.current
+    if (columnar !== undefined) this.#version = Math.max(this.#version, columnarVersion)
     const offset = this.#section(columnar ?? raw, this.#codec)
     this.#index.push({
       key,
@@ -236,19 +292,27 @@ export class TableBuilder {
     block.reset()
   }
 
-  /** Appends a section and answers with its offset. */
+  /** Appends a section and returns its offset. */
   #section(raw: Uint8Array, wanted: Codec): number {
     const { codec, stored } = encodeStored(raw, wanted)
-    this.#reserve(sectionHeader + stored.length + 8)
+    return this.#storedSection({ codec: codecs.indexOf(codec), rawBytes: raw.length, stored })
+  }
+
+  /** @param timestamp replaces the block's own when it is read */
+  #storedSection(section: Pick<SegmentBlock, 'codec' | 'rawBytes' | 'stored'>, timestamp?: Timestamp): number {
+    const { codec, rawBytes, stored } = section
+    const length = stored.length + (timestamp === undefined ? 0 : timestampBytes)
+    this.#reserve(sectionHeader + length + 8)
     // Sections begin at multiples of 8, so that blocks can be opened where they were read to.
     const at = (this.#length + 7) & ~7
     const out = this.#out
     out.fill(0, this.#length, at)
-    out.writeUInt32LE(codecs.indexOf(codec), at + 4)
-    out.writeUInt32LE(stored.length, at + 8)
-    out.writeUInt32LE(raw.length, at + 12)
-    out.set(stored, at + sectionHeader)
-    const end = at + sectionHeader + stored.length
+    out.writeUInt32LE(codec | (timestamp === undefined ? 0 : timestampFlag << 8), at + 4)
+    out.writeUInt32LE(length, at + 8)
+    out.writeUInt32LE(rawBytes, at + 12)
+    if (timestamp !== undefined) out.writeDoubleLE(timestamp, at + sectionHeader)
+    const end = at + sectionHeader + length
+    out.set(stored, end - stored.length)
     out.writeUInt32LE(sectionChecksum(out, at, end, this.#file, at), at)
     this.#length = end
     return at

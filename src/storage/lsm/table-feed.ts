@@ -11,20 +11,12 @@ import { END, ROW, type Step, WAIT } from '../../base/index.ts'
 import type { Feed } from './feed.ts'
 import type { LevelTable } from './level-table.ts'
 import { type BoundView, compareAt, firstEndingAfter } from './order.ts'
-import { Run } from './run.ts'
+import { noRun, type Run } from './run.ts'
 
 const longestReadahead = 32
 /** Rows take many times the memory of their columnar block, so a long scan caches only its first ones. */
 const maxCachedExpansions = 128
-const none = new Run(
-  new Uint8Array(0),
-  new DataView(new ArrayBuffer(0)),
-  0,
-  new Int32Array(0),
-  new Int32Array(0),
-  new Uint16Array(0),
-  new Float64Array(0),
-)
+const noTables: readonly LevelTable[] = []
 
 /** What to do with a block once it is in memory. */
 const takeWhole = 0
@@ -32,17 +24,19 @@ const takeFrom = 1
 const takeBefore = 2
 
 export class TableFeed implements Feed {
-  run: Run = none
+  run: Run = noRun
   low = 0
   high = 0
   inside = false
-  readonly #tables: readonly LevelTable[]
+  #tables: readonly LevelTable[]
   /** Blocks that begin at or behind this key are not read. */
-  readonly #until: BoundView | undefined
+  #until: BoundView | undefined
   #table = 0
   #block = 0
   #readahead = 1
   #expansions = 0
+  /** Since the last seek. */
+  #blocksLoadedNow = 0
   #pending = takeWhole
   #key: DataView | undefined
   #keyStart = 0
@@ -53,7 +47,7 @@ export class TableFeed implements Feed {
   #fillCache: boolean
   #cachedBytes = 0
   /** Whether a columnar block that is read whole, and has one live version of each key, comes as its outline. */
-  readonly #outlines: boolean
+  #outlines: boolean
   /** The last blocks read, when they bypass the cache. */
   #uncached: { readonly table: LevelTable; readonly first: number; readonly runs: readonly Run[] } | undefined
 
@@ -64,10 +58,26 @@ export class TableFeed implements Feed {
     this.#until = until
   }
 
+  /** Makes a recycled feed like a new one. */
+  attach(tables: readonly LevelTable[], until: BoundView | undefined, fillCache: boolean, outlines: boolean): void {
+    this.#tables = tables
+    this.#until = until
+    this.#fillCache = fillCache
+    this.#outlines = outlines
+    this.#readahead = 1
+    this.#expansions = this.#cachedBytes = this.#blocksLoadedNow = 0
+  }
+
+  detach(): void {
+    this.run = noRun
+    this.#tables = noTables
+    this.#loaded = this.#uncached = undefined
+  }
+
   seek(key: DataView, keyStart: number, keyLength: number, at: number): Step {
     const tables = this.#tables
     this.#backwards = false
-    this.#cachedBytes = 0
+    this.#cachedBytes = this.#blocksLoadedNow = 0
     const low = firstEndingAfter(tables, key, keyStart, keyLength)
     this.#table = low
     if (low === tables.length || this.#beyond(tables[low])) return END
@@ -151,7 +161,7 @@ export class TableFeed implements Feed {
 
   again(): Step {
     const table = this.#tables[this.#table]
-    const run = table.file.block(this.#block) ?? this.#loaded ?? this.#uncachedBlock(table)
+    const run = table.file.block(this.#block) ?? this.#loaded ?? this.#uncachedBlock(table) ?? this.#loadFirst(table)
     this.#loaded = undefined
     if (run === undefined) return WAIT
     this.#take(table, table.file.count(run))
@@ -195,6 +205,12 @@ export class TableFeed implements Feed {
       this.#cachedBytes += count * this.#loaded.bytes.length
       this.#fillCache = this.#cachedBytes < table.file.maxScanBytes
     } else this.#uncached = { table, first, runs: await table.file.loadUncached(first, count, block) }
+  }
+
+  /** Most scans end in their first block or the next, and need no read-ahead. */
+  #loadFirst({ file }: LevelTable): Run | undefined {
+    if (!this.#fillCache || this.#blocksLoadedNow++ >= 2) return undefined
+    return file.loadNow(this.#block)
   }
 
   #uncachedBlock(table: LevelTable): Run | undefined {

@@ -13,11 +13,12 @@ import type { File, Io } from '../../io/index.ts'
 import { ColdFile } from '../cold/cold-file.ts'
 import { blockForScan, openBlock } from './block.ts'
 import type { BlockCache } from './block-cache.ts'
+import { type BlockSection, blockSections } from './block-sections.ts'
 import { decodeSection, isCompressed, tableCorrupted } from './codec.ts'
 import { openOutline } from './columnar/columnar-block.ts'
 import { KeyCounts, storageIdBytes } from './key-counts.ts'
 import { LearnedIndex, searchAbove, searchBelow } from './learned-index.ts'
-import { commonPrefix, compareAt, keyWord } from './order.ts'
+import { type BoundView, commonPrefix, compareAt, keyWord } from './order.ts'
 import { keyLengthMask, type Run } from './run.ts'
 import { footerBytes, tableMagic } from './table-builder.ts'
 import type { TableStorage } from './table-storage.ts'
@@ -37,10 +38,13 @@ export interface TableIndex {
   readonly prefix: number
   readonly words: Uint32Array
   readonly learned: LearnedIndex | undefined
+  /** By storage id. */
+  readonly sections: ReadonlyMap<number, BlockSection> | undefined
 }
 
 const allocate = (length: number): Buffer => Buffer.allocUnsafeSlow(length)
 
+const scratch = Buffer.allocUnsafeSlow(64 * 1024)
 const imageChunk = 1 << 20
 const firstUserKey = new DataView(new ArrayBuffer(storageIdBytes))
 firstUserKey.setUint32(0, storageIds.firstUser)
@@ -70,6 +74,7 @@ export class TableFile {
   /** Reads in flight on `#file`. */
   #reads = new Set<Promise<number>>()
   readonly #cache: BlockCache
+  #pinnedBytes: number
   readonly #loading = new Map<number, Promise<Run>>()
 
   constructor(io: Io, number: number, file: File, cache: BlockCache, bytes: number, parts: TableParts) {
@@ -83,6 +88,8 @@ export class TableFile {
     this.lastKey = parts.lastKey
     this.keyCounts = parts.keyCounts
     this.slots = new Array(parts.index.count).fill(undefined)
+    this.#pinnedBytes = parts.filter.length + parts.index.bytes.length + 16 * parts.index.count
+    cache.pinnedBytes += this.#pinnedBytes
   }
 
   get path(): string {
@@ -144,15 +151,20 @@ export class TableFile {
 
   /** The last block whose first version is at or before (key, at); 0 when all are behind it. */
   blockOf(key: DataView, keyStart: number, keyLength: number, at: number): number {
-    const { view, keyStart: starts, first, count, prefix, words, learned } = this.index
+    const { index } = this
+    const { view, keyStart: starts, first, learned } = index
+    const section = keyLength < storageIdBytes ? undefined : index.sections?.get(key.getUint32(keyStart))
+    const prefix = section === undefined ? index.prefix : section.prefix
+    const words = section === undefined ? index.words : section.words
+    const from = section === undefined ? 0 : section.first
+    let low = Math.max(0, from - 1)
+    let high = section === undefined ? index.count - 1 : section.last
     if (prefix > 0) {
-      const side = compareAt(view, starts[0], prefix, key, keyStart, keyLength < prefix ? keyLength : prefix)
-      if (side !== 0) return side > 0 ? 0 : count - 1
+      const side = compareAt(view, starts[from], prefix, key, keyStart, keyLength < prefix ? keyLength : prefix)
+      if (side !== 0) return side > 0 ? low : high
     }
     const wanted = keyWord(key, keyStart, keyLength, prefix)
-    let low = 0
-    let high = count - 1
-    if (learned !== undefined) {
+    if (learned !== undefined && section === undefined) {
       const predicted = learned.predict(wanted)
       low = Math.max(low, predicted - searchBelow)
       high = Math.min(high, predicted + searchAbove)
@@ -170,6 +182,18 @@ export class TableFile {
       else high = middle - 1
     }
     return low
+  }
+
+  /** Whether the file has a key in [start, end). Undefined if only a block that is not in memory can tell. */
+  holds(start: BoundView, end: BoundView): boolean | undefined {
+    const block = this.blockOf(start.view, 0, start.length, Number.MAX_SAFE_INTEGER)
+    if (this.compareFirst(block, start.view, 0, start.length) >= 0)
+      return this.compareFirst(block, end.view, 0, end.length) < 0
+    if (block + 1 < this.index.count && this.compareFirst(block + 1, end.view, 0, end.length) < 0) return true
+    const run = this.slots[block]
+    if (run === undefined || run.columnar !== undefined) return undefined
+    const i = run.lowerBound(start.view, 0, start.length, Number.MAX_SAFE_INTEGER)
+    return i < run.count && run.compareKey(i, end.view, 0, end.length) < 0
   }
 
   /** The sign of (first key of a block) − key. */
@@ -193,6 +217,15 @@ export class TableFile {
     this.#cache.hits++
     if (!run.used) run.used = true
     return run
+  }
+
+  /** Loads a block without a wait, if the file can be read at once. Otherwise, or if the block is damaged, `load` it. */
+  loadNow(index: number): Run | undefined {
+    const length = this.index.stored[index]
+    if (length > scratch.length || this.#file.readNow?.(scratch, length, this.index.offset[index]) !== true)
+      return undefined
+    const raw = this.#tryDecode(index, sectionOf(scratch, 0, length))
+    return raw && this.#open(index, raw)
   }
 
   /** Counts a reader's use of a block. Its first reader is charged for reading it, also if it was read ahead. */
@@ -330,6 +363,8 @@ export class TableFile {
   }
 
   async close(): Promise<void> {
+    this.#cache.pinnedBytes -= this.#pinnedBytes
+    this.#pinnedBytes = 0
     this.#cache.drop(this.slots)
     if (this.#expanded !== undefined) this.#cache.drop(this.#expanded)
     await this.#file.close()
@@ -475,5 +510,6 @@ function openIndex(raw: Uint8Array): TableIndex {
     prefix,
     words: keyWords,
     learned: LearnedIndex.fit(keyWords),
+    sections: blockSections(view, keyStart),
   }
 }

@@ -101,10 +101,15 @@ export class TableSet {
     return this.#nextFile++
   }
 
+  /** Call it before a table with blocks of this codec is written. */
+  noteCodec(codec: Codec): void {
+    this.#usesSnappy ||= codec === 'snappy'
+  }
+
   /** The format of a new table whose level has this codec. */
   format(codec: Codec, blockBytes: number): TableFormat {
     const overrides = this.codecs()
-    this.#usesSnappy ||= [codec, ...overrides.values()].includes('snappy')
+    for (const one of [codec, ...overrides.values()]) this.noteCodec(one)
     const shapes = this.shapes()
     return overrides.size + shapes.size === 0 ? { codec, blockBytes } : { codec, blockBytes, overrides, shapes }
   }

@@ -7,23 +7,24 @@
  *
  * Not here: how versions follow each other (manifest.ts, table-set.ts).
  */
+
 import type { Span } from '../engine.ts'
 import { compareKeys } from '../key-order.ts'
 import type { LevelTable } from './level-table.ts'
 import { type BoundView, compareBounds, firstEndingAfter } from './order.ts'
+import { SortedRuns } from './sorted-runs.ts'
 
 export const levelCount = 7
 
 export class Version {
   readonly levels: readonly (readonly LevelTable[])[]
-  /** The last level that has tables. */
-  readonly lowest: number
+  readonly runs: SortedRuns
   #references = 1
 
   /** Takes a reference to each table's file. */
   constructor(levels: readonly (readonly LevelTable[])[]) {
     this.levels = levels
-    this.lowest = levels.findLastIndex((tables) => tables.length > 0)
+    this.runs = new SortedRuns(levels)
     for (const tables of levels) for (const { file } of tables) file.references++
   }
 

@@ -8,17 +8,25 @@
  *                   └─► slab │ key │ value │
  *
  * No write creates a heap object. Above `spillBytes`, each full slab is sorted and moved to a temporary file; keys and
- * version records stay in memory.
+ * version records stay in memory. A long series of new keys is staged instead (staged-writes.ts), and keeps none there.
  *
  * Not here: merging with the engine (../cursor.ts), locks.
  */
-import { DbError, storageOfKey } from '../../base/index.ts'
+import { DbError, type MemoryBudget, storageOfKey } from '../../base/index.ts'
 import { copyBytes, type WriteSetBuilder } from '../../encoding/index.ts'
-import { maxKeyBytes, type Slab, type Span } from '../../storage/index.ts'
+import {
+  ExternalSorter,
+  maxKeyBytes,
+  type Slab,
+  type SortSpace,
+  type Span,
+  SpillFile,
+  slabOf,
+} from '../../storage/index.ts'
 import { growInts, noInts } from './columns.ts'
 import { KeyTable } from './key-table.ts'
 import { fullRun, type KeyWalk, SortedKeys } from './sorted-keys.ts'
-import { SpillFile, type SpillSpace, slabOf } from './spill-file.ts'
+import { StagedWrites } from './staged-writes.ts'
 
 const minSlabBytes = 16 * 1024
 const maxSlabBytes = 1024 * 1024
@@ -41,10 +49,14 @@ const valueLengthField = 4
 const statementField = 5
 const olderField = 6
 const fields = 7
+/** A version record, a short key and a row lock, with the slack of their arrays. */
+const bytesPerKey = 160
 
-export interface SpillPolicy {
-  readonly spill: SpillSpace | undefined
+export interface SpillPolicy extends SortSpace {
+  /** New keys are staged after this many bytes of them in a row. */
+  readonly largeBytes: number
   readonly spillBytes: number
+  readonly budget?: MemoryBudget | undefined
 }
 
 /** The bytes of a version. The value follows the key. */
@@ -65,6 +77,7 @@ class StorageWrites {
   /** By key id; -1 once all versions of the key are rolled back. */
   newest = noInts
   versions = 0
+  staged: StagedWrites | undefined
   #order: SortedKeys | undefined
 
   constructor(place: number) {
@@ -97,6 +110,13 @@ export class Overlay {
   #at = 0
   #end = 0
   #file: SpillFile | undefined
+  /** The bytes of the memory pool that its slabs and its keys hold. */
+  #charged = 0
+  #keyBytes = 0
+  #staged: StagedWrites[] | undefined
+  /** The bytes of new keys that one statement has written since the last savepoint. */
+  #streak = 0
+  #streakStatement = 0
 
   constructor(policy: SpillPolicy) {
     this.#policy = policy
@@ -107,11 +127,28 @@ export class Overlay {
   }
 
   get spilled(): boolean {
-    return this.#file !== undefined
+    return this.#file !== undefined || this.#staged !== undefined
+  }
+
+  /** Set while a bulk load should wait for its sorters. */
+  get backlog(): Promise<void> | undefined {
+    if (this.#staged !== undefined) for (const { open } of this.#staged) if (open?.backlog) return open.backlog
+    return undefined
+  }
+
+  staged(storage: number): StagedWrites | undefined {
+    return this.#staged && this.#storages.get(storage)?.staged
+  }
+
+  /** Whether it may have written a key in a span of one storage. */
+  touches(span: Span): boolean {
+    const storage = storageOfKey(span.start)
+    return this.walk(storage, span) !== undefined || this.staged(storage)?.touches(span) === true
   }
 
   /** The position to roll back to. */
   get mark(): number {
+    this.#endStreak()
     return this.#next
   }
 
@@ -213,8 +250,78 @@ export class Overlay {
     return true
   }
 
+  /**
+   * Writes a key that nothing else has committed. Returns false instead if the transaction may have written it. Keys that
+   * are staged out of order are not compared with each other: see `StagedWrites.isAscending`.
+   * @param tag stays with a staged key. -1 says that the key is certainly new
+   */
+  add(
+    key: Uint8Array,
+    keyLength: number,
+    value: Uint8Array,
+    valueStart: number,
+    valueEnd: number,
+    statement: number,
+    tag: number,
+  ): boolean {
+    if (statement !== this.#streakStatement) this.#endStreak()
+    this.#streakStatement = statement
+    const writes = this.#writesOf(storageOfKey(key))
+    const { staged } = writes
+    const length = keyLength + valueEnd - valueStart
+    if (staged?.open !== undefined) {
+      requireKeyLength(keyLength)
+      const id = tag < 0 ? -1 : writes.keys.find(key, 0, keyLength)
+      if (id >= 0 && writes.newest[id] >= 0) return false
+      staged.open.add(key, keyLength, value, valueStart, valueEnd, Math.max(0, tag))
+      this.bytes += length
+      return true
+    }
+    if (staged !== undefined) {
+      if (tag >= 0 && staged.mayHave(key.subarray(0, keyLength))) return false
+      // A read has ended the last batch. Reads between all keys must not make a batch of each.
+      if (staged.wasRead) this.#streak = 0
+      staged.wasRead = false
+    }
+    const version = this.#next
+    if (!this.write(key, keyLength, value, valueStart, valueEnd, statement, true)) return false
+    if ((this.#streak += length) <= this.#policy.largeBytes || (tag >= 0 && !this.#stagesRows(staged))) return true
+    const sorter = new ExternalSorter(this.#policy)
+    sorter.usesFilters = tag >= 0
+    this.#stagedOf(writes).begin(sorter, statement, version)
+    return true
+  }
+
+  /** Stages a sorter's keys, which are new. Write one of them first: they follow that version, and share its storage. */
+  adopt(sorter: ExternalSorter, statement: number): void {
+    const version = this.#next - fields
+    const staged = this.#stagedOf(this.#places[this.#records[version + storageField]])
+    staged.seal()
+    staged.begin(sorter, statement, version)
+    staged.seal()
+    this.bytes += sorter.bytes
+  }
+
+  #stagedOf(writes: StorageWrites): StagedWrites {
+    if (writes.staged === undefined) this.#staged = [...(this.#staged ?? []), (writes.staged = new StagedWrites())]
+    return writes.staged
+  }
+
+  /** Each statement that stages keys out of order reads all staged ones, so it must add a good share of them. */
+  #stagesRows(staged: StagedWrites | undefined): boolean {
+    const { spillBytes, memory } = this.#policy
+    if (this.#streak < Math.min(spillBytes / 8, memory.limit / 16)) return false
+    return staged === undefined || 8 * this.#streak > staged.bytes || staged.isAscending
+  }
+
+  #endStreak(): void {
+    this.#streak = 0
+    if (this.#staged !== undefined) for (const staged of this.#staged) staged.seal()
+  }
+
   /** Drops every version written since `mark`. */
   rollback(mark: number): void {
+    for (const staged of this.#staged ?? []) staged.rollback(mark)
     const records = this.#records
     while (this.#next > mark) {
       this.#next -= fields
@@ -230,12 +337,13 @@ export class Overlay {
   discard(storage: number): void {
     const writes = this.#storages.get(storage)
     if (writes === undefined) return
+    writes.staged?.rollback(0)
     this.#storages.delete(storage)
     this.#discarded += writes.versions
     writes.versions = 0
   }
 
-  /** Whether both overlays write some key of the storage. */
+  /** Whether both overlays write some key of the storage. It ignores staged keys. */
   intersects(other: Overlay, storage: number): boolean {
     const ours = this.#storages.get(storage)
     const theirs = other.#storages.get(storage)
@@ -257,6 +365,15 @@ export class Overlay {
 
   close(): void {
     this.#file?.close()
+    if (this.#staged !== undefined) for (const staged of this.#staged) staged.rollback(0)
+    this.#charge(-this.#charged)
+    this.#policy.memory.release(this.#keyBytes)
+    this.#keyBytes = 0
+  }
+
+  #charge(bytes: number): void {
+    this.#charged += bytes
+    this.#policy.memory.charge(bytes)
   }
 
   #visible(newest: number, before: number): number {
@@ -289,12 +406,29 @@ export class Overlay {
       this.#end = sharedAt += size
       return
     }
-    const { spill, spillBytes } = this.#policy
-    if (this.bytes > spillBytes && spill?.available) this.#spillLastSlab((this.#file ??= new SpillFile(spill)))
+    const { spill, spillBytes, memory } = this.#policy
+    this.#chargeKeys()
+    const spills =
+      this.#charged > spillBytes || this.#file !== undefined || (memory.isExhausted && this.#charged > maxSlabBytes)
+    if (spills && spill?.available) this.#spillLastSlab((this.#file ??= new SpillFile(spill)))
     this.#firstInSlab = this.#next
     this.#at = 0
     this.#end = Math.max(length, Math.min(maxSlabBytes, spillBytes, Math.max(minSlabBytes, this.bytes)))
     this.#slabs.push(slabOf(new Uint8Array(this.#end)))
+    this.#charge(this.#end)
+  }
+
+  /** Keys and their locks cannot be spilled. Throws out_of_memory if they take too much of a budget that the user chose. */
+  #chargeKeys(): void {
+    const { budget } = this.#policy
+    const bytes = (this.#next / fields) * bytesPerKey
+    this.#policy.memory.charge(bytes - this.#keyBytes)
+    this.#keyBytes = bytes
+    if (budget?.isExplicit && bytes > budget.total / 3)
+      throw new DbError('out_of_memory', 'the transaction exceeds the memory budget', {
+        detail: `It has written ${this.#next / fields} rows and index entries that must stay in memory.`,
+        hint: 'Split the work into smaller transactions, or raise the memory budget.',
+      })
   }
 
   #spillLastSlab(file: SpillFile): void {
@@ -321,7 +455,7 @@ export class Overlay {
       at += end - keyStart
     }
     if (at > 0) file.append(run.subarray(0, at), [...ends, at])
-    this.#slabs.pop()
+    this.#charge(-this.#slabs.pop()!.bytes.length)
   }
 }
 
@@ -332,5 +466,5 @@ export function requireKeyLength(length: number): void {
 
 export function addToWriteSet({ slab, keyStart, keyEnd, valueEnd }: OverlayEntry, set: WriteSetBuilder): void {
   if (valueEnd < 0) set.deleteRange(slab.bytes, keyStart, keyEnd)
-  else set.putRange(slab.bytes, keyStart, keyEnd, keyEnd, valueEnd)
+  else set.putEntry(slab, keyStart, keyEnd, valueEnd)
 }

@@ -1,57 +1,142 @@
-/** Streams a large overlay as write sets of bounded size, in key order. */
+/** Streams a large overlay in key order, as write sets and SSTable segments of bounded size. */
+import {
+  END,
+  ROW,
+  type Step,
+  storageIds,
+  storageOfKey,
+  successor,
+  type VersionGate,
+  WAIT,
+  YIELD,
+} from '../../base/index.ts'
 import { copyOf, WriteSetBuilder } from '../../encoding/index.ts'
-import type { Tasks } from '../../io/index.ts'
-import type { KeyTable } from './key-table.ts'
+import type { Io, Tasks } from '../../io/index.ts'
+import type { Engine } from '../../storage/index.ts'
+import { compareRanges } from './key-table.ts'
 import { addToWriteSet, type Overlay } from './overlay.ts'
+import { OwnWrites } from './own-writes.ts'
 
 export interface SortedWrites {
   /** The first and the last key. */
   readonly low: Uint8Array
   readonly high: Uint8Array
-  /** A write set without a timestamp. */
+  /** A write set or an SSTable segment, without a timestamp. */
   readonly writes: Uint8Array
 }
 
 /** Keys handled in one turn of the event loop. */
 const sliceKeys = 8192
+/** Workers build segments while the next keys are merged. */
+const maxBuilding = 4
 
-/** @param boundaryAfter returns the exclusive upper bound for a write set that starts at a key */
+interface Store {
+  readonly io: Io
+  readonly engine: Engine
+  readonly versionGate: VersionGate
+  readonly largeBytes: number
+}
+
+type BoundaryAfter = (key: Uint8Array) => Uint8Array | undefined
+
+class Pieces {
+  readonly set = new WriteSetBuilder()
+  readonly #targetBytes: number
+  readonly #boundaryAfter: BoundaryAfter | undefined
+  #low: Uint8Array | undefined
+  #boundary: Uint8Array | undefined
+  /** The position of the last key in `set`. */
+  #lastStart = 0
+  #lastEnd = 0
+  #seen = 0
+
+  constructor(targetBytes: number, boundaryAfter: BoundaryAfter | undefined) {
+    this.#targetBytes = targetBytes
+    this.#boundaryAfter = boundaryAfter
+  }
+
+  /** Adds writes to the set. Returns ROW when the set is complete, and END when the writes are. */
+  fill(own: OwnWrites): Step {
+    const { set } = this
+    for (;;) {
+      if (++this.#seen % sliceKeys === 0) return YIELD
+      const step = own.current()
+      if (step !== ROW) return step
+      const { slab, keyStart, keyEnd, valueEnd } = own
+      const boundary = this.#boundary
+      if (set.count === 0) {
+        this.#low = copyOf(slab.bytes, keyStart, keyEnd)
+        this.#boundary = this.#boundaryAfter?.(this.#low)
+      } else if (set.writer.length >= this.#targetBytes) return ROW
+      else if (boundary && compareRanges(slab.bytes, keyStart, keyEnd, boundary, 0, boundary.length) >= 0) return ROW
+      addToWriteSet(own, set)
+      this.#lastEnd = set.writer.length - Math.max(0, valueEnd - keyEnd)
+      this.#lastStart = this.#lastEnd - (keyEnd - keyStart)
+      own.advance()
+    }
+  }
+
+  take(): SortedWrites {
+    const writes = new Uint8Array(this.set.finish(0))
+    this.set.reset()
+    return { low: this.#low!, high: writes.slice(this.#lastStart, this.#lastEnd), writes }
+  }
+}
+
+export function pieceBytesOf({ largeBytes }: Store): number {
+  return Math.floor((largeBytes * 3) / 4)
+}
+
+/** @param boundaryAfter returns the exclusive upper bound for a piece that starts at a key */
 export async function* sortedWrites(
+  overlay: Overlay,
+  store: Store,
+  boundaryAfter?: BoundaryAfter,
+): AsyncGenerator<SortedWrites, void, void> {
+  const { engine, io, versionGate } = store
+  const targetBytes = pieceBytesOf(store)
+  const building: Promise<SortedWrites>[] = []
+  let loadedStorage = -1
+  for await (const piece of writeSets(overlay, io.tasks, targetBytes, boundaryAfter)) {
+    const { low, high, writes } = piece
+    const storage = storageOfKey(low)
+    const isLarge = storage === loadedStorage || 4 * writes.length >= targetBytes
+    const isTable = storage >= storageIds.firstUser && storage === storageOfKey(high)
+    if (isLarge && isTable && versionGate.finalized && engine.segmentOf !== undefined) {
+      loadedStorage = storage
+      const built = engine.segmentOf(writes, { start: low, end: successor(high) })
+      building.push(built.then((segment) => ({ low, high, writes: segment })))
+      // The error is thrown when the segment's turn comes.
+      building.at(-1)!.catch(() => {})
+      if (building.length >= maxBuilding) yield await building.shift()!
+    } else {
+      for (const built of building.splice(0)) yield await built
+      yield piece
+    }
+  }
+  for (const built of building) yield await built
+}
+
+/** A storage with many writes shares no write set with the next one, nor, if it is staged, with the one before. */
+async function* writeSets(
   overlay: Overlay,
   tasks: Tasks,
   targetBytes: number,
-  boundaryAfter?: (key: Uint8Array) => Uint8Array | undefined,
+  boundaryAfter: BoundaryAfter | undefined,
 ): AsyncGenerator<SortedWrites, void, void> {
-  const set = new WriteSetBuilder()
-  const keyOf = (keys: KeyTable, id: number): Uint8Array => copyOf(keys.bytes, keys.start(id), keys.end(id))
-  let low: Uint8Array
-  let boundary: Uint8Array | undefined
-  let lastKeys: KeyTable
-  let lastId = 0
-  let seen = 0
-  const finish = (): SortedWrites => {
-    const writes = new Uint8Array(set.finish(0))
-    set.reset()
-    return { low, high: keyOf(lastKeys, lastId), writes }
-  }
+  const pieces = new Pieces(targetBytes, boundaryAfter)
+  let wasFull = false
   for (const storage of [...overlay.storages()].sort((a, b) => a - b)) {
-    for (const walk = overlay.walk(storage); walk !== undefined && walk.id >= 0; walk.advance()) {
-      if (++seen % sliceKeys === 0) await tasks.yield()
-      const { keys, id } = walk
-      const version = overlay.versionOf(storage, id)
-      if (version < 0) continue
-      const crosses = boundary !== undefined && keys.compare(id, boundary, 0, boundary.length) >= 0
-      if (set.count > 0 && (crosses || set.writer.length >= targetBytes)) yield finish()
-      if (set.count === 0) {
-        low = keyOf(keys, id)
-        boundary = boundaryAfter?.(low)
+    if (pieces.set.count > 0 && (wasFull || overlay.staged(storage) !== undefined)) yield pieces.take()
+    wasFull = false
+    const own = OwnWrites.open(overlay, storage)
+    for (let step: Step; own !== undefined && (step = pieces.fill(own)) !== END; ) {
+      if (step !== ROW) await (step === WAIT ? own.ready() : tasks.yield())
+      else {
+        wasFull ||= pieces.set.writer.length >= targetBytes
+        yield pieces.take()
       }
-      let entry = overlay.read(version)
-      for (; entry === undefined; entry = overlay.read(version)) await overlay.ready()
-      addToWriteSet(entry, set)
-      lastKeys = keys
-      lastId = id
     }
   }
-  if (set.count > 0) yield finish()
+  if (pieces.set.count > 0) yield pieces.take()
 }

@@ -1,10 +1,12 @@
 /** A bounded buffer of the write sets that this node applied last. It fills only while subscribers read from the node. */
 import { maxTimestamp, type Timestamp } from '../../base/index.ts'
 import { copyOf, WriteSetReader } from '../../encoding/index.ts'
-import type { Span } from '../../storage/index.ts'
+import { type Span, writeSetOf } from '../../storage/index.ts'
 
 /** The heap size of an entry's objects, roughly. */
 const overheadBytes = 160
+const chunkBytes = 64 * 1024
+const noBytes: Uint8Array = new Uint8Array(0)
 
 interface Entry {
   readonly set: Uint8Array
@@ -33,6 +35,9 @@ export class RecentWrites {
   #floor: Timestamp = 0
   #entries: Entry[] | undefined
   #bytes = 0
+  /** Small write sets share a chunk, because an ArrayBuffer for each is slow to allocate and to collect. */
+  #chunk = noBytes
+  #chunkUsed = 0
 
   /** @param newest at or above every version in the engine */
   start(newest: Timestamp): void {
@@ -44,6 +49,7 @@ export class RecentWrites {
   stop(): void {
     this.missed(this.#entries?.at(-1)?.highest ?? 0)
     this.#entries = undefined
+    this.#chunk = noBytes
     this.#bytes = 0
   }
 
@@ -56,12 +62,14 @@ export class RecentWrites {
     return this.#entries !== undefined && after >= this.#floor
   }
 
-  record(set: Uint8Array, timestamp: Timestamp): void {
+  /** @param part a write set or an SSTable segment */
+  record(part: Uint8Array, timestamp: Timestamp): void {
     const entries = this.#entries
     if (timestamp > this.newest) this.newest = timestamp
     if (entries === undefined) return this.missed(timestamp)
+    const set = writeSetOf(part)
     const highest = Math.max(timestamp, entries.at(-1)?.highest ?? 0)
-    entries.push({ set: copyOf(set, 0, set.length), timestamp, highest })
+    entries.push({ set: this.#copy(set), timestamp, highest })
     this.#bytes += set.length + overheadBytes
     for (const watcher of this.watchers) if (touches(set, watcher.spans)) watcher.wake()
     if (this.#bytes <= this.maxBytes) return
@@ -70,6 +78,16 @@ export class RecentWrites {
     while (this.#bytes > this.maxBytes * 0.75) this.#bytes -= entries[count++].set.length + overheadBytes
     this.missed(entries[count - 1].highest)
     entries.splice(0, count)
+  }
+
+  #copy(set: Uint8Array): Uint8Array {
+    if (set.length > chunkBytes / 8) return copyOf(set, 0, set.length)
+    if (this.#chunkUsed + set.length > this.#chunk.length) {
+      this.#chunk = new Uint8Array(chunkBytes)
+      this.#chunkUsed = 0
+    }
+    this.#chunk.set(set, this.#chunkUsed)
+    return this.#chunk.subarray(this.#chunkUsed, (this.#chunkUsed += set.length))
   }
 
   /** The write sets in (after, upTo]. Requires `covers(after)`. */

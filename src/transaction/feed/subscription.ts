@@ -4,9 +4,9 @@
  */
 import { assert, DbError, type Timestamp } from '../../base/index.ts'
 import type { Io } from '../../io/index.ts'
+import type { SortSpace } from '../../storage/index.ts'
 import { compareKeys, type Span } from '../../storage/index.ts'
 import { keyText } from '../buffer/key-text.ts'
-import type { SpillSpace } from '../buffer/spill-file.ts'
 import { type FeedBatch, type FeedOptions, type FeedSubscription, replicatedSpan } from './change-feed.ts'
 import { ChangeSorter } from './change-sorter.ts'
 import type { FeedSource } from './feed-source.ts'
@@ -17,7 +17,7 @@ const batchBytes = 1024 * 1024
 const backoffMs = 5
 
 export interface SubscriptionHost {
-  readonly store: { readonly io: Io; readonly spill: SpillSpace | undefined }
+  readonly store: SortSpace & { readonly io: Io }
   readonly source: FeedSource
   /** Above this size a round's changes are sorted in a temporary file. */
   readonly sortBytes: number
@@ -27,6 +27,8 @@ export interface SubscriptionHost {
 export class Subscription implements FeedSubscription {
   /** All history up to this timestamp has been read. */
   position: Timestamp
+  /** The position before the last round. The consumer may read the state at any change of that round. */
+  held: Timestamp
   /** When the last call of `next` ended, on the monotonic clock; Infinity during a call. */
   activeMicros: number
   readonly #host: SubscriptionHost
@@ -48,7 +50,7 @@ export class Subscription implements FeedSubscription {
       .filter(({ start, end }) => end === undefined || compareKeys(start, end) < 0)
     this.#previous = previous
     this.#rank = rank
-    this.position = after
+    this.position = this.held = after
     this.activeMicros = this.#now()
     host.subscriptions.add(this)
   }
@@ -142,8 +144,8 @@ export class Subscription implements FeedSubscription {
 
   async #readRound(): Promise<void> {
     const { store, source, sortBytes } = this.#host
-    const sorter = (this.#sorter = new ChangeSorter(store.spill, sortBytes, this.#rank))
-    const after = this.position
+    const sorter = (this.#sorter = new ChangeSorter(store, sortBytes, this.#rank))
+    const after = (this.held = this.position)
     if (this.#closed) throw closed()
     const at = await source.latest(this.#spans)
     if (at <= after) return

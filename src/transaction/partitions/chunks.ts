@@ -12,10 +12,11 @@
  * Not here: applying (machine.ts), proposing (large-commits.ts), sending (coordinator.ts).
  */
 
-import type { Timestamp } from '../../base/index.ts'
+import { successor, type Timestamp } from '../../base/index.ts'
 import { block, i64, rest, struct, u32 } from '../../encoding/codec.ts'
 import { ByteReader, ByteWriter, type WriteSetBuilder, writeSetHeader } from '../../encoding/index.ts'
 import { addressedKey } from '../../replication/index.ts'
+import type { Span } from '../../storage/index.ts'
 import type { KeyTable } from '../buffer/key-table.ts'
 import { borrowKey, keyText } from '../buffer/key-text.ts'
 
@@ -32,7 +33,7 @@ export interface Chunk {
   readonly first: Uint8Array
   readonly low: Uint8Array
   readonly high: Uint8Array
-  /** A write set without timestamp. */
+  /** A write set or an SSTable segment, without a timestamp. */
   readonly writes: Uint8Array
 }
 
@@ -149,6 +150,12 @@ export class Chunked {
   meets(other: Chunked): boolean {
     for (const { low, high } of other.parts.values()) if (this.overlaps(low, `${high}\0`)) return true
     return false
+  }
+
+  /** A span for each stored chunk. */
+  spans(): Span[] {
+    const keys = [...this.parts.keys()].map((number) => chunkKey(this.first, this.transaction, number))
+    return keys.map((key) => ({ start: key, end: successor(key) }))
   }
 
   deleteFrom(set: WriteSetBuilder): void {

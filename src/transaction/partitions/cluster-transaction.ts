@@ -15,9 +15,9 @@ import {
   WAIT,
 } from '../../base/index.ts'
 import type { EngineCursor, Span } from '../../storage/index.ts'
+import { slabOf } from '../../storage/index.ts'
 import { abandoned } from '../batched-access.ts'
 import { keyText } from '../buffer/key-text.ts'
-import { slabOf } from '../buffer/spill-file.ts'
 import { withOwnWrites } from '../cursor.ts'
 import { type LockOwner, rowExclusive } from '../lock-table.ts'
 import {
@@ -83,15 +83,18 @@ export class ClusterTransaction extends TransactionState<ClusterStore> implement
 
   startStatement(): void {
     this.statement = ++this.statements
+    this.current.reads.keep()
     if (this.isolation === 'read committed' && this.statement > 1) this.current = new Snapshot(this)
   }
 
-  suspendStatement(): () => void {
+  suspendStatement(isDryRun = false): () => void {
     const { statement, current } = this
     this.#firstSuspended ||= current.at
+    if (!isDryRun) current.reads.keep()
     return () => {
       this.statement = statement
       this.current = current
+      if (!isDryRun) current.reads.keep()
     }
   }
 
@@ -221,6 +224,10 @@ export class ClusterTransaction extends TransactionState<ClusterStore> implement
     if (this.batch.mode !== 'dry')
       this.#relied.push({ start: span.start, end: span.end ?? storageEnd(storageOfKey(span.start)), read })
     return withOwnWrites(cursor, this.overlay, span, Number.POSITIVE_INFINITY, false)
+  }
+
+  discardReads(): void {
+    if (this.isolation === 'serializable') this.current.discardReads()
   }
 
   hasRead(storage: number): boolean {

@@ -29,7 +29,7 @@ import {
   type PartitionReplica,
   type Parts,
 } from '../../replication/index.ts'
-import { type Engine, visitAll } from '../../storage/index.ts'
+import { type Engine, visitAll, writeSetOf } from '../../storage/index.ts'
 import { NodeHistory } from '../feed/node-history.ts'
 import { applyInSlices } from '../sliced-apply.ts'
 import { Chunked, chunkEntry, chunkKey, decodePointer, isPointer } from './chunks.ts'
@@ -299,19 +299,28 @@ export class TransactionMachine implements PartitionMachine {
     }
   }
 
-  /** Copies of the chunks' write sets, in two buffers that take turns. Ends early if the replica is removed. */
+  /** Copies of the chunks' write sets and segments, each valid until the next. Ends early if the replica is removed. */
   async *#chunksOf(replica: PartitionReplica, chunked: Chunked): AsyncGenerator<Uint8Array> {
-    const buffers = [new ByteWriter(), new ByteWriter()]
+    const buffer = new ByteWriter()
     for (let number = 0; number < chunked.parts.size; number++) {
-      const buffer = buffers[number % 2]
       buffer.reset()
-      if (!(await this.readChunk(replica, chunked, number, (writes) => buffer.raw(writes)))) return
+      if (!(await this.#readPart(replica, chunked, number, (part) => buffer.raw(part)))) return
       yield buffer.bytes
     }
   }
 
   /** Visits a chunk's write set, which is valid during the call; false: the replica went. */
-  async readChunk(
+  readChunk(
+    replica: PartitionReplica,
+    chunked: Chunked,
+    number: number,
+    visit: (writes: Uint8Array) => void,
+  ): Promise<boolean> {
+    return this.#readPart(replica, chunked, number, (part) => visit(writeSetOf(part)))
+  }
+
+  /** As `readChunk`, but an SSTable segment stays one. */
+  async #readPart(
     replica: PartitionReplica,
     { first, transaction, parts }: Chunked,
     number: number,
@@ -381,9 +390,16 @@ export class TransactionMachine implements PartitionMachine {
     const set = new WriteSetBuilder()
     chunked?.deleteFrom(set)
     this.#engine.apply(set.finish((chunked?.timestamp ?? 0) + 1), replica.stream, index)
+    this.#reclaim(replica, chunked)
     state.chunks.delete(transaction)
     state.note(transaction, 0, index)
     return 0
+  }
+
+  /** Frees the space of aborted chunks at once if the disk is full, because compaction needs free space itself. */
+  #reclaim(replica: PartitionReplica, chunked: Chunked | undefined): void {
+    // After a failure the chunks are still deleted, and a later compaction drops them.
+    if (chunked !== undefined && replica.isDiskFull) this.#engine.discard(chunked.spans()).catch(() => undefined)
   }
 
   #applyChunk(replica: PartitionReplica, payload: Uint8Array, index: number): Applied {
@@ -459,6 +475,7 @@ export class TransactionMachine implements PartitionMachine {
     const bytes = timestamp > 0 ? withRows(prepared.writes, ends, at) : ends.finish(at)
     this.#engine.apply(bytes, replica.stream, index)
     if (timestamp > 0) this.history.recent.record(bytes, timestamp)
+    else this.#reclaim(replica, prepared.chunked)
     this.#clock.observe(at)
     state.note(transaction, timestamp, index)
     this.#drop(state, prepared)

@@ -1,8 +1,9 @@
 /** Divides a commit's writes and checks by partition. Large write sets are sent ahead in chunks as they are divided. */
 import { DbError } from '../../base/index.ts'
 import { WriteSetBuilder } from '../../encoding/index.ts'
+import { isSegment } from '../../storage/index.ts'
 import { addToWriteSet, type Overlay } from '../buffer/overlay.ts'
-import { type SortedWrites, sortedWrites } from '../buffer/sorted-writes.ts'
+import { pieceBytesOf, type SortedWrites, sortedWrites } from '../buffer/sorted-writes.ts'
 import { encodePointer, maxChunks } from './chunks.ts'
 import type { ClusterStore } from './cluster-store.ts'
 import type { Checks, KeyCheck, SpanCheck } from './requests.ts'
@@ -76,9 +77,9 @@ export class Shares {
     const held = new Map<Share, SortedWrites>()
     const partitionEnd = (key: Uint8Array): Uint8Array | undefined => store.host.router.find(key)?.partition.end
     try {
-      for await (const piece of sortedWrites(overlay, store.io.tasks, chunkBytesOf(store), partitionEnd)) {
+      for await (const piece of sortedWrites(overlay, store, partitionEnd)) {
         const share = this.#of(piece.low)
-        if (share.writes === undefined && piece.writes.length < chunkBytesOf(store)) {
+        if (share.writes === undefined && piece.writes.length < pieceBytesOf(store) && !isSegment(piece.writes)) {
           share.writes = piece.writes
           held.set(share, piece)
           continue
@@ -99,13 +100,9 @@ export class Shares {
   }
 }
 
-function chunkBytesOf({ largeBytes }: ClusterStore): number {
-  return Math.floor((largeBytes * 3) / 4)
-}
-
 function tooManyChunks(store: ClusterStore): DbError {
   return new DbError('program_limit_exceeded', "the transaction's write set is too large", {
-    detail: `The limit is about ${Math.floor((maxChunks * chunkBytesOf(store)) / 1e9)} GB in one partition.`,
+    detail: `The limit is about ${Math.floor((maxChunks * pieceBytesOf(store)) / 1e9)} GB in one partition.`,
     hint: 'Split the work into smaller transactions.',
   })
 }

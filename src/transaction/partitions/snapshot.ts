@@ -203,6 +203,12 @@ export class Snapshot {
     else this.reads.add(start, end)
   }
 
+  discardReads(): void {
+    this.reads.discardRecent()
+    // A scan does not track a cached page again.
+    this.#pages = undefined
+  }
+
   /** ROW: moved, read again. Throws rerunStatement or serialization_failure if an earlier read has changed. */
   moveUp(uncertain: Timestamp): Step {
     const { store, pending } = this.#transaction

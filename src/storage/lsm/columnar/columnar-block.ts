@@ -5,7 +5,7 @@ import { blockEntries, openBlock } from '../block.ts'
 import { deletionBit, type ExpandableBlock, Run } from '../run.ts'
 import { decodeDictionary } from './dictionary-codec.ts'
 import { columnKinds, encodings, keyTailAt, keyTimeAt, readFixed, tailParts, writeFixed } from './fixed-values.ts'
-import { decodeNumbers, maxColumnarEntries } from './number-codec.ts'
+import { decodeNumbers, maxColumnarEntries, setBase } from './number-codec.ts'
 
 /** The numbers of the streams. Each column has two after these: its NULL flags and its values. */
 const marksStream = 0
@@ -13,6 +13,8 @@ const timestampStream = 1
 const timeStream = 2
 const tailStream = 3
 const firstColumnStream = 4
+/** The offset of the block's newest timestamp. */
+const newestAt = 9
 
 const values = new Float64Array(maxColumnarEntries)
 const flags = new Float64Array(maxColumnarEntries)
@@ -27,13 +29,23 @@ const variableBytes = new Int32Array(maxColumnarEntries)
 
 /** Opens a block of either kind. A columnar one comes as its outline. */
 export function openOutline(raw: Uint8Array, openPlain: (raw: Uint8Array) => Run = openBlock): Run {
-  return (raw[0] | raw[1] | raw[2] | raw[3]) === 0 ? new ColumnarBlock(raw).outline() : openPlain(raw)
+  return isColumnar(raw) ? new ColumnarBlock(raw).outline() : openPlain(raw)
 }
 
 /** Opens a block of either kind, with all its entries. */
 export function openRows(raw: Uint8Array): Run {
   const run = openOutline(raw)
   return run.columnar?.rows() ?? run
+}
+
+/** Sets all timestamps of a block of either kind that was built with timestamp 0. */
+export function stampBlock(raw: Uint8Array, timestamp: number): void {
+  if (isColumnar(raw)) new ColumnarBlock(raw).stamp(timestamp)
+  else blockEntries(raw).timestamp.fill(timestamp)
+}
+
+function isColumnar(raw: Uint8Array): boolean {
+  return (raw[0] | raw[1] | raw[2] | raw[3]) === 0
 }
 
 class ColumnarBlock implements ExpandableBlock {
@@ -71,6 +83,12 @@ class ColumnarBlock implements ExpandableBlock {
       this.#streams.push(from.at)
       from.at += length
     }
+  }
+
+  /** Its timestamps must all be 0. Call it before anything else. */
+  stamp(timestamp: number): void {
+    this.view.setFloat64(newestAt, timestamp)
+    setBase(this.view, this.#streams[timestampStream], timestamp)
   }
 
   outline(): Run {

@@ -1,7 +1,7 @@
-/** The temporary file of a large write set: blocks are written in the background and read back through a FIFO cache. */
+/** A temporary file. A write set's blocks are written in the background and read through a FIFO cache; a sort keeps its own. */
 import { DbError } from '../../base/index.ts'
 import type { File } from '../../io/index.ts'
-import type { Slab } from '../../storage/index.ts'
+import type { Slab } from '../engine.ts'
 
 /** A directory of temporary files, emptied at start-up. */
 export interface SpillSpace {
@@ -35,6 +35,7 @@ export class SpillFile {
   /** The last queued I/O. Never rejects: `#failure` is thrown by the next call. */
   #queue: Promise<void> = Promise.resolve()
   #failure: unknown
+  #closed = false
 
   constructor(space: SpillSpace) {
     this.#space = space
@@ -74,13 +75,29 @@ export class SpillFile {
     this.#enqueue(async (file) => {
       if (block.slab !== undefined) return
       const bytes = new Uint8Array(block.length)
-      if ((await file.read(bytes, 0, bytes.length, block.position)) < bytes.length)
-        throw new DbError('data_corrupted', `temporary file ${file.path} is truncated`)
+      await readAll(file, bytes, block.position)
       block.slab = slabOf(bytes)
       // A scan in key order reads from all runs at once.
       if (this.#cached.push(block) > minCachedBlocks + 2 * this.#runs) this.#cached.shift()!.slab = undefined
     })
     return undefined
+  }
+
+  /** Appends bytes, and returns their position. Throws disk_full. */
+  async write(bytes: Uint8Array): Promise<number> {
+    const position = this.#length
+    this.#length += bytes.length
+    await this.#enqueue((file) => file.write(bytes, 0, bytes.length, position))
+    this.check()
+    return position
+  }
+
+  /** Reads bytes that `write` has appended. */
+  async load(position: number, length: number): Promise<Slab> {
+    const bytes = Buffer.allocUnsafeSlow(length)
+    await this.#enqueue((file) => readAll(file, bytes, position))
+    this.check()
+    return slabOf(bytes)
   }
 
   ready(): Promise<void> {
@@ -89,14 +106,26 @@ export class SpillFile {
 
   /** Removes the file. If that fails, the next start does. */
   close(): void {
+    if (this.#closed) return
+    this.#closed = true
     this.#queue = this.#queue.then(() => this.#file && this.#space.remove(this.#file)).catch(() => {})
   }
 
-  #enqueue(work: (file: File) => Promise<void>): void {
+  #enqueue(work: (file: File) => Promise<void>): Promise<void> {
+    if (this.#closed) {
+      this.#failure ??= new DbError('query_canceled', 'the temporary file has been removed')
+      return this.#queue
+    }
     this.#queue = this.#queue
       .then(async () => work((this.#file ??= await this.#space.create())))
       .catch((error: unknown) => {
         this.#failure = error
       })
+    return this.#queue
   }
+}
+
+async function readAll(file: File, bytes: Uint8Array, position: number): Promise<void> {
+  if ((await file.read(bytes, 0, bytes.length, position)) < bytes.length)
+    throw new DbError('data_corrupted', `temporary file ${file.path} is truncated`)
 }

@@ -21,6 +21,7 @@ import { execFileSync } from 'node:child_process'
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { extensionOf, extensions } from '../src/sql/catalog/extensions.ts'
+import { firstPostgisOid } from '../src/sql/types/oids.ts'
 import { postgisRows } from './postgis-rows.ts'
 
 const builtin = 'oid < 16384'
@@ -139,6 +140,9 @@ const own: Readonly<Record<string, readonly string[]>> = {
     '14700\tlattice_scrub\t11\t12\t1\t0\t0\t-\tf\tf\tf\tt\tf\tv\tu\t0\t0\t20\t\t\\N\t\\N\t\\N\t\\N\tlattice_scrub',
     '15095\tlattice_finalize_upgrade\t11\t12\t1\t0\t0\t-\tf\tf\tf\tt\tf\tv\tu\t0\t0\t23\t\t\\N\t\\N\t\\N\t\\N\tlattice_finalize_upgrade',
     '15020\tlattice_changes\t11\t12\t1\t1000\t0\t-\tf\tf\tf\tf\tt\tv\tu\t3\t2\t2249\t2205 25 23\t2205 25 23 25 1184 25 16 25 114 114 114\ti i i o o o o o o o o\trelation after wait_ms position committed_at operation ends_commit table_name new_row old_row column_types\tNULL::text, 0\tlattice_changes',
+    '15021\tlattice_subscribe\t11\t12\t1\t0\t0\t-\tf\tf\tf\tt\tf\tv\tu\t2\t0\t23\t25 1009\t\\N\t\\N\tquery parameters\t\\N\tlattice_subscribe',
+    '15022\tlattice_unsubscribe\t11\t12\t1\t0\t0\t-\tf\tf\tf\tt\tf\tv\tu\t1\t0\t16\t23\t\\N\t\\N\tsubscription\t\\N\tlattice_unsubscribe',
+    '15023\tlattice_live_results\t11\t12\t1\t10\t0\t-\tf\tf\tf\tt\tt\tv\tu\t0\t0\t2249\t\t23 25 25\to o o\tsubscription position message\t\\N\tlattice_live_results',
     '15045\tlattice_cancel_backend\t11\t12\t1\t0\t0\t-\tf\tf\tf\tt\tf\tv\tu\t2\t0\t16\t23 23\t\\N\t\\N\tnode_id pid\t\\N\tlattice_cancel_backend',
     '15046\tlattice_cpu_profile\t11\t12\t1\t0\t0\t-\tf\tf\tf\tt\tf\tv\tu\t2\t0\t114\t23 701\t\\N\t\\N\tnode_id seconds\t\\N\tlattice_cpu_profile',
     '15060\tlattice_rotate_master_key\t11\t12\t1\t0\t0\t-\tf\tf\tf\tt\tf\tv\tu\t0\t0\t25\t\t\\N\t\\N\t\\N\t\\N\tlattice_rotate_master_key',
@@ -167,6 +171,16 @@ const own: Readonly<Record<string, readonly string[]>> = {
     '14607\tlattice_document_single\t11\t12\t1\t0\t0\t-\tf\tf\tf\tt\tf\ti\ts\t2\t0\t16\t3802 25\t\\N\t\\N\t\\N\t\\N\tdocument_single',
     '14608\tlattice_document_text\t11\t12\t1\t0\t0\t-\tf\tf\tf\tt\tf\ti\ts\t2\t0\t25\t3802 25\t\\N\t\\N\t\\N\t\\N\tdocument_text',
     '14609\tlattice_document_valid\t11\t12\t1\t0\t0\t-\tf\tf\tf\tf\tf\ts\tu\t2\t0\t16\t3802 25\t\\N\t\\N\t\\N\t\\N\tlattice_document_valid',
+    '14610\tlattice_document_evaluate\t11\t12\t1\t0\t0\t-\tf\tf\tf\tt\tf\ti\ts\t2\t0\t3802\t3802 3802\t\\N\t\\N\t\\N\t\\N\tdocument_evaluate',
+    '14611\tlattice_document_stage\t11\t12\t1\t0\t0\t-\tf\tf\tf\tt\tf\ti\ts\t2\t0\t3802\t3802 3802\t\\N\t\\N\t\\N\t\\N\tdocument_stage',
+    '14612\tlattice_document_put\t11\t12\t1\t0\t0\t-\tf\tf\tf\tt\tf\ti\ts\t3\t0\t3802\t3802 25 3802\t\\N\t\\N\t\\N\t\\N\tdocument_put',
+    '14613\tlattice_document_values\t11\t12\t1\t0\t0\t-\tf\tf\tf\tt\tf\ti\ts\t3\t0\t3802\t3802 25 25\t\\N\t\\N\t\\N\t\\N\tdocument_values',
+    '14614\tlattice_document_expiry\t11\t12\t1\t0\t0\t-\tf\tf\tf\tt\tf\ti\ts\t2\t0\t1184\t3802 3802\t\\N\t\\N\t\\N\t\\N\tdocument_expiry',
+    '14615\tlattice_document_order\t11\t12\t1\t0\t0\t-\tf\tf\tf\tt\tf\ti\ts\t1\t0\t17\t3802\t\\N\t\\N\t\\N\t\\N\tdocument_order',
+    '14616\tlattice_document_words\t11\t12\t1\t0\t0\t-\tf\tf\tf\tt\tf\ti\ts\t1\t0\t25\t25\t\\N\t\\N\t\\N\t\\N\tdocument_words',
+    '14617\tlattice_document_id\t11\t12\t1\t0\t0\t-\tf\tf\tf\tt\tf\tv\tu\t1\t0\t3802\t16\t\\N\t\\N\t\\N\t\\N\tdocument_id',
+    '14618\tlattice_document_require_bson\t11\t12\t1\t0\t0\t-\tf\tf\tf\tt\tf\tv\tu\t0\t0\t16\t\t\\N\t\\N\t\\N\t\\N\tdocument_require_bson',
+    '14801\tuuidv7\t11\t12\t1\t0\t0\t-\tf\tf\tf\tt\tf\tv\tr\t0\t0\t2950\t\t\\N\t\\N\t\\N\t\\N\tuuidv7',
   ],
   pg_aggregate: [
     '14440\tn\t0\t-\t-\t-\t-\t-\t-\t-\t-\tf\tf\tr\tr\t0\t2281\t0\t0\t0\t\\N\t\\N',
@@ -184,7 +198,7 @@ const own: Readonly<Record<string, readonly string[]>> = {
     '15033\tlattice_alerts\t11\t0\t0\tf\tv\t9\tn',
     '15034\tlattice_alert_rules\t11\t0\t0\tf\tv\t7\tn',
     '15035\tlattice_capacity_forecast\t11\t0\t0\tf\tv\t12\tn',
-    '15036\tlattice_slow_queries\t11\t0\t0\tf\tv\t16\tn',
+    '15036\tlattice_slow_queries\t11\t0\t0\tf\tv\t18\tn',
     '15037\tlattice_index_advice\t11\t0\t0\tf\tv\t10\tn',
     '15038\tlattice_cluster_activity\t11\t0\t0\tf\tv\t12\tn',
     '15039\tlattice_cluster_statements\t11\t0\t0\tf\tv\t12\tn',
@@ -192,6 +206,7 @@ const own: Readonly<Record<string, readonly string[]>> = {
     '15041\tlattice_logs\t11\t0\t0\tf\tv\t6\tn',
     '15042\tlattice_sstables\t11\t0\t0\tf\tv\t10\tn',
     '15043\tlattice_problems\t11\t0\t0\tf\tv\t6\tn',
+    '15044\tlattice_memory\t11\t0\t0\tf\tv\t4\tn',
     '15060\tlattice_peers\t11\t0\t0\tf\tv\t9\tn',
     '15061\tlattice_stream_tables\t11\t0\t0\tf\tv\t6\tn',
     '15062\tlattice_conflicts\t11\t0\t0\tf\tv\t9\tn',
@@ -202,6 +217,7 @@ const own: Readonly<Record<string, readonly string[]>> = {
     '15096\tlattice_nodes\t11\t0\t0\tf\tv\t26\tn',
     '15097\tlattice_partitions\t11\t0\t0\tf\tv\t12\tn',
     '15098\tlattice_estimate_errors\t11\t0\t0\tf\tv\t7\tn',
+    '14800\tlattice_subscriptions\t11\t0\t0\tf\tv\t12\tn',
   ],
   pg_attribute: [
     '15004\tid\t20\t8\t1\t0\t-1\tt\td\tp\tf\t0',
@@ -353,6 +369,10 @@ const own: Readonly<Record<string, readonly string[]>> = {
     '15043\tsince\t1184\t8\t4\t0\t-1\tt\td\tp\tf\t0',
     '15043\tcause\t25\t-1\t5\t0\t-1\tf\ti\tx\tf\t100',
     '15043\thint\t25\t-1\t6\t0\t-1\tf\ti\tx\tf\t100',
+    '15044\tnode_id\t23\t4\t1\t0\t-1\tt\ti\tp\tf\t0',
+    '15044\tpart\t25\t-1\t2\t0\t-1\tf\ti\tx\tf\t100',
+    '15044\tlimit_bytes\t20\t8\t3\t0\t-1\tt\td\tp\tf\t0',
+    '15044\tused_bytes\t20\t8\t4\t0\t-1\tt\td\tp\tf\t0',
     '15042\tnode_id\t23\t4\t1\t0\t-1\tt\ti\tp\tf\t0',
     '15042\tlevel\t23\t4\t2\t0\t-1\tt\ti\tp\tf\t0',
     '15042\tfile\t20\t8\t3\t0\t-1\tt\td\tp\tf\t0',
@@ -452,6 +472,20 @@ const own: Readonly<Record<string, readonly string[]>> = {
     '15098\tworst_error\t701\t8\t5\t0\t-1\tt\td\tp\tf\t0',
     '15098\tunderestimates\t20\t8\t6\t0\t-1\tt\td\tp\tf\t0',
     '15098\toverestimates\t20\t8\t7\t0\t-1\tt\td\tp\tf\t0',
+    '14800\tjob_id\t20\t8\t1\t0\t-1\tt\td\tp\tf\t0',
+    '14800\tname\t25\t-1\t2\t0\t-1\tf\ti\tx\tf\t100',
+    '14800\tstate\t25\t-1\t3\t0\t-1\tf\ti\tx\tf\t100',
+    '14800\ttables\t23\t4\t4\t0\t-1\tt\ti\tp\tf\t0',
+    '14800\ttables_copied\t23\t4\t5\t0\t-1\tt\ti\tp\tf\t0',
+    '14800\tapplied_lsn\t3220\t8\t6\t0\t-1\tt\td\tp\tf\t0',
+    '14800\tapply_until\t3220\t8\t7\t0\t-1\tt\td\tp\tf\t0',
+    '14800\tchanges\t20\t8\t8\t0\t-1\tt\td\tp\tf\t0',
+    '14800\tlast_commit\t1184\t8\t9\t0\t-1\tt\td\tp\tf\t0',
+    '14800\tsqlstate\t25\t-1\t10\t0\t-1\tf\ti\tx\tf\t100',
+    '14800\terror\t25\t-1\t11\t0\t-1\tf\ti\tx\tf\t100',
+    '14800\thint\t25\t-1\t12\t0\t-1\tf\ti\tx\tf\t100',
+    '15036\tlock_wait_ms\t701\t8\t17\t0\t-1\tt\td\tp\tf\t0',
+    '15036\tblocking_pid\t23\t4\t18\t0\t-1\tt\ti\tp\tf\t0',
   ],
 }
 
@@ -525,6 +559,17 @@ function extensionRows(name: string, first: number): Dump {
 const available = run(url, 'copy (select name from pg_available_extensions) to stdout').split('\n')
 const facts = dump(url, queries)
 for (const [name, rows] of [...Object.entries(postgisRows), ...Object.entries(own)]) facts[name].rows.push(...rows)
+// Each view of ours gets a row type under the view's own OID.
+const viewType = facts.pg_type.rows.find((row) => row.includes('\tpg_stat_activity\t'))!.split('\t')
+facts.pg_class.rows = facts.pg_class.rows.map((row) => {
+  const cells = row.split('\t')
+  const [oid, name, schema] = cells
+  if (cells[3] !== '0' || Number(oid) < firstPostgisOid) return row
+  facts.pg_type.rows.push(
+    [oid, name, schema, ...viewType.slice(3, 9), oid, '-', '0', '0', ...viewType.slice(13)].join('\t'),
+  )
+  return cells.with(3, oid).join('\t')
+})
 for (const [name, { first }] of extensions) {
   if (first === undefined || name === 'postgis') continue
   const added = available.includes(name) ? extensionRows(name, first) : keptRows(name)

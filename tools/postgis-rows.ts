@@ -136,7 +136,17 @@ st_union(geometry, geometry) geometry
 st_union(geometry[]) geometry union_array
 st_union(geometry) geometry aggregate
 st_closestpoint(geometry, geometry) geometry
-st_simplifypreservetopology(geometry, float) geometry`
+st_simplifypreservetopology(geometry, float) geometry
+st_makepoint(float, float, float) geometry makepointz
+st_z(geometry) float
+st_m(geometry) float
+st_ndims(geometry) int
+st_coorddim(geometry) int ndims
+st_force2d(geometry) geometry
+postgis_lib_version() text libversion
+postgis_typmod_dims(int) int typmoddims
+postgis_typmod_srid(int) int typmodsrid
+postgis_typmod_type(int) text typmodtype`
 
 /** NAME FUNCTION COMMUTATOR NEGATOR ESTIMATOR ACCESS-METHOD STRATEGY. Both operands have the function's type. */
 const operatorList = `

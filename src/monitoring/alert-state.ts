@@ -10,7 +10,7 @@ export interface AlertEvent {
   readonly since: number
   /** Undefined if the alert resolved because the metric is gone. */
   readonly value: number | undefined
-  /** For a metric that counts problems: the subject and cause of the first. */
+  /** For a metric that counts problems: the subject and cause of the first. For nodes_down: the nodes. */
   readonly cause?: string | undefined
 }
 
@@ -33,6 +33,7 @@ export class AlertState {
     at: number,
     values: MetricValues,
     problems: readonly Problem[] = [],
+    downNodes: readonly number[] = [],
   ): AlertEvent[] {
     const before = new Map(this.#active)
     const changes: AlertEvent[] = []
@@ -46,6 +47,10 @@ export class AlertState {
       const problem = problems.find(({ kind }) => rule.metric === `${kind}_problems`)
       const alert: AlertEvent = { rule, state: fires ? 'firing' : 'pending', since, value }
       if (problem !== undefined) Object.assign(alert, { cause: `${problem.subject}: ${problem.cause}` })
+      if (rule.metric === 'nodes_down' && downNodes.length > 0)
+        Object.assign(alert, {
+          cause: downNodes.length === 1 ? `node ${downNodes} is down` : `nodes ${downNodes.join(', ')} are down`,
+        })
       this.#active.set(rule.name, alert)
       if (fires && known?.state !== 'firing') changes.push(alert)
     }

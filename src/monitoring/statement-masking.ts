@@ -54,7 +54,7 @@ export function redactUrls(text: string): string {
 }
 
 const secretHint =
-  /\bpassword\s*(?:e?'|u&'|\$|\/\*|--)|crypt\s*\(|hmac\s*\(|secret_access_key|session_token|access_key_id|:\/\/[^\s'@]{0,1024}@/i
+  /\b(?:password|connection)\s*(?:e?'|u&'|\$|\/\*|--)|crypt\s*\(|hmac\s*\(|secret_access_key|session_token|access_key_id|:\/\/[^\s'@]{0,1024}@/i
 
 /** The text as PostgreSQL's views show it: unchanged, unless it has a password, a key or a URL with credentials. */
 export function hideSecrets(text: string): string {

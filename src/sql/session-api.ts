@@ -9,7 +9,9 @@
  *   extended query   prepared = session.prepare(text, types); portal = session.bind(prepared, values); run; session.sync()
  *   an error         session.repeat(error) ? take the answer back, await session.ready(), the same again : session.fail()
  */
+
 import { DbError, type Step } from '../base/index.ts'
+import type { TlsParameters } from '../io/ports.ts'
 import type { Type, TypeContext, Value } from './types/type.ts'
 
 /** Texts of up to so many characters never wait for a worker: they cannot nest deeper than the loop's stack allows. */
@@ -39,6 +41,8 @@ export interface ConnectOptions {
   readonly parameters: ReadonlyMap<string, string>
   /** Peer address for pg_stat_activity, empty when embedded. */
   readonly client: string
+  /** Set on a TLS connection. */
+  readonly tls?: TlsParameters | undefined
   /** The session also accepts logical replication commands. */
   readonly replication?: boolean
 }
@@ -87,8 +91,8 @@ export interface SqlSession {
   parse(text: string): Step
   /** A query string of any number of statements. Raises syntax_error; later statements are analysed when reached. */
   script(text: string): Script
-  /** Exactly one statement (or none). `parameterTypes[i]` 0 or absent = to be inferred. */
-  prepare(text: string, parameterTypes: readonly number[]): Prepared
+  /** Exactly one statement (or none). `parameterTypes[i]` 0 or absent = to be inferred. An `unnamed` one may be shared. */
+  prepare(text: string, parameterTypes: readonly number[], unnamed?: boolean): Prepared
   /** Values are decoded with `types` of the prepared parameters; null is NULL. */
   bind(prepared: Prepared, values: readonly Value[]): Portal
   /** The Sync message: ends the implicit transaction (commit, or rollback after `fail`). END or WAIT. */

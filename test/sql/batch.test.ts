@@ -10,6 +10,7 @@ import { join } from 'node:path'
 import { after, before, test } from 'node:test'
 import { type Client, open, type Queryable } from '../../src/client/index.ts'
 import { inlines } from '../../src/sql/execute/batch/batch-inline.ts'
+import { Aggregation } from '../../src/sql/execute/operators/aggregate.ts'
 import { Draw } from './differential/random.ts'
 
 const seed = Number(process.env.SEED ?? 1)
@@ -449,6 +450,27 @@ test('a sort of batches agrees with a sort of rows', async () => {
   const plan = await answer(db, 'explain analyze select * from t order by t', 0)
   assert.match(plan, /external merge.*Batch Seq Scan/)
   await db.script('reset work_mem; reset enable_nestloop')
+})
+
+test('groups that fill the memory stay in their table, and the other groups spill', async (t) => {
+  await db.script(`create table groups as select g % 7001 as n, nullif('k' || g % 6007, 'k6000') as name,
+    9007199254740993 + g % 5003 as wide, g from generate_series(1, 20000) g; analyze groups`)
+  const [adopt, spillRest] = (['adopt', 'spillRest'] as const).map(
+    (it) => t.mock.method(Aggregation.prototype, it).mock,
+  )
+  const sources = ['groups', 'groups join (values (0), (1), (1)) v (odd) on odd = n % 2']
+  const statements = ['n', 'name', 'wide', 'name, n'].flatMap((keys) =>
+    sources.map((from) => `select ${keys}, count(*), sum(g), max(name) from ${from} group by ${keys} order by ${keys}`),
+  )
+  for (const sql of statements) {
+    const expected = await answer(db, sql, rowTier)
+    assert.match(expected, /^\[\[/)
+    await db.query("set work_mem = '64kB'")
+    assert.equal(await answer(db, sql, 0), expected, sql)
+    await db.query('reset work_mem')
+  }
+  assert.ok(spillRest.callCount() >= 4, `${spillRest.callCount()} statements spilled`)
+  assert.equal(adopt.callCount(), 0)
 })
 
 test('additions that subtract are found', async () => {

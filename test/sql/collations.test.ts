@@ -24,15 +24,23 @@ test('filters and partial aggregates keep their collation at a remote leaseholde
   }
 })
 
-test('an index on a collated column serves equality and code point order, but no ICU range', async () => {
-  await using db = await open(':memory:')
-  for (const statement of [table, rows, 'create index on w (n)', 'update w set n = n || id', 'analyze'])
-    await db.query(statement)
-  const plan = async (clause: string) => JSON.stringify((await db.query(`explain select * from w ${clause}`)).rows)
-  for (const clause of [`where n = 'x'`, `where n like 'x%'`, 'order by n collate "C" limit 1'])
-    assert.match(await plan(clause), /w_n_idx/)
-  for (const clause of [`where n < 'A'`, 'order by n limit 1']) assert.doesNotMatch(await plan(clause), /w_n_idx/)
-})
+for (const [index, served, others] of [
+  ['index on w (n)', [`where n < 'A'`, 'order by n limit 1'], [`where n like 'x%'`, 'order by n collate "C" limit 1']],
+  ['index on w (n text_pattern_ops)', [`where n like 'x%'`], [`where n < 'A'`, 'order by n limit 1']],
+  [
+    'unique index on w (n)',
+    [`where n like 'x%'`, 'order by n collate "C" limit 1'],
+    [`where n < 'A'`, 'order by n limit 1'],
+  ],
+] as const)
+  test(`${index} of a collated column serves equality and one order`, async () => {
+    await using db = await open(':memory:')
+    for (const statement of [table, rows, 'update w set n = n || id', `create ${index}`, 'analyze'])
+      await db.query(statement)
+    const plan = async (clause: string) => JSON.stringify((await db.query(`explain select * from w ${clause}`)).rows)
+    for (const clause of [`where n = 'x'`, ...served]) assert.match(await plan(clause), /w_n_idx/)
+    for (const clause of others) assert.doesNotMatch(await plan(clause), /w_n_idx/)
+  })
 
 const skip = spawnSync('pg_dump', ['--version']).status === 0 ? false : 'pg_dump is not installed'
 
@@ -62,4 +70,41 @@ test('collations survive dump and restore', { skip }, async (t) => {
   await psql(target.url, dumped)
   assert.equal(await dump(target.url), dumped)
   assert.equal((await psql(target.url, 'select min(n) from w; select min(n) from v')).stdout, 'apple\napple\n')
+})
+
+test('a nondeterministic collation holds across nodes, in COPY, in index builds and in live queries', async () => {
+  await using cluster = await simCluster()
+  const db = cluster.connect(2)
+  await db.script(`create collation ci (provider = icu, locale = 'und-u-ks-level2', deterministic = false);
+    create table tag (id int primary key, name text collate ci);
+    insert into tag select g, (array['red', 'RED', 'Red'])[g % 3 + 1] || g % 10 from generate_series(1, 3000) g; analyze`)
+  await cluster.splitAt('tag', 1500)
+  await cluster.transferLeader('tag', 1)
+  const counts = async () =>
+    (
+      await db.query(`select (select count(*)::int from tag where name = 'rEd1') as equal,
+        (select count(*)::int from (select count(*) from tag group by name) s) as groups,
+        (select count(distinct name collate "C")::int from tag where name in ('rEd1', 'red1')) as spellings`)
+    ).rows
+  assert.deepEqual(await counts(), [{ equal: 300, groups: 10, spellings: 3 }])
+  await db.query('create index concurrently on tag (name)')
+  assert.deepEqual(await counts(), [{ equal: 300, groups: 10, spellings: 3 }])
+  await assert.rejects(db.query('create unique index concurrently on tag (name)'), { code: 'unique_violation' })
+
+  await db.query('create table word (text text collate ci primary key)')
+  const results = db.live(`select text from word where text = 'ÉTÉ'`)[Symbol.asyncIterator]()
+  assert.deepEqual((await results.next()).value.rows, [])
+  await db.copyIn('copy word from stdin', [Buffer.from('Été\nete\n')])
+  assert.deepEqual((await results.next()).value.rows, [{ text: 'Été' }])
+  await results.return!()
+  await assert.rejects(db.copyIn('copy word from stdin', [Buffer.from('ETE\n')]), { code: 'unique_violation' })
+
+  for (const statement of [
+    ...['quorum', 'local'].map(
+      (mode) => `create table t (k text collate ci primary key) with (replication = '${mode}')`,
+    ),
+    'create table t (k text collate ci) partition by hash (k)',
+  ])
+    await assert.rejects(db.query(statement), { code: 'feature_not_supported', message: /nondeterministic/ })
+  await assert.rejects(db.query('create table t (k text references word)'), { code: 'collation_mismatch' })
 })

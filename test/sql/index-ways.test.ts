@@ -55,6 +55,7 @@ const unions = [
   'select id from t where (a = 1 or b = 2) and (a = 3 or b = 2)',
 ]
 const covered = [
+  'select a from t where d = date $$1999-12-26$$ and a > 380',
   'select a from t where a = 5',
   'select id, a from t where a between -3 and 12',
   'select count(*) from t where b < 20',
@@ -65,9 +66,8 @@ const covered = [
   'select count(*), max(a) from t where a is null',
 ]
 const fetched = [
-  // numeric loses its scale in a key; behind a descending column nothing is found; rows that are locked are read.
+  // numeric loses its scale in a key; rows that are locked are read.
   'select n from t where n = 3',
-  'select a from t where d = date $$1999-12-26$$ and a > 380',
   'select a, b from t where a = 5',
   'select a from t where a = 5 for update',
   'select xmin is null as x from t where a = 5',

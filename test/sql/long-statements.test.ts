@@ -117,7 +117,7 @@ test('a long chain keeps its meaning in a view', async () => {
 test('what is too deep is refused with a condition, and the next statement answered', async () => {
   const deep = [
     `select ${many(100_000, () => 'a', ' + ')} from t`,
-    `select ${'abs('.repeat(2500)}1${')'.repeat(2500)}`,
+    `select ${'abs('.repeat(4500)}1${')'.repeat(4500)}`,
     `select ${many(100_000, (i) => `select ${i}`, ' union ').slice(7)}`,
     `select ${'('.repeat(100_000)}1${')'.repeat(100_000)}`,
   ]

@@ -5,6 +5,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, before, test } from 'node:test'
 import { type Client, open } from '../../src/client/index.ts'
+import { BlockCache } from '../../src/storage/lsm/block-cache.ts'
 
 const directory = mkdtempSync(join(tmpdir(), 'lattice-reads-'))
 let db: Client
@@ -66,3 +67,29 @@ for (const order of ['asc', 'desc'])
     await db.query(`insert into ${job} values (7, 'new', 7)`)
     assert.deepEqual((await db.query(head)).rows, [{ id: 7 }])
   })
+
+test('an index scan that misses the cache reads each block a few times, and keeps its order', async (t) => {
+  t.mock.getter(BlockCache.prototype, 'budgetBytes', () => 1 << 20)
+  await db.script(`create table scattered (id int primary key, k int, body text); create index on scattered (k);
+    insert into scattered select g, g * 7919 % 40000, repeat('x', case when g % 9000 = 0 then 20000 else 200 end)
+    from generate_series(0, 39999) g`)
+  await db.query('checkpoint')
+  await db.script('set enable_seqscan = off; set enable_sort = off')
+  const scan = 'select k, id, length(body) from scattered where k >= 1000 order by k'
+  const { read } = await countsOf(scan)
+  assert.ok(read > 1000 && read < 5000, `${read} blocks read for 39,000 rows`)
+  for (const order of ['asc', 'desc']) {
+    await using tx = await db.begin()
+    await tx.query("update scattered set body = 'own' where id % 1000 = 1")
+    await tx.query('delete from scattered where id % 1000 = 2')
+    const expected = Array.from({ length: 40_000 }, (_, id) => ({
+      k: (id * 7919) % 40_000,
+      id,
+      length: id % 1000 === 1 ? 3 : id % 9000 === 0 ? 20_000 : 200,
+    }))
+      .filter(({ k, id }) => k >= 1000 && id % 1000 !== 2)
+      .sort((a, b) => (order === 'asc' ? a.k - b.k : b.k - a.k))
+    assert.deepEqual((await tx.query(`${scan} ${order}`)).rows, expected)
+  }
+  await db.query('reset all')
+})

@@ -11,12 +11,12 @@ const each = (names: string, entry: Entry): [string, Entry][] =>
 
 const entries = new Map<string, Entry>([
   ...each(
-    'alert_rules alerts capacity_forecast estimate_errors latency_histogram logs metrics metrics_history problems sstables',
+    'alert_rules alerts capacity_forecast estimate_errors latency_histogram logs memory metrics metrics_history problems sstables',
     ['denied'],
   ),
   ...each(
     `archives backup_schedules cluster_activity cluster_statements conflicts hints index_advice jobs lock_waits nodes
-    partitions peers quarantine repairs ring slow_queries standby stream_tables tombstones`,
+    partitions peers quarantine repairs ring slow_queries standby stream_tables subscriptions tombstones`,
     ['allowed'],
   ),
   ...each(
@@ -43,6 +43,14 @@ const entries = new Map<string, Entry>([
     "'{}', '{}'",
   ]),
   ...each('document_sort_key', ['allowed', "'{}', 'a', true"]),
+  ...each('document_evaluate', ['allowed', "'{}', '1'"]),
+  ...each('document_stage', ['allowed', `'{}', '{"$set": {}}'`]),
+  ...each('document_expiry', ['allowed', `'{}', '{"path": "a", "seconds": 1, "filter": {}}'`]),
+  ...each('document_put', ['allowed', "'{}', 'a', '1'"]),
+  ...each('document_values', ['allowed', "'{}', 'a', 'distinct'"]),
+  ...each('document_order document_words document_id unsubscribe', ['allowed', "'1'"]),
+  ...each('document_require_bson live_results', ['allowed', '']),
+  ...each('subscribe', ['denied', "'table secret', '{}'"]),
   ...each('graph_compare', ['allowed', "'1', '=', '1'"]),
   ...each('graph_sort_key', ['allowed', "'1'"]),
 ])

@@ -11,14 +11,23 @@ const source = readFileSync(new URL('../../src/sql/catalog/descriptors.ts', impo
  * `caller`: only a statement that names the object runs it. `none`: the field holds no code.
  */
 const runsAs: Readonly<Record<string, 'owner' | 'caller' | 'none'>> = {
+  'CollationDescriptor.locale': 'none',
+  'CollationDescriptor.nondeterministic': 'none',
+  'CollationDescriptor.provider': 'none',
   'Column.default': 'owner',
   'Column.generated': 'owner',
   'Constraint.check': 'owner',
   'DatabaseDescriptor.builtinAcls': 'none',
+  'DatabaseDescriptor.locale': 'none',
+  'DatabaseDescriptor.provider': 'none',
+  'ExtensionDescriptor.members': 'none',
   'FunctionDescriptor.default': 'caller',
   'FunctionDescriptor.final': 'caller',
   'FunctionDescriptor.step': 'caller',
+  'IndexColumn.byLength': 'none',
   'IndexColumn.expr': 'owner',
+  'IndexColumn.locale': 'none',
+  'IndexColumn.pivots': 'none',
   'IndexInfo.predicate': 'owner',
   'Partitioning.exprs': 'owner',
   'Policy.check': 'caller',

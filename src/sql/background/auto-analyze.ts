@@ -12,7 +12,7 @@ import type { RelationDescriptor } from '../catalog/descriptors.ts'
 import { analyzeTable } from '../commands/analyze.ts'
 import { hasStatistics } from '../commands/maintenance-commands.ts'
 import { maintainIndexes } from '../ddl/index/index-definer.ts'
-import { storageSpan } from '../execute/tables.ts'
+import { rowSpan, storageSpan } from '../execute/tables.ts'
 import type { DdlContext } from '../session/contexts.ts'
 import { type Background, inBackground, Turns } from '../session/database/background.ts'
 import type { Database } from '../session/database/database.ts'
@@ -80,9 +80,12 @@ export class AutoAnalyze {
 
   #outdated(databaseOid: number, relation: RelationDescriptor): boolean {
     const settings = this.#database.service(SystemSettings).node
-    if (!settings.on('autovacuum')) return false
-    const threshold = settings.number('autovacuum_analyze_threshold')
-    const scale = settings.number('autovacuum_analyze_scale_factor')
+    const own = (name: string): string | undefined =>
+      relation.options?.find((o) => o.startsWith(`${name}=`))?.slice(name.length + 1)
+    if (!settings.on('autovacuum') || /^(f|n|of|0)/i.test(own('autovacuum_enabled') ?? '')) return false
+    const [threshold, scale] = ['autovacuum_analyze_threshold', 'autovacuum_analyze_scale_factor'].map((name) =>
+      Number(own(name) ?? settings.number(name)),
+    )
     const rows = this.#database.catalog(databaseOid).statistics(relation.oid)?.rows
     const entries = this.#entriesOf(relation)
     if (rows === undefined) {
@@ -96,7 +99,7 @@ export class AutoAnalyze {
   }
 
   #entriesOf(relation: RelationDescriptor): number {
-    return (this.#database.cluster ?? this.#database.store.engine).estimate(storageSpan(relation.storage)).entries
+    return (this.#database.cluster ?? this.#database.store.engine).estimate(rowSpan(relation)).entries
   }
 
   async #analyze(databaseOid: number, relation: RelationDescriptor): Promise<void> {

@@ -1,9 +1,16 @@
 /**
  * Collation derivation, by the SQL standard's rules: an explicit COLLATE overrides the implicit collation of a column,
- * which overrides the default. Two different implicit collations are an error only where an order is needed.
+ * which overrides the default. Two different implicit collations are an error only where an order is needed,
+ * or if one is nondeterministic.
  */
 import { DbError } from '../../base/index.ts'
-import { collationName, collationNamed, defaultCollation, sameOrder } from '../catalog/collations.ts'
+import {
+  collationName,
+  collationNamed,
+  defaultCollation,
+  isNondeterministic,
+  sameOrder,
+} from '../catalog/collations.ts'
 import type { Entry, Expr, Query, Var } from '../query.ts'
 import type { BindContext } from './context.ts'
 import { forEachChild } from './scope.ts'
@@ -36,7 +43,7 @@ export function typeCollation(context: BindContext, oid: number): number {
 export function declaredCollation(context: BindContext, type: number, name: Parameters<typeof nameParts>[0]): number {
   const own = typeCollation(context, type)
   if (name === undefined) return own
-  const collation = collationNamed(nameParts(name).at(-1)!)
+  const collation = collationNamed(context.names.catalog, nameParts(name).at(-1)!)
   if (own === 0)
     throw new DbError('datatype_mismatch', `collations are not supported by type ${formatType(context, type, -1)}`)
   return collation
@@ -51,19 +58,28 @@ export function commonCollation(context: BindContext, level: QueryLevel, exprs: 
   })
 }
 
+/** Returns the collation for comparing the expressions if it is nondeterministic. */
+export function foldingCollation(context: BindContext, level: QueryLevel, exprs: readonly Expr[]): number | undefined {
+  const { catalog } = context.names
+  if (!catalog.hasNondeterministicCollation) return undefined
+  const isFolding = isNondeterministic(catalog, deriveAll(context, level, exprs).collation)
+  return isFolding ? commonCollation(context, level, exprs) : undefined
+}
+
 export function deriveAll(context: BindContext, level: QueryLevel, exprs: readonly Expr[]): Derivation {
-  return exprs.reduce((found, expr) => merge(found, derive(context, level, expr)), byDefault)
+  return exprs.reduce((found, expr) => merge(context, found, derive(context, level, expr)), byDefault)
 }
 
 function implicit(collation: number | undefined): Derivation {
   return !collation || collation === defaultCollation ? byDefault : { collation, strength: 'implicit' }
 }
 
-function merge(a: Derivation, b: Derivation): Derivation {
+function merge(context: BindContext, a: Derivation, b: Derivation): Derivation {
   if (a.strength !== b.strength) return ranks[a.strength] > ranks[b.strength] ? a : b
   if (sameOrder(a.collation, b.collation)) return a
-  if (a.strength !== 'explicit') return { ...a, strength: 'conflict' }
-  const both = `"${collationName(a.collation)}" and "${collationName(b.collation)}"`
+  if (a.strength !== 'explicit')
+    return { ...(isNondeterministic(context.names.catalog, b.collation) ? b : a), strength: 'conflict' }
+  const both = `"${collationName(context.names.catalog, a.collation)}" and "${collationName(context.names.catalog, b.collation)}"`
   throw new DbError('collation_mismatch', `collation mismatch between explicit collations ${both}`)
 }
 
@@ -148,7 +164,7 @@ function ofEntry(context: BindContext, level: QueryLevel, entry: Entry, at: numb
       // A set operation: its branches are the other entries.
       return level.query.entries
         .map((branch) => (branch.kind === 'subquery' ? ofOutput(context, level, branch.query, at) : byDefault))
-        .reduce(merge)
+        .reduce((a, b) => merge(context, a, b))
     case 'cte': {
       const owner = outer(level, entry.up)
       const query = owner?.query.ctes.find(({ name }) => name === entry.name)?.query

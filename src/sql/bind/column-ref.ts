@@ -27,6 +27,9 @@ export function bindColumnRef(scope: QueryScope, node: any): Expr {
   const names: string[] = fields.map((f) => f.String.sval)
   const found = resolve(scope, names, at)
   if (found !== undefined) return found
+  const call =
+    names.length === 2 && findAlias(scope, undefined, names[0]) !== undefined ? callOnRow(scope, fields, at) : undefined
+  if (call !== undefined) return call
   throw unresolved(scope, names, at)
 }
 
@@ -150,6 +153,19 @@ export function variableFields(scope: QueryScope, name: string): Expr[] | undefi
     type: f.type,
     typmod: f.typmod,
   }))
+}
+
+/** Functional notation: t.count is count(t) if t has no such column. Returns undefined if no function takes the row. */
+function callOnRow(scope: QueryScope, [table, name]: any[], location: number): Expr | undefined {
+  const row = { ColumnRef: { fields: [table, { A_Star: {} }], location } }
+  // t.name and t.text would be casts.
+  const isCast = ['name', 'text', 'varchar', 'bpchar'].includes(name.String.sval)
+  try {
+    return isCast ? undefined : bindExpr(scope, { FuncCall: { funcname: [name], args: [row], location } })
+  } catch (error) {
+    if (error instanceof DbError && /^42(883|809|804|725|846)$/.test(error.sqlstate)) return undefined
+    throw error
+  }
 }
 
 function unresolved(scope: QueryScope, names: string[], at: number): DbError {

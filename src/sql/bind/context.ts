@@ -28,7 +28,7 @@ export class ParameterTypes {
   readonly first: boolean
   /** Returns the collation of a function's parameter or variable, if it is not that of its type. */
   collationOf: ((number: number) => number | undefined) | undefined
-  /** Where a plan is made for one execution. */
+  /** Set while a plan is made for an execution (plan/parameter-values.ts). */
   values: readonly Value[] | undefined
 
   constructor(
@@ -91,6 +91,8 @@ export const distributionModes = ['auto', 'off', 'on', 'broadcast', 'shuffle'] a
 
 /** Settings that the planner reads. */
 export interface PlanSettings {
+  /** lattice.compile_threshold. */
+  readonly compileThreshold: number
   /** lattice.batch_rows. */
   readonly batchRows: number
   /** lattice.distributed_execution. */

@@ -13,6 +13,7 @@
 import { DbError } from '../../base/index.ts'
 import { firstUserOid } from '../types/oids.ts'
 import type {
+  CollationDescriptor,
   CommentDescriptor,
   DatabaseDescriptor,
   Descriptor,
@@ -54,6 +55,7 @@ function identity(kind: Kind, oid: number, sub: number): Identity {
 
 const isSystem: Test = (d) => d.oid < firstUserOid
 const isEnum: Test = (d) => d.kind === 'type' && d.form === 'enum'
+const isNondeterministic: Test = (d) => d.kind === 'collation' && d.nondeterministic === true
 
 export class Catalog {
   /** Grows with every change; equal versions mean equal catalogs. */
@@ -100,12 +102,13 @@ export class Catalog {
       }
   }
 
-  /** Whether the other snapshot has the same user functions and extensions, and the same enums and domains. */
+  /** Whether the other snapshot has the same user functions, extensions and collations, and the same enums and domains. */
   sameRoutines(other: Catalog): boolean {
     const { function: functions, extension } = other.#tables
     return (
       this.#tables.function === functions &&
       this.#tables.extension === extension &&
+      this.#tables.collation === other.#tables.collation &&
       this.#valueTypes() === other.#valueTypes()
     )
   }
@@ -192,6 +195,15 @@ export class Catalog {
   }
   extensions(): Iterable<ExtensionDescriptor> {
     return this.#tables.extension.values() as Iterable<ExtensionDescriptor>
+  }
+  collations(): Iterable<CollationDescriptor> {
+    return this.#tables.collation.values() as Iterable<CollationDescriptor>
+  }
+  get hasNondeterministicCollation(): boolean {
+    return this.#tables.collation.where(isNondeterministic).length > 0
+  }
+  collation(oid: number): CollationDescriptor | undefined {
+    return this.#tables.collation.get(oid) as CollationDescriptor | undefined
   }
   publications(): Iterable<PublicationDescriptor> {
     return this.#tables.publication.values() as Iterable<PublicationDescriptor>

@@ -6,7 +6,7 @@ import { lowerCase } from '../types/string/letter-case.ts'
 import { trimBlanks } from '../types/string/text.ts'
 import type { Type, TypeLookup } from '../types/type.ts'
 import type { Catalog } from './catalog.ts'
-import { icuCompare, isIcu } from './collations.ts'
+import { effectiveCollation, icuCompare, localeOf } from './collations.ts'
 
 export type Compare = Type['compare']
 
@@ -17,7 +17,7 @@ export function collatedOrder(
   oid: number,
   collation: number,
 ): Compare | undefined {
-  const type = types.type(oid)
+  const type = types.type(oid, collation)
   if (type.kind === 'd') return collatedOrder(catalog, types, type.base, collation)
   if (type.kind === 'c') {
     const columns = catalog.relation(type.relation)?.columns.filter(({ dropped }) => !dropped) ?? []
@@ -28,8 +28,11 @@ export function collatedOrder(
     const element = compare && { compare }
     return element && ((a, b) => compareArrays(a, b, element))
   }
-  if (type.category !== 'S' || !isIcu(collation)) return undefined
-  const compare = icuCompare(collation)
+  if (type.category !== 'S') return undefined
+  // Names have the collation "C" unless another is given.
+  const locale = localeOf(catalog, type.name === 'name' ? collation : effectiveCollation(catalog, collation))
+  if (locale === undefined) return undefined
+  const compare = icuCompare(locale)
   const normalize = oid === bpcharOid ? trimBlanks : oid === citextOid ? lowerCase : undefined
   if (normalize === undefined) return (a, b) => compare(a, b) || type.compare(a, b)
   return (a, b) => compare(normalize(a), normalize(b)) || type.compare(a, b)

@@ -1,10 +1,11 @@
 /**
- * Collations: names, oids and order. "default", "C" and "POSIX" order by code point; the others use the runtime's ICU.
+ * Collations: names, oids and order. "C" and "POSIX" order by code point, "default" by the database's locale, and the others by the runtime's ICU.
  *
- * All are deterministic: texts are equal only if their bytes are. Hashing, grouping, unique constraints and index lookups
- * by equality therefore ignore collations.
+ * Under a deterministic collation, texts are equal only if their bytes are. For the others, see collation-folding.ts.
  */
+
 import { DbError } from '../../base/index.ts'
+import type { Catalog } from './catalog.ts'
 import { icuLocales } from './icu-locales.ts'
 
 export const defaultCollation = 100
@@ -37,19 +38,99 @@ function canonicalName(name: string): string {
   return regional?.name ?? name
 }
 
+export function findCollation(catalog: Catalog, name: string): number | undefined {
+  return [...catalog.collations()].find((collation) => collation.name === name)?.oid ?? oids.get(canonicalName(name))
+}
+
 /** Returns the oid of a collation. Throws undefined_object. */
-export function collationNamed(name: string): number {
-  const oid = oids.get(canonicalName(name))
+export function collationNamed(catalog: Catalog, name: string): number {
+  const oid = findCollation(catalog, name)
   if (oid === undefined) throw new DbError('undefined_object', `collation "${name}" for encoding "UTF8" does not exist`)
   return oid
 }
 
-export function collationName(oid: number): string | undefined {
-  return names.get(oid)
+export function collationName(catalog: Catalog, oid: number): string | undefined {
+  return names.get(oid) ?? catalog.collation(oid)?.name
 }
 
+/** Replaces "default" with the collation of the database's locale, if that is not C. */
+export function effectiveCollation(catalog: Catalog, collation: number): number {
+  return collation === defaultCollation
+    ? (catalog.database(catalog.databaseOid)?.locale?.collation ?? collation)
+    : collation
+}
+
+/** The keywords of ICU's older notation, such as de@collation=phonebook, and the keys and values of BCP 47. */
+const keywords: Readonly<Record<string, string>> = {
+  collation: 'co',
+  colnumeric: 'kn',
+  colcasefirst: 'kf',
+  colstrength: 'ks',
+  colalternate: 'ka',
+  yes: 'true',
+  no: 'false',
+  phonebook: 'phonebk',
+  traditional: 'trad',
+  primary: 'level1',
+  secondary: 'level2',
+  tertiary: 'level3',
+}
+
+/** Returns the BCP 47 tag of a libc or ICU locale name, or undefined for code point order. Throws invalid_parameter_value. */
+export function orderingLocale(name: string): string | undefined {
+  if (/^(C|POSIX)(\.utf-?8)?$/i.test(name)) return undefined
+  const [base, options = ''] = name.split('@')
+  const extension = options.includes('=')
+    ? `-u-${options
+        .toLowerCase()
+        .split(/[;=]/)
+        .map((word) => keywords[word] ?? word)
+        .join('-')}`
+    : ''
+  const tag = (base.replace(/\.utf-?8$/i, '').replaceAll('_', '-') || 'und') + extension
+  const invalid = (hint: string): DbError =>
+    new DbError('invalid_parameter_value', `invalid or unsupported locale name: "${name}"`, { hint })
+  try {
+    Intl.getCanonicalLocales(tag)
+  } catch {
+    throw invalid('Use a name such as de_DE.UTF-8, de-DE or und-u-kn-true.')
+  }
+  if (!icuLocales.includes(tag.split('-')[0].toLowerCase())) throw invalid('pg_collation lists the languages.')
+  if (/-u-(.*-)?k[bchkrv](-|$)/.test(tag)) throw invalid('The supported keys are co, ka, kf, kn and ks.')
+  return tag
+}
+
+/** Returns the built-in collation of a database's locale, or undefined for code point order. */
+export function collationOfLocale(name: string): number | undefined {
+  const tag = orderingLocale(name)
+  if (tag?.includes('-u-'))
+    throw new DbError('feature_not_supported', `the locale of a database cannot have options: "${name}"`, {
+      hint: 'Use CREATE COLLATION, and name it on the columns.',
+    })
+  return (
+    (tag &&
+      (oids.get(`${tag}-x-icu`) ??
+        oids.get(canonicalName(tag.replace('-', '_'))) ??
+        oids.get(`${tag.split('-')[0].toLowerCase()}-x-icu`))) ||
+    undefined
+  )
+}
+
+export const builtinLocale = (collation: number): string | undefined => icuLocales[collation - firstIcuCollation]
+
+/** Returns the BCP 47 tag of a collation, or undefined for code point order. */
+export function localeOf(catalog: Catalog, collation: number): string | undefined {
+  const own = catalog.collation(collation)
+  return own === undefined ? builtinLocale(collation) : orderingLocale(own.locale)
+}
+
+/** True also for every collation of CREATE COLLATION. */
 export function isIcu(collation: number): boolean {
   return collation >= firstIcuCollation
+}
+
+export function isNondeterministic(catalog: Catalog, collation: number): boolean {
+  return catalog.collation(collation)?.nondeterministic === true
 }
 
 /** Whether two collations order texts alike. */
@@ -57,15 +138,21 @@ export function sameOrder(a: number, b: number): boolean {
   return a === b || !(isIcu(a) || isIcu(b))
 }
 
-const collators = new Map<number, Intl.Collator>()
+const collators = new Map<string, Intl.Collator>()
+const sensitivities: Readonly<Record<string, 'base' | 'accent'>> = { level1: 'base', level2: 'accent' }
 
 /** Returns ICU's comparison, which may report different texts as equal. */
-export function icuCompare(collation: number): (a: string, b: string) => number {
-  let collator = collators.get(collation)
+export function icuCompare(locale: string): (a: string, b: string) => number {
+  let collator = collators.get(locale)
   if (collator === undefined) {
+    // Intl reads only co, kf and kn from the tag.
+    const options = {
+      sensitivity: sensitivities[/-ks-(\w+)/.exec(locale)?.[1] ?? ''],
+      ignorePunctuation: /-ka-shifted/.test(locale) || undefined,
+    }
     // English has the root order. Without it, Intl falls back to the locale of the environment.
-    collator = new Intl.Collator([icuLocales[collation - firstIcuCollation], 'en'])
-    collators.set(collation, collator)
+    collator = new Intl.Collator([locale, locale.replace(/^.*?(?=-u-|$)/, 'en')], options)
+    if (collators.size < 1000) collators.set(locale, collator)
   }
   return collator.compare
 }

@@ -23,6 +23,7 @@ export const kinds = [
   'statistics',
   'eventDatabase',
   'publication',
+  'collation',
 ] as const
 export type Kind = (typeof kinds)[number]
 
@@ -36,6 +37,8 @@ export interface DatabaseDescriptor extends Named {
   readonly kind: 'database'
   readonly isTemplate: boolean
   readonly allowConnections: boolean
+  /** The default collation, with its name and provider as declared. Absent for C, and in databases of earlier releases. */
+  readonly locale?: { readonly name: string; readonly provider: 'c' | 'i'; readonly collation: number }
   /** Sessions at one node, superusers apart; undefined: any number. */
   readonly connectionLimit?: number
   readonly acl?: readonly string[]
@@ -156,6 +159,11 @@ export interface IndexColumn {
   readonly nullsFirst: boolean
   readonly opclass: number
   readonly collation: number
+  /** Entry layouts: see index-layout.ts. */
+  readonly byLength?: true
+  readonly pivots?: string
+  /** With `pivots`: the locale of a collation that is not built in. */
+  readonly locale?: string
 }
 
 /** The states of an online index build (jobs/index-build.ts). */
@@ -437,6 +445,18 @@ export interface ExtensionDescriptor extends Named {
   readonly kind: 'extension'
   readonly schema: number
   readonly version: string
+  /** The stored relations and functions that came with it. Some may have been dropped since. */
+  readonly members?: readonly number[]
+}
+
+export interface CollationDescriptor extends Named {
+  readonly kind: 'collation'
+  readonly schema: number
+  /** libc or ICU, as declared. ICU supplies the order of both. */
+  readonly provider: 'c' | 'i'
+  readonly locale: string
+  /** Texts that ICU compares as equal are equal. */
+  readonly nondeterministic?: true
 }
 
 export const publicationActions = ['insert', 'update', 'delete', 'truncate'] as const
@@ -533,6 +553,7 @@ export type Descriptor =
   | TriggerDescriptor
   | StatisticsDescriptor
   | PublicationDescriptor
+  | CollationDescriptor
 
 /** Returns the storage ids that a relation owns, apart from those of its indexes. */
 export function storagesOf({ storage, versionStorage }: RelationDescriptor): number[] {

@@ -44,6 +44,8 @@ export const extensions: ReadonlyMap<string, Extension> = new Map([
   ],
   ['hstore', { version: '1.8', comment: 'data type for storing sets of (key, value) pairs', first: 15_830 }],
   ['fuzzystrmatch', { version: '1.1', comment: 'determine similarities and distance between strings', first: 15_970 }],
+  ['btree_gin', { version: '1.3', comment: 'support for indexing common datatypes in GIN' }],
+  ['ltree', { version: '1.2', comment: 'data type for hierarchical tree-like structures', first: 16_000 }],
 ])
 
 /** The name of the extension that an object of the data files belongs to. */
@@ -75,6 +77,8 @@ const missing = /^(pgp_|(de)?armor$)/
 
 /** Why a function that a user may expect is not there. */
 export function missingHint(name: string): string | undefined {
+  if (name === 'create_hypertable' || name === 'by_range')
+    return "Declare a time series instead: CREATE TABLE … WITH (time_column = 'time'), or ALTER TABLE … SET (time_column = 'time')."
   if (name.startsWith('st_'))
     return 'ST_ functions need CREATE EXTENSION postgis, a subset of PostGIS. \\df st_* lists its functions and their argument types.'
   return missing.test(name)

@@ -27,7 +27,7 @@ const mostChanges = 128
 /** What an object is found by: its name within its schema, where it has one. Extensions are no part of theirs. */
 export function nameOf(d: Descriptor): string {
   const { schema, name } = d as { schema?: number; name: string }
-  return schema === undefined || d.kind === 'extension' ? name : `${schema}.${name}`
+  return schema === undefined || d.kind === 'extension' || d.kind === 'collation' ? name : `${schema}.${name}`
 }
 
 function baseOf(map: ReadonlyMap<Identity, Descriptor>): Base {

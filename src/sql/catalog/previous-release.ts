@@ -4,7 +4,8 @@
  * It checks against a list of everything that the previous release knows, so a new field, expression kind, built-in object,
  * setting or parameter is gated without being named here. tools/previous-release.ts generates data/previous-release.json.
  */
-import { firstUserOid } from '../types/oids.ts'
+import { firstUserOid, geographyOid, geometryOid } from '../types/oids.ts'
+import { parseGeometry } from '../types/spatial/geometry-type.ts'
 import known from './data/previous-release.json' with { type: 'json' }
 import { type Descriptor, systemSettingsOid } from './descriptors.ts'
 
@@ -46,7 +47,20 @@ function newBuiltin(field: string, oid: unknown): string | undefined {
   return isKnown ? undefined : `the built-in ${field === 'func' ? 'function' : 'object'} with OID ${oid}`
 }
 
+const spatialTypes: readonly unknown[] = [geometryOid, geographyOid]
+const spatialArrays: readonly unknown[] = [14_003, 14_004]
+
+/** Whether a column, domain or expression declares Z or M coordinates, or is a constant with them. */
+function hasHigherDimensions({ type, base, typmod, text }: Readonly<Record<string, unknown>>): boolean {
+  const isScalar = spatialTypes.includes(base ?? type)
+  if (!isScalar && !spatialArrays.includes(base ?? type)) return false
+  if (typeof typmod === 'number' && typmod > 0 && (typmod & 3) !== 0) return true
+  return isScalar && typeof text === 'string' && parseGeometry(text).dimensions !== 0
+}
+
 function newField(field: string, value: unknown): string | undefined {
+  if (typeof value === 'object' && value !== null && hasHigherDimensions(value as Record<string, unknown>))
+    return 'a geometry with Z or M coordinates'
   if (field === '') return undefined
   if (!Object.hasOwn(knownFields, field)) return `a definition with "${field}"`
   const values = knownFields[field]

@@ -1,6 +1,8 @@
 /** Types by oid: the built-in ones, and users' made from the catalog once per descriptor. */
+
 import { DbError } from '../../base/index.ts'
 import type { RangeType } from '../types/container/range.ts'
+import { firstUserOid } from '../types/oids.ts'
 import {
   arrayTypeOf,
   builtinTypes,
@@ -12,6 +14,8 @@ import {
 } from '../types/registry.ts'
 import type { Type, TypeLookup } from '../types/type.ts'
 import type { Catalog } from './catalog.ts'
+import { withFolding } from './collation-folding.ts'
+import { isNondeterministic, localeOf } from './collations.ts'
 import type { TypeDescriptor } from './descriptors.ts'
 
 const made = new WeakMap<TypeDescriptor, { readonly type: Type; readonly innermost: TypeDescriptor }>()
@@ -33,7 +37,9 @@ export class CatalogTypes implements TypeLookup {
     this.#catalog = catalog
   }
 
-  type(oid: number): Type {
+  type(oid: number, collation = 0): Type {
+    if (collation >= firstUserOid && isNondeterministic(this.#catalog(), collation))
+      return withFolding(this, this.type(oid), localeOf(this.#catalog(), collation)!)
     const builtin = builtinTypes.get(oid)
     if (builtin !== undefined) return builtin
     const descriptor = this.#catalog().type(oid)
@@ -76,7 +82,7 @@ export class CatalogTypes implements TypeLookup {
             this.#catalog()
               .relationOf(d.relation!)
               .columns.filter((c) => !c.dropped)
-              .map((c) => ({ name: c.name, type: this.type(c.type), typmod: c.typmod })) as never,
+              .map((c) => ({ name: c.name, type: this.type(c.type, c.collation), typmod: c.typmod })) as never,
         )
     }
   }

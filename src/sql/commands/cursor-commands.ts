@@ -1,10 +1,12 @@
 /** DECLARE, FETCH, MOVE, CLOSE: cursors are portals with a name. */
+
 import { DbError, END, type Step, WAIT, YIELD } from '../../base/index.ts'
 import type { Timer } from '../../io/index.ts'
 import { ParameterTypes } from '../bind/context.ts'
 import { bindSelectNode } from '../bind/select.ts'
 import { makePlan } from '../plan/plan.ts'
 import type { Identity, PreparedStatements, RoutineContext, StatementLifecycle, Waiting } from '../session/contexts.ts'
+import type { Variables } from '../session/modules.ts'
 import { withKeys } from '../session/portals/current-row.ts'
 import { type Cursor, cursorNamed, openCursor, type Passage } from '../session/portals/cursor.ts'
 import { type Command, type CommandTable, PlainPortal } from '../session/portals/utility-portal.ts'
@@ -20,7 +22,7 @@ const cursorScroll = 0x2
 const cursorNoScroll = 0x4
 const cursorHold = 0x20
 
-function* declare(session: RoutineContext & Identity, node: any, text: string): Command {
+function* declare(session: RoutineContext & Identity, node: any, text: string, bound?: Variables): Command {
   const name: string = node.portalname
   const held = (node.options & cursorHold) !== 0
   if (held) requireUnrestricted(session, 'create a cursor WITH HOLD')
@@ -29,7 +31,7 @@ function* declare(session: RoutineContext & Identity, node: any, text: string): 
   if (session.portals.has(name)) throw new DbError('duplicate_cursor', `cursor "${name}" already exists`)
   const scroll = (node.options & cursorScroll) !== 0 || ((node.options & cursorNoScroll) !== 0 ? false : undefined)
   const make = () => {
-    const context = session.bindContext(text, new ParameterTypes([], false))
+    const context = session.bindContext(text, bound?.parameters ?? new ParameterTypes([], false))
     const query = bindSelectNode(context, undefined, node.query, true)
     if (query.marks.length > 0 && (scroll === true || held))
       throw new DbError(
@@ -39,7 +41,7 @@ function* declare(session: RoutineContext & Identity, node: any, text: string): 
       )
     return makePlan(context, withKeys(session.catalog, query), session.tables, session.tableRows)
   }
-  const cursor = yield* openCursor(session, make, [], { scroll, held, text })
+  const cursor = yield* openCursor(session, make, bound?.values ?? [], { scroll, held, text })
   session.portals.set(name, cursor)
   // Rows of a cursor that outlives its transaction are all read now.
   if (held) yield* cursor.readAll()

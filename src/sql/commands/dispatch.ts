@@ -25,7 +25,7 @@ import { executePortal, prepareCommands } from './prepare-commands.ts'
 import { setCommands } from './set-commands.ts'
 import { transactionCommands } from './transaction-commands.ts'
 
-const commands: CommandTable = {
+const commands: Record<string, CommandTable[string]> = {
   ...transactionCommands,
   ...setCommands,
   ...prepareCommands,
@@ -34,6 +34,11 @@ const commands: CommandTable = {
   ...maintenanceCommands,
   ...ddlCommands,
   ExplainStmt: { transactional: 'inside', writes: false, run: explainCommand, fields: explainFields },
+}
+
+/** Adds the commands of a higher layer. A key such as "AlterOwnerStmt OBJECT_SUBSCRIPTION" takes one kind of object. */
+export function registerCommands(table: CommandTable): void {
+  Object.assign(commands, table)
 }
 
 /** Allowed in a read-only transaction, but not on a standby. */
@@ -65,7 +70,8 @@ export function utilityPortal(
   if (kind === 'ExecuteStmt') return executePortal(session, inner, text, last)
   if (kind === 'FetchStmt') return fetchPortal(session, inner, last)
   if (kind === 'CopyStmt') return copyPortal(session, inner, whole, last)
-  const entry = commands[kind]
+  const entry =
+    commands[`${kind} ${inner.objectType ?? inner.removeType ?? inner.renameType ?? inner.kind}`] ?? commands[kind]
   if (entry === undefined) throw new DbError('feature_not_supported', `${describe(kind)} is not supported`)
   return new UtilityPortal(session, node, text, last, entry.transactional, entry.fields?.(session, inner), () => {
     if (session.database.inRecovery && (entry.writes || primaryOnly.has(kind))) throw readOnlyStandby(describe(kind))

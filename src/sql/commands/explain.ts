@@ -1,4 +1,5 @@
 /** EXPLAIN: the plan as text or JSON; with ANALYZE it is run and counted. */
+
 import { DbError } from '../../base/index.ts'
 import { ParameterTypes, planWays } from '../bind/context.ts'
 import { makePlan } from '../plan/plan.ts'
@@ -14,6 +15,7 @@ import type { Field } from '../session-api.ts'
 import { jsonOid } from '../types/oids.ts'
 import { builtinType } from '../types/registry.ts'
 import { consistencyLines, consistencyOf } from './explain-consistency.ts'
+import { explainXml, explainYaml } from './explain-formats.ts'
 import { instrument } from './instrument.ts'
 import { PlanReport, type ReportOptions } from './plan-report.ts'
 
@@ -25,7 +27,7 @@ interface Options extends ReportOptions {
   summary: boolean
   settings: boolean
   consistency: boolean
-  format: 'text' | 'json'
+  format: 'text' | 'json' | 'xml' | 'yaml'
 }
 
 const switches = [
@@ -48,13 +50,8 @@ function optionsOf(node: any): Options {
     const { defname, arg } = o.DefElem
     const text = String(arg?.String?.sval ?? arg?.Boolean?.boolval ?? arg?.Integer?.ival ?? 'true').toLowerCase()
     if (defname === 'format') {
-      if (text !== 'text' && text !== 'json') {
-        if (text !== 'xml' && text !== 'yaml')
-          throw new DbError('invalid_parameter_value', `unrecognized value for EXPLAIN option "format": "${text}"`)
-        throw new DbError('feature_not_supported', `EXPLAIN format ${text} is not supported`, {
-          hint: 'Use TEXT or JSON.',
-        })
-      }
+      if (text !== 'text' && text !== 'json' && text !== 'xml' && text !== 'yaml')
+        throw new DbError('invalid_parameter_value', `unrecognized value for EXPLAIN option "format": "${text}"`)
       format = text
     } else if (!switches.includes(defname))
       throw new DbError('syntax_error', `unrecognized EXPLAIN option "${defname}"`)
@@ -106,9 +103,7 @@ export function* explainCommand(session: DdlContext, node: any, text: string, gi
     started = session.clock.monotonicMicros()
     const context = session.bindContext(statement?.text ?? text, parameters)
     const bound = bindQueryNode(context, query)
-    const general = makePlan(context, bound, session.tables, session.tableRows, true)
-    if ((statement ?? given) === undefined || !general.builder.wantsValues) return general
-    parameters.values = values
+    if ((statement ?? given) !== undefined) parameters.values = values
     return makePlan(context, bound, session.tables, session.tableRows, true)
   }
   const plan = options.analyze ? yield* lockedPlan(session, make) : make()
@@ -130,12 +125,14 @@ export function* explainCommand(session: DdlContext, node: any, text: string, gi
   const times: [string, number][] = []
   if (options.summary) times.push(['Planning Time', (planned - started) / 1000])
   if (options.summary && options.analyze) times.push(['Execution Time', (done - planned) / 1000])
-  if (options.format === 'json') {
+  if (options.format !== 'text') {
     const all: Record<string, unknown> = { Plan: report.json(), ...remote }
     if (options.settings) all.Settings = Object.fromEntries(settings)
     if (options.consistency) all.Consistency = consistency
     for (const [label, time] of times) all[label] = Number(time.toFixed(3))
-    return { tag: 'EXPLAIN', rows: [[JSON.stringify([all], undefined, 2)]] }
+    const json = JSON.stringify([all], undefined, 2)
+    const write = options.format === 'xml' ? explainXml : explainYaml
+    return { tag: 'EXPLAIN', rows: [[options.format === 'json' ? json : write(JSON.parse(json)[0])]] }
   }
   const lines = [...report.text(), ...consistencyLines(consistency)]
   if (settings.length > 0) lines.push(`Settings: ${settings.map(([name, value]) => `${name} = '${value}'`).join(', ')}`)

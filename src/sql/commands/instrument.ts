@@ -70,6 +70,12 @@ export function instrument(roots: readonly Operator[], clock: Clock, timing = tr
       if (step === ROW || step === END) starting = false
       return step
     }
+    const skip = operator.skip.bind(operator)
+    operator.skip = (rows) => {
+      const skipped = skip(rows)
+      c.rows += skipped
+      return skipped
+    }
     const { batches } = operator
     if (batches !== undefined) {
       const [start, nextBatch] = [batches.start.bind(batches), batches.next.bind(batches)]

@@ -25,6 +25,7 @@ import { oncePerRow, type RowEval } from '../execute/journal.ts'
 import { PartitionRouter } from '../execute/modify/partition-router.ts'
 import type { RowWriter } from '../execute/modify/row-writer.ts'
 import { forEachPrefetched, windowBytes, windowRows } from '../execute/prefetch.ts'
+import { Progress } from '../execute/progress.ts'
 import { isDry, type SequenceValue, speculationOf } from '../execute/speculation.ts'
 import { checkedInput } from '../execute/user-calls.ts'
 import { compile } from '../plan/expressions/compile.ts'
@@ -35,9 +36,11 @@ import type { Planning, StatementContext, StatementLifecycle } from '../session/
 import { lockTable } from '../session/transaction/table-locks.ts'
 import type { Portal, RowSink } from '../session-api.ts'
 import { bpcharOid, textOid, varcharOid } from '../types/oids.ts'
-import { TextSlice, TextType } from '../types/string/text.ts'
+import { decodeUtf8 } from '../types/string/code-points.ts'
+import { TextType } from '../types/string/text.ts'
 import type { Type, Value } from '../types/type.ts'
 import { rowBytes } from '../types/value-bytes.ts'
+import { ValueSlice } from '../types/value-slice.ts'
 import { BinaryReader } from './binary-reader.ts'
 import { CsvReader } from './csv-reader.ts'
 import {
@@ -86,7 +89,7 @@ export class CopyIn implements Portal {
   #plain: RecordReader | undefined
   #cellParsers: readonly (CellParser | undefined)[] = []
   /** Of columns whose text goes into the row as it stands. */
-  #slices: readonly (TextSlice | undefined)[] = []
+  #slices: readonly (ValueSlice | undefined)[] = []
   #binary: BinaryReader | undefined
   #state: 'new' | 'reading' | 'ending' | 'checking' | 'committing' = 'new'
   #writer!: RowWriter
@@ -103,7 +106,7 @@ export class CopyIn implements Portal {
   #locking: Generator<Step, void, void> | undefined
   #checks: Generator<Step, void, void> | undefined
   #timer: Timer | undefined
-  #rows = 0
+  #progress!: Progress
   #headerDone = false
   /** Rows above the table's committed ones are written at once, without locks or look-ups. */
   #appends = false
@@ -193,6 +196,7 @@ export class CopyIn implements Portal {
     this.#x = new Execution(builder.registers, [], tx, session)
     this.#x.slowDown(builder.pace)
     builder.running = this.#x
+    this.#progress = new Progress(tx, 'copy', 'COPY FROM', this.#relation.oid)
     this.#openReader()
     this.#slices = this.#passedOn()
     if (this.#relation.partitioning !== undefined) {
@@ -204,6 +208,7 @@ export class CopyIn implements Portal {
     const { triggers } = writer.options
     this.#begun = triggers
     this.#appends = writer.appendable && triggers === undefined && this.#parts === undefined
+    writer.onRepeatedRow = (x, { values, line }) => this.#locate(writer.duplicate(x, values, access.primary), '', line)
     this.#running = this.#statement(triggers)
     this.#state = 'reading'
     return END
@@ -221,7 +226,7 @@ export class CopyIn implements Portal {
   }
 
   /** Texts that nobody looks at on their way into the row need not become strings. */
-  #passedOn(): (TextSlice | undefined)[] {
+  #passedOn(): (ValueSlice | undefined)[] {
     const { generated, checks, indexes, unordered, exclusions, belongs, triggers, access } = this.#writer.options
     const seen =
       [generated, checks, indexes, unordered, exclusions].some((list) => list.length > 0) ||
@@ -233,7 +238,7 @@ export class CopyIn implements Portal {
     if (seen || (this.#options.format !== 'csv' && this.#options.null !== '\\N')) return []
     return this.#columns.map((c, i) =>
       this.#types[i] instanceof TextType && passesAsciiOn.has(c.type) && !access.keyColumns.includes(c.number)
-        ? new TextSlice()
+        ? new ValueSlice()
         : undefined,
     )
   }
@@ -243,8 +248,8 @@ export class CopyIn implements Portal {
     let found = false
     for (const c of this.#columns) {
       const value = values[c.number - 1]
-      if (!(value instanceof TextSlice)) continue
-      values[c.number - 1] = value.toString()
+      if (!(value instanceof ValueSlice)) continue
+      values[c.number - 1] = decodeUtf8(value.bytes, value.start, value.end)
       found = true
     }
     return found
@@ -285,6 +290,7 @@ export class CopyIn implements Portal {
     const bytes = this.#held?.bytes ?? chunk
     this.#held = undefined
     this.#wantedBytes = 0
+    this.#progress.bytes += bytes.length
     if (bytes.length > 0) (this.#binary ?? this.#reader!).push(bytes)
   }
 
@@ -317,6 +323,10 @@ export class CopyIn implements Portal {
       }
       this.#running = undefined
       if (x.tick()) return YIELD
+      if (this.#appends && x.tx.overlay.backlog !== undefined && this.#writer.claimTail(x) === WAIT) {
+        this.#session.blocker = x.blocker
+        return WAIT
+      }
       const sequences = this.#appends || speculation === undefined ? undefined : []
       let values: Value[] | undefined
       let kept = false
@@ -340,6 +350,7 @@ export class CopyIn implements Portal {
       this.#unfinished = undefined
       this.#defaulted = 0
       if (kept) this.#add(values!, sequences)
+      else if (values !== undefined) this.#progress.excluded++
       if (values !== undefined) continue
       if (this.#state === 'reading' || this.#queue.length === 0) return this.#wantMore()
       this.#writeQueue()
@@ -349,9 +360,9 @@ export class CopyIn implements Portal {
   #add(values: Value[], sequences: readonly SequenceValue[] | undefined): void {
     const x = this.#x
     const writer = this.#writer
-    if (this.#appends && writer.append(x, values, writer.keyView(x, values))) {
+    if (this.#appends && writer.append(x, values, writer.keyView(x, values), this.#line)) {
       checkParentsLater(x, writer.options.access, values, undefined)
-      this.#rows++
+      this.#progress.done++
       return
     }
     this.#settle(values)
@@ -595,7 +606,7 @@ export class CopyIn implements Portal {
     checkParentsLater(x, writer.options.access, values, undefined)
     if (this.#begun?.keeps) yield* this.#begun.keep(x, 'insert', undefined, values)
     if (triggers !== undefined) yield* triggers.after(x, 'insert', undefined, values)
-    if (!isDry(x)) this.#rows++
+    if (!isDry(x)) this.#progress.done++
   }
 
   copyDone(): Step {
@@ -632,7 +643,7 @@ export class CopyIn implements Portal {
       const { done, value } = this.#checks.next()
       if (!done) return value
       this.#timer?.cancel()
-      this.tag = `COPY ${this.#rows}`
+      this.tag = `COPY ${this.#progress.done}`
       this.#state = 'committing'
     }
     if (this.#last && this.#session.finishImplicit() === WAIT) return WAIT
@@ -643,6 +654,7 @@ export class CopyIn implements Portal {
     return this.#session.ready()
   }
   close(): void {
+    if (this.#state !== 'new') this.#progress.end()
     this.#timer?.cancel()
     this.#checks?.return()
     this.#running?.return()

@@ -7,6 +7,8 @@ export class CsvReader implements RecordReader {
   readonly #options: CopyOptions
   readonly #forceNotNull: readonly boolean[]
   readonly #forceNull: readonly boolean[]
+  readonly #plainQuoted: Uint8Array
+  readonly #plainUnquoted: Uint8Array
   readonly #lineEnds = new LineEnds()
   #buffer: Buffer = Buffer.alloc(0)
   #at = 0
@@ -22,6 +24,8 @@ export class CsvReader implements RecordReader {
 
   constructor(options: CopyOptions, names: readonly string[]) {
     this.#options = options
+    this.#plainQuoted = plainBytesExcept(options.quote, options.escape)
+    this.#plainUnquoted = plainBytesExcept(options.quote, options.delimiter)
     this.#forceNotNull = names.map((n) => options.forceNotNull.includes(n))
     this.#forceNull = names.map((n) => options.forceNull.includes(n))
   }
@@ -46,16 +50,16 @@ export class CsvReader implements RecordReader {
     const { first } = this.#lineEnds
     if (this.#finished || first === '' || first === '\r') return false
     const b = this.#buffer
+    const { length } = b
     const delimiter = this.#options.delimiter.charCodeAt(0)
     const quote = this.#options.quote.charCodeAt(0)
-    const escapeWith = this.#options.escape.charCodeAt(0)
     let i = this.#at
     let count = 0
     for (; count < maxCells - 1; i++) {
       const isQuoted = b[i] === quote
       const start = isQuoted ? ++i : i
-      const stop = isQuoted ? escapeWith : delimiter
-      while (i < b.length && b[i] !== stop && b[i] !== quote && b[i] > carriageReturn && b[i] < 128) i++
+      const isPlain = isQuoted ? this.#plainQuoted : this.#plainUnquoted
+      while (i < length && isPlain[b[i]] === 1) i++
       const mayBeNull = isQuoted ? this.#forceNull[count] : !this.#forceNotNull[count]
       this.starts[count] = mayBeNull && this.#isNullText(start, i) ? -1 : start
       this.ends[count++] = i
@@ -150,6 +154,13 @@ export class CsvReader implements RecordReader {
     }
     return out
   }
+}
+
+/** Returns a table with 1 for each ASCII byte above the line ends, other than the marks. */
+function plainBytesExcept(...marks: string[]): Uint8Array {
+  const table = new Uint8Array(256).fill(1, carriageReturn + 1, 128)
+  for (const mark of marks) table[mark.charCodeAt(0)] = 0
+  return table
 }
 
 /** Counts the line breaks within a record as PostgreSQL does: its CRs, or its LFs once a line has ended in a bare LF. */

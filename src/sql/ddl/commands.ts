@@ -4,6 +4,7 @@ import { grantCommands } from './access/grants.ts'
 import { ownershipCommands } from './access/ownership.ts'
 import { policyCommands } from './access/policies.ts'
 import { roleCommands } from './access/roles.ts'
+import { collationCommands } from './collations.ts'
 import type { CommandTable } from './context.ts'
 import { alterSystemCommands } from './database/alter-system.ts'
 import { databaseCommands } from './database/databases.ts'
@@ -19,6 +20,7 @@ import { ruleCommands } from './routine/rules.ts'
 import { triggerCommands } from './routine/triggers.ts'
 import { sequenceCommands } from './sequences.ts'
 import { alterTableCommands } from './table/alter-table.ts'
+import { invalidationCommands } from './table/invalidate-constraints.ts'
 import { statisticsCommands } from './table/statistics.ts'
 import { tableCommands } from './table/tables.ts'
 import { typeCommands } from './type/types.ts'
@@ -47,4 +49,6 @@ export const ddlCommands: CommandTable = {
   ...ruleCommands,
   ...statisticsCommands,
   ...publicationCommands,
+  ...collationCommands,
+  ...invalidationCommands,
 }

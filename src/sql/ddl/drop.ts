@@ -21,6 +21,7 @@ import { relationWords } from '../plan/query-privileges.ts'
 import type { Expr, Query } from '../query.ts'
 import { dropPolicy, policiesReading, policyWords, removePolicy } from './access/policies.ts'
 import { requireDroppable, requireSchemaOwner, typeWords } from './access/privileges.ts'
+import { dropCollation } from './collations.ts'
 import {
   type Command,
   type CommandTable,
@@ -520,6 +521,7 @@ function* dropSchema(
   )
   const functions = [...catalog.functions()].filter((f) => f.schema === schema.oid && !isConstructor(f))
   const extensions = [...catalog.extensions()].filter((e) => e.schema === schema.oid)
+  const collations = [...catalog.collations()].filter((c) => c.schema === schema.oid)
   // Those of its own tables go with them.
   const statistics = [...session.catalog.statisticsObjects()].filter(
     ({ object, table }) => object.schema === schema.oid && table.schema !== schema.oid,
@@ -529,6 +531,7 @@ function* dropSchema(
     ...relations.filter((r) => !parts(r)).map((r) => ({ oid: r.oid, words: describeRelation(session, r) })),
     ...types.map((t) => ({ oid: t.oid, words: `type ${t.name}` })),
     ...functions.map((f) => ({ oid: f.oid, words: functionWords(session, f) })),
+    ...collations.map((c) => ({ oid: c.oid, words: `collation ${c.name}` })),
     ...extensions.map((e) => ({ oid: e.oid, words: `extension ${e.name}` })),
     ...statistics.map(({ object }) => ({ oid: object.oid, words: statisticsWords(session, object) })),
   ]
@@ -557,6 +560,7 @@ function* dropSchema(
   for (const f of functions) session.change('function', f.oid, undefined)
   for (const t of types) yield* dropTypeUsers(session, t, what, true, going)
   for (const t of types) forgetType(session, session.catalog.type(t.oid))
+  for (const c of collations) dropCollation(session, c)
   session.change('schema', schema.oid, undefined)
 }
 

@@ -9,6 +9,7 @@
  *
  * Not here: keeping readers and writers of rows away, which each command does (context.ts); why (docs/decisions/ddl-locking.md).
  */
+
 import { type Step, WAIT, YIELD } from '../../base/index.ts'
 import { accessExclusive, accessShare, keyText, textKey } from '../../transaction/index.ts'
 import { usesOf } from '../bind/dependencies.ts'
@@ -22,6 +23,7 @@ import { awaited } from '../execute/awaited.ts'
 import { lastOf } from '../session/database/catalog-sync.ts'
 import { granted, lockKeys } from '../session/transaction/table-locks.ts'
 import { firstUserOid } from '../types/oids.ts'
+import { collationsIn } from './collations.ts'
 import { type Command, type DdlContext, Outdated } from './context.ts'
 
 /** Runs a command that changes the catalog, as if it came after all that have committed. */
@@ -135,7 +137,8 @@ function lockOf(catalog: Catalog, oid: number): string | undefined {
   const [relation, type] = [catalog.relation(oid), catalog.type(oid)]
   const whole = relation?.index?.table ?? type?.relation ?? type?.element
   if (whole !== undefined) return lockOf(catalog, whole)
-  const object = relation ?? type ?? catalog.function(oid) ?? catalog.role(oid) ?? catalog.extension(oid)
+  const object =
+    relation ?? type ?? catalog.function(oid) ?? catalog.role(oid) ?? catalog.extension(oid) ?? catalog.collation(oid)
   return object && String(oid)
 }
 
@@ -146,6 +149,7 @@ function* namedBy(catalog: Catalog, d: Descriptor): Iterable<number | undefined>
   yield 'owner' in d ? d.owner : d.oid
   if ('schema' in d) yield d.schema
   if ('acl' in d) for (const { grantee } of parseAcl(catalog, d.acl ?? [])) yield grantee
+  if ([...catalog.collations()].length > 0) yield* collationsIn(d).filter((oid) => oid >= firstUserOid)
   if (d.kind === 'role') yield* d.memberOf
   if (d.kind === 'type') yield* [d.base, d.subtype]
   if (d.kind === 'function') yield* [d.result, d.aggregate?.step, d.aggregate?.final, d.aggregate?.state]

@@ -57,6 +57,7 @@ const names: Record<Kind, ReadonlySet<string>> = {
     'pages_per_range',
     'autosummarize',
     'fastupdate',
+    'buffering',
     'gin_pending_list_limit',
   ]),
   column: new Set(['n_distinct', 'n_distinct_inherited']),

@@ -195,7 +195,9 @@ function checkReplace(session: DdlContext, before: RelationDescriptor, columns: 
       )
     }
     if (!sameOrder(c.collation, columns[i].collation)) {
-      const [from, to] = [c, columns[i]].map(({ collation }) => collationName(collation || defaultCollation))
+      const [from, to] = [c, columns[i]].map(({ collation }) =>
+        collationName(session.catalog, collation || defaultCollation),
+      )
       throw new DbError(
         'invalid_table_definition',
         `cannot change collation of view column "${c.name}" from "${from}" to "${to}"`,
@@ -204,7 +206,7 @@ function checkReplace(session: DdlContext, before: RelationDescriptor, columns: 
   })
 }
 
-function* createTableAs(session: DdlContext, node: any, text: string): Command {
+function* createTableAs(session: DdlContext, node: any, text: string, bound?: Variables): Command {
   const { into } = node
   const materialized = node.objtype === 'OBJECT_MATVIEW'
   const what = materialized ? 'CREATE MATERIALIZED VIEW' : 'CREATE TABLE AS'
@@ -220,7 +222,7 @@ function* createTableAs(session: DdlContext, node: any, text: string): Command {
   const { ExecuteStmt: execute } = node.query
   const source =
     execute === undefined
-      ? sent(node.query, text, materialized ? none : session.procedures.variables)
+      ? sent(node.query, text, materialized ? none : (bound ?? session.procedures.variables))
       : yield* prepared(session, execute)
   const query = bindQuery(session, source, materialized ? undefined : session.procedures.transitions)
   const columns = columnsOf(

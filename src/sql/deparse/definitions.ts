@@ -11,7 +11,7 @@ import { relationEntry } from '../bind/from.ts'
 import { emptyQuery } from '../bind/select.ts'
 import { quoteIdentifier } from '../bind/type-name.ts'
 import type { Catalog } from '../catalog/catalog.ts'
-import { collationName, defaultCollation } from '../catalog/collations.ts'
+import { collationName, defaultCollation, effectiveCollation } from '../catalog/collations.ts'
 import {
   type Constraint,
   type ForeignAction,
@@ -74,12 +74,10 @@ export function deparseAlone(s: DeparseContext, e: Expr): string {
 
 /** pg_get_expr: what is in a column of type pg_node_tree, one expression or several. */
 export function expressionText(s: DeparseContext, tree: string, relation: number, pretty: boolean): string | null {
-  let value: Expr | Expr[]
-  try {
-    value = JSON.parse(tree)
-  } catch {
-    return null
-  }
+  // A rule's action is a query, and the defaults of a built-in function are stored as their text.
+  if (tree === '<>' || tree.startsWith('({QUERY')) return null
+  if (!/^(\{"|\[)/.test(tree)) return tree
+  const value: Expr | Expr[] = JSON.parse(tree)
   const r = relation === 0 ? undefined : s.catalog.relation(relation)
   if (r !== undefined && 'partition' in value) return partitionBound(s, r)
   const table = r?.index === undefined ? r : s.catalog.relation(r.index.table)
@@ -202,7 +200,8 @@ export function indexDefinition(s: DeparseContext, oid: number, column: number, 
   const columns = index.columns.map((c) => {
     let out = keyColumn(s, table, c, pretty)
     const natural = c.column > 0 ? table.columns[c.column - 1].collation : defaultCollation
-    if (c.collation !== 0 && c.collation !== natural) out += ` COLLATE "${collationName(c.collation)}"`
+    if (c.collation !== 0 && c.collation !== natural && c.collation !== effectiveCollation(s.catalog, natural))
+      out += ` COLLATE "${collationName(s.catalog, c.collation)}"`
     out += operatorClassText(s, c, index.method)
     if (index.method !== 'btree') return out
     if (c.descending) out += ` DESC${c.nullsFirst ? '' : ' NULLS LAST'}`

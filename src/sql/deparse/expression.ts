@@ -141,7 +141,7 @@ export function deparse(d: Deparser, e: Expr, implicit = false): string {
     case 'nextval':
       return `nextval('${relationName(d, e.sequence).replaceAll("'", "''")}'::regclass)`
     case 'collate':
-      return around(d, `${nested(d, e.arg, e, true)} COLLATE "${collationName(e.collation)}"`)
+      return around(d, `${nested(d, e.arg, e, true)} COLLATE "${collationName(d.context.names.catalog, e.collation)}"`)
   }
 }
 

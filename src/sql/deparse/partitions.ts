@@ -3,7 +3,7 @@
  * pg_get_partition_constraintdef.
  */
 
-import { collationName, defaultCollation } from '../catalog/collations.ts'
+import { collationName, defaultCollation, effectiveCollation } from '../catalog/collations.ts'
 import type { PartitionBound, RangeEnd, RelationDescriptor } from '../catalog/descriptors.ts'
 import { compareEnds, parseEnd, partitionKeyOf } from '../catalog/partitions.ts'
 import { int4Oid, numericOid, textOid, varcharOid } from '../types/oids.ts'
@@ -20,7 +20,9 @@ export function partitionKey(s: DeparseContext, table: RelationDescriptor): stri
     const natural = k.column > 0 ? table.columns[k.column - 1].collation : defaultCollation
     return (
       keyColumn(s, table, k, false) +
-      (collation && collation !== natural ? ` COLLATE "${collationName(collation)}"` : '')
+      (collation && collation !== effectiveCollation(s.catalog, natural)
+        ? ` COLLATE "${collationName(s.catalog, collation)}"`
+        : '')
     )
   })
   return `${table.partitioning.strategy.toUpperCase()} (${parts.join(', ')})`

@@ -212,6 +212,10 @@ export abstract class Operator {
   abstract open(x: Execution): void
   abstract next(x: Execution): Step
   abstract close(x: Execution): void
+  /** Drops up to this many of the next rows, as far as that is cheaper than returning them. Returns their count. */
+  skip(_rows: number): number {
+    return 0
+  }
   /** Set by the planner if the rows can also be read in batches. */
   batches: BatchSource | undefined = undefined
   /** The filter of a table method's scan. EXPLAIN ANALYZE counts the rows that it removes. */

@@ -110,7 +110,7 @@ export class Prefetcher {
     items: readonly number[],
   ): Generator<Step, { stopped: number[]; assumed: number[] }, void> {
     const { mode, assumed: outerAssumed } = batch
-    const resume = x.tx.suspendStatement()
+    const resume = x.tx.suspendStatement(true)
     const stopped: number[] = []
     const assumed: number[] = []
     for (const item of items) {

@@ -71,6 +71,8 @@ export interface ExecutionSession extends SystemSession, Participating {
   /** Hard limit of a statement's memory, and what one sort or hash may keep before it spills. Bytes. */
   readonly statementMemory: number
   readonly workMemory: number
+  /** session_replication_role = replica: foreign keys are neither checked nor acted on. */
+  readonly isReplica: boolean
   /** The transaction commits only if the table's definition is still the one that is known now. */
   relyOn(table: number): void
   /** Raises serialization_failure for a table or an index that was built after the transaction's snapshot. */
@@ -99,6 +101,8 @@ export interface ExecutionSession extends SystemSession, Participating {
   readonly procedures: {
     readonly calls: UserCalls
     call(f: FunctionDescriptor, args: readonly Value[]): Call
+    /** Returns the result of a hot function that only computes. Returns undefined, without any effect, if `call` must run it. */
+    compute(f: FunctionDescriptor, args: readonly Value[]): Value | undefined
     /** The row that a trigger function returns. */
     trigger(f: FunctionDescriptor, call: TriggerCall): Generator<Step, SqlRecord | null, void>
     /** The transition tables of the trigger function that runs. */

@@ -7,10 +7,14 @@
  */
 
 import { assert, DbError } from '../../base/index.ts'
-import { ByteWriter, RowLayout } from '../../encoding/index.ts'
+import { ByteWriter, layoutMask, outOfLineValues, RowLayout } from '../../encoding/index.ts'
 import { type Found, prefixEnd, type Span } from '../../storage/index.ts'
+import { rowsEnd } from '../../transaction/index.ts'
 import type { Catalog } from '../catalog/catalog.ts'
+import { withCollationKeys } from '../catalog/collation-keys.ts'
+import { builtinLocale } from '../catalog/collations.ts'
 import type { IndexColumn, IndexInfo, RelationDescriptor } from '../catalog/descriptors.ts'
+import { isCollated } from '../catalog/index-layout.ts'
 import { indexTraits } from '../catalog/index-traits.ts'
 import { renumberedIndex, seenFromAbove } from '../catalog/inheritance.ts'
 import { layoutOf, type TableLayout } from '../catalog/table-traits.ts'
@@ -105,7 +109,9 @@ export class TableAccess {
   ) {
     this.descriptor = descriptor
     // A dropped column is still in the rows of older layouts, and has its width there.
-    this.types = descriptor.columns.map((c) => lookup.type(c.dropped && c.type >= firstUserOid ? textOid : c.type))
+    this.types = descriptor.columns.map((c) =>
+      lookup.type(c.dropped && c.type >= firstUserOid ? textOid : c.type, c.collation),
+    )
     this.layouts = descriptor.layouts.map((columns, id) => {
       const types = columns.map((n) => this.types[n - 1])
       return new RowLayout(
@@ -141,7 +147,7 @@ export class TableAccess {
     this.key = (leading ?? primary)?.codec ?? new KeyCodec(descriptor.storage, [])
   }
 
-  /** Decodes all columns of the row that a point read found. */
+  /** Decodes all columns of the row that a point read found. `readFoundRow` also fetches its out-of-line values. */
   readRow({ slab, valueStart }: Found): Value[] {
     return this.descriptor.columns.map((c) =>
       c.dropped ? null : this.read(c.number, slab.bytes, slab.view, valueStart),
@@ -157,12 +163,16 @@ export class TableAccess {
     )
   }
 
-  /** Decodes the column of attribute number `n` from a row of any layout. */
+  /** Decodes the column of attribute number `n` from a row of any layout. An out-of-line value comes as `OutOfLine`. */
   read(n: number, bytes: Uint8Array, view: DataView, start: number): Value {
     const id = (bytes[start] << 8) | bytes[start + 1]
-    const layout = this.layout(id)
-    const position = this.positionsOf[id][n - 1]
-    return position < 0 ? this.missing[n - 1] : layout.read(position, bytes, view, start)
+    const layout = this.layout(id & layoutMask)
+    const position = this.positionsOf[layout.id][n - 1]
+    if (position < 0) return this.missing[n - 1]
+    const isCandidate = id !== layout.id && layout.kinds[position] === 'bytes'
+    return (
+      (isCandidate && outOfLineValues(layout, bytes, start).get(position)) || layout.read(position, bytes, view, start)
+    )
   }
 }
 
@@ -207,7 +217,13 @@ function leadingOrder(
 }
 
 export function keyColumn(column: IndexColumn, lookup: TypeLookup): KeyColumn {
-  return { type: lookup.type(column.type), descending: column.descending, nullsFirst: column.nullsFirst }
+  const { collation, pivots, descending, nullsFirst } = column
+  const type = lookup.type(column.type, collation)
+  return {
+    type: isCollated(column) ? withCollationKeys(type, column.locale ?? builtinLocale(collation)!, pivots!) : type,
+    descending,
+    nullsFirst,
+  }
 }
 
 /** Table accesses of one catalog snapshot and its successors, by descriptor identity. */
@@ -257,7 +273,7 @@ function sameIndexes(catalog: Catalog, access: TableAccess): boolean {
   return true
 }
 
-/** Where a storage's rows lie. The bare storage id below them is its fence (session/database/catalog-sync.ts). */
+/** Where a storage's keys lie. The bare storage id below them is its fence (session/database/catalog-sync.ts). */
 export function storageSpan(storage: number): { start: Uint8Array; end: Uint8Array | undefined } {
   const out = new ByteWriter(5)
   out.u32(storage)
@@ -268,8 +284,7 @@ export function storageSpan(storage: number): { start: Uint8Array; end: Uint8Arr
 
 /** The span of a table's rows, without those that its method has dropped. */
 export function rowSpan(table: RelationDescriptor): Span {
-  const { start, end } = storageSpan(table.storage)
-  return { start: layoutOf(table)?.firstKey ?? start, end }
+  return { start: layoutOf(table)?.firstKey ?? storageSpan(table.storage).start, end: rowsEnd(table.storage) }
 }
 
 export { nullFirst, nullLast, present }

@@ -139,6 +139,18 @@ function contains(a: SqlArray, b: SqlArray, type: Type): boolean {
   return b.items.every((item) => have.has(type.key(item)))
 }
 
+/** The functions that depend on the equality of their first argument's elements. */
+export const elementSearches: Readonly<Record<string, (element: Type) => FunctionCode>> = {
+  array_position: (type) => (a, item) => positionIn(a, item, 1 - 0x80000000, type),
+  array_position_start: (type) => (a, item, start) => positionIn(a, item, start, type),
+  array_positions: (type) => (a, item) => positions(a, item, type),
+  array_remove: (type) => (a, item) => remove(a, item, type),
+  array_replace: (type) => (a, from, to) => replace(a, from, to, type),
+  arraycontains: (type) => (a, b) => contains(a, b, type),
+  arraycontained: (type) => (a, b) => contains(b, a, type),
+  arrayoverlap: (type) => (a, b) => overlaps(a, b, type),
+}
+
 function overlaps(a: SqlArray, b: SqlArray, type: Type): boolean {
   const have = keys(a, type)
   return b.items.some((item) => item !== null && have.has(type.key(item)))
@@ -236,14 +248,7 @@ function withElement(position: number, code: (type: Type) => FunctionCode): Func
 export const arrayMakers: Record<string, FunctionMaker> = {
   array_append: (site) => (a, item) => append(a, item, site.argTypes[1]),
   array_prepend: (site) => (item, a) => prepend(item, a, site.argTypes[0]),
-  array_position: withElement(0, (type) => (a, item) => positionIn(a, item, 1 - 0x80000000, type)),
-  array_position_start: withElement(0, (type) => (a, item, start) => positionIn(a, item, start, type)),
-  array_positions: withElement(0, (type) => (a, item) => positions(a, item, type)),
-  array_remove: withElement(0, (type) => (a, item) => remove(a, item, type)),
-  array_replace: withElement(0, (type) => (a, from, to) => replace(a, from, to, type)),
-  arraycontains: withElement(0, (type) => (a, b) => contains(a, b, type)),
-  arraycontained: withElement(0, (type) => (a, b) => contains(b, a, type)),
-  arrayoverlap: withElement(0, (type) => (a, b) => overlaps(a, b, type)),
+  ...Object.fromEntries(Object.entries(elementSearches).map(([name, make]) => [name, withElement(0, make)])),
   array_fill: (site) => (value, sizes) => fill(value, sizes, undefined, site.argTypes[0]),
   array_fill_with_lower_bounds: (site) => (value, sizes, bounds) => fill(value, sizes, bounds, site.argTypes[0]),
   array_to_text: joining(false),

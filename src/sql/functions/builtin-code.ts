@@ -21,6 +21,7 @@ import { citextCode, citextSetMakers } from './extensions/citext.ts'
 import { floatVectorAggregates, floatVectorCode, floatVectorMakers } from './extensions/float-vector.ts'
 import { fuzzyCode } from './extensions/fuzzystrmatch.ts'
 import { hstoreCode, hstoreMakers, hstoreSetMakers } from './extensions/hstore.ts'
+import { ltreeCode } from './extensions/ltree.ts'
 import { pgcryptoCode } from './extensions/pgcrypto.ts'
 import { trigramCode, trigramMakers } from './extensions/trigrams.ts'
 import { uuidCode } from './extensions/uuid-ossp.ts'
@@ -77,6 +78,7 @@ export const builtinCode: Record<string, FunctionCode> = {
   ...jsonOutputCode,
   ...jsonbChangeCode,
   ...likeCode,
+  ...ltreeCode,
   ...networkCode,
   ...numericCode,
   ...pgcryptoCode,

@@ -40,13 +40,16 @@ export function meterFunction(
   if ((isComparison && !/like$|regex|privilege$|role$/.test(name)) || arithmetic.test(source)) return code
   if (![...site.argTypes, site.resultType].some((oid) => context.types.type(oid).length < 0)) return code
   const isFlat = flat.test(source) || (result === byteaOid && source.endsWith('send'))
-  return meter(context, code, isFlat ? Number.POSITIVE_INFINITY : Number(flatFirst.test(source)))
+  const flatArguments = isFlat ? Number.POSITIVE_INFINITY : Number(flatFirst.test(source))
+  const isShort =
+    [1, 2, 3].includes(site.argTypes.length) && !row.returnsSet && row.variadic === 0 && row.volatility !== 'v'
+  return isShort ? meterShort(context, code, flatArguments, site.argTypes.length) : meter(context, code, flatArguments)
 }
 
 /** Returns a type's input function under the budget. */
 export function meterInput(context: TypeContext, type: Type): FunctionCode {
   const isFlat = [byteaOid, jsonOid, jsonbOid].includes(type.oid)
-  return meter(context, (text, types) => type.parse(text, -1, types), Number(isFlat))
+  return meterShort(context, (text, types) => type.parse(text, -1, types), Number(isFlat), 1)
 }
 
 /** Their steps only add, compare or keep a value, and run for each row. */
@@ -86,6 +89,37 @@ function meter(context: TypeContext, code: FunctionCode, flatArguments: number):
       effort.leave()
     }
   }
+}
+
+/** `meter` for one to three arguments and the type context. It allocates nothing. */
+function meterShort(context: TypeContext, code: FunctionCode, flatArguments: number, count: number): FunctionCode {
+  const effort = new Effort(context.limits)
+  const [first, second, third] = [0, 1, 2].map((i) => (i < flatArguments ? flatBytes : splitBytes))
+  const call = (a: Value, b: Value, c: Value, d: Value): Value =>
+    count === 1 ? code(a, b) : count === 2 ? code(a, b, c) : code(a, b, c, d)
+  return (a, b, c, d) => {
+    if (!effort.enter()) return call(a, b, c, d)
+    try {
+      const lengthA = flatLength(a)
+      const lengthB = flatLength(b)
+      const lengthC = flatLength(c)
+      effort.requireFit(lengthA * first + lengthB * second + lengthC * third)
+      effort.progress(lengthA + lengthB + lengthC + itemCount(a) + itemCount(b) + itemCount(c))
+      const value = call(a, b, c, d)
+      if (typeof value === 'string') effort.requireFit(value.length)
+      return value
+    } finally {
+      effort.leave()
+    }
+  }
+}
+
+function flatLength(value: Value): number {
+  return typeof value === 'string' ? value.length : ArrayBuffer.isView(value) ? value.byteLength : 0
+}
+
+function itemCount(value: Value): number {
+  return typeof value === 'object' && value instanceof SqlArray ? value.items.length : 0
 }
 
 function isGenerator(value: Value): value is Generator<Value> {

@@ -1,8 +1,10 @@
 /** Adds one existing row to an index that writers already maintain. Repeating it is harmless. */
+
 import { ROW, sameBytes } from '../../base/index.ts'
 import { forNoKeyUpdate } from '../../transaction/index.ts'
 import { duplicateKeyError } from '../ddl/index/indexes.ts'
 import { type Execution, patiently } from '../execute/execution.ts'
+import { readFoundRow } from '../execute/large-values.ts'
 import { latest, lock } from '../execute/modify/row-locks.ts'
 import type { RowWriter } from '../execute/modify/row-writer.ts'
 import { isDry } from '../execute/speculation.ts'
@@ -12,7 +14,7 @@ import type { Steps } from './job-session.ts'
 export function* backfillRow(x: Execution, writer: RowWriter, oid: number, key: Uint8Array): Steps<boolean> {
   if ((yield* latest(x, key)) !== ROW) return true
   const { access, indexes } = writer.options
-  const values = access.readRow(x.tx.found)
+  const values = yield* readFoundRow(x.tx, x, access, key)
   const ordered = indexes.find((index) => index.access.descriptor.oid === oid)
   const entry = ordered && (yield* patiently(x, () => writer.indexEntry(x, ordered, values, key)))
   if (entry?.unique) {
@@ -22,7 +24,7 @@ export function* backfillRow(x: Execution, writer: RowWriter, oid: number, key: 
     if (owner !== undefined) throw yield* duplicateKeyError(writer, x, ordered!.access, values)
   }
   if (isDry(x)) return true
-  if (entry !== undefined) x.tx.put(entry.key, key, 4, key.length)
+  if (entry !== undefined) writer.putEntry(x, ordered!, entry, values, key)
   const unordered = writer.indexWriter(oid)
   if (unordered === undefined) return true
   if (unordered.index.suspends) yield* patiently(x, () => writer.evaluate(x, unordered.index, values))

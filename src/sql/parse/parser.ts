@@ -7,7 +7,7 @@
  * Not here: what a tree means (bind/).
  */
 
-import type { Node, SelectStmt } from '@pgsql/types'
+import type { Node, ResTarget, SelectStmt, UpdateStmt } from '@pgsql/types'
 import { loadModule, parseSync, SqlError } from 'libpg-query'
 import { DbError, type ErrorCode, tooComplex } from '../../base/index.ts'
 
@@ -64,8 +64,25 @@ export function parse(text: string, longest = longestOnLoop): RawStatement[] {
   })
 }
 
+/** `UPDATE pg_constraint SET convalidated = false` is DDL (ddl/table/invalidate-constraints.ts). */
+function invalidatesConstraints({
+  relation,
+  targetList,
+  fromClause,
+  withClause,
+  returningClause,
+}: UpdateStmt): boolean {
+  if (relation!.relname !== 'pg_constraint' || (relation!.schemaname ?? 'pg_catalog') !== 'pg_catalog') return false
+  const [{ ResTarget: target }, other] = targetList as { ResTarget: ResTarget }[]
+  const value = 'A_Const' in target.val! ? target.val.A_Const.boolval : undefined
+  const isPlain = (other ?? fromClause ?? withClause ?? returningClause) === undefined
+  return isPlain && target.name === 'convalidated' && value !== undefined && !value.boolval
+}
+
 /** SELECT … INTO is CREATE TABLE AS in other words. The first of queries that are united says it for all. */
 function unfolded(node: Node): Node {
+  if ('UpdateStmt' in node && invalidatesConstraints(node.UpdateStmt))
+    return { InvalidateConstraintsStmt: node.UpdateStmt } as unknown as Node
   if (!('SelectStmt' in node)) return node
   let first: SelectStmt = node.SelectStmt
   while (first.larg !== undefined) first = first.larg

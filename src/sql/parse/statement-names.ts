@@ -31,6 +31,7 @@ const statements: Readonly<Record<string, string>> = {
   CheckPointStmt: 'CHECKPOINT',
   AlterObjectSchemaStmt: 'ALTER … SET SCHEMA',
   RenameStmt: 'ALTER … RENAME',
+  InvalidateConstraintsStmt: 'UPDATE',
   AlterOwnerStmt: 'ALTER … OWNER',
   DropStmt: 'DROP',
 }

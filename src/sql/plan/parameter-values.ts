@@ -1,69 +1,143 @@
 /**
- * Plans for one execution's parameters: PostgreSQL's custom plans. One that serves all values cannot use a partial index by
- * `state = $1`, the beginning of `LIKE $1`, or `$1 IS NULL OR id = $1`. Where that costs more than planning, the plan says so,
- * and the statement is planned again with its values in the conditions.
+ * Parameter-sensitive plans. The planner may look at the values of the first execution, and records what it concluded
+ * from them as assumptions. The plan then serves every execution whose values satisfy those (plan-cache.ts).
  *
- * Not here: when that is done (session/portals/query-portal.ts).
+ *   required    `state = $1` implies a partial index's predicate; `LIKE $1` has a prefix; `$1 IS NULL OR …` is decided
+ *   preferred   `id < $1` keeps about as many rows; LIMIT $1 and a list are about as long
  */
+import { DbError } from '../../base/index.ts'
 import { contains } from '../bind/function-call.ts'
-import { columnsOf, forEachChild, mapChildren } from '../bind/scope.ts'
-import type { TableAccess } from '../execute/tables.ts'
+import { exprKey, forEachChild, mapChildren } from '../bind/scope.ts'
+import type { Execution } from '../execute/execution.ts'
 import type { Expr } from '../query.ts'
-import { plainContext } from '../types/type.ts'
-import { typeOf } from './expressions/compile.ts'
+import { boolOid } from '../types/oids.ts'
+import { plainContext, type Value } from '../types/type.ts'
+import { compile, typeOf } from './expressions/compile.ts'
 import { constantOf, isFixed } from './expressions/constant-folding.ts'
-import type { Condition, Rel } from './joins/rel.ts'
-import { asStored } from './paths/key-bounds.ts'
-import { likeOperator } from './paths/like-prefix.ts'
 import type { PlanScope } from './scope.ts'
 
-/** Whether an index might serve the condition if its parameters were known. */
-export function wantsValues(rel: Rel, access: TableAccess, { expr, scope }: Condition): boolean {
-  if (!contains(expr, 'param')) return false
-  if (expr.kind === 'or' && expr.args.some((e) => isFixed(scope, e))) return true
-  const read = columnsOf(asStored(rel, scope, expr))
-  const reads = (e: Expr | undefined) => e !== undefined && columnsOf(e).some((c) => read.includes(c))
-  const like = expr.kind === 'func' && expr.operator === likeOperator
-  const mayMatch = (e: Expr | undefined) => reads(e) && (like || e!.kind !== 'func' || passesParameter(expr, e!.func))
-  return access.searchable.some(
-    ({ info }) =>
-      reads(info.predicate) || info.columns.some((c) => mayMatch(c.expr) || (like && read.includes(c.column))),
-  )
+/** A function of an execution's parameters. Returns undefined where it cannot tell. */
+export type OfValues<T> = (values: readonly Value[]) => T | undefined
+
+export interface Assumption {
+  /** Whether the plan returns wrong rows without it. Otherwise it is only slower. */
+  readonly required: boolean
+  holds(values: readonly Value[]): boolean
 }
 
-/** Whether a call of the function within the expression depends on a parameter. */
-function passesParameter(expr: Expr, func: number): boolean {
-  let found = expr.kind === 'func' && expr.func === func && contains(expr, 'param')
-  forEachChild(expr, (child) => {
-    found ||= passesParameter(child, func)
-  })
-  return found
-}
+/** A plan is kept while a row count stays within this factor of its estimate. Smaller counts than `fewRows` are alike. */
+const tolerance = 8
+const fewRows = 10
 
-/** The condition with the values that are known, and without the alternatives that they rule out. */
-export function withValues(scope: PlanScope, expr: Expr): Expr {
-  const {
-    types,
-    parameters: { values },
-  } = scope.builder.context
-  const known = (e: Expr): Expr => {
-    if (e.kind !== 'param') return mapChildren(e, known)
-    const [type, value] = [typeOf(scope, e.type), values![e.number - 1]]
-    // The texts of others may be long, or mean something else when they are read again.
-    if (value !== null && (type.kind === 'd' || type.name.startsWith('reg') || !'BENSU'.includes(type.category)))
-      return e
-    return {
-      kind: 'const',
-      text: value === null ? undefined : type.format(value, plainContext(types)),
-      type: e.type,
-      typmod: -1,
+/** Returns the code of an expression over parameters. An error is left for the execution to raise. */
+export function overValues(scope: PlanScope, expr: Expr): OfValues<Value> {
+  const value = compile(scope, expr).eval
+  const { types } = scope.builder.context
+  return (p) => {
+    try {
+      return value({ types, p, r: [] as Value[] } as Execution)
+    } catch (error) {
+      if (error instanceof DbError) return undefined
+      throw error
     }
   }
-  if (expr.kind !== 'or') return values === undefined ? expr : known(expr)
-  const isGiven = (e: Expr) =>
-    e.kind === 'isnull' && !e.negated && !e.row && e.arg.kind === 'param' && values !== undefined
-  const args = (values === undefined ? expr.args : expr.args.map(known)).filter(
-    (e) => !isGiven(e) && constantOf(scope, e) !== false,
-  )
-  return args.length === 1 ? args[0] : args.length === 0 ? expr : { ...expr, args }
+}
+
+function assumed<T>(
+  { builder }: PlanScope,
+  key: string,
+  required: boolean,
+  make: () => OfValues<T>,
+  alike: (planned: T | undefined, now: T | undefined) => boolean,
+): T | undefined {
+  const { values } = builder.context.parameters
+  let known = builder.assumptions.get(key)
+  if (known === undefined) {
+    builder.lacksValues ||= values === undefined
+    if (values === undefined) return undefined
+    const outcomeOf = make()
+    const outcome = outcomeOf(values)
+    known = { required, outcome, holds: (now) => alike(outcome, outcomeOf(now)) }
+    builder.assumptions.set(key, known)
+  }
+  return known.outcome as T | undefined
+}
+
+/**
+ * Returns whether the value of a fixed expression passes a test, or undefined if the value is unknown or an error.
+ * @param name tells the test from others on the same expression
+ */
+export function decide(
+  scope: PlanScope,
+  expr: Expr,
+  name = 'is true',
+  test = (value: Value): boolean => value === true,
+): boolean | undefined {
+  const passes = (value: Value): boolean | undefined => (value === undefined ? undefined : test(value))
+  if (!isFixed(scope, expr)) return undefined
+  if (!contains(expr, 'param')) return passes(constantOf(scope, expr))
+  const make = (): OfValues<boolean> => {
+    const value = overValues(scope, expr)
+    return (values) => passes(value(values))
+  }
+  return assumed(scope, `${name} ${exprKey(expr)}`, true, make, Object.is)
+}
+
+/** Returns a row count that depends on the parameters. @param key tells the count from others in the plan */
+export function expectRows(scope: PlanScope, key: string, make: () => OfValues<number>): number | undefined {
+  return assumed(scope, key, false, make, (planned, now) => {
+    if (planned === undefined || now === undefined) return planned === now
+    const ratio = Math.max(fewRows, planned) / Math.max(fewRows, now)
+    return ratio < tolerance && ratio > 1 / tolerance
+  })
+}
+
+/** Returns the count that a fixed expression with parameters gives, such as a limit or the length of an array. */
+export function expectCount(scope: PlanScope, expr: Expr, countOf: (value: Value) => number): number | undefined {
+  if (!contains(expr, 'param') || !isFixed(scope, expr)) return undefined
+  return expectRows(scope, `count ${exprKey(expr)}`, () => {
+    const value = overValues(scope, expr)
+    return (values) => {
+      const known = value(values) ?? undefined
+      return known === undefined ? undefined : countOf(known)
+    }
+  })
+}
+
+/** Whether an expression is the same as a stored one, given the values of its parameters: `a ->> $1` and `a ->> 'k'`. */
+export function sameWithValues(scope: PlanScope, expr: Expr, stored: Expr): boolean {
+  if (exprKey(expr) === exprKey(stored)) return true
+  if (!contains(expr, 'param')) return false
+  const pairs: [given: Expr, wanted: Value][] = []
+  const aligned = (e: Expr, other: Expr | undefined): Expr => {
+    if (other === undefined) return e
+    const wanted =
+      e.type === other.type && isFixed(scope, e) && contains(e, 'param') ? constantOf(scope, other) : undefined
+    if (wanted !== undefined && wanted !== null) {
+      pairs.push([e, wanted])
+      return other
+    }
+    const others = new Map<Expr, Expr>()
+    const children: Expr[] = []
+    forEachChild(other, (child) => children.push(child))
+    forEachChild(e, (child) => others.set(child, children.shift()!))
+    return mapChildren(e, (child) => aligned(child, others.get(child)))
+  }
+  if (exprKey(aligned(expr, stored)) !== exprKey(stored)) return false
+  const plain = plainContext(scope.builder.context.types)
+  return pairs.every(([given, wanted]) => {
+    // By text, since equal values can be told apart: 1.0 and 1.00.
+    const type = typeOf(scope, given.type)
+    const text = type.format(wanted, plain)
+    return decide(scope, given, `is '${text}'`, (value) => value !== null && type.format(value, plain) === text)
+  })
+}
+
+/** Returns a condition of WHERE without the alternatives that constants and parameters decide. */
+export function withoutDecided(scope: PlanScope, expr: Expr): Expr {
+  if (expr.kind !== 'or' || isFixed(scope, expr)) return expr
+  const outcomes = expr.args.map((e) => decide(scope, e))
+  if (outcomes.includes(true)) return { kind: 'const', text: 't', type: boolOid, typmod: -1 }
+  const args = expr.args.filter((_, i) => outcomes[i] === undefined)
+  return args.length === 1 ? args[0] : { ...expr, args }
 }

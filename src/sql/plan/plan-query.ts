@@ -24,6 +24,7 @@ import {
 } from '../execute/operators/basic.ts'
 import { Sort } from '../execute/operators/sort.ts'
 import { rowOrder, type SortKey } from '../execute/operators/sort-order.ts'
+import { BatchedScan } from '../execute/scan/scan.ts'
 import { familiesOf } from '../functions/registry.ts'
 import type { Expr, Query, SortItem, Target } from '../query.ts'
 import type { Type } from '../types/type.ts'
@@ -31,15 +32,16 @@ import { planAggregation } from './clauses/aggregate-plan.ts'
 import { batchesOf } from './clauses/batch-plan.ts'
 import { distinctRows, ordersDuplicatesTogether, sortsBeforeDistinct } from './clauses/distinct.ts'
 import { planGapFill } from './clauses/gapfill-plan.ts'
+import { planLateColumns } from './clauses/late-columns.ts'
 import { pagedWindowOrder, withLimitedBranches } from './clauses/limit-pushdown.ts'
 import { extremeQuery } from './clauses/min-max.ts'
 import { planSetOperation } from './clauses/set-operation-plan.ts'
 import { planWindows } from './clauses/window-plan.ts'
 import { planCommonTables } from './clauses/with-plan.ts'
-import { distinctCount, rowsAsked, valueCount } from './cost/estimate.ts'
+import { distinctCount, rowsAsked, rowsExpected, valueCount } from './cost/estimate.ts'
 import { filtered, groupedInto, limited, severalEach } from './cost/plan-estimates.ts'
 import { planDistributed } from './distributed/distribute.ts'
-import { orderedType } from './expressions/collation.ts'
+import { equalityType, orderedType } from './expressions/collation.ts'
 import { compile, typeOf } from './expressions/compile.ts'
 import { foldQuery } from './expressions/constant-folding.ts'
 import { exprText } from './expressions/expr-text.ts'
@@ -98,7 +100,7 @@ export function planFrom(
   const groupKeys =
     query.groupBy.length > 0 ? query.groupBy : query.distinct?.length ? query.distinct : keys.map((k) => k.expr)
   const sorted = grouped ? Math.min(rows, valueCount(scope, groupKeys)) : rows
-  const wanted = ((limitGuess(query) ?? sorted) * rows) / sorted
+  const wanted = ((limitGuess(scope) ?? sorted) * rows) / sorted
   // What is behind the limit is not read. But conditions may let fewer rows pass than expected: the whole must not be ruinous.
   const costOfFirst = ({ startup, cost }: Path, read: number): number =>
     startup + (cost - startup) * Math.min(1, Math.max(0.01, read / rows))
@@ -131,7 +133,7 @@ function candidates(scope: PlanScope, input: Operator, keys: readonly SortItem[]
   const { count, offset } = limitOf(scope)!
   const both: Eval = (x) => (rowsOf(offset, x, 'OFFSET') ?? 0) + (rowsOf(count, x, 'LIMIT') ?? Number.POSITIVE_INFINITY)
   const limit = withTies(scope, input, keys, both, undefined)
-  limit.estimate = limited(limitGuess(scope.query), undefined)
+  limit.estimate = limited(limitGuess(scope), undefined)
   return limit
 }
 
@@ -175,6 +177,13 @@ function planSelect(scope: PlanScope): Planned {
     sorted = true
   }
   if (query.hasSrf) operator = planSets(scope, operator, [...outputs, ...sortedBy])
+  const late =
+    grouped || query.windows.length > 0 || query.hasSrf ? undefined : lateColumns(scope, operator, from.rows, sorted)
+  if (late !== undefined && query.distinct !== undefined) {
+    operator = distinctOn(scope, operator)
+    if (query.limit !== undefined || query.offset !== undefined) operator = planLimit(scope, operator, keys)
+    return { ...planTargets(scope, late(operator), query.targets), rows: from.rows }
+  }
   if (sortsBeforeDistinct(scope)) {
     operator = planSort(scope, operator, keys, undefined)
     sorted = true
@@ -190,8 +199,35 @@ function planSelect(scope: PlanScope): Planned {
     operator = planLimit(scope, operator, keys)
     limited = true
   }
-  const targets = planTargets(scope, operator, query.targets)
+  const targets = planTargets(scope, late?.(operator) ?? operator, query.targets)
   return { ...targets, rows: limited ? Math.min(from.rows, 100) : from.rows }
+}
+
+function lateColumns(
+  scope: PlanScope,
+  input: Operator,
+  rows: number,
+  sorted: boolean,
+): ReturnType<typeof planLateColumns> {
+  const { distinct, limit, offset, orderBy, targets } = scope.query
+  const limited = limit === undefined ? rows : (rowsExpected(scope, limit) ?? 100)
+  if (distinct !== undefined) {
+    // The targets of DISTINCT ON are computed for all rows, so they must not be able to fail.
+    if (
+      distinct.length === 0 ||
+      targets.some(({ expr, junk }) => !junk && expr.kind !== 'var' && expr.kind !== 'const')
+    )
+      return undefined
+    return sorted ? undefined : planLateColumns(scope, input, rows, Math.min(limited, valueCount(scope, distinct)))
+  }
+  if (limit === undefined) return undefined
+  const read = Math.min(rows, limited + (rowsExpected(scope, offset) ?? 0))
+  // A top-N sort of batches by a column decodes only the rows that beat those that it has.
+  const isFiltered = orderBy[0]?.expr.kind === 'var' && batchesOf(input) !== undefined
+  const sorts = orderBy.length > 0 && !sorted
+  // A scan without a filter skips the rows of OFFSET.
+  if (!sorts && input instanceof BatchedScan && input.options.filter === undefined) return undefined
+  return planLateColumns(scope, input, sorts && !isFiltered ? rows : read, limited)
 }
 
 /** Whether some groups are asked for, in the order of their keys: rows that come in it are grouped as far as they are needed. */
@@ -221,12 +257,13 @@ function nearestFirst(scope: PlanScope, keys: readonly SortItem[]): NearestFirst
   const [{ expr: distance, descending, nullsFirst }] = keys
   if (descending || nullsFirst || distance.kind !== 'func') return undefined
   if (!familiesOf(distance.operator ?? 0).some((f) => f.purpose === 'o')) return undefined
-  return { scope, distance, count: query.limit, offset: query.offset, expected: limitGuess(query)! }
+  return { scope, distance, count: query.limit, offset: query.offset, expected: limitGuess(scope)! }
 }
 
-/** How many rows LIMIT lets through: a parameter is taken for a page. */
-function limitGuess(query: Query): number | undefined {
-  return query.limit === undefined ? undefined : (rowsAsked(query.limit) ?? 100) + (rowsAsked(query.offset) ?? 0)
+/** How many rows LIMIT and OFFSET read. An unknown limit is taken for a page. */
+function limitGuess(scope: PlanScope): number | undefined {
+  const { limit, offset } = scope.query
+  return limit === undefined ? undefined : (rowsExpected(scope, limit) ?? 100) + (rowsExpected(scope, offset) ?? 0)
 }
 
 // ---- targets
@@ -399,9 +436,12 @@ function finishDistinct(scope: PlanScope, input: Operator, rows: number, sorted:
   const visible = query.targets.filter((t) => !t.junk)
   // Two calls of a volatile function are two values, unless the rows are sorted by it.
   const keys = new Set([...on, ...query.orderBy.map((o) => o.expr)].map(exprKey))
-  const outputs = visible.map(({ expr }) =>
-    (keys.has(exprKey(expr)) ? computeOnce : registerOf)(scope, expr, computations),
-  )
+  // The sort of DISTINCT ON need not carry constants, which stand for the columns that nobody reads.
+  const constants: Computation[] = []
+  const outputs = visible.map(({ expr }) => {
+    if (on.length > 0 && !sorted && expr.kind === 'const') return registerOf(scope, expr, constants)
+    return (keys.has(exprKey(expr)) ? computeOnce : registerOf)(scope, expr, computations)
+  })
   const projected = computations.length === 0 ? input : new Project(input, computations)
   if (sorted) {
     const unique = uniqueBy(scope, projected, on.length > 0 ? on : visible.map((t) => t.expr))
@@ -414,7 +454,7 @@ function finishDistinct(scope: PlanScope, input: Operator, rows: number, sorted:
       projected,
       outputs.map((register, i) => {
         const { expr } = visible[i]
-        return { register, type: typeOf(scope, expr.type), text: exprText(scope, expr) }
+        return { register, type: equalityType(scope, expr), text: exprText(scope, expr) }
       }),
     )
     operator.estimate = groupedInto(() => [
@@ -429,7 +469,7 @@ function finishDistinct(scope: PlanScope, input: Operator, rows: number, sorted:
   }
   let operator = distinctOn(scope, projected)
   if (query.limit !== undefined || query.offset !== undefined) operator = planLimit(scope, operator, query.orderBy)
-  return { operator, outputs, rows }
+  return { operator: constants.length === 0 ? operator : new Project(operator, constants), outputs, rows }
 }
 
 /** Sorted by its expressions first, the first row of each run stays. */
@@ -447,7 +487,7 @@ function uniqueBy(scope: PlanScope, sorted: Operator, keys: readonly Expr[]): Op
   const computations: Computation[] = []
   const columns = keys
     .filter((e) => e.kind !== 'const')
-    .map((e) => ({ register: computeOnce(scope, e, computations), type: typeOf(scope, e.type) }))
+    .map((e) => ({ register: computeOnce(scope, e, computations), type: equalityType(scope, e) }))
   const operator = new Unique(computations.length === 0 ? sorted : new Project(sorted, computations), columns)
   operator.estimate = groupedInto(() => [valueCount(scope, keys)])
   return operator

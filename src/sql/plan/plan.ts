@@ -26,6 +26,8 @@ export interface Plan {
   readonly resets: readonly ((x: Execution) => void)[]
   readonly fields: readonly Field[] | undefined
   readonly locks: readonly { readonly key: string; readonly mode: number }[]
+  /** Tables across foreign keys, which an UPDATE locks only once it changes a key. */
+  readonly related: readonly number[]
   readonly command: Query['command']
   readonly writes: boolean
   readonly estimatedRows: number
@@ -37,6 +39,8 @@ export interface Plan {
   readonly role: number
   /** Reads by the rights of others than superusers: it may be run as long as they have them. */
   readonly guarded: boolean
+  /** It was made without its parameters' values, and may be better with them. */
+  readonly lacksValues: boolean
   /** Another portal is running it. */
   busy: boolean
 }
@@ -51,10 +55,11 @@ export function makePlan(
 ): Plan {
   if (!isBounded()) return bounded(context, () => makePlan(context, query, tables, rows, explained, setUpFragment))
   const { catalog, rights } = context.names
-  const { locks, guarded } = lockList(query, catalog)
+  const { locks, related, guarded } = lockList(query, catalog)
   if (guarded || !rights.superuser) checkRights(rights, query)
   const plan: Planner = (adjust) => {
     const builder = new PlanBuilder(context, tables, rows, explained)
+    builder.runsWhole = true
     builder.observed = new ObservedRows(query)
     adjust?.(builder)
     return { builder, planned: planQuery(builder, query, undefined) }
@@ -63,6 +68,8 @@ export function makePlan(
   const { builder, planned } =
     context.cluster !== undefined && onlyReads ? planClusterRead(context, locks, plan, setUpFragment) : plan()
   builder.complete(planned.operator, planned.outputs)
+  // A cached plan must not keep them alive.
+  context.parameters.values = undefined
   return {
     operator: planned.operator,
     outputs: planned.outputs,
@@ -70,6 +77,7 @@ export function makePlan(
     resets: builder.resets,
     fields: fieldsOf(context, query, planned.outputs),
     locks,
+    related,
     command: query.command,
     estimatedRows: planned.rows,
     writes: locks.some((l) => l.mode === rowExclusive),
@@ -78,6 +86,7 @@ export function makePlan(
     query,
     role: rights.role.oid,
     guarded,
+    lacksValues: builder.lacksValues,
     busy: false,
   }
 }
@@ -109,7 +118,7 @@ export function fieldsOf(context: BindContext, query: Query, outputs: readonly n
 export function lockList(
   query: Query,
   catalog: Catalog,
-): { readonly locks: { key: string; mode: number }[]; readonly guarded: boolean } {
+): { readonly locks: { key: string; mode: number }[]; readonly related: number[]; readonly guarded: boolean } {
   let guarded = false
   const modes = new Map<number, number>()
   const add = (oid: number, mode: number): void => {
@@ -119,22 +128,27 @@ export function lockList(
   }
   const seen = new Set<string>()
   const secured = new Set<number>()
-  /** Foreign keys are looked up in other tables, and cascades write there. */
-  const addForeign = (table: number, command: Query['command']): void => {
-    const name = `${command} ${table}`
+  const related = new Set<number>()
+  /** Foreign keys are looked up in other tables, and cascades write there. `assigned` lists the columns of an UPDATE. */
+  const addForeign = (table: number, command: Query['command'], assigned: readonly number[] = []): void => {
+    const name = `${command} ${table} ${assigned}`
     if (seen.has(name)) return
     seen.add(name)
-    if (command !== 'delete') {
-      for (const { foreign } of catalog.relation(table)?.constraints ?? [])
-        if (foreign !== undefined) add(foreign.table, rowShare)
-    }
-    if (command === 'insert') return
-    for (const { child, constraint } of referencesTo(catalog, table)) {
-      const { onDelete, onUpdate } = constraint.foreign!
+    if (command === 'insert')
+      for (const { foreign } of catalog.relation(table)?.constraints ?? []) if (foreign) add(foreign.table, rowShare)
+    for (const { child, constraint } of command === 'insert' ? [] : referencesTo(catalog, table)) {
+      const { onDelete, onUpdate, columns } = constraint.foreign!
       const action = command === 'delete' ? onDelete : onUpdate
       const cascades = action !== 'a' && action !== 'r'
-      add(child.oid, cascades ? rowExclusive : rowShare)
-      if (cascades) addForeign(child.oid, command === 'delete' && action === 'c' ? 'delete' : 'update')
+      const isLikely = command === 'delete' || (cascades && columns.some((column) => assigned.includes(column)))
+      if (isLikely) add(child.oid, cascades ? rowExclusive : rowShare)
+      else related.add(child.oid)
+      if (cascades)
+        addForeign(
+          child.oid,
+          command === 'delete' && action === 'c' ? 'delete' : 'update',
+          isLikely ? constraint.columns : [],
+        )
     }
   }
   /** A view that is written through is not locked, but its owner is asked, and those of the views below it. */
@@ -145,8 +159,9 @@ export function lockList(
     for (const e of view.entries) if (e.kind === 'relation') guard(e.relation)
   }
   const foreignKeysOf = ({ command, modify }: Query, table: number): void => {
-    for (const c of modify!.merge?.map((m) => m.command) ?? [command]) if (c !== 'nothing') addForeign(table, c)
-    if (modify!.conflict?.action === 'update') addForeign(table, 'update')
+    for (const clause of modify!.merge ?? [{ command, columns: modify!.columns }])
+      if (clause.command !== 'nothing') addForeign(table, clause.command, clause.columns)
+    if (modify!.conflict?.action === 'update') addForeign(table, 'update', modify!.conflict.columns)
   }
   /** Sub-queries and views whose rows a query around them locks. */
   const lockedWhole = new Set<Query>()
@@ -187,5 +202,5 @@ export function lockList(
     visitQuery(q)
     if (rule !== undefined && catalog.role(catalog.relationOf(rule.relation).owner)?.superuser !== true) guarded = true
   }
-  return { locks: [...modes].map(([oid, mode]) => ({ key: String(oid), mode })), guarded }
+  return { locks: [...modes].map(([oid, mode]) => ({ key: String(oid), mode })), related: [...related], guarded }
 }

@@ -18,6 +18,8 @@ import type { Type } from '../types/type.ts'
 import { ObservedRows } from './cost/observed-rows.ts'
 import { RowWidths } from './cost/row-widths.ts'
 import type { FragmentInputs } from './distributed/fragment-inputs.ts'
+import type { Node } from './expressions/compile.ts'
+import type { Assumption } from './parameter-values.ts'
 
 /**
  * As long as the objects that the statement names are the same; while nothing at all has changed in the catalog, since it
@@ -51,8 +53,12 @@ export class PlanBuilder {
   reuse: Reuse = 'always'
   /** A distributed plan follows the placement of replicas, so it is made again after this monotonic time. */
   expiresMicros = Number.POSITIVE_INFINITY
-  /** Made with its parameters' values it may be much better (parameter-values.ts). */
-  wantsValues = false
+  /** What the plan assumes about its parameters, with the outcome for the values that it was made with. */
+  readonly assumptions = new Map<string, Assumption & { readonly outcome: unknown }>()
+  /** The planner asked for the parameters' values, and they were not known. */
+  lacksValues = false
+  /** The plan's expressions run only as part of it, and it is made again as `reuse` says. Others keep single expressions. */
+  runsWhole = false
   /** A row that has changed while its lock was waited for makes the plan start over. */
   reruns = false
   /** The plan locks rows, so one whose primary key has changed makes it start over. */
@@ -63,6 +69,10 @@ export class PlanBuilder {
   keepsTransitions = false
   /** Counts what was planned that may differ while the registers are the same: volatile calls, locks, common tables that start anew. */
   unsteady = 0
+  /** The plan calls a function that may change a setting. */
+  changesSettings = false
+  /** The plan calls a volatile function, whose effects may outlast a rollback. */
+  callsVolatile = false
   /** For EXPLAIN. */
   readonly widths: RowWidths | undefined
   /** Tables of at least so many rows are read in batches where their conditions allow it. */
@@ -171,7 +181,7 @@ export class PlanBuilder {
 
   /** Rows of a table by the store's own estimate, undefined when it cannot say. */
   tableRows(oid: number): number | undefined {
-    return this.rows(oid)
+    return this.observed.tableRows(oid, this.rows)
   }
 }
 
@@ -207,6 +217,10 @@ export class PlanScope {
   readonly reader: Rights
   /** What policies ask of the rows that the query reads, beside its own conditions. */
   readonly policies: Expr[] = []
+  /** In the body of an inlined function: its arguments, and the functions that are being inlined. */
+  inlined: { readonly args: readonly Node[]; readonly functions: readonly number[] } | undefined
+  /** In an UPDATE or DELETE: its target, and the columns that go from there to the writer unread. */
+  carried: { readonly entry: number; readonly columns: () => readonly number[] } | undefined
   /** Above a Gather of partial aggregates: the register of each one's state, by exprKey. */
   partialStates: ReadonlyMap<string, number> | undefined
 

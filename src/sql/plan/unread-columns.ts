@@ -1,6 +1,6 @@
 /**
- * Columns of a sub-query that the query around it does not read are NULL, so that nothing computes them: neither functions
- * nor aggregates nor sub-queries, nor what 1/0 would raise.
+ * Columns of a sub-query that the query around it does not read are NULL, so that nothing decodes or computes them: neither
+ * functions nor aggregates nor sub-queries, nor what 1/0 would raise.
  *
  *   SELECT id FROM (SELECT id, (SELECT count(*) …) AS n, 1/0 AS bad …)    →    SELECT id FROM (SELECT id, NULL, NULL …)
  *
@@ -50,10 +50,10 @@ export function withoutTargets(query: Query): Query {
 }
 
 function isCheap({ kind }: Expr): boolean {
-  return kind === 'var' || kind === 'const' || kind === 'param'
+  return kind === 'const' || kind === 'param'
 }
 
-function columnsRead(query: Query): readonly ReadonlySet<number>[] {
+export function columnsRead(query: Query): readonly ReadonlySet<number>[] {
   let read = known.get(query)
   if (read === undefined) {
     const found = query.entries.map(() => new Set<number>())

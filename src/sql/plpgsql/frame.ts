@@ -24,10 +24,10 @@ export class Frame {
   scope: object
   readonly #session: RoutineContext
   /** Variables that may not be assigned to, or not NULL, by position. */
-  readonly #limits = new Map<number, 'constant' | 'not null'>()
+  #limits: Map<number, 'constant' | 'not null'> | undefined
 
   /** Variables with several names: all their positions. */
-  readonly #aliases = new Map<number, number[]>()
+  #aliases: Map<number, number[]> | undefined
 
   constructor(
     session: RoutineContext,
@@ -46,6 +46,25 @@ export class Frame {
     this.values = values
   }
 
+  /** Returns a frame with the same variables and values. */
+  copy(): Frame {
+    const copy = new Frame(this.#session, this.scope, this.names, this.types, [...this.values], this.inputCollation)
+    copy.typmods.push(...this.typmods)
+    copy.collations.push(...this.collations)
+    copy.#limits = this.#limits && new Map(this.#limits)
+    copy.#aliases = this.#aliases && new Map(this.#aliases)
+    return copy
+  }
+
+  limitOf(at: number): 'constant' | 'not null' | undefined {
+    return this.#limits?.get(at)
+  }
+
+  /** Returns the positions of a variable and of its aliases. */
+  placesOf(at: number): readonly number[] {
+    return this.#aliases?.get(at) ?? [at]
+  }
+
   declare(name: string, type: number, typmod: number, value: Value, collation?: number): number {
     const at = this.names.length
     this.names.push(name)
@@ -59,24 +78,28 @@ export class Frame {
   /** Gives a variable another name. */
   alias(name: string, of: number): void {
     const at = this.declare(name, this.types[of], this.typmods[of] ?? -1, this.values[of], this.collations[of])
-    const all = [...(this.#aliases.get(of) ?? [of]), at]
+    const all = [...this.placesOf(of), at]
+    this.#aliases ??= new Map()
     for (const place of all) this.#aliases.set(place, all)
   }
 
   /** From now on the variable keeps its value, or is never NULL. */
   limit(at: number, to: 'constant' | 'not null'): void {
     if (to === 'not null' && this.values[at] === null) throw this.#isNull(at)
+    this.#limits ??= new Map()
     this.#limits.set(at, to)
   }
 
   /** Forgets the variables from a position on. */
   cut(count: number, scope: object): void {
+    this.scope = scope
+    if (this.names.length === count && this.values.length === count) return
     this.names.length = count
     this.types.length = count
     this.typmods.length = count
     this.values.length = count
-    this.scope = scope
-    for (const at of this.#limits.keys()) if (at >= count) this.#limits.delete(at)
+    for (const at of this.#limits?.keys() ?? []) if (at >= count) this.#limits!.delete(at)
+    if (this.#aliases === undefined) return
     for (const [at, all] of this.#aliases)
       if (at >= count) this.#aliases.delete(at)
       else if (all.some((place) => place >= count))
@@ -88,7 +111,7 @@ export class Frame {
 
   /** A variable's position by its name; arguments are $1, $2, too. */
   at(name: string): number {
-    const i = /^\$\d+$/.test(name) ? Number(name.slice(1)) - 1 : this.names.lastIndexOf(name)
+    const i = name[0] === '$' && /^\$\d+$/.test(name) ? Number(name.slice(1)) - 1 : this.names.lastIndexOf(name)
     if (i < 0 || i >= this.names.length) throw new DbError('syntax_error', `"${name}" is not a known variable`)
     return i
   }
@@ -114,7 +137,7 @@ export class Frame {
 
   /** Assigns a value of a type to a variable. */
   set(at: number, value: Value, from: Type): void {
-    const limit = this.#limits.get(at)
+    const limit = this.limitOf(at)
     if (limit === 'constant')
       throw new DbError('error_in_assignment', `variable "${this.names[at]}" is declared CONSTANT`)
     if (limit === 'not null' && value === null) throw this.#isNull(at)
@@ -124,7 +147,7 @@ export class Frame {
       value === null || (from.oid === type && typmod < 0)
         ? value
         : this.converted(value, from, this.typeOf(type), typmod)
-    if (this.#aliases.size > 0) for (const place of this.#aliases.get(at) ?? []) this.values[place] = this.values[at]
+    if (this.#aliases !== undefined) for (const place of this.placesOf(at)) this.values[place] = this.values[at]
   }
 
   #isNull(at: number): DbError {

@@ -8,16 +8,11 @@
 
 import { DbError, YIELD } from '../../base/index.ts'
 import { outputsOf } from '../bind/call-statement.ts'
-import { lookUpRelation } from '../bind/from.ts'
-import { bindSelectNode } from '../bind/select.ts'
-import { resolveTypeName } from '../bind/type-name.ts'
-import type { Catalog } from '../catalog/catalog.ts'
 import { collationNamed } from '../catalog/collations.ts'
 import type { FunctionDescriptor } from '../catalog/descriptors.ts'
-import { parse } from '../parse/parser.ts'
-import { identifier, type Target } from '../parse/plpgsql/clauses.ts'
+import type { Target } from '../parse/plpgsql/clauses.ts'
 import type { BoundCursor } from '../parse/plpgsql/cursor-clauses.ts'
-import type { Block, Placed, Routine, Source, Statement } from '../parse/plpgsql/parser.ts'
+import type { Block, Placed, Source, Statement } from '../parse/plpgsql/parser.ts'
 import type { RoutineContext } from '../session/contexts.ts'
 import { columnNames } from '../session/portals/call-portal.ts'
 import type { Cursor } from '../session/portals/cursor.ts'
@@ -25,26 +20,14 @@ import { SqlArray } from '../types/container/array.ts'
 import { CompositeType, SqlRecord } from '../types/container/record.ts'
 import { boolOid, firstUserOid, int4Oid, recordOid, textOid, voidOid } from '../types/oids.ts'
 import type { Type, Value } from '../types/type.ts'
+import type { Code, DeclaredType } from './code.ts'
+import { Compiler, type CountedLoop } from './compiler.ts'
 import type { Level } from './context.ts'
 import { Cursors } from './cursors.ts'
 import type { Frame } from './frame.ts'
-import { type Answer, Places, Queries, type Running, type Using } from './queries.ts'
+import { type Answer, Queries, type Running, type Using } from './queries.ts'
 import { raise, sqlstateOfCondition, unhandled } from './raise.ts'
-
-/** A routine's text, read once, with what was found out about it. */
-export class Code {
-  readonly block: Routine
-  readonly places: Places
-  /** By what declares them: the same words may mean another type elsewhere. */
-  readonly types = new Map<object, { readonly type: number; readonly typmod: number }>()
-  /** What the names of types mean was looked up in this. */
-  catalog: Catalog | undefined
-
-  constructor(block: Routine) {
-    this.block = block
-    this.places = new Places(block.variablesFirst)
-  }
-}
+import type { Counter } from './region.ts'
 
 class Exit {
   readonly again: boolean
@@ -58,6 +41,9 @@ class Exit {
 type Columns = Pick<Answer, 'types' | 'names'>
 
 const returned = Symbol('returned')
+
+/** How a statement ends, unless the next one follows. */
+type Jump = Exit | typeof returned | undefined
 
 export class Interpreter {
   readonly #session: RoutineContext
@@ -74,6 +60,7 @@ export class Interpreter {
   result: { readonly value: Value; readonly type: Type } | undefined
   #error: DbError | undefined
   #rowCount = 0
+  #pending: Jump
 
   /** @param found the position of the variable FOUND. */
   constructor(
@@ -96,21 +83,13 @@ export class Interpreter {
 
   /** Runs the routine; true when it came to a RETURN. */
   *run(): Running<boolean> {
-    try {
-      yield* this.#all([this.#code.block])
-    } catch (signal) {
-      if (signal === returned) {
-        this.#level.at = undefined
-        return true
-      }
-      if (signal instanceof Exit)
-        throw new DbError('syntax_error', 'EXIT cannot be used outside a loop, unless it has a label')
-      throw signal
-    }
-    return false
+    const jump = yield* this.#all([this.#code.block])
+    if (jump instanceof Exit)
+      throw new DbError('syntax_error', 'EXIT cannot be used outside a loop, unless it has a label')
+    return jump === returned
   }
 
-  *#block(s: Block): Running {
+  *#block(s: Block): Running<Jump> {
     const frame = this.#frame
     const before = frame.names.length
     const { scope } = frame
@@ -124,7 +103,13 @@ export class Interpreter {
       }
       const { type, typmod, collation } = this.#type(v)
       const first = v.value === undefined ? undefined : yield* this.#typed(v.value, type)
-      const at = frame.declare(v.name, type, typmod, null, v.collation ? collationNamed(v.collation) : collation)
+      const at = frame.declare(
+        v.name,
+        type,
+        typmod,
+        null,
+        v.collation ? collationNamed(this.#session.catalog, v.collation) : collation,
+      )
       frame.scope = v
       if (first !== undefined) yield* this.#set(at, first.value, first.type)
       else if (frame.typeOf(type).kind === 'd') yield* this.#set(at, null, frame.typeOf(textOid))
@@ -134,17 +119,16 @@ export class Interpreter {
     }
     level.variable = undefined
     try {
-      if (s.handlers.length === 0) yield* this.#all(s.body)
-      else yield* this.#handled(s)
-    } catch (signal) {
-      if (!(signal instanceof Exit) || signal.again || signal.label === undefined || signal.label !== s.label)
-        throw signal
+      const jump = yield* s.handlers.length === 0 ? this.#all(s.body) : this.#handled(s)
+      return jump instanceof Exit && !jump.again && jump.label !== undefined && jump.label === s.label
+        ? undefined
+        : jump
     } finally {
       frame.cut(before, scope)
     }
   }
 
-  *#handled(s: Block): Running {
+  *#handled(s: Block): Running<Jump> {
     const session = this.#session
     const depth = session.savepoints.length
     session.savepoint(` block ${depth}`)
@@ -155,8 +139,7 @@ export class Interpreter {
     const restore = this.#function?.settings && session.procedures.remember(this.#function.settings)
     let caught: DbError
     try {
-      yield* this.#all(s.body)
-      return
+      return yield* this.#all(s.body)
     } catch (error) {
       if (!(error instanceof DbError)) throw error
       caught = error
@@ -179,23 +162,26 @@ export class Interpreter {
     for (const [name, value] of names) this.#frame.declare(name, textOid, -1, value)
     this.#frame.scope = handler
     try {
-      yield* this.#all(handler.body)
+      return yield* this.#all(handler.body)
     } finally {
       this.#error = outer
     }
   }
 
-  *#all(body: readonly Placed[]): Running {
+  *#all(body: readonly Placed[]): Running<Jump> {
     const level = this.#level
     const { at } = level
-    for (const placed of body) {
-      level.at = placed
-      yield* this.#run(placed.statement)
+    let jump: Jump
+    for (let i = 0; i < body.length && jump === undefined; i++) {
+      level.at = body[i]
+      jump = (yield* this.#run(body[i].statement)) ?? undefined
     }
     level.at = at
+    return jump
   }
 
-  *#run(s: Statement): Running {
+  // biome-ignore lint/suspicious/noConfusingVoidType: most statements return nothing
+  *#run(s: Statement): Running<Jump | void> {
     switch (s.kind) {
       case 'null':
         return
@@ -242,8 +228,9 @@ export class Interpreter {
       case 'foreach':
         return yield* this.#loop(s)
       case 'exit':
-        if (s.when === undefined || (yield* this.#value(s.when, boolOid)) === true) throw new Exit(s.again, s.label)
-        return
+        return s.when === undefined || (yield* this.#value(s.when, boolOid)) === true
+          ? new Exit(s.again, s.label)
+          : undefined
       case 'return':
         return yield* this.#return(s)
       case 'rows':
@@ -382,12 +369,10 @@ export class Interpreter {
     text = expr,
     element?: string,
   ): Running<{ value: Value; type: Type }> {
-    const { rows, types } = yield* this.#queries.expression(
-      expr,
-      wanted === recordOid ? undefined : wanted,
-      text,
-      element,
-    )
+    const type = wanted === recordOid ? undefined : wanted
+    const simple = this.#queries.planned(type, text)
+    if (simple !== undefined) return { value: this.#queries.evaluate(simple), type: simple.type }
+    const { rows, types } = yield* this.#queries.expression(expr, type, text, element)
     if (rows.length > 1) throw new DbError('cardinality_violation', 'query returned more than one row')
     if (types.length !== 1) throw new DbError('syntax_error', `query returned ${types.length} columns`)
     return { value: rows.length === 0 ? null : rows[0][0], type: types[0] }
@@ -434,7 +419,7 @@ export class Interpreter {
 
   // ---- control
 
-  *#case(s: Statement & { kind: 'case' }): Running {
+  *#case(s: Statement & { kind: 'case' }): Running<Jump> {
     const frame = this.#frame
     const before = frame.names.length
     const { scope } = frame
@@ -455,41 +440,32 @@ export class Interpreter {
     frame.cut(before, scope)
     if (body === undefined)
       throw new DbError('case_not_found', 'case not found', { hint: 'CASE statement is missing ELSE part.' })
-    yield* this.#all(body)
+    return yield* this.#all(body)
   }
 
-  /** Runs a loop's body once: false when the loop ends. */
+  /** Runs a loop's body once. Returns false if the loop ends; `#pending` then has the jump that goes beyond it. */
   *#once(s: { label: string | undefined; body: readonly Placed[] }): Running<boolean> {
     // Raises a cancel: an endless loop can be stopped.
     if (this.#session.sliceSpent) yield YIELD
-    const { at } = this.#level
-    try {
-      yield* this.#all(s.body)
-    } catch (signal) {
-      if (!(signal instanceof Exit) || (signal.label !== undefined && signal.label !== s.label)) throw signal
-      this.#level.at = at
-      return signal.again
-    }
-    return true
+    const jump = yield* this.#all(s.body)
+    if (jump instanceof Exit && (jump.label === undefined || jump.label === s.label)) return jump.again
+    this.#pending = jump
+    return jump === undefined
   }
 
-  *#loop(s: Statement & { kind: 'while' | 'for' | 'query' | 'fetched' | 'foreach' }): Running {
+  *#loop(s: Statement & { kind: 'while' | 'for' | 'query' | 'fetched' | 'foreach' }): Running<Jump> {
     const frame = this.#frame
     const before = frame.names.length
     const { scope } = frame
-    if (s.kind === 'while') {
-      while (s.test === undefined || (yield* this.#value(s.test, boolOid)) === true) if (!(yield* this.#once(s))) return
-      return
-    }
     try {
-      const ran = yield* this.#each(s)
-      frame.values[this.#found] = ran
-    } catch (signal) {
-      if (signal instanceof Exit) frame.values[this.#found] = true
-      throw signal
+      if (s.kind === 'while') yield* this.#iterate(s, { next: 0, last: 0, step: 1 })
+      else frame.values[this.#found] = yield* this.#each(s)
     } finally {
       frame.cut(before, scope)
     }
+    const jump = this.#pending
+    this.#pending = undefined
+    return jump
   }
 
   #each(s: Statement & { kind: 'for' | 'query' | 'fetched' | 'foreach' }): Running<boolean> {
@@ -519,15 +495,36 @@ export class Interpreter {
     if (step <= 0) throw new DbError('invalid_parameter_value', 'BY value of FOR loop must be greater than zero')
     const at = frame.declare(s.name, int4Oid, -1, from)
     if (s.label !== undefined) frame.alias(`${s.label}.${s.name}`, at)
-    const type = frame.typeOf(int4Oid)
     frame.scope = s
-    let ran = false
-    for (let i = from; s.reverse ? i >= to : i <= to; i += s.reverse ? -step : step) {
-      frame.set(at, i, type)
-      ran = true
-      if (!(yield* this.#once(s))) break
+    yield* this.#iterate(s, { next: from, last: to, step: s.reverse ? -step : step }, at)
+    return s.reverse ? from >= to : from <= to
+  }
+
+  /** Runs iterations in generated code once the loop is hot, but for those that it hands back. @param at the loop's variable */
+  *#iterate(s: CountedLoop, counter: Counter, at = -1): Running {
+    const session = this.#session
+    const frame = this.#frame
+    const region = this.#code.regionOf(s)
+    for (;;) {
+      if (region.warm(session))
+        region.install(new Compiler(session, this.#code, frame, this.#found, this.#function, this.#level).loop(s, at))
+      if (region.isReady) {
+        const ended = region.run(session, frame.values, counter)
+        frame.cut(frame.names.length, frame.scope)
+        if (ended === true) return
+        if (ended === false) {
+          if (session.sliceSpent) yield YIELD
+          continue
+        }
+      }
+      if (s.kind !== 'while') {
+        const { next, last, step, items } = counter
+        if (step < 0 ? next < last : next > last) return
+        frame.set(at, items === undefined ? next : items[next], frame.typeOf(frame.types[at]))
+      } else if (s.test !== undefined && (yield* this.#value(s.test, boolOid)) !== true) return
+      if (!(yield* this.#once(s))) return
+      counter.next += counter.step
     }
-    return ran
   }
 
   *#eachRow(s: Statement & { kind: 'query' }): Running<boolean> {
@@ -536,11 +533,30 @@ export class Interpreter {
         ? yield* this.#queries.statement(s.source.text)
         : yield* this.#dynamic(s.source.expr, s.source.using)
     if (answer.rows.length === 0) yield* this.#spread(s.targets, undefined, answer)
-    for (const row of answer.rows) {
+    const { rows, types, names } = answer
+    const at = this.#onlyVariable(s.targets)
+    const type = this.#frame.types[at]
+    if (
+      rows.length > 0 &&
+      (type === recordOid || (types.length === 1 && type === types[0].oid && types[0].kind === 'b'))
+    ) {
+      const items = rows.map((row) => (type === recordOid ? new SqlRecord(types, row, names) : row[0]))
+      // The body is planned for the record's shape.
+      this.#frame.set(at, items[0], this.#frame.typeOf(type))
+      yield* this.#iterate(s, { next: 0, last: items.length - 1, step: 1, items }, at)
+      return true
+    }
+    for (const row of rows) {
       yield* this.#spread(s.targets, row, answer)
       if (!(yield* this.#once(s))) break
     }
     return answer.rows.length > 0
+  }
+
+  /** Returns the position of a loop's target if that is one whole variable, or -1. */
+  #onlyVariable(targets: readonly Target[]): number {
+    const { name, path } = this.#frame.labelled(targets[0], this.#function?.name)
+    return targets.length === 1 && path.length === 0 ? this.#frame.at(name) : -1
   }
 
   *#eachFetched(s: Statement & { kind: 'fetched' }): Running<boolean> {
@@ -562,13 +578,8 @@ export class Interpreter {
         fields.map((f) => f.name),
       )
       ran = true
-      try {
-        if (!(yield* this.#once(s))) break
-      } catch (signal) {
-        // After an error it goes with what is rolled back.
-        if (signal === returned || signal instanceof Exit) this.#cursors.close(name)
-        throw signal
-      }
+      // After an error the cursor goes with what is rolled back.
+      if (!(yield* this.#once(s))) break
     }
     this.#cursors.close(name)
     return ran
@@ -585,6 +596,12 @@ export class Interpreter {
         `slice dimension (${s.slice}) is out of the valid range 0..${value.dimensions.length}`,
       )
     const element = this.#frame.typeOf(type.element)
+    const { items } = value
+    const at = s.slice === 0 && items.length > 0 && element.kind === 'b' ? this.#onlyVariable(s.targets) : -1
+    if (this.#frame.types[at] === element.oid) {
+      yield* this.#iterate(s, { next: 0, last: items.length - 1, step: 1, items }, at)
+      return true
+    }
     const inner = value.dimensions.slice(value.dimensions.length - s.slice)
     const size = inner.reduce((n, d) => n * d, 1)
     for (let i = 0; i < value.items.length; i += size) {
@@ -602,20 +619,20 @@ export class Interpreter {
     return value.items.length > 0
   }
 
-  *#return(s: Statement & { kind: 'return' }): Running {
+  *#return(s: Statement & { kind: 'return' }): Running<Jump> {
     const f = this.#function
-    if (f === undefined) throw returned
+    if (f === undefined) return returned
     if (s.next) {
       if (!f.returnsSet) throw new DbError('datatype_mismatch', 'cannot use RETURN NEXT in a non-SETOF function')
       this.rows.push(s.expr === undefined ? outputs(f, this.#frame) : yield* this.#value(s.expr, f.result))
-      return
+      return undefined
     }
     if (s.expr !== undefined && f.result !== voidOid) {
       const at = this.#frame.names.lastIndexOf(s.expr.toLowerCase())
       const type = at < 0 ? undefined : this.#frame.typeOf(this.#frame.types[at])
       this.result = type === undefined ? yield* this.#typed(s.expr, f.result) : { value: this.#frame.values[at], type }
     }
-    throw returned
+    return returned
   }
 
   *#returnQuery(source: Source): Running {
@@ -706,54 +723,8 @@ export class Interpreter {
     }
   }
 
-  // ---- types
-
-  #type(declared: { readonly type: string }): {
-    readonly type: number
-    readonly typmod: number
-    readonly collation?: number
-  } {
-    const code = this.#code
-    if (code.catalog !== this.#session.catalog) {
-      code.types.clear()
-      code.catalog = this.#session.catalog
-    }
-    let known = code.types.get(declared)
-    if (known === undefined) {
-      known = this.#resolveType(declared.type)
-      code.types.set(declared, known)
-    }
-    return known
-  }
-
-  #resolveType(text: string): { type: number; typmod: number; collation?: number } {
-    const context = this.#queries.context('')
-    if (/^record$/i.test(text)) return { type: recordOid, typmod: -1 }
-    const copied = /^(.+?)\s*%\s*(type|rowtype)$/i.exec(text)
-    if (copied === null) {
-      const [raw] = parse(`SELECT NULL::${text}`)
-      const cast = (raw.node as any).SelectStmt.targetList?.[0].ResTarget.val.TypeCast
-      if (cast === undefined) throw new DbError('syntax_error', `invalid type name "${text}"`)
-      return resolveTypeName(context, cast.typeName)
-    }
-    if (copied[2].toLowerCase() === 'rowtype') {
-      const [raw] = parse(`SELECT FROM ${copied[1]}`)
-      const relation = lookUpRelation(context, (raw.node as any).SelectStmt.fromClause[0].RangeVar)
-      return { type: relation.rowType, typmod: -1 }
-    }
-    if (copied[1] === '$0' && this.#function !== undefined) return { type: this.#function.result, typmod: -1 }
-    const at = text.startsWith('$') ? this.#frame.at(copied[1]) : this.#frame.names.lastIndexOf(identifier(copied[1]))
-    if (at >= 0)
-      return {
-        type: this.#frame.types[at],
-        typmod: this.#frame.typmods[at] ?? -1,
-        collation: this.#frame.collations[at],
-      }
-    const dot = copied[1].lastIndexOf('.')
-    const [raw] = parse(`SELECT ${copied[1].slice(dot + 1)} FROM ${copied[1].slice(0, dot)}`)
-    const { targets, entries } = bindSelectNode(context, undefined, raw.node, true)
-    const [{ expr }] = targets
-    return (expr.kind === 'var' && entries[0].columns[expr.column - 1]) || { type: expr.type, typmod: expr.typmod }
+  #type(declared: { readonly type: string }): DeclaredType {
+    return this.#code.typeOf(declared, this.#session.catalog, this.#queries, this.#frame, this.#function)
   }
 }
 

@@ -4,12 +4,14 @@
  *
  * What a call runs are statements within the one that calls: that goes on as if nothing had happened since.
  */
+
 import { DbError, YIELD } from '../../base/index.ts'
 import { outputsOf } from '../bind/call-statement.ts'
 import { formatType } from '../bind/type-name.ts'
 import type { FunctionDescriptor } from '../catalog/descriptors.ts'
 import type { NamedTransition } from '../execute/constraints/transition-tables.ts'
 import type { TriggerCall } from '../execute/constraints/triggers.ts'
+import { Execution } from '../execute/execution.ts'
 import { type Call, type Terms, termsOf } from '../execute/session.ts'
 import { UserCalls } from '../execute/user-calls.ts'
 import { parse } from '../parse/parser.ts'
@@ -32,9 +34,11 @@ import {
   voidOid,
 } from '../types/oids.ts'
 import type { Value } from '../types/type.ts'
+import { Code } from './code.ts'
+import { Compiler } from './compiler.ts'
 import { Level } from './context.ts'
 import { Frame } from './frame.ts'
-import { Code, Interpreter, outputs } from './interpreter.ts'
+import { Interpreter, outputs } from './interpreter.ts'
 import { type Answer, Places, Queries, type Running } from './queries.ts'
 
 /** Calls within calls, at most: each takes room on the stack. */
@@ -57,6 +61,7 @@ const triggerVariables: readonly (readonly [name: string, type: number])[] = [
 const triggerNames = ['new', 'old', ...triggerVariables.map(([name]) => name)]
 const triggerTypes = triggerVariables.map(([, type]) => type)
 const triggerScope = {}
+const noValues: readonly Value[] = []
 
 function resultOf(f: FunctionDescriptor, values: readonly Value[], frame: Frame): ProcedureResult {
   const outs = outputsOf(f).map((at) => f.args[at])
@@ -67,6 +72,7 @@ export class Procedures {
   readonly #session: RoutineContext
   readonly #codes = new WeakMap<FunctionDescriptor, Map<number, { readonly code: Code; readonly table: number }>>()
   #depth = 0
+  #evaluation: Execution | undefined
   readonly #held = new Set<Call>()
   /** The innermost routine that is under way. */
   #running: Level | undefined
@@ -287,6 +293,34 @@ export class Procedures {
       [...values, false],
       f.inputCollation,
     )
+  }
+
+  evaluate<A>(code: (x: Execution, argument: A) => Value, variables: readonly Value[], argument: A): Value {
+    // For now(), after a COMMIT in the routine. The execution outlives the transaction, so it does not get it.
+    this.#session.transaction()
+    const x = (this.#evaluation ??= new Execution(0, noValues, undefined as never, this.#session))
+    x.p = variables
+    try {
+      return code(x, argument)
+    } finally {
+      x.p = noValues
+    }
+  }
+
+  /** See `ExecutionSession`. `args` may have further items. */
+  compute(f: FunctionDescriptor, args: readonly Value[]): Value | undefined {
+    // The first call parses the body, and raises its errors.
+    const code = this.#codes.get(f)?.get(0)?.code
+    if (code === undefined) return undefined
+    const session = this.#session
+    const { whole } = code
+    const count = f.args.length
+    if (whole.warm(session))
+      whole.install(new Compiler(session, code, this.#frameOf(f, args, code), count, f, this.#levelOf(f)).routine())
+    if (!whole.isReady) return undefined
+    const variables = args.slice(0, count + 1)
+    variables[count] = false
+    return whole.run(session, variables)
   }
 
   /** Calls a function: its result, or for a set-returning one all its rows. */

@@ -4,19 +4,26 @@
  *
  * Not here: variables (frame.ts), what PL/pgSQL does with the rows (interpreter.ts).
  */
+
 import { DbError, END, type Step } from '../../base/index.ts'
 import { assignPart, completed } from '../bind/assign-part.ts'
 import { outputsOf } from '../bind/call-statement.ts'
 import { tryCoerce } from '../bind/coerce.ts'
 import { type BindContext, ParameterTypes } from '../bind/context.ts'
+import { bounded } from '../bind/effort.ts'
 import { bindExpr } from '../bind/expression.ts'
 import { QueryScope } from '../bind/scope.ts'
 import type { FunctionDescriptor } from '../catalog/descriptors.ts'
+import type { Execution } from '../execute/execution.ts'
 import { requireFinalRun } from '../execute/speculation.ts'
 import { type Node, parse } from '../parse/parser.ts'
 import { describe } from '../parse/statement-names.ts'
+import { type Compiled, compile } from '../plan/expressions/compile.ts'
+import { isOneExpression } from '../plan/expressions/routine.ts'
 import { containsSublink } from '../plan/joins/rel.ts'
-import { fieldsOf, makePlan, type Plan } from '../plan/plan.ts'
+import { makePlan, type Plan } from '../plan/plan.ts'
+import { PlanCache } from '../plan/plan-cache.ts'
+import { PlanScope } from '../plan/scope.ts'
 import type { Expr, ProcedureCall, Query } from '../query.ts'
 import { assignable } from '../session/casts.ts'
 import type { RoutineContext } from '../session/contexts.ts'
@@ -26,7 +33,6 @@ import { type Cursor, openCursor } from '../session/portals/cursor.ts'
 import { lockedPlan } from '../session/portals/plan-locks.ts'
 import { runPlan } from '../session/portals/run-plan.ts'
 import { bindQueryNode, isPlanned, isQuery } from '../session/statements/statements.ts'
-import type { Field } from '../session-api.ts'
 import { SqlRecord } from '../types/container/record.ts'
 import type { Type, Value } from '../types/type.ts'
 import type { Level } from './context.ts'
@@ -64,8 +70,9 @@ interface Place {
   readonly query?: Query
   scope: object | undefined
   wanted: number | undefined
-  plan: Plan | undefined
-  fields: readonly Field[]
+  readonly plans: PlanCache
+  /** Set if the place is an expression that can be evaluated without a statement. */
+  simple: Simple | undefined
   types: readonly Type[]
   names: readonly string[]
   settings: number
@@ -73,10 +80,16 @@ interface Place {
   records: readonly { readonly at: number; readonly row: SqlRecord }[]
 }
 
-/** The statements of a routine by their texts; expressions apart. */
+/** An expression without subqueries, volatile calls or calls that may wait. It is evaluated on the frame's own values. */
+export interface Simple extends Pick<Place, 'records'>, Pick<Plan, 'resets'> {
+  readonly compiled: Compiled
+  readonly type: Type
+}
+
+/** The statements of a routine by their texts. Expressions are apart, and by scope, since their texts recur. */
 export class Places {
   readonly statements = new Map<string, Place>()
-  readonly expressions = new Map<string, Place>()
+  readonly expressions = new Map<object, Map<string, Place>>()
   readonly cursors = new Map<string, Place>()
   /** Whether names mean variables before they mean columns. */
   readonly variablesFirst: boolean
@@ -103,8 +116,8 @@ function read(text: string, expression?: string, element?: string): Place {
     element,
     scope: undefined,
     wanted: undefined,
-    plan: undefined,
-    fields: [],
+    plans: new PlanCache(),
+    simple: undefined,
     types: [],
     names: [],
     settings: 0,
@@ -160,13 +173,39 @@ export class Queries {
    * @param written what errors show of it: it ends with the expression
    * @param element what it is assigned to, when that has subscripts: the row has the whole that it is an element of
    */
-  *expression(text: string, wanted: number | undefined, written: string, element?: string): Running<Answer> {
-    let place = this.#places.expressions.get(written)
-    if (place === undefined) {
-      place = read(`SELECT ${text}`, written, element)
-      this.#places.expressions.set(written, place)
+  expression(text: string, wanted: number | undefined, written: string, element?: string): Running<Answer> {
+    return this.#run(this.#placeOf(text, written, element), wanted, undefined)
+  }
+
+  #placeOf(text: string, written: string, element: string | undefined): Place {
+    const { expressions } = this.#places
+    let places = expressions.get(this.#frame.scope)
+    if (places === undefined) expressions.set(this.#frame.scope, (places = new Map()))
+    let place = places.get(written)
+    if (place === undefined) places.set(written, (place = read(`SELECT ${text}`, written, element)))
+    return place
+  }
+
+  /** Plans an expression, if need be. See `expression`. */
+  simple(text: string, wanted: number | undefined, written: string, element?: string): Simple | undefined {
+    const place = this.#placeOf(text, written, element)
+    this.#plan(place, wanted, undefined, undefined)
+    return place.simple
+  }
+
+  /** Returns an expression that has run before, and is simple and still valid. */
+  planned(wanted: number | undefined, written: string): Simple | undefined {
+    const place = this.#places.expressions.get(this.#frame.scope)?.get(written)
+    return place?.simple !== undefined && this.#isCurrent(place, wanted) ? place.simple : undefined
+  }
+
+  evaluate(simple: Simple): Value {
+    const { procedures } = this.#session
+    try {
+      return procedures.evaluate(valueOfSimple, this.#frame.values, simple)
+    } catch (error) {
+      throw procedures.explain(error)
     }
-    return yield* this.#run(place, wanted, undefined)
   }
 
   /** @param most a query is not read beyond so many rows */
@@ -183,7 +222,8 @@ export class Queries {
   *dynamic(text: string, using: Using): Running<Answer> {
     const place = read(text)
     let answer = yield* this.#run(place, undefined, using)
-    for (const node of place.further) answer = yield* this.#run({ ...place, node, plan: undefined }, undefined, using)
+    for (const node of place.further)
+      answer = yield* this.#run({ ...place, node, plans: new PlanCache() }, undefined, using)
     return answer
   }
 
@@ -197,7 +237,7 @@ export class Queries {
       throw new DbError('invalid_cursor_definition', 'cannot open multi-query plan as cursor')
     if (!isQuery(kind)) throw refuse()
     const make = () => {
-      const plan = this.#plan(place, undefined, using, true)
+      const plan = this.#plan(place, undefined, using, values, true)
       if (plan.fields === undefined) throw refuse()
       return plan
     }
@@ -241,16 +281,15 @@ export class Queries {
   }
 
   #isCurrent(place: Place, wanted: number | undefined): boolean {
-    const { plan } = place
+    const plan = place.plans.any
     return (
       plan !== undefined &&
-      !plan.busy &&
       plan.catalog === this.#session.catalog &&
       plan.role === this.#session.role &&
       place.scope === this.#frame.scope &&
       place.wanted === wanted &&
       place.settings === this.#session.statementCache.settingsVersion &&
-      place.records.every(({ at, row }) => sameShape(row, this.#frame.values[at]))
+      (place.records.length === 0 || place.records.every(({ at, row }) => sameShape(row, this.#frame.values[at])))
     )
   }
 
@@ -258,9 +297,12 @@ export class Queries {
     place: Place,
     wanted: number | undefined,
     using: readonly { readonly type: number }[] | undefined,
+    values: readonly Value[] | undefined,
     forCursor = false,
   ): Plan {
-    if (this.#isCurrent(place, wanted)) return place.plan!
+    if (!this.#isCurrent(place, wanted)) place.plans.clear()
+    const known = place.plans.find(values, isKept)
+    if (known !== undefined && !known.busy) return known
     const session = this.#session
     const records: { at: number; row: SqlRecord }[] = []
     const context = this.#context(place.text, using, records)
@@ -274,15 +316,16 @@ export class Queries {
       query = { ...query, targets: [{ ...first, expr: withElement(context, place.element, first.expr) }, ...others] }
     }
     if (forCursor) query = withKeys(session.catalog, query)
+    context.parameters.values = values
     const plan = makePlan(context, query, session.tables, session.tableRows)
-    place.plan = plan.builder.reuse === 'never' || plan.builder.isDistributed ? undefined : plan
+    if (known === undefined && isKept(plan)) place.plans.add(plan)
     place.scope = this.#frame.scope
     place.wanted = wanted
     place.settings = session.statementCache.settingsVersion
     place.records = records
-    place.fields = fieldsOf(context, query, plan.outputs) ?? []
-    place.types = place.fields.map((f) => f.type)
-    place.names = place.fields.map((f) => f.name)
+    place.types = plan.fields?.map((f) => f.type) ?? []
+    place.names = plan.fields?.map((f) => f.name) ?? []
+    place.simple = place.expression === undefined ? undefined : simpleOf(plan, records)
     return plan
   }
 
@@ -364,14 +407,15 @@ export class Queries {
     }
     const values = using === undefined ? [...this.#frame.values] : using.map((u) => u.value)
     if (!isPlanned(kind)) return yield* this.#command(text, node!, { parameters: this.#parameters(using, []), values })
-    const plan = yield* lockedPlan(session, () => this.#plan(place, wanted, using))
+    const plan = yield* lockedPlan(session, () => this.#plan(place, wanted, using, values))
     if (!this.#level.looks && plan.query.modify !== undefined)
       throw new DbError(
         'feature_not_supported',
         `${plan.command.toUpperCase()} is not allowed in a non-volatile function`,
       )
     if (isSimple(place, plan)) this.#level.sql = undefined
-    const { fields, types, names } = place
+    const { types, names } = place
+    const { fields = [] } = plan
     const { call } = plan.query
     const routine = call && session.catalog.function(call.procedure)!
     const targets = routine && using === undefined ? this.#variablesOf(routine, call!) : undefined
@@ -401,7 +445,25 @@ function withElement(context: BindContext, element: string, value: Expr): Expr {
   return completed(scope, whole, assignPart(scope, whole, val.A_Indirection.indirection, part, { name: element }))
 }
 
-function sameShape(a: SqlRecord, b: Value): boolean {
+function valueOfSimple(x: Execution, { compiled, resets }: Simple): Value {
+  for (let i = 0; i < resets.length; i++) resets[i](x)
+  return compiled.eval(x)
+}
+
+function isKept({ builder }: Plan): boolean {
+  return builder.reuse !== 'never' && !builder.isDistributed && !builder.observed.isOutdated()
+}
+
+function simpleOf(plan: Plan, records: Place['records']): Simple | undefined {
+  const { builder, query, fields, resets } = plan
+  if (!isOneExpression(query) || builder.unsteady > 0 || !isKept(plan)) return undefined
+  const compiled = bounded(builder.context, () =>
+    compile(new PlanScope(builder, query, undefined), query.targets[0].expr),
+  )
+  return compiled.suspends || compiled.volatile ? undefined : { compiled, type: fields![0].type, records, resets }
+}
+
+export function sameShape(a: SqlRecord, b: Value): boolean {
   if (!(b instanceof SqlRecord)) return false
   if (a.types === b.types && a.names === b.names) return true
   return (

@@ -5,6 +5,7 @@ import type { JobKinds } from '../../jobs/index.ts'
 import type { ParameterTypes } from '../bind/context.ts'
 import type { Catalog, Change } from '../catalog/catalog.ts'
 import type { FunctionDescriptor } from '../catalog/descriptors.ts'
+import type { Execution } from '../execute/execution.ts'
 import type { Writing } from '../execute/modify/row-writer.ts'
 import type { TransactionParticipant } from '../execute/participant.ts'
 import type { ExecutionSession } from '../execute/session.ts'
@@ -53,6 +54,8 @@ export interface RoutineRuntime extends RoutineCalls {
   remember(settings: readonly string[]): () => void
   /** Ends suspended calls after an error. */
   abandon(): void
+  /** Runs a simple expression or generated code on a routine's variables. Such runs never nest, and read no table. */
+  evaluate<A>(code: (x: Execution, argument: A) => Value, variables: readonly Value[], argument: A): Value
 }
 
 export interface SqlModules {

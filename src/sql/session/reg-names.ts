@@ -19,6 +19,7 @@ import { systemRelation } from '../catalog/system-schema.ts'
 import { operatorByOid, operatorsByName } from '../functions/registry.ts'
 import { parse } from '../parse/parser.ts'
 import { configurationNames, dictionaryNames } from '../text-search/dictionaries.ts'
+import { truncateName } from '../types/string/text.ts'
 import type { CatalogNames, RegKind } from '../types/type.ts'
 import type { Planning } from './contexts.ts'
 
@@ -72,7 +73,7 @@ export class RegNames implements CatalogNames {
         return found.oid
       }
       case 'regcollation':
-        return collationNamed(text.replace(/^pg_catalog\./, '').replaceAll('"', ''))
+        return collationNamed(names.catalog, text.replace(/^pg_catalog\./, '').replaceAll('"', ''))
       case 'regconfig':
       case 'regdictionary': {
         const parts = splitName(text)
@@ -149,7 +150,7 @@ export class RegNames implements CatalogNames {
         return `${schema}${row.name}(${row.left === 0 ? 'NONE' : formatType(context, row.left, -2)},${formatType(context, row.right, -2)})`
       }
       case 'regcollation':
-        return collationName(oid) === undefined ? String(oid) : `"${collationName(oid)}"`
+        return collationName(names.catalog, oid) === undefined ? String(oid) : `"${collationName(names.catalog, oid)}"`
       case 'regconfig':
       case 'regdictionary': {
         const schema = schemaOfFact(names.catalog, oid)
@@ -194,5 +195,5 @@ export function splitName(text: string): string[] {
   for (const m of text.matchAll(/\s*(?:"((?:[^"]|"")*)"|([^".]+))\s*(?:\.|$)/g)) {
     out.push(m[1] !== undefined ? m[1].replaceAll('""', '"') : m[2].trim().toLowerCase())
   }
-  return out.length === 0 ? [text] : out
+  return (out.length === 0 ? [text] : out).map(truncateName)
 }

@@ -6,6 +6,7 @@
 
 import { DbError, END, type ErrorCode, type ErrorFields, type Step, WAIT } from '../../base/index.ts'
 import type { Clock, Timer } from '../../io/index.ts'
+import { type DatabaseUsage, UsageCounters } from '../../monitoring/usage-counters.ts'
 import { endWait, type Isolation, LockOwner, type Transaction } from '../../transaction/index.ts'
 import { readOnlyStandby } from '../../transaction/store.ts'
 import { type BindContext, ParameterTypes } from '../bind/context.ts'
@@ -59,6 +60,8 @@ import type { Savepoint } from './transaction/savepoints.ts'
 import { rollBackToSavepoint, takeSavepoint } from './transaction/savepoints.ts'
 import { microsTo2000, typeContextOf } from './type-context.ts'
 
+const minWorkMemory = 4 * 1024 * 1024
+
 /** How long a command works before others have their turn. */
 const commandSliceMicros = 5_000
 
@@ -81,7 +84,7 @@ export class Session implements SqlSession, CommandContext {
   readonly timeouts: SessionTimeouts
   readonly participants: readonly TransactionParticipant[]
   readonly casts = new Casts(this)
-  readonly reading = new Reading(this)
+  readonly reading = new Reading(this, (text) => this.statementCache.knows(text))
   readonly #earlyLocks = new EarlyLocks(this)
   readonly earlyWait = new EarlyWait(this)
   readonly repetition = new Repetition(this)
@@ -121,6 +124,7 @@ export class Session implements SqlSession, CommandContext {
   currentValues = new Map<number, number | bigint>()
   lastSequence: number | undefined
   sequenceRecord: Promise<void> | undefined
+  readonly #usage: DatabaseUsage
   readonly #onClose = new Set<() => void>()
   readonly advisory = new SessionAdvisoryLocks(this)
 
@@ -129,6 +133,7 @@ export class Session implements SqlSession, CommandContext {
     this.processId = processId
     this.databaseOid = databaseOid
     this.options = options
+    this.#usage = database.service(UsageCounters).of(databaseOid)
     this.procedures = database.modules.routines(this)
     this.catalogWriter = new CatalogWriter(database, databaseOid, this.#own)
     this.authenticated = role
@@ -201,9 +206,18 @@ export class Session implements SqlSession, CommandContext {
   }
   /** Settings that every statement or row asks for, kept as numbers. */
   statementMemory = 0
-  workMemory = 0
+  #workMemory = 0
+
+  /** work_mem, or less while other transactions share the node's memory for queries. */
+  get workMemory(): number {
+    const { budget, active } = this.database.store
+    if (budget === undefined) return this.#workMemory
+    return Math.min(this.#workMemory, Math.max(minWorkMemory, budget.queries / Math.max(1, active.size)))
+  }
+
   #statementTimeout = 0
   readonly timeout: StatementTimeout = new StatementTimeout(this)
+  isReplica = false
   planCache = true
   monitored = true
   slowMicros = Number.POSITIVE_INFINITY
@@ -309,7 +323,8 @@ export class Session implements SqlSession, CommandContext {
     const isExempt = this.database.catalog(this.databaseOid).role(this.authenticated)?.superuser === true
     const ceiling = isExempt ? Number.POSITIVE_INFINITY : this.settings.number(memoryCeiling)
     this.statementMemory = Math.min(this.settings.number('lattice.statement_memory'), ceiling) * 1024
-    this.workMemory = this.settings.number('work_mem') * 1024
+    this.#workMemory = this.settings.number('work_mem') * 1024
+    this.isReplica = this.settings.get('session_replication_role') === 'replica'
     this.#statementTimeout = this.settings.number('statement_timeout')
     this.timeouts.lock = this.settings.number('lock_timeout')
     this.timeouts.idleSession = this.settings.number('idle_session_timeout')
@@ -374,13 +389,15 @@ export class Session implements SqlSession, CommandContext {
     const portals = [command]
     return { next: () => portals.pop() }
   }
-  prepare(text: string, parameterTypes: readonly number[]): Prepared {
+  prepare(text: string, parameterTypes: readonly number[], unnamed = false): Prepared {
     this.#called()
     this.noteText(text)
     const read = this.reading.written(text, true)
-    const raw = this.reading.take(read) ?? parse(read)
-    if (raw.length > 1) throw new DbError('syntax_error', 'cannot insert multiple commands into a prepared statement')
-    return this.statementCache.prepare(read, raw[0], parameterTypes)
+    return this.statementCache.prepareText(read, parameterTypes, unnamed, () => {
+      const raw = this.reading.take(read) ?? parse(read)
+      if (raw.length > 1) throw new DbError('syntax_error', 'cannot insert multiple commands into a prepared statement')
+      return raw[0]
+    })
   }
   bind(prepared: Prepared, values: readonly Value[]): Portal {
     this.#called()
@@ -590,6 +607,10 @@ export class Session implements SqlSession, CommandContext {
     if (this.#commitSince >= 0) {
       if (committed) this.database.monitor.commitLatency.add(this.clock.monotonicMicros() - this.#commitSince)
       this.#commitSince = -1
+    }
+    if (this.tx !== undefined && this.processId !== 0) {
+      if (committed) this.#usage.commits++
+      else this.#usage.rollbacks++
     }
     const logged = (this.tx?.commitTimestamp ?? 0) > 0
     for (const participant of this.participants) participant.end()

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'
 import { ByteWriter } from '../../encoding/index.ts'
-import { lookUpsOf } from '../indexes/inverted/tokens.ts'
+import { type TokenQuery, textSearch } from '../indexes/inverted/token-query.ts'
 import { builtinType } from '../types/registry.ts'
 import { join, type QueryNode, TsQuery } from '../types/string/tsquery.ts'
 import { placeOf, type TsVector, vectorOf } from '../types/string/tsvector.ts'
@@ -75,19 +75,31 @@ test('bytes that are none are refused', () => {
   )
 })
 
-test('what a query is looked up by is in every document that answers it', () => {
-  let answered = 0
+function finds(query: TokenQuery, tokens: readonly string[]): boolean {
+  const has = (part: TokenQuery): boolean => finds(part, tokens)
+  if (query.kind === 'any') return query.parts.some(has)
+  if (query.kind === 'all') return query.parts.every(has) && !query.without.some(has)
+  return tokens.some((token) => (query.kind === 'prefix' ? token.startsWith(query.token) : token === query.token))
+}
+
+test('an index search finds every document that matches, and an exact one no other', () => {
+  let [matching, exact] = [0, 0]
   fc.assert(
     fc.property(vectors, queries, (v, q) => {
-      const found = lookUpsOf(q.root!)
-      if (found === undefined || !matches(v, q)) return
-      answered++
-      const there = (w: string) => found.words.includes(w) || found.prefixes.some((p) => w.startsWith(p))
-      assert.ok(v.words.some(there), `${vectorType.format(v, undefined as never)} @@ ${JSON.stringify(q)}`)
+      const { query, isExact } = textSearch(q.root!, 0)
+      const isMatch = matches(v, q)
+      matching += Number(isMatch)
+      exact += Number(isExact)
+      if (isMatch || isExact)
+        assert.equal(
+          finds(query, ['', ...v.words]),
+          isMatch,
+          `${vectorType.format(v, undefined as never)} @@ ${JSON.stringify(q)}`,
+        )
     }),
     { numRuns: 2000 },
   )
-  assert.ok(answered > 100)
+  assert.ok(matching > 100 && exact > 20)
 })
 
 test('tokens are the whole text, in order', () => {

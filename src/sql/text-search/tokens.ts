@@ -48,7 +48,6 @@ const segment = '(?:\\.(?=/)|\\.\\.(?=[/\\s]|$)|\\.?[A-Za-z0-9_][A-Za-z0-9_\\-]*
 const below = `/(?:~(?![.]))?${segment}`
 
 const expression = (source: string) => new RegExp(source, 'uy')
-const asciiWord = /[A-Za-z]+/y
 const plainBlank = /[\s,;()"'][^A-Za-z0-9\-+&/<\x80-\uffff]*/y
 const part = expression(label)
 const email = expression(`${label}(?:\\.${label})*@${domain}`)
@@ -88,24 +87,41 @@ function wordKind(text: string, kinds: readonly [number, number, number]): numbe
   return isAscii(text) ? kinds[0] : hasDigit(text) ? kinds[2] : kinds[1]
 }
 
-/** Signs that make more of a word than a word. */
-const joins = /[0-9.\-_@:/]|[^\0-\x7f]/
+const isLetter = (c: number): boolean => (c | 0x20) >= 0x61 && (c | 0x20) <= 0x7a
+const isDigit = (c: number): boolean => c >= 0x30 && c <= 0x39
+
+/** Whether the ASCII letters and digits before `place` cannot be part of a longer token. */
+function endsToken(text: string, place: number): boolean {
+  if (place === text.length) return true
+  const c = text.charCodeAt(place)
+  if (c === 0x2e || c === 0x3a) return place + 1 === text.length || text.charCodeAt(place + 1) <= 0x20
+  return c < 0x80 && c !== 0x2d && c !== 0x2f && c !== 0x40 && c !== 0x5f
+}
 
 /** Calls `take` with every token, in order. */
 export function readTokens(text: string, take: TakeToken): void {
   const names: Names = { noneBefore: 0 }
   let place = 0
   while (place < text.length) {
-    const simple = at(asciiWord, text, place)
-    if (simple !== undefined) {
-      const next = text[place + simple.length]
-      if (next === undefined || !joins.test(next)) {
-        take(1, simple)
-        place += simple.length
+    let end = place
+    let digits = 0
+    for (; end < text.length; end++) {
+      const c = text.charCodeAt(end)
+      if (isDigit(c)) digits++
+      else if (!isLetter(c)) break
+    }
+    if (end > place) {
+      // Digits before a letter may be the start of a number such as 1e5.
+      const kind = digits === 0 ? 1 : digits === end - place ? 22 : isDigit(text.charCodeAt(place)) ? 0 : 3
+      if (kind !== 0 && (kind === 1 || end - place < reach) && endsToken(text, end)) {
+        take(kind, text.slice(place, end))
+        place = end
         continue
       }
     } else {
-      const space = at(plainBlank, text, place)
+      const isSingle =
+        text.charCodeAt(place) === 0x20 && place + 1 < text.length && isLetter(text.charCodeAt(place + 1))
+      const space = isSingle ? ' ' : at(plainBlank, text, place)
       if (space !== undefined) {
         take(12, space)
         place += space.length

@@ -38,11 +38,22 @@ function ofPaddedText(text: string): number {
   return ofText(text, length)
 }
 
+/** The first twelve digits. */
+function ofUuid(text: string): number {
+  let key = 0
+  for (let i = 0; i < 13; i++) {
+    const code = text.charCodeAt(i)
+    if (i !== 8) key = key * 16 + (code > 0x39 ? code - 0x57 : code - 0x30)
+  }
+  return key
+}
+
 const byOid: readonly [Abbreviate, readonly number[]][] = [
-  [ofNumber, [20, 21, 23, 700, 701, 1082, 1083, 1114, 1184]],
+  [ofNumber, [16, 20, 21, 23, 700, 701, 1082, 1083, 1114, 1184]],
   [ofNumeric, [1700]],
   [ofText, [25, 1043]],
   [ofPaddedText, [1042]],
+  [ofUuid, [2950]],
 ]
 
 /** Keyed by comparison function, because a collation replaces that of a type. */
@@ -51,4 +62,9 @@ let byOrder: Map<Type['compare'], Abbreviate> | undefined
 export function abbreviatorOf(type: Type): Abbreviate | undefined {
   byOrder ??= new Map(byOid.flatMap(([abbreviate, oids]) => oids.map((oid) => [builtinType(oid).compare, abbreviate])))
   return byOrder.get(type.compare)
+}
+
+/** Whether values whose abbreviations are the same safe integer are equal. */
+export function abbreviatesIntegers(type: Type): boolean {
+  return abbreviatorOf(type) === ofNumber
 }

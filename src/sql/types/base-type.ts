@@ -65,6 +65,10 @@ export abstract class BaseType implements Type {
   abstract encode(value: Value, out: ByteWriter): void
   abstract decode(bytes: Uint8Array, start: number, end: number, client?: TypeContext): Value
 
+  store(value: Value, out: ByteWriter): void {
+    this.encode(value, out)
+  }
+
   writeText(value: Value, out: ByteWriter, context: TypeContext): void {
     out.utf8(this.format(value, context))
   }

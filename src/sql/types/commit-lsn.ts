@@ -30,8 +30,8 @@ export function timestampBefore(lsn: bigint | number): Timestamp {
 
 /** The text of the LSN that follows all commits up to the timestamp. */
 export function lsnAfter(timestamp: Timestamp): string {
-  const lsn = endLsn(timestamp)
-  return `${(lsn >> 32n).toString(16)}/${(lsn & 0xffff_ffffn).toString(16)}`.toUpperCase()
+  const low = timestamp % 2 ** 28
+  return `${((timestamp - low) / 2 ** 28).toString(16)}/${low === 0 ? '' : low.toString(16)}4`.toUpperCase()
 }
 
 /** The inverse of `lsnAfter`. `what` names the text in the error. */

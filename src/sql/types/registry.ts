@@ -27,6 +27,7 @@ import { DateType, IntervalType, TimestampType, TimeType, TimeTzType } from './d
 import { CitextType } from './extensions/citext.ts'
 import { FloatVectorType } from './extensions/float-vector.ts'
 import { HstoreType } from './extensions/hstore.ts'
+import { LtreeType } from './extensions/ltree.ts'
 import { JsonbType, JsonType } from './json/json-types.ts'
 import { JsonPathType } from './json/jsonpath.ts'
 import { InetType, MacType } from './network.ts'
@@ -95,6 +96,9 @@ const makers: Record<string, (facts: TypeFacts) => Type> = {
   geometry: (f) => new GeometryType(f),
   geography: (f) => new GeometryType(f),
   hstore: (f) => new HstoreType(f),
+  ltree: (f) => new LtreeType(f),
+  lquery: (f) => new LtreeType(f),
+  ltxtquery: (f) => new LtreeType(f),
 }
 
 const opaque = new Set(

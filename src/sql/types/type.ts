@@ -58,6 +58,8 @@ export interface TypeContext {
   statementMicros: number
   /** The clock at the call, likewise: clock_timestamp(). */
   clockMicros(): number
+  /** Throws until a rolling upgrade is finalized. For values that the previous release cannot read. */
+  requireFinalized?(feature: string): void
   /** Uniform in [0, 1): random(). */
   random(): number
   /** Cryptographically fit bytes in the real node: gen_random_uuid(). */
@@ -89,8 +91,8 @@ export type RegKind =
   | 'regdictionary'
 
 export interface TypeLookup {
-  /** Raises undefined_object for an unknown oid. */
-  type(oid: number): Type
+  /** Raises undefined_object for an unknown oid. A nondeterministic collation gives the type its equality. */
+  type(oid: number, collation?: number): Type
 }
 
 /**
@@ -126,8 +128,10 @@ export interface Type {
   format(value: Value, context: TypeContext): string
   /** Appends the text form; the same bytes as `format` in UTF-8, without a string where that is quicker. */
   writeText(value: Value, out: ByteWriter, context: TypeContext): void
-  /** The binary send format, also what a row tuple stores for kind 'bytes'. No length prefix. */
+  /** The binary send format, which row format 1 also stores for kind 'bytes'. No length prefix. */
   encode(value: Value, out: ByteWriter): void
+  /** The form in row format 2 and in temporary files. `decode` reads both. */
+  store(value: Value, out: ByteWriter): void
   /**
    * The binary receive format. Raises invalid_binary_representation.
    * @param client given when the bytes are a client's, not what `encode` wrote: they are checked as `parse` checks text.
@@ -151,6 +155,8 @@ export interface Type {
   encodeKey(value: Value, out: ByteWriter): void
   /** The end position after the key encoding that starts at `start`. */
   skipKey(bytes: Uint8Array, start: number): number
+  /** Under a nondeterministic collation only: returns the spelling that equal values share, of which keys are made. */
+  readonly fold?: (value: Value) => Value
 }
 
 /** The settings in which values are written as text and read again. */

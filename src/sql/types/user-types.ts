@@ -23,10 +23,13 @@ export class EnumType extends BaseType {
   /** In sort order. */
   readonly labels: readonly EnumLabel[]
   readonly #order = new Map<string, number>()
+  /** The bytes of the first labels. */
+  readonly #encoded: readonly Uint8Array[]
 
   constructor(facts: TypeFacts, labels: readonly EnumLabel[]) {
     super(facts, 'bytes')
     this.labels = [...labels].sort((a, b) => a.order - b.order)
+    this.#encoded = this.labels.slice(0, 32).map(({ label }) => Buffer.from(label))
     for (const { label, order } of labels) this.#order.set(label, order)
   }
 
@@ -53,6 +56,14 @@ export class EnumType extends BaseType {
   }
 
   decode(bytes: Uint8Array, start: number, end: number): string {
+    const encoded = this.#encoded
+    // The label's own string is returned, whose hash is known.
+    search: for (let i = 0; i < encoded.length; i++) {
+      const label = encoded[i]
+      if (label.length !== end - start) continue
+      for (let at = 0; at < label.length; at++) if (label[at] !== bytes[start + at]) continue search
+      return this.labels[i].label
+    }
     return this.parse(decodeUtf8(bytes, start, end))
   }
 
@@ -104,6 +115,10 @@ export class DomainType extends BaseType {
 
   encode(value: Value, out: ByteWriter): void {
     this.baseType.encode(value, out)
+  }
+
+  override store(value: Value, out: ByteWriter): void {
+    this.baseType.store(value, out)
   }
 
   decode(bytes: Uint8Array, start: number, end: number, client?: TypeContext): Value {

@@ -10,7 +10,14 @@ import { Exemptions } from './explained.ts'
 import { Comparison, coverage } from './runner.ts'
 
 const seed = Number(process.env.SEED ?? 1)
-const shares: Record<string, number> = { expression: 1500, query: 600, write: 150, indexed: 150, join: 150 }
+const shares: Record<string, number> = {
+  expression: 1500,
+  query: 600,
+  write: 150,
+  indexed: 150,
+  join: 150,
+  routine: 150,
+}
 
 let comparison: Comparison
 before(async () => {

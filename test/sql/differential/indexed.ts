@@ -4,12 +4,12 @@
  */
 import type { Draw } from './random.ts'
 
-export const indexedSetup = [
+export const indexedSetupOf = (rows: number): string[] => [
   'create domain label as text',
   'create table keyed (id int8 primary key, s int2, i int, f real, d date, t timestamp, z timestamptz, b bool, l label)',
   `insert into keyed select n, nullif(n * 7 % 40, 3), nullif(n * 13 % 300, 13), n % 50 / 10.0, at, at, at at time zone 'UTC',
      case n % 30 when 0 then true when 1 then null else false end, 'l' || nullif(n % 25, 4)
-   from generate_series(1, 1200) n, cast((array['2024-03-08', '2024-11-01'])[n % 2 + 1]::date + n * 11 % 200 * interval '30 min' as timestamp) at`,
+   from generate_series(1, ${rows}) n, cast((array['2024-03-08', '2024-11-01'])[n % 2 + 1]::date + n * 11 % 200 * interval '30 min' as timestamp) at`,
   `insert into keyed values (-1, -32768, -2147483648, '-inf', '-infinity', '-infinity', '-infinity'),
      (1e18, 32767, 2147483647, 'nan', 'infinity', 'infinity', 'infinity'), (0, null, null, null, null, null, null)`,
   ...['s, z desc', 'i', 'f desc', 'd', 't nulls first', 'z', 'b, l', 'l', '(i / 10)'].map(
@@ -22,6 +22,8 @@ export const indexedSetup = [
   'insert into ranged table keyed',
   'analyze keyed',
 ]
+
+export const indexedSetup = indexedSetupOf(1200)
 
 const numbers = [
   '0',

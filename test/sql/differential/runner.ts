@@ -1,7 +1,7 @@
 /**
  * Runs generated statements on both sides and reports where they differ.
  *
- *   node test/sql/differential/runner.ts [--seed N] [--count N] [--kind expression|query|write|indexed] [--case I] [--all]
+ *   node test/sql/differential/runner.ts [--seed N] [--count N] [--kind expression|query|write|indexed|join|routine] [--case I] [--all]
  *
  * A case is drawn from (seed, kind, number) alone: `--seed N --kind K --case I` replays it. `--all` goes on after
  * twenty differences, `--trace` writes every statement to stderr before it runs.
@@ -16,6 +16,7 @@ import { indexedQuery, indexedSetup } from './indexed.ts'
 import { joinQuery, joinSetup } from './joins.ts'
 import { Queries } from './queries.ts'
 import { Draw } from './random.ts'
+import { routineScript } from './routines.ts'
 import { schema, tables } from './tables.ts'
 import { Writes } from './writes.ts'
 
@@ -52,6 +53,7 @@ export const kinds: Record<string, Make> = {
   write: (draw) => new Writes(draw).script(),
   indexed: indexedQuery,
   join: joinQuery,
+  routine: routineScript,
 }
 
 export interface RunOptions {
@@ -96,6 +98,7 @@ export class Comparison {
     const [ours, theirs] = [await lattice(), await postgres()]
     const others = [
       { name: 'in batches', side: await lattice(['set lattice.batch_rows = 0']) },
+      { name: 'compiled', side: await lattice(['set lattice.compile_threshold = 0']) },
       { name: 'switching joins', side: await lattice(['set lattice.adaptive_join_rows = 1']) },
       { name: 'sorting', side: await lattice(['set enable_hashjoin = off', 'set enable_hashagg = off']) },
     ]

@@ -77,7 +77,7 @@ const effective: Readonly<Record<string, string>> = {
   'pg_trgm.word_similarity_threshold': '',
   row_security: '',
   search_path: '',
-  session_replication_role: '`replica` selects triggers and rules, but foreign keys are still enforced',
+  session_replication_role: '`replica` selects triggers and rules, and turns foreign keys off',
   standard_conforming_strings: '`off` applies to client statements, not to function bodies',
   statement_timeout: '',
   TimeZone: '',

@@ -13,6 +13,7 @@ import { share } from '../../../transaction/index.ts'
 import type { Catalog } from '../../catalog/catalog.ts'
 import type { Descriptor, Kind, RelationDescriptor } from '../../catalog/descriptors.ts'
 import { requireCapability } from '../../catalog/table-traits.ts'
+import { awaited } from '../../execute/awaited.ts'
 import { storageSpan } from '../../execute/tables.ts'
 import { firstUserOid } from '../../types/oids.ts'
 import { type DdlContext, lockRelation, Outdated } from '../context.ts'
@@ -22,7 +23,7 @@ import { hooksOf } from '../table-hooks.ts'
 const naming = new Set(
   (
     'oid schema type relation rowType ofType array base element table index indexes partOf constraint triggers parts parent parents heirs ' +
-    'ownedTable identitySequence sequence func funcs procedure result step state final view subtype multirange range'
+    'members collation collations ownedTable identitySequence sequence func funcs procedure result step state final view subtype multirange range'
   ).split(' '),
 )
 
@@ -49,6 +50,7 @@ export function* objectsOf(catalog: Catalog, spared: ReadonlySet<number>): Itera
     relations.flatMap((r) => catalog.triggersOf(r.oid)),
   )
   yield* of('extension', catalog.extensions())
+  yield* of('collation', catalog.collations())
   yield* of('publication', catalog.publications())
   for (const comment of catalog.comments())
     yield { kind: 'comment', oid: comment.oid, sub: comment.sub, descriptor: comment }
@@ -158,6 +160,7 @@ function* copyRows(session: DdlContext, from: number, to: number): Generator<Ste
       }
       if (step !== ROW) return
       if (session.sliceSpent) yield YIELD
+      while (tx.overlay.backlog !== undefined) yield* awaited(session, tx.overlay.backlog)
       const b = cursor.batch
       for (let i = 0; i < b.count; i++) {
         const { bytes } = b.slabs[b.slab[i]]

@@ -6,6 +6,7 @@
 
 import { DbError, type Step } from '../../../base/index.ts'
 import { Backoff, sleep } from '../../../io/index.ts'
+import { collationOfLocale } from '../../catalog/collations.ts'
 import type { DatabaseDescriptor } from '../../catalog/descriptors.ts'
 import { storagesOf } from '../../catalog/descriptors.ts'
 import { awaited } from '../../execute/awaited.ts'
@@ -24,16 +25,9 @@ export const databaseCommands: CommandTable = {
 }
 
 const alterable = ['allow_connections', 'connection_limit', 'is_template', 'tablespace']
-/** Text sorts by code point, and there is one way to copy: dumps that name these can be restored all the same. */
-const passedOver = [
-  'locale',
-  'lc_collate',
-  'lc_ctype',
-  'icu_locale',
-  'locale_provider',
-  'collation_version',
-  'strategy',
-]
+const localeOptions = ['locale', 'lc_collate', 'icu_locale', 'locale_provider']
+/** Letter case follows Unicode, and there is one way to copy. Dumps that name these can be restored all the same. */
+const ignored = ['lc_ctype', 'collation_version', 'strategy']
 /** How long sessions have to leave, as in PostgreSQL: a client that has closed its pool is quicker than its goodbyes. */
 const leaveMs = 5_000
 
@@ -81,10 +75,30 @@ function withOptions(before: DatabaseDescriptor, options: Options): DatabaseDesc
   }
 }
 
+function localeFrom(
+  { database }: DdlContext,
+  options: Options,
+  template: DatabaseDescriptor,
+): DatabaseDescriptor['locale'] {
+  const isIcu = options.get('locale_provider')?.toLowerCase() === 'icu'
+  const name = (isIcu ? options.get('icu_locale') : options.get('lc_collate')) ?? options.get('locale')
+  if (name === undefined) return template.locale
+  const collation = collationOfLocale(name)
+  if (collation !== template.locale?.collation && [...database.catalog(template.oid).relations()].length > 0)
+    throw new DbError(
+      'invalid_parameter_value',
+      `new collation (${name}) is incompatible with the collation of the template database`,
+      {
+        hint: 'Use the same collation as in the template database, or use template0 as template.',
+      },
+    )
+  return collation === undefined ? undefined : { name, provider: isIcu ? 'i' : 'c', collation }
+}
+
 function* create(session: DdlContext, node: any): Command {
   refuseInBlock(session, 'CREATE DATABASE')
   const { catalog, rights } = session
-  const options = optionsOf(node, ['owner', 'template', 'encoding', ...alterable, ...passedOver])
+  const options = optionsOf(node, ['owner', 'template', 'encoding', ...alterable, ...localeOptions, ...ignored])
   if (!rights.superuser && !rights.role.createDatabase)
     throw new DbError('insufficient_privilege', 'permission denied to create database')
   if (catalog.databaseNamed(node.dbname) !== undefined)
@@ -102,12 +116,13 @@ function* create(session: DdlContext, node: any): Command {
   requireMember(session, owner.oid)
   const oid = session.newOid()
   const { builtinAcls } = template
+  const locale = localeFrom(session, options, template)
   for (const { descriptor: d, ...change } of newDatabase(oid, node.dbname, owner.oid))
     session.changeIn(
       change.database,
       change.kind,
       change.oid,
-      d?.kind === 'database' ? withOptions({ ...d, builtinAcls }, options) : d,
+      d?.kind === 'database' ? withOptions({ ...d, builtinAcls, locale }, options) : d,
     )
   yield* copyDatabase(session, template.oid, oid)
   return { tag: 'CREATE DATABASE' }

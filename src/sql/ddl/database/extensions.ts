@@ -1,14 +1,19 @@
 /** CREATE, ALTER and DROP EXTENSION: the extension's row, its comment. What it brings is there with it. */
 
-import { DbError, type Step } from '../../../base/index.ts'
+import { DbError, END, type Step, WAIT } from '../../../base/index.ts'
+import type { ExtensionDescriptor } from '../../catalog/descriptors.ts'
 import { type Extension, extensionOf, extensions } from '../../catalog/extensions.ts'
+import { awaited } from '../../execute/awaited.ts'
 import { functionsByName } from '../../functions/registry.ts'
+import { quoteIdentifier } from '../../functions/string/quote.ts'
+import { parse } from '../../parse/parser.ts'
 import { builtinTypeNamed } from '../../types/registry.ts'
 import { setBuiltinAcls } from '../access/grants.ts'
 import { mayInDatabase, requireOwner } from '../access/privileges.ts'
 import type { Command, CommandTable, DdlContext } from '../context.ts'
 import { targetSchema } from '../context.ts'
 import { dropExtensionUsers } from '../routine/function-dependents.ts'
+import { postgisObjects } from './postgis-objects.ts'
 
 export const extensionCommands: CommandTable = {
   CreateExtensionStmt: { transactional: 'inside', writes: true, run: create },
@@ -47,10 +52,44 @@ function* create(session: DdlContext, node: any): Command {
   const owner = session.role
   session.change('extension', oid, { kind: 'extension', oid, name, owner, schema, version })
   session.change('comment', oid, { kind: 'comment', oid, sub: 0, classOid: extensionClass, text: extension.comment })
+  yield* createMembers(session, session.catalog.extension(oid)!)
   return { tag: 'CREATE EXTENSION' }
 }
 
-/** Each has one version. */
+/** Creates the extension's stored objects whose names are free. Returns whether there were any. */
+function* createMembers(session: DdlContext, extension: ExtensionDescriptor): Generator<Step, boolean, void> {
+  if (extension.name !== 'postgis' || !session.database.store.versionGate.finalized) return false
+  const { schema } = extension
+  const oidsOf = (name: string): number[] =>
+    [session.catalog.relationNamed(schema, name) ?? [], session.catalog.functionsNamed(name)]
+      .flat()
+      .flatMap((d) => (d.schema === schema ? d.oid : []))
+  const scripts = Object.entries(postgisObjects(quoteIdentifier(session.catalog.schema(schema)!.name))).filter(
+    ([name]) => oidsOf(name).length === 0,
+  )
+  for (const [, script] of scripts) yield* runScript(session, script)
+  const members = [...(extension.members ?? []), ...scripts.flatMap(([name]) => oidsOf(name))]
+  session.change('extension', extension.oid, { ...extension, members })
+  return scripts.length > 0
+}
+
+function* runScript(session: DdlContext, script: string): Generator<Step, void, void> {
+  for (const { start, length } of parse(script)) {
+    const text = script.slice(start, start + length)
+    const { statementCache } = session
+    const portal = statementCache.bind(statementCache.prepare(text, parse(text)[0], []), [], false)
+    try {
+      for (let step: Step; (step = portal.run({ row: () => true, copyOut: () => true }, 0)) !== END; ) {
+        if (step === WAIT) yield* awaited(session, portal.ready())
+        else yield step
+      }
+    } finally {
+      portal.close()
+    }
+  }
+}
+
+/** Each has one version. An extension of an earlier release gets the stored objects that it lacks. */
 function* update(session: DdlContext, { extname: name, options }: any): Command {
   const extension = session.catalog.extensionNamed(name)
   if (extension === undefined) throw new DbError('undefined_object', `extension "${name}" does not exist`)
@@ -62,7 +101,8 @@ function* update(session: DdlContext, { extname: name, options }: any): Command 
       'invalid_parameter_value',
       `extension "${name}" has no update path from version "${version}" to version "${wanted}"`,
     )
-  session.notice(`version "${version}" of extension "${name}" is already installed`)
+  if (!(yield* createMembers(session, extension)))
+    session.notice(`version "${version}" of extension "${name}" is already installed`)
   return { tag: 'ALTER EXTENSION' }
 }
 
@@ -93,6 +133,13 @@ export function* dropExtension(
     return
   }
   requireOwner(session, extension.owner, `extension ${name}`)
+  for (const oid of extension.members?.toReversed() ?? []) {
+    const member = session.catalog.relation(oid) ?? session.catalog.function(oid)
+    if (member === undefined) continue
+    const kind = member.kind === 'function' ? 'function' : member.view === undefined ? 'table' : 'view'
+    const target = session.types.names.display(kind === 'function' ? 'regprocedure' : 'regclass', oid)
+    yield* runScript(session, `drop ${kind} ${target}${cascade ? ' cascade' : ''}`)
+  }
   yield* dropExtensionUsers(session, extension, cascade)
   for (const { oid } of session.catalog.systemGrants())
     if (extensionOf(oid) === name) session.change('relation', oid, undefined)

@@ -1,4 +1,5 @@
 /** Schemas and comments. */
+
 import { DbError, END, type Step } from '../../../base/index.ts'
 import { lookUpRelation } from '../../bind/from.ts'
 import { formatType, nameParts, resolveTypeName } from '../../bind/type-name.ts'
@@ -17,6 +18,7 @@ import {
   requireTypeOwner,
 } from '../access/privileges.ts'
 import { granteeOf, requireRoleAdmin } from '../access/roles.ts'
+import { ownCollation } from '../collations.ts'
 import { type Command, type CommandTable, columnNamed, contextOf, type DdlContext, objectTitle } from '../context.ts'
 import { ownPublication } from '../publication/publications.ts'
 import { ownRoutine } from '../routine/routines.ts'
@@ -108,6 +110,7 @@ const classes = {
   rule: 2618,
   statistics: 3381,
   publication: 6104,
+  collation: 3456,
 }
 
 function* comment(session: DdlContext, node: any): Command {
@@ -180,6 +183,8 @@ function commentTarget(session: DdlContext, node: any): { oid: number; sub: numb
       requireOwner(session, session.catalog.extension(oid)?.owner ?? 10, `extension ${parts[0]}`)
       return { oid, sub: 0, classOid: classes.extension }
     }
+    case 'OBJECT_COLLATION':
+      return { oid: ownCollation(session, parts.at(-1)!).oid, sub: 0, classOid: classes.collation }
     case 'OBJECT_PUBLICATION':
       return { oid: ownPublication(session, parts[0]).oid, sub: 0, classOid: classes.publication }
     case 'OBJECT_STATISTIC_EXT':

@@ -1,14 +1,18 @@
 /** Indexes: CREATE INDEX, and the filling of a new index from the rows that are there. */
 
-import { DbError, END, ROW, type Step, WAIT, YIELD } from '../../../base/index.ts'
-import { copyOf } from '../../../encoding/index.ts'
+import { DbError, ROW, type Step, WAIT, YIELD } from '../../../base/index.ts'
+import { ByteWriter, copyOf } from '../../../encoding/index.ts'
+import type { EngineCursor, EntryBatch } from '../../../storage/index.ts'
 import { shareRowExclusive } from '../../../transaction/index.ts'
+import { foldingCollation } from '../../bind/collation.ts'
 import { bindExpr } from '../../bind/expression.ts'
+import { relationEntry } from '../../bind/from.ts'
 import { figureName } from '../../bind/target.ts'
 import { formatType, nameParts } from '../../bind/type-name.ts'
-import { collationNamed } from '../../catalog/collations.ts'
+import { collationNamed, isNondeterministic } from '../../catalog/collations.ts'
 import type { IndexColumn, IndexInfo, RelationDescriptor } from '../../catalog/descriptors.ts'
 import { schemaOfFact } from '../../catalog/extensions.ts'
+import { withLayouts } from '../../catalog/index-layout.ts'
 import { replicationOf, requireCapability } from '../../catalog/table-traits.ts'
 import { classInput } from '../../catalog/type-lookup.ts'
 import { runChecks } from '../../execute/constraints/checks.ts'
@@ -19,8 +23,11 @@ import {
   putExcluded,
 } from '../../execute/constraints/exclusion.ts'
 import { Execution, patiently, suspended } from '../../execute/execution.ts'
-import { EntryWriter } from '../../execute/modify/index-writer.ts'
+import { LargeValueReader, readFoundRow } from '../../execute/large-values.ts'
+import { EntryWriter, TermWriter } from '../../execute/modify/index-writer.ts'
 import type { RowWriter } from '../../execute/modify/row-writer.ts'
+import { Progress } from '../../execute/progress.ts'
+import { AssemblingCursor, anyOutOfLine } from '../../execute/scan/assembling-cursor.ts'
 import { type IndexAccess, rowSpan, storageSpan, type TableAccess } from '../../execute/tables.ts'
 import { castBetween, defaultOperatorClass, operatorClassByOid, operatorClassNamed } from '../../functions/registry.ts'
 import { standaloneWriter } from '../../plan/modify/plan-modify.ts'
@@ -50,7 +57,7 @@ import { saved } from '../table/constraints.ts'
 import { alignParts, requireKeyColumns } from '../table/partitions.ts'
 import { hooksOf, storageReplaced } from '../table-hooks.ts'
 import { accessMethod, indexDefiners } from './index-definer.ts'
-import { EntryBytes, IndexEntries } from './index-entries.ts'
+import { SortedBuild } from './sorted-build.ts'
 
 const maxKeyColumns = 32
 
@@ -78,6 +85,14 @@ export function indexColumn(
   const t = session.types.types.type(type)
   const method = part.method ?? 'btree'
   const am = accessMethod(session, method)
+  // btree_gist and btree_gin have one class for each type, which is the default.
+  const scalarClass = { gist: `gist_${t.name}_ops`, gin: `${t.name}_ops` }[method]
+  if (
+    part.opclass === scalarClass &&
+    am.hasDefaultClass(t, session) &&
+    operatorClassNamed(am.oid, scalarClass ?? '') === undefined
+  )
+    part = { ...part, opclass: undefined }
   if (part.opclass === undefined && !am.hasDefaultClass(t, session)) {
     throw new DbError(
       'undefined_object',
@@ -102,7 +117,11 @@ export function indexColumn(
     )
   opclass ??= defaultOperatorClass(am.oid, input)
   const typmod = column?.typmod ?? part.expr?.typmod ?? -1
-  const collation = part.collation === undefined ? undefined : collationNamed(part.collation)
+  const level = { query: { entries: [relationEntry(relation, undefined)], ctes: [] }, parent: undefined }
+  const collation =
+    part.collation === undefined
+      ? part.expr && foldingCollation(contextOf(session), level, [part.expr])
+      : collationNamed(session.catalog, part.collation)
   const descending = part.descending === true
   const result: IndexColumn = {
     column: part.column ?? 0,
@@ -115,6 +134,11 @@ export function indexColumn(
     opclass: opclass?.oid ?? 0,
     collation: collation ?? column?.collation ?? (t.category === 'S' ? 100 : 0),
   }
+  if (part.opclass?.endsWith('_pattern_ops') && isNondeterministic(session.catalog, result.collation))
+    throw new DbError(
+      'feature_not_supported',
+      `nondeterministic collations are not supported for operator class "${part.opclass}"`,
+    )
   am.checkColumn?.(result)
   return result
 }
@@ -182,7 +206,7 @@ export function* createIndex(
   const storage = clustered ? (empty ? table.storage : session.newOid()) : session.newOid()
   // The definition may be a copy from another table.
   const version = info.exclusion === undefined ? versionOf(table, info.method, info.columns) : undefined
-  const index = indexDescriptor(table, { oid, storage, name }, { ...info, version })
+  const index = indexDescriptor(table, { oid, storage, name }, { ...laidOut(session, table, info), version })
   session.change('relation', oid, index)
   const next: RelationDescriptor = {
     ...table,
@@ -227,40 +251,49 @@ export function* forEachRow(
   enough = Number.POSITIVE_INFINITY,
   /** The only columns to decode. The others are NULL. */
   only?: readonly number[],
+  /** Must read as the cursor does. */
+  largeValues = new LargeValueReader(session.transaction(), session, access, 'latest', only, false),
 ): Generator<Step, void, void> {
   const numbers = access.descriptor.columns.map((c) => (c.dropped || only?.includes(c.number) === false ? 0 : c.number))
-  try {
-    for (let seen = 0; seen < enough; ) {
-      const step = cursor.next()
-      if (step === WAIT) {
-        session.blocker = cursor
-        yield WAIT
-        continue
-      }
-      if (step !== ROW) return
-      const b = cursor.batch
-      seen += b.count
-      // The batch is only good until the next call: waiting inside `each` must not depend on it.
-      const rows: { key: Uint8Array; values: Value[] }[] = []
-      for (let i = 0; i < b.count; i++) {
-        const slab = b.slabs[b.slab[i]]
-        const values = numbers.map((n) => (n === 0 ? null : access.read(n, slab.bytes, slab.view, b.valueStart[i])))
-        rows.push({ key: copyOf(slab.bytes, b.keyStart[i], b.keyEnd[i]), values })
-      }
-      for (let i = 0; i < rows.length; i++) {
-        let wait: ReturnType<typeof each>
+  yield* forEachBatch(session, cursor, largeValues, function* ({ count, slabs, slab, keyStart, keyEnd, valueStart }) {
+    for (let i = 0; i < count; i++) {
+      const { bytes, view } = slabs[slab[i]]
+      const values = numbers.map((n) => (n === 0 ? null : access.read(n, bytes, view, valueStart[i])))
+      const key = copyOf(bytes, keyStart[i], keyEnd[i])
+      let wait: ReturnType<typeof each>
+      for (let isDone = false; !isDone; ) {
         try {
-          wait = each(rows[i].key, rows[i].values)
+          wait = each(key, values)
+          isDone = true
         } catch (error) {
           if (error !== suspended) throw error
           session.blocker = session.running!.blocker
           yield session.running!.suspendedStep
-          i--
         }
-        if (wait !== undefined) yield* wait
-        // Others have their turn while a large table is read.
-        if ((only === undefined || i % 256 === 0) && session.sliceSpent) yield YIELD
       }
+      if (wait !== undefined) yield* wait
+      // Others have their turn while a large table is read.
+      if (session.sliceSpent) yield YIELD
+    }
+    return (enough -= count) > 0
+  })
+}
+
+/** Visits a cursor's batches, with their large values inside, until `visit` returns false. Closes the cursor. */
+function* forEachBatch(
+  session: DdlContext,
+  cursor: EngineCursor,
+  largeValues: LargeValueReader,
+  visit: (batch: EntryBatch) => Generator<Step, boolean, void>,
+): Generator<Step, void, void> {
+  try {
+    for (let step = cursor.next(); step === ROW || step === WAIT; step = cursor.next()) {
+      if (step === WAIT) {
+        session.blocker = cursor
+        yield WAIT
+      } else if (!(cursor instanceof AssemblingCursor) && anyOutOfLine(cursor.batch))
+        cursor = new AssemblingCursor(cursor, largeValues, session)
+      else if (!(yield* visit(cursor.batch))) return
     }
   } finally {
     cursor.close()
@@ -303,36 +336,44 @@ function* fillEntries(
     return yield* indexDefiners.of(index.access.info).build!({ session, source: access, writer, x, index })
   }
   const compiled = writer.options.indexes.find((i) => i.access.descriptor.oid === oid)!
-  const tx = session.transaction()
-  const entries = new IndexEntries()
-  const add = (key: Uint8Array, values: Value[]): undefined => {
-    if (unordered !== undefined) {
-      for (const entry of unordered.entries(x, writer, values, key)) entries.add(entry, key, 0)
-      return undefined
-    }
-    const entry = writer.indexEntry(x, compiled, values, key)
-    if (entry !== undefined) entries.add(entry.key, key, (entry.unique ? entry.key : entry.alone)?.length ?? 0)
-    return undefined
+  const progress = new Progress(session.transaction(), 'create_index', 'CREATE INDEX', table.oid)
+  progress.index = oid
+  progress.enter('building index: scanning table', Math.round(session.catalog.statistics(table.oid)?.rows ?? 0))
+  const entries = new SortedBuild(session)
+  const index = unordered?.index ?? compiled
+  const { columns, include } = index.access.info
+  const key = new ByteWriter(64)
+  const addRow = (row: Uint8Array, values: Value[]): Generator<Step, void, void> | undefined => {
+    if (unordered === undefined) {
+      const unique = writer.writeEntryKey(x, index, values, row, 0, row.length)
+      const value = writer.entryValue(x, index, values, row)
+      if (unique >= 0) entries.add(writer.entryKey, value.slab, 0, value.length, unique)
+    } else
+      for (const entry of unordered.entries(x, writer, values, row)) {
+        key.reset()
+        key.raw(entry)
+        key.range(row, 4, row.length)
+        const valueEnd = key.length
+        key.length = entry.length
+        entries.add(key, key.slab, key.length, valueEnd)
+      }
+    progress.done++
+    return entries.catchUp()
   }
-  const isPlain = unordered === undefined && !compiled.needsRegisters
-  const only = isPlain ? compiled.access.info.columns.map((c) => c.column) : undefined
-  yield* forEachRow(session, access, add, undefined, undefined, only)
-  // Sorted, the entries go in without look-ups, and equal keys stand side by side.
-  const slice = {
-    get spent() {
-      return session.sliceSpent
-    },
-  }
-  while (entries.sort(slice) !== END) yield YIELD
-  const key = new EntryBytes()
-  const tail = new EntryBytes()
-  for (let i = 0; i < entries.count; i++) {
-    if ((i & 1023) === 1023 && session.sliceSpent) yield YIELD
-    entries.read(i, key, tail)
-    if (entries.repeats(i))
-      yield* duplicated(session, writer, x, compiled.access, writer.rowKey(tail.bytes, 0, tail.length))
-    if (!tx.append(key.bytes, key.length, tail.bytes, tail.length))
-      tx.put(key.bytes.slice(0, key.length), tail.bytes, 0, tail.length)
+  const only = index.needsRegisters ? undefined : [...columns.map((c) => c.column), ...include]
+  try {
+    if (only !== undefined && (unordered === undefined || unordered instanceof TermWriter)) {
+      const cursor = session.transaction().cursorRelied(rowSpan(before))
+      const largeValues = new LargeValueReader(session.transaction(), session, access, 'latest', only, false)
+      const source = { x, access, writer, index, terms: unordered }
+      yield* forEachBatch(session, cursor, largeValues, (batch) => entries.addBatch(batch, source, progress))
+    } else yield* forEachRow(session, access, addRow, undefined, undefined, only)
+    const repeated = yield* entries.write(progress)
+    if (repeated !== undefined)
+      yield* duplicated(session, writer, x, compiled.access, writer.rowKey(repeated, 0, repeated.length))
+  } finally {
+    entries.close()
+    progress.end()
   }
 }
 
@@ -383,7 +424,7 @@ function* duplicated(
     session.blocker = x.tx.blocker
     yield WAIT
   }
-  throw yield* duplicateKeyError(writer, x, index, access.readRow(x.tx.found))
+  throw yield* duplicateKeyError(writer, x, index, yield* readFoundRow(x.tx, session, access, row))
 }
 
 export function* duplicateKeyError(
@@ -423,17 +464,31 @@ function* copyRows(
   const { writer, x } = writerFor(session, next)
   session.dropStorage(before.storage)
   session.catalogWriter.noteRewrite(before.storage, next.storage)
+  const progress = new Progress(session.transaction(), 'cluster', 'ALTER TABLE', next.oid)
   const primary = writer.options.access.primary
   const required = next.columns.filter((c) => c.notNull || writer.options.access.keyColumns.includes(c.number))
+  function* catchUp(): Generator<Step, void, void> {
+    while (writer.claimTail(x) === WAIT) {
+      session.blocker = x.blocker
+      yield WAIT
+    }
+  }
+  writer.onRepeatedRow = (_x, { values }) => duplicatedIn(writer, x, values, primary)
   const write = (values: Value[]) => {
     for (const c of required) if (values[c.number - 1] === null) throw containsNull(next, c.name)
     const key = writer.keyOf(x, values)
+    progress.done++
     // The new storage is ours alone: rows in key order need no look-ups.
-    if (writer.appendable && writer.append(x, values, key)) return undefined
+    if (writer.appendable && writer.append(x, values, key)) return x.tx.overlay.backlog && catchUp()
     return relay(session, x, insertRow(writer, x, values, key, primary?.descriptor.name))
   }
-  yield* forEachRow(session, old, (_key, row) => write(convert(row, x)))
-  yield* runChecks(x)
+  progress.enter('seq scanning heap')
+  try {
+    yield* forEachRow(session, old, (_key, row) => write(convert(row, x)))
+    yield* runChecks(x)
+  } finally {
+    progress.end()
+  }
 }
 
 export function containsNull(table: RelationDescriptor, column: string): DbError {
@@ -467,17 +522,20 @@ export function* insertRow(
 ): Generator<Step, void, void> {
   const conflict = yield* writer.findConflict(x, values, key, undefined)
   if (conflict?.excluding !== undefined) throw cannotExclude(writer, x, conflict.index!, values, conflict.excluding)
-  if (conflict !== undefined) {
-    const name = conflict.index?.descriptor.name ?? primary ?? ''
-    throw new DbError('unique_violation', `could not create unique index "${name}"`, {
-      detail:
-        conflict.index === undefined
-          ? undefined
-          : `Key ${writer.describeKey(x, conflict.index, values)} is duplicated.`,
-      constraint: name,
-    })
-  }
+  if (conflict !== undefined) throw duplicatedIn(writer, x, values, conflict.index, primary)
   writer.put(x, values, key)
+}
+
+function duplicatedIn(
+  writer: RowWriter,
+  x: Execution,
+  values: readonly Value[],
+  index?: IndexAccess,
+  primary = '',
+): DbError {
+  const name = index?.descriptor.name ?? primary
+  const detail = index && `Key ${writer.describeKey(x, index, values)} is duplicated.`
+  return new DbError('unique_violation', `could not create unique index "${name}"`, { detail, constraint: name })
 }
 
 function* create(session: DdlContext, node: any): Command {
@@ -574,7 +632,24 @@ export function* defineIndex(
     if (info.unique) requireKeyColumns(table, info, 'UNIQUE')
   }
   for (const hooks of hooksOf(table)) hooks.checkIndex?.(table, info)
-  return { table, name, info, options }
+  return { table, name, info: laidOut(session, table, info), options }
+}
+
+function laidOut(session: DdlContext, table: RelationDescriptor, info: IndexInfo): IndexInfo {
+  const replication = replicationOf(table)
+  if (
+    replication !== 'consensus' &&
+    info.columns.some(({ collation }) => isNondeterministic(session.catalog, collation))
+  )
+    throw new DbError(
+      'feature_not_supported',
+      `nondeterministic collations are not supported for keys of ${replication} tables`,
+      {
+        hint: 'Store the key in lower case, or use a consensus table.',
+      },
+    )
+  const isAvailable = session.database.store.versionGate.finalized && replication === 'consensus'
+  return { ...info, columns: withLayouts(session.catalog, info, isAvailable) }
 }
 
 /** Returns 2 if that version selects another index method than the first release's. */

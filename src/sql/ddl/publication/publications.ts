@@ -15,7 +15,7 @@ export const publicationCommands: CommandTable = {
 
 type Options = Partial<Pick<PublicationDescriptor, 'actions' | 'viaRoot'>>
 
-function optionText({ arg }: DefElem): string | undefined {
+export function optionText({ arg }: DefElem): string | undefined {
   if (arg === undefined) return undefined
   if ('String' in arg) return arg.String.sval ?? ''
   if ('Integer' in arg) return String(arg.Integer.ival ?? 0)

@@ -763,17 +763,12 @@ function* dropPrimary(session: DdlContext, table: RelationDescriptor, c: Constra
     constraints: table.constraints.filter((x) => x.oid !== c.oid),
     indexes: table.indexes.filter((i) => i !== index.oid),
   }
-  session.change('relation', index.oid, undefined)
-  if (!clustered) {
-    session.dropStorage(index.storage)
+  if (!clustered || (yield* isEmpty(session, table))) {
+    session.change('relation', index.oid, undefined)
+    if (!clustered) session.dropStorage(index.storage)
     saved(session, bare)
     return
   }
-  if (yield* isEmpty(session, table)) {
-    saved(session, bare)
-    return
-  }
-  session.change('relation', index.oid, index)
   const storage = session.newOid()
   for (const oid of bare.indexes) {
     const other = session.catalog.relationOf(oid)

@@ -11,7 +11,7 @@ import { bindExpr } from '../../bind/expression.ts'
 import { columnsOf } from '../../bind/scope.ts'
 import { formatType, resolveTypeName } from '../../bind/type-name.ts'
 import type { Catalog } from '../../catalog/catalog.ts'
-import { sameOrder } from '../../catalog/collations.ts'
+import { collationName, isNondeterministic, sameOrder } from '../../catalog/collations.ts'
 import type { Column, RelationDescriptor, TriggerDescriptor } from '../../catalog/descriptors.ts'
 import { withHeirs } from '../../catalog/inheritance.ts'
 import { leavesOf, withParts } from '../../catalog/partitions.ts'
@@ -271,7 +271,11 @@ function retypeDependents(
       const expr = reads(c.expr) ? stripped(session, bindOver(context, after, written(c.expr), 'index')) : undefined
       const { column, name, descending, nullsFirst } = c
       const named = operatorClasses.find((row) => row.oid === c.opclass && !row.isDefault)
-      const kept = { name, descending, nullsFirst, method: info.method, opclass: named?.name }
+      // A unique index keeps the equality that its own COLLATE clause gave it.
+      const hasClause = column > 0 && c.collation !== before.columns[column - 1].collation
+      const isKept = hasClause && isNondeterministic(session.catalog, c.collation)
+      const collation = isKept ? collationName(session.catalog, c.collation) : undefined
+      const kept = { name, descending, nullsFirst, method: info.method, opclass: named?.name, collation }
       return indexColumn(session, after, { ...kept, column: expr ? undefined : column, expr })
     })
     const predicate = reads(info.predicate)

@@ -6,6 +6,7 @@ import { baseType, canCoerce } from '../../bind/coerce.ts'
 import { type BindContext, errorAt } from '../../bind/context.ts'
 import { columnsOf } from '../../bind/scope.ts'
 import { formatType, nameParts } from '../../bind/type-name.ts'
+import { isNondeterministic } from '../../catalog/collations.ts'
 import type { Column, Constraint, ForeignAction, RelationDescriptor } from '../../catalog/descriptors.ts'
 import { isValidIndex } from '../../catalog/partitions.ts'
 import { requireCapability } from '../../catalog/table-traits.ts'
@@ -345,6 +346,11 @@ export function requireComparable(
   const context = contextOf(session)
   for (const [i, n] of key.columns.entries()) {
     const [c, p] = [child.columns[n - 1], parent.columns[key.foreign!.columns[i] - 1]]
+    if (c.collation !== p.collation && [c, p].some(({ collation }) => isNondeterministic(session.catalog, collation)))
+      throw new DbError('collation_mismatch', `foreign key constraint "${key.name}" cannot be implemented`, {
+        detail: `Key columns "${c.name}" and "${p.name}" have different collations, and one is nondeterministic.`,
+        hint: 'Give both columns the same collation.',
+      })
     if (comparable(context, p.type, c.type)) continue
     throw new DbError('datatype_mismatch', `foreign key constraint "${key.name}" cannot be implemented`, {
       detail: `Key columns "${c.name}" and "${p.name}" are of incompatible types: ${formatType(context, c.type, -1)} and ${formatType(context, p.type, -1)}.`,

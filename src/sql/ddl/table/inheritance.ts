@@ -41,10 +41,10 @@ function sameType(a: Column, b: Column): boolean {
   return a.type === b.type && a.typmod === b.typmod
 }
 
-function requireMergeableCollation(a: Column, b: Column, subject: string): void {
+function requireMergeableCollation({ catalog }: DdlContext, a: Column, b: Column, subject: string): void {
   if (sameOrder(a.collation, b.collation)) return
   throw new DbError('collation_mismatch', `${subject} "${a.name}" has a collation conflict`, {
-    detail: `"${collationName(a.collation || defaultCollation)}" versus "${collationName(b.collation || defaultCollation)}"`,
+    detail: `"${collationName(catalog, a.collation || defaultCollation)}" versus "${collationName(catalog, b.collation || defaultCollation)}"`,
   })
 }
 
@@ -137,7 +137,7 @@ export class NewColumns {
           `inherited column "${c.name}" has a type conflict`,
           `${typeText(this.#session, known)} versus ${typeText(this.#session, c)}`,
         )
-      requireMergeableCollation(known, c, 'inherited column')
+      requireMergeableCollation(this.#session, known, c, 'inherited column')
       if ((known.generated === undefined) !== (c.generated === undefined))
         throw mismatch(`inherited column "${c.name}" has a generation conflict`)
       if (known.default !== undefined && c.default !== undefined && exprKey(known.default) !== exprKey(c.default))
@@ -201,7 +201,7 @@ export class NewColumns {
         `column "${name}" has a type conflict`,
         `${typeText(this.#session, inherited)} versus ${typeText(this.#session, column)}`,
       )
-    requireMergeableCollation(inherited, column, 'column')
+    requireMergeableCollation(this.#session, inherited, column, 'column')
     const hasDefault = given === 'default' || column.default !== undefined
     if (inherited.generated !== undefined) {
       if (given === 'generated')

@@ -16,6 +16,7 @@ import { errorAt } from '../../bind/context.ts'
 import { relationEntry } from '../../bind/from.ts'
 import { columnsOf, exprKey, forEachChild, systemColumn } from '../../bind/scope.ts'
 import { formatType } from '../../bind/type-name.ts'
+import { effectiveCollation, isNondeterministic } from '../../catalog/collations.ts'
 import type { Column, Constraint, IndexInfo, Partitioning, RelationDescriptor } from '../../catalog/descriptors.ts'
 import { inheritableCheck, renumbered } from '../../catalog/inheritance.ts'
 import { ancestorsOf, leavesOf, withParts } from '../../catalog/partitions.ts'
@@ -71,8 +72,14 @@ export function partitioningOf(session: DdlContext, table: RelationDescriptor, s
   const columns = (spec.partParams as any[]).map(({ PartitionElem: e }, i) => {
     let key = e.expr === undefined ? columnOfKey(session, table, e) : expressionOfKey(session, table, e.expr, i + 1)
     const declared = declaredCollation(contextOf(session), key.type, e.collation)
-    collations.push(e.collation || declared === 0 ? declared : commonCollation(contextOf(session), level, [key]))
+    const collation = e.collation || declared === 0 ? declared : commonCollation(contextOf(session), level, [key])
+    collations.push(effectiveCollation(session.catalog, collation))
     while (key.kind === 'collate') key = key.arg
+    const used = [collation, ...columnsOf(key).map((c) => table.columns[c - 1].collation)]
+    if (used.some((one) => isNondeterministic(session.catalog, one)))
+      throw new DbError('feature_not_supported', 'nondeterministic collations are not supported for partition keys', {
+        hint: 'Partition by a column with a deterministic collation.',
+      })
     const generated = columnsOf(key).find((c) => table.columns[c - 1].generated !== undefined)
     if (generated !== undefined)
       throw errorAt(

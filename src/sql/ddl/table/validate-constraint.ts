@@ -2,6 +2,7 @@
  * VALIDATE CONSTRAINT beside writers. They already enforce a NOT VALID constraint, so one MVCC snapshot without a
  * violation proves it. The scan locks no rows and adds nothing to the read set.
  */
+
 import { ROW, type Step } from '../../../base/index.ts'
 import {
   accessExclusive,
@@ -15,6 +16,7 @@ import type { Constraint, RelationDescriptor } from '../../catalog/descriptors.t
 import { withParts } from '../../catalog/partitions.ts'
 import { parentViolation } from '../../execute/constraints/foreign-keys.ts'
 import { Execution } from '../../execute/execution.ts'
+import { LargeValueReader, readFoundRow } from '../../execute/large-values.ts'
 import { latest } from '../../execute/modify/row-locks.ts'
 import { forEachPrefetched, windowRows } from '../../execute/prefetch.ts'
 import { isDry } from '../../execute/speculation.ts'
@@ -70,7 +72,7 @@ function* scanSnapshot(
     if (isDry(x)) return
     clean = false
     if (!exists) return
-    const now = access.readRow(tx.found)
+    const now = yield* readFoundRow(tx, x, access, key)
     const same = (i: number): boolean =>
       now[i] === null || values[i] === null
         ? now[i] === values[i]
@@ -82,7 +84,8 @@ function* scanSnapshot(
   const flush = (): Steps => relay(session, x, forEachPrefetched(x, rows.splice(0), check))
   const visit = (key: Uint8Array, values: Value[]): Steps | undefined =>
     (test && test(values) !== false) || rows.push({ key, values }) < windowRows ? undefined : flush()
-  yield* forEachRow(session, access, visit, tx.cursor(rowSpan(table)))
+  const largeValues = new LargeValueReader(tx, session, access, 'snapshot', undefined, false)
+  yield* forEachRow(session, access, visit, tx.cursor(rowSpan(table)), undefined, undefined, largeValues)
   yield* flush()
   return clean
 }

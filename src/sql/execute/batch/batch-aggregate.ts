@@ -7,8 +7,8 @@
  *
  * Above hash joins, the loop reads the joined batches (row-batch.ts) in the same way.
  *
- * When the groups have no room they go to the row tier's operator, which goes on with the rows that are left, and spills.
- * So do they when groups come gathered from other nodes.
+ * When the groups fill the memory, the row tier's operator reads the remaining rows, and spills those of new groups.
+ * It takes all groups over when some come gathered from other nodes.
  *
  * Not here: the loop (batch-kernel.ts), the groups (batch-groups.ts), the row tier (aggregate.ts).
  */
@@ -66,6 +66,7 @@ export abstract class BatchAggregation extends Operator {
     this.#delegated = !this.program.inputs.open(x)
     this.#filled = false
     this.#emitted = 0
+    this.#release(x)
     if (this.#delegated) return
     const { calls } = this.rowTier.options
     const own = this.program.calls
@@ -83,8 +84,11 @@ export abstract class BatchAggregation extends Operator {
       const step = this.#fill(x)
       if (step !== END) return step
     }
-    if (this.#delegated) return this.rowTier.next(x)
-    if (this.#emitted === this.#groups!.count) return END
+    if (this.#delegated) {
+      const step = this.rowTier.next(x)
+      if (step !== END) return step
+    }
+    if (this.#groups === undefined || this.#emitted === this.#groups.count) return END
     this.#emit(x, this.#emitted++)
     return ROW
   }
@@ -98,22 +102,25 @@ export abstract class BatchAggregation extends Operator {
   #fill(x: Execution): Step {
     const groups = this.#groups!
     // What has no room is sorted on disk by the row tier; groups that come gathered stay in memory.
-    const spills = this.#forms.length > 0 && this.rowTier.options.gathering === undefined
+    let spills = this.#forms.length > 0 && this.rowTier.options.gathering === undefined
     for (;;) {
       const step = this.takeBatch(x, groups)
       if (step === END) break
       if (step === undefined) {
         this.#delegated = true
+        this.#release(x)
         return END
       }
       if (step !== ROW) return step
       const { bytes } = groups
       x.grow(bytes - this.#bytes)
       this.#bytes = bytes
-      if (spills && bytes > x.session.workMemory) {
-        this.#handOver(x)
-        return END
-      }
+      if (!spills || bytes <= x.session.workMemory) continue
+      spills = this.rowTier.spillRest(x, (y) => this.takeRow(y, groups))
+      if (!spills) continue
+      groups.markFull()
+      this.#delegated = true
+      return END
     }
     if (this.rowTier.hasGroups) this.#handOver(x)
     else {
@@ -161,12 +168,13 @@ export abstract class BatchAggregation extends Operator {
     return this.#kernels[layout]
   }
 
-  /** The row in the registers, as the row tier does it. */
-  protected takeRow(x: Execution, groups: BatchGroups): void {
+  /** The row in the registers, as the row tier does it. Returns false if the table is full and lacks its group. */
+  protected takeRow(x: Execution, groups: BatchGroups): boolean {
     const { program } = this
     const { keys, calls } = this.rowTier.options
     for (let k = 0; k < keys.length; k++) groups.key[k] = groups.codeOf(k, keys[k].input(x))
     const group = groups.find()
+    if (group < 0) return false
     let at = group * groups.stride
     for (let c = 0; c < calls.length; c++) {
       const call = calls[c]
@@ -182,6 +190,7 @@ export abstract class BatchAggregation extends Operator {
         objects[group] = call.code.step(objects[group], ...args)
       }
     }
+    return true
   }
 
   /** The states of a group as the row tier keeps them. */

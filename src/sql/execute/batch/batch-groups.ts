@@ -44,6 +44,7 @@ export class BatchGroups {
   /** Makes the objects of a new group. */
   readonly #fresh: (group: number) => void
   readonly #objectBytes: number
+  #isFull = false
 
   constructor(
     forms: readonly Form[],
@@ -76,6 +77,12 @@ export class BatchGroups {
     return bytes + this.count * this.#objectBytes + 48 * (this.wide.size + this.#wideKeys.length)
   }
 
+  /** From now on `codeOf` and `find` add nothing. No kernel may run afterwards. */
+  markFull(): void {
+    this.#isFull = true
+    for (const text of this.texts) if (text !== undefined) text.isFull = true
+  }
+
   /** The double that stands for a key's value. */
   codeOf(k: number, value: Value): number {
     if (value === null) return nullKey
@@ -84,6 +91,7 @@ export class BatchGroups {
     if (typeof value === 'string') return this.texts[k]!.numberOf(value)
     let number = this.#wideNumbers.get(value)
     if (number === undefined) {
+      if (this.#isFull) return Number.NaN
       number = this.#wideKeys.push(value) - 1
       this.#wideNumbers.set(value, number)
     }
@@ -104,14 +112,14 @@ export class BatchGroups {
     }
   }
 
-  /** The group of the keys in `key`, added when it is new. */
+  /** The group of the keys in `key`, added when it is new. Returns -1 for a new group of a full table. */
   find(): number {
     const { key, width } = this
     let hash = 0
     for (let k = 0; k < width; k++) hash = mix(hash, key[k])
     for (let at = hash & this.mask; ; at = (at + 1) & this.mask) {
       const group = this.slots[at]
-      if (group < 0) return this.add(at)
+      if (group < 0) return this.#isFull ? -1 : this.add(at)
       let same = true
       for (let k = 0; k < width; k++) if (this.keys[group * width + k] !== key[k]) same = false
       if (same) return group

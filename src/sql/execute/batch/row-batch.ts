@@ -6,11 +6,13 @@
  *   matches[0]  12  40  12  -1     rows of the lowest join's hash table; -1 stands for NULLs
  *   matches[1]   0   0   5   2     the same for the next join
  */
+
 import { DbError, END, ROW, type Step } from '../../../base/index.ts'
 import { batchCapacity } from '../../../transaction/index.ts'
 import type { Value } from '../../types/type.ts'
 import type { Eval, Execution } from '../execution.ts'
 import type { JoinTable } from '../join/join-table.ts'
+import type { RowDecoder } from '../scan/decoder.ts'
 import type { BatchedScan } from '../scan/scan.ts'
 
 /** An operator's rows in batches. A consumer uses either these or the operator's `next`, but may switch between batches. */
@@ -72,9 +74,9 @@ export class RowBatch {
     this.#loaded = -1
   }
 
-  /** Puts row `i` into the registers. */
-  load(x: Execution, i: number): void {
-    if (this.rows[i] !== this.#loaded) this.scan.load(x, (this.#loaded = this.rows[i]))
+  /** Puts row `i` into the registers. @param decoder of the scan's columns, if only some are needed */
+  load(x: Execution, i: number, decoder?: RowDecoder): void {
+    if (this.rows[i] !== this.#loaded) this.scan.load(x, (this.#loaded = this.rows[i]), decoder)
     for (let level = 0; level < this.#joins.length; level++) {
       const { table, rightRegisters } = this.#joins[level]
       const match = this.matches[level][i]

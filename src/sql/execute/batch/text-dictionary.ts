@@ -10,6 +10,8 @@ const maxStrings = 4096
 const maxStringBytes = 128
 
 export class TextDictionary {
+  /** Once set, a new text gets the number -1. */
+  isFull = false
   /** A cache for texts that arrive as strings. */
   readonly #strings = new Map<string, number>()
   #bytes = new Uint8Array(1024)
@@ -41,7 +43,7 @@ export class TextDictionary {
     const mask = this.#slots.length - 1
     for (let at = hash & mask; ; at = (at + 1) & mask) {
       const n = this.#slots[at]
-      if (n < 0) return this.#add(at, hash, from, start, end)
+      if (n < 0) return this.isFull ? -1 : this.#add(at, hash, from, start, end)
       if (this.#hashes[n] === hash && this.#same(n, from, start, end)) return n
     }
   }

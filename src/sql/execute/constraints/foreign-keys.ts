@@ -4,14 +4,17 @@
  *
  * Checks run when the statement ends, or at commit when deferred. They read newest versions, own writes included.
  */
+
 import { DbError, ROW, sameBytes, WAIT } from '../../../base/index.ts'
 import { ByteWriter } from '../../../encoding/index.ts'
-import { forKeyShare, forNoKeyUpdate, forUpdate, keyText } from '../../../transaction/index.ts'
+import { forKeyShare, forNoKeyUpdate, forUpdate, keyText, rowExclusive, rowShare } from '../../../transaction/index.ts'
 import type { Catalog } from '../../catalog/catalog.ts'
 import type { Constraint, RelationDescriptor } from '../../catalog/descriptors.ts'
 import { ancestorsOf, indexOfPart } from '../../catalog/partitions.ts'
 import type { Value } from '../../types/type.ts'
 import { type Execution, evaluate, patiently } from '../execution.ts'
+import { suffixStart } from '../included-columns.ts'
+import { readFoundRow } from '../large-values.ts'
 import { PartitionRouter } from '../modify/partition-router.ts'
 import { concurrent, latest, latestEntry, lock, newest } from '../modify/row-locks.ts'
 import type { RowWriter, Writing } from '../modify/row-writer.ts'
@@ -104,7 +107,7 @@ export function checkParentsLater(
   before: readonly Value[] | undefined,
 ): void {
   const { descriptor } = child
-  if (descriptor.foreignKeysDisabled) return
+  if (descriptor.foreignKeysDisabled || x.session.isReplica) return
   for (const c of descriptor.constraints) {
     if (c.type !== 'f' || (before !== undefined && sameKey(child, c.columns, before, values))) continue
     queueCheck(x, {
@@ -119,6 +122,7 @@ export function checkParentsLater(
 
 /** By now the row may be gone or have another parent, and the constraint may be dropped. */
 function* checkRemaining(x: Execution, child: RelationDescriptor, c: Constraint, key: readonly Value[]): Writing {
+  yield* lockRelated(x, c.foreign!.table, rowShare)
   const now = tableWith(x, child, c)
   if (now === undefined || (yield* hasParent(x, child, c, key)) || isDry(x)) return
   const wanted = keyAs(x, key, child, c.columns, now, c.columns)
@@ -130,6 +134,16 @@ function* checkRemaining(x: Execution, child: RelationDescriptor, c: Constraint,
   } finally {
     scan.close()
   }
+}
+
+/** Locks a table across a foreign key, with its partitions. An UPDATE has not locked it beforehand (plan/plan.ts). */
+function* lockRelated(x: Execution, table: number, mode: number): Writing {
+  if (isDry(x)) return
+  while (x.tx.lockTable(String(table), mode) === WAIT) {
+    x.blocker = x.tx.blocker
+    yield WAIT
+  }
+  for (const part of x.session.catalog.relation(table)?.partitioning?.parts ?? []) yield* lockRelated(x, part, mode)
 }
 
 /** The table as it is now, if it still has the constraint. */
@@ -258,7 +272,7 @@ function tail(table: TableAccess, x: Execution): Uint8Array {
   const out = keys
   out.reset()
   out.u32(table.descriptor.storage)
-  out.range(found.slab.bytes, found.valueStart, found.valueEnd)
+  out.range(found.slab.bytes, suffixStart(found.slab.bytes, found.valueStart), found.valueEnd)
   return out.copy()
 }
 
@@ -272,7 +286,7 @@ export function checkChildrenLater(
   values: readonly Value[] | undefined,
   writerOf: WriterOf,
 ): void {
-  if (parent.descriptor.foreignKeysDisabled) return
+  if (parent.descriptor.foreignKeysDisabled || x.session.isReplica) return
   for (const ref of referencesToRows(x.session.catalog, parent.descriptor)) {
     const { columns, onDelete, onUpdate } = ref.constraint.foreign!
     if (values !== undefined && sameKey(parent, columns, before, values)) continue
@@ -310,13 +324,19 @@ function* parentChanged(
 ): Writing {
   const { constraint, child } = ref
   const foreign = constraint.foreign!
-  const now = tableWith(x, child, constraint)
-  if (now === undefined || oldKey.includes(null)) return
   const action = values === undefined ? foreign.onDelete : foreign.onUpdate
+  const cascades = action !== 'a' && action !== 'r'
+  if (oldKey.includes(null)) return
+  if (values !== undefined) yield* lockRelated(x, child.oid, cascades ? rowExclusive : rowShare)
+  const now = tableWith(x, child, constraint)
+  if (now === undefined) return
+  // The cascade's writer was compiled before the lock was held.
+  if (cascades && now !== child && !isDry(x))
+    throw new DbError('serialization_failure', 'could not serialize access due to a concurrent schema change')
   x.session.relyOn(child.oid)
   const table = x.session.tables.access(x.session.catalog, now)
   const writer = writerOf(child.oid)
-  const triggers = action === 'a' || action === 'r' || isDry(x) ? undefined : statementTriggers(x, ref, writerOf)
+  const triggers = !cascades || isDry(x) ? undefined : statementTriggers(x, ref, writerOf)
   if (triggers === undefined) return yield* eachChild(x, parent, values, ref, writerOf, oldKey, table, writer)
   const event = action === 'c' && values === undefined ? 'delete' : 'update'
   yield* triggers.begin(x, event, constraint.columns)
@@ -404,10 +424,7 @@ function* applyAction(
 ): Writing {
   const { constraint } = ref
   const foreign = constraint.foreign!
-  const { found } = x.tx
-  const before = table.descriptor.columns.map((c) =>
-    c.dropped ? null : table.read(c.number, found.slab.bytes, found.slab.view, found.valueStart),
-  )
+  const before = yield* readFoundRow(x.tx, x, table, key)
   const { triggers } = writer.options
   const keeper = statementTriggers(x, ref, writerOf)
   if (action === 'c' && newKey === undefined) {
@@ -431,7 +448,7 @@ function* applyAction(
   }
   if (triggers !== undefined) values = yield* triggers.row(x, 'before', 'update', before, values, setColumns)
   if (values === undefined) return
-  yield* writer.completing(x, values)
+  yield* writer.completing(x, values, before)
   yield* writer.update(x, key, before, values)
   checkParentsLater(x, table, values, before)
   checkChildrenLater(x, table, before, values, writerOf)

@@ -24,7 +24,8 @@ export class HashJoin extends Join {
   expectedRight = Number.POSITIVE_INFINITY
   /** How often the rows have been divided already. */
   readonly level: number
-  #needed: ReadonlySet<number> = new Set()
+  /** The registers that are read above. */
+  needed: ReadonlySet<number> = new Set()
   #limit = 0
   #partitions: JoinBatches | undefined
   /** Undefined once the join has spilled. */
@@ -66,7 +67,7 @@ export class HashJoin extends Join {
     return [this.left]
   }
   require(needed: ReadonlySet<number>): void {
-    this.#needed = needed
+    this.needed = needed
     this.requireKeyed(needed, this.keys, this.condition)
   }
   open(x: Execution): void {
@@ -118,7 +119,7 @@ export class HashJoin extends Join {
       join: (l, r, level) => {
         const { keys, condition, keyText } = this
         const join = new HashJoin(type, l, r, keys, condition, keyText, typeOfRegister, level)
-        join.require(this.#needed)
+        join.require(this.needed)
         return join
       },
     })

@@ -1,10 +1,12 @@
 /** Probes a hash join's table with batches of left rows. Only their keys are decoded. */
+
 import { END, ROW, type Step, YIELD } from '../../../base/index.ts'
 import { batchCapacity } from '../../../transaction/index.ts'
 import type { Value } from '../../types/type.ts'
 import type { BatchFilter } from '../batch/batch-filter.ts'
 import { type BatchSource, type BuildSide, RowBatch } from '../batch/row-batch.ts'
 import type { Execution } from '../execution.ts'
+import type { RowDecoder } from '../scan/decoder.ts'
 import type { BatchedScan } from '../scan/scan.ts'
 import type { HashJoin } from './hash-join.ts'
 import { type KeyPart, keyValue } from './join.ts'
@@ -28,6 +30,8 @@ export class HashProbe implements BatchSource {
   #leftCount = 0
   /** The next row of the batch for `nextRow`. */
   #returned = 0
+  /** Of the scan's columns that are read above the join. */
+  #decoder: RowDecoder | undefined
 
   constructor(join: HashJoin, input: BatchSource) {
     this.scan = input.scan
@@ -75,7 +79,8 @@ export class HashProbe implements BatchSource {
       if (step !== ROW) return step
     }
     if (x.tick()) return YIELD
-    batch.load(x, this.#returned++)
+    this.#decoder ??= this.scan.decoderOf(this.#join.needed)
+    batch.load(x, this.#returned++, this.#decoder)
     return ROW
   }
 
@@ -103,15 +108,14 @@ export class HashProbe implements BatchSource {
     if (this.#heads.length === 0) this.#heads = new Int32Array(batchCapacity)
     const heads = this.#heads
     for (let k = 0; k < parts.length; k++) left.gather(parts[k].register!, keys[k])
-    const only = parts.length === 1 ? keys[0] : undefined
+    const [first] = keys
     for (let i = 0; i < left.count; i++) {
-      let key = only?.[i]
-      if (typeof key !== 'number' || (key | 0) !== key) {
-        for (let k = 0; k < parts.length; k++) x.r[parts[k].register!] = keys[k][i]
-        key = keyValue(x, parts)
-      }
-      heads[i] = key === undefined ? -1 : table.find(key)
+      const key = first[i]
+      if (parts.length === 1 && typeof key === 'number' && (key | 0) === key) continue
+      for (let k = 0; k < parts.length; k++) x.r[parts[k].register!] = keys[k][i]
+      first[i] = keyValue(x, parts)
     }
+    table.findAll(first, left.count, heads)
     this.#left = 0
     this.#leftCount = left.count
     this.#join.leftRows += left.count

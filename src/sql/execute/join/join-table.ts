@@ -13,8 +13,10 @@
  *
  * Not here: what a key is (Type.key), how much a table may hold (hash-join.ts).
  */
+
 import type { Value } from '../../types/type.ts'
 import { valueBytes } from '../../types/value-bytes.ts'
+import { isShort, KeyMap } from '../key-map.ts'
 
 const none = -1
 
@@ -35,7 +37,7 @@ export class JoinTable {
   #slots = new Int32Array(0)
   /** How far right a hash goes to be the number of a slot. */
   #shift = 0
-  readonly #others = new Map<unknown, number>()
+  readonly #others = new KeyMap<number>()
   /** The newest row that has no key. */
   #keyless = none
   #matched: Uint8Array | undefined
@@ -71,15 +73,14 @@ export class JoinTable {
       this.#following[row] = this.#keyless
       this.#keyless = row
     } else {
-      this.#following[row] = this.#others.get(key) ?? none
-      this.#others.set(key, row)
+      this.#following[row] = this.#others.set(key, row) ?? none
     }
     return bytes
   }
 
   /** Once all rows are there: `find` gives the newest or the oldest row of a key from now on. */
   index(first: 'newest' | 'oldest'): void {
-    if (first === 'oldest') for (const [key, newest] of this.#others) this.#others.set(key, this.#turned(newest))
+    if (first === 'oldest') this.#others.update((newest) => this.#turned(newest))
     const count = this.#integerCount
     const range = Math.max(this.#highest - this.#lowest + 1, 0)
     if (range <= sparsest * count) this.#direct = new Int32Array(range)
@@ -116,6 +117,17 @@ export class JoinTable {
     return at < direct.length ? direct[at] - 1 : none
   }
 
+  /** `find` for the first `count` keys, of which undefined matches nothing. */
+  findAll(keys: readonly unknown[], count: number, rows: Int32Array): void {
+    let hasShort = false
+    for (let i = 0; i < count; i++) {
+      const isLater = isShort(keys[i])
+      hasShort ||= isLater
+      rows[i] = isLater || keys[i] === undefined ? none : this.find(keys[i])
+    }
+    if (hasShort) this.#others.getAll(keys, count, rows)
+  }
+
   after(row: number): number {
     return this.#following[row]
   }
@@ -144,7 +156,10 @@ export class JoinTable {
     }
     for (let at = 0; at < 2 * this.#integerCount; at += 2) give(this.#integers[at + 1], this.#integers[at])
     chain(undefined, this.#keyless)
-    for (const [key, newest] of this.#others) chain(key, newest)
+    this.#others.update((newest, key) => {
+      chain(key, newest)
+      return newest
+    })
   }
 
   /** Where the slot of a key is, or the free one that it would take. Half of the slots at least are free. */

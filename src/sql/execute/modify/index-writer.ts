@@ -17,7 +17,8 @@ export interface IndexWriter {
   readonly index: CompiledIndex
   /** Reads what `insert` needs, because `insert` cannot wait. Defining it rules out the bulk append path. */
   prepare?(x: Execution, table: RowWriter, row: readonly Value[]): Writing
-  insert(x: Execution, table: RowWriter, row: readonly Value[], key: Uint8Array): void
+  /** @param isNew no entry has ever named the row's key, so `Transaction.putNew` may be used */
+  insert(x: Execution, table: RowWriter, row: readonly Value[], key: Uint8Array, isNew?: boolean): void
   /** Also runs in dry runs, where it may read but must not write. `after.key` is `before.key` unless the key changed. */
   update(x: Execution, table: RowWriter, before: RowVersion, after: RowVersion): Writing
   delete(x: Execution, table: RowWriter, row: readonly Value[], key: Uint8Array): void
@@ -45,9 +46,12 @@ export abstract class EntryWriter implements IndexWriter {
     return predicate === undefined || predicate(x, row) === true ? this.entriesOf(x, row, key) : []
   }
 
-  insert(x: Execution, table: RowWriter, row: readonly Value[], key: Uint8Array): void {
+  insert(x: Execution, table: RowWriter, row: readonly Value[], key: Uint8Array, isNew = false): void {
     if (isDeleteOnly(this.index.access.info)) return
-    for (const entry of this.entries(x, table, row, key)) x.tx.put(entry, key, 4, key.length)
+    for (const entry of this.entries(x, table, row, key)) {
+      if (isNew) x.tx.putNew(entry, entry.length, key, 4, key.length)
+      else x.tx.put(entry, key, 4, key.length)
+    }
   }
 
   *update(x: Execution, table: RowWriter, before: RowVersion, { row, key }: RowVersion): Writing {
@@ -82,18 +86,28 @@ export class TermWriter extends EntryWriter {
   }
 
   protected entriesOf(x: Execution, row: readonly Value[], key: Uint8Array): Uint8Array[] {
-    const { info, codec } = this.index.access
     const entries: Uint8Array[] = []
-    for (let i = 0; i < info.columns.length; i++) {
-      const value = this.columnValue(x, row, i)
-      if (value === null) continue
-      for (const term of this.#terms(value, i)) {
-        codec.start(this.#key)
-        codec.write(0, term, this.#key)
-        this.#key.range(key, 4, key.length)
-        entries.push(this.#key.copy())
-      }
-    }
+    this.forEachTerm(x, row, (term) => {
+      const entry = this.prefixOf(term)
+      entry.range(key, 4, key.length)
+      entries.push(entry.copy())
+    })
     return entries
+  }
+
+  /** Visits a row's terms. It ignores the predicate. */
+  forEachTerm(x: Execution, row: readonly Value[], visit: (term: Value) => void): void {
+    for (let i = 0; i < this.index.access.info.columns.length; i++) {
+      const value = this.columnValue(x, row, i)
+      if (value !== null) for (const term of this.#terms(value, i)) visit(term)
+    }
+  }
+
+  /** Returns the key of a term's entries without their suffix, in a writer that the next call reuses. */
+  prefixOf(term: Value): ByteWriter {
+    const { codec } = this.index.access
+    codec.start(this.#key)
+    codec.write(0, term, this.#key)
+    return this.#key
   }
 }

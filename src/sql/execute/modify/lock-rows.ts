@@ -4,9 +4,12 @@
  * Under READ COMMITTED, a row that changed after the snapshot is read again and the condition is tested again, as in
  * PostgreSQL. A join, or a row whose primary key changed, restarts the statement. Higher levels raise 40001.
  */
+
 import { DbError, END, ROW, type Step, WAIT } from '../../../base/index.ts'
+import { OutOfLine } from '../../../encoding/index.ts'
 import { forKeyShare, rerunStatement } from '../../../transaction/index.ts'
 import { type Eval, type Execution, type NodeDescription, Operator, patiently } from '../execution.ts'
+import { foundHasLargeValues, LargeValueReader } from '../large-values.ts'
 import { Lookahead } from '../lookahead.ts'
 import { windowRows } from '../prefetch.ts'
 import type { RowDecoder } from '../scan/decoder.ts'
@@ -48,6 +51,8 @@ export function* lockFound(
   if (x.tx.store.isLatest(x.tx.snapshot)) return true
   const at = yield* newest(x, key)
   if (at <= x.tx.snapshot) return true
+  // A statement that has read only its transaction's own writes has no snapshot yet, and starting over would choose none.
+  if (x.tx.snapshot === 0 && x.tx.writtenBy(key) >= 0) return true
   const table = recheck.table(key)
   if (table.descriptor.partitionOf !== undefined && (yield* movedAt(x, key, 'partition')) > x.tx.snapshot)
     throw new DbError(
@@ -71,6 +76,7 @@ export function* lockFound(
   }
   if (!recheck.single) throw rerunStatement
   const { found } = x.tx
+  if (foundHasLargeValues(found)) yield* new LargeValueReader(x.tx, x, table, 'latest').assembleFound(key)
   recheck.decoder(key).decode(x.r, found.slab.bytes, found.slab.view, found.valueStart)
   return recheck.condition === undefined || (yield* patiently(x, recheck.condition)) === true
 }
@@ -84,7 +90,7 @@ function* keepsKeys(x: Execution, table: TableAccess, key: Uint8Array): Writing<
     columns.map((n) => {
       const { slab, valueStart } = x.tx.found
       const value = table.read(n, slab.bytes, slab.view, valueStart)
-      return value === null ? null : table.types[n - 1].key(value)
+      return value === null || value instanceof OutOfLine ? value : table.types[n - 1].key(value)
     })
   const now = read()
   while (x.tx.get(key) === WAIT) {

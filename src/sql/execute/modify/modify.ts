@@ -4,12 +4,14 @@
  *
  * Not here: locking the rows that were found (lock-rows.ts).
  */
+
 import { DbError, END, ROW, type Step, WAIT, YIELD } from '../../../base/index.ts'
 import { forNoKeyUpdate, forUpdate } from '../../../transaction/index.ts'
 import type { Value } from '../../types/type.ts'
 import { checkChildrenLater, checkParentsLater, type WriterOf } from '../constraints/foreign-keys.ts'
 import type { RowKeeper, TableTriggers, TriggerEvent } from '../constraints/triggers.ts'
 import { type Eval, type Execution, evaluate, type NodeDescription, Operator, patiently } from '../execution.ts'
+import { readFoundRow } from '../large-values.ts'
 import { Lookahead } from '../lookahead.ts'
 import type { Computation } from '../operators/basic.ts'
 import { IndexScan } from '../scan/index-scan.ts'
@@ -287,10 +289,7 @@ export class Insert extends Write<InsertOptions> {
         hint: 'Ensure that no rows proposed for insertion within the same command have duplicate constrained values.',
       })
     }
-    const { found } = x.tx
-    const before = access.descriptor.columns.map((c) =>
-      c.dropped ? null : access.read(c.number, found.slab.bytes, found.slab.view, found.valueStart),
-    )
+    const before = yield* readFoundRow(x.tx, x, access, key)
     show(x, rowRegisters, before)
     show(x, conflict.excluded, proposed)
     if (conflict.where !== undefined && (yield* patiently(x, conflict.where)) !== true) return false
@@ -302,7 +301,7 @@ export class Insert extends Write<InsertOptions> {
       values = yield* triggers.row(x, 'before', 'update', before, values, conflict.columns)
       if (values === undefined || writer.wrote(x, key, 'updated')) return false
     }
-    yield* writer.completing(x, values)
+    yield* writer.completing(x, values, before)
     if (conflict.policies !== undefined) yield* this.checkPolicies(x, values, conflict.policies)
     yield* writer.update(x, key, before, values)
     this.checkForeignKeys(x, before, values)
@@ -370,7 +369,7 @@ export class Update extends Write<ChangeOptions> {
         if (values === undefined || writer.wrote(x, key, 'updated')) return false
       }
     }
-    yield* writer.completing(x, values)
+    yield* writer.completing(x, values, before)
     if (policies !== undefined) yield* this.checkPolicies(x, values, policies)
     yield* writer.update(x, key, before, values, columns)
     this.checkForeignKeys(x, before, values)

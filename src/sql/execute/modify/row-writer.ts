@@ -8,8 +8,8 @@
  * Not here: foreign keys (foreign-keys.ts), which rows to write (modify.ts).
  */
 
-import { DbError, END, ROW, type Step, sameBytes } from '../../../base/index.ts'
-import { ByteWriter } from '../../../encoding/index.ts'
+import { DbError, END, ROW, type Step, sameBytes, WAIT } from '../../../base/index.ts'
+import { ByteWriter, copyOf, OutOfLine } from '../../../encoding/index.ts'
 import { maxKeyBytes } from '../../../storage/index.ts'
 import { forNoKeyUpdate, forShare, forUpdate, conflict as serializationFailure } from '../../../transaction/index.ts'
 import { quoteIdentifier } from '../../bind/type-name.ts'
@@ -24,16 +24,30 @@ import {
   putExcluded,
   updateExcluded,
 } from '../constraints/exclusion.ts'
+import { findRepeatedRow, type RepeatedRow } from '../constraints/staged-keys.ts'
 import type { TableTriggers } from '../constraints/triggers.ts'
 import { type Execution, patiently } from '../execution.ts'
+import { suffixStart, writeIncluded } from '../included-columns.ts'
 import type { RowEval } from '../journal.ts'
+import { mayHaveLargeValues } from '../large-values.ts'
 import { isDry, requireRealRun } from '../speculation.ts'
 import type { IndexAccess, TableAccess } from '../tables.ts'
 import type { IndexWriter } from './index-writer.ts'
 import { markMoved } from './moved-rows.ts'
+import { type LargeValues, RowEncoder, type RowFormat } from './row-encoder.ts'
 import { latest, latestEntry, lock, newest } from './row-locks.ts'
 
 export type Writing<T = void> = Generator<Step, T, void>
+
+/** The attribute numbers that an index or a generated column is computed from. 0 is the whole row. */
+export type Inputs = readonly number[]
+
+/** Values that an update has not assigned are the same objects. */
+function unchanged(inputs: Inputs, before: readonly Value[], after: readonly Value[]): boolean {
+  for (let i = 0; i < inputs.length; i++)
+    if (inputs[i] <= 0 || !Object.is(before[inputs[i] - 1], after[inputs[i] - 1])) return false
+  return true
+}
 
 export interface CompiledIndex {
   readonly access: IndexAccess
@@ -43,6 +57,7 @@ export interface CompiledIndex {
   readonly text: (column: number) => string
   readonly predicate: RowEval | undefined
   readonly needsRegisters: boolean
+  readonly inputs: Inputs
   /** An expression or the predicate may be suspended, the first time that it is asked about a row. */
   readonly suspends: boolean
 }
@@ -61,7 +76,7 @@ export interface WriterOptions {
   readonly exclusions: readonly CompiledExclusion[]
   readonly checks: readonly CompiledCheck[]
   /** Generated columns by attribute number. */
-  readonly generated: readonly { readonly column: number; readonly value: RowEval }[]
+  readonly generated: readonly { readonly column: number; readonly value: RowEval; readonly inputs: Inputs }[]
   readonly triggers: TableTriggers | undefined
   /** Of a partition: whether a row belongs in it. */
   readonly belongs: ((x: Execution, values: readonly Value[]) => boolean) | undefined
@@ -95,12 +110,14 @@ type Claim = 'free' | 'taken' | 'again'
 export class RowWriter {
   readonly options: WriterOptions
   readonly #key = new ByteWriter(64)
-  readonly #index = new ByteWriter(64)
-  readonly #row = new ByteWriter(256)
-  readonly #packed: Value[] = []
+  /** The result of `writeEntryKey`. */
+  readonly entryKey = new ByteWriter(64)
+  readonly #entryValue = new ByteWriter(64)
+  readonly #encoder: RowEncoder
   readonly #suspending: readonly CompiledIndex[]
 
-  constructor(options: WriterOptions) {
+  constructor(options: WriterOptions, format: RowFormat = 1) {
+    this.#encoder = new RowEncoder(options.access, format)
     this.options = options
     const { indexes, unordered, exclusions } = options
     this.#suspending = [...indexes, ...unordered.map((w) => w.index), ...exclusions].filter((i) => i.suspends)
@@ -132,8 +149,8 @@ export class RowWriter {
   }
 
   /** `complete` as a step of writing. */
-  completing(x: Execution, values: Value[]): Writing {
-    return patiently(x, () => this.complete(x, values))
+  completing(x: Execution, values: Value[], before?: readonly Value[]): Writing {
+    return patiently(x, () => this.complete(x, values, before))
   }
 
   /** Lets users' functions compute what indexes have of a row, beforehand: the writing of its entries cannot be suspended. */
@@ -149,12 +166,13 @@ export class RowWriter {
     if (predicate === undefined || predicate(x, values) === true) for (const e of exprs) e?.(x, values)
   }
 
-  /** Computes generated columns, then tests NOT NULL and CHECK constraints. May be suspended. */
-  complete(x: Execution, values: Value[]): void {
+  /** Computes generated columns, then tests NOT NULL and CHECK constraints. May be suspended. @param before the row that an update replaces */
+  complete(x: Execution, values: Value[], before?: readonly Value[]): void {
     const { generated, checks, access, belongs } = this.options
     if (generated.length > 0 || checks.length > 0) this.load(x, values)
     for (const g of generated) {
-      values[g.column - 1] = g.value(x, values)
+      const isKept = before !== undefined && unchanged(g.inputs, before, values)
+      values[g.column - 1] = isKept ? before[g.column - 1] : g.value(x, values)
       x.r[this.options.registers[g.column - 1]] = values[g.column - 1]
     }
     if (isDry(x)) return
@@ -317,14 +335,17 @@ export class RowWriter {
     const key = this.#key
     key.reset()
     key.u32(this.options.access.descriptor.storage)
-    key.range(bytes, start, end)
+    key.range(bytes, suffixStart(bytes, start), end)
     return key.copy()
   }
 
   /** Inserts a complete row. Raises unique_violation. */
   *insert(x: Execution, values: readonly Value[], key: Uint8Array): Writing {
     // A row id is new: nobody else can have it.
-    if (this.options.access.keyColumns.length === 0 && this.appendable && this.append(x, values, key)) return
+    if (this.options.access.keyColumns.length === 0 && this.appendable) {
+      while (this.claimTail(x) === WAIT) yield WAIT
+      if (this.append(x, values, key)) return
+    }
     const conflict = yield* this.findConflict(x, values, key, undefined)
     if (conflict !== undefined) throw yield* this.#violation(x, values, conflict)
     this.put(x, values, key)
@@ -348,18 +369,37 @@ export class RowWriter {
    * Appends a row above all committed ones, without a lock: true when done. Only for tables without other unique
    * keys, whose tail the transaction has claimed (a table of row ids needs no claim).
    */
-  append(x: Execution, values: readonly Value[], key: Uint8Array): boolean {
-    const row = this.#encode(values)
-    if (!x.tx.append(key, key.length, row.buffer, row.length)) return false
-    this.#putEntries(x, values, key)
+  append(x: Execution, values: readonly Value[], key: Uint8Array, line = 0): boolean {
+    const row = this.#encoder
+    row.encode(x, values, key.length)
+    if (!x.tx.append(key, key.length, row.bytes, row.length, line)) return false
+    row.putMoved(x, key)
+    this.#putEntries(x, values, key, true)
+    if (x.tx.overlay.spilled && !x.shared.has(this)) this.#checkStagedLater(x)
     return true
   }
 
-  /** Call before `append`: ROW or WAIT. */
+  /** Lets the caller of `append` report a duplicate key in its own words. */
+  onRepeatedRow = (x: Execution, { values }: RepeatedRow): DbError =>
+    this.duplicate(x, values, this.options.access.primary)
+
+  #checkStagedLater(x: Execution): void {
+    const { access } = this.options
+    const errorOf = this.onRepeatedRow
+    x.shared.set(this, true)
+    if (access.keyColumns.length === 0) return
+    x.afterStatement.unshift(function* (y) {
+      const row = yield* findRepeatedRow(y, access)
+      if (row !== undefined) throw errorOf(y, row)
+    })
+  }
+
+  /** Call before each `append`: ROW or WAIT. */
   claimTail(x: Execution): Step {
     const { keyColumns, descriptor } = this.options.access
-    const step = keyColumns.length === 0 ? ROW : x.tx.claimTail(descriptor.storage)
-    if (step !== ROW) x.blocker = x.tx.blocker
+    const { backlog } = x.tx.overlay
+    const step = backlog !== undefined ? WAIT : keyColumns.length === 0 ? ROW : x.tx.claimTail(descriptor.storage)
+    if (step !== ROW) x.blocker = backlog === undefined ? x.tx.blocker : { ready: () => backlog }
     return step
   }
 
@@ -385,12 +425,13 @@ export class RowWriter {
     this.#putEntries(x, values, key)
   }
 
-  #putEntries(x: Execution, values: readonly Value[], key: Uint8Array): void {
+  /** @param isNew the row's key has never been written, so neither have its entries */
+  #putEntries(x: Execution, values: readonly Value[], key: Uint8Array, isNew = false): void {
     for (const index of this.options.indexes) {
       const entry = this.indexEntry(x, index, values, key)
-      if (entry !== undefined && !isDeleteOnly(index.access.info)) this.#putEntry(x, index, entry, values, key)
+      if (entry !== undefined && !isDeleteOnly(index.access.info)) this.putEntry(x, index, entry, values, key, isNew)
     }
-    for (const index of this.options.unordered) index.insert(x, this, values, key)
+    for (const index of this.options.unordered) index.insert(x, this, values, key, isNew)
     for (const e of this.options.exclusions) putExcluded(x, this, e, values, key)
   }
 
@@ -398,9 +439,35 @@ export class RowWriter {
     return this.options.unordered.find(({ index }) => index.access.descriptor.oid === oid)
   }
 
-  #putEntry(x: Execution, index: CompiledIndex, entry: IndexEntry, values: readonly Value[], key: Uint8Array): void {
-    x.tx.put(entry.key, key, 4, key.length)
+  putEntry(
+    x: Execution,
+    index: CompiledIndex,
+    entry: IndexEntry,
+    values: readonly Value[],
+    key: Uint8Array,
+    isNew = false,
+  ): void {
+    const { buffer, length } = this.entryValue(x, index, values, key)
+    if (isNew) x.tx.putNew(entry.key, entry.key.length, buffer, 0, length)
+    else x.tx.put(entry.key, buffer, 0, length)
     if (entry.alone !== undefined) checkLater(x, this, index, entry.alone, values)
+  }
+
+  /** Returns the value of a row's index entry, in a writer that the next call reuses. */
+  entryValue(
+    x: Execution,
+    { access: { info } }: CompiledIndex,
+    values: readonly Value[],
+    key: Uint8Array,
+    keyStart = 0,
+    keyEnd = key.length,
+  ): ByteWriter {
+    const out = this.#entryValue
+    out.reset()
+    if (info.include.length > 0 && this.#encoder.usesFormat2(x))
+      writeIncluded(info.include, this.options.access.types, values, out)
+    out.range(key, keyStart + 4, keyEnd)
+    return out
   }
 
   /** @param _assigned the columns of an UPDATE's SET, for table methods that write cells */
@@ -412,11 +479,14 @@ export class RowWriter {
     _assigned?: readonly number[],
   ): Writing {
     const { access, indexes } = this.options
-    if (this.#suspending.length > 0) for (const row of [oldValues, values]) yield* this.#indexing(x, row)
     const differs = (c: number) => access.types[c - 1].key(oldValues[c - 1]) !== access.types[c - 1].key(values[c - 1])
     const keyChanged = access.leadingIndex
       ? differs(access.leadingIndex.info.columns[0].column)
       : access.keyColumns.some(differs)
+    // An index that is being built may lack the row's entry.
+    const isAffected = ({ inputs, access }: CompiledIndex): boolean =>
+      keyChanged || access.info.build !== undefined || !unchanged(inputs, oldValues, values)
+    if (this.#suspending.some(isAffected)) for (const row of [oldValues, values]) yield* this.#indexing(x, row)
     const key = keyChanged ? this.keyOf(x, values) : oldKey
     if (keyChanged) {
       // Who refers to the row, or is about to, does so by its key.
@@ -427,12 +497,14 @@ export class RowWriter {
       if (claim === 'taken') throw yield* this.#violation(x, values, { key, index: access.primary })
     }
     for (const index of indexes) {
+      if (!isAffected(index)) continue
       const before = this.indexEntry(x, index, oldValues, oldKey)
       const { info } = index.access
       let after = this.indexEntry(x, index, values, key)
       let moved = before === undefined || after === undefined ? before !== after : !sameBytes(before.key, after.key)
+      const includedChanged = info.include.length > 0 && info.include.some((n) => values[n - 1] !== oldValues[n - 1])
       if (info.build !== undefined) {
-        moved ||= keyChanged
+        moved ||= keyChanged || includedChanged
         if (isDeleteOnly(info)) after = undefined
       }
       if (moved && index.access.info.unique) yield* lock(x, oldKey, forUpdate)
@@ -446,22 +518,26 @@ export class RowWriter {
       }
       if (moved && before !== undefined && (!info.build || (yield* this.#owns(x, before, oldKey))))
         x.tx.delete(before.key)
-      if (after !== undefined && (moved || keyChanged)) this.#putEntry(x, index, after, values, key)
+      if (after !== undefined && (moved || keyChanged || includedChanged)) this.putEntry(x, index, after, values, key)
     }
     for (const index of this.options.unordered)
-      yield* index.update(x, this, { key: oldKey, row: oldValues }, { key, row: values })
+      if (isAffected(index.index)) yield* index.update(x, this, { key: oldKey, row: oldValues }, { key, row: values })
     for (const e of this.options.exclusions)
-      yield* updateExcluded(x, this, e, { key: oldKey, row: oldValues }, { key, row: values })
+      if (isAffected(e)) yield* updateExcluded(x, this, e, { key: oldKey, row: oldValues }, { key, row: values })
+    const kept = mayHaveLargeValues(x.tx, oldKey)
+      ? yield* this.#encoder.release(x, oldKey, (n) => !keyChanged && values[n - 1] === oldValues[n - 1])
+      : undefined
     if (keyChanged) {
       x.tx.delete(oldKey)
       markMoved(x, oldKey, 'key')
     }
-    this.#putRow(x, values, key)
+    if (kept === undefined || !isDry(x)) this.#putRow(x, values, key, kept)
   }
 
   *delete(x: Execution, key: Uint8Array, values: readonly Value[]): Writing {
     const { indexes, unordered, exclusions } = this.options
     if (indexes.length + unordered.length + exclusions.length > 0) yield* this.deleteEntries(x, key, values)
+    if (mayHaveLargeValues(x.tx, key)) yield* this.#encoder.release(x, key)
     if (!isDry(x)) x.tx.delete(key)
   }
 
@@ -478,28 +554,39 @@ export class RowWriter {
     for (const e of this.options.exclusions) deleteExcluded(x, this, e, values, key)
   }
 
-  #putRow(x: Execution, values: readonly Value[], key: Uint8Array): void {
-    const row = this.#encode(values)
-    x.tx.put(key, row.buffer, 0, row.length)
-  }
-
-  #encode(values: readonly Value[]): ByteWriter {
-    const { access } = this.options
-    const row = this.#row
-    row.reset()
-    const columns = access.descriptor.layouts[access.current.id]
-    const packed = this.#packed
-    for (let i = 0; i < columns.length; i++) packed[i] = values[columns[i] - 1]
-    access.current.write(packed, row)
-    return row
+  #putRow(x: Execution, values: readonly Value[], key: Uint8Array, kept?: LargeValues): void {
+    const row = this.#encoder
+    row.encode(x, values, key.length, kept)
+    x.tx.put(key, row.bytes, 0, row.length)
+    row.putMoved(x, key)
   }
 
   /** The entry of a row in an index, undefined when its predicate leaves the row out. */
   indexEntry(x: Execution, index: CompiledIndex, values: readonly Value[], key: Uint8Array): IndexEntry | undefined {
+    const compared = this.writeEntryKey(x, index, values, key, 0, key.length)
+    if (compared < 0) return undefined
+    const { info } = index.access
+    const out = this.entryKey
+    const alone = info.deferrable && compared > 0 ? copyOf(out.buffer, 0, compared) : undefined
+    return { key: out.copy(), unique: info.unique && compared > 0, alone }
+  }
+
+  /**
+   * Writes the key of a row's entry into `entryKey`. The row's key is a range of `bytes`. Returns the length of the prefix that
+   * a unique constraint compares, 0 if none does, or -1 if the predicate leaves the row out.
+   */
+  writeEntryKey(
+    x: Execution,
+    index: CompiledIndex,
+    values: readonly Value[],
+    bytes: Uint8Array,
+    keyStart: number,
+    keyEnd: number,
+  ): number {
     if (index.needsRegisters) this.load(x, values)
-    if (index.predicate !== undefined && index.predicate(x, values) !== true) return undefined
+    if (index.predicate !== undefined && index.predicate(x, values) !== true) return -1
     const { codec, info } = index.access
-    const out = this.#index
+    const out = this.entryKey
     codec.start(out)
     let hasNull = false
     for (let i = 0; i < info.columns.length; i++) {
@@ -507,12 +594,10 @@ export class RowWriter {
       const value = e === undefined ? values[info.columns[i].column - 1] : e(x, values)
       if (codec.write(i, value, out)) hasNull = true
     }
-    const compared = !hasNull || info.nullsNotDistinct
-    const unique = info.unique && compared
-    const alone = info.deferrable && compared ? out.copy() : undefined
-    if (!unique) out.range(key, 4, key.length)
+    const compared = (info.unique || info.deferrable) && (!hasNull || info.nullsNotDistinct) ? out.length : 0
+    if (!info.unique || compared === 0) out.range(bytes, keyStart + 4, keyEnd)
     if (out.length > maxKeyBytes) throw this.#tooLong(out.length, index.access)
-    return { key: out.copy(), unique, alone }
+    return compared
   }
 
   #tooLong(length: number, { descriptor: { name } }: IndexAccess): DbError {
@@ -568,11 +653,10 @@ export class RowWriter {
   /** (1, abc, null): as error details show a row. */
   describe(x: Execution, values: readonly Value[]): string {
     const { access } = this.options
+    const textOf = (value: Value, i: number): string =>
+      value === null ? 'null' : value instanceof OutOfLine ? '...' : access.types[i].format(value, x.types)
     const cells = access.descriptor.columns
-      .map((c, i) => ({
-        c,
-        text: values[i] === null || values[i] === undefined ? 'null' : access.types[i].format(values[i], x.types),
-      }))
+      .map((c, i) => ({ c, text: textOf(values[i] ?? null, i) }))
       .filter((e) => !e.c.dropped)
       .map((e) => (e.text.length > 64 ? `${e.text.slice(0, 64)}...` : e.text))
     return `(${cells.join(', ')})`

@@ -6,15 +6,17 @@
  * Grouping sets run side by side, each with its own table; keys that a set leaves out are NULL in its rows. What their
  * tables have no room for is sorted with the number of its set as the first key.
  */
+
 import { END, ROW, type Step, YIELD } from '../../../base/index.ts'
 import type { AggregateCode, CallSite } from '../../functions/function.ts'
 import { plainContext, type Type, type Value } from '../../types/type.ts'
 import { rowBytes } from '../../types/value-bytes.ts'
 import { type Eval, type Execution, type NodeDescription, Operator, patiently } from '../execution.ts'
 import { overflow } from '../join/hash-overflow.ts'
+import { KeyMap } from '../key-map.ts'
 import type { GatheredRow, SeqScan } from '../scan/scan.ts'
 import { GradualSort } from './incremental-sort.ts'
-import { type RowOrder, rowOrder, type SortKey } from './sort-order.ts'
+import { abbreviationsOf, type RowOrder, rowOrder, type SortKey } from './sort-order.ts'
 
 export interface AggregateCall {
   readonly code: AggregateCode
@@ -50,10 +52,11 @@ export interface GroupKey {
 class GroupTable {
   readonly groups: Group[] = []
   readonly #types: readonly Type[]
-  readonly #root = new Map<any, any>()
+  readonly #root: KeyMap<any> | undefined
 
   constructor(types: readonly Type[]) {
     this.#types = types
+    this.#root = types.length === 0 ? undefined : new KeyMap()
   }
 
   find(values: readonly Value[]): Group | undefined {
@@ -72,7 +75,7 @@ class GroupTable {
   add(values: readonly Value[], group: Group): void {
     this.groups.push(group)
     const types = this.#types
-    let level = this.#root
+    let level = this.#root!
     for (let i = 0; i < types.length; i++) {
       const v = values[i]
       const key = v === null ? null : types[i].key(v)
@@ -80,7 +83,7 @@ class GroupTable {
       else {
         let next = level.get(key)
         if (next === undefined) {
-          next = new Map()
+          next = new KeyMap()
           level.set(key, next)
         }
         level = next
@@ -91,6 +94,9 @@ class GroupTable {
 
 /** Of calls that keep nothing besides their state, as most: groups may be millions. */
 const nothing: undefined[] = []
+
+/** NULL among the keys of DISTINCT, which are otherwise integers and strings. */
+const nullKey = 0.5
 
 /** The state of one group. */
 class Group {
@@ -156,6 +162,8 @@ export class Aggregation extends Operator {
   /** A group whose results take several steps: kept rows are sorted, users' functions run. */
   #finishing: Generator<Step, Step, void> | undefined
   readonly #orders: readonly (RowOrder | undefined)[]
+  /** For each grouping set. */
+  readonly #keyTypes: readonly (readonly Type[])[]
   readonly #keeps: boolean
   readonly #suspends: boolean
   /** The last row's steps that may be suspended: they are taken apart from the others, which must not be taken twice. */
@@ -165,6 +173,7 @@ export class Aggregation extends Operator {
     super()
     this.input = input
     this.options = options
+    this.#keyTypes = options.sets.map((s) => s.keys.map((k) => options.keys[k].type))
     this.#keeps = options.calls.some((c) => c.distinct || c.order.length > 0 || c.direct !== undefined)
     this.#suspends = options.calls.some((c) => c.code.suspends)
     this.#orders = options.calls.map((c) =>
@@ -193,7 +202,8 @@ export class Aggregation extends Operator {
     this.input.require(all)
   }
   open(x: Execution): void {
-    this.#tables = this.options.sets.map((s) => new GroupTable(s.keys.map((k) => this.options.keys[k].type)))
+    this.#tables = []
+    for (let s = 0; s < this.#keyTypes.length; s++) this.#tables.push(new GroupTable(this.#keyTypes[s]))
     this.#at = 0
     this.#set = 0
     this.#filled = false
@@ -243,6 +253,7 @@ export class Aggregation extends Operator {
     const plain = sets.length === 1 && sets[0].keys.length === keys.length
     const table = this.#tables[0]
     const values: Value[] = new Array(keys.length)
+    const owns = plain ? [] : sets.map((set): Value[] => set.keys.map(() => null))
     // A group that had no room could come gathered later, and would be there twice: what is gathered stays in memory.
     const spills = keys.length > 0 && this.options.gathering === undefined
     let limit = spills ? x.session.workMemory : Number.POSITIVE_INFINITY
@@ -258,7 +269,8 @@ export class Aggregation extends Operator {
       if (plain) this.#step(x, table.find(values) ?? this.#add(x, 0, values))
       else {
         for (let s = 0; s < sets.length; s++) {
-          const own = sets[s].keys.map((k) => values[k])
+          const own = owns[s]
+          for (let i = 0; i < own.length; i++) own[i] = values[sets[s].keys[i]]
           this.#step(x, this.#tables[s].find(own) ?? this.#add(x, s, own))
         }
       }
@@ -292,8 +304,14 @@ export class Aggregation extends Operator {
   get hasGroups(): boolean {
     return this.#tables[0].groups.length > 0
   }
+  /** Sorts and groups the remaining rows that another table does not take. Returns false if they cannot spill. */
+  spillRest(x: Execution, take: (x: Execution) => boolean): boolean {
+    const putKeys = this.#takePlain()
+    this.#rest = this.#overflow(x, (y) => take(y) || putKeys(y))
+    return this.#rest !== undefined
+  }
   /** From now on only groups that are in the table grow; the rows of others are sorted and grouped after. */
-  #overflow(x: Execution): Operator | undefined {
+  #overflow(x: Execution, take?: (x: Execution) => boolean): Operator | undefined {
     const { calls, carried, sets, setKey, typeOfRegister } = this.options
     const keys = setKey === undefined ? this.options.keys : [setKey, ...this.options.keys]
     const needed = new Set(carried)
@@ -305,7 +323,7 @@ export class Aggregation extends Operator {
       needed,
       typeOfRegister,
       tables: sets.length,
-      take: setKey === undefined ? this.#takePlain() : this.#takeForSet(setKey),
+      take: take ?? (setKey === undefined ? this.#takePlain() : this.#takeForSet(setKey)),
     })
     if (sorted === undefined) return undefined
     const rest = new Aggregation(sorted, {
@@ -349,10 +367,9 @@ export class Aggregation extends Operator {
   /** @param own the values of the set's own keys, in their order. */
   #add(x: Execution, set: number, own: readonly Value[]): Group {
     const chosen = this.options.sets[set].keys
-    const values: Value[] = this.options.keys.map(() => null)
-    chosen.forEach((k, i) => {
-      values[k] = own[i]
-    })
+    const values: Value[] = []
+    for (let k = 0; k < this.options.keys.length; k++) values.push(null)
+    for (let i = 0; i < chosen.length; i++) values[chosen[i]] = own[i]
     const group = this.#newGroup(x, values)
     this.#tables[set].add(own, group)
     this.#count(x, 80 + 32 * this.options.calls.length + rowBytes(own))
@@ -405,20 +422,19 @@ export class Aggregation extends Operator {
         this.#showKeys(x, group)
         group.direct[i] = call.args.map((a) => a(x))
       }
-      this.#push(
-        x,
-        group.kept[i]!,
-        call.orderArgs.map((o) => o(x)),
-      )
+      this.#push(x, group.kept[i]!, valuesOf(x, call.orderArgs))
       return
     }
-    const values = call.args.map((a) => a(x))
+    const values = valuesOf(x, call.args)
     if (call.strict && values.includes(null)) return
     if (call.distinct) {
       const only = values.length === 1 && values[0] !== null ? call.argTypes[0].key(values[0]) : undefined
-      const key = Number.isInteger(only)
-        ? (only as number)
-        : values.map((v, k) => keyPart(v, call.argTypes[k])).join('')
+      const isPlain = (typeof only === 'string' && call.argTypes[0].storage === 'bytes') || Number.isInteger(only)
+      const key = isPlain
+        ? (only as string | number)
+        : values[0] === null && values.length === 1
+          ? nullKey
+          : values.map((v, k) => keyPart(v, call.argTypes[k])).join('')
       if (call.presorted) {
         if (group.last[i] === key) return
         group.last[i] = key
@@ -432,8 +448,11 @@ export class Aggregation extends Operator {
     if (kept === undefined) {
       if (call.code.collects) this.#count(x, rowBytes(values))
       if (call.code.suspends) this.#due.push({ group, call: i, values })
-      else group.states[i] = call.code.step(group.states[i], ...values)
-    } else this.#push(x, kept, [...values, ...call.orderArgs.map((o) => o(x))])
+      else group.states[i] = stepWith(call.code, group.states[i], values, values.length)
+    } else {
+      for (let k = 0; k < call.orderArgs.length; k++) values.push(call.orderArgs[k](x))
+      this.#push(x, kept, values)
+    }
   }
   #push(x: Execution, kept: Value[][], row: Value[]): void {
     kept.push(row)
@@ -452,17 +471,19 @@ export class Aggregation extends Operator {
         continue
       }
       const order = this.#orders[i]!
-      const sort = new GradualSort(kept, order)
+      const first = call.direct === undefined ? call.args.length : 0
+      const [key] = abbreviationsOf(call.order)
+      const sort = new GradualSort(kept, order, key && ((row) => key.abbreviate(row[first])))
       while (sort.step(x) === YIELD) yield YIELD
       const direct = call.direct === undefined ? [] : (group.direct[i] ?? call.args.map((a) => a(x)))
       let state = group.states[i]
       let before: Value[] | undefined
       for (const row of sort.rows) {
         if (code.suspends) state = yield* patiently(x, () => code.step(state, ...row.slice(0, call.args.length)))
-        else if (call.direct === undefined) state = code.step(state, ...row.slice(0, call.args.length))
+        else if (call.direct === undefined) state = stepWith(code, state, row, first)
         else if (call.hypothetical)
           state = code.step(state, order(row, direct), before === undefined || order(before, row) !== 0)
-        else if (!call.strict || row[0] !== null) state = code.step(state, ...row)
+        else if (!call.strict || row[0] !== null) state = stepWith(code, state, row, row.length)
         before = row
         if (x.tick()) yield YIELD
       }
@@ -551,6 +572,17 @@ export class Aggregation extends Operator {
     if (this.options.gathering !== undefined) details.push(['Remote Aggregate', remote === '' ? 'groups' : remote])
     return { name, details, properties: { 'Node Type': 'Aggregate', Strategy: strategy, 'Partial Mode': 'Simple' } }
   }
+}
+
+function valuesOf(x: Execution, evals: readonly Eval[]): Value[] {
+  if (evals.length === 1) return [evals[0](x)]
+  return evals.length === 2 ? [evals[0](x), evals[1](x)] : evals.map((e) => e(x))
+}
+
+/** Steps with the first `count` values. A spread call costs several times as much. */
+function stepWith(code: AggregateCode, state: unknown, values: readonly Value[], count: number): unknown {
+  if (count === 1) return code.step(state, values[0])
+  return count === 2 ? code.step(state, values[0], values[1]) : code.step(state, ...values.slice(0, count))
 }
 
 function sameKey(a: Value, b: Value, type: Type): boolean {

@@ -308,6 +308,7 @@ export class Limit extends OneInput {
       const step = this.input.next(x)
       if (step !== ROW) return step
       this.#skip--
+      this.#skip -= this.input.skip(this.#skip)
     }
     const step = this.input.next(x)
     if (step === ROW) this.#left--

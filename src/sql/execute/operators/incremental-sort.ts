@@ -4,16 +4,20 @@
  *
  * Not here: what the rows are (sort.ts), runs on disk.
  */
-import { END, type Step, YIELD } from '../../../base/index.ts'
 
-interface Slice {
-  readonly spent: boolean
-}
+import { END, type Step, YIELD } from '../../../base/index.ts'
+import type { Value } from '../../types/type.ts'
+import { type KeyAbbreviation, packKeys, presort, type Slice } from './sort-keys.ts'
 
 /** Rows between two looks at the clock. */
 const look = 1024
 /** Up to this many rows, the vectors cost more than they save. */
 const fewRows = 16
+/** From this many rows on, a radix sort comes first. */
+const manyRows = 2048
+/** The places by which an insertion sort may move the rows between two looks. */
+const maxMoves = 4 * look
+const abbreviated: readonly KeyAbbreviation[] = [{ abbreviate: (key) => key, isInteger: false }]
 const noKeys = new Float64Array(0)
 
 export class KeySort {
@@ -22,9 +26,10 @@ export class KeySort {
   #keys: Float64Array
   #nextOrder: Int32Array
   #nextKeys: Float64Array
-  readonly #abbreviate: (row: number) => number
+  #preparing: Generator<void, void, void> | undefined
+  readonly #abbreviations: readonly KeyAbbreviation[]
+  readonly #cell: (row: number, key: number) => Value
   readonly #compare: (a: number, b: number) => number
-  #filled = 0
   /** The length of the sorted runs. */
   #run = 1
   /** The merge in progress: the start of its pair of runs, their heads, and the output position. */
@@ -33,26 +38,28 @@ export class KeySort {
   #right = 1
   #out = 0
 
-  constructor(count: number, abbreviate: (row: number) => number, compare: (a: number, b: number) => number) {
+  /** @param abbreviations of the first keys, whose values `cell` returns. By default it returns the first key's abbreviation. */
+  constructor(
+    count: number,
+    cell: (row: number, key: number) => Value,
+    compare: (a: number, b: number) => number,
+    abbreviations = abbreviated,
+  ) {
     const scratch = new ArrayBuffer(16 * count)
     this.#keys = new Float64Array(scratch, 0, count)
     this.#nextKeys = new Float64Array(scratch, 8 * count, count)
     const orders = new ArrayBuffer(8 * count)
     this.order = new Int32Array(orders, 0, count)
     this.#nextOrder = new Int32Array(orders, 4 * count, count)
-    this.#abbreviate = abbreviate
+    this.#abbreviations = abbreviations
+    this.#cell = cell
     this.#compare = compare
   }
 
   /** Returns END when the rows are sorted, and YIELD when the slice is used up. */
   step(slice: Slice): Step {
     const count = this.order.length
-    while (this.#filled < count) {
-      const row = this.#filled++
-      this.order[row] = row
-      this.#keys[row] = this.#abbreviate(row)
-      if (this.#filled % look === 0 && slice.spent) return YIELD
-    }
+    if (!(this.#preparing ??= this.#prepare(slice)).next().done) return YIELD
     while (this.#run < count) {
       this.#merge(Math.min(count, this.#out + look))
       if (this.#out === count) this.#startPass()
@@ -62,9 +69,50 @@ export class KeySort {
     return END
   }
 
-  #startPass(): void {
+  *#prepare(slice: Slice): Generator<void, void, void> {
+    const { order } = this
+    for (let row = 0; row < order.length; row++) order[row] = row
+    yield* packKeys(this.#keys, this.#nextKeys, this.#abbreviations, this.#cell, slice)
+    if (order.length < manyRows) return
+    const sorted = yield* presort({ keys: this.#keys, order }, { keys: this.#nextKeys, order: this.#nextOrder }, slice)
+    if (sorted.order !== order) this.#swap()
+    for (let from = 0; from < order.length; from += look) {
+      if (!this.#insert(from, Math.min(order.length, from + look))) return
+      if (slice.spent) yield
+    }
+    this.#run = order.length
+  }
+
+  /** Insertion sort, for the ties and near ties that the radix sort leaves. Gives up, returning false, if they are many. */
+  #insert(from: number, to: number): boolean {
+    const { order } = this
+    const keys = this.#keys
+    let moves = 0
+    for (let i = Math.max(1, from); i < to; i++) {
+      const key = keys[i]
+      if (keys[i - 1] < key) continue
+      const row = order[i]
+      const least = Math.max(0, i - maxMoves)
+      let at = i
+      for (; at > least && (keys[at - 1] === key ? this.#compare(order[at - 1], row) > 0 : keys[at - 1] > key); at--) {
+        keys[at] = keys[at - 1]
+        order[at] = order[at - 1]
+      }
+      keys[at] = key
+      order[at] = row
+      moves += i - at
+      if (moves >= maxMoves) return false
+    }
+    return true
+  }
+
+  #swap(): void {
     ;[this.order, this.#nextOrder] = [this.#nextOrder, this.order]
     ;[this.#keys, this.#nextKeys] = [this.#nextKeys, this.#keys]
+  }
+
+  #startPass(): void {
+    this.#swap()
     this.#run *= 2
     this.#pair = this.#left = this.#out = 0
     this.#right = this.#run

@@ -75,7 +75,7 @@ export class KeptRows {
   overflows(x: Account): boolean {
     if (this.#bytes <= x.session.workMemory * this.#share || !x.session.spill.available) return false
     if (this.#types === undefined || this.#types.includes(undefined)) return false
-    this.#serializer ??= new RowSerializer(this.#types as readonly Type[])
+    this.#serializer ??= new RowSerializer(this.#types as readonly Type[], true)
     this.#spill(x, this.#serializer)
     return true
   }

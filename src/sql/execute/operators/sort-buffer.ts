@@ -1,9 +1,10 @@
 /** The rows that a sort holds in memory. They lie side by side in chunks, so a row needs no allocation of its own. */
+
 import { END, type Step, YIELD } from '../../../base/index.ts'
-import type { Abbreviate } from '../../types/abbreviation.ts'
 import type { Value } from '../../types/type.ts'
 import { rowBytes } from '../../types/value-bytes.ts'
 import { KeySort } from './incremental-sort.ts'
+import type { KeyAbbreviation } from './sort-keys.ts'
 import type { CellOrder } from './sort-order.ts'
 
 export interface SortLayout {
@@ -12,14 +13,14 @@ export interface SortLayout {
   /** For each key, its position in a row and its order. */
   readonly positions: readonly number[]
   readonly orders: readonly CellOrder[]
-  /** For the first key. */
-  readonly abbreviate: Abbreviate | undefined
+  readonly abbreviations: readonly KeyAbbreviation[]
 }
 
 const chunkBits = 10
 const chunkMask = (1 << chunkBits) - 1
 /** Up to this many rows, the vectors of a `KeySort` cost more than they save. */
 const fewRows = 16
+const stagedRows = 32
 
 export class SortBuffer {
   count = 0
@@ -29,6 +30,10 @@ export class SortBuffer {
   readonly #chunks: Value[][] = []
   #sort: KeySort | undefined
   #order: ArrayLike<number> | undefined
+  /** The values of the sorted rows [stagedFrom, stagedTo). */
+  readonly #staged: Value[] = [null]
+  #stagedFrom = 0
+  #stagedTo = 0
 
   constructor(layout: SortLayout) {
     this.#layout = layout
@@ -36,9 +41,10 @@ export class SortBuffer {
 
   /** Copies the row, and returns its bytes. Call only before `sort`. */
   add(row: readonly Value[]): number {
-    if ((this.count++ & chunkMask) === 0) this.#chunks.push([])
+    if ((this.count++ & chunkMask) === 0) this.#chunks.push(this.count === 1 ? [] : new Array(row.length << chunkBits))
     const chunk = this.#chunks[this.#chunks.length - 1]
-    for (let i = 0; i < row.length; i++) chunk.push(row[i])
+    const start = ((this.count - 1) & chunkMask) * row.length
+    for (let i = 0; i < row.length; i++) chunk[start + i] = row[i]
     const bytes = rowBytes(row)
     this.bytes += bytes
     return bytes
@@ -54,8 +60,8 @@ export class SortBuffer {
       this.#order = order.sort(compare)
       return END
     }
-    const { abbreviate, positions } = this.#layout
-    this.#sort ??= new KeySort(this.count, (row) => abbreviate?.(this.#cell(row, positions[0])) ?? 0, compare)
+    const { abbreviations, positions } = this.#layout
+    this.#sort ??= new KeySort(this.count, (row, key) => this.#cell(row, positions[key]), compare, abbreviations)
     if (this.#sort.step(slice) === YIELD) return YIELD
     this.#order = this.#sort.order
     return END
@@ -64,10 +70,25 @@ export class SortBuffer {
   /** Copies value `i` of the `n`th sorted row to `out[targets[i]]`, or to `out[i]`. */
   read(n: number, out: Value[], targets?: readonly number[]): void {
     const { width } = this.#layout
-    const row = this.#order![n]
-    const chunk = this.#chunks[row >>> chunkBits]
-    const start = (row & chunkMask) * width
-    for (let i = 0; i < width; i++) out[targets === undefined ? i : targets[i]] = chunk[start + i]
+    if (n < this.#stagedFrom || n >= this.#stagedTo) this.#stage(n)
+    const staged = this.#staged
+    const start = (n - this.#stagedFrom) * width
+    for (let i = 0; i < width; i++) out[targets === undefined ? i : targets[i]] = staged[start + i]
+  }
+
+  /** Sorted rows lie anywhere in memory. Copying several in one loop overlaps their cache misses. */
+  #stage(from: number): void {
+    const { width } = this.#layout
+    const order = this.#order!
+    const staged = this.#staged
+    const to = Math.min(this.count, from + stagedRows)
+    for (let n = from, at = 0; n < to; n++) {
+      const chunk = this.#chunks[order[n] >>> chunkBits]
+      const start = (order[n] & chunkMask) * width
+      for (let i = 0; i < width; i++) staged[at++] = chunk[start + i]
+    }
+    this.#stagedFrom = from
+    this.#stagedTo = to
   }
 
   #cell(row: number, position: number): Value {

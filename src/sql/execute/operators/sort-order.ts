@@ -1,6 +1,8 @@
 /** The order that sort keys put on values and rows. */
-import { type Abbreviate, abbreviatorOf } from '../../types/abbreviation.ts'
+
+import { abbreviatesIntegers, abbreviatorOf } from '../../types/abbreviation.ts'
 import type { Type, Value } from '../../types/type.ts'
+import type { KeyAbbreviation } from './sort-keys.ts'
 
 export interface SortKey {
   readonly register: number
@@ -51,10 +53,18 @@ export function cellOrder(key: SortKey): CellOrder {
   }
 }
 
-/** Abbreviates values, including NULL, in the key's direction. */
-export function cellAbbreviator(key: SortKey): Abbreviate | undefined {
-  const abbreviate = abbreviatorOf(key.type)
-  const sign = key.descending ? -1 : 1
-  const ofNull = key.nullsFirst ? Number.NEGATIVE_INFINITY : Number.POSITIVE_INFINITY
-  return abbreviate && ((value) => (value === null ? ofNull : sign * abbreviate(value)))
+/** Returns the abbreviations of the first keys, as far as their types have one. */
+export function abbreviationsOf(keys: readonly SortKey[]): KeyAbbreviation[] {
+  const found: KeyAbbreviation[] = []
+  for (const { type, descending, nullsFirst } of keys) {
+    const abbreviate = abbreviatorOf(type)
+    if (abbreviate === undefined) break
+    const sign = descending ? -1 : 1
+    const ofNull = nullsFirst ? Number.NEGATIVE_INFINITY : Number.POSITIVE_INFINITY
+    found.push({
+      abbreviate: (value) => (value === null ? ofNull : sign * abbreviate(value)),
+      isInteger: abbreviatesIntegers(type),
+    })
+  }
+  return found
 }

@@ -1,123 +1,81 @@
-/** External merge sort: sorted runs in temporary files, merged while they are read. */
+/** The part of a sort that exceeds its memory: runs of serialized rows, merged while they are read. */
+import { MemoryPool, ROW, type Step, WAIT, YIELD } from '../../../base/index.ts'
 import { ByteWriter } from '../../../encoding/index.ts'
-import type { File } from '../../../io/index.ts'
+import { ExternalSorter, RunMerge } from '../../../storage/index.ts'
 import type { Value } from '../../types/type.ts'
 import type { Execution } from '../execution.ts'
 import type { RowSerializer } from '../spill.ts'
 import type { SortBuffer } from './sort-buffer.ts'
 import type { RowOrder } from './sort-order.ts'
 
-export interface Run {
-  readonly file: File
-  readonly bytes: number
-  readonly serializer: RowSerializer
-}
+const bufferBytes = 1 << 20
 
-const blockBytes = 256 * 1024
-
-export async function writeRun(x: Execution, rows: SortBuffer, serializer: RowSerializer): Promise<Run> {
-  const file = await x.session.spill.create()
-  const out = new ByteWriter(blockBytes * 2)
-  const row: Value[] = []
-  let position = 0
-  try {
-    for (let i = 0; i < rows.count; i++) {
-      rows.read(i, row)
-      serializer.write(row, out)
-      if (out.length >= blockBytes || i === rows.count - 1) {
-        await file.write(out.buffer, 0, out.length, position)
-        position += out.length
-        out.reset()
-      }
-    }
-  } catch (error) {
-    await x.session.spill.remove(file).catch(() => {}) // the reason why it could not be written is told
-    throw error
-  }
-  return { file, bytes: position, serializer }
-}
-
-/** Reads one run block by block. */
-class RunReader {
-  readonly run: Run
-  row: Value[] | undefined
-  loading: Promise<void> | undefined
-  #buffer = Buffer.alloc(0)
-  #view = new DataView(this.#buffer.buffer)
-  #at = 0
-  #position = 0
-
-  constructor(run: Run) {
-    this.run = run
-  }
-  /** Moves to the next row: true when `row` is set (undefined at the end), false while a block is loading. */
-  advance(): boolean {
-    const left = this.#buffer.length - this.#at
-    const length = left >= 4 ? this.#view.getUint32(this.#at) : -1
-    if (length >= 0 && left >= 4 + length) {
-      this.row = this.run.serializer.read(this.#buffer, this.#view, this.#at)
-      this.#at += 4 + length
-      return true
-    }
-    if (this.#position >= this.run.bytes) {
-      this.row = undefined
-      return true
-    }
-    this.loading ??= this.#load(Math.max(blockBytes, length + 4))
-    return false
-  }
-  async #load(count: number): Promise<void> {
-    const rest = this.#buffer.subarray(this.#at)
-    const size = Math.min(count, this.run.bytes - this.#position)
-    const next = Buffer.alloc(rest.length + size)
-    next.set(rest)
-    await this.run.file.read(next, rest.length, size, this.#position)
-    this.#position += size
-    this.#buffer = next
-    this.#view = new DataView(next.buffer, next.byteOffset, next.length)
-    this.#at = 0
-    this.loading = undefined
-  }
-}
-
-/** Merges runs and the rows still in memory; few runs, so a scan over their heads finds the least. */
-export class RunMerge {
-  readonly #readers: RunReader[]
-  readonly #rows: SortBuffer
-  /** Row `#at` of `#rows`. */
-  readonly #head: Value[] = []
+export class SortRuns {
+  readonly #sorter: ExternalSorter
+  readonly #serializer: RowSerializer
   readonly #order: RowOrder
-  #at = 0
-  #pending: RunReader[]
+  readonly #out = new ByteWriter()
+  /** The rows of the current run that are written. */
+  #written = 0
+  #merge: RunMerge | undefined
+  /** The current row of each run. */
+  readonly #heads: Value[][] = []
 
-  constructor(runs: readonly Run[], rows: SortBuffer, order: RowOrder) {
-    this.#readers = runs.map((r) => new RunReader(r))
-    this.#rows = rows
+  constructor({ tx: { store }, session }: Execution, serializer: RowSerializer, order: RowOrder) {
+    // The rows have exceeded work_mem, so none stays in memory.
+    const memory = new MemoryPool(0)
+    this.#sorter = new ExternalSorter({ io: store.io, spill: session.spill, memory }, bufferBytes)
+    this.#serializer = serializer
     this.#order = order
-    this.#pending = [...this.#readers]
   }
-  next(): readonly Value[] | undefined | 'wait' {
-    this.#pending = this.#pending.filter((r) => !r.advance())
-    if (this.#pending.length > 0) return 'wait'
-    let best: Value[] | undefined
-    if (this.#at < this.#rows.count) this.#rows.read(this.#at, (best = this.#head))
-    let from: RunReader | undefined
-    for (const reader of this.#readers) {
-      if (reader.row !== undefined && (best === undefined || this.#order(reader.row, best) < 0)) {
-        best = reader.row
-        from = reader
-      }
+
+  get bytes(): number {
+    return this.#sorter.bytes
+  }
+
+  /** Writes sorted rows as a run. Returns ROW when it is done; after WAIT or YIELD, call it again. */
+  write(x: Execution, rows: SortBuffer): Step {
+    const row: Value[] = []
+    for (const out = this.#out; this.#written < rows.count; this.#written++) {
+      const { backlog } = this.#sorter
+      if (backlog !== undefined) return wait(x, backlog)
+      if (x.tick()) return YIELD
+      rows.read(this.#written, row)
+      out.reset()
+      this.#serializer.write(row, out)
+      this.#sorter.append(out.buffer, out.length)
     }
-    if (best === undefined) return undefined
-    if (from === undefined) this.#at++
-    else this.#pending.push(from)
-    return best
+    this.#written = 0
+    this.#sorter.endRun()
+    return ROW
   }
-  /** Resolves when nothing is being read. */
-  async idle(): Promise<void> {
-    await Promise.allSettled(this.#readers.map((r) => r.loading))
+
+  /** Puts the next row of the merged runs into the registers. */
+  next(x: Execution, registers: readonly number[]): Step {
+    const { pending, runs } = this.#sorter
+    if (pending !== undefined) return wait(x, pending)
+    const heads = this.#heads
+    const merge = (this.#merge ??= new RunMerge(runs, false, {
+      prepare: ({ slab, keyEnd, rank }) => {
+        heads[rank] = this.#serializer.read(slab.bytes, slab.view, keyEnd)
+      },
+      compare: (a, b) => this.#order(heads[a.rank], heads[b.rank]),
+    }))
+    const step = merge.current()
+    if (step === WAIT) x.blocker = merge
+    if (step !== ROW) return step
+    const row = heads[merge.record.rank]
+    for (let i = 0; i < registers.length; i++) x.r[registers[i]] = row[i]
+    merge.advance()
+    return ROW
   }
-  async ready(): Promise<void> {
-    await Promise.all(this.#pending.map((r) => r.loading))
+
+  close(): void {
+    this.#sorter.close()
   }
+}
+
+function wait(x: Execution, work: Promise<void>): Step {
+  x.blocker = { ready: () => work }
+  return WAIT
 }

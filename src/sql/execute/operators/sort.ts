@@ -3,15 +3,15 @@
  * budget in sorted runs on disk that are merged while they are read.
  */
 
-import { assert, END, ROW, type Step, WAIT, YIELD } from '../../../base/index.ts'
+import { END, ROW, type Step, YIELD } from '../../../base/index.ts'
 import type { Type, Value } from '../../types/type.ts'
 import { type Eval, type Execution, type NodeDescription, Operator } from '../execution.ts'
 import { RowSerializer } from '../spill.ts'
 import { limitOf, union } from './basic.ts'
 import { SortBuffer, type SortLayout } from './sort-buffer.ts'
 import { SortInput } from './sort-input.ts'
-import { cellAbbreviator, cellOrder, type RowOrder, rowOrder, type SortKey } from './sort-order.ts'
-import { type Run, RunMerge, writeRun } from './sort-runs.ts'
+import { abbreviationsOf, cellOrder, type RowOrder, rowOrder, type SortKey } from './sort-order.ts'
+import { SortRuns } from './sort-runs.ts'
 
 /** Bytes that rows beyond a limit may take before they are dropped: embeddings are large. */
 const mostSlack = 1 << 20
@@ -52,15 +52,13 @@ export class Sort extends Operator {
   #last: Value[] | undefined
   /** There are enough rows beyond the limit to drop them. */
   #overfull = false
+  /** Grows with each cut: an early first one rejects most later rows, but input in reverse order fills them all. */
+  #spareRows = 0
   /** Counts rows between looks at the clock. */
   #taken = 0
   #started = false
-  #runs: Run[] = []
-  #merge: RunMerge | undefined
-  #waiting: Promise<void> | undefined
-  #failure: unknown
-  /** How often it was opened or closed: a run that was written for a statement given up is removed. */
-  #opened = 0
+  /** Set once the rows have exceeded the memory budget. */
+  #runs: SortRuns | undefined
 
   constructor(
     input: Operator,
@@ -94,8 +92,8 @@ export class Sort extends Operator {
     const keys = this.keys.filter((k) => produced.has(k.register))
     const positions = keys.map((k) => this.#registers.indexOf(k.register))
     this.#order = rowOrder(keys, positions)
-    const abbreviate = keys[0] && cellAbbreviator(keys[0])
-    this.#layout = { width: this.#registers.length, positions, orders: keys.map(cellOrder), abbreviate }
+    const abbreviations = abbreviationsOf(keys)
+    this.#layout = { width: this.#registers.length, positions, orders: keys.map(cellOrder), abbreviations }
     this.#source = new SortInput(this.input, this.#registers, this.#layout)
     this.input.require(all)
   }
@@ -104,25 +102,20 @@ export class Sort extends Operator {
     this.#rows = new SortBuffer(this.#layout!)
     this.#filled = false
     this.#sorted = false
-    this.#failure = undefined
-    this.#waiting = undefined
-    this.#opened++
     this.#at = 0
     this.#started = false
-    this.#merge = undefined
     this.#last = undefined
+    this.#spareRows = 32
     this.#overfull = this.#spilling = false
     this.input.open(x)
   }
   next(x: Execution): Step {
-    if (this.#failure !== undefined) throw this.#failure
-    if (this.#waiting !== undefined) return this.#wait(x)
     if (!this.#sorted) {
       const step = this.#fill(x)
       if (step !== END) return step
     }
     if (x.tick()) return YIELD
-    if (this.#merge !== undefined) return this.#nextMerged(x)
+    if (this.#runs !== undefined) return this.#runs.next(x, this.#registers)
     if (this.#at >= this.#rows!.count || this.#at >= this.#bound) return END
     this.#rows!.read(this.#at++, x.r, this.#registers)
     return ROW
@@ -155,25 +148,24 @@ export class Sort extends Operator {
     const rows = this.#rows!
     x.grow(rows.add(row))
     const { count, bytes } = rows
-    this.#overfull = count >= 2 * this.#bound + 1024 || (count >= 2 * this.#bound && bytes >= mostSlack)
+    this.#overfull = count >= 2 * this.#bound + this.#spareRows || (count >= 2 * this.#bound && bytes >= mostSlack)
     this.#spilling = bytes > x.session.workMemory && this.#bound === Number.POSITIVE_INFINITY && this.#canSpill(x)
   }
   /** Sorts the rows in memory. They then become a run, or the output if the input has ended. */
   #finishSorting(x: Execution): Step {
     if (this.#rows!.sort(x) === YIELD) return YIELD
-    if (this.#spilling) {
-      this.#spill(x)
-      return this.#wait(x)
+    if (this.#spilling || this.#runs !== undefined) {
+      const step = this.#spill(x)
+      if (step !== ROW) return step
+      if (!this.#filled) return YIELD
     }
     this.#sorted = true
     if (this.reports) this.report = this.#howSorted()
-    if (this.#runs.length > 0) this.#merge = new RunMerge(this.#runs, this.#rows!, this.#order!)
     return END
   }
   /** In PostgreSQL's words. */
   #howSorted(): SortReport {
-    if (this.#runs.length > 0)
-      return { method: 'external merge', space: 'Disk', bytes: this.#runs.reduce((n, run) => n + run.bytes, 0) }
+    if (this.#runs !== undefined) return { method: 'external merge', space: 'Disk', bytes: this.#runs.bytes }
     const method = this.#source!.count > this.#bound ? 'top-N heapsort' : 'quicksort'
     return { method, space: 'Memory', bytes: this.#rows!.bytes }
   }
@@ -192,71 +184,35 @@ export class Sort extends Operator {
     this.#rows = kept
     this.#kept = undefined
     this.#overfull = false
+    this.#spareRows = Math.min(1024, 2 * this.#spareRows)
     this.#last = kept.count === 0 ? undefined : [...row]
     return END
   }
-  /** Drops the rows in memory. */
+  /** Drops the rows. */
   #release(x: Execution): void {
     x.shrink(this.#rows?.bytes ?? 0)
-    this.#rows = this.#kept = undefined
+    this.#runs?.close()
+    this.#rows = this.#kept = this.#runs = undefined
     this.#source?.reset()
   }
   #canSpill(x: Execution): boolean {
     return x.session.spill.available && this.#registers.every((r) => this.typeOfRegister(r) !== undefined)
   }
-  #spill(x: Execution): void {
+  /** Writes the sorted rows as a run. Returns ROW when it is done. */
+  #spill(x: Execution): Step {
     const rows = this.#rows!
+    const types = (): Type[] => this.#registers.map((r) => this.typeOfRegister(r)!)
+    this.#runs ??= new SortRuns(x, new RowSerializer(types(), true), this.#order!)
+    const step = this.#runs.write(x, rows)
+    if (step !== ROW) return step
     this.#rows = new SortBuffer(this.#layout!)
     this.#spilling = false
     x.shrink(rows.bytes)
-    const serializer = new RowSerializer(this.#registers.map((r) => this.typeOfRegister(r)!))
-    const opened = this.#opened
-    this.#waiting = writeRun(x, rows, serializer).then(
-      (run) => {
-        if (opened !== this.#opened) {
-          x.session.spill.remove(run.file).catch(() => {}) // then it goes at the next start
-          return
-        }
-        this.#runs.push(run)
-        this.#waiting = undefined
-      },
-      (error) => {
-        if (opened !== this.#opened) return
-        this.#failure = error
-        this.#waiting = undefined
-      },
-    )
-  }
-  #wait(x: Execution): Step {
-    const waiting = this.#waiting
-    assert(waiting !== undefined, 'something to wait for')
-    x.blocker = { ready: () => waiting }
-    return WAIT
-  }
-  #nextMerged(x: Execution): Step {
-    const merge = this.#merge!
-    const row = merge.next()
-    if (row === 'wait') {
-      x.blocker = merge
-      return WAIT
-    }
-    if (row === undefined) return END
-    const registers = this.#registers
-    for (let i = 0; i < registers.length; i++) x.r[registers[i]] = row[i]
     return ROW
   }
   close(x: Execution): void {
     this.input.close(x)
-    this.#opened++
-    this.#waiting = undefined
     this.#release(x)
-    const { spill } = x.session
-    const files = this.#runs.map((run) => run.file)
-    this.#runs = []
-    // A block that is being read comes to its end first. What cannot be removed now goes at the next start.
-    const reading = this.#merge?.idle() ?? Promise.resolve()
-    this.#merge = undefined
-    if (files.length > 0) void reading.then(() => Promise.allSettled(files.map((file) => spill.remove(file))))
   }
   describe(): NodeDescription {
     return { name: 'Sort', details: [['Sort Key', this.keys.map((k) => k.text)]] }

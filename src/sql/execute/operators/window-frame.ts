@@ -13,16 +13,11 @@ import type { SortKey } from './sort-order.ts'
 
 /** Groups of rows that are equal in the window's order: where each begins. */
 export class PeerGroups {
-  #starts = new Int32Array(16)
+  #starts: number[] = []
   #count = 0
   #last = 0
 
   add(firstRow: number): void {
-    if (this.#count === this.#starts.length) {
-      const larger = new Int32Array(this.#count * 2)
-      larger.set(this.#starts)
-      this.#starts = larger
-    }
     this.#starts[this.#count++] = firstRow
   }
   get count(): number {
@@ -30,7 +25,7 @@ export class PeerGroups {
   }
   /** Bytes kept. */
   get bytes(): number {
-    return this.#starts.byteLength
+    return 8 * this.#count
   }
   start(group: number): number {
     return this.#starts[group]

@@ -172,11 +172,14 @@ export class WindowOperator extends Operator {
     }
   }
   #take(x: Execution): Value[] {
-    const row: Value[] = this.#registers.map((r) => x.r[r])
+    const registers = this.#registers
+    const row = new Array<Value>(this.#types.length)
+    let at = 0
+    for (; at < registers.length; at++) row[at] = x.r[registers[at]]
     for (const f of this.options.functions) {
       const counts = f.filter === undefined || f.filter(x) === true
-      for (const a of f.args) row.push(counts ? a(x) : null)
-      if (f.filter !== undefined) row.push(counts)
+      for (let i = 0; i < f.args.length; i++) row[at++] = counts ? f.args[i](x) : null
+      if (f.filter !== undefined) row[at++] = counts
     }
     return row
   }
@@ -194,10 +197,10 @@ export class WindowOperator extends Operator {
     this.#rows!.push(x, row)
   }
   #samePartition(a: readonly Value[], b: readonly Value[]): boolean {
-    return this.options.partition.every((p, i) => same(a[this.#partitionAt[i]], b[this.#partitionAt[i]], p.type))
+    return sameKeys(a, b, this.options.partition, this.#partitionAt)
   }
   #arePeers(a: readonly Value[], b: readonly Value[]): boolean {
-    return this.options.order.every((o, k) => same(a[this.#orderAt[k]], b[this.#orderAt[k]], o.type))
+    return sameKeys(a, b, this.options.order, this.#orderAt)
   }
   #restore(x: Execution, row: number): void {
     const values = this.#rows!.get(x, row)
@@ -252,9 +255,18 @@ export class WindowOperator extends Operator {
   }
 }
 
-function same(a: Value, b: Value, type: Type): boolean {
-  if (a === null || b === null) return a === b
-  return type.compare(a, b) === 0
+function sameKeys(
+  a: readonly Value[],
+  b: readonly Value[],
+  keys: readonly { readonly type: Type }[],
+  positions: readonly number[],
+): boolean {
+  for (let k = 0; k < keys.length; k++) {
+    const left = a[positions[k]]
+    const right = b[positions[k]]
+    if (left !== right && (left === null || right === null || keys[k].type.compare(left, right) !== 0)) return false
+  }
+  return true
 }
 
 /** A function over one partition: asked for its value at each row in turn. */
@@ -266,44 +278,47 @@ interface Call {
   readonly bytes: number
 }
 
-class PartitionCall implements Call {
+class PartitionCall implements Call, WindowPartition {
   result: Value
   readonly bytes = 0
+  readonly rows: number
+  current = 0
   readonly #call: WindowFunction
-  readonly #partition: WindowPartition
+  readonly #argsAt: number
+  readonly #kept: KeptRows
+  readonly #frames: Frames
   #state: unknown
   #begun = false
   #x: Execution | undefined
-  #current = 0
 
   constructor(call: WindowFunction, argsAt: number, rows: KeptRows, frames: Frames) {
     this.#call = call
-    const current = () => this.#current
-    const at = (row: number) => rows.get(this.#x!, row)
-    this.#partition = {
-      rows: rows.count,
-      get current() {
-        return current()
-      },
-      get peersStart() {
-        return frames.peersStart(current())
-      },
-      get peersEnd() {
-        return frames.peersEnd(current())
-      },
-      get frameRows() {
-        return frames.rows(current())
-      },
-      frameRow: (n) => frames.row(current(), n),
-      argument: (i, row) => at(row)[argsAt + i],
-    }
+    this.#argsAt = argsAt
+    this.#kept = rows
+    this.#frames = frames
+    this.rows = rows.count
+  }
+  get peersStart(): number {
+    return this.#frames.peersStart(this.current)
+  }
+  get peersEnd(): number {
+    return this.#frames.peersEnd(this.current)
+  }
+  get frameRows(): number {
+    return this.#frames.rows(this.current)
+  }
+  frameRow(n: number): number {
+    return this.#frames.row(this.current, n)
+  }
+  argument(index: number, row: number): Value {
+    return this.#kept.get(this.#x!, row)[this.#argsAt + index]
   }
   compute(x: Execution, row: number): Value {
     this.#x = x
-    this.#current = row
+    this.current = row
     if (!this.#begun) this.#state = this.#call.window!.init(this.#call.site, x.types)
     this.#begun = true
-    return this.#call.window!.value(this.#partition, this.#state)
+    return this.#call.window!.value(this, this.#state)
   }
 }
 
@@ -347,7 +362,8 @@ class MovingAggregate implements Call {
       this.#working()
       if (frames.excludes && frames.excluded(row, this.#end)) continue
       const args = this.#argsOf(x, this.#end)
-      if (args !== undefined) this.#state = code.step(this.#state, ...args)
+      if (args !== undefined)
+        this.#state = args.length === 1 ? code.step(this.#state, args[0]) : code.step(this.#state, ...args)
       if (args !== undefined && code.collects) this.#count(x, rowBytes(args))
       this.#finished = false
     }
@@ -389,6 +405,7 @@ class MovingAggregate implements Call {
     const { args, filter, aggregate } = this.#call
     const at = this.#argsAt
     if (filter !== undefined && values[at + args.length] !== true) return undefined
+    if (args.length === 1) return aggregate!.strict && values[at] === null ? undefined : [values[at]]
     const own = values.slice(at, at + args.length)
     return aggregate!.strict && own.includes(null) ? undefined : own
   }

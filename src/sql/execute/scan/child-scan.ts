@@ -4,11 +4,15 @@
  *
  * Not here: what becomes of them (foreign-keys.ts).
  */
+
 import { ROW, WAIT, YIELD } from '../../../base/index.ts'
-import { ByteWriter, copyOf } from '../../../encoding/index.ts'
+import { ByteWriter, copyOf, OutOfLine } from '../../../encoding/index.ts'
+import { UsageCounters } from '../../../monitoring/usage-counters.ts'
 import { type EngineCursor, prefixEnd } from '../../../storage/index.ts'
 import type { Value } from '../../types/type.ts'
 import type { Execution } from '../execution.ts'
+import { suffixStart } from '../included-columns.ts'
+import { foundHasLargeValues, LargeValueReader } from '../large-values.ts'
 import { latest } from '../modify/row-locks.ts'
 import type { Writing } from '../modify/row-writer.ts'
 import { type IndexAccess, rowSpan, type TableAccess } from '../tables.ts'
@@ -33,6 +37,7 @@ export class ChildScan {
     this.#columns = columns
     this.#key = key
     this.#index = [table.primary, ...table.indexes].find((i) => i !== undefined && !i.info.build && covers(i, columns))
+    x.session.service(UsageCounters).scansOf((this.#index ?? table).descriptor.oid).count++
     this.#cursor = x.tx.cursorLatest(this.#span())
   }
 
@@ -69,7 +74,7 @@ export class ChildScan {
       if (this.#index !== undefined && this.#index !== table.primary) {
         out.reset()
         out.u32(table.descriptor.storage)
-        out.range(slab.bytes, batch.valueStart[i], batch.valueEnd[i])
+        out.range(slab.bytes, suffixStart(slab.bytes, batch.valueStart[i]), batch.valueEnd[i])
         return { key: out.copy() }
       }
       if (this.#matches(slab.bytes, slab.view, batch.valueStart[i]))
@@ -93,13 +98,17 @@ export class ChildScan {
     const firstKey = this.#table.tableLayout?.firstKey
     if (firstKey !== undefined && Buffer.compare(key, firstKey) < 0) return false
     if ((yield* latest(this.#x, key)) !== ROW) return false
-    const { slab, valueStart } = this.#x.tx.found
+    const { tx } = this.#x
+    if (foundHasLargeValues(tx.found))
+      yield* new LargeValueReader(tx, this.#x, this.#table, 'latest', this.#columns).assembleFound(key)
+    const { slab, valueStart } = tx.found
     return this.#matches(slab.bytes, slab.view, valueStart)
   }
 
   #matches(bytes: Uint8Array, view: DataView, start: number): boolean {
     return this.#columns.every((c, i) => {
       const v = this.#table.read(c, bytes, view, start)
+      if (v instanceof OutOfLine) return true
       const type = this.#table.types[c - 1]
       const wanted = this.#key[i]
       return v === null || wanted === null ? v === wanted : type.key(v) === type.key(wanted)

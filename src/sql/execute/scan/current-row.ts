@@ -1,5 +1,5 @@
 /** Access to the one row of a table that a cursor has come to, by its key. */
-import { END, ROW, type Step, storageOfKey, WAIT } from '../../../base/index.ts'
+import { END, ROW, type Step, storageOfKey } from '../../../base/index.ts'
 import type { Eval, Execution, NodeDescription } from '../execution.ts'
 import { type ScanOptions, TableScan } from './scan.ts'
 
@@ -29,15 +29,8 @@ export class CurrentRowScan extends TableScan {
       const bytes: Uint8Array = key(x)
       // The cursor may have come to a row of another table that is read with this one.
       if (storageOfKey(bytes) !== this.options.access.descriptor.storage) return END
-      const step = x.tx.get(bytes)
-      if (step === WAIT) {
-        x.blocker = x.tx.blocker
-        return WAIT
-      }
-      if (step === END) return END
-      const { slab, valueStart, timestamp } = x.tx.found
-      this.decoder!.decode(x.r, slab.bytes, slab.view, valueStart)
-      if (this.wantsPseudo) this.pseudo(x, () => bytes, timestamp)
+      const step = this.fetchRow(x, bytes)
+      if (step !== ROW) return step
     }
     this.held = filterSuspends
     const pass = filter === undefined || filter(x) === true

@@ -7,8 +7,9 @@
  * An entry is there for as long as its row has these values, version by version, so that it is seen when the row is.
  *
  * Not here: types whose keys do not give the value back (numeric loses its scale, char(n) its blanks), descending
- * columns, INCLUDE columns, which entries do not hold.
+ * columns of variable length.
  */
+
 import {
   boolOid,
   dateOid,
@@ -24,6 +25,7 @@ import {
   varcharOid,
 } from '../../types/oids.ts'
 import type { Type, Value } from '../../types/type.ts'
+import { hasIncluded, readIncluded, suffixStart } from '../included-columns.ts'
 import { type IndexAccess, type KeyColumn, present, type TableAccess } from '../tables.ts'
 
 /** How a type's key bytes differ from its binary form: the sign bit is flipped, a NUL follows, not at all. */
@@ -47,6 +49,8 @@ interface Part {
   readonly form: 'signed' | 'ended' | 'same' | undefined
   /** -1: it is passed over. */
   readonly register: number
+  /** Inverts the bytes of a descending column. */
+  readonly mask: number
 }
 
 const scratch = new Uint8Array(8)
@@ -54,8 +58,11 @@ const scratch = new Uint8Array(8)
 export class EntryReader {
   readonly #key: readonly Part[]
   readonly #value: readonly Part[]
+  /** Empty unless an INCLUDE column is read. */
+  readonly #included: readonly Part[]
 
-  private constructor(key: readonly Part[], value: readonly Part[]) {
+  private constructor(key: readonly Part[], value: readonly Part[], included: readonly Part[]) {
+    this.#included = included
     this.#key = key
     this.#value = value
   }
@@ -73,37 +80,47 @@ export class EntryReader {
       let last = 0
       for (let i = 0; i < columns.length; i++) {
         const { type, descending } = columns[i]
-        // What stands behind a descending column cannot be found.
-        if (descending) break
-        const form = forms.get(type.oid)
+        const form = type.fold === undefined ? forms.get(type.oid) : undefined
+        // The end of an inverted value is known only from its type's length.
+        if (descending && form !== 'signed') break
         const register = form === undefined ? -1 : (missing.get(numbers[i]) ?? -1)
         if (register >= 0) {
           missing.delete(numbers[i])
           last = i + 1
         }
-        out.push({ type, form, register })
+        out.push({ type, form, register, mask: descending ? 0xff : 0 })
       }
       return out.slice(0, last)
     }
     const key = parts(
       index.codec.columns,
-      index.info.columns.map((c) => c.column),
+      index.info.columns.map((c) => (c.pivots === undefined ? c.column : 0)),
     )
     const value = parts(access.key.columns, access.keyColumns)
-    return missing.size > 0 ? undefined : new EntryReader(key, value)
+    const included = (missing.size === 0 ? [] : index.info.include).map((column): Part => {
+      const register = missing.get(column) ?? -1
+      missing.delete(column)
+      return { type: access.types[column - 1], form: undefined, register, mask: 0 }
+    })
+    return missing.size > 0 ? undefined : new EntryReader(key, value, included)
   }
 
-  /** @param key where the entry's key begins, @param value where its value does, both in `bytes`. */
-  read(r: Value[], bytes: Uint8Array, key: number, value: number): void {
-    if (this.#key.length > 0) readParts(this.#key, r, bytes, key + 4)
-    if (this.#value.length > 0) readParts(this.#value, r, bytes, value)
+  /** Returns false if the entry lacks its INCLUDE columns. `key` and `value` are positions in their arrays. */
+  read(r: Value[], keyBytes: Uint8Array, key: number, valueBytes: Uint8Array, value: number): boolean {
+    if (this.#included.length > 0) {
+      if (!hasIncluded(valueBytes, value)) return false
+      readIncluded(this.#included, r, valueBytes, value)
+    }
+    if (this.#key.length > 0) readParts(this.#key, r, keyBytes, key + 4)
+    if (this.#value.length > 0) readParts(this.#value, r, valueBytes, suffixStart(valueBytes, value))
+    return true
   }
 }
 
 function readParts(parts: readonly Part[], r: Value[], bytes: Uint8Array, start: number): void {
   let at = start
   for (let i = 0; i < parts.length; i++) {
-    const { type, form, register } = parts[i]
+    const { type, form, register, mask } = parts[i]
     if (bytes[at++] !== present) {
       if (register >= 0) r[register] = null
       continue
@@ -111,7 +128,7 @@ function readParts(parts: readonly Part[], r: Value[], bytes: Uint8Array, start:
     const end = type.skipKey(bytes, at)
     if (register >= 0) {
       if (form === 'signed') {
-        for (let k = at; k < end; k++) scratch[k - at] = bytes[k]
+        for (let k = at; k < end; k++) scratch[k - at] = bytes[k] ^ mask
         scratch[0] ^= 0x80
         r[register] = type.decode(scratch, 0, end - at)
       } else r[register] = type.decode(bytes, at, form === 'ended' ? end - 1 : end)

@@ -2,17 +2,23 @@
  * Index scans over key ranges, and look-ups of single keys. Index entries hold the tail of the row's key; rows are fetched
  * by it, unless entries hold all that is asked for (entry-reader.ts). The primary key's entries are the rows themselves, so that ranges of it come in batches of rows.
  */
+
 import { compareBytes, END, ROW, type Step, WAIT, YIELD } from '../../../base/index.ts'
-import { ByteWriter, copyOf } from '../../../encoding/index.ts'
+import { ByteWriter, copyOf, hasOutOfLine } from '../../../encoding/index.ts'
 import { type EngineCursor, type EntryBatch, prefixEnd } from '../../../storage/index.ts'
-import type { BatchedAccess } from '../../../transaction/index.ts'
+import { type BatchedAccess, rowsEnd } from '../../../transaction/index.ts'
+import { rowKey } from '../../bind/scope.ts'
 import type { Value } from '../../types/type.ts'
 import type { Eval, Execution, NodeDescription } from '../execution.ts'
+import { suffixStart } from '../included-columns.ts'
 import { fetchWanted, windowRows } from '../prefetch.ts'
-import { type IndexAccess, type KeyCodec, storageSpan } from '../tables.ts'
+import type { IndexAccess, KeyCodec } from '../tables.ts'
+import { AssemblingCursor, anyOutOfLine } from './assembling-cursor.ts'
 import { EntryReader } from './entry-reader.ts'
+import { groupKeys, prefetchGroup } from './key-group.ts'
+import { rowKeyOf } from './key-scan.ts'
+import { RowWindow } from './row-window.ts'
 import { BatchedScan, type ScanOptions } from './scan.ts'
-import { SharedEntries } from './shared-entries.ts'
 
 /** Bounds of an index scan. Values are computed when it opens, from parameters and outer rows. */
 export interface IndexRange {
@@ -24,8 +30,6 @@ export interface IndexRange {
   readonly upper: { readonly value: Eval; readonly inclusive: boolean } | undefined
   /** The next column must not be NULL (a bound implies it). */
   readonly notNull: boolean
-  /** Instead of all that, in an inverted index: alternatives, one of which a row must have all tokens of. */
-  readonly tokens?: (x: Execution) => readonly (readonly string[])[]
   readonly text: string | undefined
   readonly uses: ReadonlySet<number>
 }
@@ -42,13 +46,14 @@ export interface IndexScanOptions extends ScanOptions {
 interface KeySpan {
   readonly start: Uint8Array
   readonly end: Uint8Array | undefined
-  /** In an inverted index: rows must have entries in these, too. */
-  readonly others?: readonly KeySpan[]
 }
 
 /** Among `equals`: the column IS NULL, where a value that is NULL equals nothing. */
 export const nullKey = Symbol('null')
 
+const minMisses = 16
+const firstWindowRows = 16_384
+const maxWindowRows = 131_072
 const noSpans: readonly KeySpan[] = []
 
 export class IndexScan extends BatchedScan {
@@ -60,13 +65,19 @@ export class IndexScan extends BatchedScan {
   #limit = 16
   /** Set where other nodes lead. A missing key or span is then fetched together with those after it. */
   #remote: BatchedAccess | undefined
-  readonly #rowKey = new ByteWriter(64)
   /** The mode in which the statement locks each row it finds; −1: it does not, or tests more than the key before. */
   lockMode = -1
   #fetching = false
-  #pseudo = false
   readonly #key = new ByteWriter(64)
   #bound = false
+  #window: RowWindow | undefined
+  #windowRows = 0
+  /** The row keys of the batch's entries [groupStart, groupEnd). */
+  readonly #group: Uint8Array[] = []
+  #groupStart = 0
+  #groupEnd = 0
+  /** The engine's count when the last batch of entries began. */
+  #blocksRead = 0
   /** For the unique case: the key of the next look-up, once the one before is done. */
   #pending: Uint8Array | undefined
   /** Set when entries hold all that is asked for; null when they do not. */
@@ -81,9 +92,13 @@ export class IndexScan extends BatchedScan {
   get #reader(): EntryReader | null {
     if (this.#entries === undefined) {
       const { access, index, registers, unique } = this.options
-      const readsRow = [...registers.keys()].some((column) => column < 0)
+      const readsRow =
+        [...registers.keys()].some((column) => column < 0 && column !== rowKey) ||
+        (registers.has(rowKey) && (unique || this.lateColumns === undefined))
       this.#entries =
-        index === undefined || unique || readsRow ? null : (EntryReader.make(access, index, registers) ?? null)
+        index === undefined || (unique && index.info.include.length === 0) || readsRow
+          ? null
+          : (EntryReader.make(access, index, registers) ?? null)
     }
     return this.#entries
   }
@@ -92,7 +107,6 @@ export class IndexScan extends BatchedScan {
     x.session.requireFilled((this.options.index ?? this.options.access).descriptor)
     this.prepare()
     this.close()
-    this.#pseudo = this.wantsPseudo
     this.#span = 0
     this.#remote = x.tx.batch?.remote ? x.tx.batch : undefined
     this.#fetching = false
@@ -142,6 +156,11 @@ export class IndexScan extends BatchedScan {
   }
 
   close(): void {
+    this.#window = undefined
+    this.#closeCursor()
+  }
+
+  #closeCursor(): void {
     this.#cursor?.close()
     this.#cursor = undefined
   }
@@ -171,10 +190,10 @@ export class IndexScan extends BatchedScan {
   /** Fetches the first entries of the next spans of a list. */
   #prefetchSpans(x: Execution, remote: BatchedAccess): Step {
     const current = this.#spanAt(this.#span)
-    if (this.#spans.length === 1 && current.others === undefined) return ROW
+    if (this.#spans.length === 1) return ROW
     const wants = (span: KeySpan): boolean => remote.wantScan(span, this.options.reverse, this.#limit)
     if (!wants(current)) return ROW
-    for (const span of this.#nextSpans()) for (const one of [span, ...(span.others ?? [])]) wants(one)
+    for (const span of this.#nextSpans()) wants(span)
     return fetchWanted(x)
   }
 
@@ -217,21 +236,68 @@ export class IndexScan extends BatchedScan {
           continue
         }
         const { found } = x.tx
+        if (this.#reader?.read(x.r, this.#pending, 0, found.slab.bytes, found.valueStart)) {
+          this.#pending = undefined
+          return ROW
+        }
         this.#pending = this.#rowKeyOf(found.slab.bytes, found.valueStart, found.valueEnd)
         this.#fetching = true
       }
-      const step = this.lockMode < 0 ? x.tx.get(this.#pending) : x.tx.getLocked(this.#pending, this.lockMode)
-      if (step === WAIT) return this.#wait(x)
-      const key = this.#pending
+      const step = this.fetchRow(x, this.#pending, this.lockMode)
+      if (step === WAIT) return WAIT
       this.#pending = undefined
-      if (step === END) continue
-      this.#loadFound(x, key)
-      return ROW
+      if (step === ROW) return ROW
     }
+  }
+
+  /** Returns the next row of a window. A full one is fetched when the entries end or it has `#windowRows` of them. */
+  #nextInWindow(x: Execution, window: RowWindow): Step {
+    for (;;) {
+      while (!window.isFetching && window.count < this.#windowRows) {
+        const step = this.fill(x)
+        if (step === END) break
+        if (step !== ROW) return step
+        window.add(this.batch, 0)
+        this.count = 0
+      }
+      if (window.count === 0) return END
+      const fetched = window.at === 0 ? window.copyRows(x, x.session.workMemory / 4) : ROW
+      if (fetched !== ROW) return fetched
+      if (window.at === window.count) {
+        window.clear()
+        this.#windowRows = Math.min(maxWindowRows, 4 * this.#windowRows)
+        continue
+      }
+      if (x.tick()) return YIELD
+      let step = window.row()
+      const { bytes, view } = window.tuples.slab
+      if (step === WAIT || (step === ROW && hasOutOfLine(bytes, window.start)))
+        step = this.fetchRow(x, window.key(window.at))
+      else if (step === ROW) {
+        this.decoder!.decode(x.r, bytes, view, window.start)
+        if (this.wantsPseudo) this.pseudo(x, () => window.key(window.at), window.timestamp)
+      }
+      if (step !== WAIT) window.at++
+      if (step !== END) return step
+    }
+  }
+
+  /** Begins windows once a long scan of local rows misses the block cache. */
+  #considerWindow({ tx }: Execution): void {
+    const blocksRead = tx.store.engine.reads?.blocksRead ?? 0
+    const misses = blocksRead - this.#blocksRead
+    this.#blocksRead = blocksRead
+    if (misses < minMisses || this.#limit < 1024 || this.#remote !== undefined || this.#reader !== null) return
+    if (Number.isFinite(this.rowGoal)) return
+    this.#window = new RowWindow(this.options.access.descriptor.storage)
+    this.#windowRows = firstWindowRows
   }
 
   #nextEntry(x: Execution): Step {
     for (;;) {
+      const isBatchDone = this.at >= this.count && this.count > 0 && this.count === this.batch.count
+      if (isBatchDone && this.options.index !== undefined && this.#window === undefined) this.#considerWindow(x)
+      if (this.#window !== undefined) return this.#nextInWindow(x, this.#window)
       if (this.at >= this.count) {
         const step = this.refill(x)
         if (step !== ROW) return step
@@ -242,21 +308,29 @@ export class IndexScan extends BatchedScan {
       }
       const { batch } = this
       const i = this.at
-      const reader = this.#reader
-      if (reader !== null) {
-        reader.read(x.r, batch.slabs[batch.slab[i]].bytes, batch.keyStart[i], batch.valueStart[i])
+      const { bytes } = batch.slabs[batch.slab[i]]
+      if (this.#reader?.read(x.r, bytes, batch.keyStart[i], bytes, batch.valueStart[i])) {
+        if (this.wantsPseudo) x.r[this.keyRegister()] = this.#rowKeyOf(bytes, batch.valueStart[i], batch.valueEnd[i])
         this.at++
         return ROW
       }
-      const key = this.#rowKeyOf(batch.slabs[batch.slab[i]].bytes, batch.valueStart[i], batch.valueEnd[i])
+      if (i < this.#groupStart || i >= this.#groupEnd) this.#startGroup(x, i)
+      const key = this.#group[i - this.#groupStart]
       if (this.#remote?.wantRead(key)) this.#wantLaterRows(x, this.#remote)
-      const step = x.tx.get(key)
-      if (step === WAIT) return this.#wait(x)
+      const step = this.fetchRow(x, key)
+      if (step === WAIT) return WAIT
       this.at++
-      if (step === END) continue
-      this.#loadFound(x, key)
-      return ROW
+      if (step === ROW) return ROW
     }
+  }
+
+  #startGroup(x: Execution, first: number): void {
+    const { slabs, slab, valueStart, valueEnd, count } = this.batch
+    this.#groupStart = first
+    this.#groupEnd = Math.min(count, first + groupKeys)
+    for (let i = first; i < this.#groupEnd; i++)
+      this.#group[i - first] = this.#rowKeyOf(slabs[slab[i]].bytes, valueStart[i], valueEnd[i])
+    prefetchGroup(x, this.#group, 0, this.#groupEnd - first)
   }
 
   /** The next entries of the index, or rows when it is the table's own order. */
@@ -268,7 +342,7 @@ export class IndexScan extends BatchedScan {
         if (this.#remote !== undefined && this.#prefetchSpans(x, this.#remote) === WAIT) return WAIT
         const span = this.#spanAt(this.#span)
         this.#span++
-        this.#cursor = this.#open(x, span)
+        this.#cursor = x.tx.cursor(span, this.options.reverse)
       }
       if (x.spent) return YIELD
       // Few rows are asked for at first: most index scans are short.
@@ -277,30 +351,27 @@ export class IndexScan extends BatchedScan {
         x.blocker = this.#cursor
         return WAIT
       }
+      const mayAssemble = step === ROW && this.needsLargeValues && this.options.index === undefined
+      if (mayAssemble && !(this.#cursor instanceof AssemblingCursor) && anyOutOfLine(this.#cursor.batch)) {
+        this.#cursor = this.assembling(x, this.#cursor)
+        continue
+      }
       this.batch = this.#cursor.batch
+      this.#groupEnd = 0
       this.#limit = Math.min(1024, this.#limit * 4)
       this.at = 0
       this.count = step === ROW ? this.batch.count : 0
       if (this.count > 0 || (step === ROW && this.batch.columns !== undefined)) return ROW
-      if (step === END) this.close()
+      if (step === END) this.#closeCursor()
     }
   }
 
-  #open(x: Execution, span: KeySpan): Omit<EngineCursor, 'seek'> {
-    const cursor = x.tx.cursor(span, this.options.reverse)
-    if (span.others === undefined || span.others.length === 0) return cursor
-    return new SharedEntries(
-      cursor,
-      span.start,
-      span.others.map((other) => ({ cursor: x.tx.cursor(other), start: other.start })),
-    )
-  }
-
-  load(x: Execution, i: number): void {
+  load(x: Execution, i: number, decoder = this.decoder!): void {
     const { batch } = this
     const slab = batch.slabs[batch.slab[i]]
-    this.decoder!.decode(x.r, slab.bytes, slab.view, batch.valueStart[i])
-    if (this.#pseudo) this.pseudo(x, () => copyOf(slab.bytes, batch.keyStart[i], batch.keyEnd[i]), batch.timestamps[i])
+    decoder.decode(x.r, slab.bytes, slab.view, batch.valueStart[i])
+    if (this.wantsPseudo)
+      this.pseudo(x, () => copyOf(slab.bytes, batch.keyStart[i], batch.keyEnd[i]), batch.timestamps[i])
   }
 
   #wait(x: Execution): Step {
@@ -308,17 +379,8 @@ export class IndexScan extends BatchedScan {
     return WAIT
   }
 
-  #loadFound(x: Execution, key: Uint8Array): void {
-    const { found } = x.tx
-    this.decoder!.decode(x.r, found.slab.bytes, found.slab.view, found.valueStart)
-    if (this.#pseudo) this.pseudo(x, () => key, found.timestamp)
-  }
-
   #rowKeyOf(bytes: Uint8Array, start: number, end: number): Uint8Array {
-    this.#rowKey.reset()
-    this.#rowKey.u32(this.options.access.descriptor.storage)
-    this.#rowKey.range(bytes, start, end)
-    return this.#rowKey.copy()
+    return rowKeyOf(this.options.access.descriptor.storage, bytes, suffixStart(bytes, start), end)
   }
 
   /** The key of the one row that a unique look-up may find; undefined: a value is NULL. */
@@ -337,12 +399,8 @@ export class IndexScan extends BatchedScan {
 
   #makeSpans(x: Execution): KeySpan[] {
     const { range } = this.options
-    if (range.tokens !== undefined)
-      return range.tokens(x).map((tokens) => {
-        const [span, ...others] = tokens.map((token) => this.#makeSpan(x, [token])!)
-        return { ...span, others }
-      })
-    const values: Value[] = range.equals.map((e) => e(x))
+    const values: Value[] = []
+    for (let i = 0; i < range.equals.length; i++) values.push(range.equals[i](x))
     if (range.list < 0) {
       const span = this.#makeSpan(x, values)
       return span === undefined ? [] : [span]
@@ -370,7 +428,7 @@ export class IndexScan extends BatchedScan {
     const prefix = key.copy()
     if (this.options.unique) return { start: prefix, end: undefined }
     if (range.lower === undefined && range.upper === undefined && !range.notNull) {
-      if (values.length === 0) return storageSpan(this.#codec.storage)
+      if (values.length === 0) return { start: marked(prefix, 0), end: rowsEnd(this.#codec.storage) }
       return { start: prefix, end: prefixEnd(prefix) }
     }
     return this.#bounded(x, prefix, values.length)

@@ -1,9 +1,10 @@
 /** Index scans that produce row keys instead of rows. keyed-scan.ts fetches the rows. */
+
 import { END, ROW, type Step } from '../../../base/index.ts'
 import { ByteWriter } from '../../../encoding/index.ts'
 import type { EntryBatch } from '../../../storage/index.ts'
-import { keyText } from '../../../transaction/index.ts'
 import { type Execution, type NodeDescription, Operator } from '../execution.ts'
+import { suffixStart } from '../included-columns.ts'
 import type { IndexScan } from './index-scan.ts'
 
 /** Each ROW sets the fields to the suffix of a row's key, valid until the next call. No row comes twice. */
@@ -66,21 +67,17 @@ export function rowKeyOf(storage: number, bytes: Uint8Array, start: number, end:
 /** The row keys in key ranges of one secondary index. */
 export class RangeKeyScan extends KeyScan {
   readonly #scans: readonly IndexScan[]
-  /** Set if a row may have several entries in the ranges. */
-  readonly #seen: Set<string> | undefined
-  #memory = 0
   #scan = 0
   #batch: EntryBatch | undefined
   #at = 0
 
-  constructor(scans: readonly IndexScan[], repeats: boolean) {
+  constructor(scans: readonly IndexScan[]) {
     super()
     this.#scans = scans
-    this.#seen = repeats ? new Set() : undefined
   }
 
   open(x: Execution): void {
-    this.close(x)
+    this.close()
     for (const scan of this.#scans) scan.open(x)
     this.#scan = 0
   }
@@ -91,10 +88,9 @@ export class RangeKeyScan extends KeyScan {
       if (batch !== undefined && this.#at < batch.count) {
         const i = this.#at++
         this.bytes = batch.slabs[batch.slab[i]].bytes
-        this.start = batch.valueStart[i]
+        this.start = suffixStart(this.bytes, batch.valueStart[i])
         this.end = batch.valueEnd[i]
-        if (this.#isNew(x)) return ROW
-        continue
+        return ROW
       }
       this.#batch = undefined
       this.#at = 0
@@ -107,22 +103,9 @@ export class RangeKeyScan extends KeyScan {
     return END
   }
 
-  #isNew(x: Execution): boolean {
-    if (this.#seen === undefined) return true
-    const key = keyText(this.bytes, this.start, this.end)
-    if (this.#seen.has(key)) return false
-    this.#seen.add(key)
-    this.#memory += 64 + key.length
-    x.grow(64 + key.length)
-    return true
-  }
-
-  close(x: Execution): void {
+  close(): void {
     for (const scan of this.#scans) scan.close()
     this.#batch = undefined
-    this.#seen?.clear()
-    x.shrink(this.#memory)
-    this.#memory = 0
   }
 
   describe(): NodeDescription {

@@ -1,23 +1,15 @@
 /** Fetches the rows of a key scan and filters them. Rows on other nodes are requested a window at a time. */
+
 import { END, ROW, type Step, WAIT, YIELD } from '../../../base/index.ts'
 import type { Execution, NodeDescription, Operator } from '../execution.ts'
 import { windowRows } from '../prefetch.ts'
+import type { RowDecoder } from './decoder.ts'
+import { groupKeys, prefetchGroup } from './key-group.ts'
 import { type KeyScan, rowKeyOf } from './key-scan.ts'
 import { type ScanOptions, TableScan } from './scan.ts'
 
 /** A scan that reads rows by their keys. */
 export abstract class FetchingScan extends TableScan {
-  /** Puts the row into the registers: ROW, END if it does not exist, or WAIT. */
-  protected fetchRow(x: Execution, key: Uint8Array): Step {
-    const step = x.tx.get(key)
-    if (step === WAIT) x.blocker = x.tx.blocker
-    if (step !== ROW) return step
-    const { found } = x.tx
-    this.decoder!.decode(x.r, found.slab.bytes, found.slab.view, found.valueStart)
-    if (this.wantsPseudo) this.pseudo(x, () => key, found.timestamp)
-    return ROW
-  }
-
   /** Tests the current row. If the filter suspends, `held` stays set and the caller must test the same row again. */
   protected passes(x: Execution): boolean {
     const { filter, filterSuspends } = this.options
@@ -29,6 +21,13 @@ export abstract class FetchingScan extends TableScan {
   }
 }
 
+/** A search that may need no recheck. The columns that only the recheck reads are then not decoded. */
+export interface ExactSearch {
+  isExact(): boolean
+  /** The registers that the other conditions read. */
+  readonly uses: ReadonlySet<number>
+}
+
 const leastWindow = 16
 
 export class KeyedScan extends FetchingScan {
@@ -38,9 +37,12 @@ export class KeyedScan extends FetchingScan {
   #size = 0
   #filling = true
   #ended = false
+  readonly #exact: ExactSearch | undefined
+  #exactDecoder: RowDecoder | undefined
 
-  constructor(options: ScanOptions, source: KeyScan) {
+  constructor(options: ScanOptions, source: KeyScan, exact?: ExactSearch) {
     super(options)
+    this.#exact = exact
     this.#source = source
   }
 
@@ -55,6 +57,8 @@ export class KeyedScan extends FetchingScan {
 
   open(x: Execution): void {
     this.prepare()
+    if (this.#exact !== undefined && this.needed !== undefined)
+      this.#exactDecoder ??= this.decoderOf(new Set([...this.needed, ...this.#exact.uses]))
     this.#source.open(x)
     this.#size = 0
     this.#startWindow()
@@ -90,7 +94,8 @@ export class KeyedScan extends FetchingScan {
       const { batch } = x.tx
       if (batch?.remote && batch.wantRead(window[this.#at]))
         for (let i = this.#at + 1; i < window.length; i++) batch.wantRead(window[i])
-      const step = this.fetchRow(x, window[this.#at])
+      if (this.#at % groupKeys === 0) prefetchGroup(x, window, this.#at, window.length)
+      const step = this.fetchRow(x, window[this.#at], -1, this.#exact?.isExact() ? this.#exactDecoder : undefined)
       if (step !== WAIT) this.#at++
       if (step !== END) return step
     }

@@ -6,9 +6,10 @@
  *
  * Not here: scans of key ranges (index-scan.ts).
  */
-import { END, ROW, type Step, WAIT, YIELD } from '../../../base/index.ts'
-import { copyOf } from '../../../encoding/index.ts'
-import type { ColumnBlock, EngineCursor, EntryBatch, Span } from '../../../storage/index.ts'
+
+import { DbError, END, ROW, type Step, WAIT, YIELD } from '../../../base/index.ts'
+import { copyOf, OutOfLine } from '../../../encoding/index.ts'
+import type { ColumnBlock, EngineCursor, EntryBatch, Slab, Span } from '../../../storage/index.ts'
 import { batchCapacity, gathered } from '../../../transaction/index.ts'
 import type { RelationDescriptor } from '../../catalog/descriptors.ts'
 import type { Value } from '../../types/type.ts'
@@ -16,7 +17,9 @@ import type { BatchFilter } from '../batch/batch-filter.ts'
 import { gatherValues } from '../batch/column-vectors.ts'
 import { SliceCursor } from '../distributed/slice-cursor.ts'
 import { type Eval, type Execution, type NodeDescription, Operator } from '../execution.ts'
+import { foundHasLargeValues, LargeValueReader } from '../large-values.ts'
 import { rowSpan, type TableAccess } from '../tables.ts'
+import { AssemblingCursor, anyOutOfLine } from './assembling-cursor.ts'
 import { RowDecoder } from './decoder.ts'
 
 export interface ScanOptions {
@@ -32,6 +35,10 @@ export interface ScanOptions {
   readonly remote: ScanPushdown | undefined
   /** The condition may suspend (it has a sub-plan). */
   readonly filterSuspends: boolean
+  /** The condition may be tested twice for one row. */
+  readonly filterIsStable?: boolean
+  /** Returns the columns that the plan only hands to the table's writer. */
+  readonly carried?: () => readonly number[]
   /** What can be tested a batch at a time; undefined: nothing, or not worth it. */
   readonly batch: BatchFilter | undefined
   /** In a plan fragment: the only parts of the table that a sequential scan reads. */
@@ -48,6 +55,8 @@ export abstract class TableScan extends Operator {
   readonly options: ScanOptions
   decoder: RowDecoder | undefined
   readonly keyRegister: () => number
+  /** For EXPLAIN: the columns that are read later (late-fetch.ts). The scan then needs a row's key only for that. */
+  lateColumns: string | undefined
   #xmin = -1
   #tableoid = -1
   #key = -1
@@ -56,6 +65,13 @@ export abstract class TableScan extends Operator {
   protected wantsPseudo = false
   /** After a suspended condition: the same row is tested again. */
   protected held = false
+  /** Whether the plan reads a column that may be out of line, or may change the row. */
+  protected needsLargeValues = false
+  /** The registers that are read above. */
+  protected needed: ReadonlySet<number> | undefined
+  #fetchedColumns: readonly number[] | undefined
+  /** The fetch of a found row's out-of-line values. */
+  #assembling: Generator<Step, void, void> | undefined
 
   constructor(options: ScanOptions) {
     super()
@@ -68,9 +84,12 @@ export abstract class TableScan extends Operator {
     return [...this.options.registers.values()]
   }
 
-  require(_needed: ReadonlySet<number>): void {}
+  require(needed: ReadonlySet<number>): void {
+    this.needed = this.needed === undefined ? needed : new Set([...this.needed, ...needed])
+  }
 
   protected prepare(): void {
+    this.#assembling = undefined
     if (this.#ready) return
     this.#ready = true
     this.decoder = RowDecoder.into(this.options.access, this.options.registers)
@@ -79,6 +98,65 @@ export abstract class TableScan extends Operator {
     this.#key = this.options.registers.get(keyColumn) ?? -1
     this.wantsPseudo =
       this.#key >= 0 || this.#xmin >= 0 || this.#tableoid >= 0 || this.options.registers.has(presenceColumn)
+    const { types } = this.options.access
+    this.needsLargeValues = this.#key >= 0 || this.decoder.columns.some((n) => types[n - 1].storage === 'bytes')
+  }
+
+  /** Returns a decoder of only those columns whose registers are needed. */
+  decoderOf(needed: ReadonlySet<number>): RowDecoder {
+    const { access, registers } = this.options
+    return RowDecoder.into(access, new Map([...registers].filter(([, register]) => needed.has(register))))
+  }
+
+  #largeValueReader(x: Execution): LargeValueReader {
+    if (this.#fetchedColumns === undefined) {
+      const carried = this.options.carried?.()
+      this.#fetchedColumns = this.decoder!.columns.filter((n) => !carried?.includes(n))
+    }
+    return new LargeValueReader(x.tx, x, this.options.access, 'snapshot', this.#fetchedColumns, this.#key >= 0)
+  }
+
+  /** Replaces a cursor whose current batch has rows with out-of-line values. */
+  protected assembling(x: Execution, cursor: Omit<EngineCursor, 'seek'>): EngineCursor {
+    const { filter, filterUses, filterIsStable } = this.options
+    const rejects = ({ bytes, view }: Slab, start: number): boolean => {
+      this.decoder!.decode(x.r, bytes, view, start)
+      if (this.decoder!.registers.some((r) => filterUses.has(r) && x.r[r] instanceof OutOfLine)) return false
+      try {
+        return filter!(x) !== true
+      } catch (error) {
+        // It is raised if the scan gets as far as this row.
+        if (error instanceof DbError) return false
+        throw error
+      }
+    }
+    const canReject = filterIsStable && !this.wantsPseudo
+    return new AssemblingCursor(cursor, this.#largeValueReader(x), x, canReject ? rejects : undefined)
+  }
+
+  /** Puts the row with this key into the registers: ROW, END if it does not exist, or WAIT. */
+  protected fetchRow(x: Execution, key: Uint8Array, lockMode = -1, decoder = this.decoder!): Step {
+    const { tx } = x
+    if (this.#assembling === undefined) {
+      const step = lockMode < 0 ? tx.get(key) : tx.getLocked(key, lockMode)
+      if (step === WAIT) x.blocker = tx.blocker
+      if (step !== ROW) return step
+      if (this.needsLargeValues && foundHasLargeValues(tx.found))
+        this.#assembling = this.#largeValueReader(x).assembleFound(key)
+    }
+    if (this.#assembling !== undefined) {
+      // An exception ends the generator.
+      const steps = this.#assembling
+      this.#assembling = undefined
+      if (!steps.next().done) {
+        this.#assembling = steps
+        return WAIT
+      }
+    }
+    const { found } = tx
+    decoder.decode(x.r, found.slab.bytes, found.slab.view, found.valueStart)
+    if (this.wantsPseudo) this.pseudo(x, () => key, found.timestamp)
+    return ROW
   }
 
   /** Sets the pseudo columns that the plan asks for. @param key stays as it is: sorted and hashed rows keep theirs. */
@@ -93,6 +171,7 @@ export abstract class TableScan extends Operator {
   protected details(): [string, string][] {
     const { batch, filterText, remote } = this.options
     const out: [string, string][] = filterText === undefined ? [] : [['Filter', filterText]]
+    if (this.lateColumns !== undefined) out.push(['Late Columns', this.lateColumns])
     if (batch?.runtimeFilters.length) out.push(['Runtime Filter', batch.runtimeFilters.join(' AND ')])
     if (remote !== undefined && remote.text !== '') out.push(['Remote Filter', remote.text])
     return out
@@ -102,6 +181,14 @@ export abstract class TableScan extends Operator {
     const { access, alias } = this.options
     return { on: relationOf(access.descriptor), alias }
   }
+}
+
+const minTouchedRows = 64
+const touched = new Uint8Array(batchCapacity)
+
+/** Reads a byte of each row in one short loop, so that the cache misses overlap. The search for out-of-line values does too. */
+function touchRows({ count, slabs, slab, valueStart }: EntryBatch): void {
+  for (let i = 0; i < count; i++) touched[i] = slabs[slab[i]].bytes[valueStart[i]]
 }
 
 /** The table, for EXPLAIN. */
@@ -127,13 +214,15 @@ export abstract class BatchedScan extends TableScan {
   #block: ColumnBlock | undefined
   /** Then the values of its selected rows, as `gatherValues` lays them out. */
   #values: readonly Value[] | undefined
+  /** For rows that have passed the whole filter: it leaves out the columns that only the filter reads. */
+  #passedDecoder: RowDecoder | undefined
 
   /** Brings the next batch. See `EngineCursor.next` for `acceptsColumns`. */
   abstract fill(x: Execution, acceptsColumns?: boolean): Step
   /** What `fill` has brought. */
   batch!: EntryBatch
   /** Puts row `i` of the batch into the registers. */
-  abstract load(x: Execution, i: number): void
+  abstract load(x: Execution, i: number, decoder?: RowDecoder): void
 
   /** The entries to ask for first, by the row goal. A LIMIT sets that only after `open`. */
   protected get firstBatch(): number {
@@ -156,6 +245,7 @@ export abstract class BatchedScan extends TableScan {
     if (this.#rest === 0) {
       const step = this.fill(x)
       if (step !== ROW) return step
+      if (this.count >= minTouchedRows && !this.needsLargeValues) touchRows(this.batch)
       this.#rest = this.count
       this.count = 0
     } else if (x.spent) return YIELD
@@ -163,6 +253,14 @@ export abstract class BatchedScan extends TableScan {
     this.#rest -= more
     this.count += more
     return ROW
+  }
+
+  /** Rows that no filter tests are counted, and neither fetched nor decoded. */
+  override skip(rows: number): number {
+    if (this.options.filter !== undefined || this.selects) return 0
+    const skipped = Math.min(rows, this.count - this.at)
+    this.at += skipped
+    return skipped
   }
 
   /** Whoever has read batches so far leaves the rest of the current one, from row `i` on, to `next`. */
@@ -182,8 +280,9 @@ export abstract class BatchedScan extends TableScan {
           if (step !== ROW) return step
         }
         const row = batch!.rows[this.at]
-        if (this.#values === undefined) this.load(x, row < 0 ? ~row : row)
-        else this.#loadValues(x, this.#values)
+        if (this.#values !== undefined) this.#loadValues(x, this.#values)
+        else if (whole && row >= 0) this.load(x, row, (this.#passedDecoder ??= this.#decoderOfPassed()))
+        else this.load(x, row < 0 ? ~row : row)
         this.at++
         if (this.gathered !== undefined || (whole && row >= 0)) return ROW
       }
@@ -192,6 +291,12 @@ export abstract class BatchedScan extends TableScan {
       this.held = false
       if (pass === true) return ROW
     }
+  }
+
+  #decoderOfPassed(): RowDecoder {
+    const { needed, options } = this
+    if (needed === undefined || this.wantsPseudo) return this.decoder!
+    return this.decoderOf(new Set(this.decoder!.registers.filter((r) => needed.has(r) || !options.filterUses.has(r))))
   }
 
   /** Tests the next batch or columnar block. Pseudo columns need the keys, which only rows have. */
@@ -266,7 +371,7 @@ export class SeqScan extends BatchedScan {
     }
   }
 
-  load(x: Execution, i: number): void {
+  load(x: Execution, i: number, decoder = this.decoder!): void {
     const { batch } = this
     const slab = batch.slabs[batch.slab[i]]
     if (this.#gathers) {
@@ -274,7 +379,7 @@ export class SeqScan extends BatchedScan {
       this.gathered = batch.timestamps[i] === gathered ? JSON.parse(value()) : undefined
       if (this.gathered !== undefined) return
     }
-    this.decoder!.decode(x.r, slab.bytes, slab.view, batch.valueStart[i])
+    decoder.decode(x.r, slab.bytes, slab.view, batch.valueStart[i])
     if (this.#pseudo) this.pseudo(x, () => copyOf(slab.bytes, batch.keyStart[i], batch.keyEnd[i]), batch.timestamps[i])
   }
 
@@ -286,6 +391,10 @@ export class SeqScan extends BatchedScan {
     if (step === WAIT) {
       x.blocker = cursor
       return WAIT
+    }
+    if (step === ROW && this.needsLargeValues && !(cursor instanceof AssemblingCursor) && anyOutOfLine(cursor.batch)) {
+      this.#cursor = this.assembling(x, cursor)
+      return this.fill(x)
     }
     this.#isFirst = false
     this.batch = cursor.batch

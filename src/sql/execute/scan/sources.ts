@@ -50,27 +50,28 @@ export class FunctionScan extends Operator {
     if (this.#iterators.length === 0) this.#iterators = this.#iterate(x).map((rows) => rows[Symbol.iterator]())
     if (x.tick()) return YIELD
     let any = false
-    this.functions.forEach((f, i) => {
+    for (let i = 0; i < this.functions.length; i++) {
+      const f = this.functions[i]
       const result = this.#iterators[i]?.next()
       if (result === undefined || result.done) {
         this.#iterators[i] = undefined
         for (const r of f.registers) if (r >= 0) x.r[r] = null
-        return
+        continue
       }
       any = true
       if (!f.composite) {
         if (f.registers[0] >= 0) x.r[f.registers[0]] = result.value
-        return
+        continue
       }
       const record = result.value as SqlRecord | null
       if (f.shape !== undefined && record !== null && record.types !== this.#checked) {
         requireShape(record, f.shape, x.types)
         this.#checked = record.types
       }
-      f.registers.forEach((r, k) => {
-        if (r >= 0) x.r[r] = record === null ? null : (record.values[k] ?? null)
-      })
-    })
+      const { registers } = f
+      for (let k = 0; k < registers.length; k++)
+        if (registers[k] >= 0) x.r[registers[k]] = record === null ? null : (record.values[k] ?? null)
+    }
     if (!any) return END
     this.#ordinal++
     if (this.ordinality >= 0) x.r[this.ordinality] = this.#ordinal

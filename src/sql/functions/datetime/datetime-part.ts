@@ -5,7 +5,7 @@
  * end (year, epoch, …), else NULL.
  * Not here: arithmetic (datetime.ts).
  */
-import { DbError } from '../../../base/index.ts'
+import { DbError, TextCache } from '../../../base/index.ts'
 import {
   addMicros,
   checkTimestamp,
@@ -71,12 +71,18 @@ const extraUnits: Record<string, Unit> = {
   timezone_m: 'timezone_minute',
 }
 
+/** A query asks for the same few names in each row. */
+const knownUnits = new TextCache<Unit>(100, 2000)
+
 function unitOf(name: string, typeName: string): Unit {
+  const known = knownUnits.get(name)
+  if (known !== undefined) return known
   const lower = name.toLowerCase()
   const unit = intervalUnit(lower) ?? extraUnits[lower.slice(0, 10)]
   if (unit === undefined) {
     throw new DbError('invalid_parameter_value', `unit "${lower}" not recognized for type ${typeName}`)
   }
+  knownUnits.set(name, unit)
   return unit
 }
 
@@ -210,12 +216,12 @@ function extractTimestamptz(name: string, value: Micros, context: TypeContext): 
 
 function extractDate(name: string, day: number): Numeric | null {
   const unit = unitOf(name, 'date')
-  const known = unit === 'epoch' || unit === 'julian' || datePart(unit, 0) !== undefined
-  if (!known) throw unsupported(name, 'date')
+  const part = datePart(unit, Number.isFinite(day) ? day : 0)
+  if (unit !== 'epoch' && unit !== 'julian' && part === undefined) throw unsupported(name, 'date')
   if (!Number.isFinite(day)) return infinitePart(unit, day)
   if (unit === 'epoch') return fromInteger((day + unixEpochDays) * 86400)
   if (unit === 'julian') return fromInteger(day + julianEpoch)
-  return fromInteger(datePart(unit, day)!)
+  return fromInteger(part!)
 }
 
 function extractTime(name: string, time: number): Numeric {
@@ -242,7 +248,8 @@ function extractInterval(name: string, value: Interval): Numeric {
   const unit = unitOf(name, 'interval')
   const years = Math.trunc(value.months / 12)
   const months = value.months % 12
-  const rest = Number(BigInt(value.micros) % 3_600_000_000n)
+  const { micros } = value
+  const rest = typeof micros === 'number' ? micros % 3_600_000_000 : Number(micros % 3_600_000_000n)
   switch (unit) {
     case 'microsecond':
       return new Numeric((rest % 60e6) + 0, 0)
@@ -271,6 +278,8 @@ function extractInterval(name: string, value: Interval): Numeric {
     case 'epoch': {
       // A year counts 365.25 days, a month 30.
       const quarters = 1461 * years + 120 * months + 4 * value.days
+      if (typeof micros === 'number' && Math.abs(micros) < 2 ** 52 && Math.abs(quarters) < 200_000)
+        return new Numeric(quarters * 21_600_000_000 + micros + 0, 6)
       return numericOf(BigInt(quarters) * 21_600_000_000n + BigInt(value.micros), 6)
     }
     default:

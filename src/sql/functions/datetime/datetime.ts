@@ -91,7 +91,7 @@ export function toLocal(value: Micros, zone: Zone): Micros {
 
 /** A zone by abbreviation or name, as AT TIME ZONE takes it. */
 export function zoneNamed(name: string): Zone {
-  const seconds = zoneAbbreviation(name)
+  const seconds = name.includes('/') ? undefined : zoneAbbreviation(name)
   return seconds === undefined ? zoneOf(name) : fixedZone(seconds)
 }
 

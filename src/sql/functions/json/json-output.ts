@@ -193,16 +193,18 @@ function rowForm(type: Type, context: TypeContext): JsonForm {
   }
 }
 
+/** The rows of a query share their names. */
+const quotedNames = new WeakMap<readonly string[], string[]>()
+
 function rowText(
   row: SqlRecord,
   names: readonly string[],
   formOf: (oid: number) => JsonForm,
   separator: string,
 ): string {
-  const parts = row.values.map((item, i) => {
-    const text = item === null ? 'null' : formOf(row.types[i].oid).text(item)
-    return `${quoteJson(names[i])}:${text}`
-  })
+  let keys = quotedNames.get(names)
+  if (keys === undefined) quotedNames.set(names, (keys = names.map((name) => `${quoteJson(name)}:`)))
+  const parts = row.values.map((item, i) => keys[i] + (item === null ? 'null' : formOf(row.types[i].oid).text(item)))
   return `{${parts.join(separator)}}`
 }
 

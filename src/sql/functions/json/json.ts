@@ -3,6 +3,7 @@
  *
  * Not here: changes (jsonb-change.ts), sets (json-sets.ts), records (json-record.ts), building (json-output.ts).
  */
+
 import { charge, DbError, Effort } from '../../../base/index.ts'
 import type { SqlArray } from '../../types/container/array.ts'
 import {
@@ -16,6 +17,7 @@ import {
   jsonbKey,
   kindOf,
 } from '../../types/json/jsonb.ts'
+import { StoredObject } from '../../types/json/stored-jsonb.ts'
 import { Numeric } from '../../types/number/numeric.ts'
 import { castCode } from '../casts.ts'
 import type { FunctionCode } from '../function.ts'
@@ -117,9 +119,16 @@ export function jsonbText(a: Jsonb | undefined): string | null {
 
 function atPath(a: Jsonb, path: SqlArray): Jsonb | undefined {
   let at: Jsonb | undefined = a
-  for (const step of path.items) {
+  const steps = path.items
+  for (let i = 0; i < steps.length; i++) {
+    const step = steps[i]
     if (step === null || at === undefined) return undefined
-    if (at instanceof JsonObject) {
+    const next: number | undefined = at instanceof StoredObject ? indexOfText(steps[i + 1] ?? '') : undefined
+    const item: Jsonb[] | undefined = next === undefined ? undefined : (at as StoredObject).itemOf(step, next)
+    if (item !== undefined) {
+      at = item[0]
+      i++
+    } else if (at instanceof JsonObject) {
       at = at.get(step)
     } else {
       const index = indexOfText(step)
@@ -140,7 +149,7 @@ const few = 8
 
 function containsInner(a: Jsonb, b: Jsonb, effort: Effort): boolean {
   if (b instanceof JsonObject) {
-    if (!(a instanceof JsonObject) || a.keys.length < b.keys.length) return false
+    if (!(a instanceof JsonObject) || a.size < b.size) return false
     for (let i = 0; i < b.keys.length; i++) {
       const value = a.get(b.keys[i])
       if (value === undefined || !containsInner(value, b.values[i], effort)) return false

@@ -117,7 +117,7 @@ function deletePath(a: Jsonb, path: SqlArray): Jsonb {
 }
 
 function isEmpty(a: Jsonb): boolean {
-  return a instanceof JsonObject ? a.keys.length === 0 : Array.isArray(a) && a.length === 0
+  return a instanceof JsonObject ? a.size === 0 : Array.isArray(a) && a.length === 0
 }
 
 function set(a: Jsonb, path: SqlArray, value: Jsonb, create: boolean): Jsonb {

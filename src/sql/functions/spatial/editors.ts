@@ -2,7 +2,7 @@
 import { DbError } from '../../../base/index.ts'
 import {
   type Box,
-  emptyGeometry,
+  extraCount,
   fromCoordinates,
   fromParts,
   type Geometry,
@@ -44,19 +44,25 @@ export function collect(members: readonly Geometry[]): Geometry {
 /** Joins points and line strings. A line string that starts at the previous end does not repeat it. */
 export function makeLine(members: readonly Geometry[]): Geometry {
   const xy: number[] = []
+  const zm: number[] = []
+  const dimensions = members.reduce((all, member) => all | member.dimensions, 0)
   for (const part of members.flatMap((member) => member.primitives())) {
     if (part.kind === Kind.polygon)
       throw new DbError('invalid_parameter_value', 'ST_MakeLine takes points and line strings, not a Polygon')
     const repeats = part.kind === Kind.lineString && part.xy[0] === xy.at(-2) && part.xy[1] === xy.at(-1)
     for (let i = repeats ? 2 : 0; i < part.xy.length; i++) xy.push(part.xy[i])
+    for (let i = repeats ? extraCount(dimensions) : 0; i < part.zm.length; i++) zm.push(part.zm[i])
   }
   // A group of one row is common, and a line string needs two points.
-  return withinLimits(fromCoordinates(Kind.lineString, xy.length === 2 ? [...xy, ...xy] : xy, sharedSrid(members)))
+  const padded = (all: number[]): number[] => (xy.length === 2 ? [...all, ...all] : all)
+  return withinLimits(fromCoordinates(Kind.lineString, padded(xy), sharedSrid(members), dimensions, padded(zm)))
 }
 
 export function toMulti(geometry: Geometry): Geometry {
   if (geometry.kind > Kind.polygon) return geometry
-  return geometry.isEmpty ? emptyGeometry(geometry.kind + multiOffset, geometry.srid) : collect([geometry])
+  return geometry.isEmpty
+    ? fromParts(geometry.kind + multiOffset, [], geometry.srid, geometry.dimensions)
+    : collect([geometry])
 }
 
 /** Returns the coordinates of a point, which are none if it is empty. */
@@ -66,10 +72,11 @@ export function positionOf({ kind, xy }: Geometry, caller: string): readonly num
 }
 
 /** Counts from 1, or backwards from -1. */
-export function pointN({ kind, xy, srid }: Geometry, n: number): Geometry | null {
+export function pointN(line: Geometry, n: number): Geometry | null {
+  const { kind, xy, srid } = line
   const at = n < 0 ? xy.length + 2 * n : 2 * (n - 1)
   if (kind !== Kind.lineString || at < 0 || at >= xy.length) return null
-  return fromCoordinates(Kind.point, xy.slice(at, at + 2), srid)
+  return line.vertex(at / 2, srid)
 }
 
 export function membersOf(geometry: Geometry): readonly Geometry[] {

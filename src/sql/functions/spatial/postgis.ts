@@ -10,15 +10,25 @@ import { formatGeoJson, parseGeoJson } from '../../types/spatial/geojson.ts'
 import {
   type Box,
   checkedSrid,
+  dimensionSuffixes,
+  extraCount,
   fromCoordinates,
   fromParts,
-  type Geometry,
+  Geometry,
+  hasM,
+  hasZ,
   Kind,
   kindNames,
   requireSameSrid,
   wgs84,
 } from '../../types/spatial/geometry.ts'
-import { parseGeometry, toGeography } from '../../types/spatial/geometry-type.ts'
+import {
+  kindOfTypmod,
+  parseGeometry,
+  requireReadable,
+  sridOfTypmod,
+  toGeography,
+} from '../../types/spatial/geometry-type.ts'
 import { pointAt } from '../../types/spatial/point-box.ts'
 import { readWkb, wkbOf } from '../../types/spatial/wkb.ts'
 import { formatWkt, parseWkt } from '../../types/spatial/wkt.ts'
@@ -96,11 +106,11 @@ function validityReason(g: G): string {
 const shared: Record<string, FunctionCode> = {
   astext: (g: G, digits = wktDigits) => formatWkt(g, digits, false),
   asewkt: (g: G, digits = wktDigits) => formatWkt(g, digits, true),
-  asbinary: (g: G) => wkbOf(g, 0),
+  asbinary: (g: G) => wkbOf(g, 0, true),
   asewkb: (g: G) => wkbOf(g),
   asgeojson: (g: G, digits = geoJsonDigits) => formatGeoJson(g, digits, g.srid === wgs84 ? 0 : g.srid),
   srid: (g: G) => g.srid,
-  geometrytype: (g: G) => kindNames[g.kind].toUpperCase(),
+  geometrytype: (g: G) => kindNames[g.kind].toUpperCase() + (g.dimensions === hasM ? 'M' : ''),
   eq: (a: G, b: G) => compare(a, b) === 0,
   ne: (a: G, b: G) => compare(a, b) !== 0,
   lt: (a: G, b: G) => compare(a, b) < 0,
@@ -117,6 +127,16 @@ const geometry: Record<string, FunctionCode> = {
     edit.rectangle({ minX, minY, maxX, maxY }, checkedSrid(srid)),
   makeline: (a: G, b: G) => edit.makeLine([a, b]),
   makeline_array: ofArray(edit.makeLine),
+  makepointz: (x: number, y: number, z: number) => fromCoordinates(Kind.point, [x, y], 0, hasZ, [z]),
+  typmoddims: (typmod: number) => (typmod < 0 ? null : 2 + extraCount(typmod & 3)),
+  typmodsrid: sridOfTypmod,
+  typmodtype: (typmod: number) =>
+    (kindNames[kindOfTypmod(typmod)] ?? kindNames[0]) + dimensionSuffixes[Math.max(0, typmod) & 3],
+  libversion: () => '3.3.0',
+  z: (g: G) => (edit.positionOf(g, 'ST_Z').length > 0 && g.dimensions & hasZ ? g.zm[0] : null),
+  m: (g: G) => (edit.positionOf(g, 'ST_M').length > 0 && g.dimensions & hasM ? g.zm.at(-1) : null),
+  ndims: (g: G) => 2 + extraCount(g.dimensions),
+  force2d: (g: G) => g.flat(),
   makepolygon: (shell: G) => fromParts(Kind.polygon, [shell], shell.srid),
   collect: collectPair,
   collect_array: ofArray(edit.collect),
@@ -147,10 +167,12 @@ const geometry: Record<string, FunctionCode> = {
   numgeometries: (g: G) => edit.membersOf(g).length,
   geometryn: (g: G, n: number) => edit.membersOf(g)[n - 1]?.withSrid(g.srid) ?? null,
   pointn: edit.pointN,
-  startpoint: (g: G) => (g.isEmpty ? null : fromCoordinates(Kind.point, g.paths()[0].xy.slice(0, 2), g.srid)),
+  startpoint: (g: G) => (g.isEmpty ? null : g.paths()[0].vertex(0, g.srid)),
   endpoint: (g: G) => edit.pointN(g, -1),
   exteriorring: (g: G) =>
-    g.kind === Kind.polygon ? fromCoordinates(Kind.lineString, g.parts[0]?.xy ?? [], g.srid) : null,
+    g.kind === Kind.polygon
+      ? fromCoordinates(Kind.lineString, g.parts[0]?.xy ?? [], g.srid, g.dimensions, g.parts[0]?.zm)
+      : null,
   isempty: (g: G) => g.isEmpty,
   isvalid: (g: G) => plane.invalidityOf(g) === undefined,
   isvalidreason: validityReason,
@@ -221,7 +243,8 @@ const geography: Record<string, FunctionCode> = {
  * parameters in `ST_Buffer(ST_GeomFromText($1), $2)` are the same for every row.
  */
 function makerOf(code: FunctionCode): FunctionMaker {
-  return ({ argTypes }, { types }) => {
+  return ({ argTypes }, context) => {
+    const { types } = context
     const { length } = argTypes
     // An array variable may change in place.
     const keeps = argTypes.every((type) => types.type(type).category !== 'A')
@@ -237,7 +260,9 @@ function makerOf(code: FunctionCode): FunctionMaker {
       if (keeps && changes === 0 && result !== undefined) return result
       // A call that throws leaves no result.
       result = undefined
-      result = code(last[0], last[1], last[2], last[3], last[4])
+      const made = code(last[0], last[1], last[2], last[3], last[4])
+      if (made instanceof Geometry) requireReadable(made, context)
+      result = made
       return result
     }
   }

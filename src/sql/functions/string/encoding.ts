@@ -4,7 +4,7 @@
  * Not here: bytea's own text forms (types/string/bytea.ts), bytes as a sequence (bytea.ts).
  */
 
-import { createHash } from 'node:crypto'
+import { hash } from 'node:crypto'
 import { DbError } from '../../../base/index.ts'
 import { formatHex, parseEscape, parseHex } from '../../types/string/bytea.ts'
 import { codePointLength } from '../../types/string/code-points.ts'
@@ -156,7 +156,7 @@ function toCharset(text: string, name: string): Uint8Array {
 }
 
 function digest(algorithm: string): FunctionCode {
-  return (bytes: Uint8Array) => new Uint8Array(createHash(algorithm).update(bytes).digest())
+  return (bytes: Uint8Array) => new Uint8Array(hash(algorithm, bytes, 'buffer'))
 }
 
 export const encodingCode: Record<string, FunctionCode> = {
@@ -166,8 +166,8 @@ export const encodingCode: Record<string, FunctionCode> = {
   pg_convert_to: toCharset,
   pg_convert: (bytes: Uint8Array, from: string, to: string) => toCharset(fromCharset(bytes, from), to),
   length_in_encoding: (bytes: Uint8Array, name: string) => codePointLength(fromCharset(bytes, name, '')),
-  md5_text: (text: string) => createHash('md5').update(text).digest('hex'),
-  md5_bytea: (bytes: Uint8Array) => createHash('md5').update(bytes).digest('hex'),
+  md5_text: (text: string) => hash('md5', text),
+  md5_bytea: (bytes: Uint8Array) => hash('md5', bytes),
   sha224_bytea: digest('sha224'),
   sha256_bytea: digest('sha256'),
   sha384_bytea: digest('sha384'),

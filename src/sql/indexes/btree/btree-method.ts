@@ -1,4 +1,4 @@
-/** The default index method: entries in key order. It also stores BRIN, GiST over ranges and scalars, and old hash indexes. */
+/** The default index method: entries in key order. It also stores BRIN, GiST over scalars, and old hash and range indexes. */
 
 import { extensionOf } from '../../catalog/extensions.ts'
 import type { IndexMethod } from '../../methods/index-method.ts'
@@ -6,6 +6,7 @@ import type { DdlContext } from '../../session/contexts.ts'
 import { boxOid, geographyOid, geometryOid, hstoreOid, pointOid } from '../../types/oids.ts'
 import type { Type } from '../../types/type.ts'
 import { btreePath } from './btree-path.ts'
+import { skipPath } from './skip-path.ts'
 
 const isOrdered = (type: Type): boolean => type.oid === hstoreOid || type.ordered
 
@@ -18,6 +19,7 @@ const geometric = [pointOid, boxOid]
 function hasGistClass(declared: Type, session: DdlContext): boolean {
   const type = baseOf(declared, session)
   if (type.oid === hstoreOid || type.kind === 'r' || type.kind === 'm' || type.name === 'tsvector') return true
+  if (extensionOf(type.oid) === 'ltree') return /^_?ltree$/.test(type.name)
   if ([...geometric, geometryOid, geographyOid].includes(type.oid)) return true
   const scalar = type.ordered && type.category !== 'A' && type.kind !== 'c' && type.name !== 'jsonb'
   return scalar && extensionOf(type.oid) === undefined && session.catalog.extensionNamed('btree_gist') !== undefined
@@ -45,11 +47,12 @@ export const btreeMethod: IndexMethod = {
       includes: true,
       exclusion: 'overlap',
       hasDefaultClass: (type, session) =>
-        baseOf(type, session).kind === 'r' || geometric.includes(baseOf(type, session).oid),
+        baseOf(type, session).kind === 'r' ||
+        geometric.includes(baseOf(type, session).oid) ||
+        ['text', 'varchar', 'inet', 'cidr'].includes(baseOf(type, session).name),
     },
   ],
   paths(index, request) {
-    const path = btreePath(index, request)
-    return path === undefined ? [] : [path]
+    return [btreePath(index, request), skipPath(index, request)].filter((path) => path !== undefined)
   },
 }

@@ -2,9 +2,13 @@
 
 import { IndexUse, isAdaptiveIndexName } from '../../../monitoring/index-use.ts'
 import { conjuncts } from '../../bind/scope.ts'
+import { CollationBound } from '../../catalog/collation-keys.ts'
+import type { IndexColumn } from '../../catalog/descriptors.ts'
+import { isCollated } from '../../catalog/index-layout.ts'
 import type { Eval } from '../../execute/execution.ts'
 import { type IndexRange, IndexScan, nullKey } from '../../execute/scan/index-scan.ts'
 import type { KeyScan } from '../../execute/scan/key-scan.ts'
+import { KeyedScan } from '../../execute/scan/keyed-scan.ts'
 import type { IndexAccess, TableAccess } from '../../execute/tables.ts'
 import { batchFilter } from '../../plan/clauses/batch-plan.ts'
 import { remoteCost } from '../../plan/cluster-planning.ts'
@@ -20,6 +24,7 @@ import {
   type Path,
   rowCost,
   scanOptions,
+  sortCost,
   withReadsAbove,
 } from '../../plan/paths/access-path.ts'
 import { rangeKeyScan } from '../../plan/paths/intersection-path.ts'
@@ -36,10 +41,14 @@ import {
   type KeyColumn,
   sortsAs,
 } from '../../plan/paths/key-bounds.ts'
+import { distinctKeys } from '../../plan/paths/keyed-path.ts'
+import { CollatedScan } from './collated-scan.ts'
 
 const fetchCost = 0.03
 /** The processor's caches hold about this many rows. Each tenfold of it adds the cost of a cached lookup again. */
 const cachedRows = 10_000
+/** Entries that a scan in ICU order is expected to sort in memory at once, at most. */
+const maxSortedGroup = 10_000
 
 /** What conditions say of an index: its first columns are equal to something, or NULL, and the next one is in a range. */
 interface Search {
@@ -51,10 +60,27 @@ interface Search {
 
 const isBound = (test: Bound | Condition): test is Bound => 'strategy' in test
 
-function searchOf(rel: Rel, index: IndexAccess, conditions: readonly Condition[]): Search {
+/** The columns of an index, with the collations that order them. */
+function keysOf({ info }: IndexAccess): (IndexColumn & KeyColumn)[] {
+  return info.columns.map((column) => (isCollated(column) ? { ...column, icuOrder: column.collation } : column))
+}
+
+/** Keys in ICU order tell only roughly where a text stands. */
+function roughly(bound: Bound): Bound {
+  if (bound.strategy === equal) return bound
+  return {
+    ...bound,
+    strategy: bound.strategy < equal ? atMost : atLeast,
+    exact: false,
+    convert: (text) => new CollationBound(text),
+  }
+}
+
+function searchOf(rel: Rel, keys: readonly KeyColumn[], conditions: readonly Condition[]): Search {
   const equals: Search['equals'] = []
-  for (const key of index.info.columns) {
-    const bounds = conditions.flatMap((c) => boundsOf(rel, c, key))
+  for (const key of keys) {
+    const found = conditions.flatMap((c) => boundsOf(rel, c, key))
+    const bounds = key.icuOrder === undefined ? found : found.map(roughly)
     const fixed =
       bounds.find((b) => b.strategy === equal && !b.list) ??
       conditions.find((c) => isNullTest(rel, c, key, false)) ??
@@ -79,16 +105,20 @@ function testsOf({ equals, lower, upper, notNull }: Search): (Bound | Condition)
 }
 
 /** Returns a path if the conditions bound the index's first columns, or if it delivers the order. */
-export function btreePath(
-  index: IndexAccess,
-  { rel, access, conditions, total, rows, order }: IndexRequest,
-): Path | undefined {
+export function btreePath(index: IndexAccess, request: IndexRequest): Path | undefined {
+  const { rel, access, conditions, total, rows, order } = request
   const way = index.codec === access.key ? undefined : index
   const { columns, predicate } = index.info
-  const search = searchOf(rel, index, conditions)
+  const search = searchOf(rel, keysOf(index), conditions)
   const { equals } = search
   const list = equals.filter(isBound).find((b) => b.list)
-  const ordered = order && list === undefined ? directionFor(rel, access, index, equals.length, order) : undefined
+  const direction = order && list === undefined ? directionFor(rel, access, index, equals.length, order) : undefined
+  // Entries are sorted in groups, of at least those that are equal up to the collated column.
+  const collated =
+    direction === undefined ? -1 : columns.findIndex((column, i) => i >= equals.length && isCollated(column))
+  const group = collated < 0 ? 0 : total / distinctKeys(request, columns.slice(0, collated + 1))
+  const ordered = group > maxSortedGroup ? undefined : direction
+  const sortsGroups = collated >= 0 && ordered !== undefined
   const tests = testsOf(search)
   if (tests.length === 0 && ordered === undefined && predicate === undefined) return undefined
   const conditionOf = (test: Bound | Condition) => (isBound(test) ? test.condition : test)
@@ -121,20 +151,26 @@ export function btreePath(
   }
   const buildKeys = (): KeyScan => {
     noteUse()
-    return rangeKeyScan({ rel, access }, index, [makeRange(search)], false)
+    return rangeKeyScan({ rel, access }, index, [makeRange(search)])
   }
   return {
     rows: Math.min(rows, selected),
     cost:
       penalty +
+      (sortsGroups ? sortCost(group) + selected * rowCost : 0) +
       lookupCost * lookups * misses +
       selected * perRow * (1 + 0.25 * rest.length) +
       remoteCost(rel.scope.builder, reads, isRepeated(rel, conditions)),
-    startup: penalty,
+    startup: penalty + (sortsGroups ? sortCost(group) : 0),
     ordered: ordered !== undefined,
     keys: way === undefined || tests.length === 0 ? undefined : { served, count: selected, build: buildKeys },
     build: () => {
       noteUse()
+      if (sortsGroups) {
+        const entries = { ...scanOptions(rel, access, []), registers: new Map(), index, unique: false }
+        const scan = new IndexScan({ ...entries, reverse: ordered === 'reverse', range: makeRange(search) })
+        return withReadsAbove(rest, (own) => new KeyedScan(scanOptions(rel, access, own), new CollatedScan(scan)))
+      }
       return withReadsAbove(
         rest,
         (own) =>
@@ -185,7 +221,7 @@ function directionFor(
   { scope, keys }: Order,
 ): 'forward' | 'reverse' | undefined {
   // Entries that are equal stand in the order of their rows' keys.
-  const columns = [...index.info.columns, ...(primary === undefined || primary === index ? [] : primary.info.columns)]
+  const columns = [...keysOf(index), ...(primary === undefined || primary === index ? [] : primary.info.columns)]
   let direction: 'forward' | 'reverse' | undefined
   let at = fixed
   for (const wanted of keys) {

@@ -24,7 +24,7 @@ import { int4Oid } from '../../types/oids.ts'
 import type { Value } from '../../types/type.ts'
 
 function hasherOf({ info }: IndexAccess, scope: PlanScope): (value: Value) => number | null {
-  const type = typeOf(scope, info.columns[0].type)
+  const type = typeOf(scope, info.columns[0].type, info.columns[0].collation)
   const key = new ByteWriter(64)
   return (value) => {
     if (value === null) return null
@@ -65,7 +65,7 @@ function hashPath(index: IndexAccess, request: IndexRequest, bound: Bound): Path
     keys: {
       served: [bound.condition],
       count,
-      build: () => rangeKeyScan(request, index, [rangeOf(index, bound)], false),
+      build: () => rangeKeyScan(request, index, [rangeOf(index, bound)]),
     },
     build: () =>
       withReadsAbove(

@@ -5,7 +5,7 @@ import type { IndexMethod } from '../../methods/index-method.ts'
 import { typeOf } from '../../plan/expressions/compile.ts'
 import { hstoreOid, textOid } from '../../types/oids.ts'
 import { invertedPaths } from './inverted-path.ts'
-import { entryTokens, isInvertedInGist, tokensOf } from './tokens.ts'
+import { entryTokens, isInvertedInGist, isScalarInGin, tokensOf } from './tokens.ts'
 
 export const invertedMethod: IndexMethod = {
   name: 'inverted',
@@ -17,8 +17,10 @@ export const invertedMethod: IndexMethod = {
       name: 'gin',
       oid: 2742,
       multicolumn: true,
-      hasDefaultClass: (type) =>
-        type.oid === hstoreOid || type.name === 'jsonb' || type.name === 'tsvector' || type.category === 'A',
+      hasDefaultClass: (type, { catalog }) =>
+        isScalarInGin(type)
+          ? type.kind !== 'd' && catalog.extensionNamed('btree_gin') !== undefined
+          : type.oid === hstoreOid || type.name === 'jsonb' || type.name === 'tsvector' || type.category === 'A',
     },
   ],
   // PostgreSQL's GiST stores signatures of this length. Entries here are exact, so the option is only checked.

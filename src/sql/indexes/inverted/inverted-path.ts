@@ -1,38 +1,30 @@
 /**
- * Searches in inverted indexes (GIN): @>, ?, ?| and ?& of jsonb and hstore, @> and && of arrays, and @@ of texts. Few tokens are looked up
- * where all must be there, and each of them where any will do; what is found is tested again.
+ * Searches in inverted indexes (GIN): @>, ?, ?| and ?& of jsonb and hstore, @> and && of arrays, and @@ of texts. Whole words and
+ * array elements are found exactly. Other searches are lossy, and their rows are rechecked.
  *
  * Not here: searches by trigrams (trigram-path.ts).
  */
 
-import { rowKey } from '../../bind/scope.ts'
-import type { Eval, Execution } from '../../execute/execution.ts'
-import { type IndexRange, IndexScan } from '../../execute/scan/index-scan.ts'
-import { IndexUnion } from '../../execute/scan/index-union.ts'
-import type { IndexAccess, TableAccess } from '../../execute/tables.ts'
+import type { Execution } from '../../execute/execution.ts'
+import { KeyedScan } from '../../execute/scan/keyed-scan.ts'
+import type { IndexAccess } from '../../execute/tables.ts'
+import { operatorByOid } from '../../functions/registry.ts'
 import { remoteCost } from '../../plan/cluster-planning.ts'
 import { selectivity } from '../../plan/cost/estimate.ts'
 import { compile, typeOf } from '../../plan/expressions/compile.ts'
 import { exprText } from '../../plan/expressions/expr-text.ts'
 import type { IndexRequest } from '../../plan/index-planner.ts'
-import { type Condition, type Rel, relsOf } from '../../plan/joins/rel.ts'
-import { isRepeated, type Path, rowCost, scanOptions } from '../../plan/paths/access-path.ts'
-import { keyedRowCost, rangeKeyScan } from '../../plan/paths/intersection-path.ts'
-import { matchesKey } from '../../plan/paths/key-bounds.ts'
-import type { Expr } from '../../query.ts'
+import { type Condition, relsOf } from '../../plan/joins/rel.ts'
+import { compileAll, isRepeated, lookupCost, type Path, scanOptions } from '../../plan/paths/access-path.ts'
+import { keyedRowCost } from '../../plan/paths/intersection-path.ts'
+import { conditionFolding, matchesKey } from '../../plan/paths/key-bounds.ts'
+import type { PlanScope } from '../../plan/scope.ts'
+import type { Func } from '../../query.ts'
 import type { TsQuery } from '../../types/string/tsquery.ts'
-import type { Value } from '../../types/type.ts'
-import {
-  entryToken,
-  entryTokens,
-  hasTrigrams,
-  jsonbPathOps,
-  keyToken,
-  type LookUps,
-  lookUpsOf,
-  rarest,
-  tokensOf,
-} from './tokens.ts'
+import type { Type, Value } from '../../types/type.ts'
+import { allOf, anyOf, lossy, noRows, type TokenSearch, textSearch, withToken } from './token-query.ts'
+import { TokenScan } from './token-scan.ts'
+import { hasTrigrams, isScalarInGin, jsonbPathOps, keyToken, rarest, tokensOf } from './tokens.ts'
 import { trigramPath } from './trigram-path.ts'
 
 interface Search {
@@ -65,123 +57,110 @@ const searches: Readonly<Record<number, Search>> = {
   3637: { all: false, column: 1, text: true },
 }
 
-export function invertedPaths(index: IndexAccess, { rel, access, conditions, total, rows }: IndexRequest): Path[] {
-  const out: Path[] = []
-  for (const c of conditions)
-    index.info.columns.forEach((key, column) => {
-      if (c.volatile || c.hasSublink) return
-      const make = hasTrigrams(key) ? trigramPath : searchPath
-      const path = make(rel, access, index, column, c, conditions, total, rows)
-      if (path !== undefined) out.push(path)
-    })
-  return out
+export function invertedPaths(index: IndexAccess, request: IndexRequest): Path[] {
+  return request.conditions.flatMap((c) =>
+    index.info.columns.flatMap((key, column) => {
+      if (c.volatile || c.hasSublink) return []
+      return (hasTrigrams(key) ? trigramPath : searchPath)(index, request, column, c) ?? []
+    }),
+  )
 }
 
-function searchPath(
-  rel: Rel,
-  access: TableAccess,
-  index: IndexAccess,
-  column: number,
-  c: Condition,
-  conditions: readonly Condition[],
-  total: number,
-  rows: number,
-): Path | undefined {
-  const { expr } = c
-  const search = expr.kind === 'func' && expr.operator !== undefined ? searches[expr.operator] : undefined
-  if (search === undefined || expr.kind !== 'func') return undefined
+/** btree_gin serves `column = value` where both have one type. */
+function equality(scope: PlanScope, { operator, args }: Func): Search | undefined {
+  const isEqual = args.length === 2 && args[0].type === args[1].type && operatorByOid(operator!)?.name === '='
+  return isEqual && isScalarInGin(typeOf(scope, args[0].type)) ? { all: true, column: 0 } : undefined
+}
+
+function searchPath(index: IndexAccess, request: IndexRequest, column: number, c: Condition): Path | undefined {
+  const { expr, scope } = c
+  const search =
+    expr.kind === 'func' && expr.operator !== undefined ? (searches[expr.operator] ?? equality(scope, expr)) : undefined
+  if (search === undefined || expr.kind !== 'func' || conditionFolding(c)) return undefined
   const key = index.info.columns[column]
   if (search.keys && key.opclass === jsonbPathOps) return undefined
-  if (!matchesKey(rel, c.scope, expr.args[search.column], key)) return undefined
+  if (!matchesKey(request.rel, scope, expr.args[search.column], key)) return undefined
   const value = expr.args[1 - search.column]
-  if (relsOf(c.scope, value).has(rel)) return undefined
+  if (relsOf(scope, value).has(request.rel)) return undefined
+  return tokenPath(index, request, c, 1, () => {
+    const read = compile(scope, value).eval
+    const searchFor = searchOf(search, typeOf(scope, value.type), key.opclass, column, scope)
+    return (x) => {
+      const wanted = read(x)
+      return wanted === null ? noRows : searchFor(wanted)
+    }
+  })
+}
+
+function searchOf(
+  search: Search,
+  type: Type,
+  opclass: number,
+  column: number,
+  scope: PlanScope,
+): (value: Value) => TokenSearch {
+  if (search.text) return ({ root }: TsQuery) => (root === undefined ? noRows : textSearch(root, column))
+  const combine = (tokens: Iterable<string>, isWhole: boolean): TokenSearch => {
+    const distinct = [...new Set(tokens)]
+    const parts = (search.all && !isWhole ? rarest(distinct) : distinct).map((token) => withToken(token, column))
+    return (search.all ? allOf : anyOf)(parts, column)
+  }
+  if (search.keys) {
+    const keysOf = (value: Value): (string | null)[] => (typeof value === 'string' ? [value] : value.items)
+    return (value) =>
+      lossy(
+        combine(
+          keysOf(value).flatMap((key) => (key === null ? [] : keyToken(key))),
+          false,
+        ),
+      )
+  }
+  const element = type.category !== 'A' ? undefined : typeOf(scope, type.element)
+  const tokens = tokensOf(type, opclass, element)
+  if (element === undefined || !exactElements.has(element.category))
+    return (value) => lossy(combine(tokens(value), false))
+  return (array) => (array.items.includes(null) ? lossy(combine(tokens(array), true)) : combine(tokens(array), true))
+}
+
+/** Categories of types whose values are equal if their tokens are: booleans, dates, enums, numbers and strings. */
+const exactElements = new Set('BDENS')
+
+/**
+ * @param lookups the tokens that a search is expected to have
+ * @param compileSearch called for each scan that is built
+ */
+export function tokenPath(
+  index: IndexAccess,
+  { rel, access, conditions, total, rows }: IndexRequest,
+  c: Condition,
+  lookups: number,
+  compileSearch: () => (x: Execution) => TokenSearch,
+): Path {
+  const { builder } = rel.scope
   const found = Math.max(1, total * selectivity(c))
-  const ranges = (): IndexRange[] =>
-    search.text ? textRanges(column, c, value) : [searchRange(index, column, c, value, search)]
+  const reads = { rounds: 2, spans: 1, rows: found, keys: found }
+  const keys = (): TokenScan => new TokenScan(index, compileSearch(), exprText(c.scope, c.expr))
   return {
     rows: Math.min(rows, found),
-    cost: rel.scope.builder.penalty('indexscan') + rowCost * 6 + fetchCost(rel, conditions, found),
+    cost:
+      builder.penalty('indexscan') +
+      lookups * lookupCost +
+      found * keyedRowCost +
+      remoteCost(builder, reads, isRepeated(rel, conditions)),
     startup: 0,
     ordered: false,
-    keys: { served: [c], count: found, build: () => rangeKeyScan({ rel, access }, index, ranges(), !search.all) },
+    keys: { served: [c], count: found, build: keys },
     build: () => {
-      const { scope, entry } = rel
-      const scans = ranges().map(
-        (range) =>
-          new IndexScan({ ...scanOptions(rel, access, conditions), index, unique: false, reverse: false, range }),
-      )
-      if (search.all) return scans[0]
-      // A row may have several of the tokens.
-      return new IndexUnion(scans, scope.register(entry, rowKey), scope.entry(entry).alias, exprText(c.scope, expr))
+      const scan = keys()
+      const options = scanOptions(rel, access, conditions)
+      // The tokens of several columns may coincide.
+      if (index.info.columns.length > 1 || options.filterSuspends) return new KeyedScan(options, scan)
+      const others = compileAll(conditions.filter((other) => other !== c))
+      const all = options.filter!
+      return new KeyedScan({ ...options, filter: (x) => (scan.isExact ? others.eval(x) : all(x)) }, scan, {
+        isExact: () => scan.isExact,
+        uses: others.uses,
+      })
     },
   }
-}
-
-function searchRange(index: IndexAccess, column: number, c: Condition, value: Expr, search: Search): IndexRange {
-  const { scope } = c
-  const { eval: read, uses } = compile(c.scope, value)
-  const type = typeOf(scope, value.type)
-  const element = type.element === 0 ? undefined : typeOf(scope, type.element)
-  const parts = tokensOf(type, index.info.columns[column].opclass, element)
-  const tokens = (v: Value): string[] => {
-    if (!search.keys) return entryTokens(parts(v), column)
-    const keys: (string | null)[] = typeof v === 'string' ? [v] : v.items
-    return entryTokens(
-      keys.flatMap((k) => (k === null ? [] : keyToken(k))),
-      column,
-    )
-  }
-  const wanted = (x: Execution): readonly (readonly string[])[] => {
-    const v = read(x)
-    if (v === null) return []
-    // The first is the one that every row has.
-    const [every, ...own] = tokens(v)
-    if (search.all) return [own.length === 0 ? [every] : rarest(own)]
-    return own.map((token) => [token])
-  }
-  return tokenRange(wanted, exprText(scope, c.expr), uses)
-}
-
-/** The cost of reading entries and their rows. */
-export function fetchCost(rel: Rel, conditions: readonly Condition[], found: number): number {
-  const reads = { rounds: 2, spans: 1, rows: found, keys: found }
-  return found * keyedRowCost + remoteCost(rel.scope.builder, reads, isRepeated(rel, conditions))
-}
-
-export function tokenRange(tokens: IndexRange['tokens'], text: string, uses: ReadonlySet<number>): IndexRange {
-  return { equals: [], list: -1, lower: undefined, upper: undefined, notNull: false, tokens, text, uses }
-}
-
-const nothing: LookUps = { words: [], prefixes: [] }
-/** Every document has the empty word. */
-const everything: LookUps = { words: [''], prefixes: [] }
-
-/** What to look up for a text search. There is one range to read: of several beginnings of words that is all there are. */
-function lookUpsFor({ root }: TsQuery): LookUps {
-  const found = root === undefined ? nothing : (lookUpsOf(root) ?? everything)
-  return found.prefixes.length > 1 ? everything : found
-}
-
-function textRanges(column: number, c: Condition, value: Expr): IndexRange[] {
-  const { eval: read, uses, constant } = compile(c.scope, value)
-  const text = exprText(c.scope, c.expr)
-  const shared = { notNull: false, text, uses }
-  const words: Eval = (x) => {
-    const query = read(x)
-    return query === null ? null : { items: lookUpsFor(query).words.map((w) => entryToken(w, column)) }
-  }
-  const ranges: IndexRange[] = [{ ...shared, equals: [words], list: 0, lower: undefined, upper: undefined }]
-  const bound =
-    (end: string): Eval =>
-    (x) => {
-      const query = read(x)
-      const [prefix] = query === null ? [] : lookUpsFor(query).prefixes
-      return prefix === undefined ? null : entryToken(prefix, column) + end
-    }
-  if (constant === undefined || (constant.value !== null && lookUpsFor(constant.value).prefixes.length > 0)) {
-    const lower = { value: bound(''), inclusive: true }
-    const upper = { value: bound('\u{10ffff}'), inclusive: true }
-    ranges.push({ ...shared, equals: [], list: -1, lower, upper })
-  }
-  return ranges
 }

@@ -9,8 +9,8 @@
  *   a=>1, b=>NULL               gin_hstore_ops   k:a  v:1  k:b
  *   Cat                         gin_trgm_ops     ␠␠c  ␠ca  cat  at␠
  *
- * Every row also has the empty token, for searches that ask for nothing. Rows that are found are tested again: a token may
- * stand for more than one value.
+ * Every row also has the empty token, for searches that ask for nothing. Rows that are found are rechecked where a token
+ * may stand for more than one value.
  *
  * Not here: which conditions are searches (inverted-path.ts).
  */
@@ -20,7 +20,6 @@ import type { Hstore } from '../../types/extensions/hstore.ts'
 import { formatJsonb, type Jsonb, JsonObject } from '../../types/json/jsonb.ts'
 import { formatNumeric, Numeric, trimScale } from '../../types/number/numeric.ts'
 import { hstoreOid, tsvectorOid } from '../../types/oids.ts'
-import type { QueryNode } from '../../types/string/tsquery.ts'
 import type { Type, Value } from '../../types/type.ts'
 
 export const jsonbPathOps = 10091
@@ -32,6 +31,11 @@ const trigramOps = new Set([gistTrigramOps, 15752])
 /** GiST indexes over tsvector, hstore and trigrams are stored as GIN indexes, which find the same rows. */
 export function isInvertedInGist({ type, opclass }: IndexColumn): boolean {
   return type === tsvectorOid || opclass === gistTrigramOps || opclass === gistHstoreOps
+}
+
+/** Whether the type needs btree_gin, which indexes each value as one token. */
+export function isScalarInGin({ ordered, category, kind, name }: Type): boolean {
+  return ordered && category !== 'A' && kind !== 'c' && !['jsonb', 'tsvector', 'hstore'].includes(name)
 }
 
 export function hasTrigrams({ opclass }: IndexColumn): boolean {
@@ -49,14 +53,16 @@ function scalar(value: Jsonb): string {
 }
 
 /** Keys, and strings in arrays, are alike to the operator ?. */
-function* jsonParts(value: Jsonb, inArray: boolean): Iterable<string> {
-  if (Array.isArray(value)) for (const item of value) yield* jsonParts(item, true)
+function jsonParts(value: Jsonb, inArray: boolean, tokens: string[] = []): string[] {
+  if (Array.isArray(value)) for (const item of value) jsonParts(item, true, tokens)
   else if (value instanceof JsonObject) {
-    for (let i = 0; i < value.keys.length; i++) {
-      yield keyToken(value.keys[i])
-      yield* jsonParts(value.values[i], false)
+    const { keys, values } = value
+    for (let i = 0; i < keys.length; i++) {
+      tokens.push(keyToken(keys[i]))
+      jsonParts(values[i], false, tokens)
     }
-  } else yield inArray && typeof value === 'string' ? keyToken(value) : `v:${scalar(value)}`
+  } else tokens.push(inArray && typeof value === 'string' ? keyToken(value) : `v:${scalar(value)}`)
+  return tokens
 }
 
 function* hstoreTokens({ keys, values }: Hstore): Iterable<string> {
@@ -84,9 +90,12 @@ export function tokensOf(type: Type, opclass: number, element: Type | undefined)
   if (trigramOps.has(opclass)) return (value) => Array.from(trigramsOf(value), trigramToken)
   if (type.name === 'tsvector') return (value) => value.words
   if (type.oid === hstoreOid) return hstoreTokens
+  if (isScalarInGin(type)) return (value) => [`=${type.key(value)}`]
   if (type.name !== 'jsonb') {
-    return function* (array) {
-      for (const item of array.items) if (item !== null) yield String(element!.key(item))
+    return (array) => {
+      const tokens: string[] = []
+      for (const item of array.items) if (item !== null) tokens.push(String(element!.key(item)))
+      return tokens
     }
   }
   return opclass === jsonbPathOps ? (value) => jsonPaths(value, '') : (value) => jsonParts(value, true)
@@ -94,9 +103,18 @@ export function tokensOf(type: Type, opclass: number, element: Type | undefined)
 
 /** Distinct, with the empty one first, as they stand in the index. @param column of several in one index */
 export function entryTokens(tokens: Iterable<string>, column: number): string[] {
-  const out = new Set([''])
-  for (const t of tokens) out.add(t.slice(0, longest))
-  return column === 0 ? [...out] : [...out].map((t) => entryToken(t, column))
+  const all = ['']
+  for (const token of tokens) all.push(token.length > longest ? token.slice(0, longest) : token)
+  const distinct = all.length <= fewTokens && !hasRepeats(all) ? all : [...new Set(all)]
+  return column === 0 ? distinct : distinct.map((t) => entryToken(t, column))
+}
+
+/** So many tokens are compared with each other sooner than a set is built. */
+const fewTokens = 12
+
+function hasRepeats(tokens: readonly string[]): boolean {
+  for (let i = 1; i < tokens.length; i++) for (let j = 0; j < i; j++) if (tokens[i] === tokens[j]) return true
+  return false
 }
 
 export function entryToken(token: string, column: number): string {
@@ -104,32 +122,13 @@ export function entryToken(token: string, column: number): string {
   return column === 0 ? cut : `${column}\u0002${cut}`
 }
 
-/** Words, and beginnings of words, one of which is in every document that answers a text search. */
-export interface LookUps {
-  readonly words: readonly string[]
-  readonly prefixes: readonly string[]
-}
-
-/** Undefined when documents without any of the query's words may answer it. */
-export function lookUpsOf(node: QueryNode): LookUps | undefined {
-  if (node.kind === 'word')
-    return node.prefix ? { words: [], prefixes: [node.text] } : { words: [node.text], prefixes: [] }
-  if (node.kind === 'not') return undefined
-  const left = lookUpsOf(node.left)
-  const right = lookUpsOf(node.right)
-  if (node.kind === 'or')
-    return left && right && { words: [...left.words, ...right.words], prefixes: [...left.prefixes, ...right.prefixes] }
-  return left === undefined || (right !== undefined && effort(right) < effort(left)) ? right : left
-}
-
-/** Few words are better than many, long ones better than short ones; a beginning stands for many. */
-function effort({ words, prefixes }: LookUps): number {
-  const one = (text: string) => 1 + 1 / (1 + text.length)
-  return words.reduce((sum, w) => sum + one(w), 0) + prefixes.reduce((sum, p) => sum + 10 * one(p), 0)
+/** Whether only this very token has its entries: it is not cut, and not the one that every row has. */
+export function isWholeToken(token: string): boolean {
+  return token !== '' && token.length < longest - 1 && !token.includes('\0')
 }
 
 /** How many tokens that must all be there are looked up: more leave out few rows. */
-export const mostTokens = 3
+export const mostTokens = 4
 
 /** The tokens that fewest rows may have: values rather than keys, long ones rather than short ones. */
 export function rarest(tokens: readonly string[]): string[] {

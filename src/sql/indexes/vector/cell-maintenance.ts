@@ -14,6 +14,7 @@ import { forUpdate, keyText, rowExclusive } from '../../../transaction/index.ts'
 import type { RelationDescriptor } from '../../catalog/descriptors.ts'
 import { relay, writerFor } from '../../ddl/index/indexes.ts'
 import { type Execution, patiently } from '../../execute/execution.ts'
+import { readFoundRow } from '../../execute/large-values.ts'
 import { latest, lock } from '../../execute/modify/row-locks.ts'
 import type { CompiledIndex, RowWriter, Writing } from '../../execute/modify/row-writer.ts'
 import type { DdlContext } from '../../session/contexts.ts'
@@ -214,11 +215,7 @@ class CellUpkeep {
   /** Whether the row has the vector. */
   *#isCurrent(x: Execution, writer: RowWriter, index: CompiledIndex, { row, vector }: Entry): Writing<boolean> {
     if ((yield* latest(x, row)) !== ROW) return false
-    const { access } = writer.options
-    const { slab, valueStart } = x.tx.found
-    const values = access.descriptor.columns.map((c) =>
-      c.dropped ? null : access.read(c.number, slab.bytes, slab.view, valueStart),
-    )
+    const values = yield* readFoundRow(x.tx, x, writer.options.access, row)
     return sameVector(vector, yield* patiently(x, () => indexedVector(x, writer, index, values)))
   }
 }

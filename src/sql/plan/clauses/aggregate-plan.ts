@@ -18,7 +18,7 @@ import { plainContext } from '../../types/type.ts'
 import { distinctCount } from '../cost/estimate.ts'
 import { combinedDistinct } from '../cost/multicolumn-estimate.ts'
 import { groupedInto } from '../cost/plan-estimates.ts'
-import { minMaxType, orderedType } from '../expressions/collation.ts'
+import { equalityType, minMaxType, orderedType } from '../expressions/collation.ts'
 import { compile, computeBelow, typeOf } from '../expressions/compile.ts'
 import { exprText } from '../expressions/expr-text.ts'
 import { userAggregate } from '../expressions/routine.ts'
@@ -45,7 +45,7 @@ export function planAggregation(scope: PlanScope, rowsIn: Operator, rows: number
     return {
       input: c.eval,
       output: scope.builder.allocate(typeOf(scope, e.type)),
-      type: typeOf(scope, e.type),
+      type: equalityType(scope, e),
       uses: c.uses,
       text: exprText(scope, e),
     }
@@ -258,7 +258,7 @@ export function planCall(scope: PlanScope, a: Aggregate, waiting: Computation[])
     args: a.args.map((e) => evaluate(e, filter)),
     filter,
     distinct: a.distinct,
-    argTypes: a.args.map((e) => typeOf(scope, e.type)),
+    argTypes: a.args.map((e) => equalityType(scope, e)),
     order,
     orderArgs: orderBy.map((o) => evaluate(o.expr, filter)),
     direct: a.direct,

@@ -30,8 +30,10 @@ import { accumulatorOf, decimalSum } from '../../functions/aggregate/accumulator
 import { fixedWidth } from '../../functions/datetime/time-bucket.ts'
 import type { AggregateCode } from '../../functions/function.ts'
 import type { Aggregate, Expr, Func } from '../../query.ts'
+import { arrayOf } from '../../types/container/array.ts'
 import { firstUserOid } from '../../types/oids.ts'
-import { callable, compile } from '../expressions/compile.ts'
+import { foldingOf } from '../expressions/collation.ts'
+import { callable, compile, typeOf } from '../expressions/compile.ts'
 import { withCaseValue } from '../expressions/constant-folding.ts'
 import type { Condition, Rel } from '../joins/rel.ts'
 import type { PlanScope } from '../scope.ts'
@@ -72,7 +74,7 @@ export function canProbeInBatches(type: HashJoin['type'], conditions: readonly C
 /** Lets a hash join probe in batches, if its left input has them and it can read its keys and conditions from them. */
 export function probeInBatches(join: HashJoin, conditions: readonly Condition[]): void {
   const { left, type, keys } = join
-  if (keys.length === 0 || !canProbeInBatches(type, conditions)) return
+  if (keys.length === 0 || !canProbeInBatches(type, conditions) || keys.some((key) => key.left.type.fold)) return
   const input = batchesOf(left)
   if (input === undefined) return
   const below = columnsOf(input)
@@ -121,7 +123,8 @@ export function aggregateProgram(
   const { inputs, tests } = source === undefined ? batch : { inputs: new BatchInputs(true), tests: [] }
   const ownKeys = all(scope.query.groupBy.map((e) => understand(registers, inputs, scope, groupingKey(e))))
   // Equality of keys must be that of doubles or bytes: of floats there are two zeros.
-  if (!ownKeys?.every((e, i) => e.form !== 'value' && !floats.has(keys[i].type.oid))) return undefined
+  if (!ownKeys?.every((e, i) => e.form !== 'value' && !floats.has(keys[i].type.oid) && !keys[i].type.fold))
+    return undefined
   const ownCalls = all(aggregates.map((a, i) => batchCall(registers, inputs, scope, a, calls[i].code)))
   return ownCalls && { access, inputs, tests, keys: ownKeys, calls: ownCalls, gathers: remote !== undefined }
 }
@@ -261,7 +264,7 @@ function call(
   if (args === undefined) return undefined
   const width = row.source === 'time_bucket' ? bucketWidth(inputs, scope, expr.args[0]) : undefined
   if (width !== undefined) return { kind: 'inline', form, name: row.source, args: [width, args[1]] }
-  if (row.source === 'texteq' || row.source === 'textne')
+  if ((row.source === 'texteq' || row.source === 'textne') && foldingOf(scope, expr.args) === undefined)
     return { kind: 'sametext', form, left: args[0], right: args[1], negated: row.source === 'textne' }
   const inline = inlines.get(row.source)
   // int2 becomes an oid by way of int4.
@@ -335,9 +338,17 @@ function among(
   // A list of varchar is cast to text[].
   const right = expr.right.kind === 'relabel' ? expr.right.arg : expr.right
   const row = functionRow(scope.builder.context, expr.func)
-  if (!expr.any || arg === undefined || row === undefined || right.kind !== 'array' || right.nested) return undefined
+  if (!expr.any || arg === undefined || row === undefined || foldingOf(scope, [expr.left, expr.right])) return undefined
   const numbers = arg.form === 'number' && equalities.has(row.source)
   if (!numbers && !(arg.form === 'text' && row.source === 'texteq')) return undefined
+  if (right.kind === 'param' || right.kind === 'const') {
+    const list = compile(scope, right).eval
+    const set = inputs.sets.push((x) => membersOf(list(x) ?? arrayOf(0, [null]))) - 1
+    return arg.form === formOf(typeOf(scope, right.type).element) && !floats.has(typeOf(scope, right.type).element)
+      ? { kind: 'among', form: 'boolean', arg, set }
+      : undefined
+  }
+  if (right.kind !== 'array' || right.nested) return undefined
   if (!right.items.every((e) => (e.kind === 'const' || e.kind === 'param') && formOf(e.type) === arg.form))
     return undefined
   // Comparing bytes in place is faster than making a string to look up.

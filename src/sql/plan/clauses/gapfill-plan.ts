@@ -1,5 +1,6 @@
 /** GROUP BY time_bucket_gapfill(…): groups by `time_bucket`, sorts the groups, and fills the gaps before HAVING. */
 import { DbError } from '../../../base/index.ts'
+import { tryCoerce } from '../../bind/coerce.ts'
 import { conjuncts, forEachChild, sameExpr, usesLevel } from '../../bind/scope.ts'
 import type { Operator } from '../../execute/execution.ts'
 import { type Computation, Project } from '../../execute/operators/basic.ts'
@@ -104,8 +105,10 @@ function rangeOf(scope: PlanScope, call: Func, given: readonly Expr[]): Record<'
     if (test.kind !== 'func' || test.operator === undefined) continue
     const written = familiesOf(test.operator).find(({ method }) => method === 403)?.strategy
     const side = test.args.findIndex((arg) => sameExpr(arg, time))
-    const value = test.args[1 - side]
-    if (written === undefined || side < 0 || value.type !== time.type || !isSteady(scope, value)) continue
+    // A date, or a timestamp of the other kind, compares as the time's type.
+    const value =
+      side < 0 ? undefined : tryCoerce(scope.builder.context, test.args[1 - side], time.type, -1, 'assignment')
+    if (written === undefined || value === undefined || !isSteady(scope, value)) continue
     const strategy = side === 0 ? written : 2 * equal - written
     if (strategy >= equal) starts.push(bound(value, strategy === greater ? 1 : 0))
     if (strategy <= equal) finishes.push(bound(value, strategy >= atMost && strategy < atLeast ? 1 : 0))

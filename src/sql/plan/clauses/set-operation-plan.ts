@@ -10,7 +10,9 @@ import { WalkingUnion, type WalkOptions } from '../../execute/scan/walk.ts'
 import { aggregateCode } from '../../functions/aggregate/aggregates.ts'
 import type { CommonTable, SetOperation, Target, Walk } from '../../query.ts'
 import { int4Oid, int8Oid } from '../../types/oids.ts'
+import type { Type } from '../../types/type.ts'
 import { groupedInto } from '../cost/plan-estimates.ts'
+import { equalityType } from '../expressions/collation.ts'
 import { compile, typeOf } from '../expressions/compile.ts'
 import { type Planned, planQuery } from '../plan-query.ts'
 import { PlanScope } from '../scope.ts'
@@ -31,14 +33,22 @@ export function planSetOperation(scope: PlanScope): { operator: Operator; rows: 
   return planned
 }
 
+/** Returns the types of an operation's columns, with the equality of their collations. */
+function comparedTypes(scope: PlanScope, { columns }: SetOperation): Type[] {
+  const entry = scope.query.entries.findIndex((e) => e.kind === 'result')
+  return columns.map(({ type }, i) =>
+    equalityType(scope, { kind: 'var', up: 0, entry, column: i + 1, type, typmod: -1 }),
+  )
+}
+
 function planNode(scope: PlanScope, node: Leaf): Planned {
   if (node.kind === 'query') {
     const entry = scope.entry(node.entry)
     if (entry.kind !== 'subquery') throw new Error('an operand is a query')
     return planQuery(scope.builder, entry.query, scope)
   }
-  const types = node.columns.map((c) => typeOf(scope, c.type))
   if (node.op === 'union') {
+    const types = node.all ? node.columns.map((c) => typeOf(scope, c.type)) : comparedTypes(scope, node)
     // A chain of the same kind is one append.
     const parts = operands(node).map((n) => planNode(scope, n))
     const outputs = types.map((t) => scope.builder.allocate(t))
@@ -84,7 +94,7 @@ function planCounted(
   right: readonly Planned[],
 ): Planned {
   const { builder } = scope
-  const types = node.columns.map((c) => typeOf(scope, c.type))
+  const types = comparedTypes(scope, node)
   const rows = types.map((t) => builder.allocate(t))
   const side = builder.allocate(typeOf(scope, int4Oid))
   const marked = (parts: readonly Planned[], mark: number) =>
@@ -179,7 +189,8 @@ export function planRecursive(outer: PlanScope, table: CommonTable): Planned {
   const scope = new PlanScope(outer.builder, query, outer)
   const top = query.setOperation!
   const finish = planCommonTables(scope)
-  const work = new WorkTable(table.columns.map((c) => typeOf(scope, c.type)))
+  const types = comparedTypes(scope, top)
+  const work = new WorkTable(table.columns.map((c, i) => types[i] ?? typeOf(scope, c.type)))
   const left = planNode(scope, top.left)
   // Within the recursive term the name means the last round's rows.
   const shadow = outer.commonTables.push({
@@ -223,7 +234,7 @@ function planFollowing(scope: PlanScope, term: Leaf, { columns }: CommonTable): 
 
 function walkOptions(scope: PlanScope, top: SetOperation, { search, cycle }: Walk): WalkOptions {
   return {
-    types: top.columns.map((c) => typeOf(scope, c.type)),
+    types: comparedTypes(scope, top),
     search,
     cycle: cycle && {
       by: cycle.by,

@@ -5,10 +5,11 @@ import { functionRow } from '../../bind/calls.ts'
 import { exprKey, forEachChild } from '../../bind/scope.ts'
 import type { Eval, Operator } from '../../execute/execution.ts'
 import { type Computation, Project } from '../../execute/operators/basic.ts'
+import { Ranking, rankingFunctions } from '../../execute/operators/ranking.ts'
 import { type WindowFunction, WindowOperator } from '../../execute/operators/window.ts'
 import { aggregateCodeOf, windowOf } from '../../functions/registry.ts'
 import type { Expr, FrameBound, SortItem, WindowCall } from '../../query.ts'
-import { minMaxType } from '../expressions/collation.ts'
+import { equalityType, minMaxType } from '../expressions/collation.ts'
 import { callable, compile, computeBelow, typeOf } from '../expressions/compile.ts'
 import { userAggregate } from '../expressions/routine.ts'
 import { computeOnce, planSort, sortKeys } from '../plan-query.ts'
@@ -37,7 +38,7 @@ function planWindow(scope: PlanScope, input: Operator, index: number, calls: rea
   const computations: Computation[] = []
   const partition = window.partitionBy.map((e) => ({
     register: computeOnce(scope, e, computations),
-    type: typeOf(scope, e.type),
+    type: equalityType(scope, e),
   }))
   const order = sortKeys(scope, window.orderBy, computations)
   const sortBy: SortItem[] = [
@@ -61,7 +62,18 @@ function planWindow(scope: PlanScope, input: Operator, index: number, calls: rea
   const below: Computation[] = []
   const functions = calls.map((c) => planFunction(scope, c, below))
   if (below.length > 0) operator = new Project(operator, below)
-  const out = new WindowOperator(operator, {
+  calls.forEach((c, i) => {
+    scope.substitute(c, functions[i].output)
+  })
+  const kinds = calls.map((c) =>
+    c.aggregate ? -1 : rankingFunctions.indexOf(functionRow(scope.builder.context, c.func)!.name),
+  )
+  // An invalid offset is an error, even where no function looks at the frame.
+  if (!kinds.includes(-1) && window.frame.start.offset === undefined && window.frame.end.offset === undefined) {
+    const ranks = kinds.map((kind, i) => ({ kind, output: functions[i].output }))
+    return new Ranking(operator, partition, order, ranks)
+  }
+  return new WindowOperator(operator, {
     partition,
     order,
     frame: window.frame,
@@ -73,10 +85,6 @@ function planWindow(scope: PlanScope, input: Operator, index: number, calls: rea
     offsetUses,
     typeOfRegister: (r) => scope.builder.typeOfRegister(r),
   })
-  calls.forEach((c, i) => {
-    scope.substitute(c, functions[i].output)
-  })
-  return out
 }
 
 function planFunction(scope: PlanScope, call: WindowCall, below: Computation[]): WindowFunction {

@@ -3,7 +3,6 @@
  * some and from customary guesses (PostgreSQL's) where there are none.
  */
 
-import { DbError } from '../../../base/index.ts'
 import { contains } from '../../bind/function-call.ts'
 import { exprKey, forEachChild, mapVars } from '../../bind/scope.ts'
 import type { ColumnStatistics } from '../../catalog/descriptors.ts'
@@ -16,9 +15,10 @@ import { spatialPredicateOf } from '../../functions/spatial/predicates.ts'
 import type { Expr, Func, Var } from '../../query.ts'
 import { firstUserOid } from '../../types/oids.ts'
 import type { Value } from '../../types/type.ts'
-import { compile, constantValue, typeOf } from '../expressions/compile.ts'
+import { callable, compile, constantValue, typeOf } from '../expressions/compile.ts'
 import { isFixed } from '../expressions/constant-folding.ts'
 import { type Condition, condition } from '../joins/rel.ts'
+import { expectCount, expectRows, type OfValues, overValues } from '../parameter-values.ts'
 import { isInteger } from '../paths/key-values.ts'
 import { startsWithFunction } from '../paths/like-prefix.ts'
 import type { PlanScope } from '../scope.ts'
@@ -113,6 +113,11 @@ export function rowsAsked(expr: Expr | undefined): number | undefined {
   return inner?.kind === 'const' && inner.text !== undefined ? Number(inner.text) : undefined
 }
 
+/** Like `rowsAsked`, and expects a parameter to stay near its present value. */
+export function rowsExpected(scope: PlanScope, expr: Expr | undefined): number | undefined {
+  return rowsAsked(expr) ?? (expr && expectCount(scope, expr, (count) => Math.max(0, Number(count))))
+}
+
 /** Whether an index of all rows begins with the column. */
 export function isIndexed(scope: PlanScope, { relation, column }: ColumnRef): boolean {
   const { catalog } = scope.builder.context.names
@@ -189,7 +194,8 @@ function of(scope: PlanScope, e: Expr): number {
 /** About how many items an array has. */
 export function listLength(scope: PlanScope, list: Expr): number {
   if (list.kind === 'sublink' && list.link === 'array') return querySize(scope, list.query).rows
-  return list.kind === 'array' ? list.items.length : 10
+  if (list.kind === 'relabel' || list.kind === 'arraycoerce') return listLength(scope, list.arg)
+  return list.kind === 'array' ? list.items.length : (expectCount(scope, list, (array) => array.items.length) ?? 10)
 }
 
 function ofList(scope: PlanScope, { left, right, any }: Expr & { kind: 'anyall' }): number {
@@ -228,17 +234,20 @@ function ofCall(scope: PlanScope, e: Func): number {
       return sampled(scope, e, 1 - matchGuess) ?? 1 - matchGuess
     case 'regexeqsel':
     case 'contsel':
+    case 'rangesel':
     case 'arraycontsel':
     case 'matchingsel':
     case 'tsmatchsel':
-      return matchGuess
+      return operator.restrict === 'rangesel' && !/[@&]$|^@>/.test(operator.name) ? rangeGuess : matchGuess
     default:
       return rangeGuess
   }
 }
 
 /** In a smaller table, evaluating a condition on the sample costs about as much as a poor plan. */
-const minSampledRows = 1000
+export const minSampledRows = 1000
+/** A column is skewed if a value is this many times as common, or as rare, as the average. */
+const skew = 4
 
 /** Evaluates a condition over one column on that column's statistics. */
 function sampled(scope: PlanScope, e: Expr, guess: number): number | undefined {
@@ -258,11 +267,11 @@ function sampled(scope: PlanScope, e: Expr, guess: number): number | undefined {
   return withSample(column.statistics, typeOf(scope, only.type), types, (sample) => sample.fraction(test, guess))
 }
 
-/** Compiles a condition whose `$1` is the sampled value, and whose `$2` is `second`. */
-function testOf(scope: PlanScope, e: Expr, second?: Value): (value: Value) => boolean {
+/** Compiles a condition whose `$1` is the sampled value. */
+function testOf(scope: PlanScope, e: Expr): (value: Value) => boolean {
   const compiled = compile(scope, e).eval
   const { types } = scope.builder.context
-  return (value) => compiled({ types, p: [value, second] } as unknown as Execution) === true
+  return (value) => compiled({ types, p: [value] } as unknown as Execution) === true
 }
 
 function equality(scope: PlanScope, left: Expr, right: Expr | undefined): number {
@@ -273,15 +282,34 @@ function equality(scope: PlanScope, left: Expr, right: Expr | undefined): number
   if (column === undefined) return equalGuess
   const s = column.statistics
   const distinct = distinctCount(scope, left)
-  const value = s === undefined || right === undefined ? undefined : knownValue(scope, right)
-  if (s !== undefined && value !== undefined && value !== null) {
-    const type = typeOf(scope, right!.type)
-    const at = s.commonValues.findIndex((text) => sameText(scope, type, text, value))
-    if (at >= 0) return s.commonFrequencies[at]
-    const common = s.commonFrequencies.reduce((a, b) => a + b, 0)
-    return Math.max(0, 1 - common - s.nullFraction) / Math.max(1, distinct - s.commonValues.length)
+  if (s === undefined || right === undefined) return 1 / distinct
+  const type = typeOf(scope, right.type)
+  const common = s.commonFrequencies.reduce((a, b) => a + b, 0)
+  const rare = Math.max(0, 1 - common - s.nullFraction) / Math.max(1, distinct - s.commonValues.length)
+  const frequencies = (): ((value: Value) => number) => {
+    const { types } = scope.builder.context
+    const byKey = new Map<unknown, number>()
+    for (const [i, text] of type.hashable ? s.commonValues.entries() : []) {
+      const sampled = sampledValue(type, text, types)
+      if (sampled !== null) byKey.set(type.key(sampled), s.commonFrequencies[i])
+    }
+    return (value) => (byKey.size === 0 ? rare : (byKey.get(type.key(value)) ?? rare))
   }
-  return 1 / distinct
+  const value = knownValue(scope, right)
+  if (value !== undefined && value !== null) return frequencies()(value)
+  const isSkewed = [...s.commonFrequencies, ...(distinct > s.commonValues.length ? [rare] : [])].some(
+    (f) => f * distinct > skew || f * distinct < 1 / skew,
+  )
+  if (!isSkewed || column.rows < minSampledRows || !contains(right, 'param') || !isFixed(scope, right))
+    return 1 / distinct
+  const rows = expectRows(scope, `${column.relation}.${column.column} = ${exprKey(right)}`, () => {
+    const [given, frequencyOf] = [overValues(scope, right), frequencies()]
+    return (values) => {
+      const known = given(values) ?? undefined
+      return known === undefined ? undefined : frequencyOf(known) * column.rows
+    }
+  })
+  return rows === undefined ? 1 / distinct : rows / column.rows
 }
 
 /** The value of a constant, also one that is cast to the column's type; undefined when it is known later. */
@@ -290,45 +318,45 @@ function knownValue(scope: PlanScope, e: Expr): Value {
   return e.kind === 'func' && e.args.every((a) => a.kind === 'const') ? compile(scope, e).constant?.value : undefined
 }
 
-/** `now() - interval '1 day'` as it would be now: near enough for as long as the plan is kept. */
-function presentTime(scope: PlanScope, e: Expr): Value {
-  const { context } = scope.builder
-  const isTime = (part: Expr): boolean =>
-    part.kind === 'const' ||
-    ('DT'.includes(typeOf(scope, part.type).category) &&
-      (part.kind === 'sqlvalue' ||
-        (part.kind === 'func' && part.func < firstUserOid && !scope.isVolatile(part) && part.args.every(isTime))))
-  if (!isTime(e)) return undefined
-  try {
-    return compile(scope, e).eval({ types: context.types } as Execution) ?? undefined
-  } catch (error) {
-    if (error instanceof DbError) return undefined
-    throw error
-  }
-}
-
-function sameText(scope: PlanScope, type: ReturnType<typeof typeOf>, text: string, value: Value): boolean {
-  if (value === null || !type.hashable) return false
-  const sampled = sampledValue(type, text, scope.builder.context.types)
-  return sampled !== null && type.key(sampled) === type.key(value)
+/** Whether it can be computed while planning. `now() - interval '1 day'` is near enough for as long as the plan is kept. */
+function isPredictable(scope: PlanScope, e: Expr): boolean {
+  if (isFixed(scope, e)) return true
+  if (!'DT'.includes(typeOf(scope, e.type).category)) return false
+  if (e.kind !== 'func') return e.kind === 'sqlvalue'
+  return e.func < firstUserOid && !scope.isVolatile(e) && e.args.every((arg) => isPredictable(scope, arg))
 }
 
 /** @param less the comparison holds if its left side is the smaller one */
 function range(scope: PlanScope, comparison: Func, less: boolean): number {
+  if (contains(comparison, 'param')) return rangeGuess
+  return rangeFraction(scope, comparison, less)?.([]) ?? rangeGuess
+}
+
+/** Returns the fraction of rows that pass an inequality between a column and a value, as a function of the parameters. */
+export function rangeFraction(scope: PlanScope, comparison: Func, less: boolean): OfValues<number> | undefined {
   const side = comparison.args.findIndex((e) => columnOf(scope, e) !== undefined)
   const statistics = side < 0 ? undefined : columnOf(scope, comparison.args[side])!.statistics
-  if (statistics === undefined || comparison.func >= firstUserOid) return rangeGuess
+  if (statistics === undefined || comparison.func >= firstUserOid) return undefined
   const [column, other] = [comparison.args[side], comparison.args[1 - side]]
-  const limit = knownValue(scope, other) ?? presentTime(scope, other)
-  if (limit === undefined || limit === null) return rangeGuess
-  const args = comparison.args.map(
-    ({ type }, i): Expr => ({ kind: 'param', number: i === side ? 1 : 2, type, typmod: -1 }),
+  if (!isPredictable(scope, other)) return undefined
+  const limitOf = overValues(scope, other)
+  const code = callable(
+    scope,
+    comparison.func,
+    comparison.args.map((e) => e.type),
+    comparison.type,
   )
-  const test = testOf(scope, { kind: 'func', func: comparison.func, args, type: comparison.type, typmod: -1 }, limit)
   const type = typeOf(scope, column.type)
+  const { types } = scope.builder.context
   const isComparable = other.type === column.type || (isInteger(other.type) && isInteger(column.type))
-  const fraction = withSample(statistics, type, scope.builder.context.types, (sample) =>
-    sample.range(test, less === (side === 0), isComparable ? limit : undefined, rangeGuess),
-  )
-  return fraction === undefined ? rangeGuess : Math.max(0.0001, fraction)
+  return (values) => {
+    const limit = limitOf(values)
+    if (limit === undefined || limit === null) return undefined
+    const test = (value: Value): boolean =>
+      (side === 0 ? code(value, limit, types) : code(limit, value, types)) === true
+    const fraction = withSample(statistics, type, types, (sample) =>
+      sample.range(test, less === (side === 0), isComparable ? limit : undefined, rangeGuess),
+    )
+    return fraction === undefined ? undefined : Math.max(0.0001, fraction)
+  }
 }

@@ -4,6 +4,8 @@
  *
  * After the first correction a count can only rise, so parameters that alternate between few and many rows settle on the
  * plan for many.
+ *
+ * A plan that was made for a small table is also invalidated when the table grows, without waiting for ANALYZE.
  */
 
 import type { RowObserver } from '../../execute/join/join.ts'
@@ -15,6 +17,13 @@ const errorFactor = 10
 const minRows = 1000
 /** Bounds the planning work that feedback causes for one statement. */
 const maxCorrections = 8
+/** Automatic ANALYZE follows the growth of larger tables soon enough. */
+const smallTableRows = 10_000
+const growthFactor = 4
+/** Table sizes are compared once in so many uses of a plan. */
+const usesPerSizeCheck = 16
+
+type RowEstimator = (oid: number) => number | undefined
 
 /** What the executions of one statement have seen. A signature identifies a set of relations with their conditions. */
 interface History {
@@ -27,7 +36,10 @@ const histories = new WeakMap<Query, History>()
 
 export class ObservedRows {
   /** Set when an execution has corrected an estimate of this plan. */
-  outdated = false
+  #outdated = false
+  /** For each small table, a test of whether it has grown. */
+  #smallTables: Map<number, () => boolean> | undefined
+  #usesSinceCheck = 0
   readonly #statement: Query | undefined
   #known: History | undefined
   #uses: Map<Entry, number> | undefined
@@ -44,6 +56,23 @@ export class ObservedRows {
     }
     if (this.#statement !== undefined) histories.set(this.#statement, this.#known)
     return this.#known
+  }
+
+  /** Call it before each reuse of the plan. */
+  isOutdated(): boolean {
+    if (this.#smallTables !== undefined && ++this.#usesSinceCheck === usesPerSizeCheck) {
+      this.#usesSinceCheck = 0
+      for (const hasGrown of this.#smallTables.values()) this.#outdated ||= hasGrown()
+    }
+    return this.#outdated
+  }
+
+  /** Returns a table's estimated size, on which the plan depends from now on. */
+  tableRows(oid: number, estimator: RowEstimator): number | undefined {
+    const rows = estimator(oid)
+    if (rows !== undefined && rows < smallTableRows)
+      (this.#smallTables ??= new Map()).set(oid, () => (estimator(oid) ?? 0) > growthFactor * Math.max(rows, 20))
+    return rows
   }
 
   /** Returns a number for the next use of an entry, the same in each plan of the statement. */
@@ -73,8 +102,8 @@ export class ObservedRows {
       const history = this.#history
       if (history.corrections >= maxCorrections || actual <= (history.rows.get(signature) ?? -1)) return
       history.rows.set(signature, Math.max(1, actual))
-      if (!this.outdated) history.corrections++
-      this.outdated = true
+      if (!this.#outdated) history.corrections++
+      this.#outdated = true
     }
   }
 }

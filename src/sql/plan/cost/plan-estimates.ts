@@ -14,6 +14,7 @@ import { Modify } from '../../execute/modify/modify.ts'
 import { HashDistinct, Unique } from '../../execute/operators/aggregate.ts'
 import { Append, Filter, Limit, LimitWithTies, NoRows } from '../../execute/operators/basic.ts'
 import { RecursiveUnion } from '../../execute/operators/cte.ts'
+import { Ranking } from '../../execute/operators/ranking.ts'
 import { Sort } from '../../execute/operators/sort.ts'
 import { WindowOperator } from '../../execute/operators/window.ts'
 import type { Condition } from '../joins/rel.ts'
@@ -45,7 +46,8 @@ function estimatorOf(operator: Operator): Estimator {
   if (operator instanceof NoRows) return () => ({ rows: 0, startup: 0, cost: 0 })
   if (operator instanceof Append) return appended
   if (operator instanceof RecursiveUnion) return recursive
-  if (operator instanceof WindowOperator) return (input) => ({ ...input, cost: input.cost + input.rows * rowCost })
+  if (operator instanceof WindowOperator || operator instanceof Ranking)
+    return (input) => ({ ...input, cost: input.cost + input.rows * rowCost })
   if (operator instanceof HashDistinct || operator instanceof Unique)
     return groupedInto(() => [operator.columns.length === 0 ? 1 : Number.POSITIVE_INFINITY])
   if (operator instanceof Modify && operator.options.returning === undefined) return (input) => ({ ...input, rows: 0 })

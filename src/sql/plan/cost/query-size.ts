@@ -5,12 +5,14 @@
  * Not here: the share of rows that a condition keeps (estimate.ts).
  */
 
-import { conjuncts } from '../../bind/scope.ts'
-import type { Entry, FromNode, Query } from '../../query.ts'
+import { conjuncts, queryUsesLevel } from '../../bind/scope.ts'
+import { operatorByOid } from '../../functions/registry.ts'
+import type { Entry, Expr, FromNode, Query } from '../../query.ts'
 import { functionRows } from '../joins/from-problem.ts'
 import { condition } from '../joins/rel.ts'
-import { PlanScope } from '../scope.ts'
-import { relationRows, rowsAsked, valueCount } from './estimate.ts'
+import { keyList } from '../paths/list-lookup.ts'
+import { PlanScope, refersOut } from '../scope.ts'
+import { columnOf, distinctCount, relationRows, rowsAsked, valueCount } from './estimate.ts'
 import { conjunctionSelectivity } from './related-conditions.ts'
 
 export interface QuerySize {
@@ -31,10 +33,17 @@ export function querySize(parent: PlanScope, query: Query, levels = mostLevels):
   }
   const from = query.from.map((node) => sizeOfNode(scope, node, levels))
   const all: QuerySize = { rows: from.reduce((n, f) => n * f.rows, 1), read: sum(from).read }
-  let rows = kept(scope, query.where, all.rows)
+  let { rows } = all
+  const others: Expr[] = []
+  for (const part of conjuncts(query.where)) {
+    const share = matchedShare(scope, part, levels)
+    if (share === undefined) others.push(part)
+    else rows *= share
+  }
+  rows = kept(scope, others, rows)
   const grouped = query.groupBy.length > 0 || query.groupingSets !== undefined || query.hasAggregates
   if (grouped) rows = Math.min(rows, valueCount(scope, query.groupBy))
-  rows = kept(scope, query.having, rows)
+  rows = kept(scope, conjuncts(query.having), rows)
   if (query.distinct !== undefined) {
     const { distinct, targets } = query
     const by = distinct.length > 0 ? distinct : targets.filter((t) => !t.junk).map((t) => t.expr)
@@ -51,8 +60,17 @@ function sum(sizes: readonly QuerySize[]): QuerySize {
   return sizes.reduce((n, s) => ({ rows: n.rows + s.rows, read: n.read + s.read }), { rows: 0, read: 0 })
 }
 
-function kept(scope: PlanScope, where: Query['where'], rows: number): number {
-  return rows * conjunctionSelectivity(conjuncts(where).map((e) => condition(scope, e)))
+function kept(scope: PlanScope, parts: readonly Expr[], rows: number): number {
+  return rows * conjunctionSelectivity(parts.map((e) => condition(scope, e)))
+}
+
+/** The selectivity of EXISTS or IN on a column, if the sub-query has keys for less than half of the column's values. */
+function matchedShare(scope: PlanScope, part: Expr, levels: number): number | undefined {
+  const list = part.kind === 'sublink' && levels > 1 ? keyList(part) : undefined
+  if (list === undefined || operatorByOid(list.operator)?.name !== '=') return undefined
+  if (!columnOf(scope, list.left) || refersOut(scope, (level) => queryUsesLevel(list.query, level))) return undefined
+  const share = querySize(scope, list.query, levels - 1).rows / distinctCount(scope, list.left)
+  return share < 0.5 ? share : undefined
 }
 
 function sizeOfNode(scope: PlanScope, node: FromNode, levels: number): QuerySize {
@@ -60,7 +78,10 @@ function sizeOfNode(scope: PlanScope, node: FromNode, levels: number): QuerySize
   const left = sizeOfNode(scope, node.left, levels)
   const right = sizeOfNode(scope, node.right, levels)
   const least = node.join === 'inner' ? 0 : node.join === 'right' ? right.rows : left.rows
-  return { rows: Math.max(least, kept(scope, node.on, left.rows * right.rows)), read: left.read + right.read }
+  return {
+    rows: Math.max(least, kept(scope, conjuncts(node.on), left.rows * right.rows)),
+    read: left.read + right.read,
+  }
 }
 
 /** A common table's. A recursive one is taken for ten rounds like the first, as in PostgreSQL. */

@@ -4,10 +4,14 @@
  *   x >= a AND x < b                 the two ends of one range
  *   t.a = u.a AND t.b = u.b          a join on all columns of a unique key of t, which matches one row of t
  */
+
+import { contains } from '../../bind/function-call.ts'
+import { exprKey } from '../../bind/scope.ts'
 import { operatorByOid } from '../../functions/registry.ts'
-import type { Expr } from '../../query.ts'
+import type { Expr, Func } from '../../query.ts'
 import { type Condition, type Rel, relsOf } from '../joins/rel.ts'
-import { type ColumnRef, columnOf, rangeGuess, selectivity } from './estimate.ts'
+import { expectRows } from '../parameter-values.ts'
+import { type ColumnRef, columnOf, minSampledRows, rangeFraction, rangeGuess, selectivity } from './estimate.ts'
 
 /** PostgreSQL's guess for a range whose ends are unknown. */
 const boundedGuess = 0.005
@@ -50,7 +54,7 @@ function comparisonsOf(condition: Condition): readonly Comparison[] {
 
 /** The fraction of rows that pass all conditions. Unrelated conditions count as independent. */
 export function conjunctionSelectivity(conditions: readonly Condition[]): number {
-  if (conditions.length < 2) return conditions.length === 0 ? 1 : selectivity(conditions[0])
+  if (conditions.length === 0) return 1
   const left = new Set(conditions)
   const comparisons = conditions.flatMap(comparisonsOf)
   const open = (): Comparison[] => comparisons.filter((c) => left.has(c.condition))
@@ -74,6 +78,8 @@ interface Group {
 
 function range({ column }: Comparison, same: readonly Comparison[]): Group | undefined {
   const members = same.filter((c) => c.kind !== 'equal' && c.column.column === column.column)
+  const expected = rangeByValues(column, members)
+  if (expected !== undefined) return { members, fraction: expected }
   if (members.length < 2) return undefined
   const [lower, upper] = ['lower', 'upper'].map((kind) =>
     Math.min(...members.filter((c) => c.kind === kind).map((c) => selectivity(c.condition))),
@@ -82,6 +88,29 @@ function range({ column }: Comparison, same: readonly Comparison[]): Group | und
   if (lower === rangeGuess || upper === rangeGuess) return { members, fraction: boundedGuess }
   const between = lower + upper - (1 - (column.statistics?.nullFraction ?? 0))
   return { members, fraction: Math.max(between, 1 / Math.max(1, column.rows)) }
+}
+
+/** Returns the fraction of rows in a range with parameters among its ends, if their values are known. */
+function rangeByValues(column: ColumnRef, ends: readonly Comparison[]): number | undefined {
+  if (column.rows < minSampledRows || column.statistics === undefined) return undefined
+  if (!ends.some(({ condition }) => contains(condition.expr, 'param'))) return undefined
+  const present = 1 - column.statistics.nullFraction
+  const key = `${column.relation} ${ends.map(({ condition }) => exprKey(condition.expr))}`
+  const rows = expectRows(ends[0].condition.scope, key, () => {
+    const fractions = ends.map(({ condition: { scope, expr } }) =>
+      rangeFraction(scope, expr as Func, operatorByOid((expr as Func).operator!)!.name[0] === '<'),
+    )
+    return (values) => {
+      const kept = { lower: present, upper: present, equal: present }
+      for (let i = 0; i < ends.length; i++) {
+        const fraction = fractions[i]?.(values)
+        if (fraction === undefined) return undefined
+        kept[ends[i].kind] = Math.min(kept[ends[i].kind], fraction)
+      }
+      return Math.max(1, (kept.lower + kept.upper - present) * column.rows)
+    }
+  })
+  return rows === undefined ? undefined : rows / column.rows
 }
 
 function keyJoin({ condition, column }: Comparison, same: readonly Comparison[]): Group | undefined {

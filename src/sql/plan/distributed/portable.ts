@@ -5,9 +5,11 @@
  * functions. The gateway evaluates its parameters and stable expressions, such as `now() - interval '1 day'`, and sends them as
  * constants.
  */
+
 import { functionRow } from '../../bind/calls.ts'
 import { forEachChild, forEachQueryExpr, forEachSubquery } from '../../bind/scope.ts'
 import type { Catalog } from '../../catalog/catalog.ts'
+import { isNondeterministic } from '../../catalog/collations.ts'
 import type { RelationDescriptor } from '../../catalog/descriptors.ts'
 import { supports } from '../../catalog/table-traits.ts'
 import type { Eval, Execution } from '../../execute/execution.ts'
@@ -78,6 +80,7 @@ export function portable(scope: PlanScope, query: Query): Portable | undefined {
     if (e.kind === 'func') return 'is'.includes(volatilityOf(e.func) ?? 'v') && e.args.every(isInvariant)
     return (e.kind === 'relabel' || e.kind === 'viatext') && isInvariant(e.arg)
   }
+  const isFolding = ({ collation = 0 }: { collation?: number }): boolean => isNondeterministic(catalog, collation)
   let holds = true
   const visit = (e: Expr): void => {
     if (!holds) return
@@ -87,11 +90,14 @@ export function portable(scope: PlanScope, query: Query): Portable | undefined {
     }
     const funcs = 'funcs' in e ? (e.funcs ?? []) : 'func' in e ? [e.func] : []
     holds = pureKinds.has(e.kind) && funcs.every((func) => volatilityOf(func) === 'i')
+    if (e.kind === 'collate' && isFolding(e)) holds = false
     if (e.kind === 'sublink') visitQuery(e.query)
     forEachChild(e, visit)
   }
   const visitQuery = (q: Query): void => {
     holds &&= q.command === 'select' && q.ctes.length === 0 && q.marks.length === 0 && q.rewritten === undefined
+    // Fragments exchange rows by their bytes.
+    holds &&= !q.entries.some(({ columns }) => columns.some(isFolding))
     // A limit may pick other rows on each node.
     holds &&= q === query || (q.limit === undefined && q.offset === undefined && !q.distinct?.length)
     holds &&= q.entries.every((entry) =>

@@ -1,16 +1,15 @@
 /**
- * Collations in plans: the order of sort keys, and the code of functions that depend on order.
- *
- * Index keys are in code point order, so under an ICU collation an index serves equality only (key-bounds.ts).
+ * Collations in plans: the order of sort keys, the equality of hash keys, and the code of functions that depend on either.
  */
 
+import { DbError } from '../../../base/index.ts'
 import { functionRow } from '../../bind/calls.ts'
-import { commonCollation, deriveAll, typeCollation } from '../../bind/collation.ts'
+import { commonCollation, deriveAll, foldingCollation, typeCollation } from '../../bind/collation.ts'
 import { quoteIdentifier } from '../../bind/type-name.ts'
 import { type Compare, collatedOrder, fieldOrder, withOrder } from '../../catalog/collated-type.ts'
-import { collationName, isIcu } from '../../catalog/collations.ts'
+import { collationName, effectiveCollation, isIcu } from '../../catalog/collations.ts'
 import type { FunctionDescriptor } from '../../catalog/descriptors.ts'
-import { bucketOf } from '../../functions/array.ts'
+import { bucketOf, elementSearches } from '../../functions/array.ts'
 import { family } from '../../functions/comparisons.ts'
 import type { FunctionCode } from '../../functions/function.ts'
 import type { Aggregate, Expr, WindowCall } from '../../query.ts'
@@ -27,7 +26,17 @@ export function orderOf(scope: PlanScope, exprs: readonly Expr[]): Compare | und
 
 /** Returns the expression's type with the order of its collation. */
 export function orderedType(scope: PlanScope, expr: Expr): Type {
-  return withOrder(scope.builder.context.types.types.type(expr.type), orderOf(scope, [expr]))
+  return withOrder(equalityType(scope, expr), orderOf(scope, [expr]))
+}
+
+/** Returns the collation for comparing the expressions if it is nondeterministic. */
+export function foldingOf(scope: PlanScope, exprs: readonly Expr[]): number | undefined {
+  return foldingCollation(scope.builder.context, scope, exprs)
+}
+
+/** Returns the expression's type for hashing and grouping, in a comparison with `other` if that is given. */
+export function equalityType(scope: PlanScope, expr: Expr, other = expr): Type {
+  return scope.builder.context.types.types.type(expr.type, foldingOf(scope, [expr, other]))
 }
 
 /** Returns the argument type of min or max with its order; undefined for other calls. */
@@ -39,7 +48,9 @@ export function minMaxType(scope: PlanScope, call: Aggregate | WindowCall): Type
 /** Returns the ICU collation that the expressions have in common, if any. */
 export function icuCollationOf(scope: PlanScope, exprs: readonly Expr[]): number | undefined {
   const { collation, strength } = deriveAll(scope.builder.context, scope, exprs)
-  return strength !== 'conflict' && isIcu(collation) ? collation : undefined
+  const effective = effectiveCollation(scope.builder.context.names.catalog, collation)
+  const isText = exprs.some(({ type }) => typeCollation(scope.builder.context, type) !== 0)
+  return strength !== 'conflict' && isText && isIcu(effective) ? effective : undefined
 }
 
 const orderingSource =
@@ -50,16 +61,47 @@ export function usesCollation(scope: PlanScope, func: number): boolean {
   return orderingSource.test(functionRow(scope.builder.context, func)?.source ?? '')
 }
 
+const equalitySource = /^(?:text|name|bpchar|array)_?(eq|ne)(?:text|name)?$/
+
+const unsupportedWhenFolding: readonly (readonly [RegExp, string])[] = [
+  [/^(text|name|bpchar)n?like$/, 'LIKE'],
+  [/^(text|name|bpchar)icn?like$/, 'ILIKE'],
+  [/^(text|name|bpchar)(ic)?regex|^regexp_/, 'regular expressions'],
+  [/^(textpos|replace_text|split_part|text_to_(array|table)(_null)?|text_starts_with)$/, 'substring searches'],
+]
+
+/** Returns code that throws if the function searches in texts of a nondeterministic collation. */
+export function rejectingCode(scope: PlanScope, source: string, args: readonly Expr[]): FunctionCode | undefined {
+  if (!scope.builder.context.names.catalog.hasNondeterministicCollation) return undefined
+  const feature = unsupportedWhenFolding.find(([pattern]) => pattern.test(source))?.[1]
+  if (feature === undefined || foldingOf(scope, args) === undefined) return undefined
+  return () => {
+    throw new DbError('feature_not_supported', `nondeterministic collations are not supported for ${feature}`)
+  }
+}
+
+function foldingCode(scope: PlanScope, source: string, args: readonly Expr[]): FunctionCode | undefined {
+  const { names, types } = scope.builder.context
+  if (!names.catalog.hasNondeterministicCollation) return undefined
+  const test = equalitySource.exec(source)?.[1]
+  const search = Object.hasOwn(elementSearches, source) ? elementSearches[source] : undefined
+  const collation = test === undefined && search === undefined ? undefined : foldingOf(scope, args)
+  if (collation === undefined) return rejectingCode(scope, source, args)
+  const type = types.types.type(args[0].type, collation)
+  if (search !== undefined) return search(types.types.type(types.types.type(type.base || type.oid).element, collation))
+  return family('', (a, b) => type.compare(a, b))[test!]
+}
+
 /** Returns the code of a built-in function under its arguments' collation; undefined if that makes no difference. */
 export function collatedCode(scope: PlanScope, source: string, args: readonly Expr[]): FunctionCode | undefined {
   const { context } = scope.builder
   if (source === 'pg_collation_for' && typeCollation(context, args[0].type) !== 0) {
     const { collation, strength } = deriveAll(context, scope, args)
-    return () => (strength === 'conflict' ? null : quoteIdentifier(collationName(collation)!))
+    return () => (strength === 'conflict' ? null : quoteIdentifier(collationName(context.names.catalog, collation)!))
   }
   const test = orderingSource.exec(source)?.[1]
   const compare = test !== undefined || source === 'width_bucket_array' ? orderOf(scope, args) : undefined
-  if (compare === undefined) return undefined
+  if (compare === undefined) return foldingCode(scope, source, args)
   return test === undefined ? (value, bounds) => bucketOf(value, bounds, { compare }) : family('', compare)[test]
 }
 

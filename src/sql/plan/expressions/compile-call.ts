@@ -12,6 +12,7 @@ import type { Chain } from '../../query.ts'
 import type { Value } from '../../types/type.ts'
 import type { PlanScope } from '../scope.ts'
 import { type Build, literal, type Node } from './compile.ts'
+import { emitCall } from './generate.ts'
 
 /**
  * A call of a system's function. A strict one with NULL is NULL, and then PostgreSQL has computed those arguments that its
@@ -20,11 +21,14 @@ import { type Build, literal, type Node } from './compile.ts'
  * @param fixed which arguments have one value for a whole execution (constant-folding.ts)
  */
 export function callNode(row: FunctionRow, code: FunctionCode, args: readonly Node[], fixed: readonly boolean[]): Node {
-  if (!row.strict) return anyCall(code, args)
+  if (!row.strict) return { eval: anyCall(code, args).eval, emit: emitCall(row.oid, code, args) }
   const ahead = args.filter((n, i) => n.constant === undefined && (fixed[i] || n.missing))
   if (args.some((n) => n.missing || n.constant?.value === null)) return nullCall(ahead)
   const late = args.some((n, i) => !fixed[i] && n.register === undefined && n.constant === undefined)
-  return ahead.length > 0 && late ? orderedCall(code, args, fixed) : strictCall(code, args)
+  const all = [...args.keys()]
+  const rounds = ahead.length > 0 && late ? [true, false].map((now) => all.filter((i) => fixed[i] === now)) : [all]
+  const node = rounds.length > 1 ? orderedCall(code, args, rounds) : strictCall(code, args)
+  return { eval: node.eval, emit: emitCall(row.oid, code, args, rounds) }
 }
 
 function nullCall(ahead: readonly Node[]): Node {
@@ -40,9 +44,8 @@ function nullCall(ahead: readonly Node[]): Node {
 }
 
 /** What is fixed first; the others only when none of that is NULL. */
-function orderedCall(code: FunctionCode, args: readonly Node[], fixed: readonly boolean[]): Node {
+function orderedCall(code: FunctionCode, args: readonly Node[], rounds: readonly (readonly number[])[]): Node {
   const evals = args.map((n) => n.eval)
-  const rounds = [true, false].map((now) => evals.map((_, i) => i).filter((i) => fixed[i] === now))
   return {
     eval: (x) => {
       const values = new Array<Value>(evals.length)
@@ -109,7 +112,12 @@ export function routineCall(row: FunctionRow, code: FunctionCode, args: readonly
   const { strict } = row
   return {
     eval: (x) => {
-      const values = evals.map((e) => e(x))
+      const count = evals.length
+      const a = count > 0 ? evals[0](x) : undefined
+      const b = count > 1 ? evals[1](x) : undefined
+      if (count === 1) return strict && a === null ? null : code(a, x.types, x)
+      if (count === 2) return strict && (a === null || b === null) ? null : code(a, b, x.types, x)
+      const values = evals.map((e, i) => (i === 0 ? a : i === 1 ? b : e(x)))
       return strict && values.includes(null) ? null : code(...values, x.types, x)
     },
   }

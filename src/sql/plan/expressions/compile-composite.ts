@@ -14,6 +14,7 @@ import { boxOid, hstoreOid, jsonbOid, pointOid } from '../../types/oids.ts'
 import { componentOf } from '../../types/spatial/point-box.ts'
 import type { Type, TypeContext, Value } from '../../types/type.ts'
 import type { PlanScope } from '../scope.ts'
+import { equalityType } from './collation.ts'
 import { type Build, type Node, typeOf } from './compile.ts'
 
 export function compileArray(_scope: PlanScope, expr: Expr & { kind: 'array' }, sub: Build): Node {
@@ -51,7 +52,7 @@ export function stack(element: number, values: readonly Value[]): Value {
 
 export function compileRow(scope: PlanScope, expr: Expr & { kind: 'row' }, sub: Build): Node {
   const evals = expr.items.map((e) => sub(e).eval)
-  const types = expr.items.map((e): Type => typeOf(scope, e.type))
+  const types = expr.items.map((e): Type => equalityType(scope, e))
   const names = expr.names
   return {
     eval: (x) =>

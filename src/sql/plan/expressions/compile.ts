@@ -23,21 +23,26 @@ import { checkedInput } from '../../execute/user-calls.ts'
 import type { CallSite, FunctionCode } from '../../functions/function.ts'
 import { meterInput } from '../../functions/metering.ts'
 import { castBetween, codeOf, operatorByOid, slowCode } from '../../functions/registry.ts'
-import type { Case, Const, CurrentRow, Expr, Func } from '../../query.ts'
+import type { Const, CurrentRow, Expr, Func } from '../../query.ts'
 import type { SqlArray } from '../../types/container/array.ts'
 import { CompositeType } from '../../types/container/record.ts'
 import { isRelativeTime } from '../../types/datetime/datetime-types.ts'
-import { recordOid } from '../../types/oids.ts'
+import { firstUserOid, recordOid } from '../../types/oids.ts'
 import type { Type, Value } from '../../types/type.ts'
 import { valueBytes } from '../../types/value-bytes.ts'
 import { readsPerRow, volatileCall } from '../cluster-planning.ts'
 import { requireBuiltinExecute } from '../query-privileges.ts'
 import { type PlanScope, rowPresence } from '../scope.ts'
-import { collatedCode, orderedType, withInputCollation } from './collation.ts'
+import { collatedCode, equalityType, foldingOf, orderedType, withInputCollation } from './collation.ts'
 import { callNode, checkingDomains, compileChain, routineCall } from './compile-call.ts'
 import { compileArray, compileField, compileRow, compileSubscript, recordAs } from './compile-composite.ts'
-import { isFixed, isImmutable, withCaseValue } from './constant-folding.ts'
+import { buildBoolean, buildCase, buildCoalesce, buildNot, buildNullTest } from './compile-logic.ts'
+import { isFixed, isImmutable } from './constant-folding.ts'
+import { type Source, tiered } from './generate.ts'
+import { inlinedCall } from './inline.ts'
+import { jsonItem } from './json-item.ts'
 import { compileRoutine } from './routine.ts'
+import { isSteady, oncePerExecution } from './steady.ts'
 import { compileSublink } from './sublink.ts'
 
 /** A plan with a larger folded constant is not cached, because no limit counts the memory of cached plans. */
@@ -54,6 +59,8 @@ export interface Compiled {
   /** Contains a sub-plan, or something that other nodes are asked for: may suspend. */
   readonly suspends: boolean
   readonly volatile: boolean
+  /** For a routine that takes the expression into its own generated code. */
+  readonly node: Node
 }
 
 /** Properties gathered while one expression is compiled. */
@@ -61,13 +68,14 @@ class Collector {
   readonly uses = new Set<number>()
   suspends = false
   volatile = false
+  operations = 0
   journal: Journal | undefined
 
   /** For what has effects, or may give another value the next time. */
   once(node: Node): Node {
     if (node.constant !== undefined) return node
     this.journal ??= new Journal()
-    return { ...node, eval: this.journal.part(node.eval), once: true }
+    return { ...node, eval: this.journal.part(node.eval), once: true, emit: undefined, steady: false }
   }
 }
 
@@ -75,7 +83,8 @@ export function compile(scope: PlanScope, expr: Expr): Compiled {
   const c = new Collector()
   const node = build(scope, expr, c)
   scope.builder.noteUses(c.uses)
-  const whole = c.suspends && c.journal !== undefined ? c.journal.whole(node.eval) : node.eval
+  const tiers = tiered(node, c.operations, scope.builder.context.planning?.compileThreshold)
+  const whole = c.suspends && c.journal !== undefined ? c.journal.whole(tiers) : tiers
   if (c.suspends && readsPerRow(scope, expr)) readingExpressions.add(whole)
   return {
     eval: whole,
@@ -84,6 +93,7 @@ export function compile(scope: PlanScope, expr: Expr): Compiled {
     register: node.register,
     suspends: c.suspends,
     volatile: c.volatile,
+    node,
   }
 }
 
@@ -109,6 +119,10 @@ export interface Node {
   readonly missing?: boolean
   /** A part of the journal: it needs an execution. */
   readonly once?: boolean
+  /** Has one value throughout an execution (steady.ts). */
+  readonly steady?: boolean
+  /** Returns a JavaScript expression that does what `eval` does. */
+  readonly emit?: ((out: Source) => string) | undefined
 }
 
 export type Build = (expr: Expr) => Node
@@ -134,13 +148,10 @@ function build(scope: PlanScope, expr: Expr, c: Collector): Node {
     parts.push(part)
     return part
   })
-  if (
-    node.constant !== undefined ||
-    node.once ||
-    parts.some((p) => p.constant === undefined) ||
-    !isImmutable(scope, expr)
-  )
-    return node
+  if (node.constant !== undefined || node.once || parts.includes(node)) return node
+  if (parts.length > 0) c.operations++
+  if (parts.some((p) => p.constant === undefined) || !isImmutable(scope, expr))
+    return !c.suspends && isSteady(scope, expr, parts) ? oncePerExecution(scope, node) : node
   // All it is made of is known: so is the result, unless it raises, which is left to the time it runs.
   try {
     const value = node.eval({ types: scope.builder.context.types, r: [] as Value[] } as Execution)
@@ -158,7 +169,8 @@ function buildKind(scope: PlanScope, expr: Expr, c: Collector, sub: Build): Node
       return literal(constantValue(scope, expr))
     case 'param': {
       const i = expr.number - 1
-      return { eval: (x) => x.p[i], parameter: true }
+      const argument = scope.inlined?.args[i]
+      return argument ?? { eval: (x) => x.p[i], emit: () => `p[${i}]`, parameter: true, steady: true }
     }
     case 'var':
       return buildVar(scope, expr, c)
@@ -171,17 +183,10 @@ function buildKind(scope: PlanScope, expr: Expr, c: Collector, sub: Build): Node
     case 'and':
     case 'or':
       return buildBoolean(expr.kind, expr.args.map(sub))
-    case 'not': {
-      const a = sub(expr.arg).eval
-      return {
-        eval: (x) => {
-          const v = a(x)
-          return v === null ? null : !v
-        },
-      }
-    }
+    case 'not':
+      return buildNot(sub(expr.arg))
     case 'isnull':
-      return buildNullTest(expr, sub(expr.arg).eval)
+      return buildNullTest(expr, sub(expr.arg))
     case 'booltest': {
       const a = sub(expr.arg).eval
       const wanted = expr.test === 'true' ? true : expr.test === 'false' ? false : null
@@ -189,7 +194,9 @@ function buildKind(scope: PlanScope, expr: Expr, c: Collector, sub: Build): Node
       return { eval: (x) => (a(x) === wanted) !== negated }
     }
     case 'distinct': {
-      const equal = callable(scope, expr.func, [expr.left.type, expr.right.type], 16)
+      const equal = callable(scope, expr.func, [expr.left.type, expr.right.type], 16, -1, {
+        args: [expr.left, expr.right],
+      })
       const [l, r] = [sub(expr.left).eval, sub(expr.right).eval]
       const negated = expr.negated
       return {
@@ -202,7 +209,9 @@ function buildKind(scope: PlanScope, expr: Expr, c: Collector, sub: Build): Node
       }
     }
     case 'nullif': {
-      const equal = callable(scope, expr.func, [expr.left.type, expr.right.type], 16)
+      const equal = callable(scope, expr.func, [expr.left.type, expr.right.type], 16, -1, {
+        args: [expr.left, expr.right],
+      })
       const [l, r] = [sub(expr.left).eval, sub(expr.right).eval]
       return {
         eval: (x) => {
@@ -216,18 +225,8 @@ function buildKind(scope: PlanScope, expr: Expr, c: Collector, sub: Build): Node
       return buildCase(scope, expr, sub)
     case 'chain':
       return compileChain(scope, expr, sub)
-    case 'coalesce': {
-      const args = expr.args.map((a) => sub(a).eval)
-      return {
-        eval: (x) => {
-          for (const a of args) {
-            const v = a(x)
-            if (v !== null) return v
-          }
-          return null
-        },
-      }
-    }
+    case 'coalesce':
+      return buildCoalesce(expr.args.map(sub))
     case 'minmax': {
       const args = expr.args.map((a) => sub(a).eval)
       const type = orderedType(scope, expr)
@@ -304,8 +303,8 @@ function buildKind(scope: PlanScope, expr: Expr, c: Collector, sub: Build): Node
   }
 }
 
-export function typeOf(scope: PlanScope, oid: number): Type {
-  return scope.builder.context.types.types.type(oid)
+export function typeOf(scope: PlanScope, oid: number, collation?: number): Type {
+  return scope.builder.context.types.types.type(oid, collation)
 }
 
 /** Shorter texts are parsed again sooner than remembered. Characters. */
@@ -332,7 +331,7 @@ export function constantValue(scope: PlanScope, expr: Const): Value {
   return value
 }
 
-function sameCatalog({ builder }: PlanScope): void {
+export function sameCatalog({ builder }: PlanScope): void {
   if (builder.reuse === 'always') builder.reuse = 'same-catalog'
 }
 
@@ -386,85 +385,6 @@ function buildVar(scope: PlanScope, expr: Expr & { kind: 'var' }, c: Collector):
   return fromRegister(owner.register(expr.entry, expr.column), c)
 }
 
-function buildBoolean(kind: 'and' | 'or', args: readonly Node[]): Node {
-  const evals = args.map((a) => a.eval)
-  const decisive = kind === 'or'
-  if (evals.length === 2) {
-    const [a, b] = evals
-    return {
-      eval: (x) => {
-        const l = a(x)
-        if (l === decisive) return decisive
-        const r = b(x)
-        if (r === decisive) return decisive
-        return l === null || r === null ? null : !decisive
-      },
-    }
-  }
-  return {
-    eval: (x) => {
-      let unknown = false
-      for (let i = 0; i < evals.length; i++) {
-        const v = evals[i](x)
-        if (v === decisive) return decisive
-        if (v === null) unknown = true
-      }
-      return unknown ? null : !decisive
-    },
-  }
-}
-
-function buildNullTest(expr: Expr & { kind: 'isnull' }, a: Eval): Node {
-  const { negated } = expr
-  if (!expr.row) return { eval: (x) => (a(x) === null) !== negated }
-  // A row is null when all its fields are, and not null when none is.
-  return {
-    eval: (x) => {
-      const v = a(x)
-      if (v === null) return !negated
-      return negated ? v.values.every((f: Value) => f !== null) : v.values.every((f: Value) => f === null)
-    },
-  }
-}
-
-function buildCase(scope: PlanScope, expr: Case, sub: Build): Node {
-  const { arg, whens: branches } = expr
-  let operand: Eval | undefined
-  let register = -1
-  // An operand that the planner knows, and the tests that are computed with it alone: what they raise is raised.
-  let known = false
-  let fixed: readonly boolean[] = []
-  if (arg !== undefined) {
-    operand = sub(arg).eval
-    known = isFixed(scope, arg)
-    if (known) fixed = branches.map((w) => isFixed(scope, withCaseValue(w.when, arg)))
-    register = scope.builder.allocate()
-    scope.caseRegisters.push(register)
-  }
-  const tests = branches.map((w) => sub(w.when))
-  if (arg !== undefined) scope.caseRegisters.pop()
-  const live = tests.map((t) => t.constant === undefined || t.constant.value === true)
-  const whens = tests.filter((_, i) => live[i]).map((t) => t.eval)
-  const ahead = tests.filter((_, i) => live[i] && fixed[i]).map((t) => t.eval)
-  // Those that are dropped raise what is wrong with their literals.
-  const thens = branches.map((w) => sub(w.then).eval).filter((_, i) => live[i])
-  const last = expr.otherwise === undefined ? literal(null) : sub(expr.otherwise)
-  if (whens.length === 0 && !known) return last
-  const otherwise = last.eval
-  return {
-    eval: (x) => {
-      if (operand !== undefined) x.r[register] = operand(x)
-      // Nothing equals NULL: where the planner knows it, it drops the tests.
-      if (known && x.r[register] === null) {
-        for (let i = 0; i < ahead.length; i++) ahead[i](x)
-        return otherwise(x)
-      }
-      for (let i = 0; i < whens.length; i++) if (whens[i](x) === true) return thens[i](x)
-      return otherwise(x)
-    },
-  }
-}
-
 function currentRow(x: Execution, { cursor, parameter, relation }: CurrentRow): Value {
   const name = parameter === undefined ? cursor : x.p[parameter - 1]
   const key = x.session.currentRow(name ?? cursor, relation)
@@ -486,6 +406,7 @@ export function callable(
   const row = functionRow(context, func)
   if (row === undefined) throw new DbError('undefined_function', `function with OID ${func} does not exist`)
   if (row.volatility === 'v') scope.builder.unsteady++
+  scope.builder.changesSettings ||= row.volatility === 'v' && (func >= firstUserOid || row.name === 'set_config')
   const user = context.names.catalog.function(func)
   // A constructor of a range type is the system's code.
   if (user !== undefined && user.language !== 'internal')
@@ -505,7 +426,11 @@ function buildCall(scope: PlanScope, expr: Func, sub: Build, c: Collector): Node
   const { context } = scope.builder
   const row = functionRow(context, expr.func)
   if (row === undefined) throw new DbError('undefined_function', `function with OID ${expr.func} does not exist`)
+  const item = jsonItem(scope, row, expr, sub)
+  if (item !== undefined) return item
   const args = expr.args.map(sub)
+  const inlined = inlinedCall(scope, expr, args, (body, e) => build(body, e, c))
+  if (inlined !== undefined) return inlined
   // VARIADIC array given to a function of VARIADIC "any": the binder says so by `variadic: false`.
   const site = { variadicArray: expr.variadic === false ? true : undefined, columns: expr.columns, args: expr.args }
   const plain = callable(
@@ -521,18 +446,16 @@ function buildCall(scope: PlanScope, expr: Func, sub: Build, c: Collector): Node
   if (row.volatility === 'v') c.volatile = true
   // Waits inside the expression.
   if (
-    /^(pg_(try_)?advisory|lattice_(?!token)|pg_crypt|pg_get_viewdef$|pg_promote|pg_sleep|nextval|setval|pg_\w*replication_slot)/.test(
+    /^(pg_(try_)?advisory|lattice_(?!token)|pg_crypt|pg_get_viewdef$|pg_promote|pg_sleep|nextval|setval|pg_\w*replication_slot|pg_blocking_pids|pg_(cancel|terminate)_backend|pg_stat_(get_(numscans|db_)|reset))/.test(
       row.source,
     )
   )
     c.suspends = true
   const builtIn = context.names.catalog.function(expr.func) === undefined
-  // What the body of a user's function has planned stays with the call.
-  if (row.volatility !== 'i' && !builtIn) scope.builder.reuse = 'never'
-  else if (row.volatility !== 'i') sameCatalog(scope)
+  if (row.volatility !== 'i') sameCatalog(scope)
   const routine = builtIn ? checkingDomains(context, row, expr.type, expr.columns, code) : code
   const guarded = (node: Node): Node =>
-    row.volatility === 'v' ? { ...node, eval: volatileCall(scope, expr, row.name, node.eval) } : node
+    row.volatility === 'v' ? { ...node, eval: volatileCall(scope, expr, row.name, node.eval), emit: undefined } : node
   if (routine !== undefined) {
     c.suspends = true
     return c.once(guarded(routineCall(row, routine, args)))
@@ -579,6 +502,10 @@ function mapped(arg: Node, map: (v: Value, x: Execution) => Value): Node {
     eval: (x) => {
       const v = a(x)
       return v === null ? null : map(v, x)
+    },
+    emit: (out) => {
+      const v = out.temporary()
+      return `((${v} = ${out.of(arg)}) === null ? null : ${out.value(map)}(${v}, x))`
     },
   }
 }
@@ -690,8 +617,9 @@ function setSearch(
   scope: PlanScope,
   expr: Expr & { kind: 'anyall' },
 ): ((array: SqlArray, value: Value) => boolean | null | undefined) | undefined {
-  const type = typeOf(scope, expr.left.type)
-  const element = typeOf(scope, typeOf(scope, expr.right.type).element)
+  const collation = foldingOf(scope, [expr.left, expr.right])
+  const type = typeOf(scope, expr.left.type, collation)
+  const element = typeOf(scope, typeOf(scope, expr.right.type).element, collation)
   const operator = operatorByOid(expr.operator)
   if (!expr.any || operator?.name !== '=' || !type.hashable || (type !== element && !operator.canHash)) return undefined
   const sets = new WeakMap<SqlArray, Set<unknown> | null>()
@@ -729,7 +657,7 @@ export function rowComparison(
     }
   }
   // Row order: the first unequal pair decides; rows equal throughout satisfy <= and >=.
-  const equal = left.map((e, i) => equalityBetween(scope, e.type, right[i].type))
+  const equal = left.map((e, i) => equalityBetween(scope, e, right[i]))
   const orEqual = test.endsWith('=')
   return (l, r, x) => {
     for (let i = 0; i < codes.length; i++) {
@@ -741,9 +669,10 @@ export function rowComparison(
 }
 
 /** Of two types that one btree family holds: their values may count in other units, as those of dates and timestamps do. */
-function equalityBetween(scope: PlanScope, left: number, right: number): FunctionCode {
-  const type = typeOf(scope, left)
-  if (left === right) return (a: Value, b: Value) => type.compare(a, b) === 0
+function equalityBetween(scope: PlanScope, first: Expr, second: Expr): FunctionCode {
+  const [left, right] = [first.type, second.type]
+  const type = equalityType(scope, first, second)
+  if (left === right || type.fold !== undefined) return (a: Value, b: Value) => type.compare(a, b) === 0
   const [a, b] = [left, right].map((type): Expr => ({ kind: 'casevalue', type, typmod: -1 }))
   const { func } = operatorCall(scope.builder.context, ['='], a, b, undefined) as Func
   return callable(scope, func, [left, right], 16)

@@ -23,7 +23,7 @@ import { termsOf } from '../../execute/session.ts'
 import { complete } from '../../execute/user-calls.ts'
 import type { AggregateCode, FunctionCode } from '../../functions/function.ts'
 import { type Node, parse } from '../../parse/parser.ts'
-import type { Aggregate, EntryColumn, Query, Target, WindowCall } from '../../query.ts'
+import type { Aggregate, EntryColumn, Expr, Func, Query, Target, WindowCall } from '../../query.ts'
 import { SqlRecord } from '../../types/container/record.ts'
 import { recordOid, unknownOid, voidOid } from '../../types/oids.ts'
 import type { Type, Value } from '../../types/type.ts'
@@ -124,6 +124,7 @@ class Body {
     )
     this.#locks = this.statements.flatMap((s) => s.locks)
     this.#catalog = catalog
+    if (this.statements.some((s) => s.builder.reuse === 'never')) this.#builder.reuse = 'never'
   }
 }
 
@@ -181,6 +182,7 @@ function planStatement(
     throw error
   }
   const builder = new PlanBuilder(context, outer.tables, outer.rows)
+  builder.runsWhole = true
   const planned = planQuery(builder, query, undefined)
   builder.complete(planned.operator, planned.outputs)
   const targets = query.modify === undefined ? query.targets.filter((t) => !t.junk) : (query.modify.returning ?? [])
@@ -363,6 +365,45 @@ function asCalled({ builder }: PlanScope, f: FunctionDescriptor, argTypes: reado
   return { ...f, args: f.args.map((a, i) => ({ ...a, type: settled.args[i] })), result: settled.result }
 }
 
+/** Returns the body of a SQL function that is `SELECT expression` and runs on its caller's terms. Throws insufficient_privilege. */
+export function bodyExpression(scope: PlanScope, declared: FunctionDescriptor, call: Func): Expr | undefined {
+  const { context } = scope.builder
+  if (declared.language !== 'sql' || declared.returnsSet || termsOf(declared) !== undefined) return undefined
+  requireExecute(context.names.rights, declared)
+  const f = asCalled(
+    scope,
+    declared,
+    call.args.map((arg) => arg.type),
+  )
+  if (f.result === voidOid || f.result === recordOid || isRow(scope, f) || inputsOf(f).length !== call.args.length)
+    return undefined
+  try {
+    if (isProcedural(f) || (f.sqlBody?.statements ?? bodyOf(f)).length !== 1) return undefined
+    const own = bodyContext(context, context.names.catalog, f)
+    const bound = f.sqlBody?.statements[0] ?? bindStatement({ ...own, dependencies: [] }, bodyOf(f)[0])
+    return isOneExpression(bound) ? onlyExpression(returning(own, f, bound, resultTypes(scope, f))) : undefined
+  } catch (error) {
+    // It is raised if the function is called.
+    if (error instanceof DbError) return undefined
+    throw error
+  }
+}
+
+function onlyExpression(query: Query): Expr | undefined {
+  return isOneExpression(query) ? query.targets[0].expr : undefined
+}
+
+/** Whether a query is SELECT with one expression, no subquery and no other clause. */
+export function isOneExpression(query: Query): boolean {
+  const { entries, ctes, targets, groupBy, windows, orderBy } = query
+  if (query.command !== 'select' || targets.length !== 1 || query.hasAggregates || query.hasSrf) return false
+  if ([entries, ctes, groupBy, windows, orderBy].some((list) => list.length > 0)) return false
+  const { where, having, limit, offset, groupingSets, call } = query
+  return (
+    [where, having, limit, offset, groupingSets, call].every((clause) => !clause) && !containsSublink(targets[0].expr)
+  )
+}
+
 /** The code of a user's scalar function. `x` is the calling execution, passed after the type context. */
 export function compileRoutine(
   scope: PlanScope,
@@ -436,7 +477,8 @@ function procedural(f: FunctionDescriptor): FunctionCode {
   const site = {}
   return (...args: any[]) => {
     const x = args[args.length - 1] as Execution
-    return complete(x, site, () => x.session.procedures.call(f, args.slice(0, -2)))
+    const computed = x.shared.has(site) ? undefined : x.session.procedures.compute(f, args)
+    return computed !== undefined ? computed : complete(x, site, () => x.session.procedures.call(f, args.slice(0, -2)))
   }
 }
 

@@ -9,6 +9,7 @@
  * A sub-plan that must wait suspends the whole expression; when it is evaluated again the sub-plan goes on where it was.
  * Top-level EXISTS and IN conditions usually never get here: the planner makes semi-joins of them.
  */
+
 import { DbError, END, ROW } from '../../../base/index.ts'
 import { deferred } from '../../../transaction/index.ts'
 import { queryUsesLevel } from '../../bind/scope.ts'
@@ -22,6 +23,7 @@ import { rowBytes, valueBytes } from '../../types/value-bytes.ts'
 import { planQuery } from '../plan-query.ts'
 import { type PlanBuilder, type PlanScope, refersOut, type SublinkCode } from '../scope.ts'
 import { withoutTargets } from '../unread-columns.ts'
+import { equalityType } from './collation.ts'
 import { type Build, callable, type Node, rowComparison, typeOf } from './compile.ts'
 import { stack } from './compile-composite.ts'
 import { hasVolatile } from './volatility.ts'
@@ -256,13 +258,11 @@ function quantified(
   correlated: boolean,
 ): Eval {
   const left = expr.left!.map((e) => sub(e).eval)
-  const leftTypes = expr.left!.map((e) => e.type)
-  const visible = expr.query.targets.filter((t) => !t.junk)
-  const rightTypes = visible.map((t) => t.expr.type)
   const any = expr.link === 'any'
   if (!correlated && any && expr.test === '=' && expr.operators!.every((o) => operatorByOid(o)?.canHash)) {
-    const types = (oids: readonly number[]) => oids.map((t) => typeOf(scope, t))
-    return hashed(types(leftTypes), types(rightTypes), left, outputs, plan, scope)
+    const types = (own: readonly Expr[], other: readonly Expr[]) => own.map((e, i) => equalityType(scope, e, other[i]))
+    const right = scalarOutputs(expr)
+    return hashed(types(expr.left!, right), types(right, expr.left!), left, outputs, plan, scope)
   }
   const test = comparison(scope, expr)
   return (x) => {
@@ -322,12 +322,16 @@ function tooManyRows(x: Execution, plan: SubPlan): DbError {
 
 type RowTest = (l: readonly Value[], r: readonly Value[], x: Execution) => boolean | null
 
-function comparison(scope: PlanScope, expr: SubLink): RowTest {
-  const left = expr.left!
-  // Each output as a scalar subquery, which has its type and its collation.
-  const right = expr.query.targets
+/** Returns each output as a scalar subquery, which has its type and its collation. */
+function scalarOutputs(expr: SubLink): Expr[] {
+  return expr.query.targets
     .filter((t) => !t.junk)
     .map((t): Expr => ({ ...expr, link: 'scalar', type: t.expr.type, query: { ...expr.query, targets: [t] } }))
+}
+
+function comparison(scope: PlanScope, expr: SubLink): RowTest {
+  const left = expr.left!
+  const right = scalarOutputs(expr)
   return left.length === 1
     ? single(scope, expr, left[0], right[0])
     : rowComparison(scope, expr.test!, expr.funcs!, left, right)

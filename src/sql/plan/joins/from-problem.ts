@@ -35,14 +35,14 @@ import { volatileCall } from '../cluster-planning.ts'
 import { selectivity } from '../cost/estimate.ts'
 import { combinedSelectivity } from '../cost/multicolumn-estimate.ts'
 import { commonSize, type QuerySize, querySize } from '../cost/query-size.ts'
-import { withInputCollation } from '../expressions/collation.ts'
+import { rejectingCode, withInputCollation } from '../expressions/collation.ts'
 import { compile, typeOf } from '../expressions/compile.ts'
 import { checkingDomains } from '../expressions/compile-call.ts'
 import { setRoutine } from '../expressions/routine.ts'
 import { acts, hasVolatile } from '../expressions/volatility.ts'
 import type { NearestFirst } from '../index-planner.ts'
 import { withLocks } from '../modify/row-locks.ts'
-import { withValues } from '../parameter-values.ts'
+import { expectCount, withoutDecided } from '../parameter-values.ts'
 import { built, cheapest, compileAll, type Path, rowCost } from '../paths/access-path.ts'
 import { withAutomaticIndex } from '../paths/automatic-path.ts'
 import { bare, strictOperands } from '../paths/key-bounds.ts'
@@ -87,7 +87,7 @@ export function emptyProblem(semi?: SemiJoin[]): Problem {
 
 /** Adds a query's WHERE clause to the problem. */
 export function addWhere(problem: Problem, scope: PlanScope, where: Expr | undefined): void {
-  for (const c of conjuncts(where).flatMap((e) => factoredConjuncts(scope, withValues(scope, e)))) {
+  for (const c of conjuncts(where).flatMap((e) => factoredConjuncts(scope, withoutDecided(scope, e)))) {
     const lookup = problem.semi && listLookup(scope, c)
     const join = problem.semi && extractSemiJoins(scope, c)
     if (join !== undefined) problem.semi!.push({ ...join, lookup })
@@ -112,13 +112,14 @@ export function addFrom(
     addEntry(problem, scope, node.entry, nullable, nearest)
     return
   }
-  if (node.join === 'inner' || isInnerInEffect(scope, node, above)) {
+  const join = joinInEffect(scope, node, above)
+  if (join === 'inner') {
     const all = [...above, ...conjuncts(node.on)]
     for (const side of [node.left, node.right]) addFrom(problem, scope, side, nullable, undefined, all)
     for (const c of factoredConjuncts(scope, node.on)) problem.conditions.push(condition(scope, c))
     return
   }
-  problem.items.push(outerJoin(scope, node, nullable))
+  problem.items.push(outerJoin(scope, { ...node, join }, nullable))
 }
 
 function addEntry(problem: Problem, scope: PlanScope, index: number, nullable: boolean, nearest?: NearestFirst): void {
@@ -510,6 +511,7 @@ function valuesPaths(rel: Rel, entry: Entry & { kind: 'values' }): Item['paths']
   ]
 }
 
+export const unnestFunction = 2331
 /** generate_series of integers, whose rows can be told from its arguments. */
 const countedSeries: ReadonlySet<number> = new Set([1066, 1067, 1068, 1069])
 
@@ -518,6 +520,8 @@ export function functionRows(scope: PlanScope, call: Expr): number {
   if (call.kind !== 'srf') return 1
   const user = scope.builder.context.names.catalog.function(call.func)
   if (user !== undefined) return user.rows ?? 1000
+  if (call.func === unnestFunction)
+    return Math.max(1, expectCount(scope, call.args[0], (array) => array.items.length) ?? 100)
   if (!countedSeries.has(call.func)) return 100
   const [from, to, by = 1] = call.args.map((a) => (a.kind === 'const' ? Number(a.text) : Number.NaN))
   const rows = Math.floor((to - from) / by) + 1
@@ -585,7 +589,7 @@ export function iterator(
   if (user === undefined) requireBuiltinExecute(context.names.rights, row)
   const code =
     user === undefined
-      ? setCodeOf(row, site, context.types)
+      ? (rejectingCode(scope, row.source, call.args) ?? setCodeOf(row, site, context.types))
       : setRoutine(scope, withInputCollation(scope, user, call.args), site.argTypes, record)
   if (code === undefined) throw notSupported(row.name)
   const checking = user === undefined ? checkingDomains(context, row, call.type, record, code) : undefined
@@ -601,16 +605,21 @@ export function iterator(
 
 // ---- outer joins
 
-/** Whether the conditions take away the rows that an outer join adds: then its sides may be joined in any order. */
-function isInnerInEffect(
+/** The type that a join has once the conditions above it have taken away rows that it adds. */
+function joinInEffect(
   scope: PlanScope,
   { join, left, right }: FromNode & { kind: 'join' },
   above: readonly Expr[],
-): boolean {
-  const missing = join === 'left' ? right : left
-  if (join === 'full' || missing.kind !== 'entry') return false
+): (FromNode & { kind: 'join' })['join'] {
+  if (join === 'inner') return join
   const needed = above.flatMap((e) => strictOperands(scope, e).map(bare))
-  return needed.some((e) => e.kind === 'var' && e.up === 0 && e.entry === missing.entry && e.column > 0)
+  const isNeeded = (side: FromNode) =>
+    side.kind === 'entry' &&
+    needed.some((e) => e.kind === 'var' && e.up === 0 && e.entry === side.entry && e.column > 0)
+  const keepsLeft = join !== 'right' && !isNeeded(right)
+  const keepsRight = join !== 'left' && !isNeeded(left)
+  if (keepsLeft) return keepsRight ? 'full' : 'left'
+  return keepsRight ? 'right' : 'inner'
 }
 
 function outerJoin(scope: PlanScope, node: FromNode & { kind: 'join' }, nullable: boolean): Item {
@@ -660,6 +669,13 @@ function outerJoin(scope: PlanScope, node: FromNode & { kind: 'join' }, nullable
       const matched = left.rows * right.rows * combinedSelectivity(joining)
       const rows = Math.max(left.rows, type === 'full' ? Math.max(matched, right.rows) : matched)
       ways.push(...joinWays(type, left, right, leftRels, rightRels, joining, rows))
+      // The smaller side is the one to hash.
+      if (
+        type === 'left' &&
+        right.rows > Math.max(manyRows, 4 * left.rows) &&
+        hashKeys(joining, rightRels, leftRels).keys.length > 0
+      )
+        ways.push(...joinWays('right', right, left, rightRels, leftRels, joining, rows))
     }
     if (type === 'left') {
       const inner = joinAll(rightProblem.items, [...rightConditions, ...joining], outer)

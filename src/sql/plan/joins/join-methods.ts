@@ -13,7 +13,8 @@ import { drain } from '../../execute/prefetch.ts'
 import type { Type } from '../../types/type.ts'
 import { canProbeInBatches, probeInBatches } from '../clauses/batch-plan.ts'
 import { unbatchedCost } from '../cluster-planning.ts'
-import { compile, computeBelow, typeOf } from '../expressions/compile.ts'
+import { equalityType } from '../expressions/collation.ts'
+import { compile, computeBelow } from '../expressions/compile.ts'
 import { conjunctionText, exprText } from '../expressions/expr-text.ts'
 import { built, compileAll, decodeCost, type Path, rowCost, withReadsAbove } from '../paths/access-path.ts'
 import type { PlanBuilder } from '../scope.ts'
@@ -194,7 +195,7 @@ function mergeWay(
           scope,
           left: compile(scope, k.left),
           right: compile(scope, k.right),
-          type: typeOf(scope, k.left.type),
+          type: equalityType(scope, k.left, k.right),
           text: exprText(scope, k.left),
         }
       })
@@ -255,8 +256,8 @@ export function hashJoin(
   const joinKeys = keys.map((k) => {
     const { scope } = k.condition
     return {
-      left: { ...computeBelow(scope, k.left, leftBelow), type: typeOf(scope, k.left.type) },
-      right: { ...computeBelow(scope, k.right, rightBelow), type: typeOf(scope, k.right.type) },
+      left: { ...computeBelow(scope, k.left, leftBelow), type: equalityType(scope, k.left, k.right) },
+      right: { ...computeBelow(scope, k.right, rightBelow), type: equalityType(scope, k.right, k.left) },
     }
   })
   const text = conjunctionText(keys.map((k) => exprText(k.condition.scope, k.condition.expr)))

@@ -14,7 +14,7 @@ import { familiesOf } from '../../functions/registry.ts'
 import type { Expr, Query } from '../../query.ts'
 import { varcharOid } from '../../types/oids.ts'
 import { columnOf, distinctCount, isIndexed } from '../cost/estimate.ts'
-import { icuCollationOf, orderOf } from '../expressions/collation.ts'
+import { foldingOf, icuCollationOf, orderOf } from '../expressions/collation.ts'
 import { isFixed } from '../expressions/constant-folding.ts'
 import { asStored, bare, equal } from '../paths/key-bounds.ts'
 import { PlanScope } from '../scope.ts'
@@ -54,6 +54,7 @@ function comparison(rel: Rel, { expr: e, scope, hasSublink, volatile }: Conditio
   const sides = e.kind === 'func' ? e.args : [e.left, e.right]
   if (family.strategy !== equal && orderOf(scope, sides) !== undefined) return undefined
   const [side, value] = relsOf(scope, sides[0]).has(rel) ? sides : sides.toReversed()
+  if (foldingOf(scope, sides) ?? foldingOf(scope, [side])) return undefined
   const stored = asStored(rel, scope, side)
   const column = bare(stored)
   if (column.kind !== 'var' || column.entry !== 0 || column.column <= 0 || relsOf(scope, value).has(rel))
@@ -87,6 +88,7 @@ function narrowedBy(outer: PlanScope, query: Query, test: Comparison, levels: nu
   if (source === undefined || bare(source).kind !== 'var') return undefined
   // A branch of a set operation may have another collation than the result.
   if (!test.equality && icuCollationOf(scope, [source]) !== undefined) return undefined
+  if (foldingOf(scope, [source]) !== undefined) return undefined
   const keys = query.windows.map((w) => w.partitionBy)
   if (query.hasAggregates || query.groupBy.length > 0) keys.push(query.groupBy)
   if (query.distinct?.length) keys.push(query.distinct)

@@ -1,10 +1,12 @@
 /** Access paths of system catalogs and views. */
+
 import { systemRelation } from '../../catalog/system-schema.ts'
 import { LateRegisters } from '../../execute/operators/rename.ts'
 import { SystemScan } from '../../execute/scan/sources.ts'
 import { operatorByOid } from '../../functions/registry.ts'
 import type { Entry, Expr } from '../../query.ts'
 import { relationRows, selectivity } from '../cost/estimate.ts'
+import { foldingOf } from '../expressions/collation.ts'
 import { compile, typeOf } from '../expressions/compile.ts'
 import { compileAll, rowCost } from '../paths/access-path.ts'
 import { boundsOf, compileBound, isColumn } from '../paths/key-bounds.ts'
@@ -75,7 +77,7 @@ function systemLookup(
   for (const c of conditions) {
     const e = c.expr
     if (e.kind !== 'func' || e.args.length !== 2 || e.operator === undefined || c.hasSublink || c.volatile) continue
-    if (operatorByOid(e.operator)?.name !== '=') continue
+    if (operatorByOid(e.operator)?.name !== '=' || foldingOf(c.scope, e.args)) continue
     for (const side of [0, 1]) {
       const value = e.args[1 - side]
       if (relsOf(c.scope, value).has(rel)) continue

@@ -3,11 +3,13 @@
  *
  * Not here: looking for rows in the way (execute/constraints/exclusion.ts).
  */
+
 import { chooseOperator } from '../../bind/calls.ts'
 import { baseType } from '../../bind/coerce.ts'
 import type { RelationDescriptor } from '../../catalog/descriptors.ts'
 import type { CompiledExclusion } from '../../execute/constraints/exclusion.ts'
 import type { CompiledIndex } from '../../execute/modify/row-writer.ts'
+import type { Expr } from '../../query.ts'
 import { RangeType } from '../../types/container/range.ts'
 import { callable, typeOf } from '../expressions/compile.ts'
 import type { PlanScope } from '../scope.ts'
@@ -19,7 +21,10 @@ export function compileExclusion(scope: PlanScope, table: RelationDescriptor, in
   const types = info.columns.map((c) => baseType(context, c.type))
   const holds = operators.map((name, i) => {
     const { row } = chooseOperator(context, [name], types[i], types[i])
-    const code = callable(scope, row.code, [types[i], types[i]], row.result)
+    const typed = { type: types[i], typmod: -1 }
+    const { collation } = info.columns[i]
+    const operand: Expr = { ...typed, kind: 'collate', collation, arg: { ...typed, kind: 'casevalue' } }
+    const code = callable(scope, row.code, [types[i], types[i]], row.result, -1, { args: [operand, operand] })
     return (a: unknown, b: unknown) => code(a, b, context.types) === true
   })
   const columns = operators.map((_, i) => i)

@@ -6,7 +6,7 @@ import { relationEntry } from '../../bind/from.ts'
 import { defaultOf } from '../../bind/modify.ts'
 import { conjuncts, rowKey } from '../../bind/scope.ts'
 import { emptyQuery } from '../../bind/select.ts'
-import type { RelationDescriptor } from '../../catalog/descriptors.ts'
+import type { IndexInfo, RelationDescriptor } from '../../catalog/descriptors.ts'
 import { indexOfPart } from '../../catalog/partitions.ts'
 import { keeperFromBelow } from '../../execute/constraints/triggers.ts'
 import type { Eval } from '../../execute/execution.ts'
@@ -30,6 +30,7 @@ import { type Planned, planFrom, planSets } from '../plan-query.ts'
 import { rowRules } from '../row-security.ts'
 import { type PlanBuilder, PlanScope } from '../scope.ts'
 import { requireModifiable, tablePlanners } from '../table-planner.ts'
+import { addColumns, carriedColumns } from './carried-columns.ts'
 import { compileExclusion } from './exclusion-plan.ts'
 import { type InsertInto, memberChange, partitionInsert } from './member-change-plan.ts'
 import { planInsteadOf } from './plan-instead-of.ts'
@@ -66,6 +67,7 @@ export function makeWriter(scope: PlanScope, entry: number, access: TableAccess)
       text: (i) => exprText(scope, retarget(index.info.columns[i].expr!, entry), true),
       predicate,
       needsRegisters: predicate !== undefined || exprs.some((e) => e !== undefined),
+      inputs: indexInputs(index.info),
       suspends: suspending > before,
     }
   }
@@ -77,12 +79,27 @@ export function makeWriter(scope: PlanScope, entry: number, access: TableAccess)
   const checks = descriptor.constraints.filter((c) => c.type === 'c').map((c) => ({ name: c.name, test: on(c.check!) }))
   const generated = descriptor.columns
     .filter((c) => !c.dropped && c.generated !== undefined)
-    .map((c) => ({ column: c.number, value: on(converted(scope, c.generated!, c.type, c.typmod)) }))
+    .map((c) => ({
+      column: c.number,
+      value: on(converted(scope, c.generated!, c.type, c.typmod)),
+      inputs: inputsOf(c.generated!),
+    }))
   const triggers = compileTriggers(scope.builder, descriptor)
   const { context } = scope.builder
   const belongs = partitionTest(context.names.catalog, descriptor, context.types, keyCompiler(scope.builder))
   const options = { access, registers, indexes, unordered, exclusions, checks, generated, triggers, belongs }
   return tablePlanners.of(descriptor).writer(options, context.names.catalog)
+}
+
+function inputsOf(expr: Expr): number[] {
+  const columns = new Set<number>()
+  addColumns(expr, columns)
+  return [...columns]
+}
+
+function indexInputs({ columns, include, predicate }: IndexInfo): number[] {
+  const keys = columns.flatMap(({ column, expr }) => (column > 0 ? [column] : inputsOf(expr!)))
+  return [...keys, ...include, ...(predicate === undefined ? [] : inputsOf(predicate))]
 }
 
 function converted(scope: PlanScope, e: Expr, type: number, typmod: number): Expr {
@@ -255,6 +272,9 @@ function planChange(scope: PlanScope, modify: Modify, access: TableAccess): Plan
   const registers = access.descriptor.columns
     .filter((c) => !c.dropped)
     .map((c) => scope.register(modify.target, c.number))
+  const { catalog } = scope.builder.context.names
+  const hasMembers = access.descriptor.partitioning !== undefined || access.descriptor.heirs !== undefined
+  if (!hasMembers) scope.carried = { entry: modify.target, columns: () => carriedColumns(catalog, query, access) }
   const from = planFrom(scope)
   const uses = new Set([key, ...registers])
   const values = query.targets.map((t) => {

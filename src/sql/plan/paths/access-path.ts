@@ -22,11 +22,13 @@ import { compile } from '../expressions/compile.ts'
 import { conjunctionText, exprText } from '../expressions/expr-text.ts'
 import { type IndexRequest, indexPlanners, type NearestFirst } from '../index-planner.ts'
 import { type Condition, type Rel, readsAround } from '../joins/rel.ts'
-import { wantsValues } from '../parameter-values.ts'
 import { remoteWork } from '../remote-program.ts'
 import type { PlanScope } from '../scope.ts'
+import { exclusionPaths } from './exclusion-path.ts'
+import { withInlinedConditions } from './inlined-conditions.ts'
 import { intersectionPath, type KeyPath } from './intersection-path.ts'
 import { boundsOf, compileBound, implied } from './key-bounds.ts'
+import { countIfBuilt, countScans } from './scan-counts.ts'
 import { unionPath } from './union-path.ts'
 
 /** Cost units are those of PostgreSQL: one sequential page is 1. */
@@ -79,9 +81,6 @@ export interface Order {
 /** The index advisor registers here to see each way in which a plan considers reading a table. */
 export const scanObservers = new WeakMap<object, (request: IndexRequest) => void>()
 
-/** About what it costs to plan a statement. */
-const planningCost = 10
-
 /**
  * @param available relations whose registers are set when this one is read.
  * @param access to the entry's table, or to another whose rows it gives (members.ts)
@@ -131,7 +130,8 @@ function wholeTablePaths(
   })
   const request = { rel, access, conditions: usable, total, rows, order, nearest }
   scanObservers.get(scope.builder.context)?.(request)
-  out.push(...indexPaths(request))
+  const implying = withInlinedConditions(usable)
+  out.push(...indexPaths(implying === usable ? request : { ...request, conditions: implying }))
   const intersection = intersectionPath(request, out)
   if (intersection !== undefined) out.push(intersection)
   for (const c of usable) {
@@ -141,8 +141,6 @@ function wholeTablePaths(
     })
     if (path !== undefined) out.push(path)
   }
-  if (order === undefined && cheapest(out).cost > planningCost)
-    scope.builder.wantsValues ||= usable.some((c) => wantsValues(rel, access, c))
   return out
 }
 
@@ -177,6 +175,7 @@ export function withReadsAbove(
 
 /** @param total rows of the table */
 export function wholeScan(rel: Rel, access: TableAccess, conditions: readonly Condition[], total: number): SeqScan {
+  countScans(rel.scope.builder, access.descriptor.oid)
   return new SeqScan({
     ...scanOptions(rel, access, conditions),
     remote: remoteWork(rel, access, conditions),
@@ -208,10 +207,16 @@ function currentPath(rel: Rel, access: TableAccess, current: Condition, conditio
 /** Asks the method of each valid index, the primary key included, for its paths. */
 function indexPaths(request: IndexRequest): Path[] {
   const { rel, access, conditions } = request
-  return access.searchable.concat(access.leadingIndex ?? []).flatMap((index) => {
+  return access.searchable.concat(access.leadingIndex ?? [], access.exclusions).flatMap((index) => {
     const { build, predicate } = index.info
     if (build || (predicate !== undefined && !implied(rel, predicate, conditions))) return []
-    return indexPlanners.of(index.info).paths(index, request)
+    const paths =
+      index.info.exclusion === undefined
+        ? indexPlanners.of(index.info).paths(index, request)
+        : exclusionPaths(index, request)
+    for (const path of paths)
+      for (const way of [path, path.keys]) if (way) countIfBuilt(way, rel.scope.builder, index.descriptor.oid)
+    return paths
   })
 }
 
@@ -228,6 +233,8 @@ export function scanOptions(rel: Rel, access: TableAccess, conditions: readonly 
     filterText: filter?.text,
     filterUses: filter?.uses ?? new Set<number>(),
     filterSuspends: filter?.suspends ?? false,
+    filterIsStable: filter?.isStable,
+    carried: scope.carried?.entry === rel.entry ? scope.carried.columns : undefined,
     remote: undefined,
     batch: undefined,
   }
@@ -238,6 +245,8 @@ export function compileAll(conditions: readonly Condition[]): {
   eval: Eval
   uses: Set<number>
   suspends: boolean
+  /** It neither suspends nor calls a volatile function. */
+  isStable?: boolean
   text: string
 } {
   const parts = conditions.map((c) => compile(c.scope, c.expr))
@@ -245,7 +254,8 @@ export function compileAll(conditions: readonly Condition[]): {
   for (const p of parts) for (const u of p.uses) uses.add(u)
   const suspends = parts.some((p) => p.suspends)
   const text = conjunctionText(conditions.map((c) => exprText(c.scope, c.expr)))
-  if (!suspends) return { eval: allTrue(parts.map((p) => p.eval)), uses, suspends, text }
+  if (!suspends)
+    return { eval: allTrue(parts.map((p) => p.eval)), uses, suspends, text, isStable: !parts.some((p) => p.volatile) }
   const journal = new Journal()
   const evals = parts.map((p) => (p.suspends || p.volatile ? journal.part(p.eval) : p.eval))
   const whole = journal.whole(allTrue(evals))

@@ -5,9 +5,11 @@
  *
  * Not here: joins within one query, which are hash joins (join-order.ts).
  */
+
 import { AutomaticIndex } from '../../execute/join/automatic-index.ts'
 import { type Computation, Project } from '../../execute/operators/basic.ts'
-import { compile, computeBelow, typeOf } from '../expressions/compile.ts'
+import { equalityType } from '../expressions/collation.ts'
+import { compile, computeBelow } from '../expressions/compile.ts'
 import { conjunctionText, exprText } from '../expressions/expr-text.ts'
 import type { Item } from '../joins/join-order.ts'
 import { lookupKey, type Rel, readsAround, subset } from '../joins/rel.ts'
@@ -48,13 +50,13 @@ export function withAutomaticIndex(rel: Rel, paths: Item['paths'], searches: boo
           const source = rel.scope.source(rel.entry)
           if (source.kind !== 'registers') throw new Error('an opened sub-query is not indexed')
           const below: Computation[] = []
-          const asked = keys.map(({ condition: { scope }, left }) => ({
+          const asked = keys.map(({ condition: { scope }, left, right }) => ({
             ...compile(scope, left),
-            type: typeOf(scope, left.type),
+            type: equalityType(scope, left, right),
           }))
-          const had = keys.map(({ condition: { scope }, right }) => ({
+          const had = keys.map(({ condition: { scope }, left, right }) => ({
             ...computeBelow(scope, right, below),
-            type: typeOf(scope, right.type),
+            type: equalityType(scope, right, left),
           }))
           const input = built(all)
           return new AutomaticIndex({

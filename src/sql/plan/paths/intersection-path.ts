@@ -25,16 +25,14 @@ const keyCost = keyedRowCost / keysPerFetch
 /** The buffers and hash sets of one execution. */
 const setupCost = 0.5
 
-/** @param repeats a row may have several entries in the ranges */
 export function rangeKeyScan(
   { rel, access }: Pick<IndexRequest, 'rel' | 'access'>,
   index: IndexAccess,
   ranges: readonly IndexRange[],
-  repeats: boolean,
 ): KeyScan {
   const options = { ...scanOptions(rel, access, []), registers: new Map(), index, unique: false, reverse: false }
   const scans = ranges.map((range) => new IndexScan({ ...options, range }))
-  return new RangeKeyScan(scans, repeats)
+  return new RangeKeyScan(scans)
 }
 
 function costOf({ rel, conditions, total }: IndexRequest, parts: readonly KeyPath[]): Pick<Path, 'cost' | 'startup'> {

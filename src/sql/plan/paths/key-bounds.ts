@@ -9,19 +9,20 @@
 import { functionRow } from '../../bind/calls.ts'
 import { baseType } from '../../bind/coerce.ts'
 import { spend } from '../../bind/effort.ts'
-import { conjuncts, exprKey, mapVars } from '../../bind/scope.ts'
-import { isIcu } from '../../catalog/collations.ts'
+import { conjuncts, mapVars } from '../../bind/scope.ts'
+import { isIcu, isNondeterministic } from '../../catalog/collations.ts'
 import type { Eval } from '../../execute/execution.ts'
 import { familiesOf, operatorByOid } from '../../functions/registry.ts'
-import type { Expr } from '../../query.ts'
+import type { Expr, Func } from '../../query.ts'
 import { arrayOf } from '../../types/container/array.ts'
 import { boolOid, firstUserOid, textOid, varcharOid } from '../../types/oids.ts'
 import type { Value } from '../../types/type.ts'
-import { icuCollationOf, orderOf, usesCollation } from '../expressions/collation.ts'
+import { foldingOf, icuCollationOf, orderOf, usesCollation } from '../expressions/collation.ts'
 import { type Compiled, compile, typeOf } from '../expressions/compile.ts'
 import { constantOf } from '../expressions/constant-folding.ts'
 import { exprText } from '../expressions/expr-text.ts'
 import { type Condition, getRel, type Rel, relsOf } from '../joins/rel.ts'
+import { decide, sameWithValues } from '../parameter-values.ts'
 import type { PlanScope } from '../scope.ts'
 import { type Convert, integerKey, isInteger, nearestKey } from './key-values.ts'
 import {
@@ -38,8 +39,12 @@ import {
 export interface KeyColumn {
   readonly column: number
   readonly expr?: Expr | undefined
-  /** The ICU collation that orders a partition key. Index keys never have one. */
+  /** Defaults to that of the table's column. */
+  readonly collation?: number | undefined
+  /** The ICU collation that orders the key, if the caller can search in that order. */
   readonly icuOrder?: number | undefined
+  /** Set on an index column that is not in code point order. */
+  readonly pivots?: string | undefined
 }
 
 /** Strategies of btree. */
@@ -60,7 +65,24 @@ export interface Bound {
 }
 
 export function boundsOf(rel: Rel, condition: Condition, key: KeyColumn): Bound[] {
-  return candidateBounds(rel, condition, key).filter((b) => b.strategy === equal || inKeyOrder(condition, key))
+  const bounds = candidateBounds(rel, condition, key)
+  if (bounds.length === 0) return bounds
+  const folding = keyFolding(rel, key)
+  if (folding !== conditionFolding(condition)) return []
+  return bounds.filter((b) => b.strategy === equal || (folding === undefined && inKeyOrder(condition, key)))
+}
+
+/** Returns the key's collation if it is nondeterministic. Such a key serves only that collation's equality. */
+function keyFolding({ scope, entry }: Rel, key: KeyColumn): number | undefined {
+  const collation = key.collation ?? scope.entry(entry).columns[key.column - 1]?.collation ?? 0
+  return isNondeterministic(scope.builder.context.names.catalog, collation) ? collation : undefined
+}
+
+/** Returns the collation of a comparison if it is nondeterministic. */
+export function conditionFolding({ expr: e, scope }: Condition): number | undefined {
+  if (e.kind === 'rowcompare') return foldingOf(scope, [e.left[0], e.right[0]])
+  if (e.kind === 'anyall') return foldingOf(scope, [e.left, e.right])
+  return e.kind === 'func' ? foldingOf(scope, e.args) : undefined
 }
 
 /** Whether the condition compares in the order in which the key is stored. */
@@ -71,7 +93,8 @@ function inKeyOrder({ expr: e, scope }: Condition, key: KeyColumn): boolean {
       : e.kind === 'func' && usesCollation(scope, e.func)
         ? e.args
         : undefined
-  if (sides === undefined || orderOf(scope, sides) === undefined) return key.icuOrder === undefined
+  if (sides === undefined || orderOf(scope, sides) === undefined)
+    return key.icuOrder === undefined && key.pivots === undefined
   return key.icuOrder !== undefined && key.icuOrder === icuCollationOf(scope, sides)
 }
 
@@ -94,7 +117,7 @@ function candidateBounds(rel: Rel, condition: Condition, key: KeyColumn): Bound[
       if (rangeOf === undefined)
         return e.operator === undefined || e.args.length !== 2 ? [] : either(e.operator, e.args[0], e.args[1])
       if (!isKey(e.args[0]) || !textLike.has(keyType(rel, key))) return []
-      return prefixBounds(condition, e.args[0], rangeOf(constantOf(scope, e.args[1]) ?? ''))
+      return prefixBounds(condition, e, rangeOf)
     }
     case 'anyall':
       return e.any && isKey(e.left) ? by(e.operator, e.right, true) : []
@@ -140,7 +163,26 @@ const prefixFunctions = new Map([
 ])
 
 /** LIKE 'abc%' of a text or varchar: the texts that begin so. */
-function prefixBounds(condition: Condition, shown: Expr, range: TextRange | undefined): Bound[] {
+function prefixBounds(condition: Condition, call: Func, rangeOf: (pattern: string) => TextRange | undefined): Bound[] {
+  const [shown, pattern] = call.args
+  const known = constantOf(condition.scope, pattern)
+  if (known === undefined) {
+    if (
+      !decide(
+        condition.scope,
+        pattern,
+        `has a prefix for ${call.func}`,
+        (text) => rangeOf(text ?? '')?.to !== undefined,
+      )
+    )
+      return []
+    const bound = { value: pattern, condition, exact: false }
+    return [
+      { ...bound, strategy: atLeast, convert: (text) => rangeOf(text)!.from },
+      { ...bound, strategy: less, convert: (text) => rangeOf(text)!.to },
+    ]
+  }
+  const range = rangeOf(known ?? '')
   if (range === undefined) return []
   const bound = (strategy: number, text: string): Bound => {
     const value: Expr = { kind: 'const', text, type: textOid, typmod: -1 }
@@ -203,15 +245,18 @@ export function isColumn(rel: Rel, scope: PlanScope, expr: Expr, column: number)
 
 export function matchesKey(rel: Rel, scope: PlanScope, expr: Expr, key: KeyColumn): boolean {
   if (key.column > 0) return isColumn(rel, scope, expr, key.column)
-  return expr.type === key.expr?.type && exprKey(asStored(rel, scope, expr)) === exprKey(key.expr)
+  return expr.type === key.expr?.type && sameWithValues(scope, asStored(rel, scope, expr), key.expr)
 }
 
 /** A cast that changes nothing of a value may change its order: citext as text. */
 export function sortsAs(rel: Rel, scope: PlanScope, expr: Expr, key: KeyColumn): boolean {
   return (
     matchesKey(rel, scope, expr, key) &&
+    keyFolding(rel, key) === undefined &&
     sameKeys(keyType(rel, key), baseType(scope.builder.context, expr.type)) &&
-    orderOf(scope, [expr]) === undefined
+    (key.pivots === undefined
+      ? orderOf(scope, [expr]) === undefined
+      : key.icuOrder !== undefined && key.icuOrder === icuCollationOf(scope, [expr]))
   )
 }
 
@@ -228,9 +273,9 @@ export function asStored(rel: Rel, scope: PlanScope, expr: Expr): Expr {
 
 /** A partial index serves when each part of its predicate is one of the conditions, or follows from one. */
 export function implied(rel: Rel, predicate: Expr, conditions: readonly Condition[]): boolean {
-  const known = conditions.map((c) => exprKey(asStored(rel, c.scope, c.expr)))
+  const known = conditions.map((c) => asStored(rel, c.scope, c.expr))
   const follows = (p: Expr): boolean =>
-    known.includes(exprKey(p)) ||
+    known.some((e) => sameWithValues(rel.scope, e, p)) ||
     (p.kind === 'or' && p.args.some(follows)) ||
     conditions.some((c) => followsFromBound(rel, p, c))
   return conjuncts(predicate).every(follows)
@@ -254,7 +299,7 @@ function followsFromBound(rel: Rel, p: Expr, c: Condition): boolean {
     return items?.every(
       (item) =>
         icuCollationOf(c.scope, [item]) === undefined &&
-        constantOf(
+        decide(
           c.scope,
           mapVars(p, (v) => (v.column === column.column ? item : v)),
         ) === true,

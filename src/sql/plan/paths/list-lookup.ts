@@ -27,10 +27,10 @@ const mostItems = 10_000
 /** Undefined for other conditions, and where it would not pay. */
 export function listLookup(scope: PlanScope, link: Expr): Condition | undefined {
   if (link.kind !== 'sublink') return undefined
-  if (link.link === 'exists') return isJoinable(link.query) ? ofExists(scope, link) : undefined
-  if (link.link !== 'any') return undefined
-  if (link.left!.length === 1) return lookup(scope, link.left![0], link.operators![0], link.query)
-  if (link.test !== '=' || !isJoinable(link.query) || link.query.distinct !== undefined) return undefined
+  const list = keyList(link)
+  if (list !== undefined) return lookup(scope, list.left, list.operator, list.query)
+  if (link.link !== 'any' || link.test !== '=' || !isJoinable(link.query) || link.query.distinct !== undefined)
+    return undefined
   const targets = link.query.targets.filter((t) => !t.junk)
   for (const [i, left] of link.left!.entries()) {
     const found = lookup(scope, left, link.operators![i], { ...link.query, targets: [targets[i]], orderBy: [] })
@@ -39,7 +39,12 @@ export function listLookup(scope: PlanScope, link: Expr): Condition | undefined 
   return undefined
 }
 
-function ofExists(scope: PlanScope, { query }: SubLink): Condition | undefined {
+/** Restates EXISTS, or IN with one column, as `left operator ANY (query)`. */
+export function keyList(link: SubLink): { left: Expr; operator: number; query: Query } | undefined {
+  const { query } = link
+  if (link.link === 'any' && link.left!.length === 1)
+    return { left: link.left![0], operator: link.operators![0], query }
+  if (link.link !== 'exists' || !isJoinable(query)) return undefined
   const parts = conjuncts(query.where)
   const joining = parts.find((e) => usesLevel(e, 1))
   if (joining?.kind !== 'func' || joining.operator === undefined || joining.args.length !== 2) return undefined
@@ -48,13 +53,8 @@ function ofExists(scope: PlanScope, { query }: SubLink): Condition | undefined {
   const operator = outer === 0 ? joining.operator : operatorByOid(joining.operator)!.commutator
   const targets = [{ expr: joining.args[1 - outer], name: 'key', junk: false }]
   const where = conjunction(parts.filter((e) => e !== joining))
-  return lookup(scope, raise(joining.args[outer], -1), operator, {
-    ...query,
-    targets,
-    where,
-    distinct: undefined,
-    orderBy: [],
-  })
+  const left = raise(joining.args[outer], -1)
+  return { left, operator, query: { ...query, targets, where, distinct: undefined, orderBy: [] } }
 }
 
 function lookup(scope: PlanScope, left: Expr, operator: number, query: Query): Condition | undefined {

@@ -5,6 +5,7 @@
 import { DbError, END, type Timestamp } from '../../../base/index.ts'
 import type { Io } from '../../../io/index.ts'
 import { JobRunner } from '../../../jobs/index.ts'
+import { UsageCounters } from '../../../monitoring/usage-counters.ts'
 import type { KeyRotation } from '../../../storage/index.ts'
 import { LockOwner, type StandaloneStore, settle, type TransactionStore } from '../../../transaction/index.ts'
 import { Catalog, type Change } from '../../catalog/catalog.ts'
@@ -28,6 +29,7 @@ import { Sequences, sequenceKey, sequenceStorage } from '../../execute/sequences
 import { storageSpan } from '../../execute/tables.ts'
 import type { SqlCluster } from '../../ports/cluster.ts'
 import type { SqlEvents } from '../../ports/local.ts'
+import type { ConnectPublisher } from '../../ports/publisher.ts'
 import type { SqlQuorum } from '../../ports/quorum.ts'
 import type { SqlStandby } from '../../ports/standby.ts'
 import type { StreamOptions } from '../../ports/stream.ts'
@@ -73,6 +75,7 @@ interface NodeOptions {
   readonly encryption?: KeyRotation
   readonly streams?: StreamOptions | undefined
   readonly standby?: SqlStandby
+  readonly connectPublisher: ConnectPublisher
   /** The database whose store this one's was forked from. */
   readonly forkOf?: SqlDatabase
 }
@@ -101,6 +104,7 @@ const closedMicros = 1_000_000
 const firstProcess = 1000
 /** Process ids tell which node a session is at. */
 const processesPerNode = 0x10_0000
+export const nodeOfProcess = (pid: number): number => Math.floor(pid / processesPerNode)
 /** Where the counter of object ids is kept, among the sequences. */
 const oidCounter = 1
 
@@ -395,7 +399,7 @@ export class Database implements SqlDatabase {
   #isOwnTemporary(schema: string): boolean {
     const process = Number(/^pg_temp_(\d+)$/.exec(schema)?.[1] ?? -1)
     // Node 1 inherits the schemas of the standalone node (0) that it was converted from.
-    const node = Math.max(1, Math.floor(process / processesPerNode))
+    const node = Math.max(1, nodeOfProcess(process))
     return process >= 0 && (this.cluster === undefined || node === this.cluster.nodeId)
   }
 
@@ -587,6 +591,7 @@ export class Database implements SqlDatabase {
       throw new DbError('too_many_connections', `too many connections for database "${database.name}"`)
     const session = new Session(this, this.#nextProcess++, database.oid, role.oid, options)
     this.sessions.set(session.processId, session)
+    this.service(UsageCounters).of(database.oid).sessions++
     return session
   }
 

@@ -7,7 +7,9 @@
  *
  * Not here: what can be sent (plan/remote-program.ts).
  */
+
 import { DbError, TextCache } from '../../../base/index.ts'
+import { hasOutOfLine, OutOfLine } from '../../../encoding/index.ts'
 import type { RowGatherer, RowProgram } from '../../../transaction/index.ts'
 import { ParameterTypes } from '../../bind/context.ts'
 import { relationEntry } from '../../bind/from.ts'
@@ -90,6 +92,9 @@ export class RemotePrograms {
       failed = false
       try {
         decoder.decode(x.r, bytes, view, start)
+        // The gateway fetches out-of-line values, and tests the row itself.
+        failed = hasOutOfLine(bytes, start) && decoder.registers.some((r) => x.r[r] instanceof OutOfLine)
+        if (failed) return true
         for (let i = 0; i < evals.length; i++) if (evals[i](x) !== true) return false
         return true
       } catch (error) {

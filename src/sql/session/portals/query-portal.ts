@@ -30,6 +30,12 @@ const tags = { select: 'SELECT', insert: 'INSERT 0', update: 'UPDATE', delete: '
 
 type State = 'new' | 'bound' | 'locking' | 'running' | 'checking' | 'validating' | 'delivering' | 'committing' | 'done'
 
+/** Binds the client's own statement, for a portal whose template (statements/lists.ts) has become invalid. */
+type Source = () => [PreparedStatement, readonly Value[]]
+
+const isLostConflict = (error: unknown): boolean =>
+  error instanceof DbError && (error.code === 'serialization_failure' || error.code === 'deadlock_detected')
+
 export class QueryPortal implements Portal {
   readonly copy = undefined
   tag = ''
@@ -41,7 +47,10 @@ export class QueryPortal implements Portal {
   #values: readonly Value[]
   readonly #last: boolean
   readonly #text: string
+  #source: Source | undefined
   #plan: Plan | undefined
+  /** The plan was chosen before EXECUTE computed the values. */
+  #isProvisional = false
   /** As they were asked for first: whoever takes rows may have noted the slots. */
   #fields: readonly Field[] | undefined
   /** Slots of the plan that is run, when they are others. */
@@ -71,7 +80,9 @@ export class QueryPortal implements Portal {
     values: readonly Value[],
     last: boolean,
     text: string,
+    source?: Source,
   ) {
+    this.#source = source
     this.#session = session
     this.#statement = statement
     this.#values = values
@@ -102,7 +113,8 @@ export class QueryPortal implements Portal {
 
   #claim(): Plan {
     if (this.#plan === undefined) {
-      this.#plan = this.#session.statementCache.planOf(this.#statement)
+      this.#isProvisional = this.#values.length < this.#statement.parameterTypes.length
+      this.#plan = this.#session.statementCache.planOf(this.#statement, this.#isProvisional ? undefined : this.#values)
       this.#plan.busy = true
     }
     return this.#plan
@@ -111,19 +123,23 @@ export class QueryPortal implements Portal {
   /** What the statement names may have changed since it was bound, or planned: it is run by what it means now. */
   #renew(): void {
     const { statementCache } = this.#session
+    if (this.#source !== undefined && !statementCache.valid(this.#statement)) {
+      ;[this.#statement, this.#values] = this.#source()
+      this.#source = undefined
+    }
     const statement = statementCache.renewed(this.#statement, this.#text)
     if (statement !== this.#statement) {
       this.#statement = statement
       this.#values = []
     }
-    if (this.#plan !== undefined && !statementCache.current(this.#plan, statement)) {
+    if (this.#plan !== undefined && (this.#isProvisional || !statementCache.current(this.#plan, statement))) {
       this.#plan.busy = false
       this.#plan = undefined
     }
-    const { wantsValues } = this.#claim().builder
-    if (wantsValues || this.#timing?.analyzes) {
+    this.#claim()
+    if (this.#timing?.analyzes) {
       this.#plan!.busy = false
-      this.#plan = statementCache.planOf(statement, wantsValues ? this.#values : undefined, true)
+      this.#plan = statementCache.planOf(statement, this.#values, true)
     }
     const { fields } = this.#plan!
     this.#moved =
@@ -156,6 +172,7 @@ export class QueryPortal implements Portal {
         this.#restart()
         return this.run(sink, maxRows)
       }
+      if (this.#rows === 0 && isLostConflict(error) && !this.#plan?.builder.callsVolatile) this.#x?.tx.discardReads()
       this.#timing?.start()
       this.#release(error)
       if (session.cancelled !== undefined && error === session.cancelled) session.cancelled = undefined

@@ -7,7 +7,7 @@
  * Not here: clients' queries (query-portal.ts), cursors (cursor.ts).
  */
 import { END, ROW, type Step } from '../../../base/index.ts'
-import { rerunStatement } from '../../../transaction/index.ts'
+import { rerunStatement, type Transaction } from '../../../transaction/index.ts'
 import { runChecks } from '../../execute/constraints/checks.ts'
 import { Execution, suspended } from '../../execute/execution.ts'
 import type { Plan } from '../../plan/plan.ts'
@@ -35,25 +35,34 @@ export class PlanRun {
   /** The loop has had its turn since the last step. */
   #rested = true
 
-  /** @param rowGoal see `Operator.rowGoal`; a cursor may stop after any row */
-  constructor(session: StatementContext, plan: Plan, values: readonly Value[], rowGoal = 1) {
+  /**
+   * @param rowGoal see `Operator.rowGoal`; a cursor may stop after any row
+   * @param tx a read-only transaction to read in, instead of the session's
+   */
+  constructor(
+    session: StatementContext,
+    plan: Plan,
+    values: readonly Value[],
+    rowGoal = 1,
+    tx = session.transaction(),
+  ) {
     if (plan.builder.clustered) plan.operator.expect(rowGoal)
     this.#session = session
     this.#plan = plan
     this.#values = values
     plan.busy = true
     try {
-      this.x = this.#begin()
+      this.x = this.#begin(tx)
     } catch (error) {
       plan.busy = false
       throw error
     }
   }
 
-  #begin(): Execution {
+  #begin(tx: Transaction): Execution {
     const session = this.#session
     const { builder, registers, resets, operator } = this.#plan
-    const x = new Execution(registers, this.#values, session.transaction(), session)
+    const x = new Execution(registers, this.#values, tx, session)
     x.transitions = session.procedures.transitions
     builder.running = x
     session.refreshCache()
@@ -98,7 +107,7 @@ export class PlanRun {
   restart(): void {
     this.#plan.operator.close(this.x)
     this.x.tx.refreshSnapshot()
-    this.x = this.#begin()
+    this.x = this.#begin(this.x.tx)
   }
 
   /** Another may run the plan from now on. */

@@ -9,6 +9,9 @@ export function initializeSettings(session: CallContext): void {
   const { options, databaseOid, role } = session
   session.database.service(SystemSettings).applyTo(session)
   session.settings.initialize('session_authorization', options.user)
+  const locale = session.database.catalog(databaseOid).database(databaseOid)?.locale
+  if (locale?.provider === 'c')
+    for (const name of ['lc_collate', 'lc_ctype']) session.settings.initialize(name, locale.name)
   if (session.database.inRecovery) session.settings.initialize('in_hot_standby', 'on')
   for (const [of, where] of [
     [0, 0],

@@ -126,6 +126,14 @@ function load(): void {
     '2147483647',
   )
   own(
+    'lattice.compile_threshold',
+    'integer',
+    '500',
+    'Sets how often an expression or a PL/pgSQL function or loop runs before it is compiled to JavaScript.',
+    '0',
+    '2147483647',
+  )
+  own(
     'lattice.batch_rows',
     'integer',
     '20000',
@@ -337,6 +345,7 @@ export class Settings {
   /** What the planner goes by now. */
   get planning(): PlanSettings {
     this.#planning ??= {
+      compileThreshold: this.number('lattice.compile_threshold'),
       batchRows: this.number('lattice.batch_rows'),
       distribution: this.get('lattice.distributed_execution') as PlanSettings['distribution'],
       adaptiveJoinRows: this.number('lattice.adaptive_join_rows'),

@@ -42,7 +42,7 @@ const zero = 48
 const nine = 57
 const quote = 39
 
-function isWord(c: number): boolean {
+export function isWord(c: number): boolean {
   return (c >= 97 && c <= 122) || (c >= 65 && c <= 90) || c === 95 || c > 127 || c === 36
 }
 
@@ -171,7 +171,7 @@ export function liftLiterals(query: Query, literals: Literals, text: string, typ
 }
 
 /** Names of objects are resolved when the plan is made. */
-function liftable(e: Const): boolean {
+export function liftable(e: Const): boolean {
   return !(e.type >= 2202 && e.type <= 2206) && e.type !== 24 && e.type !== 4089 && e.type !== 4096 && e.type !== 705
 }
 

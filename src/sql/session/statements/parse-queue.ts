@@ -100,13 +100,16 @@ function tooLarge(cause: unknown): never {
 /** What a session has sent to be parsed. */
 export class Reading {
   readonly #session: CallContext & StatementLifecycle
+  readonly #knows: (text: string) => boolean
   #parse: Parse | undefined
   #timer: Timer | undefined
 
   /** standard_conforming_strings */
   conforming = true
 
-  constructor(session: CallContext & StatementLifecycle) {
+  /** @param knows whether a text can run without being parsed */
+  constructor(session: CallContext & StatementLifecycle, knows: (text: string) => boolean) {
+    this.#knows = knows
     this.#session = session
   }
 
@@ -133,6 +136,7 @@ export class Reading {
   /** See SqlSession.parse. */
   advance(text: string): Step {
     if (text.length <= shortText) return END
+    if (this.#parse?.text !== text && this.#knows(text)) return END
     if (text.length <= longText && this.#parse?.text !== text && this.#parsedHere(text)) return END
     const session = this.#session
     if (this.#parse?.text !== text) this.#begin(text)

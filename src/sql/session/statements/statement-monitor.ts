@@ -1,8 +1,10 @@
 /** Times the statements of clients: latency histograms, statistics by fingerprint, and the hand-over to the slow-query log. */
+
 import { DbError, END, type Step, TextCache } from '../../../base/index.ts'
 import { EstimateErrors } from '../../../monitoring/estimate-errors.ts'
 import { Histogram } from '../../../monitoring/histogram.ts'
 import { fingerprint } from '../../../monitoring/statement-masking.ts'
+import { UsageCounters } from '../../../monitoring/usage-counters.ts'
 import { hashCode } from '../../functions/hash.ts'
 import type { Plan } from '../../plan/plan.ts'
 import type { DiagnosticCounters } from '../../ports/diagnostics.ts'
@@ -18,6 +20,9 @@ export interface SlowExecution {
   readonly counts: StatementCounts
   readonly text: string
   readonly micros: number
+  /** The part of `micros` spent waiting for locks, and the last holder if it is a session of this node. */
+  readonly lockMicros: number
+  readonly blocker: number | undefined
   readonly rows: number
   readonly error: unknown
   readonly plan: Plan | undefined
@@ -65,6 +70,8 @@ export class StatementTiming {
   /** Monotonic clock; -1 while it stands still. */
   #since = -1
   #micros: number
+  lockMicros: number
+  blocker: number | undefined
   #state: 'new' | 'started' | 'ended' = 'new'
   /** Why a wait failed. */
   failure: unknown
@@ -73,7 +80,8 @@ export class StatementTiming {
     this.#session = session
     this.#counts = counts
     this.#text = text
-    this.#micros = session.earlyWait.take()
+    this.blocker = session.earlyWait.blocker
+    this.#micros = this.lockMicros = session.earlyWait.take()
     this.analyzes = counts.analyzeNext
     counts.analyzeNext = false
   }
@@ -99,6 +107,15 @@ export class StatementTiming {
 
   /** A wait that fails ends the statement without another call of its portal's `run`. */
   watch(wait: Promise<void>): Promise<void> {
+    const { owner, clock, database } = this.#session
+    const { waiting, remote } = owner
+    if (waiting?.granted === false || remote?.forLock === true) {
+      const holder = waiting?.table.blockers(waiting).find((one) => database.sessions.get(one.id)?.owner === one)
+      this.blocker = holder?.id ?? this.blocker
+      const since = clock.monotonicMicros()
+      const stop = (): void => void (this.lockMicros += clock.monotonicMicros() - since)
+      wait.then(stop, stop)
+    }
     wait.catch((error: unknown) => (this.failure = error))
     return wait
   }
@@ -113,6 +130,8 @@ export class StatementTiming {
     monitor.statementLatency.add(micros)
     if (error === undefined) countCall(counts, micros / 1000, rows)
     else monitor.failures++
+    if (error instanceof DbError && error.code === 'deadlock_detected')
+      session.service(UsageCounters).of(session.databaseOid).deadlocks++
     if (micros < session.slowMicros) return
     monitor.slowStatements++
     try {
@@ -121,6 +140,8 @@ export class StatementTiming {
         counts,
         text: this.#text,
         micros,
+        lockMicros: Math.min(micros, this.lockMicros),
+        blocker: this.blocker,
         rows,
         error,
         plan,
@@ -138,6 +159,8 @@ export class EarlyWait {
   readonly #session: CallContext & StatementLifecycle
   #timing: StatementTiming | undefined
   #micros = 0
+  /** The holder of the lock in the finished wait. */
+  blocker: number | undefined
 
   constructor(session: CallContext & StatementLifecycle) {
     this.#session = session
@@ -151,6 +174,7 @@ export class EarlyWait {
     const session = this.#session
     if (step === END) {
       this.#micros = this.#timing!.pause()
+      this.blocker = this.#timing!.blocker
       this.#timing = undefined
     } else if (session.monitored) {
       this.#timing ??= new StatementTiming(session, session.database.monitor.countsOf(session, text), text)
@@ -162,6 +186,7 @@ export class EarlyWait {
   take(): number {
     const micros = this.#micros
     this.#micros = 0
+    this.blocker = undefined
     return micros
   }
 

@@ -17,6 +17,7 @@ import { findRelation } from '../../catalog/names.ts'
 import type { Node } from '../../parse/parser.ts'
 import { parse, type RawStatement } from '../../parse/parser.ts'
 import { fieldsOf, isReusable, makePlan, type Plan } from '../../plan/plan.ts'
+import { PlanCache } from '../../plan/plan-cache.ts'
 import type { Query } from '../../query.ts'
 import type { Field, Portal, Prepared, Script } from '../../session-api.ts'
 import { isRelativeTime } from '../../types/datetime/datetime-types.ts'
@@ -27,16 +28,18 @@ import { BoundCall, callPortal } from '../portals/call-portal.ts'
 import { counted } from '../portals/counted-portal.ts'
 import { QueryPortal } from '../portals/query-portal.ts'
 import { EmptyPortal, PlainPortal } from '../portals/utility-portal.ts'
+import { clientTypes, givenAlike, ListTemplates, packValues } from './list-templates.ts'
+import type { ListColumn, Lists } from './lists.ts'
 import { type Lifted, type Literals, liftLiterals, literalKey } from './literals.ts'
 import type { StatementCounts } from './statement-statistics.ts'
 
 export class PreparedStatement implements Prepared {
   readonly text: string
-  readonly node: Node | undefined
+  #node: Node | undefined
   readonly parameterTypes: readonly Type[]
   fields: readonly Field[] | undefined
   query: Query | undefined
-  plan: Plan | undefined
+  readonly plans = new PlanCache()
   catalog: Catalog
   dependencies: BindContext['dependencies']
   /** Settings that plans depend on had this version. */
@@ -45,6 +48,10 @@ export class PreparedStatement implements Prepared {
   role: number
   /** Shared by statements that differ in literals. */
   lifted: Lifted | undefined
+  /** Set while the statement runs through the template of its long lists, and is not bound itself. */
+  lists: Lists | undefined
+  /** Of such a template: the types of the values in each list. */
+  listColumns: readonly (readonly ListColumn[])[] | undefined
   readonly preparedMicros: number
   /** Where its text begins in that which places of its parts are counted in. Bytes. */
   startByte = 0
@@ -66,7 +73,7 @@ export class PreparedStatement implements Prepared {
     now: number,
   ) {
     this.text = text
-    this.node = node
+    this.#node = node
     this.parameterTypes = parameterTypes
     this.query = query
     this.fields = fields
@@ -75,6 +82,11 @@ export class PreparedStatement implements Prepared {
     this.settings = settings
     this.role = role
     this.preparedMicros = now
+  }
+
+  get node(): Node | undefined {
+    if (this.lists !== undefined) this.#node ??= parse(this.text)[0].node
+    return this.#node
   }
 }
 
@@ -90,9 +102,11 @@ const planSettings = new Set([
   'bytea_output',
   'lattice.plan_cache',
   'lattice.batch_rows',
+  'lattice.compile_threshold',
   'lattice.distributed_execution',
   'lattice.adaptive_join_rows',
   'work_mem',
+  'row_security',
   'session_replication_role',
   ...planWays.map((way) => `enable_${way}`),
 ])
@@ -107,6 +121,9 @@ export class StatementCache {
   readonly #statements = new TextCache<PreparedStatement>(mostTexts, mostCharacters)
   /** By text with literals cut out. */
   readonly #normalized = new TextCache<PreparedStatement>(mostTexts, mostCharacters)
+  /** Unnamed statements of the extended protocol, by text and the parameter types that the client gave. */
+  readonly #unnamed = new TextCache<PreparedStatement>(mostTexts, mostCharacters)
+  readonly #templates = new ListTemplates(this, () => this.#session.types)
   settingsVersion = 0
   /** The newest that was given. */
   #versions = 0
@@ -135,13 +152,20 @@ export class StatementCache {
   forget(): void {
     this.#statements.clear()
     this.#normalized.clear()
+    this.#unnamed.clear()
+    this.#templates.clear()
+  }
+
+  /** Whether the text is likely to run without being parsed. */
+  knows(text: string): boolean {
+    return this.#session.planCache && (this.#unnamed.get(text) !== undefined || this.#templates.has(text))
   }
 
   // ---- simple protocol
 
   script(text: string): Script {
     const session = this.#session
-    const quick = this.#quick(text)
+    const quick = this.#quick(text) ?? this.#quickLists(text)
     if (quick !== undefined) {
       let done = false
       return {
@@ -186,9 +210,27 @@ export class StatementCache {
     const literals = literalKey(text)
     if (literals === undefined) return undefined
     const statement = this.#normalized.get(literals.key)
-    if (statement === undefined || !this.#valid(statement)) return undefined
+    if (statement === undefined || !this.valid(statement)) return undefined
     const values = this.#literalValues(statement.lifted!, literals, text)
     return values === undefined ? undefined : (last) => this.#portal(statement, values, last, text)
+  }
+
+  /** A statement whose plan is known but for the literals in its long lists. */
+  #quickLists(text: string): ((last: boolean) => Portal) | undefined {
+    const session = this.#session
+    const lists = session.planCache && !session.failed ? this.#templates.listsOf(text) : undefined
+    const template = lists?.parameters.length === 0 ? this.#templates.templateOf(lists, []) : undefined
+    const values = template && packValues(lists!, template, [], session.types)
+    if (values === undefined) return undefined
+    session.reading.take(text)
+    session.alone = true
+    return (last) => new QueryPortal(session, template!, values, last, text, () => [this.#ofText(text, template!), []])
+  }
+
+  #ofText(text: string, shared: PreparedStatement): PreparedStatement {
+    const fresh = this.bindStatement(text, parse(text)[0].node, text, [], false)
+    requireFields(shared, fresh)
+    return fresh
   }
 
   #literalValues(lifted: Lifted, literals: Literals, text: string): Value[] | undefined {
@@ -218,8 +260,8 @@ export class StatementCache {
     if (!isQuery(kind))
       return session.utilityPortal(raw.node, own, last, raw.start === 0 && own === whole ? whole : own)
     const cached = this.#statements.get(own)
-    if (cached !== undefined && this.#valid(cached)) return this.#portal(cached, [], last)
-    const statement = this.#bindStatement(own, raw.node, whole, [], false)
+    if (cached !== undefined && this.valid(cached)) return this.#portal(cached, [], last)
+    const statement = this.bindStatement(own, raw.node, whole, [], false)
     statement.startByte = own === whole ? 0 : raw.startByte
     if (session.planCache) {
       if (own === whole && this.#normalize(statement, own)) {
@@ -227,7 +269,7 @@ export class StatementCache {
         const values = this.#literalValues(statement.lifted!, literals, own)
         if (values !== undefined) return this.#portal(statement, values, last, own)
         // A literal that its type refuses: bound as it stands, it raises where it is computed.
-        return this.#portal(this.#bindStatement(own, raw.node, whole, [], false), [], last)
+        return this.#portal(this.bindStatement(own, raw.node, whole, [], false), [], last)
       }
       if (own.length < 10_000) this.#statements.set(own, statement)
     }
@@ -243,30 +285,99 @@ export class StatementCache {
     if (lifted === undefined) return false
     statement.query = lifted.query
     statement.lifted = lifted
-    statement.plan = undefined
+    statement.plans.clear()
     this.#normalized.set(literals.key, statement)
     return true
   }
 
   // ---- extended protocol
 
-  prepare(text: string, raw: RawStatement | undefined, given: readonly number[]): PreparedStatement {
+  /**
+   * Prepares a client's statement. An unnamed one may be the same object as an earlier one.
+   * @param read returns the statement's parse tree
+   */
+  prepareText(
+    text: string,
+    given: readonly number[],
+    unnamed: boolean,
+    read: () => RawStatement | undefined,
+  ): PreparedStatement {
+    const session = this.#session
+    if (!session.planCache || session.failed) return this.prepare(text, read(), given)
+    const key = given.some((type) => type !== 0) ? `${text}\0${given}` : text
+    const known = unnamed ? this.#unnamed.use(key) : undefined
+    if (known !== undefined && known.parameterTypes.length >= given.length && this.valid(known)) {
+      session.reading.take(text)
+      return known
+    }
+    const listed = this.#withLists(text, given)
+    if (listed !== undefined) return listed
+    const statement = this.prepare(text, known === undefined ? read() : { node: known.node! }, given)
+    const isExact = key !== text || given.length <= statement.parameterTypes.length
+    if (unnamed && statement.query !== undefined && isExact && text.length < mostCharacters / 4)
+      this.#unnamed.set(key, statement)
+    return statement
+  }
+
+  #withLists(text: string, given: readonly number[]): PreparedStatement | undefined {
+    const session = this.#session
+    const lists = this.#templates.listsOf(text)
+    const template = lists && this.#templates.templateOf(lists, given)
+    if (template === undefined) return undefined
+    const types = clientTypes(lists!, template)
+    if (given.length > types.length || !givenAlike(lists!, given)) return undefined
+    session.reading.take(text)
+    const { fields, catalog, settings, role } = template
+    const statement = new PreparedStatement(
+      text,
+      undefined,
+      types,
+      undefined,
+      fields,
+      catalog,
+      [],
+      settings,
+      role,
+      session.clock.wallMicros(),
+    )
+    statement.lists = lists
+    return statement
+  }
+
+  /** Returns undefined, and binds the statement itself, if its template no longer serves or a literal is invalid. */
+  #bindLists(statement: PreparedStatement, lists: Lists, values: readonly Value[], last: boolean): Portal | undefined {
+    const session = this.#session
+    session.requireLive()
+    const unlisted = (): [PreparedStatement, readonly Value[]] => {
+      if (statement.lists !== undefined) this.#rebind(statement)
+      statement.lists = undefined
+      return [statement, values]
+    }
+    const template = this.#templates.renewed(lists, statement.parameterTypes)
+    const fits = template !== undefined && sameFields(template.fields, statement.fields)
+    const packed = fits ? packValues(lists, template, values, session.types) : undefined
+    if (packed !== undefined) return new QueryPortal(session, template!, packed, last, statement.text, unlisted)
+    unlisted()
+    return undefined
+  }
+
+  prepare(text: string, raw: Pick<RawStatement, 'node'> | undefined, given: readonly number[]): PreparedStatement {
     const session = this.#session
     if (raw === undefined) return this.#utility(text, undefined, [])
     const kind = Object.keys(raw.node)[0]
     if (session.failed && kind !== 'TransactionStmt') session.requireLive()
     if (!isQuery(kind)) return this.#utility(text, raw.node, given)
-    return this.#bindStatement(text, raw.node, text, given, true)
+    return this.bindStatement(text, raw.node, text, given, true)
   }
 
   #utility(text: string, node: Node | undefined, given: readonly number[]): PreparedStatement {
     const session = this.#session
     const parameters = new ParameterTypes(given)
     const call = node !== undefined && 'CallStmt' in node ? new BoundCall(session, node, text, parameters) : undefined
-    // Binding the explained query gives its parameters their types.
-    const explained = node !== undefined && 'ExplainStmt' in node ? node.ExplainStmt.query! : undefined
-    if (explained !== undefined && isQuery(Object.keys(explained)[0]))
-      bindQueryNode(session.bindContext(text, parameters), explained)
+    // Binding the query inside a command gives the command's parameters their types.
+    const inner = node && queryWithin(node)
+    if (inner !== undefined && ('ExplainStmt' in node! || /\$\d/.test(text)))
+      bindQueryNode(session.bindContext(text, parameters), inner)
     const fields =
       call?.fields ?? (node === undefined ? undefined : session.database.modules.utilityFields(session, node))
     const types = parameters.oids.map((oid) => session.types.types.type(oid === unknownOid ? textOid : oid))
@@ -286,6 +397,8 @@ export class StatementCache {
 
   bind(statement: PreparedStatement, values: readonly Value[], last: boolean): Portal {
     const session = this.#session
+    const listed = statement.lists && this.#bindLists(statement, statement.lists, values, last)
+    if (listed !== undefined) return listed
     if (statement.node === undefined) return new EmptyPortal()
     if (session.failed && Object.keys(statement.node)[0] !== 'TransactionStmt') session.requireLive()
     if (statement.query === undefined) {
@@ -295,7 +408,7 @@ export class StatementCache {
       const bound = types.length === 0 ? undefined : { parameters: new ParameterTypes(types), values }
       return session.database.modules.utilityPortal(session, node, text, last, text, bound)
     }
-    if (!this.#valid(statement)) this.#rebind(statement)
+    if (!this.valid(statement)) this.#rebind(statement)
     return this.#portal(statement, values, last)
   }
 
@@ -304,14 +417,12 @@ export class StatementCache {
    * with other literals is not: then it is the statement of this `text`, which needs no values.
    */
   renewed(statement: PreparedStatement, text: string): PreparedStatement {
-    if (this.#valid(statement)) return statement
+    if (this.valid(statement)) return statement
     if (statement.lifted === undefined) {
       this.#rebind(statement)
       return statement
     }
-    const fresh = this.#bindStatement(text, parse(text)[0].node, text, [], false)
-    requireFields(statement, fresh)
-    return fresh
+    return this.#ofText(text, statement)
   }
 
   /** Whether a plan is what would be made of the statement, which is valid, now. */
@@ -325,11 +436,11 @@ export class StatementCache {
   #rebind(statement: PreparedStatement): void {
     // Values have come, or will come, as the types that parameters had: those stay.
     const types = statement.parameterTypes.map((t) => t.oid)
-    const fresh = this.#bindStatement(statement.text, statement.node!, statement.text, types, true)
+    const fresh = this.bindStatement(statement.text, statement.node!, statement.text, types, true)
     requireFields(statement, fresh)
     statement.query = fresh.query
     statement.fields = fresh.fields
-    statement.plan = undefined
+    statement.plans.clear()
     statement.catalog = fresh.catalog
     statement.dependencies = fresh.dependencies
     statement.settings = fresh.settings
@@ -345,7 +456,7 @@ export class StatementCache {
     return session.catalog.extensionNamed('pg_stat_statements') === undefined ? portal : counted(session, portal, text)
   }
 
-  #bindStatement(
+  bindStatement(
     own: string,
     node: Node,
     whole: string,
@@ -379,7 +490,7 @@ export class StatementCache {
   }
 
   /** Whether all names still mean what they did. */
-  #valid(statement: PreparedStatement): boolean {
+  valid(statement: PreparedStatement): boolean {
     const session = this.#session
     if (statement.settings !== this.settingsVersion || statement.role !== session.role) return false
     const { catalog } = session
@@ -391,8 +502,9 @@ export class StatementCache {
       if (!sameParts(statement.catalog, catalog, d.oid)) return false
     }
     // Cascades go to tables that the statement does not name.
-    if (statement.plan !== undefined && !sameTables(statement.plan, statement.catalog, catalog)) return false
-    const guarded = !session.rights.superuser || statement.plan?.guarded === true
+    const plan = statement.plans.any
+    if (plan !== undefined && !sameTables(plan, statement.catalog, catalog)) return false
+    const guarded = !session.rights.superuser || plan?.guarded === true
     if (guarded && !statement.catalog.sameRoles(catalog)) return false
     // Types and functions are few: any change to them ends all cached statements.
     if (!statement.catalog.sameRoutines(catalog)) return false
@@ -405,13 +517,19 @@ export class StatementCache {
     return new QueryPortal(this.#session, statement, values, last, text)
   }
 
-  /** The statement's plan, made when there is none or it is in use; with `values`, one for these alone. An `own` one is never shared. */
-  planOf(statement: PreparedStatement, values?: readonly Value[], own = values !== undefined): Plan {
+  readonly #isUsable = (plan: Plan): boolean => {
     const session = this.#session
-    let known = statement.plan
-    if (known?.builder.reuse === 'same-catalog' && known.catalog !== session.catalog) known = undefined
-    if (known?.role !== session.role || known.builder.observed.outdated || !isReusable(known, session.clock))
-      known = undefined
+    if (plan.builder.reuse === 'same-catalog' && plan.catalog !== session.catalog) return false
+    return plan.role === session.role && !plan.builder.observed.isOutdated() && isReusable(plan, session.clock)
+  }
+
+  /**
+   * Returns a plan for the values, made if none fits or that one is in use. An `own` one is never shared.
+   * @param values undefined if they are not known: the plan then tells the columns, and runs only if it assumes nothing
+   */
+  planOf(statement: PreparedStatement, values?: readonly Value[], own = false): Plan {
+    const session = this.#session
+    const known = statement.plans.find(values, this.#isUsable)
     if (known !== undefined && !known.busy && !own) return known
     const parameters = new ParameterTypes(statement.parameterTypes.map((t) => t.oid))
     parameters.values = values
@@ -422,7 +540,7 @@ export class StatementCache {
     try {
       const context = session.bindContext(statement.text, parameters)
       const plan = makePlan(context, statement.query!, session.tables, session.tableRows)
-      if (known === undefined && !own && isReusable(plan, session.clock)) statement.plan = plan
+      if (known === undefined && !own && isReusable(plan, session.clock)) statement.plans.add(plan)
       return plan
     } finally {
       timer?.cancel()
@@ -432,10 +550,8 @@ export class StatementCache {
 
 /** Whether the tables that a plan locks, those of its foreign keys too, are defined as they were. */
 function sameTables(plan: Plan, before: Catalog, now: Catalog): boolean {
-  return plan.locks.every(({ key }) => {
-    const oid = Number(key)
-    return before.relation(oid) === now.relation(oid) && sameParts(before, now, oid)
-  })
+  const isSame = (oid: number): boolean => before.relation(oid) === now.relation(oid) && sameParts(before, now, oid)
+  return plan.locks.every(({ key }) => isSame(Number(key))) && plan.related.every(isSame)
 }
 
 /** The client may have been told of the columns already. */
@@ -456,6 +572,13 @@ export function bindQueryNode(context: BindContext, node: Node): Query {
   return (node as any).SelectStmt
     ? bindSelectNode(context, undefined, node, true)
     : bindModifyNode(context, undefined, node)
+}
+
+function queryWithin(node: Node): Node | undefined {
+  const [[kind, command]] = Object.entries<{ objtype?: string; query?: Node }>(node as never)
+  if (isQuery(kind)) return node
+  const takesParameters = kind === 'ExplainStmt' || kind === 'DeclareCursorStmt' || command.objtype === 'OBJECT_TABLE'
+  return takesParameters && command.query !== undefined ? queryWithin(command.query) : undefined
 }
 
 export function isQuery(kind: string): boolean {

@@ -62,13 +62,13 @@ export class DeferredChecks {
     this.rollbackTo(atStart)
   }
 
-  /** Runs the checks of constraints that are not deferred any more. Raises the violation. Checks may write, and queue more. */
-  *runImmediate(session: DdlContext): Writing {
+  /** Runs the checks of constraints that are not deferred any more, or `all`. Raises the violation. Checks may write, and queue more. */
+  *runImmediate(session: DdlContext, all = false): Writing {
     session.startStatement()
     const x = new Execution(0, [], session.tx!, session)
     x.startSlice()
     for (const entry of this.#entries) {
-      if (!entry.due || (this.#committing === undefined && this.#isDeferred(entry.constraint))) continue
+      if (!entry.due || (!all && this.#committing === undefined && this.#isDeferred(entry.constraint))) continue
       entry.due = false
       this.#done.push(entry)
       x.afterStatement.push(entry.check)

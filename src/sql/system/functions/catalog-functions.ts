@@ -8,6 +8,7 @@ import { DbError } from '../../../base/index.ts'
 import { candidatesNamed, functionRow } from '../../bind/calls.ts'
 import { ParameterTypes } from '../../bind/context.ts'
 import { formatType, quoteIdentifier } from '../../bind/type-name.ts'
+import { collationName } from '../../catalog/collations.ts'
 import type { RelationDescriptor } from '../../catalog/descriptors.ts'
 import { schemaOfFact } from '../../catalog/extensions.ts'
 import { type Fact, factsOf } from '../../catalog/facts.ts'
@@ -352,17 +353,11 @@ function visibility(): void {
     const found = [...s.catalog.statisticsObjects()].find(({ object }) => object.oid === oid)
     return found === undefined ? null : statisticsVisible(s, found.object)
   })
+  sessionFunction('pg_collation_is_visible', (s, oid: number) =>
+    collationName(s.catalog, oid) === undefined ? null : true,
+  )
   // Of these kinds there are built-in ones only, and those of extensions.
-  for (const kind of [
-    'opclass',
-    'opfamily',
-    'conversion',
-    'collation',
-    'ts_config',
-    'ts_dict',
-    'ts_parser',
-    'ts_template',
-  ]) {
+  for (const kind of ['opclass', 'opfamily', 'conversion', 'ts_config', 'ts_dict', 'ts_parser', 'ts_template']) {
     sessionFunction(`pg_${kind}_is_visible`, inPath)
   }
   sessionFunction(

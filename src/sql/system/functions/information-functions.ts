@@ -17,14 +17,13 @@ import { systemRelation, systemRelationNamed } from '../../catalog/system-schema
 import { registerCode, registerSetCode } from '../../functions/registry.ts'
 import type { CatalogAccess, NodeAccess, TransactionAccess, WorkerContext } from '../../session/contexts.ts'
 import { sessionOf } from '../../session/session-lookup.ts'
-import { terminated } from '../../session/signals.ts'
 import { endLsn } from '../../types/commit-lsn.ts'
 import { arrayOf, type SqlArray } from '../../types/container/array.ts'
 import { SqlRecord } from '../../types/container/record.ts'
 import type { Numeric } from '../../types/number/numeric.ts'
 import { builtinType } from '../../types/registry.ts'
 import type { TypeContext, Value } from '../../types/type.ts'
-import { sessionFunction, signalled } from './session-functions.ts'
+import { sessionFunction } from './session-functions.ts'
 
 export function registerInformationFunctions(): void {
   privileges()
@@ -301,9 +300,7 @@ function transactions(): void {
   for (const source of [
     'pg_stat_clear_snapshot',
     'pg_stat_force_next_flush',
-    'pg_stat_reset',
     'pg_stat_reset_shared',
-    'pg_stat_reset_single_table_counters',
     'pg_stat_reset_single_function_counters',
     'pg_stat_reset_slru',
   ]) {
@@ -314,21 +311,16 @@ function transactions(): void {
 
 let statisticsFunctions: ReturnType<typeof factsWith> | undefined
 
-/** Counters that are not kept answer zero, times that never were NULL. */
+/** Counters that are not kept are NULL. Diagnostics registers the others afterwards. */
 function counters(): void {
   const prefix = 'pg_stat_get_'
   statisticsFunctions ??= factsWith('pg_proc', prefix)
   for (const f of statisticsFunctions) {
     const source = f.prosrc!
     if (!source.startsWith(prefix) || f.proretset === 't' || f.proargtypes !== '26') continue
-    const zero = ['20', '701', '23'].includes(f.prorettype!)
-    sessionFunction(source, () => (zero ? 0 : null))
+    sessionFunction(source, () => null)
   }
   sessionFunction('pg_stat_get_live_tuples', (s, oid: number) => s.tableRows(oid) ?? 0)
-  sessionFunction(
-    'pg_stat_get_db_numbackends',
-    (s, oid: number) => [...s.database.sessions.values()].filter((o) => o.databaseOid === oid).length,
-  )
 }
 
 function backends(): void {
@@ -347,20 +339,7 @@ function backends(): void {
   ask('pg_stat_get_backend_activity', (o, s) =>
     s.rights.owns(o.sessionRole) ? hideSecrets(o.currentText) : '<insufficient privilege>',
   )
-  // Who waits at another node is not known here.
-  sessionFunction('pg_blocking_pids', ({ database }, pid: number) => {
-    const wait = database.sessions.get(pid)?.owner.waiting
-    if (wait?.granted !== false) return arrayOf(23, [])
-    const owners = wait.table.blockers(wait)
-    const there = owners.filter((owner) => database.sessions.get(owner.id)?.owner === owner)
-    return arrayOf(23, [...new Set(there.map(({ id }) => id))])
-  })
   sessionFunction('pg_safe_snapshot_blocking_pids', () => arrayOf(23, []))
-  sessionFunction('pg_terminate_backend', (s, pid: number) => {
-    const other = signalled(s, pid, 'terminate')
-    other?.events.terminate(terminated())
-    return other !== undefined
-  })
 }
 
 const categories: Record<string, string> = {

@@ -13,7 +13,6 @@ import type { WorkerContext } from '../../session/contexts.ts'
 import { crypt } from '../../session/database/passwords.ts'
 import { sessionOf } from '../../session/session-lookup.ts'
 import { setParameter } from '../../session/settings/roles.ts'
-import { requireSignal } from '../../session/signals.ts'
 import { arrayOf } from '../../types/container/array.ts'
 import { formatFloat4 } from '../../types/number/floats.ts'
 import type { TypeContext, Value } from '../../types/type.ts'
@@ -50,8 +49,6 @@ function identity(): void {
   sessionFunction('pg_postmaster_start_time', (s) => s.database.startedMicros - 946_684_800_000_000)
   sessionFunction('pg_conf_load_time', (s) => s.database.startedMicros - 946_684_800_000_000)
   sessionFunction('current_query', (s) => s.currentText)
-  sessionFunction('inet_client_addr', () => null)
-  sessionFunction('inet_client_port', () => null)
   sessionFunction('inet_server_addr', () => null)
   sessionFunction('inet_server_port', () => null)
   sessionFunction('pg_my_temp_schema', (s) => s.temporarySchema)
@@ -78,23 +75,6 @@ function identity(): void {
     return ''
   })
   sessionFunction('pg_listening_channels', (s) => [...s.notifications.channels])
-  sessionFunction('pg_cancel_backend', (s, pid: number) => {
-    s.repetition.forbid()
-    const other = signalled(s, pid, 'cancel')
-    other?.cancel()
-    return other !== undefined
-  })
-}
-
-/** The session that another one ends or cancels: of the same role, or of one that it is a member of. */
-export function signalled(s: WorkerContext, pid: number, doing: 'cancel' | 'terminate'): WorkerContext | undefined {
-  const other = s.database.sessions.get(pid)
-  if (other === undefined) {
-    s.notice(`PID ${pid} is not a PostgreSQL backend process`, 'WARNING')
-    return undefined
-  }
-  requireSignal(s, other.sessionRole, doing)
-  return other
 }
 
 function settings(): void {

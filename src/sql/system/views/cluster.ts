@@ -17,6 +17,7 @@ import {
   schemaSubject,
   systemAcl,
 } from '../../catalog/privileges.ts'
+import { customSrids } from '../../ddl/database/postgis-objects.ts'
 import type { CatalogAccess, DdlContext } from '../../session/contexts.ts'
 import { arrayOf } from '../../types/container/array.ts'
 import { builtinType } from '../../types/registry.ts'
@@ -148,6 +149,19 @@ export function defineCluster(): void {
         yield { roleid: group, member: r.oid, grantor: 10, admin_option: r.adminOf?.includes(group) === true }
   })
   define('pg_namespace', namespaces)
+  define('pg_collation', (s) =>
+    Array.from(s.catalog.collations(), ({ oid, name, schema, owner, provider, locale, nondeterministic }) => ({
+      oid,
+      collname: name,
+      collnamespace: schema,
+      collowner: owner,
+      collprovider: provider,
+      collisdeterministic: !nondeterministic,
+      ...(provider === 'i'
+        ? { collencoding: -1, colliculocale: locale }
+        : { collencoding: 6, collcollate: locale, collctype: locale }),
+    })),
+  )
   define('pg_database', function* (s) {
     for (const d of s.catalog.databases()) {
       yield {
@@ -155,15 +169,16 @@ export function defineCluster(): void {
         datname: d.name,
         datdba: d.owner,
         encoding: 6,
-        datlocprovider: 'c',
+        datlocprovider: d.locale?.provider ?? 'c',
+        daticulocale: d.locale?.provider === 'i' ? d.locale.name : null,
         datistemplate: d.isTemplate,
         datallowconn: d.allowConnections,
         datconnlimit: d.connectionLimit ?? -1,
         datfrozenxid: 3,
         datminmxid: 1,
         dattablespace: 1663,
-        datcollate: 'C',
-        datctype: 'C',
+        datcollate: d.locale?.provider === 'c' ? d.locale.name : 'C',
+        datctype: d.locale?.provider === 'c' ? d.locale.name : 'C',
         datacl: aclArray(s, d.acl),
       }
     }
@@ -192,7 +207,8 @@ export function defineCluster(): void {
   })
   define('pg_extension', function* (s) {
     yield { oid: 13500, extname: 'plpgsql', extowner: 10, extnamespace: 11, extversion: '1.0' }
-    for (const e of s.catalog.extensions())
+    for (const e of s.catalog.extensions()) {
+      const table = e.members?.find((oid) => s.catalog.relation(oid)?.name === 'spatial_ref_sys')
       yield {
         oid: e.oid,
         extname: e.name,
@@ -200,7 +216,9 @@ export function defineCluster(): void {
         extnamespace: e.schema,
         extrelocatable: true,
         extversion: e.version,
+        ...(table && { extconfig: arrayOf(26, [table]), extcondition: arrayOf(25, [customSrids]) }),
       }
+    }
   })
   // What was granted on the catalogs from the start, so that a dump leaves it out.
   define('pg_init_privs', function* (s) {

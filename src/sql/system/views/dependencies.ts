@@ -168,6 +168,11 @@ const memberClasses = {
 /** What belongs to extensions: array types belong to their element's, row types to their relation. */
 function* ofExtensions(s: CatalogAccess): Iterable<Cells> {
   for (const e of s.catalog.extensions())
+    for (const objid of e.members ?? []) {
+      const classid = s.catalog.relation(objid) ? 1259 : s.catalog.function(objid) && 1255
+      if (classid !== undefined) yield { classid, objid, refclassid: 3079, refobjid: e.oid, deptype: 'e' }
+    }
+  for (const e of s.catalog.extensions())
     for (const [file, classid] of Object.entries(memberClasses))
       for (const fact of factsOf(file))
         if (extensionOfFact(fact) === e.name && (fact.typelem ?? '0') === '0' && (fact.typrelid ?? '0') === '0')

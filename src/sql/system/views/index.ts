@@ -1,4 +1,5 @@
 /** The system catalogs: one call makes them known; nothing is built before somebody reads one. */
+
 import { whenFirstNeeded } from '../../catalog/system-schema.ts'
 import { defineActivity } from './activity.ts'
 import { defineCluster } from './cluster.ts'

@@ -18,7 +18,7 @@ import { systemAcl } from '../../catalog/privileges.ts'
 import { findAccessMethod } from '../../ddl/index/index-definer.ts'
 import { relationOptions } from '../../ddl/table-hooks.ts'
 import { defaultOperatorClass } from '../../functions/registry.ts'
-import type { Expr } from '../../query.ts'
+import type { Expr, Query } from '../../query.ts'
 import type { CatalogAccess, DdlContext, Planning } from '../../session/contexts.ts'
 import { arrayOf } from '../../types/container/array.ts'
 import { aclArray, type Cells, define, textArray, vector } from './relation.ts'
@@ -39,6 +39,15 @@ export function derivedOid(relation: number, sub: number): number {
 
 export function nodeTree(value: unknown): string {
   return JSON.stringify(value)
+}
+
+/** The part of PostgreSQL's tree of a view that tools such as PostgREST read: the table column behind each output. */
+function queryTree(targets: Query['targets']): string {
+  const entries = targets.map(
+    ({ table = 0, column = 0, junk }, i) =>
+      `{TARGETENTRY :expr <> :resno ${i + 1} :ressortgroupref 0 :resorigtbl ${table} :resorigcol ${column} :resjunk ${junk === true}}`,
+  )
+  return `({QUERY :commandType 1 :targetList ${entries.length === 0 ? '<>' : `(${entries.join(' ')})`} :override 0})`
 }
 
 /** How PostgreSQL would lay the type out. */
@@ -484,7 +493,7 @@ export function defineRelations(): void {
           ev_enabled: rule.enabled,
           is_instead: rule.instead,
           ev_qual: rule.query.where === undefined ? '<>' : nodeTree(rule.query.where),
-          ev_action: nodeTree(rule.query),
+          ev_action: queryTree([]),
         }
       if (r.view === undefined) continue
       yield {
@@ -495,7 +504,7 @@ export function defineRelations(): void {
         ev_enabled: 'O',
         is_instead: true,
         ev_qual: '<>',
-        ev_action: nodeTree({ view: r.oid }),
+        ev_action: queryTree(r.view.targets),
       }
     }
   })

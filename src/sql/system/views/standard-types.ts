@@ -82,7 +82,7 @@ export function typedCells(s: Planning, type: number, typmod: number): Cells {
 
 /** The collation of a column, where it is not the default one. */
 export function collationCells(s: CatalogAccess, collation: number): Cells {
-  const name = collation === defaultCollation ? null : (collationName(collation) ?? null)
+  const name = collation === defaultCollation ? null : (collationName(s.catalog, collation) ?? null)
   return name === null
     ? {}
     : { collation_catalog: s.databaseName, collation_schema: 'pg_catalog', collation_name: name }

@@ -47,13 +47,13 @@ export function daysOf(year: number, month: number, day: number): number {
 export function civilOf(days: number, into: Civil = { year: 0, month: 0, day: 0 }): Civil {
   const z = days + 730425
   const era = Math.floor(z / 146097)
-  const dayOfEra = z - era * 146097
-  const yearOfEra = Math.floor(
-    (dayOfEra - Math.floor(dayOfEra / 1460) + Math.floor(dayOfEra / 36524) - Math.floor(dayOfEra / 146096)) / 365,
-  )
-  const dayOfYear = dayOfEra - (365 * yearOfEra + Math.floor(yearOfEra / 4) - Math.floor(yearOfEra / 100))
-  const shifted = Math.floor((5 * dayOfYear + 2) / 153)
-  into.day = dayOfYear - Math.floor((153 * shifted + 2) / 5) + 1
+  // From here on all are small and not negative, so that `| 0` makes the divisions integer ones.
+  const dayOfEra = (z - era * 146097) | 0
+  const yearOfEra =
+    ((dayOfEra - ((dayOfEra / 1460) | 0) + ((dayOfEra / 36524) | 0) - ((dayOfEra / 146096) | 0)) / 365) | 0
+  const dayOfYear = dayOfEra - (365 * yearOfEra + (yearOfEra >> 2) - ((yearOfEra / 100) | 0))
+  const shifted = ((5 * dayOfYear + 2) / 153) | 0
+  into.day = dayOfYear - (((153 * shifted + 2) / 5) | 0) + 1
   into.month = shifted < 10 ? shifted + 3 : shifted - 9
   into.year = yearOfEra + era * 400 + (into.month <= 2 ? 1 : 0)
   return into

@@ -61,10 +61,14 @@ export function formatTimestamp(value: Micros): string {
 
 /** The local time that a zone shows at an instant: as a timestamp, and the offset in seconds. */
 export function localTime(value: Micros, zone: Zone): { local: Micros; offset: number } {
-  const offset = zone.offsetAt(unixSecondsOf(value))
-  if (offset === 0) return { local: value, offset }
+  const offset = zone.offsetAt(zone.isFixed ? 0 : unixSecondsOf(value))
+  // With one object literal, V8 can inline the call without allocating.
+  return { local: offset === 0 ? value : shifted(value, offset), offset }
+}
+
+function shifted(value: Micros, seconds: number): Micros {
   const day = dayOf(value)
-  return { local: microsOf(day, timeOf(value, day) + offset * 1e6), offset }
+  return microsOf(day, timeOf(value, day) + seconds * 1e6)
 }
 
 export function formatTimestampTz(value: Micros, zone: Zone): string {

@@ -173,6 +173,14 @@ function quickTimestamp(text: string): number {
   return day * dayMicros + (hour * 3600 + minute * 60 + second) * 1e6 + micros
 }
 
+/** The same followed by Z, ±hh or ±hh:mm, as drivers send it, or NaN. */
+function quickInstant(text: string): number {
+  const [zone, sign = '+', hours = 0, minutes = 0] = /Z$|([+-])(0\d|1[0-5])(?::([0-5]\d))?$/.exec(text.slice(-6)) ?? []
+  if (zone === undefined) return Number.NaN
+  const offset = (Number(hours) * 60 + Number(minutes)) * 60e6
+  return quickTimestamp(text.slice(0, -zone.length)) - (sign === '-' ? -offset : offset)
+}
+
 function digits(text: string, start: number, end: number): number {
   let value = 0
   for (let i = start; i < end; i++) {
@@ -198,6 +206,8 @@ export class TimestampType extends BaseType {
       const own = this.#zoned ? quick - zoneOf(context.timeZone).offsetOfLocal(unixSecondsOf(quick)) * 1e6 : quick
       return typmod < 0 ? own : roundMicros(own, typmod)
     }
+    const instant = this.#zoned ? quickInstant(text) : Number.NaN
+    if (!Number.isNaN(instant)) return typmod < 0 ? instant : roundMicros(instant, typmod)
     const title = this.#zoned ? 'timestamp with time zone' : 'timestamp'
     const value = reading(text, title, (): Micros => {
       const parsed = parseDateTime(text, context.dateOrder)

@@ -1,7 +1,7 @@
 /**
  * json, which keeps its text as written, and jsonb, which keeps the document.
  *
- * A jsonb is stored and sent as a version byte (1) and its text.
+ * A jsonb is sent as a version byte (1) and its text. Rows hold that, or the binary form of stored-jsonb.ts.
  * Not here: operators and functions (functions/json*.ts).
  */
 
@@ -14,6 +14,7 @@ import { TextType } from '../string/text.ts'
 import type { TypeContext } from '../type.ts'
 import { checkJson, parseJson } from './json-parser.ts'
 import { compareJsonb, encodeJsonbKey, formatJsonb, type Jsonb, jsonbKey, skipJsonbKey } from './jsonb.ts'
+import { binaryVersion, readStoredJsonb, writeJsonbText, writeStoredJsonb } from './stored-jsonb.ts'
 
 export class JsonType extends TextType {
   override get ordered(): boolean {
@@ -45,10 +46,20 @@ export class JsonbType extends BaseType {
 
   encode(value: Jsonb, out: ByteWriter): void {
     out.u8(1)
-    out.utf8(formatJsonb(value))
+    writeJsonbText(value, out)
+  }
+
+  override writeText(value: Jsonb, out: ByteWriter): void {
+    writeJsonbText(value, out)
+  }
+
+  override store(value: Jsonb, out: ByteWriter): void {
+    out.u8(binaryVersion)
+    writeStoredJsonb(value, out)
   }
 
   decode(bytes: Uint8Array, start: number, end: number, client?: TypeContext): Jsonb {
+    if (bytes[start] === binaryVersion && client === undefined) return readStoredJsonb(bytes, start + 1, end)
     if (bytes[start] !== 1) {
       throw new DbError('invalid_binary_representation', `unsupported jsonb version number ${bytes[start]}`)
     }

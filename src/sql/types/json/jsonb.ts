@@ -33,13 +33,26 @@ export function compareKeys(a: string, b: string): number {
 }
 
 export class JsonObject {
-  readonly keys: readonly string[]
-  readonly values: readonly Jsonb[]
+  protected decodedKeys: readonly string[]
+  protected decodedValues: readonly Jsonb[]
 
   /** Keys must be ordered and distinct; `objectOf` takes them as they come. */
   constructor(keys: readonly string[], values: readonly Jsonb[]) {
-    this.keys = keys
-    this.values = values
+    this.decodedKeys = keys
+    this.decodedValues = values
+  }
+
+  get size(): number {
+    return this.decodedKeys.length
+  }
+
+  /** Of a stored object (stored-jsonb.ts), `keys` and `values` decode all members. `size`, `indexOf` and `get` do not. */
+  get keys(): readonly string[] {
+    return this.decodedKeys
+  }
+
+  get values(): readonly Jsonb[] {
+    return this.decodedValues
   }
 
   /** The position of a key, or -1. */

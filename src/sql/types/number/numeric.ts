@@ -296,6 +296,7 @@ export function floor(a: Numeric): Numeric {
 export function trimScale(a: Numeric): Numeric {
   if (!isFiniteNumeric(a) || a.scale === 0) return a
   if (a.coefficient === 0) return numericZero
+  if (typeof a.coefficient === 'number' && a.coefficient % 10 !== 0) return a
   const zeros = Math.min(a.scale, /0*$/.exec(digitsOf(a))![0].length)
   return zeros === 0 ? a : truncate(a, a.scale - zeros)
 }

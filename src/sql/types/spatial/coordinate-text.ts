@@ -1,4 +1,5 @@
 /** Coordinates as WKT and GeoJSON write them. */
+import type { Geometry } from './geometry.ts'
 
 /** Rounds the shortest decimal form to `digits` places, half to even. Very small and large values get an exponent. */
 export function formatCoordinate(value: number, digits: number): string {
@@ -28,9 +29,21 @@ function shifted(significand: string, exponent: number, places: number): string 
   return `${kept.slice(0, point)}.${kept.slice(point)}`.replace(/\.?0*$/, '')
 }
 
-export function formatPositions(xy: readonly number[], digits: number, separator: string): string[] {
+/** @param shown how many coordinates beyond x and y to write at most */
+export function formatPositions(
+  { xy, zm }: Pick<Geometry, 'xy' | 'zm'>,
+  digits: number,
+  separator: string,
+  shown = 2,
+): string[] {
+  const count = (2 * zm.length) / xy.length
   const positions: string[] = []
-  for (let i = 0; i < xy.length; i += 2)
-    positions.push(formatCoordinate(xy[i], digits) + separator + formatCoordinate(xy[i + 1], digits))
+  for (let i = 0; i < xy.length; i += 2) {
+    let position = formatCoordinate(xy[i], digits) + separator + formatCoordinate(xy[i + 1], digits)
+    for (let k = 0; k < Math.min(count, shown); k++)
+      position += separator + formatCoordinate(zm[(i / 2) * count + k], digits)
+    positions.push(position)
+  }
+
   return positions
 }

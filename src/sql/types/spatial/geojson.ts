@@ -3,11 +3,11 @@ import { DbError } from '../../../base/index.ts'
 import { formatPositions } from './coordinate-text.ts'
 import {
   checkedSrid,
-  extraDimensions,
   fromCoordinates,
   fromParts,
   type Geometry,
   GeometryBudget,
+  hasZ,
   Kind,
   kindNames,
   maxPoints,
@@ -31,7 +31,7 @@ function positionOf(value: unknown, budget: GeometryBudget): number[] {
   const position = listOf(value, 'a position')
   if (position.length < 2 || !position.every((n) => typeof n === 'number'))
     throw malformed('a position must have two numbers', 'Write it as [longitude, latitude].')
-  if (position.length > 2) throw extraDimensions()
+  if (position.length > 3) throw malformed('a position has more than three numbers')
   budget.addPoints(1)
   return position
 }
@@ -39,10 +39,18 @@ function positionOf(value: unknown, budget: GeometryBudget): number[] {
 function shapeOf(kind: number, value: unknown, budget: GeometryBudget, depth: number): Geometry {
   budget.addPart(depth)
   const items = listOf(value, `the coordinates of a ${kindNames[kind]}`)
-  if (kind === Kind.point) return fromCoordinates(kind, items.length === 0 ? [] : positionOf(items, budget))
-  if (kind === Kind.lineString) {
-    const xy = items.flatMap((item) => positionOf(item, budget))
-    return fromCoordinates(kind, xy)
+  if (kind < Kind.polygon) {
+    const positions = (kind === Kind.point && items.length > 0 ? [items] : items).map((item) =>
+      positionOf(item, budget),
+    )
+    const z = positions.flatMap((position) => position.slice(2))
+    return fromCoordinates(
+      kind,
+      positions.flatMap((position) => position.slice(0, 2)),
+      0,
+      z.length > 0 ? hasZ : 0,
+      z,
+    )
   }
   const member = kind === Kind.polygon ? Kind.lineString : kind - multiOffset
   const parts = items.map((item) => shapeOf(member, item, budget, depth))
@@ -89,9 +97,10 @@ export function parseGeoJson(text: string): Geometry {
 
 /** An SRID of 0 leaves out `crs`. */
 export function formatGeoJson(geometry: Geometry, digits: number, srid: number): string {
-  const coordinates = ({ kind, xy, parts }: Geometry): string => {
+  const coordinates = (shape: Geometry): string => {
+    const { kind, parts } = shape
     if (kind >= Kind.polygon) return `[${parts.map(coordinates).join(',')}]`
-    const positions = formatPositions(xy, digits, ',')
+    const positions = formatPositions(shape, digits, ',', shape.dimensions & hasZ ? 1 : 0)
     return `[${kind === Kind.point ? positions.join() : positions.map((position) => `[${position}]`).join(',')}]`
   }
   const crs = srid === 0 ? '' : `"crs":{"type":"name","properties":{"name":"EPSG:${srid}"}},`

@@ -1,7 +1,7 @@
 /**
  * The types `geometry` and `geography`. Their text output is EWKB in hexadecimal, and their binary form is EWKB.
  *
- *   typmod   SRID << 8 │ type code << 2, as PostGIS's clients expect; 0 in either part means any
+ *   typmod   SRID << 8 │ type code << 2 │ Z << 1 │ M, as PostGIS's clients expect; an SRID or type code of 0 means any
  */
 import { DbError } from '../../../base/index.ts'
 import type { ByteWriter } from '../../../encoding/index.ts'
@@ -11,7 +11,7 @@ import { geographyOid } from '../oids.ts'
 import { parseHex } from '../string/bytea.ts'
 import type { TypeContext } from '../type.ts'
 import { parseGeoJson } from './geojson.ts'
-import { checkedSrid, extraDimensions, type Geometry, invalidGeometry, kindNames, wgs84 } from './geometry.ts'
+import { checkedSrid, dimensionSuffixes, type Geometry, invalidGeometry, kindNames, wgs84 } from './geometry.ts'
 import { readStoredWkb, readWkb, wkbOf, writeWkb } from './wkb.ts'
 import { parseWkt } from './wkt.ts'
 
@@ -26,14 +26,16 @@ export function geometryTypmod(type: number, modifiers: readonly string[]): numb
     throw new DbError('invalid_parameter_value', `invalid geometry type modifier: ${modifiers.join(', ')}`, {
       hint: `Name one of ${kindNames.join(', ')}, and optionally an SRID: (Point, 4326).`,
     })
-  if (name.length > kindNames[kind].length) throw extraDimensions()
+  const dimensions = dimensionSuffixes.indexOf(name.slice(kindNames[kind].length).toUpperCase() as never)
   const srid = checkedSrid(Number(sridText))
-  return ((type === geographyOid ? geographySrid(srid) : srid) << 8) | (kind << 2)
+  return ((type === geographyOid ? geographySrid(srid) : srid) << 8) | (kind << 2) | dimensions
 }
 
 export function formatGeometryTypmod(typmod: number): string {
   const srid = sridOfTypmod(typmod)
-  return typmod <= 0 ? '' : `(${kindNames[kindOfTypmod(typmod)]}${srid === 0 ? '' : `,${srid}`})`
+  return typmod <= 0
+    ? ''
+    : `(${kindNames[kindOfTypmod(typmod)]}${dimensionSuffixes[typmod & 3]}${srid === 0 ? '' : `,${srid}`})`
 }
 
 function geographySrid(srid: number): number {
@@ -74,13 +76,18 @@ export function parseGeometry(text: string): Geometry {
   return hex[1] === undefined ? geometry : geometry.withSrid(checkedSrid(Number(hex[1])))
 }
 
+/** Nodes of the previous release cannot read Z and M. */
+export function requireReadable(value: Geometry, context: TypeContext | undefined): void {
+  if (value.dimensions !== 0) context?.requireFinalized?.('a geometry with Z or M coordinates')
+}
+
 export class GeometryType extends BaseType {
   constructor(facts: TypeFacts) {
     super(facts, 'bytes')
   }
 
-  parse(text: string, typmod: number): Geometry {
-    return this.coerce(this.#checked(parseGeometry(text)), typmod)
+  parse(text: string, typmod: number, context?: TypeContext): Geometry {
+    return this.coerce(this.#checked(parseGeometry(text), context), typmod)
   }
 
   format(value: Geometry): string {
@@ -92,10 +99,11 @@ export class GeometryType extends BaseType {
   }
 
   decode(bytes: Uint8Array, start: number, end: number, client?: TypeContext): Geometry {
-    return client === undefined ? readStoredWkb(bytes, start, end) : this.#checked(readWkb(bytes, start, end))
+    return client === undefined ? readStoredWkb(bytes, start, end) : this.#checked(readWkb(bytes, start, end), client)
   }
 
-  #checked(value: Geometry): Geometry {
+  #checked(value: Geometry, context: TypeContext | undefined): Geometry {
+    requireReadable(value, context)
     return this.oid === geographyOid ? toGeography(value) : value
   }
 
@@ -116,6 +124,18 @@ export class GeometryType extends BaseType {
         'invalid_parameter_value',
         `Geometry type (${kindNames[value.kind]}) does not match column type (${kindNames[kind]})`,
       )
+    const differing = typmod > 0 ? (typmod & 3) ^ value.dimensions : 0
+    if (differing !== 0) {
+      const axis = differing === 1 ? 1 : 2
+      const [has, lacks] = value.dimensions & axis ? ['Geometry', 'column'] : ['Column', 'geometry']
+      throw new DbError(
+        'invalid_parameter_value',
+        `${has} has ${dimensionSuffixes[axis]} dimension but ${lacks} does not`,
+        {
+          hint: 'Declare the column as in geometry(PointZ), or use ST_Force2D.',
+        },
+      )
+    }
     return srid === 0 ? value : value.withSrid(srid)
   }
 

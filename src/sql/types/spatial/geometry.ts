@@ -1,4 +1,4 @@
-/** The value of `geometry` and `geography`: a two-dimensional OGC Simple Feature with its SRID. Values are immutable. */
+/** The value of `geometry` and `geography`: an OGC Simple Feature with its SRID. Z and M are stored, and computations ignore them. Values are immutable. */
 import { DbError } from '../../../base/index.ts'
 
 /** The type codes of WKB. */
@@ -41,6 +41,13 @@ export interface Box {
 
 export const none: readonly never[] = []
 
+/** The bits of `Geometry.dimensions`, as in a typmod. */
+export const hasZ = 2
+export const hasM = 1
+export const dimensionSuffixes = ['', 'M', 'Z', 'ZM'] as const
+/** The number of coordinates that a vertex has beyond x and y. */
+export const extraCount = (dimensions: number): number => (dimensions >> 1) + (dimensions & hasM)
+
 export class Geometry {
   readonly kind: number
   /** 0 is unknown. Only the outermost geometry's SRID counts. */
@@ -49,10 +56,22 @@ export class Geometry {
   readonly xy: readonly number[]
   /** The rings of a polygon as line strings, the shell first, or the members of a collection. */
   readonly parts: readonly Geometry[]
+  readonly dimensions: number
+  /** For each vertex of `xy`: z, then m, as far as `dimensions` has them. */
+  readonly zm: readonly number[]
   #box: Box | undefined
 
   /** Does not validate: see `fromCoordinates` and `fromParts`. */
-  constructor(kind: number, srid: number, xy: readonly number[], parts: readonly Geometry[]) {
+  constructor(
+    kind: number,
+    srid: number,
+    xy: readonly number[],
+    parts: readonly Geometry[],
+    dimensions = 0,
+    zm: readonly number[] = none,
+  ) {
+    this.dimensions = dimensions
+    this.zm = zm
     this.kind = kind
     this.srid = srid
     this.xy = xy
@@ -94,7 +113,26 @@ export class Geometry {
   }
 
   withSrid(srid: number): Geometry {
-    return srid === this.srid ? this : new Geometry(this.kind, srid, this.xy, this.parts)
+    return srid === this.srid ? this : new Geometry(this.kind, srid, this.xy, this.parts, this.dimensions, this.zm)
+  }
+
+  /** Returns a vertex of a point or a line string. */
+  vertex(index: number, srid: number): Geometry {
+    const count = extraCount(this.dimensions)
+    const zm = this.zm.slice(count * index, count * (index + 1))
+    return new Geometry(Kind.point, srid, this.xy.slice(2 * index, 2 * index + 2), none, this.dimensions, zm)
+  }
+
+  /** Returns a copy without Z and M. */
+  flat(): Geometry {
+    return this.dimensions === 0
+      ? this
+      : new Geometry(
+          this.kind,
+          this.srid,
+          this.xy,
+          this.parts.map((part) => part.flat()),
+        )
   }
 
   /** Returns a copy with each vertex moved. */
@@ -103,7 +141,7 @@ export class Geometry {
     for (let i = 0; i < this.xy.length; i += 2) xy.push(...move(this.xy[i], this.xy[i + 1]))
     requireFinite(xy)
     const parts = this.parts.map((part) => part.mapped(srid, move))
-    return new Geometry(this.kind, srid, xy, parts)
+    return new Geometry(this.kind, srid, xy, parts, this.dimensions, this.zm)
   }
 }
 
@@ -111,10 +149,8 @@ export function invalidGeometry(cause: string, hint?: string): DbError {
   return new DbError('invalid_parameter_value', `invalid geometry: ${cause}`, { hint })
 }
 
-export function extraDimensions(): DbError {
-  return new DbError('feature_not_supported', 'geometries with Z or M coordinates are not supported', {
-    hint: 'Keep two coordinates per point, and store the others in their own columns.',
-  })
+export function mixedDimensions(): DbError {
+  return invalidGeometry('its points have different numbers of coordinates', 'Give all of them Z, or use ST_Force2D.')
 }
 
 export function checkedSrid(srid: number): number {
@@ -134,15 +170,24 @@ function requireFinite(xy: readonly number[]): void {
 }
 
 /** Returns a validated point or line string. */
-export function fromCoordinates(kind: number, xy: readonly number[], srid = 0): Geometry {
+export function fromCoordinates(
+  kind: number,
+  xy: readonly number[],
+  srid = 0,
+  dimensions = 0,
+  zm: readonly number[] = none,
+): Geometry {
   requireFinite(xy)
+  if (2 * zm.length !== xy.length * extraCount(dimensions)) throw mixedDimensions()
   if (kind === Kind.point && xy.length > 2) throw invalidGeometry('a point has more than one position')
   if (kind === Kind.lineString && xy.length === 2) throw invalidGeometry('a line string needs at least 2 points')
-  return new Geometry(kind, srid, xy, none)
+  return new Geometry(kind, srid, xy, none, dimensions, zm)
 }
 
 /** Returns a validated polygon or collection. Self-intersections are left to the functions that they would mislead. */
-export function fromParts(kind: number, parts: readonly Geometry[], srid = 0): Geometry {
+export function fromParts(kind: number, parts: readonly Geometry[], srid = 0, declared = 0): Geometry {
+  const dimensions = parts.reduce((all, part) => all | part.dimensions, declared)
+  if (parts.some((part) => part.dimensions !== dimensions && !part.isEmpty)) throw mixedDimensions()
   const member = kind === Kind.polygon ? Kind.lineString : kind - multiOffset
   for (const { kind: found, xy } of kind === Kind.collection ? none : parts) {
     if (found !== member) throw invalidGeometry(`a ${kindNames[kind]} cannot contain a ${kindNames[found]}`)
@@ -151,7 +196,26 @@ export function fromParts(kind: number, parts: readonly Geometry[], srid = 0): G
     if (xy[0] !== xy.at(-2) || xy[1] !== xy.at(-1))
       throw invalidGeometry('a ring is not closed', 'Repeat the first point at the end.')
   }
-  return new Geometry(kind, srid, none, parts)
+  return new Geometry(
+    kind,
+    srid,
+    none,
+    parts.map((part) => asEmpty(part, dimensions)),
+    dimensions,
+  )
+}
+
+/** An empty part takes the dimensions of the whole. */
+function asEmpty(part: Geometry, dimensions: number): Geometry {
+  return part.dimensions === dimensions
+    ? part
+    : new Geometry(
+        part.kind,
+        part.srid,
+        none,
+        part.parts.map((inner) => asEmpty(inner, dimensions)),
+        dimensions,
+      )
 }
 
 export function emptyGeometry(kind: number, srid = 0): Geometry {

@@ -4,22 +4,28 @@
  *   geometry   byte order u8 │ type u32 │ SRID u32, if the type has bit 29 │ body
  *   body       point: x f64 │ y f64, both NaN if empty          line string: count u32 │ points
  *              polygon: count u32 │ line string bodies          collection: count u32 │ geometries
+ *
+ * Bits 31 and 30 of the type add z and m to each point. ISO WKB adds 1000 and 2000 to the type instead.
  */
 import { DbError } from '../../../base/index.ts'
 import { ByteWriter } from '../../../encoding/index.ts'
 import {
   checkedSrid,
-  extraDimensions,
+  extraCount,
   fromCoordinates,
   fromParts,
   Geometry,
   GeometryBudget,
+  hasM,
+  hasZ,
   Kind,
   none,
 } from './geometry.ts'
 
 const sridFlag = 0x2000_0000
-const dimensionFlags = 0xc000_0000
+const dimensionShift = 30
+/** By the thousands of an ISO type code. The mapping is its own inverse. */
+const isoDimensions = [0, hasZ, hasM, hasZ | hasM]
 const pointBytes = 16
 
 function malformed(cause: string): DbError {
@@ -52,37 +58,34 @@ class WkbReader {
     if (order > 1) throw malformed(`the byte order mark is ${order}`)
     this.#little = order === 1
     const type = this.#u32()
-    const kind = type & 0x1fff_ffff
-    // ISO WKB adds 1000, 2000 or 3000 for Z and M.
-    if ((type & dimensionFlags) !== 0 || (kind > 1000 && kind < 4000)) throw extraDimensions()
+    const code = type & 0x1fff_ffff
+    const kind = code < 4000 ? code % 1000 : code
+    const dimensions = (type >>> dimensionShift) | isoDimensions[Math.floor(code / 1000)]
     if (kind < Kind.point || kind > Kind.collection) throw malformed(`geometry type ${kind} is not supported`)
     if (multi && kind > Kind.polygon) throw malformed('a multi-geometry contains a collection')
     const srid = (type & sridFlag) === 0 ? 0 : checkedSrid(this.#u32() | 0)
-    if (kind === Kind.point) {
-      const xy = this.#positions(1)
-      return fromCoordinates(kind, xy.every(Number.isNaN) ? none : xy, srid)
-    }
-    if (kind === Kind.lineString) return this.#line(srid)
+    if (kind < Kind.polygon) return this.#path(kind, srid, dimensions)
     const parts: Geometry[] = []
     for (let count = this.#u32(); count > 0; count--) {
       if (kind === Kind.polygon) {
         this.#budget.addPart(depth)
-        parts.push(this.#line(0))
+        parts.push(this.#path(Kind.lineString, 0, dimensions))
       } else parts.push(kind === Kind.collection ? this.#geometry(depth + 1) : this.#geometry(depth, true))
     }
-    return fromParts(kind, parts, srid)
+    return fromParts(kind, parts, srid, dimensions)
   }
 
-  #line(srid: number): Geometry {
-    return fromCoordinates(Kind.lineString, this.#positions(this.#u32()), srid)
-  }
-
-  #positions(count: number): number[] {
-    const start = this.#advance(count * pointBytes)
+  #path(kind: number, srid: number, dimensions: number): Geometry {
+    const count = kind === Kind.point ? 1 : this.#u32()
+    const width = 2 + extraCount(dimensions)
+    const start = this.#advance(count * 8 * width)
     this.#budget.addPoints(count)
     const xy: number[] = []
-    for (let at = start; at < this.#at; at += 8) xy.push(this.#view.getFloat64(at, this.#little))
-    return xy
+    const zm: number[] = []
+    for (let i = 0; i < count * width; i++)
+      (i % width < 2 ? xy : zm).push(this.#view.getFloat64(start + 8 * i, this.#little))
+    const isEmpty = kind === Kind.point && xy.every(Number.isNaN)
+    return fromCoordinates(kind, isEmpty ? none : xy, srid, dimensions, isEmpty ? none : zm)
   }
 
   #u32(): number {
@@ -104,9 +107,9 @@ export function readWkb(bytes: Uint8Array, start = 0, end = bytes.length): Geome
 const scratch = new Uint8Array(pointBytes)
 const scratchView = new DataView(scratch.buffer)
 
-/** Reads the output of `writeWkb`. Points, which most rows hold, skip the reader. */
+/** Reads the output of `writeWkb`. Two-dimensional points, which most rows hold, skip the reader. */
 export function readStoredWkb(bytes: Uint8Array, start: number, end: number): Geometry {
-  if (bytes[start + 1] !== Kind.point) return readWkb(bytes, start, end)
+  if (bytes[start + 1] !== Kind.point || bytes[start + 4] >= 0x40) return readWkb(bytes, start, end)
   const srid = bytes[start + 4] === 0 ? 0 : bytes[start + 5] | (bytes[start + 6] << 8) | (bytes[start + 7] << 16)
   for (let i = 0; i < pointBytes; i++) scratch[i] = bytes[end - pointBytes + i]
   const x = scratchView.getFloat64(0, true)
@@ -118,35 +121,43 @@ function writeU32(value: number, out: ByteWriter): void {
   out.length = out.buffer.writeUInt32LE(value, out.length)
 }
 
-function writePositions(xy: readonly number[], out: ByteWriter): void {
-  out.reserve(8 * xy.length)
-  for (let i = 0; i < xy.length; i++) out.length = out.buffer.writeDoubleLE(xy[i], out.length)
+function writePositions({ xy, zm }: Pick<Geometry, 'xy' | 'zm'>, out: ByteWriter): void {
+  const count = (2 * zm.length) / xy.length
+  out.reserve(8 * (xy.length + zm.length))
+  for (let i = 0, k = 0; i < xy.length; i++) {
+    out.length = out.buffer.writeDoubleLE(xy[i], out.length)
+    if (i % 2 === 1) for (const end = k + count; k < end; k++) out.length = out.buffer.writeDoubleLE(zm[k], out.length)
+  }
 }
 
-function writeLine({ xy }: Geometry, out: ByteWriter): void {
-  writeU32(xy.length / 2, out)
-  writePositions(xy, out)
+function writeLine(line: Geometry, out: ByteWriter): void {
+  writeU32(line.xy.length / 2, out)
+  writePositions(line, out)
 }
 
-const emptyPoint = [Number.NaN, Number.NaN]
+const emptyPoints = [0, 1, 2].map((length) => ({
+  xy: [Number.NaN, Number.NaN],
+  zm: new Array(length).fill(Number.NaN),
+}))
 
-/** An SRID of 0 gives plain WKB. */
-export function writeWkb(geometry: Geometry, srid: number, out: ByteWriter): void {
-  const { kind, xy, parts } = geometry
+/** An SRID of 0 is left out. `iso` marks Z and M as ISO WKB does. */
+export function writeWkb(geometry: Geometry, srid: number, out: ByteWriter, iso = false): void {
+  const { kind, xy, parts, dimensions } = geometry
   out.u8(1)
-  writeU32(srid === 0 ? kind : kind | sridFlag, out)
+  const type = iso ? kind + 1000 * isoDimensions[dimensions] : kind | (dimensions << dimensionShift)
+  writeU32((srid === 0 ? type : type | sridFlag) >>> 0, out)
   if (srid !== 0) writeU32(srid, out)
-  if (kind === Kind.point) writePositions(xy.length === 0 ? emptyPoint : xy, out)
+  if (kind === Kind.point) writePositions(xy.length === 0 ? emptyPoints[extraCount(dimensions)] : geometry, out)
   else if (kind === Kind.lineString) writeLine(geometry, out)
   else writeU32(parts.length, out)
   for (const part of parts) {
     if (kind === Kind.polygon) writeLine(part, out)
-    else writeWkb(part, 0, out)
+    else writeWkb(part, 0, out, iso)
   }
 }
 
-export function wkbOf(geometry: Geometry, srid = geometry.srid): Buffer {
+export function wkbOf(geometry: Geometry, srid = geometry.srid, iso = false): Buffer {
   const out = new ByteWriter(32)
-  writeWkb(geometry, srid, out)
+  writeWkb(geometry, srid, out, iso)
   return out.bytes
 }

@@ -3,14 +3,17 @@ import { DbError } from '../../../base/index.ts'
 import { formatPositions } from './coordinate-text.ts'
 import {
   checkedSrid,
-  emptyGeometry,
-  extraDimensions,
+  dimensionSuffixes,
+  extraCount,
   fromCoordinates,
   fromParts,
   type Geometry,
   GeometryBudget,
+  hasM,
+  hasZ,
   Kind,
   kindNames,
+  mixedDimensions,
   multiOffset,
 } from './geometry.ts'
 
@@ -24,6 +27,8 @@ class WktReader {
   readonly #text: string
   readonly #budget = new GeometryBudget()
   #at = 0
+  /** Set by the first Z or M after a tag, or else by the first position. */
+  #dimensions: number | undefined
 
   constructor(text: string) {
     this.#text = text
@@ -42,7 +47,10 @@ class WktReader {
     const kind = tags.indexOf(tag.replace(/Z?M?$/, ''))
     if (kind < Kind.point) throw this.#expected(`one of ${tags.slice(1).join(', ')}`)
     this.#at += tag.length
-    if (tag !== tags[kind] || /^(Z|M|ZM)$/.test(this.#peekWord())) throw extraDimensions()
+    const suffix =
+      tag.slice(tags[kind].length) || (/^(Z|M|ZM)$/.test(this.#peekWord()) ? this.#match(word)![0].toUpperCase() : '')
+    const dimensions = dimensionSuffixes.indexOf(suffix as never)
+    if (dimensions > 0 && (this.#dimensions ??= dimensions) !== dimensions) throw mixedDimensions()
     return this.#body(kind, depth)
   }
 
@@ -50,36 +58,45 @@ class WktReader {
     this.#budget.addPart(depth)
     if (this.#peekWord() === 'EMPTY') {
       this.#at += 'EMPTY'.length
-      return emptyGeometry(kind)
+      return kind < Kind.polygon ? this.#path(kind, [], []) : fromParts(kind, [], 0, this.#dimensions)
     }
     if (!this.#take('(')) throw this.#expected('"(" or EMPTY')
     const xy: number[] = []
+    const zm: number[] = []
     const parts: Geometry[] = []
     do {
-      if (kind < Kind.polygon) this.#position(xy)
+      if (kind < Kind.polygon) this.#position(xy, zm)
       else parts.push(this.#member(kind, depth))
     } while (this.#take(','))
     if (!this.#take(')')) throw this.#expected('"," or ")"')
-    return kind < Kind.polygon ? fromCoordinates(kind, xy) : fromParts(kind, parts)
+    return kind < Kind.polygon ? this.#path(kind, xy, zm) : fromParts(kind, parts)
+  }
+
+  #path(kind: number, xy: number[], zm: number[]): Geometry {
+    return fromCoordinates(kind, xy, 0, this.#dimensions, zm)
   }
 
   #member(parent: number, depth: number): Geometry {
     if (parent === Kind.collection) return this.#tagged(depth + 1)
     // The points of a MULTIPOINT may go without parentheses.
     if (parent === Kind.multiPoint && this.#peekWord() === '' && this.#text[this.#at] !== '(')
-      return fromCoordinates(Kind.point, this.#position([]))
+      return this.#path(Kind.point, ...this.#position([], []))
     return this.#body(parent === Kind.polygon ? Kind.lineString : parent - multiOffset, depth)
   }
 
-  #position(xy: number[]): number[] {
+  #position(xy: number[], zm: number[]): [xy: number[], zm: number[]] {
     this.#budget.addPoints(1)
     for (let axis = 0; axis < 2; axis++) {
       const number = this.#match(decimal)
       if (number === null) throw this.#expected('a number')
       xy.push(Number(number[0]))
     }
-    if (this.#match(decimal) !== null) throw extraDimensions()
-    return xy
+    let count = 0
+    for (let number: RegExpExecArray | null; count < 2 && (number = this.#match(decimal)) !== null; count++)
+      zm.push(Number(number[0]))
+    this.#dimensions ??= [0, hasZ, hasZ | hasM][count]
+    if (count !== extraCount(this.#dimensions)) throw mixedDimensions()
+    return [xy, zm]
   }
 
   #skipSpace(): void {
@@ -125,9 +142,16 @@ export function parseWkt(text: string): Geometry {
 
 /** The extended form has the SRID, and no parentheses around the points of a MULTIPOINT. */
 export function formatWkt(geometry: Geometry, digits: number, extended: boolean): string {
-  const tagged = (g: Geometry): string => `${tags[g.kind]}${body(g).replace(/^EMPTY/, ' EMPTY')}`
-  const body = ({ kind, xy, parts }: Geometry): string => {
-    if (xy.length > 0) return `(${formatPositions(xy, digits, ' ').join(',')})`
+  const suffix = extended
+    ? geometry.dimensions === hasM
+      ? 'M'
+      : ''
+    : dimensionSuffixes[geometry.dimensions].replace(/.+/, ' $& ')
+  const tagged = (g: Geometry): string =>
+    `${tags[g.kind]}${suffix}${body(g).replace(/^EMPTY/, suffix.endsWith(' ') ? 'EMPTY' : ' EMPTY')}`
+  const body = (g: Geometry): string => {
+    const { kind, xy, parts } = g
+    if (xy.length > 0) return `(${formatPositions(g, digits, ' ').join(',')})`
     if (parts.length === 0) return 'EMPTY'
     const members = parts.map(kind === Kind.collection ? tagged : body).join(',')
     return `(${extended && kind === Kind.multiPoint ? members.replace(/[()]/g, '') : members})`

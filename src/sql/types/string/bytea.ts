@@ -3,11 +3,13 @@
  *
  * Not here: functions of bytes (functions/string/bytea.ts).
  */
+
 import { compareBytes, DbError } from '../../../base/index.ts'
 import type { ByteWriter } from '../../../encoding/index.ts'
 import { BaseType, invalidSyntax, type TypeFacts } from '../base-type.ts'
 import { keyBytes, skipKeyBytes } from '../key-encoding.ts'
 import type { TypeContext } from '../type.ts'
+import type { ValueSlice } from '../value-slice.ts'
 
 /** Decodes hexadecimal digits; blanks between pairs are allowed. */
 export function parseHex(text: string): Uint8Array {
@@ -133,7 +135,8 @@ export class UuidType extends BaseType {
     return value
   }
 
-  encode(value: string, out: ByteWriter): void {
+  encode(value: string | ValueSlice, out: ByteWriter): void {
+    if (typeof value !== 'string') return out.range(value.bytes, value.start, value.end)
     out.reserve(16)
     for (let i = 0; i < 36; i += 2) {
       if (value.charCodeAt(i) === 0x2d) i++
@@ -143,14 +146,19 @@ export class UuidType extends BaseType {
 
   decode(bytes: Uint8Array, start: number, end: number): string {
     if (end - start !== 16) throw new DbError('protocol_violation', 'insufficient data left in message')
-    return formatUuid(Buffer.prototype.hexSlice.call(bytes, start, end))
+    const codes = uuidText
+    for (let i = 0; i < 16; i++) {
+      codes[uuidPlaces[i]] = hexCodes[bytes[start + i] >> 4]
+      codes[uuidPlaces[i] + 1] = hexCodes[bytes[start + i] & 15]
+    }
+    return Buffer.prototype.latin1Slice.call(codes, 0, 36)
   }
 
   override compare(a: string, b: string): number {
     return a < b ? -1 : a > b ? 1 : 0
   }
 
-  override encodeKey(value: string, out: ByteWriter): void {
+  override encodeKey(value: string | ValueSlice, out: ByteWriter): void {
     this.encode(value, out)
   }
 
@@ -158,6 +166,11 @@ export class UuidType extends BaseType {
     return start + 16
   }
 }
+
+/** A decoded UUID is put together here, so that it is one flat string: concatenated ones are slow to hash and compare. */
+const uuidText = new Uint8Array(36).fill(0x2d)
+const uuidPlaces = Uint8Array.of(0, 2, 4, 6, 9, 11, 14, 16, 19, 21, 24, 26, 28, 30, 32, 34)
+const hexCodes = Uint8Array.from('0123456789abcdef', (digit) => digit.charCodeAt(0))
 
 /** Puts the hyphens into 32 hexadecimal digits. */
 export function formatUuid(hex: string): string {

@@ -11,22 +11,9 @@ import type { ByteWriter } from '../../../encoding/index.ts'
 import { BaseType, type TypeFacts } from '../base-type.ts'
 import { keyText, skipKeyText } from '../key-encoding.ts'
 import type { TypeContext } from '../type.ts'
+import type { ValueSlice } from '../value-slice.ts'
 import { decodeText } from './client-text.ts'
 import { codePointLength, compareText, decodeUtf8, slicePoints, utf8Length } from './code-points.ts'
-
-/**
- * ASCII text where it lies, for loads that only pass it on to rows: no string is made of it. It takes the place of a value
- * only as far as `encode`.
- */
-export class TextSlice {
-  bytes: Buffer = Buffer.alloc(0)
-  start = 0
-  end = 0
-
-  toString(): string {
-    return this.bytes.toString('latin1', this.start, this.end)
-  }
-}
 
 export class TextType extends BaseType {
   constructor(facts: TypeFacts) {
@@ -45,7 +32,7 @@ export class TextType extends BaseType {
     out.utf8(value)
   }
 
-  encode(value: string | TextSlice, out: ByteWriter): void {
+  encode(value: string | ValueSlice, out: ByteWriter): void {
     if (typeof value === 'string') out.utf8(value)
     else out.range(value.bytes, value.start, value.end)
   }
@@ -67,8 +54,10 @@ export class TextType extends BaseType {
     return compareText(a, b)
   }
 
-  override encodeKey(value: string, out: ByteWriter): void {
-    keyText(value, out)
+  override encodeKey(value: string | ValueSlice, out: ByteWriter): void {
+    if (typeof value === 'string') return keyText(value, out)
+    out.range(value.bytes, value.start, value.end)
+    out.u8(0)
   }
 
   override skipKey(bytes: Uint8Array, start: number): number {

@@ -1,0 +1,65 @@
+/**
+ * The INCLUDE columns of a B-tree entry, which precede the row key suffix in its value.
+ *
+ *   0xfe │ u16 length of the cells │ cells │ suffix            cell   u16 length, or 0xffff for NULL │ value
+ *
+ * No suffix begins with 0xfe. An entry without the columns is complete too: a scan then fetches its row.
+ */
+import type { ByteWriter } from '../../encoding/index.ts'
+import type { Type, Value } from '../types/type.ts'
+
+const mark = 0xfe
+const headerBytes = 3
+const nullLength = 0xffff
+/** Longer columns are left out of the entry. */
+const maxCellBytes = 2048
+
+export function hasIncluded(bytes: Uint8Array, valueStart: number): boolean {
+  return bytes[valueStart] === mark
+}
+
+/** Returns the position of the row key suffix in an index entry's value. */
+export function suffixStart(bytes: Uint8Array, valueStart: number): number {
+  if (bytes[valueStart] !== mark) return valueStart
+  return valueStart + headerBytes + ((bytes[valueStart + 1] << 8) | bytes[valueStart + 2])
+}
+
+/** Writes the part before the suffix into an empty writer. @param columns attribute numbers */
+export function writeIncluded(
+  columns: readonly number[],
+  types: readonly Type[],
+  row: readonly Value[],
+  out: ByteWriter,
+): void {
+  out.u8(mark)
+  out.u16(0)
+  for (const column of columns) {
+    const value = row[column - 1]
+    const at = out.length
+    out.u16(nullLength)
+    if (value === null || value === undefined) continue
+    types[column - 1].store(value, out)
+    if (out.length > maxCellBytes) {
+      out.reset()
+      return
+    }
+    out.buffer.writeUInt16BE(out.length - at - 2, at)
+  }
+  out.buffer.writeUInt16BE(out.length - headerBytes, 1)
+}
+
+/** Decodes the cells into their registers. It skips those whose register is -1. */
+export function readIncluded(
+  cells: readonly { readonly type: Type; readonly register: number }[],
+  r: Value[],
+  bytes: Uint8Array,
+  valueStart: number,
+): void {
+  for (let i = 0, at = valueStart + headerBytes; i < cells.length; i++) {
+    const { type, register } = cells[i]
+    const length = (bytes[at] << 8) | bytes[at + 1]
+    at += 2
+    if (register >= 0) r[register] = length === nullLength ? null : type.decode(bytes, at, at + length)
+    if (length !== nullLength) at += length
+  }
+}

@@ -1,0 +1,106 @@
+/** Writes the tuples of one table, and the values that they keep out of line (../large-values.ts reads them). */
+import { assert, ROW } from '../../../base/index.ts'
+import {
+  ByteWriter,
+  columnStart,
+  layoutMask,
+  OutOfLine,
+  outOfLineValues,
+  replaceValues,
+  valueKey,
+} from '../../../encoding/index.ts'
+import { maxKeyBytes } from '../../../storage/index.ts'
+import type { Value } from '../../types/type.ts'
+import type { Execution } from '../execution.ts'
+import { isDry } from '../speculation.ts'
+import type { TableAccess } from '../tables.ts'
+import { latest } from './row-locks.ts'
+import type { Writing } from './row-writer.ts'
+
+/** A longer value is stored out of line. */
+export const maxInlineBytes = 8 * 1024
+
+/** The format that a table method's rows have. Those that leave the cluster keep format 1. */
+export type RowFormat = 1 | 2
+
+/** A row's out-of-line values, by attribute number. */
+export type LargeValues = ReadonlyMap<number, OutOfLine>
+
+export class RowEncoder {
+  readonly #access: TableAccess
+  readonly #format: RowFormat
+  readonly #row = new ByteWriter(256)
+  readonly #packed: Value[] = []
+  /** The values that the last `encode` moved out of the tuple, by slot. They are views of `#row`. */
+  readonly #moved = new Map<number, Uint8Array>()
+  /** The tuple of the last `encode`. */
+  bytes: Uint8Array = this.#row.buffer
+  length = 0
+
+  constructor(access: TableAccess, format: RowFormat) {
+    this.#access = access
+    this.#format = format
+  }
+
+  /** Whether rows and index entries may be written in format 2. */
+  usesFormat2({ tx }: Execution): boolean {
+    return this.#format === 2 && tx.store.versionGate.finalized
+  }
+
+  /** Encodes a row. After its tuple is written, call `putMoved`. @param kept values that stay where they are */
+  encode(x: Execution, values: readonly Value[], keyLength: number, kept?: LargeValues): void {
+    const { current, descriptor, tableLayout } = this.#access
+    const columns = descriptor.layouts[current.id]
+    const packed = this.#packed
+    const row = this.#row
+    const usesFormat2 = this.usesFormat2(x)
+    for (let i = 0; i < columns.length; i++) packed[i] = kept?.has(columns[i]) ? null : values[columns[i] - 1]
+    row.reset()
+    current.write(packed, row, usesFormat2)
+    this.bytes = row.buffer
+    this.length = row.length
+    if (this.#moved.size > 0) this.#moved.clear()
+    if (row.length <= maxInlineBytes && kept === undefined) return
+    const replacements = new Map<number, OutOfLine>()
+    // Rows that a method orders or drops by a column of its own are read by that method alone.
+    const moves = usesFormat2 && descriptor.relkind === 'r' && tableLayout === undefined && keyLength + 3 <= maxKeyBytes
+    for (const [position, number] of columns.entries()) {
+      if (current.kinds[position] !== 'bytes') continue
+      const start = columnStart(current, row.buffer, 0, current.offsets[position])
+      const end = columnStart(current, row.buffer, 0, current.offsets[position] + 1)
+      if (kept?.has(number)) replacements.set(position, kept.get(number)!)
+      else if (moves && end - start > maxInlineBytes) {
+        replacements.set(position, new OutOfLine(number, end - start))
+        this.#moved.set(number, row.buffer.subarray(start, end))
+      }
+    }
+    if (replacements.size === 0) return
+    this.bytes = replaceValues(current, row.buffer, 0, replacements)
+    this.length = this.bytes.length
+  }
+
+  putMoved(x: Execution, key: Uint8Array): void {
+    if (this.#moved.size > 0) for (const [slot, bytes] of this.#moved) x.tx.put(valueKey(key, slot), bytes)
+  }
+
+  /**
+   * Deletes the out-of-line values of a locked row, except those that its next version shares, which it returns.
+   * @param isUnchanged asks about an attribute number
+   */
+  *release(x: Execution, key: Uint8Array, isUnchanged?: (column: number) => boolean): Writing<LargeValues> {
+    const access = this.#access
+    const kept = new Map<number, OutOfLine>()
+    if ((yield* latest(x, key)) !== ROW) {
+      assert(isDry(x), 'a locked row exists')
+      return kept
+    }
+    const { slab, valueStart } = x.tx.found
+    const layout = access.layout(slab.view.getUint16(valueStart) & layoutMask)
+    for (const [position, value] of outOfLineValues(layout, slab.bytes, valueStart)) {
+      const column = access.descriptor.layouts[layout.id][position]
+      if (access.positions[column - 1] >= 0 && isUnchanged?.(column)) kept.set(column, value)
+      else x.tx.delete(valueKey(key, value.slot))
+    }
+    return kept
+  }
+}

@@ -1,0 +1,11 @@
+/** Tells the engine about the next row keys of a scan a group at a time, so that their cache misses overlap. */
+import type { Execution } from '../execution.ts'
+
+export const groupKeys = 32
+/** A smaller group costs more than it saves. */
+const minKeys = 6
+
+export function prefetchGroup({ tx }: Execution, keys: readonly Uint8Array[], from: number, count: number): void {
+  if (count - from >= minKeys && !tx.batch?.remote)
+    tx.store.engine.prefetch?.(keys, from, Math.min(count, from + groupKeys))
+}

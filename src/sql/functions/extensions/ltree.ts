@@ -1,0 +1,161 @@
+/** The functions and operators of the ltree extension. */
+
+import { charge, DbError } from '../../../base/index.ts'
+import type { SqlArray } from '../../types/container/array.ts'
+import {
+  checkedPath,
+  comparePaths,
+  type LabelPattern,
+  type LabelSearch,
+  labelsOf,
+  type PathItem,
+  parseLabelSearch,
+  parsePathPattern,
+} from '../../types/extensions/ltree.ts'
+import type { Value } from '../../types/type.ts'
+import { family } from '../comparisons.ts'
+import type { FunctionCode } from '../function.ts'
+
+/** A statement usually tests many paths against one pattern. */
+function remembering<T>(parse: (text: string) => T): (text: string) => T {
+  let last: { text: string; parsed: T } | undefined
+  return (text) => {
+    if (last?.text !== text) last = { text, parsed: parse(text) }
+    return last.parsed
+  }
+}
+
+const patternOf = remembering<readonly PathItem[]>(parsePathPattern)
+const searchOf = remembering(parseLabelSearch)
+
+function matchesLabel({ text, flags }: LabelPattern, label: string): boolean {
+  charge(1 + (flags.includes('%') ? text.length * label.length : 0))
+  const [wanted, found] = flags.includes('@') ? [text.toLowerCase(), label.toLowerCase()] : [text, label]
+  const fits = (word: string, part: string): boolean => (flags.includes('*') ? word.startsWith(part) : word === part)
+  if (!flags.includes('%')) return fits(found, wanted)
+  return wanted.split('_').every((part) => part === '' || found.split('_').some((word) => fits(word, part)))
+}
+
+/** Tracks every position that the items so far can reach, so no pattern backtracks. */
+function matchesPattern(path: string, pattern: string): boolean {
+  charge(path.length + pattern.length)
+  const labels = labelsOf(path)
+  let reached = new Set([0])
+  for (const { alternatives, negated, least, most } of patternOf(pattern)) {
+    const next = new Set<number>()
+    for (const start of reached)
+      for (let at = start; at - start <= most; at++) {
+        charge(1)
+        if (at - start >= least) next.add(at)
+        if (at === labels.length) break
+        if (alternatives.length > 0 && alternatives.some((one) => matchesLabel(one, labels[at])) === negated) break
+      }
+    reached = next
+  }
+  return reached.has(labels.length)
+}
+
+function matchesSearch(path: string, text: string): boolean {
+  charge(path.length + text.length)
+  const labels = labelsOf(path)
+  const holds = (search: LabelSearch): boolean => {
+    if (!('operator' in search)) return labels.some((label) => matchesLabel(search, label))
+    return search.operator === '|'
+      ? search.operands.some(holds)
+      : search.operands.every(holds) === (search.operator === '&')
+  }
+  return holds(searchOf(text))
+}
+
+function itemsOf({ items }: SqlArray): readonly string[] {
+  if (items.includes(null)) throw new DbError('null_value_not_allowed', 'array must not contain nulls')
+  return items
+}
+
+const isAncestor = (a: string, b: string): boolean => a === '' || a === b || (b.startsWith(a) && b[a.length] === '.')
+const isDescendant = (a: string, b: string): boolean => isAncestor(b, a)
+const matchesAny = (path: string, patterns: SqlArray): boolean =>
+  itemsOf(patterns).some((one) => matchesPattern(path, one))
+const join = (a: string, b: string): string => checkedPath(a === '' || b === '' ? a + b : `${a}.${b}`)
+
+function slice(path: string, start: number, end: number): string {
+  const labels = labelsOf(path)
+  if (start < 0 || start >= labels.length || start > end)
+    throw new DbError('invalid_parameter_value', 'invalid positions')
+  return labels.slice(start, end).join('.')
+}
+
+function subpath(path: string, offset: number, length: unknown): string {
+  const count = labelsOf(path).length
+  let start = offset < 0 ? count + offset : offset
+  if (start < 0) start += count
+  return slice(path, start, typeof length !== 'number' ? count : length < 0 ? count + length : start + length)
+}
+
+function indexOf(path: string, part: string, offset: unknown): number {
+  const [labels, wanted] = [labelsOf(path), labelsOf(part)]
+  const start = typeof offset !== 'number' ? 0 : offset < 0 ? labels.length + offset : offset
+  charge(labels.length * wanted.length)
+  return wanted.length === 0
+    ? -1
+    : labels.findIndex((_, at) => at >= start && wanted.every((label, i) => labels[at + i] === label))
+}
+
+/** The longest path that is a proper ancestor of all. */
+function commonAncestor(paths: readonly string[]): string | null {
+  if (paths.length === 0 || paths.includes('')) return null
+  const parents = paths.map((path) => labelsOf(path).slice(0, -1))
+  const differs = parents[0].findIndex((label, i) => parents.some((other) => other[i] !== label))
+  return parents[0].slice(0, differs < 0 ? undefined : differs).join('.')
+}
+
+type Test = (path: string, other: Value) => boolean
+const inArray =
+  (test: Test): FunctionCode =>
+  (paths: SqlArray, other) =>
+    itemsOf(paths).some((path) => test(path, other))
+const firstOf =
+  (test: Test): FunctionCode =>
+  (paths: SqlArray, other) =>
+    itemsOf(paths).find((path) => test(path, other)) ?? null
+const swapped =
+  (code: FunctionCode): FunctionCode =>
+  (a, b) =>
+    code(b, a)
+
+export const ltreeCode: Record<string, FunctionCode> = {
+  ...family('ltree_', comparePaths),
+  ltree_isparent: isAncestor,
+  ltree_risparent: isDescendant,
+  ltq_regex: matchesPattern,
+  ltq_rregex: swapped(matchesPattern),
+  lt_q_regex: matchesAny,
+  lt_q_rregex: swapped(matchesAny),
+  ltxtq_exec: matchesSearch,
+  ltxtq_rexec: swapped(matchesSearch),
+  _ltree_isparent: inArray(isAncestor),
+  _ltree_r_isparent: swapped(inArray(isAncestor)),
+  _ltree_risparent: inArray(isDescendant),
+  _ltree_r_risparent: swapped(inArray(isDescendant)),
+  _ltq_regex: inArray(matchesPattern),
+  _ltq_rregex: swapped(inArray(matchesPattern)),
+  _lt_q_regex: inArray(matchesAny),
+  _lt_q_rregex: swapped(inArray(matchesAny)),
+  _ltxtq_exec: inArray(matchesSearch),
+  _ltxtq_rexec: swapped(inArray(matchesSearch)),
+  _ltree_extract_isparent: firstOf(isAncestor),
+  _ltree_extract_risparent: firstOf(isDescendant),
+  _ltq_extract_regex: firstOf(matchesPattern),
+  _ltxtq_extract_exec: firstOf(matchesSearch),
+  ltree_addltree: join,
+  ltree_addtext: join,
+  ltree_textadd: join,
+  ltree_index: indexOf,
+  ltree2text: (path: string) => path,
+  text2ltree: checkedPath,
+  nlevel: (path: string) => labelsOf(path).length,
+  subltree: slice,
+  subpath,
+  lca: (...args: unknown[]) => commonAncestor(args.slice(0, -1) as string[]),
+  _lca: (paths: SqlArray) => commonAncestor(itemsOf(paths)),
+}

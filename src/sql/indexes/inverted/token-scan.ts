@@ -1,0 +1,90 @@
+/** The keys of the rows that a search finds in an inverted index, in key order. */
+import { END, ROW, type Step, WAIT, YIELD } from '../../../base/index.ts'
+import { ByteWriter } from '../../../encoding/index.ts'
+import { prefixEnd, type Span } from '../../../storage/index.ts'
+import type { Execution, NodeDescription } from '../../execute/execution.ts'
+import { fetchWanted } from '../../execute/prefetch.ts'
+import { KeyScan, keyScanDescription } from '../../execute/scan/key-scan.ts'
+import type { IndexAccess } from '../../execute/tables.ts'
+import { Intersection, KeptSuffix, maxBatch, type Postings, PrefixPostings, TokenPostings, Union } from './postings.ts'
+import type { TokenQuery, TokenSearch } from './token-query.ts'
+
+export class TokenScan extends KeyScan {
+  /** Whether the rows so far satisfy the condition without a recheck. */
+  isExact = false
+  readonly #index: IndexAccess
+  readonly #search: (x: Execution) => TokenSearch
+  readonly #text: string
+  readonly #target = new KeptSuffix()
+  #postings: Postings | undefined
+  #firstBatch = 0
+
+  constructor(index: IndexAccess, search: (x: Execution) => TokenSearch, text: string) {
+    super()
+    this.#index = index
+    this.#search = search
+    this.#text = text
+  }
+
+  open(x: Execution): void {
+    x.session.requireFilled(this.#index.descriptor)
+    this.close(x)
+    this.#target.end = 0
+  }
+
+  next(x: Execution): Step {
+    if (this.#postings === undefined && this.#start(x) === WAIT) return WAIT
+    const postings = this.#postings!
+    if (x.tick()) return YIELD
+    const step = postings.advance(x, this.#target)
+    if (step !== ROW) return step
+    this.#target.setAfter(postings)
+    this.bytes = postings.bytes
+    this.start = postings.start
+    this.end = postings.end
+    return ROW
+  }
+
+  /** The first entries of all tokens are requested from other nodes together. */
+  #start(x: Execution): Step {
+    const { query, isExact } = this.#search(x)
+    const spans: Span[] = []
+    this.isExact = isExact
+    this.#firstBatch = Math.min(maxBatch, Math.max(16, x.tx.batch?.remote ? this.rowGoal : 0))
+    this.#postings = this.#postingsOf(query, spans, () => (this.isExact = false))
+    const { batch } = x.tx
+    if (!batch?.remote || spans.length < 2) return END
+    return spans.filter((span) => batch.wantScan(span, false, this.#firstBatch)).length > 0 ? fetchWanted(x) : END
+  }
+
+  #postingsOf(query: TokenQuery, spans: Span[], onDrop: (() => void) | undefined): Postings {
+    if (query.kind === 'any') return new Union(query.parts.map((part) => this.#postingsOf(part, spans, onDrop)))
+    if (query.kind === 'all') {
+      const lists = query.parts.map((part) => this.#postingsOf(part, spans, onDrop))
+      return new Intersection(
+        lists,
+        query.without.map((part) => this.#postingsOf(part, spans, undefined)),
+        onDrop,
+        onDrop !== undefined && !this.isExact,
+      )
+    }
+    const key = new ByteWriter(32)
+    this.#index.codec.start(key)
+    this.#index.codec.write(0, query.token, key)
+    // A text's key ends with a zero byte.
+    const start = query.kind === 'prefix' ? key.copy().subarray(0, -1) : key.copy()
+    const span = { start, end: prefixEnd(start) }
+    if (query.kind === 'prefix') return new PrefixPostings(span)
+    spans.push(span)
+    return new TokenPostings(span, this.#firstBatch)
+  }
+
+  close(x: Execution): void {
+    this.#postings?.close(x)
+    this.#postings = undefined
+  }
+
+  describe(): NodeDescription {
+    return keyScanDescription(this.#index.descriptor.name, this.#text)
+  }
+}

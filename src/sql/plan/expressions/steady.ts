@@ -1,0 +1,38 @@
+/**
+ * Subexpressions that do not depend on the row are computed once in an execution: `to_tsquery($1)`, `now() - $2`. They are
+ * made of parameters and constants by built-in functions that are immutable or stable.
+ */
+import { functionRow } from '../../bind/calls.ts'
+import type { Expr } from '../../query.ts'
+import { firstUserOid } from '../../types/oids.ts'
+import type { PlanScope } from '../scope.ts'
+import type { Node } from './compile.ts'
+import { isFixed, isImmutable, withCaseValue } from './constant-folding.ts'
+
+export function isSteady(scope: PlanScope, expr: Expr, parts: readonly Node[]): boolean {
+  // Without FROM there is one row, and PL/pgSQL evaluates such expressions again with other parameters.
+  if (!scope.builder.runsWhole || (scope.query.entries.length === 0 && scope.parent === undefined)) return false
+  if (!parts.every((part) => part.steady || part.constant !== undefined)) return false
+  if (expr.kind === 'arraycoerce') {
+    const type = scope.builder.context.types.types.type(expr.arg.type).element
+    return type !== 0 && isFixed(scope, withCaseValue(expr.each, { kind: 'param', number: 1, type, typmod: -1 }))
+  }
+  if (expr.kind !== 'func') return expr.kind === 'sqlvalue' || expr.kind === 'viatext' || isImmutable(scope, expr)
+  return expr.func < firstUserOid && functionRow(scope.builder.context, expr.func)?.volatility !== 'v'
+}
+
+/** Registers start as undefined in each execution. */
+export function oncePerExecution({ builder }: PlanScope, node: Node): Node {
+  if (node.missing) return node
+  const register = builder.allocate()
+  const compute = node.eval
+  return {
+    steady: true,
+    eval: (x) => {
+      // The value of a stable function may depend on a setting.
+      if (builder.running !== x || builder.changesSettings) return compute(x)
+      if (x.r[register] === undefined) x.r[register] = compute(x)
+      return x.r[register]
+    },
+  }
+}

@@ -1,0 +1,140 @@
+/** Functions that monitors and migration tools call: log positions, snapshots, ages and the control file. */
+import { createHash } from 'node:crypto'
+import { DbError } from '../../../base/index.ts'
+import { factsOf } from '../../catalog/facts.ts'
+import { systemRelation, systemRelationNamed } from '../../catalog/system-schema.ts'
+import { registerCode, registerSetCode } from '../../functions/registry.ts'
+import type { WorkerContext } from '../../session/contexts.ts'
+import { sessionOf } from '../../session/session-lookup.ts'
+import { microsTo2000 } from '../../session/type-context.ts'
+import { canonical } from '../../types/base-type.ts'
+import type { SqlArray } from '../../types/container/array.ts'
+import { SqlRecord } from '../../types/container/record.ts'
+import { builtinType } from '../../types/registry.ts'
+import type { TypeContext, Value } from '../../types/type.ts'
+import { sessionFunction } from './session-functions.ts'
+
+type Lsn = number | bigint
+const numericOid = 1700
+
+/** Set-returning functions that PostgreSQL's views are built on. Here they read the view's columns of the same names. */
+const viewsByFunction: Readonly<Record<string, string>> = {
+  show_all_settings: 'pg_settings',
+  pg_lock_status: 'pg_locks',
+  pg_prepared_xact: 'pg_prepared_xacts',
+  pg_prepared_statement: 'pg_prepared_statements',
+  pg_cursor: 'pg_cursors',
+  pg_timezone_names: 'pg_timezone_names',
+  pg_timezone_abbrevs: 'pg_timezone_abbrevs',
+  pg_available_extensions: 'pg_available_extensions',
+  pg_available_extension_versions: 'pg_available_extension_versions',
+  pg_get_replication_slots: 'pg_replication_slots',
+}
+
+/** Returns a maker of the function's result row, in which absent columns are NULL. */
+function recordOf(source: string): (cell: (name: string) => Value) => SqlRecord {
+  const fact = factsOf('pg_proc').find(({ prosrc }) => prosrc === source)!
+  const names = fact.proargnames!.split(' ')
+  const types = fact.proallargtypes!.split(' ').map((oid) => builtinType(Number(oid)))
+  return (cell) =>
+    new SqlRecord(
+      types,
+      names.map((name) => cell(name) ?? null),
+      names,
+    )
+}
+
+function viewFunctions(): void {
+  for (const [source, view] of Object.entries(viewsByFunction))
+    registerSetCode(source, (_site, context) => {
+      const record = recordOf(source)
+      const { descriptor, rows } = systemRelation(systemRelationNamed(11, view)!.oid)!
+      const names = descriptor.columns.map(({ name }) => name)
+      return () => rows!(sessionOf(context)).map((row) => record((name) => row[names.indexOf(name)]))
+    })
+}
+
+function logPositions(): void {
+  const numeric = (value: bigint, context: TypeContext): Value =>
+    builtinType(numericOid).parse(String(value), -1, context)
+  const lsnOf = (start: Lsn, offset: Value, sign: bigint, context: TypeContext): Lsn => {
+    const type = builtinType(numericOid)
+    const text = type.format(type.coerce(offset, (1000 << 16) + 4, true), context)
+    const lsn = /^-?\d+$/.test(text) ? BigInt(start) + sign * BigInt(text) : -1n
+    if (BigInt.asUintN(64, lsn) !== lsn) throw new DbError('invalid_parameter_value', 'pg_lsn out of range')
+    return canonical(lsn)
+  }
+  for (const source of ['pg_wal_lsn_diff', 'pg_lsn_mi'])
+    registerCode(source, () => (a: Lsn, b: Lsn, context: TypeContext) => numeric(BigInt(a) - BigInt(b), context))
+  registerCode('pg_lsn_pli', () => (lsn: Lsn, offset: Value, context: TypeContext) => lsnOf(lsn, offset, 1n, context))
+  registerCode('pg_lsn_mii', () => (lsn: Lsn, offset: Value, context: TypeContext) => lsnOf(lsn, offset, -1n, context))
+  // There are no WAL files.
+  for (const source of ['pg_ls_waldir', 'pg_ls_archive_statusdir']) registerSetCode(source, () => () => [])
+  for (const source of ['pg_current_logfile', 'pg_current_logfile_1arg']) registerCode(source, () => () => null)
+  sessionFunction('pg_is_wal_replay_paused', ({ database }) => {
+    if (database.inRecovery) return false
+    throw new DbError('object_not_in_prerequisite_state', 'recovery is not in progress')
+  })
+}
+
+function snapshots(): void {
+  const parse = (snapshot: string): bigint[] =>
+    snapshot
+      .split(/[:,]/)
+      .filter(Boolean)
+      .map((part) => {
+        if (/^\d{1,20}$/.test(part) && snapshot.split(':').length === 3) return BigInt(part)
+        throw new DbError('invalid_text_representation', `invalid input syntax for type pg_snapshot: "${snapshot}"`)
+      })
+  registerCode('pg_snapshot_xmin', () => (snapshot: string) => canonical(parse(snapshot)[0] ?? 0n))
+  registerCode('pg_snapshot_xmax', () => (snapshot: string) => canonical(parse(snapshot)[1] ?? 0n))
+  registerSetCode('pg_snapshot_xip', () => (snapshot: string) => parse(snapshot).slice(2).map(canonical))
+  // Transaction ids never wrap around, so nothing ages towards a freeze.
+  for (const source of ['xid_age', 'mxid_age']) registerCode(source, () => () => 0)
+}
+
+/** The splitmix32 sequence, as fractions of 1. */
+function seeded(seed: number): () => number {
+  let state = createHash('sha1').update(String(seed)).digest().readInt32BE()
+  return () => {
+    state = (state + 0x9e37_79b9) | 0
+    const a = Math.imul(state ^ (state >>> 16), 0x21f0_aaad)
+    const b = Math.imul(a ^ (a >>> 15), 0x735a_2d97)
+    return ((b ^ (b >>> 15)) >>> 0) / 2 ** 32
+  }
+}
+
+/** RFC 9562, with the fraction of the millisecond in the first 12 free bits. A session's values ascend. */
+function uuidv7(session: WorkerContext): Value {
+  const now = BigInt(Math.floor(session.types.clockMicros() + microsTo2000))
+  const last = lastTicks.get(session) ?? 0n
+  const ticks = (now * 4096n) / 1000n > last ? (now * 4096n) / 1000n : last + 1n
+  lastTicks.set(session, ticks)
+  const random = Buffer.from(session.types.randomBytes(8))
+  random[0] = 0x80 | (random[0] & 0x3f)
+  const time = ticks.toString(16).padStart(15, '0')
+  return builtinType(2950).parse(`${time.slice(0, 12)}7${time.slice(12)}${random.toString('hex')}`, -1, session.types)
+}
+const lastTicks = new WeakMap<WorkerContext, bigint>()
+
+export function registerServerFunctions(): void {
+  viewFunctions()
+  logPositions()
+  snapshots()
+  sessionFunction('uuidv7', uuidv7)
+  sessionFunction('setseed', ({ types }, seed: number) => {
+    if (!(Math.abs(seed) <= 1))
+      throw new DbError('invalid_parameter_value', `setseed parameter ${seed} is out of allowed range [-1,1]`)
+    types.random = seeded(seed)
+    return ''
+  })
+  sessionFunction('oidvectortypes', ({ types }, oids: SqlArray) =>
+    oids.items.map((oid) => types.names.display('regtype', oid)).join(', '),
+  )
+  // There is no control file. Tools read the timeline, which is always the first.
+  for (const source of ['pg_control_system', 'pg_control_checkpoint', 'pg_control_recovery', 'pg_control_init'])
+    registerCode(source, () => {
+      const record = recordOf(source)
+      return () => record((name) => (name.endsWith('timeline_id') ? 1 : null))
+    })
+}

@@ -15,7 +15,18 @@ export class UnreachableError extends Error {}
 /** Dispatches `changed` after a logout or when the session expires. */
 export const sessionEvents = new EventTarget()
 
-export async function call<T>(route: string, body: object = {}, init: RequestInit = {}): Promise<T> {
+/** Aborted by a logout, so that no poll reaches the node after its session has ended. */
+const beforeLogout = new AbortController()
+
+/** A call that a logout interrupts never settles, because the page is about to reload. */
+export function call<T>(route: string, body: object = {}, init: RequestInit = {}): Promise<T> {
+  const signal = init.signal ? AbortSignal.any([init.signal, beforeLogout.signal]) : beforeLogout.signal
+  return new Promise((resolve, reject) => {
+    post<T>(route, body, { ...init, signal }).then(resolve, (error) => beforeLogout.signal.aborted || reject(error))
+  })
+}
+
+async function post<T>(route: string, body: object, init: RequestInit): Promise<T> {
   let response: Response
   let result: T | Failure
   try {
@@ -39,8 +50,9 @@ export async function logIn(user: string, password: string, database: string): P
 }
 
 export async function logOut(): Promise<void> {
+  beforeLogout.abort()
   try {
-    await call('logout')
+    await post('logout', {}, {})
   } finally {
     localStorage.removeItem('csrfToken')
     sessionStorage.clear()

@@ -6,6 +6,7 @@ import { column, Table } from '../ui/table.tsx'
 interface Backend {
   readonly node_id: number
   readonly pid: number
+  readonly blocking_pid: number | null
   readonly [column: string]: unknown
 }
 
@@ -17,14 +18,26 @@ export function ActivityPage() {
   const run = useRun()
   const connections = useQuery<Backend>(activitySql, { everyMs: 2000 })
   const waits = useQuery<Backend>(waitsSql, { everyMs: 2000 })
-  const cancel = async ({ node_id, pid }: Backend) => {
-    const [{ found }] = await run<{ found: boolean }>('select lattice_cancel_backend($1, $2) as found', node_id, pid)
+  const signal = async (call: 'pg_cancel_backend' | 'pg_terminate_backend', pid: number) => {
+    const [{ found }] = await run<{ found: boolean }>(`select ${call}($1) as found`, pid)
     connections.reload()
     waits.reload()
     if (!found) throw new Error('The connection has already ended.')
   }
+  const endButton = (pid: number, text: string) => (
+    <Action
+      label={`${text}: process ${pid}`}
+      confirmation={`End process ${pid}? Its transaction is rolled back and its connection closed.`}
+      run={() => signal('pg_terminate_backend', pid)}
+    >
+      {text}
+    </Action>
+  )
   const cancelButton = (backend: Backend) => (
-    <Action label={`Cancel process ${backend.pid} on node ${backend.node_id}`} run={() => cancel(backend)}>
+    <Action
+      label={`Cancel process ${backend.pid} on node ${backend.node_id}`}
+      run={() => signal('pg_cancel_backend', backend.pid)}
+    >
       Cancel
     </Action>
   )
@@ -46,6 +59,10 @@ export function ActivityPage() {
           column('Its state', 'blocking_state', 'badge'),
           column('Its last statement', 'blocking_query', 'code'),
           { title: 'Action', render: cancelButton },
+          {
+            title: 'Blocker',
+            render: ({ blocking_pid }) => blocking_pid !== null && endButton(blocking_pid, 'End blocker'),
+          },
         ]}
       />
       <Table
@@ -65,6 +82,7 @@ export function ActivityPage() {
           column('Application', 'application_name'),
           column('Client', 'client'),
           { title: 'Action', render: (backend) => backend.state === 'active' && cancelButton(backend) },
+          { title: 'Connection', render: ({ pid }) => endButton(pid, 'End') },
         ]}
       />
     </>

@@ -2,12 +2,14 @@
 import type { ComponentType } from 'react'
 import { ActivityPage } from './activity.tsx'
 import { EventStoresPage } from './event-stores.tsx'
+import { ImportPage } from './import.tsx'
 import { JobsPage } from './jobs.tsx'
 import { LogsPage } from './logs.tsx'
 import { OverviewPage } from './overview.tsx'
 import { PartitionsPage } from './partitions.tsx'
 import { ProfilePage } from './profile.tsx'
 import { RingPage } from './ring.tsx'
+import { RolesPage } from './roles.tsx'
 import { SchemaPage } from './schema.tsx'
 import { SettingsPage } from './settings.tsx'
 import { SlowQueriesPage } from './slow-queries.tsx'
@@ -30,6 +32,8 @@ export const pages: readonly Page[] = [
   { group: 'Cluster', path: 'partitions', title: 'Partitions', component: PartitionsPage },
   { group: 'SQL', path: 'sql', title: 'SQL editor' },
   { group: 'SQL', path: 'schema', title: 'Schema', component: SchemaPage },
+  { group: 'SQL', path: 'import', title: 'Import', component: ImportPage },
+  { group: 'SQL', path: 'roles', title: 'Roles', component: RolesPage },
   { group: 'SQL', path: 'statements', title: 'Statements', component: StatementsPage },
   { group: 'SQL', path: 'slow-queries', title: 'Slow queries', component: SlowQueriesPage },
   { group: 'SQL', path: 'activity', title: 'Connections and locks', component: ActivityPage },

@@ -1,10 +1,11 @@
-/** The tables and views that the role can use, and the definition of one of them. */
+/** The tables and views that the role can use, and the rows and definition of one of them. */
 import { quoteName, useQuery } from '../data/query.ts'
 import { bytes, number } from '../ui/format.ts'
 import { Stats } from '../ui/indicators.tsx'
 import { Await, Empty, Panel } from '../ui/panel.tsx'
 import { editorLink, link, useRoute } from '../ui/route.ts'
 import { column, Table } from '../ui/table.tsx'
+import { TableRows } from './rows.tsx'
 
 interface Relation {
   readonly oid: number
@@ -64,6 +65,7 @@ function RelationDetail({ relation }: { relation: Relation }) {
         />
         {facts?.definition && <pre>{facts.definition}</pre>}
       </Panel>
+      {kind.endsWith('table') && <TableRows oid={relation.oid} table={`${quoteName(schema)}.${quoteName(name)}`} />}
       <Table
         title="Columns"
         pageRows={50}

@@ -15,6 +15,7 @@ interface SlowQuery {
   readonly usename: string
   readonly query: string
   readonly duration_ms: number
+  readonly lock_wait_ms: number | null
   readonly sqlstate: string | null
   readonly estimated_rows: number | null
   readonly actual_rows: number | null
@@ -30,7 +31,7 @@ interface Advice {
   readonly estimated_bytes: number
 }
 
-const slowSql = `select node_id, at, usename, query, duration_ms, sqlstate, estimated_rows, actual_rows, plan_json,
+const slowSql = `select node_id, at, usename, query, duration_ms, lock_wait_ms, sqlstate, estimated_rows, actual_rows, plan_json,
     to_json(suggestions) as suggestions
   from lattice_slow_queries where application_name is distinct from 'lattice console page' order by at desc limit 200`
 const adviceSql = `select datname, statement, slow_calls, estimated_speedup, estimated_bytes from lattice_index_advice
@@ -48,6 +49,7 @@ function Diagnosis({ entry }: { entry: SlowQuery }) {
         <Stats
           items={{
             Duration: duration(entry.duration_ms),
+            'Waiting for locks': duration(entry.lock_wait_ms ?? 0),
             'Estimated rows': estimated && number(estimated),
             'Actual rows': actual && number(actual),
             Outcome: entry.sqlstate ?? 'succeeded',
@@ -87,6 +89,7 @@ export function SlowQueriesPage() {
             ),
           },
           column('Duration', 'duration_ms', 'ms'),
+          column('Lock wait', 'lock_wait_ms', 'ms'),
           column('Suggestions', 'suggestions'),
           column('Node', 'node_id', 'id'),
           column('Role', 'usename'),

@@ -7,7 +7,7 @@ import { after, test } from 'node:test'
 import { nodeIo } from '../io/node/index.ts'
 import { readConfigFile } from '../node/config/config.ts'
 import { readKeyFile } from '../security/index.ts'
-import { statementsOf } from './migrate/migration-files.ts'
+import { readMigrations, statementsOf } from './migrate/migration-files.ts'
 
 const io = nodeIo()
 const directory = mkdtempSync(join(tmpdir(), 'lattice-edited-'))
@@ -18,14 +18,18 @@ function saved(bytes: Uint8Array): string {
   return join(directory, 'file')
 }
 
-test('an up file with a down section is rejected', () => {
-  const count = (text: string, path = '1_a.up.sql') => statementsOf({ path, text }).length
+test('a comment begins the down section of a migration', async () => {
+  const counts = async (text: string) => {
+    writeFileSync(join(directory, '1_a.up.sql'), text)
+    const [{ up, down }] = await readMigrations(directory)
+    return [statementsOf(up).length, down && statementsOf(down).length]
+  }
   const markers = ['-- migrate:down', '-- +goose Down', '-- +migrate Down notransaction', '-- Down Migration', '--Down']
   for (const marker of [...markers, '-- !Downs', '-- //@UNDO', '/* down */', '---- create above / drop below ----'])
     for (const end of ['\n', '\r\n', '\r'])
-      assert.throws(() => count(['create table a ();', marker, 'drop table a;'].join(end)), /down section/, marker)
-  assert.equal(count("-- down to business\nselect '\n-- migrate:down\n';\n-- migrate:down\n-- drop table a;"), 1)
-  assert.equal(count('-- migrate:down\ndrop table a;', '1_a.down.sql'), 1)
+      assert.deepEqual(await counts(['create table a ();', marker, 'drop table a;'].join(end)), [1, 1], marker)
+  const whole = "-- down to business\nselect '\n-- migrate:down\n';\n-- migrate:down\n-- drop table a;"
+  assert.deepEqual(await counts(whole), [1, undefined])
 })
 
 test('a configuration is read in UTF-8 and UTF-16, and rejected in other encodings', async () => {

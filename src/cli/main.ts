@@ -8,8 +8,12 @@ import { Argument, Command, CommanderError, Option } from 'commander'
 import { version } from '../base/index.ts'
 import { addBackupCommands, append, defaultUrl } from './backup/backup-commands.ts'
 import { addDiagnoseCommands } from './diagnose/diagnose-commands.ts'
+import { addImportCommand } from './import/import-commands.ts'
 import { addMigrateCommands } from './migrate/migrate-command.ts'
 import { explain } from './terminal.ts'
+
+// Node can deadlock at exit while a compiler thread waits for a garbage collection (nodejs/node#54918).
+process.on('exit', () => globalThis.gc?.())
 
 const program = new Command('lattice')
   .description('LatticeDB: a distributed, PostgreSQL-compatible database')
@@ -28,6 +32,7 @@ program
   .option('--config <file>', 'JSON configuration file; flags override it')
   .option('--init <file>', 'SQL script to run at startup if the database has no tables')
   .option('--engine <name>', 'lsm (default), sqlite, rocksdb or lmdb')
+  .option('--memory <size>', 'memory budget, such as 4GiB (default: a third of the machine or container)')
   .option('--compaction <strategy>', 'leveled (default) or size-tiered')
   .option('--key-file <file>', 'master key for encryption at rest: 32 random bytes')
   .option('--key-command <command>', 'shell command that prints the master key')
@@ -84,13 +89,14 @@ program
 program
   .command('sql')
   .description('open an SQL shell, or run SQL from -c, a file or standard input')
-  .argument('[url]', 'connection string', 'postgres://lattice@127.0.0.1:7432/lattice')
+  .argument('[target]', 'connection string or data directory', 'postgres://lattice@127.0.0.1:7432/lattice')
   .option('-c, --command <sql>', 'run SQL and exit; repeatable', (text: string, all: string[] = []) => [...all, text])
   .option('-f, --file <path>', 'run a script or plain pg_dump file and exit')
   .option('--encoding <name>', 'encoding of scripts, such as windows-1252 (default utf-8)')
   .addOption(new Option('--format <name>', 'output format').choices(['table', 'expanded', 'auto', 'csv', 'json']))
   .option('-q, --quiet', 'do not print command tags')
   .option('--continue', 'continue after an error')
+  .option('--key-file <file>', 'master key of an encrypted directory that no process holds')
   .action(async (url, options) => {
     const { runSql } = await import('./shell/sql-command.ts')
     process.exitCode = await runSql(url, options)
@@ -117,6 +123,7 @@ program
   })
 
 addDiagnoseCommands(program)
+addImportCommand(program)
 addMigrateCommands(program)
 addBackupCommands(program)
 

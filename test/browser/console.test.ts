@@ -4,7 +4,7 @@ import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, before, describe, test } from 'node:test'
-import type { Browser } from 'playwright-core'
+import type { Browser, Route } from 'playwright-core'
 import { type Client, open } from '../../src/client/index.ts'
 import { startNode } from '../cluster/node-process.ts'
 import { launch, screenshots, withoutChromium } from './chromium.ts'
@@ -187,7 +187,7 @@ describe('the web console', { skip: withoutChromium }, () => {
     const wait = tab.panel('Lock waits').getByRole('row', { name: /n = 1.*n = 0/ })
     await wait.waitFor()
     await tab.audit('lock wait')
-    await wait.getByRole('button').click()
+    await wait.getByRole('button', { name: /^Cancel/ }).click()
     await waiter
     await tab.visit('SQL editor')
     await tab.run('rollback')
@@ -264,6 +264,16 @@ describe('the web console', { skip: withoutChromium }, () => {
     await reader.titles()
     // Through a proxy, the node asks for the password.
     await reader.page.setExtraHTTPHeaders({ via: '1.1 proxy' })
+    // One poll is in flight during the logout. The node would reject it, and the browser would log an error.
+    const held = Promise.withResolvers<Route>()
+    await reader.page.route('**/_console/query', held.resolve, { times: 1 })
+    const poll = await held.promise
+    await reader.page.route('**/_console/logout', async (logout) => {
+      const response = await logout.fetch()
+      await poll.continue().catch(() => {})
+      await poll.request().response()
+      await logout.fulfill({ response })
+    })
     await reader.button('Log out').click()
     await reader.page.getByLabel('Password').fill('secret')
     await reader.page.getByLabel('Role', { exact: true }).fill('reader')

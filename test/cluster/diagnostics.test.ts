@@ -102,7 +102,7 @@ test('a killed node raises one alert at the webhook, which resolves when it retu
   signal(cluster.node(3), 'SIGKILL')
   await until('the alert', 120_000, async () => states().length > 0)
   const { stdout, stderr } = await lattice('diagnose', 'alerts')
-  assert.match(stdout, /node_down.*firing/)
+  assert.match(stdout, /node_down.*firing.*node 3 is down/)
   assert.match(stderr, /the result lacks node 3/)
   await cluster.start(3)
   await until('its end', 120_000, async () => states().length > 1)

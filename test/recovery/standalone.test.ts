@@ -147,3 +147,18 @@ test('credentials reach no view through statement texts, and a mistyped location
     await assert.rejects(db.backup('s3:/b/c'), isRedacted)
   })
 })
+
+test('a restored table keeps the order of its collation, and is refused without it', async () => {
+  const { io, run } = simIo(1)
+  await run(async () => {
+    const { db, column } = await openSimulated(io, '/data')
+    const restore = (as: string) => db.query(`select lattice_restore('s3://b/c', '{"table": "t", "as": "${as}"}')`)
+    await db.script(`create collation numbers (provider = icu, locale = 'und-u-kn-true');
+      create table t (name text collate numbers); create index on t (name); insert into t values ('n10'), ('n9')`)
+    await db.query("select lattice_backup('s3://b/c')")
+    await restore('copy')
+    assert.deepEqual(await column('select name from copy order by name'), ['n9', 'n10'])
+    await db.script('drop table t, copy; drop collation numbers')
+    await assert.rejects(restore('later'), { message: /needs collation "numbers"/ })
+  })
+})

@@ -3,6 +3,7 @@
  * is rebuilt and compared with the restored one, and each constraint is validated again. DDL does both, so that a
  * table's functions run as its owner.
  */
+
 import { crc32 } from 'node:zlib'
 import { DbError } from '../../base/index.ts'
 import type { Client } from '../../client/client.ts'
@@ -14,6 +15,7 @@ import { openDatabase } from '../../node/database.ts'
 import { restoreDirectory } from '../../node/recovery/restore.ts'
 import type { RelationDescriptor } from '../../sql/catalog/descriptors.ts'
 import { replicationOf } from '../../sql/catalog/table-traits.ts'
+import { suffixStart } from '../../sql/execute/included-columns.ts'
 import { storageSpan } from '../../sql/execute/tables.ts'
 import { type Database, superuser } from '../../sql/session/database/database.ts'
 
@@ -130,14 +132,14 @@ async function checkTable(
   })
 }
 
-/** A checksum of an index's entries that ignores its storage id. */
+/** A checksum of an index's entries that ignores its storage id, and the INCLUDE columns that older entries lack. */
 async function digest({ store }: Database, { storage }: RelationDescriptor): Promise<{ entries: number; sum: number }> {
   const found = { entries: 0, sum: 0 }
   await store.scan(storageSpan(storage), (key, value) => {
     // A key of four bytes is a schema fence.
     if (key.length === 4) return
     found.entries++
-    found.sum = crc32(value, crc32(key.subarray(4), found.sum))
+    found.sum = crc32(value.subarray(suffixStart(value, 0)), crc32(key.subarray(4), found.sum))
   })
   return found
 }

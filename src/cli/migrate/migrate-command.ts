@@ -43,16 +43,7 @@ function parseVersion(text: string): number {
 async function run({ dir, url }: Options, body: (migrator: Migrator) => Promise<void>): Promise<void> {
   const migrations = await (await import('./migration-files.ts')).readMigrations(dir)
   const { Migrator } = await import('./migrator.ts')
-  const { DbError, open } = await import('../../client/index.ts')
-  const { isConnectionString } = await import('../../client/connection/connection-string.ts')
-  const { existsSync } = await import('node:fs')
-  // A mistyped address must not become a new database.
-  if (!isConnectionString(url) && !existsSync(url)) {
-    throw new DbError('invalid_parameter_value', '--url is neither a connection string nor an existing directory', {
-      hint: `Write it as ${defaultUrl}.`,
-    })
-  }
-  const db = await open(url, { maxSessions: 1, applicationName: 'lattice migrate' })
+  const db = await (await import('../open-target.ts')).openTarget(url, 'lattice migrate')
   try {
     await body(new Migrator(db, migrations, print))
   } finally {

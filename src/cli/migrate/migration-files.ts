@@ -1,25 +1,31 @@
-/** A directory of migrations: VERSION_NAME.up.sql, each with an optional VERSION_NAME.down.sql. */
+/** A directory of migrations: VERSION_NAME.up.sql with an optional VERSION_NAME.down.sql, or VERSION_NAME.sql with both sections. */
+
 import { createHash } from 'node:crypto'
 import { mkdir, readdir, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { DbError } from '../../base/index.ts'
 import { systemError } from '../../io/node/system-error.ts'
+import { lineBreaksIn } from '../../operations/import/files/text-decoder.ts'
 import { readScript } from '../shell/script-text.ts'
 import { keywordsOf, StatementSplitter } from '../shell/splitter.ts'
 
 export interface Migration {
   readonly version: number
-  /** The file name without `.up.sql`. */
+  /** The file name without `.up.sql` or `.sql`. */
   readonly name: string
   readonly up: Script
   readonly down: Script | undefined
-  /** SHA-256 of the up file's text with LF line endings, so that a checkout on Windows matches. */
+  /** SHA-256 of the up script with LF line endings, so that a checkout on Windows matches. */
   readonly checksum: string
 }
 
 export interface Script {
   readonly path: string
   readonly text: string
+  /** The line of the file on which the text starts. */
+  readonly line: number
+  /** False if a comment asks for each statement to commit by itself. */
+  readonly transactional: boolean
 }
 
 export interface Statement {
@@ -27,13 +33,17 @@ export interface Statement {
   readonly line: number
 }
 
-const fileName = /^((\d{1,15})_.+)\.(up|down)\.sql$/
+const fileName = /^((\d{1,15})[_-].+?)(?:\.(up|down))?\.sql$/
 const transactionControl =
   /^\s*(begin|start\s+transaction|commit|end|abort|prepare\s+transaction|rollback(?!\s+(work\s+|transaction\s+)?to\b))\b/i
 
 /** The comments with which dbmate, goose, sql-migrate, node-pg-migrate, Play, MyBatis and tern begin a file's second half. */
 const downSection =
   /^[ \t]*(?:-{2,}|\/\*)[-=* \t]*(?:(?:\+?(?:migrate|goose)[: ][ \t]*|[!@+]|\/\/@)?(?:downs?|undo|rollback)(?:[ \t]+(?:migration|section|notransaction|transaction:\w+))?|create above \/ drop below)[-=*:/ \t]*$/im
+
+/** Our comment, and those of dbmate, goose and sql-migrate. */
+const noTransaction = /^[ \t]*--.*?(?:\bno[ -]?transaction|\btransaction:false)[ \t]*$/im
+const gooseNoTransaction = /^[ \t]*--[ \t]*\+goose no transaction/im
 
 function invalid(message: string, hint: string): DbError {
   return new DbError('invalid_parameter_value', message, { hint })
@@ -58,8 +68,12 @@ export async function readMigrations(directory: string): Promise<Migration[]> {
     const version = Number(digits)
     const rival = migrations.get(version)
     if (rival !== undefined) throw invalid(`${rival.up.path} and ${path} have the same version`, 'Renumber one.')
-    const up = await read(path)
-    const down = files.includes(`${name}.down.sql`) ? await read(join(directory, `${name}.down.sql`)) : undefined
+    const [up, section] = sectionsOf(await read(path))
+    const downPath = join(directory, `${name}.down.sql`)
+    const hasDownFile = files.includes(`${name}.down.sql`)
+    if (section !== undefined && hasDownFile)
+      throw invalid(`${path} has a down section, and ${downPath} exists too`, 'Keep one of them.')
+    const down = hasDownFile ? await read(downPath) : section
     const checksum = createHash('sha256').update(up.text.replace(/\r\n?/g, '\n')).digest('hex')
     migrations.set(version, { version, name, up, down, checksum })
   }
@@ -74,35 +88,68 @@ async function read(path: string): Promise<Script> {
     if (!(error instanceof DbError) || error.code !== 'character_not_in_repertoire') throw error
     throw new DbError(error.code, error.message, { hint: 'Save the migration as UTF-8 text.' })
   }
-  return { path, text }
+  return { path, text, line: 1, transactional: !noTransaction.test(commentsOf(text)) }
 }
 
-/** Throws for an empty script, for one that would end the migration's transaction, and for an up file with a down section. */
-export function statementsOf({ path, text }: Script): Statement[] {
+const leadingComments = /^(?:[\s;]|--[^\r\n]*|\/\*.*?\*\/)*/s
+
+/** Returns the text with everything blanked but the comments between statements. */
+function commentsOf(text: string): string {
+  const splitter = new StatementSplitter()
+  splitter.feed(`${text}\n`)
+  const parts: string[] = []
+  let offset = 0
+  for (let piece = splitter.take() ?? splitter.finish(); piece; piece = splitter.take() ?? splitter.finish()) {
+    const sql = piece.text.replace(leadingComments, '').trimEnd()
+    const start = offset + leadingComments.exec(text.slice(offset))![0].length
+    const end = Math.max(start, text.indexOf(sql, start)) + sql.length
+    parts.push(text.slice(offset, start), ' '.repeat(end - start))
+    offset = end
+  }
+  return parts.join('') + text.slice(offset)
+}
+
+/** Splits a file at the comment that begins its down section. */
+function sectionsOf(script: Script): [up: Script, down?: Script] {
+  const { path, text } = script
+  const comments = commentsOf(text)
+  const marker = downSection.exec(comments)
+  // Earlier releases ran and checksummed an up file whole if no statement followed the comment.
+  if (
+    marker === null ||
+    (path.endsWith('.up.sql') &&
+      leadingComments.exec(text.slice(marker.index))![0].length === text.length - marker.index)
+  )
+    return [script]
+  const section = (start: number, end: number): Script => ({
+    path,
+    text: text.slice(start, end),
+    line: 1 + lineBreaksIn(text.slice(0, start)),
+    transactional: !noTransaction.test(comments.slice(start, end)) && !gooseNoTransaction.test(comments),
+  })
+  return [section(0, marker.index), section(marker.index, text.length)]
+}
+
+/** Throws for an empty script, and for one that would begin or end a transaction. */
+export function statementsOf(script: Script): Statement[] {
+  const { path, text } = script
   const splitter = new StatementSplitter()
   splitter.feed(`${text}\n`)
   const statements: Statement[] = []
   let offset = 0
-  let line = 1
+  let { line } = script
   for (let piece = splitter.take() ?? splitter.finish(); piece; piece = splitter.take() ?? splitter.finish()) {
     const sql = piece.text.replace(/^(\s*--[^\r\n]*)*\s*/, '')
     const start = Math.max(offset, text.indexOf(piece.text, offset) + piece.text.length - sql.length)
-    line += text.slice(offset, start).match(/\r\n?|\n/g)?.length ?? 0
+    line += lineBreaksIn(text.slice(offset, start))
     offset = start
     if (piece.kind === 'command') throw invalid(`${path}, line ${line}: a backslash command is not SQL`, 'Remove it.')
-    const marker = path.endsWith('.up.sql')
-      ? downSection.exec(/^(?:\s|--[^\r\n]*|\/\*.*?\*\/)*/s.exec(piece.text)![0])
-      : null
-    if (marker !== null) {
-      const hint = `Move the statements after it to ${path.replace(/up\.sql$/, 'down.sql')}. An up file runs as a whole.`
-      throw invalid(`${path}, line ${line}: "${marker[0].trim()}" begins a down section`, hint)
-    }
     if (transactionControl.test(keywordsOf(piece.text))) {
       const hint = 'Remove BEGIN, COMMIT and ROLLBACK. Each file runs in its own transaction.'
       throw invalid(`${path}, line ${line}: a migration cannot begin or end a transaction`, hint)
     }
     statements.push({ text: sql, line })
-    line += sql.match(/\r\n?|\n/g)?.length ?? 0
+    line += lineBreaksIn(sql)
     offset += sql.length
   }
   if (statements.length === 0) throw invalid(`${path} has no statements`, 'Write its SQL. SELECT; does nothing.')

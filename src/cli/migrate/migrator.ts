@@ -1,6 +1,8 @@
 /**
  * Applies and reverts migrations. Each runs in one transaction with its row in public.lattice_migrations.
  *
+ * A script marked "no transaction" commits statement by statement, and its row last.
+ *
  * An advisory lock queues concurrent runs. If a failover loses that lock, the row's primary key still lets only one
  * transaction apply or revert a migration.
  */
@@ -10,6 +12,7 @@ import { type Migration, type Script, type Statement, statementsOf } from './mig
 
 const table = 'public.lattice_migrations'
 const lock = `pg_catalog.hashtext('${table}')`
+const reset = 'RESET SESSION AUTHORIZATION; RESET ROLE; RESET ALL'
 
 export interface MigrationStatus {
   readonly version: number
@@ -85,7 +88,9 @@ export class Migrator {
       .filter((migration) => chosen.includes(migration))
       .map(({ version, name, up, down }) => {
         if (down !== undefined) return { version, down, statements: statementsOf(down) }
-        throw new DbError('undefined_file', `${up.path} cannot be reverted`, { hint: `Write ${name}.down.sql.` })
+        throw new DbError('undefined_file', `${up.path} cannot be reverted`, {
+          hint: `Write ${name}.down.sql, or a section after "-- down".`,
+        })
       })
     for (const { version, down, statements } of steps.reverse()) {
       this.#report(`reverting with ${down.path}`)
@@ -109,7 +114,7 @@ export class Migrator {
       const message =
         state === 'edited'
           ? `${this.#migrations.get(version)!.up.path} was edited after it was applied`
-          : `${name}.up.sql was applied, but the file is missing`
+          : `${name} was applied, but its file is missing`
       const hint = 'Restore the file, and make the change in a new migration.'
       throw new DbError('object_not_in_prerequisite_state', message, { hint })
     }
@@ -117,29 +122,46 @@ export class Migrator {
   }
 
   /** @param claim changes the migration's row. If it changes none, another run has done the work. */
-  async #run({ path }: Script, statements: readonly Statement[], claim: string, values: unknown[]): Promise<void> {
+  async #run(
+    { path, transactional }: Script,
+    statements: readonly Statement[],
+    claim: string,
+    values: unknown[],
+  ): Promise<void> {
     let running: Statement | undefined
     let committing = false
     const body = async (tx: Transaction): Promise<void> => {
       committing = false
       running = undefined
       if ((await tx.query(claim, values)).rowCount === 0) return
-      for (running of statements) await tx.script(running.text)
+      if (transactional) for (running of statements) await tx.script(running.text)
       running = undefined
       // A file's SET must not reach the next file, whose effect would then depend on what else was pending.
-      await tx.script('RESET SESSION AUTHORIZATION; RESET ROLE; RESET ALL')
+      await tx.script(reset)
       committing = true
     }
-    await this.#db.transaction(body).catch((error: unknown) => {
+    const run = async (): Promise<void> => {
+      if (!transactional) {
+        for (running of statements) await this.#db.script(running.text)
+        await this.#db.script(reset)
+      }
+      await this.#db.transaction(body)
+    }
+    await run().catch((error: unknown) => {
       if (!(error instanceof DbError)) throw error
       const unknown = committing && /^(08|57P|40003)/.test(error.sqlstate)
       throw new DbError(error.code, `${path}${running === undefined ? '' : `, line ${running.line}`}: failed`, {
         detail: formatError(error, running?.text ?? '', 'ERROR', true).trimEnd(),
-        hint: unknown
-          ? 'Run lattice migrate status to see whether it committed.'
-          : 'The file was rolled back. Correct it and run the command again.',
+        hint: unknown ? 'Run lattice migrate status to see whether it committed.' : remedy(error, transactional),
         cause: error,
       })
     })
   }
+}
+
+function remedy({ code }: DbError, transactional: boolean): string {
+  if (!transactional)
+    return 'The statements before this line stay applied, and the next run repeats them. Write them with IF NOT EXISTS.'
+  if (code === 'active_sql_transaction') return 'The file was rolled back. Add the line "-- no transaction" to it.'
+  return 'The file was rolled back. Correct it and run the command again.'
 }

@@ -21,6 +21,7 @@ export interface StartOptions {
   readonly config?: string
   readonly log?: string
   readonly engine?: string
+  readonly memory?: string
   readonly compaction?: string
   readonly keyFile?: string
   readonly keyCommand?: string
@@ -49,7 +50,7 @@ export interface StartOptions {
 /** Resolves when the node has stopped. Raises what keeps it from starting. */
 export async function runStart(options: StartOptions): Promise<void> {
   const reader = nodeIo({ logLevel: 'silent' })
-  const { config: path, peerCert, peerKey, peerCa, cold, coldAfter, coldCache, ...flags } = options
+  const { config: path, peerCert, peerKey, peerCa, cold, coldAfter, coldCache, memory, ...flags } = options
   const settings = path === undefined ? {} : await readConfigFile(reader, path)
   const nested = (setting: string, given: Record<string, unknown>) => {
     const named = Object.entries(given).filter(([, value]) => value !== undefined)
@@ -57,7 +58,11 @@ export async function runStart(options: StartOptions): Promise<void> {
   }
   const certificates = nested('peerTls', { certificate: peerCert, key: peerKey, authority: peerCa })
   const tiers = nested('cold', { location: cold, afterSeconds: coldAfter, cacheBytes: coldCache })
-  const config = checkConfig({ ...settings, ...flags, ...certificates, ...tiers }, path ?? 'the command line')
+  const budget = nested('memory', { total: memory })
+  const config = checkConfig(
+    { ...settings, ...flags, ...certificates, ...tiers, ...budget },
+    path ?? 'the command line',
+  )
   if (config.processes !== undefined) {
     const { supervise } = await import('../supervisor/supervisor.ts')
     return supervise(config, stopSignal())

@@ -13,9 +13,10 @@ function literal(text: string): string {
 }
 
 /** Conditions for a pattern on a relation. Without one, what is visible and not the system's is shown. */
-function matching(pattern: string, schema = 'n.nspname', name = 'c.relname', oid = 'c.oid'): string {
+function matching(pattern: string, name = 'c.relname', visible = 'pg_table_is_visible(c.oid)'): string {
+  const schema = 'n.nspname'
   if (pattern === '') {
-    return `${schema} not in ('pg_catalog', 'information_schema') and ${schema} not like 'pg_toast%' and pg_catalog.pg_table_is_visible(${oid})`
+    return `${schema} not in ('pg_catalog', 'information_schema') and ${schema} not like 'pg_toast%' and pg_catalog.${visible}`
   }
   const dot = pattern.indexOf('.')
   const like = (column: string, part: string) => {
@@ -26,7 +27,7 @@ function matching(pattern: string, schema = 'n.nspname', name = 'c.relname', oid
       .replaceAll('?', '_')
     return `${column} like ${literal(escaped)}`
   }
-  if (dot < 0) return `${like(name, pattern)} and pg_catalog.pg_table_is_visible(${oid})`
+  if (dot < 0) return `${like(name, pattern)} and pg_catalog.${visible}`
   return `${like(schema, pattern.slice(0, dot))} and ${like(name, pattern.slice(dot + 1))}`
 }
 
@@ -58,6 +59,12 @@ export function listingQuery(command: string, pattern: string): string | undefin
         from pg_catalog.pg_class c join pg_catalog.pg_namespace n on n.oid = c.relnamespace
         join pg_catalog.pg_index i on i.indexrelid = c.oid join pg_catalog.pg_class t on t.oid = i.indrelid
         where c.relkind = 'i' and ${matching(pattern)} order by 1, 2`
+    case '\\df':
+      return `select n.nspname as "Schema", p.proname as "Name", pg_catalog.pg_get_function_result(p.oid) as "Result",
+        pg_catalog.pg_get_function_arguments(p.oid) as "Arguments",
+        case p.prokind when 'a' then 'aggregate' when 'w' then 'window' when 'p' then 'procedure' else 'function' end as "Type"
+        from pg_catalog.pg_proc p join pg_catalog.pg_namespace n on n.oid = p.pronamespace
+        where ${matching(pattern, 'p.proname', 'pg_function_is_visible(p.oid)')} order by 1, 2, 4`
     case '\\dn':
       return `select nspname as "Name", pg_catalog.pg_get_userbyid(nspowner) as "Owner" from pg_catalog.pg_namespace
         where nspname not like 'pg_%' and nspname <> 'information_schema' order by 1`

@@ -3,8 +3,10 @@
  *
  * Not here: those that look into the catalog (catalog-commands.ts).
  */
+
 import { DbError } from '../../base/index.ts'
 import { describeRelations, listingQuery } from './catalog-commands.ts'
+import { runCopy } from './copy-command.ts'
 import { Input } from './input.ts'
 import type { ExtraCommand, Runner } from './runner.ts'
 import { readScript } from './script-text.ts'
@@ -23,6 +25,7 @@ const help: readonly (readonly [name: string, argument: string, says: string])[]
   ['\\di', '[PATTERN]', 'list indexes'],
   ['\\dv', '[PATTERN]', 'list views'],
   ['\\ds', '[PATTERN]', 'list sequences'],
+  ['\\df', '[PATTERN]', 'list functions'],
   ['\\dn', '', 'list schemas'],
   ['\\dT', '', 'list types'],
   ['\\du', '', 'list roles'],
@@ -34,6 +37,7 @@ const help: readonly (readonly [name: string, argument: string, says: string])[]
   ['\\timing', '[on|off]', 'show execution times'],
   ['\\verbose', '[on|off]', 'show SQLSTATE and object names in errors'],
   ['\\i', 'FILE', 'run a file'],
+  ['\\copy', 'TABLE FROM|TO FILE', 'run COPY with a file of this machine'],
   ['\\echo', 'TEXT', 'print text'],
   ['\\encoding', '', 'show the client encoding'],
   ['\\restrict', 'KEY', 'disable backslash commands, as in a dump'],
@@ -111,6 +115,9 @@ export async function runCommand(runner: Runner, piece: Piece & { kind: 'command
       return true
     case '\\conninfo':
       screen.write(connection(runner))
+      return true
+    case '\\copy':
+      await runCopy(runner, piece.text.trim().slice(name.length), input)
       return true
     case '\\i':
       return runFile(runner, argument)

@@ -2,11 +2,16 @@
  * Decodes an SQL script. The encoding is that of a byte order mark, else the one asked for, else the one that a
  * pg_dump header declares, else UTF-8. Invalid bytes are an error, never replaced.
  */
+
 import { createReadStream } from 'node:fs'
-import { TextDecoder } from 'node:util'
 import { DbError } from '../../base/index.ts'
 import { systemError } from '../../io/node/system-error.ts'
+import { markedEncoding, StrictDecoder, type TextKind } from '../../operations/import/files/text-decoder.ts'
 
+const script: TextKind = {
+  noun: 'an SQL script',
+  binaryHint: 'Decompress a compressed file. Load a custom or tar archive of pg_dump with pg_restore.',
+}
 const declaration = /^SET client_encoding = '(\w+)';/m
 /** PostgreSQL's names that are not WHATWG labels, apart from WIN1250 and its like. */
 const labels: Readonly<Record<string, string>> = {
@@ -32,7 +37,7 @@ export async function* decodeScript(
   name: string,
   encoding?: string,
 ): AsyncIterableIterator<string> {
-  let decoder: Decoder | undefined
+  let decoder: StrictDecoder | undefined
   let head = Buffer.alloc(0)
   let rest = ''
   for await (const chunk of bytes) {
@@ -40,7 +45,7 @@ export async function* decodeScript(
     if (decoder === undefined) {
       head = Buffer.concat([head, chunk])
       if (head.length < 3) continue
-      decoder = new Decoder(name, encodingOf(head, encoding))
+      decoder = new StrictDecoder(name, encodingOf(head, encoding), script)
       // The session receives UTF-8, whatever the file held.
       text = decoder.decode(head).replace(declaration, "SET client_encoding = 'UTF8';")
     } else text = decoder.decode(chunk)
@@ -50,7 +55,7 @@ export async function* decodeScript(
     rest = end > 0 ? text.slice(end) : rest + text
   }
   if (decoder === undefined) {
-    decoder = new Decoder(name, encodingOf(head, encoding))
+    decoder = new StrictDecoder(name, encodingOf(head, encoding), script)
     rest = decoder.decode(head)
   }
   rest += decoder.decode(undefined)
@@ -58,58 +63,6 @@ export async function* decodeScript(
 }
 
 function encodingOf(head: Buffer, asked: string | undefined): string {
-  const start = head.toString('latin1', 0, 4096)
-  if (start.startsWith('\xef\xbb\xbf')) return 'utf-8'
-  if (/^(\xff\xfe|[^\0]\0)/.test(start)) return 'utf-16le'
-  if (/^(\xfe\xff|\0[^\0])/.test(start)) return 'utf-16be'
-  const name = asked ?? declaration.exec(start)?.[1] ?? 'utf-8'
+  const name = markedEncoding(head) ?? asked ?? declaration.exec(head.toString('latin1', 0, 4096))?.[1] ?? 'utf-8'
   return labels[name.toUpperCase()] ?? name.replace(/^win(?=\d)/i, 'windows-')
-}
-
-class Decoder {
-  readonly #name: string
-  readonly #strict: TextDecoder
-  /** Shows where the strict decoder failed. */
-  readonly #lenient: TextDecoder
-  #line = 1
-  #afterReturn = false
-
-  constructor(name: string, encoding: string) {
-    this.#name = name
-    try {
-      this.#strict = new TextDecoder(encoding, { fatal: true })
-    } catch {
-      throw new DbError('invalid_parameter_value', `unknown encoding "${encoding}"`, {
-        hint: 'Give --encoding a name such as utf-8, windows-1252 or shift_jis.',
-      })
-    }
-    this.#lenient = new TextDecoder(encoding)
-  }
-
-  /** `undefined` ends the input. */
-  decode(chunk: Uint8Array | undefined): string {
-    const options = { stream: chunk !== undefined }
-    const text = this.#lenient.decode(chunk, options)
-    if (text.includes('\0')) {
-      throw new DbError('character_not_in_repertoire', `${this.#name} is not an SQL script: it contains zero bytes`, {
-        hint: 'Decompress a compressed file. Load a custom or tar archive of pg_dump with pg_restore.',
-      })
-    }
-    try {
-      this.#strict.decode(chunk, options)
-    } catch {
-      this.#countLines(text.slice(0, text.indexOf('\ufffd')))
-      const problem = `invalid byte sequence for encoding "${this.#strict.encoding}"`
-      throw new DbError('character_not_in_repertoire', `${this.#name}, line ${this.#line}: ${problem}`, {
-        hint: 'Save the file as UTF-8, or name its encoding: lattice sql --encoding windows-1252',
-      })
-    }
-    this.#countLines(text)
-    return text
-  }
-
-  #countLines(text: string): void {
-    this.#line += (text.match(/\r\n?|\n/g)?.length ?? 0) - Number(this.#afterReturn && text.startsWith('\n'))
-    if (text !== '') this.#afterReturn = text.endsWith('\r')
-  }
 }

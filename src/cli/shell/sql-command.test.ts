@@ -112,3 +112,18 @@ test('COPY keeps an unterminated last row and a quoted CR, and reads standard in
     { text: 'piped' },
   ])
 })
+
+test('\\copy writes and reads a local file, and \\df lists functions', async () => {
+  const path = join(directory, "it's to.csv")
+  const file = `'${path.replace("'", "''")}'`
+  await db.script('create table copied (n int, s text); create function twice(n int) returns int return 2 * n')
+  const { stdout, stderr } = await load(
+    `\\copy (select 1, 'a from b' from generate_series(1, 2)) to ${file} csv header\n\\copy copied (n, s) from ${file} with (format csv, header);\n\\df tw*\n`,
+  )
+  assert.equal(stderr, '')
+  assert.match(stdout, /public,twice,integer,n integer,function/)
+  assert.match((await load(`\\copy copied from ${file}\n`)).stderr, /lattice import FILE/)
+  assert.match((await load(`\\copy missing to ${file}\n`)).stderr, /"missing" does not exist/)
+  assert.match((await load(`\\copy copied from ${file} csv header\n\\copy copied from nowhere\n`)).stderr, /nowhere/)
+  assert.deepEqual(await db.sql`select count(*) from copied where s = 'a from b'`, [{ count: 4 }])
+})

@@ -6,7 +6,9 @@
 import { DbError } from '../../base/index.ts'
 import { parseConnectionString, RawSession } from '../../client/index.ts'
 import { nodeIo } from '../../io/node/index.ts'
+import { isConnectionString } from '../../wire/pg-client/connection-string.ts'
 import { processScreen } from '../terminal.ts'
+import { holdDirectory } from './directory-target.ts'
 import { historyFile } from './history-file.ts'
 import { Input } from './input.ts'
 import { type ExtraCommand, Runner, type Screen } from './runner.ts'
@@ -21,15 +23,29 @@ export interface SqlOptions {
   readonly file?: string
   readonly encoding?: string
   readonly format?: TableFormat
+  readonly keyFile?: string
   readonly quiet?: boolean
   readonly continue?: boolean
 }
 
 /** Answers the exit status: 0 when every statement succeeded. Raises when it cannot connect. */
 export async function runSql(
-  url: string,
+  target: string,
   options: SqlOptions,
   commands?: ReadonlyMap<string, ExtraCommand>,
+): Promise<number> {
+  const release = isConnectionString(target) ? undefined : await holdDirectory(target, options.keyFile)
+  try {
+    return await runConnected(target, options, commands)
+  } finally {
+    await release?.()
+  }
+}
+
+async function runConnected(
+  url: string,
+  options: SqlOptions,
+  commands: ReadonlyMap<string, ExtraCommand> | undefined,
 ): Promise<number> {
   const io = nodeIo({ logLevel: 'silent' })
   const screen = processScreen()
@@ -74,7 +90,8 @@ function connector(url: string, interactive: boolean): (database?: string) => Pr
       const asked = error instanceof DbError && error.code === 'invalid_password'
       if (!asked || !interactive || password !== undefined) throw error
       const prompts = await import('@clack/prompts')
-      const answer = await prompts.password({ message: `Password for user ${parseConnectionString(url).user}` })
+      const user = isConnectionString(url) ? parseConnectionString(url).user : 'lattice'
+      const answer = await prompts.password({ message: `Password for user ${user}` })
       if (typeof answer !== 'string') throw error
       password = answer
       return RawSession.open(url, password, database)

@@ -24,7 +24,7 @@ export const consensusMethod: TableMethod = {
   visibleRows: (table, entry, builder) => notExpired(table, entry) ?? inLiveChunk(table, entry, builder),
   writer(options) {
     const { descriptor } = options.access
-    if (descriptor.timeSeries !== undefined) return new TimeSeriesWriter(options)
-    return expiryColumn(descriptor) ? new ExpiringWriter(options) : new RowWriter(options)
+    if (descriptor.timeSeries !== undefined) return new TimeSeriesWriter(options, 2)
+    return expiryColumn(descriptor) ? new ExpiringWriter(options) : new RowWriter(options, 2)
   },
 }

@@ -13,12 +13,12 @@
  * Not here: what is published (local/publishing.ts), how one change is applied (apply-change.ts).
  */
 import { type Observation, PeriodicTask } from '../../io/index.ts'
+import { applierSession } from '../../operations/apply/applier.ts'
 import type { Change } from '../../sql/catalog/catalog.ts'
 import type { RelationDescriptor } from '../../sql/catalog/descriptors.ts'
 import { storageSpan } from '../../sql/execute/tables.ts'
 import type { WorkerContext } from '../../sql/session/contexts.ts'
 import type { Database } from '../../sql/session/database/database.ts'
-import { applierSession } from '../replicate/applier.ts'
 import { TableChanges } from './apply-change.ts'
 import { applySource, entry, isBridged, positionKey, primaryColumns, put } from './bridge.ts'
 import { requireLocal } from './local-session.ts'

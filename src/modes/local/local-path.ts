@@ -7,7 +7,7 @@ import { compile, typeOf } from '../../sql/plan/expressions/compile.ts'
 import { exprText } from '../../sql/plan/expressions/expr-text.ts'
 import { type Condition, type Rel, relsOf, subset } from '../../sql/plan/joins/rel.ts'
 import { compileAll, type Path, rowCost } from '../../sql/plan/paths/access-path.ts'
-import { isColumn } from '../../sql/plan/paths/key-bounds.ts'
+import { conditionFolding, isColumn } from '../../sql/plan/paths/key-bounds.ts'
 import type { Expr } from '../../sql/query.ts'
 import type { SqlArray } from '../../sql/types/container/array.ts'
 import type { Value } from '../../sql/types/type.ts'
@@ -73,7 +73,7 @@ function lookupOf(rel: Rel, key: number, conditions: readonly Condition[]): Look
     const e = condition.expr
     const { scope } = condition
     if (condition.hasSublink || condition.volatile || (e.kind !== 'func' && e.kind !== 'anyall')) continue
-    if (e.operator === undefined || operatorByOid(e.operator)?.name !== '=') continue
+    if (e.operator === undefined || operatorByOid(e.operator)?.name !== '=' || conditionFolding(condition)) continue
     if (e.kind === 'anyall') {
       if (!e.any || e.left.type !== type || !isColumn(rel, scope, e.left, key)) continue
       if (typeOf(scope, e.right.type).element === type && !relsOf(scope, e.right).has(rel))

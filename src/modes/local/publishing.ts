@@ -1,11 +1,11 @@
 /** The publisher's sink for bridged tables: each net change becomes a row event for the outbox (local-commit.ts). */
 import { DbError } from '../../base/index.ts'
+import { drive } from '../../operations/apply/applier.ts'
 import type { Catalog } from '../../sql/catalog/catalog.ts'
 import type { Column, RelationDescriptor } from '../../sql/catalog/descriptors.ts'
 import type { Tables } from '../../sql/execute/tables.ts'
 import type { TypeContext, Value } from '../../sql/types/type.ts'
 import type { Transaction } from '../../transaction/index.ts'
-import { drive } from '../replicate/applier.ts'
 import { type ChangeSink, Publisher, writtenTables } from '../replicate/publisher.ts'
 import {
   applySource,

@@ -2,14 +2,15 @@
  * The publisher that bridges and stream tables share. At commit it derives each row's net change from the write buffer,
  * so cascades, COPY and savepoints need no hooks. A sink puts the changes in an outbox, in the same transaction.
  */
-import { ROW, type Step, WAIT, YIELD } from '../../base/index.ts'
+import { END, ROW, type Step, WAIT, YIELD } from '../../base/index.ts'
 import { copyOf } from '../../encoding/index.ts'
 import type { RelationDescriptor } from '../../sql/catalog/descriptors.ts'
+import { readFoundRow } from '../../sql/execute/large-values.ts'
 import type { Writing } from '../../sql/execute/modify/row-writer.ts'
-import type { TableAccess } from '../../sql/execute/tables.ts'
+import { rowSpan, type TableAccess } from '../../sql/execute/tables.ts'
 import type { Value } from '../../sql/types/type.ts'
 import type { Found } from '../../storage/index.ts'
-import { LockOwner, type Transaction } from '../../transaction/index.ts'
+import { LockOwner, OwnWrites, type Transaction } from '../../transaction/index.ts'
 
 const windowRows = 1024
 
@@ -50,21 +51,25 @@ export class Publisher {
   *publish(sink: ChangeSink): Writing {
     const tx = this.#tx
     const { storage } = sink.access.descriptor
-    for (const walk = tx.overlay.walk(storage); walk !== undefined && walk.id >= 0; ) {
+    const own = OwnWrites.open(tx.overlay, storage, rowSpan(sink.access.descriptor))
+    for (let more = own !== undefined; more; ) {
       const keys: Uint8Array[] = []
-      for (; walk.id >= 0 && keys.length < windowRows; walk.advance()) {
-        const [start, end] = [walk.keys.start(walk.id), walk.keys.end(walk.id)]
-        // The bare storage id is the table's fence.
-        if (end - start > 4 && tx.overlay.versionOf(storage, walk.id) >= 0)
-          keys.push(copyOf(walk.keys.bytes, start, end))
+      while (more && keys.length < windowRows) {
+        const step = own!.current()
+        more = step !== END
+        this.blocker = own
+        if (step === WAIT) yield WAIT
+        if (step !== ROW) continue
+        keys.push(copyOf(own!.slab.bytes, own!.keyStart, own!.keyEnd))
+        own!.advance()
       }
       if (this.#committed.batch?.remote) yield* this.#prefetch(keys, sink)
       for (const key of keys) {
         let step: Step
         while ((step = tx.getLatest(key)) === WAIT) yield this.#wait(tx)
-        yield* sink.change(key, step === ROW ? sink.access.readRow(tx.found) : undefined, this)
+        yield* sink.change(key, step === ROW ? yield* readFoundRow(tx, this, sink.access, key) : undefined, this)
       }
-      if (walk.id >= 0) yield YIELD
+      if (more) yield YIELD
     }
   }
 

@@ -1,5 +1,6 @@
 /** One transaction of stream replication: rows merged into any tables, and the progress that describes them. */
 import { DbError } from '../../base/index.ts'
+import { type Applier, commit, drive } from '../../operations/apply/applier.ts'
 import {
   type Progress,
   type Section,
@@ -14,7 +15,6 @@ import type { Database } from '../../sql/session/database/database.ts'
 import { asOwner, TimeLimitExceeded } from '../../sql/session/restricted.ts'
 import { lockTable } from '../../sql/session/transaction/table-locks.ts'
 import { rowExclusive, type Transaction, transact } from '../../transaction/index.ts'
-import { type Applier, commit, drive } from '../replicate/applier.ts'
 import { type Incoming, isTransient, RowMerger } from './row-merger.ts'
 import { streamSession } from './stream-session.ts'
 import { streamTable } from './stream-table.ts'

@@ -1,12 +1,12 @@
 /** Conflict resolution by a user's function, which takes and returns the table's row type or jsonb. */
 import { DbError } from '../../base/index.ts'
+import { type Applier, qualifiedName, type Values } from '../../operations/apply/applier.ts'
 import type { Row } from '../../replication/stream/index.ts'
 import type { Catalog } from '../../sql/catalog/catalog.ts'
 import type { FunctionDescriptor, RelationDescriptor } from '../../sql/catalog/descriptors.ts'
 import type { Writing } from '../../sql/execute/modify/row-writer.ts'
 import { jsonbOid } from '../../sql/types/oids.ts'
 import type { Value } from '../../sql/types/type.ts'
-import { type Applier, qualifiedName, type Values } from '../replicate/applier.ts'
 import { conflictPolicy, type StreamTable } from './stream-table.ts'
 
 /** An unqualified name is in the table's schema. Throws undefined_function or invalid_function_definition. */

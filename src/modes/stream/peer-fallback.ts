@@ -3,6 +3,7 @@
  * here or this peer is recovering. Any other scan of a recovering table waits for the recovery.
  */
 import { DbError, END, ROW, type Step, WAIT } from '../../base/index.ts'
+import { Applier, type Values } from '../../operations/apply/applier.ts'
 import { awaited } from '../../sql/execute/awaited.ts'
 import {
   type Eval,
@@ -21,7 +22,6 @@ import type { ScanRequest } from '../../sql/plan/table-planner.ts'
 import type { WorkerContext } from '../../sql/session/contexts.ts'
 import type { Value } from '../../sql/types/type.ts'
 import { rerunStatement } from '../../transaction/index.ts'
-import { Applier, type Values } from '../replicate/applier.ts'
 import { mergeRows } from './merge-function.ts'
 import { streamSession } from './stream-session.ts'
 import { streamTable } from './stream-table.ts'

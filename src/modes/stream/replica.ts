@@ -1,5 +1,6 @@
 /** The stream tables of a peer with their progress. Every change to both is one batch, committed atomically. */
 import { DbError, Mutex } from '../../base/index.ts'
+import { Applier, applierSession } from '../../operations/apply/applier.ts'
 import {
   emptyVector,
   meet,
@@ -20,7 +21,6 @@ import {
   transact,
   writeRecord,
 } from '../../transaction/index.ts'
-import { Applier, applierSession } from '../replicate/applier.ts'
 import { ApplyBatch, type BatchHost, TableFailure } from './apply-batch.ts'
 import { isTransient } from './row-merger.ts'
 import { type StreamTable, streamTable, streamTables } from './stream-table.ts'

@@ -1,5 +1,6 @@
 /** Merges row states into a table: it stores the merged versions and makes the table show the visible one. */
 import { DbError, ROW, type Step, sameBytes, WAIT } from '../../base/index.ts'
+import type { AbsentRow, Applier, Values } from '../../operations/apply/applier.ts'
 import {
   absentRow,
   emptyVector,
@@ -19,7 +20,6 @@ import { releaseSavepoint } from '../../sql/session/transaction/savepoints.ts'
 import type { Value } from '../../sql/types/type.ts'
 import { compareKeys, type Found } from '../../storage/index.ts'
 import { keyText } from '../../transaction/index.ts'
-import type { AbsentRow, Applier, Values } from '../replicate/applier.ts'
 import { foundState } from './local-writes.ts'
 import { mergeFunctionOf, mergeRows } from './merge-function.ts'
 import { type StreamTable, selectColumns, versionSpaces, withColumns } from './stream-table.ts'

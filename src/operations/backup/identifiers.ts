@@ -9,7 +9,7 @@ import { readCatalogVersions } from '../../sql/catalog/catalog-store.ts'
 import type { RelationDescriptor } from '../../sql/catalog/descriptors.ts'
 import { layoutOf } from '../../sql/catalog/table-traits.ts'
 import { highestIdBlock, sequenceKey } from '../../sql/execute/sequences.ts'
-import { storageSpan } from '../../sql/execute/tables.ts'
+import { rowSpan, storageSpan } from '../../sql/execute/tables.ts'
 import { firstUnusedOid } from '../../sql/session/database/database.ts'
 import { firstUserOid } from '../../sql/types/oids.ts'
 import { type TransactionStore, transact } from '../../transaction/index.ts'
@@ -40,7 +40,7 @@ async function lastRowId(store: TransactionStore, table: RelationDescriptor): Pr
     })
     return last
   }
-  const cursor = store.engine.cursor(storageSpan(table.storage), store.latest(), { reverse: true })
+  const cursor = store.engine.cursor(rowSpan(table), store.latest(), { reverse: true })
   try {
     let step = cursor.next(1)
     for (; step === WAIT; step = cursor.next(1)) await cursor.ready()

@@ -1,4 +1,5 @@
 /** Restores one database or table from a backup into the running cluster, under a new name, in one transaction. */
+
 import {
   collect,
   EntryReader,
@@ -12,7 +13,7 @@ import {
   sourceId,
   textRule,
 } from '../../backup/index.ts'
-import { DbError, storageIds, storageOfKey, YIELD } from '../../base/index.ts'
+import { compareBytes, DbError, largeValueMark, storageIds, storageOfKey, YIELD } from '../../base/index.ts'
 import { redactLocation } from '../../io/index.ts'
 import type { Job, JobKind } from '../../jobs/index.ts'
 import { Catalog } from '../../sql/catalog/catalog.ts'
@@ -192,21 +193,29 @@ function* copyRows(session: DdlContext, job: Job, source: RestoreSource, copy: C
     d.kind === 'relation' && hasRowIds(backup, d) ? d.storage : [],
   )
   const lastRowIds = new Map(keyless.map((storage) => [storage, 0]))
+  const highest = new Map<number, Uint8Array>()
+  const noKey = new Uint8Array(0)
   let rows = 0
   const parts = replay(source, new Set(storages.keys()), ({ key, value }) => {
     const from = storageOfKey(key)
     // A key of four bytes is a schema fence.
     if (key.length === 4) return
-    if (lastRowIds.has(from)) lastRowIds.set(from, Math.max(lastRowIds.get(from)!, rowIdOf(key)))
+    if (lastRowIds.has(from) && key[4] !== largeValueMark)
+      lastRowIds.set(from, Math.max(lastRowIds.get(from)!, rowIdOf(key)))
     const to = storages.get(from)!
     for (let i = 0; i < 4; i++) key[i] = to >>> (24 - 8 * i)
+    // The full backup comes first and in key order, so most keys are new.
+    const isNew = compareBytes(key, highest.get(to) ?? noKey) > 0
+    if (isNew) highest.set(to, Uint8Array.from(key))
     if (value === undefined) tx.delete(key)
+    else if (isNew) tx.putNew(key, key.length, value, 0, value.length)
     else tx.put(key, value)
     rows++
   })
   try {
     while (!(yield* awaited(session, parts.next())).done) {
       yield* awaited(session, job.save({ phase: 'copying rows', rows }))
+      while (tx.overlay.backlog !== undefined) yield* awaited(session, tx.overlay.backlog)
       yield YIELD
     }
   } finally {

@@ -4,6 +4,7 @@ import { usesOf } from '../../sql/bind/dependencies.ts'
 import type { Catalog, Change } from '../../sql/catalog/catalog.ts'
 import type { Descriptor, RelationDescriptor } from '../../sql/catalog/descriptors.ts'
 import { formatAcl, parseAcl } from '../../sql/catalog/privileges.ts'
+import { collationsIn } from '../../sql/ddl/collations.ts'
 import { objectsOf } from '../../sql/ddl/database/copy-database.ts'
 import { tableRestorers } from '../../sql/methods/table-restorer.ts'
 import { firstUserOid } from '../../sql/types/oids.ts'
@@ -101,9 +102,14 @@ function restoredView(backup: Catalog, now: Catalog, view: RelationDescriptor): 
 /** Rows and bound expressions name other objects by OID, so those must still be the same objects. */
 function requireDependencies(backup: Catalog, now: Catalog, relation: RelationDescriptor, own: ReadonlySet<unknown>) {
   const { relations, functions, types } = usesOf(relation, undefined)
-  const find = (catalog: Catalog, oid: number) => catalog.relation(oid) ?? catalog.type(oid) ?? catalog.function(oid)
-  const layoutOf = (catalog: Catalog, oid: number) => catalog.relation(catalog.type(oid)?.relation ?? 0)?.layouts
-  for (const oid of [...relations.keys(), ...functions, ...types, relation.ofType ?? 0]) {
+  const find = (catalog: Catalog, oid: number) =>
+    catalog.relation(oid) ?? catalog.type(oid) ?? catalog.function(oid) ?? catalog.collation(oid)
+  const layoutOf = (catalog: Catalog, oid: number) =>
+    catalog.relation(catalog.type(oid)?.relation ?? 0)?.layouts ?? [
+      catalog.collation(oid)?.locale,
+      catalog.collation(oid)?.nondeterministic,
+    ]
+  for (const oid of [...relations.keys(), ...functions, ...types, ...collationsIn(relation), relation.ofType ?? 0]) {
     const then = oid < firstUserOid || own.has(oid) ? undefined : find(backup, oid)
     if (then === undefined) continue
     if (find(now, oid)?.name === then.name && String(layoutOf(now, oid)) === String(layoutOf(backup, oid))) continue

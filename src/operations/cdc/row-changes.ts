@@ -5,7 +5,9 @@
  * Within a commit the order is: catalog, truncations, deletes, updates, inserts. A consumer with unique indexes then frees a
  * value before it is reused. update-order.ts orders the updates among themselves.
  */
+
 import { DbError, storageIds, storageOfKey, type Timestamp } from '../../base/index.ts'
+import { hasOutOfLine } from '../../encoding/index.ts'
 import type { Catalog, Change } from '../../sql/catalog/catalog.ts'
 import {
   catalogAfter,
@@ -16,11 +18,13 @@ import {
 } from '../../sql/catalog/catalog-history.ts'
 import type { PublicationAction, RelationDescriptor } from '../../sql/catalog/descriptors.ts'
 import { CatalogTypes } from '../../sql/catalog/type-lookup.ts'
+import { LargeValueReader } from '../../sql/execute/large-values.ts'
 import { storageSpan, TableAccess } from '../../sql/execute/tables.ts'
 import type { QueryContext } from '../../sql/session/contexts.ts'
 import { plainContext, type Value } from '../../sql/types/type.ts'
+import type { Span } from '../../storage/index.ts'
 import { requireOnHistory } from '../../transaction/downtimes.ts'
-import type { FeedSubscription, KeyChange } from '../../transaction/index.ts'
+import { type FeedSubscription, type KeyChange, LockOwner, rowsEnd } from '../../transaction/index.ts'
 import { UpdateOrder } from './update-order.ts'
 
 export interface RowChange {
@@ -29,6 +33,8 @@ export interface RowChange {
   /** The catalog as of the commit. */
   readonly catalog: Catalog
   readonly table: TableAccess
+  /** The row's key. Absent for a truncation. */
+  readonly key?: Uint8Array
   /** By attribute number − 1. */
   readonly row?: readonly Value[]
   readonly old?: readonly Value[]
@@ -51,11 +57,17 @@ export interface RowChangeOptions {
   readonly after: Timestamp
   /** Selects the tables to follow. */
   tables(catalog: Catalog): readonly RelationDescriptor[]
+  /** Leaves a commit's updates in key order, for a consumer without unique indexes. */
+  readonly unordered?: boolean
 }
 
 function rank({ key, value, previous }: KeyChange): number {
   if (storageOfKey(key) === storageIds.catalog) return 0
   return value === undefined ? 1 : previous === undefined ? 3 : 2
+}
+
+function hasLargeValues({ value, previous }: KeyChange): boolean {
+  return (value !== undefined && hasOutOfLine(value, 0)) || (previous !== undefined && hasOutOfLine(previous, 0))
 }
 
 function decodeRow(table: TableAccess, bytes: Uint8Array): Value[] {
@@ -85,6 +97,11 @@ export class RowChanges {
     this.#resolved = options.after
   }
 
+  /** The catalog as of the last change that was read. */
+  get catalog(): Catalog | undefined {
+    return this.#catalog
+  }
+
   /** Waits as `FeedSubscription.next` does, but a batch may be empty sooner. */
   async next(waitMs: number): Promise<RowBatch> {
     const subscription = this.#subscription ?? (await this.#subscribe())
@@ -98,7 +115,8 @@ export class RowChanges {
       if (change.timestamp > this.#commit && this.#copies.size > 0) this.#copies.clear()
       this.#commit = change.timestamp
       if (isCatalog) this.#pending.push(...[decodeCatalogChange(change.key, change.value) ?? []].flat())
-      else if (this.#tables.has(storage) && !this.#copies.has(storage)) this.#decode(storage, change, changes)
+      else if (this.#tables.has(storage) && !this.#copies.has(storage))
+        this.#decode(storage, hasLargeValues(change) ? await this.#assembled(storage, change) : change, changes)
     }
     if (batch.resolved >= this.#commit) this.#order.flush(changes)
     if (batch.resolved >= this.#commit && !this.#applyPending(changes)) return this.#restart(changes)
@@ -113,14 +131,36 @@ export class RowChanges {
     this.#subscription?.close()
   }
 
-  #decode(storage: number, { timestamp, value, previous }: KeyChange, out: RowChange[]): void {
+  /** Puts a change's out-of-line values into its tuples, reading them as of the commit and just before it. */
+  async #assembled(storage: number, change: KeyChange): Promise<KeyChange> {
+    const { key, timestamp } = change
+    const assemble = async (tuple: Uint8Array | undefined, at: Timestamp): Promise<Uint8Array | undefined> => {
+      if (tuple === undefined || !hasOutOfLine(tuple, 0)) return tuple
+      const tx = this.#options.session.database.store.beginAt(new LockOwner(0), at)
+      try {
+        const reader = new LargeValueReader(tx, { blocker: undefined }, this.#access(storage), 'snapshot')
+        for (const steps = reader.assemble(key, tuple, at); ; await tx.blocker!.ready()) {
+          const { done, value } = steps.next()
+          if (done) return value.bytes
+        }
+      } finally {
+        tx.rollback()
+      }
+    }
+    const [value, previous] = [await assemble(change.value, timestamp), await assemble(change.previous, timestamp - 1)]
+    return { key, timestamp, value, previous }
+  }
+
+  #decode(storage: number, { timestamp, key, value, previous }: KeyChange, out: RowChange[]): void {
     // The transaction deleted a row that it had inserted.
     if (value === undefined && previous === undefined) return
     const table = this.#access(storage)
     const action = value === undefined ? 'delete' : previous === undefined ? 'insert' : 'update'
     const [row, old] = [value && decodeRow(table, value), previous && decodeRow(table, previous)]
     const bytes = (value?.length ?? 0) + (previous?.length ?? 0)
-    this.#order.add({ timestamp, action, catalog: this.#catalog!, table, row, old }, bytes, out)
+    const change: RowChange = { timestamp, action, catalog: this.#catalog!, table, key, row, old }
+    if (this.#options.unordered) out.push(change)
+    else this.#order.add(change, bytes, out)
   }
 
   #access(storage: number): TableAccess {
@@ -197,7 +237,8 @@ export class RowChanges {
       }
     }
     this.#subscribed = storages
-    const spans = [catalogSpan, ...[...storages].sort((a, b) => a - b).map(storageSpan)]
+    const rowsOf = (storage: number): Span => ({ start: storageSpan(storage).start, end: rowsEnd(storage) })
+    const spans = [catalogSpan, ...[...storages].sort((a, b) => a - b).map(rowsOf)]
     return this.#open(store.feed.subscribe({ spans, after, previous: true, rank }))
   }
 

@@ -130,7 +130,8 @@ export class Diagnostics implements DatabaseService, SqlDiagnostics {
     }
     this.latest = enabled ? values : {}
     this.latestAt = at
-    for (const event of this.alerts.evaluate(this.rules, at, this.latest, problems)) {
+    const down = this.#database.cluster?.otherNodes().flatMap(({ nodeId, up }) => (up ? [] : nodeId))
+    for (const event of this.alerts.evaluate(this.rules, at, this.latest, problems, down)) {
       // An embedded database prints warnings on its application's standard error.
       const level = event.state === 'firing' && this.onAlert !== undefined ? 'warn' : 'info'
       io.log[level](`alert-${event.state}`, { alert: event.rule.name, summary: alertSummary(event) })

@@ -32,6 +32,8 @@ export interface SlowQuery {
   readonly queryId: string
   readonly query: string
   readonly micros: number
+  readonly lockMicros?: number
+  readonly blocker?: number | undefined
   readonly sqlstate: string | undefined
   readonly rows: number
   readonly estimatedRows?: number
@@ -62,10 +64,11 @@ export class SlowQueryLog implements SlowQuerySink {
   }
 
   record(execution: SlowExecution): void {
-    const { session, counts, text, micros, rows, error, plan } = execution
+    const { session, counts, text, micros, lockMicros, blocker, rows, error, plan } = execution
     const { clock, log } = this.#database.io
     const now = clock.monotonicMicros()
-    this.advisor.observe(execution)
+    const mostlyWaited = lockMicros > micros / 2
+    if (!mostlyWaited) this.advisor.observe(execution)
     if (now - (this.#reportedMicros.get(counts) ?? Number.NEGATIVE_INFINITY) >= repeatMicros) {
       this.#reportedMicros.set(counts, now)
       counts.analyzeNext = plan !== undefined
@@ -84,9 +87,12 @@ export class SlowQueryLog implements SlowQuerySink {
       queryId: String(counts.id),
       query: redactStatement(text),
       micros,
+      lockMicros,
+      blocker,
       sqlstate: error === undefined ? undefined : error instanceof DbError ? error.sqlstate : 'XX000',
       rows,
       ...(plan && this.#describe(plan, mayHoldCredentials(text))),
+      ...(mostlyWaited && { suggestions: [lockSuggestion(execution)] }),
     }
     if (this.entries.push({ counts, entry }) > maxEntries) this.entries.shift()
   }
@@ -114,4 +120,9 @@ export class SlowQueryLog implements SlowQuerySink {
       suggestions: planSuggestions(root),
     }
   }
+}
+
+function lockSuggestion({ lockMicros, blocker }: SlowExecution): string {
+  const holder = blocker === undefined ? 'another transaction' : `process ${blocker}`
+  return `Waited ${Math.round(lockMicros / 1000)} ms for a lock of ${holder}. Shorten that transaction; an index will not help.`
 }

@@ -62,7 +62,7 @@ export class Connection {
   #outbox: Outbox
   #frames = new FrameReader()
   #phase: Phase = 'first'
-  #secure = false
+  #secure: SecureSocket['parameters'] | undefined
   /** The server certificate of this connection's handshake. A reload may replace the context's. */
   #certificate = ''
   /** Nothing has come in yet. */
@@ -307,7 +307,7 @@ export class Connection {
           return
         }
         this.#phase = 'first'
-        this.#secure = true
+        this.#secure = socket.parameters
         this.#socket = socket
         this.#outbox = new Outbox(socket)
         this.#attach(socket)
@@ -350,7 +350,14 @@ export class Connection {
   #openSession(): void {
     const { user, database, parameters, replication } = this.#startup!
     if (this.#context.full()) throw new DbError('too_many_connections', 'sorry, too many clients already')
-    const session = this.#context.database.connect({ user, database, parameters, client: this.#address, replication })
+    const session = this.#context.database.connect({
+      user,
+      database,
+      parameters,
+      client: this.#address,
+      tls: this.#secure,
+      replication,
+    })
     this.#session = session
     this.#timer?.cancel()
     this.#exchange = undefined

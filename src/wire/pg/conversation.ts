@@ -375,7 +375,7 @@ export class Conversation implements RowSink, SessionEvents {
 
   #prepare(name: string, text: string, types: readonly number[]): Step {
     const session = this.#session
-    session.statements.set(name, session.prepare(text, types))
+    session.statements.set(name, session.prepare(text, types, name === ''))
     this.#outbox.writer.raw(messages.parseComplete)
     return END
   }

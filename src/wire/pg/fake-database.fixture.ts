@@ -43,6 +43,7 @@ function fakeType(oid: number, name: string, length: number, rest: Partial<Type>
     format: (value: Value) => String(value),
     writeText: (value: Value, out: ByteWriter) => void out.utf8(String(value)),
     encode: (value: Value, out: ByteWriter) => void out.utf8(String(value)),
+    store: (value: Value, out: ByteWriter) => void out.utf8(String(value)),
     decode: (bytes: Uint8Array, start: number, end: number) => Buffer.from(bytes.subarray(start, end)).toString(),
     coerce: (value: Value) => value,
     compare: () => 0,

@@ -91,13 +91,16 @@ export class PgServer {
   /** Ended, and not yet closed by their clients; the oldest first. */
   readonly #leaving = new Set<Connection>()
   readonly #listeners: readonly Listener[]
+  /** Serves a connection that came by another way than the listeners. */
+  readonly accept: (socket: Socket) => void
   #database: SqlDatabase | undefined
   #accepted = 0
   #finishedStatements = 0
   #stopping = false
   #empty: (() => void) | undefined
 
-  private constructor(options: PgServerOptions, listeners: readonly Listener[]) {
+  private constructor(options: PgServerOptions, listeners: readonly Listener[], accept: (socket: Socket) => void) {
+    this.accept = accept
     this.#options = options
     this.#listeners = listeners
     this.#database = options.database
@@ -142,7 +145,7 @@ export class PgServer {
     }
     const { sharedPort, io } = options
     const listeners = sharedPort ? [sharedPort.listen(accept)] : await listenForClients(io.network, options, accept)
-    server = new PgServer(options, listeners)
+    server = new PgServer(options, listeners, accept)
     return server
   }
 

@@ -70,7 +70,9 @@ function* alertRows(session: CallContext, bounds: readonly ColumnBound[]): Itera
     for (const alert of active) {
       const { state, value = null, since, rule } = alert
       const { name, severity, metric, threshold } = rule
-      const summary = alertSummary(session.rights.superuser ? alert : { ...alert, cause: undefined })
+      const summary = alertSummary(
+        session.rights.superuser || rule.metric === 'nodes_down' ? alert : { ...alert, cause: undefined },
+      )
       yield { node_id, name, severity, state, since: timestampOf(since * 1e6), metric, value, threshold, summary }
     }
 }

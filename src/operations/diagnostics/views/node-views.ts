@@ -1,4 +1,5 @@
 /** The log lines and SSTables of all nodes, and `lattice_cpu_profile()`. */
+
 import { DbError } from '../../../base/index.ts'
 import { redactCredentials, sleep } from '../../../io/index.ts'
 import { redactUrls } from '../../../monitoring/statement-masking.ts'
@@ -10,6 +11,7 @@ import { sessionFunction } from '../../../sql/system/functions/session-functions
 import { type Cells, define } from '../../../sql/system/views/relation.ts'
 import { askNode, probe, probeTimeoutMs } from '../probe.ts'
 import { collect, earliestMicros, requireStats, timestampOf } from './cluster-view.ts'
+import { memoryRows } from './memory-view.ts'
 import { relationsByStorage } from './stored-relations.ts'
 
 const maxProfileSeconds = 60
@@ -88,5 +90,6 @@ function cancellable<T>({ owner }: Waiting, work: Promise<T>): Promise<T> {
 export function defineNodeViews(): void {
   define('lattice_logs', logRows, 'live', ['node_id', 'at'])
   define('lattice_sstables', sstableRows, 'live', ['node_id'])
+  define('lattice_memory', memoryRows, 'live', ['node_id'])
   sessionFunction('lattice_cpu_profile', profile)
 }

@@ -73,6 +73,8 @@ function* slowRows(session: CallContext, bounds: readonly ColumnBound[]): Iterab
         plan: slow.plan ?? null,
         plan_json: slow.planJson ?? null,
         suggestions: arrayOf(textOid, slow.suggestions ?? []),
+        lock_wait_ms: slow.lockMicros === undefined ? null : slow.lockMicros / 1000,
+        blocking_pid: slow.blocker,
       }
 }
 

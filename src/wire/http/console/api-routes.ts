@@ -4,6 +4,7 @@
  *   greeting, login, logout
  *   query                                            one statement on a connection of its own
  *   connect, execute, next, discard, cancel, close   the SQL editor's connection
+ *   import                                           previews or imports an uploaded file
  *   event-stores                                     event databases, for superusers
  *   demo                                             stops and starts the nodes of a demo
  *
@@ -18,7 +19,7 @@ import { checkPassword, needsPassword } from './authentication.ts'
 import { describeEventStores } from './event-stores.ts'
 import { PagedConnection } from './paged-connection.ts'
 import type { ConsolePort } from './port.ts'
-import type { Failure, Greeting, Identity, ResultPage } from './protocol.ts'
+import { type Failure, type Greeting, type Identity, maxImportBytes, type ResultPage } from './protocol.ts'
 import { RequestBody } from './request-body.ts'
 import type { BrowserSession, BrowserSessions } from './sessions.ts'
 
@@ -54,22 +55,26 @@ export async function apiRoutes(app: FastifyInstance, { port, sessions, events }
     reply.headers({ 'cache-control': 'no-store', 'x-content-type-options': 'nosniff' })
     checkSameOrigin(request)
   })
-  const open = (name: string, handler: (request: FastifyRequest, reply: FastifyReply) => unknown) =>
-    app.post(`/_console/${name}`, { bodyLimit: maxBodyBytes }, async (request, reply) => {
+  const open = (name: string, handler: (request: FastifyRequest, reply: FastifyReply) => unknown, options = {}) =>
+    app.post(`/_console/${name}`, { bodyLimit: maxBodyBytes, ...options }, async (request, reply) => {
       return (await handler(request, reply)) ?? {}
     })
-  const guarded = (name: string, handler: (call: Call) => unknown) =>
-    open(name, async (request, reply) => {
-      const call = { session: api.requireSession(request), body: new RequestBody(request.body), request, reply }
-      try {
-        return await handler(call)
-      } catch (error) {
-        if (!(error instanceof DbError) || error.code === 'protocol_violation') throw error
-        if (error.code === 'internal_error') port.io.log.error('console-request-failed', { error: error.stack })
-        const status = call.session.find(call.body.text('connection', ''))?.status
-        return { ...errorBody(error), position: error.position, status } as Failure
-      }
-    })
+  const guarded = (name: string, handler: (call: Call) => unknown, options = {}) =>
+    open(
+      name,
+      async (request, reply) => {
+        const call = { session: api.requireSession(request), body: new RequestBody(request.body), request, reply }
+        try {
+          return await handler(call)
+        } catch (error) {
+          if (!(error instanceof DbError) || error.code === 'protocol_violation') throw error
+          if (error.code === 'internal_error') port.io.log.error('console-request-failed', { error: error.stack })
+          const status = call.session.find(call.body.text('connection', ''))?.status
+          return { ...errorBody(error), position: error.position, status } as Failure
+        }
+      },
+      options,
+    )
   const limit = (body: RequestBody) => body.integer('limit', 1, maxPageRows)
 
   open('greeting', (request) => api.greet(request))
@@ -81,12 +86,27 @@ export async function apiRoutes(app: FastifyInstance, { port, sessions, events }
   guarded('query', (call) => api.query(call))
   guarded('connect', (call) => ({ connection: call.session.add(() => api.connect(call, editorSettings)) }))
   guarded('execute', ({ session, body }) =>
-    session.use(body.text('connection'), (connection) => connection.execute(body.text('sql'), [], limit(body))),
+    session.use(body.text('connection'), (connection) =>
+      connection.execute(body.text('sql'), body.values(), limit(body)),
+    ),
   )
   guarded('next', ({ session, body }) => session.use(body.text('connection'), (one) => one.next(limit(body))))
   guarded('discard', ({ session, body }) => session.use(body.text('connection'), (one) => one.discard()))
   guarded('cancel', ({ session, body }) => session.find(body.text('connection'))?.cancel())
   guarded('close', ({ session, body }) => session.remove(body.text('connection')))
+  // The session is checked before the large body is read.
+  const upload = {
+    bodyLimit: Math.ceil((maxImportBytes * 4) / 3) + maxBodyBytes,
+    onRequest: async (request: FastifyRequest) => void api.requireSession(request),
+  }
+  guarded(
+    'import',
+    async (call) => {
+      const { importUpload } = await import('./file-upload.ts')
+      return api.withConnection(call, editorSettings, (connection) => importUpload(port.io, connection, call.body))
+    },
+    upload,
+  )
   guarded('event-stores', async (call) => {
     api.requireSuperuser(call, 'list event stores')
     return { stores: await describeEventStores(events.databases) }
@@ -144,21 +164,31 @@ class ConsoleApi {
     return new PagedConnection(this.#port.database().connect(options), this.#port.io.tasks)
   }
 
-  async query(call: Call): Promise<ResultPage> {
-    const { session, body } = call
-    const id = session.add(() => this.connect(call, pageSettings))
+  /** Lends a connection that ends with the request. */
+  async withConnection<T>(
+    call: Call,
+    settings: ReadonlyMap<string, string>,
+    work: (connection: PagedConnection) => Promise<T>,
+  ): Promise<T> {
+    const { session } = call
+    const id = session.add(() => this.connect(call, settings))
     call.reply.raw.once('close', () => void session.remove(id))
     try {
-      const page = await session.use(id, (connection) =>
-        connection.execute(body.text('sql'), body.values(), maxPageRows),
-      )
-      if (page.tag !== undefined) return page
-      throw new DbError('program_limit_exceeded', 'the result is too large for this page', {
-        hint: 'Narrow it, or run the statement in the SQL editor, which pages results.',
-      })
+      return await session.use(id, work)
     } finally {
       await session.remove(id)
     }
+  }
+
+  async query(call: Call): Promise<ResultPage> {
+    const { body } = call
+    const page = await this.withConnection(call, pageSettings, (connection) =>
+      connection.execute(body.text('sql'), body.values(), maxPageRows),
+    )
+    if (page.tag !== undefined) return page
+    throw new DbError('program_limit_exceeded', 'the result is too large for this page', {
+      hint: 'Narrow it, or run the statement in the SQL editor, which pages results.',
+    })
   }
 
   /** Runs no statement, so that a demo without a majority can still start its nodes. */

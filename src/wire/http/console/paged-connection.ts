@@ -65,6 +65,22 @@ export class PagedConnection {
     })
   }
 
+  /** Runs COPY … FROM STDIN with the bytes of `source`. */
+  copyIn(text: string, source: AsyncIterable<Uint8Array>): Promise<void> {
+    return this.#exclusive(async () => {
+      while (this.#session.parse(text) !== END) await this.#settle(WAIT, this.#session)
+      const portal = (this.#portal = this.#bind(text, []))
+      const drive = async (first: Step, next: () => Step): Promise<void> => {
+        for (let step = first; step !== END; step = next()) await this.#settle(step, portal)
+      }
+      for await (const chunk of source) await drive(portal.copyIn(chunk), () => portal.copyIn(new Uint8Array(0)))
+      await drive(portal.copyDone(), () => portal.copyDone())
+      const run = (): Step => portal.run({ row: () => true, copyOut: () => true }, 0)
+      await drive(run(), run)
+      await this.#finish()
+    })
+  }
+
   /** Returns the next rows of the current result. */
   next(limit: number): Promise<ResultPage> {
     if (this.#ended === undefined && this.#portal === undefined)

@@ -48,6 +48,20 @@ export interface Greeting {
   readonly demo: boolean
 }
 
+export const maxImportBytes = 32 * 1024 * 1024
+
+export interface ImportReport {
+  /** False for a preview. */
+  readonly imported: boolean
+  readonly format: string
+  readonly rows: number
+  /** Quoted. */
+  readonly table: string
+  readonly isNew: boolean
+  readonly notes: readonly string[]
+  readonly columns: readonly { readonly name: string; readonly type: string; readonly note?: string }[]
+}
+
 export type DemoAction = 'status' | 'kill' | 'start'
 
 export interface DemoNodeStatus {

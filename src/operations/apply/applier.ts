@@ -1,5 +1,5 @@
 /**
- * The applier that bridges and stream tables share. It writes other peers' rows with INSERT … ON CONFLICT DO UPDATE and
+ * The applier that bridges, stream tables and subscriptions share. It writes other peers' rows with INSERT … ON CONFLICT DO UPDATE and
  * DELETE, many rows to a statement, so indexes, constraints and replica triggers work as for any write.
  */
 import { type Step, WAIT, YIELD } from '../../base/index.ts'

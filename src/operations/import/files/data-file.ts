@@ -1,0 +1,61 @@
+/** A data file that can be read more than once, and the options that settle what its contents leave ambiguous. */
+import { DbError } from '../../../base/index.ts'
+import { markedEncoding, StrictDecoder, type TextKind } from './text-decoder.ts'
+
+export interface DataFile {
+  /** For messages. Its extension suggests the format. */
+  readonly name: string
+  /** Each call starts at the first byte. */
+  bytes(): AsyncIterable<Uint8Array> | Iterable<Uint8Array>
+}
+
+/** Every option is detected if it is absent. */
+export interface FileOptions {
+  readonly format?: 'csv' | 'json'
+  readonly encoding?: string
+  readonly delimiter?: string
+  /** Whether the first row names the columns. */
+  readonly header?: boolean
+  /** The number of lines before the first row. */
+  readonly skip?: number
+  readonly decimal?: 'point' | 'comma'
+  readonly dates?: 'dmy' | 'mdy'
+  /** A text that stands for NULL in every column. */
+  readonly null?: string
+  /** Keeps ObjectIds, dates, binary values and long numbers as a collection with the option `bson` stores them. */
+  readonly bson?: boolean
+}
+
+/** The longest CSV row or JSON value, in characters. */
+export const maxRecordLength = 64 * 1024 * 1024
+
+const dataText: TextKind = {
+  noun: 'a text file',
+  binaryHint: 'Decompress a compressed file. Save a spreadsheet as CSV, and export BSON with mongoexport.',
+}
+
+export async function* textOf(file: DataFile, encoding = 'utf-8'): AsyncIterable<string> {
+  let decoder: StrictDecoder | undefined
+  let head = Buffer.alloc(0)
+  const start = (): string => {
+    decoder = new StrictDecoder(file.name, markedEncoding(head) ?? encoding, dataText)
+    return decoder.decode(head)
+  }
+  for await (const chunk of file.bytes()) {
+    if (decoder !== undefined) yield decoder.decode(chunk)
+    else {
+      head = Buffer.concat([head, chunk])
+      if (head.length >= 3) yield start()
+    }
+  }
+  if (decoder === undefined) yield start()
+  yield decoder!.decode(undefined)
+}
+
+export function badFile({ name }: DataFile, line: number | undefined, cause: string, hint: string): DbError {
+  return new DbError('bad_copy_file_format', `${name}${line === undefined ? '' : `, line ${line}`}: ${cause}`, { hint })
+}
+
+export function excerpt(text: string): string {
+  return JSON.stringify(text.length > 60 ? `${text.slice(0, 60).toWellFormed()}…` : text)
+}

@@ -1,0 +1,4 @@
+/** Imports CSV, JSON, JSON Lines, mongoexport and GeoJSON files. */
+export type { DataFile, FileOptions } from './data-file.ts'
+export { type FileContents, inspectFile } from './file-contents.ts'
+export { type ImportPlan, type ImportSession, plainName, planImport, runImport } from './file-import.ts'

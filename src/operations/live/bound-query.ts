@@ -1,0 +1,193 @@
+/** A live query's SELECT, bound in its session, with the means to evaluate its expressions and to run variants of it. */
+import { DbError, END, ROW, type Step, type Timestamp } from '../../base/index.ts'
+import { type BindContext, ParameterTypes } from '../../sql/bind/context.ts'
+import { bounded } from '../../sql/bind/effort.ts'
+import type { Catalog } from '../../sql/catalog/catalog.ts'
+import { findRelation } from '../../sql/catalog/names.ts'
+import { Execution, patiently } from '../../sql/execute/execution.ts'
+import type { Writing } from '../../sql/execute/modify/row-writer.ts'
+import { parse } from '../../sql/parse/parser.ts'
+import { type Compiled, compile } from '../../sql/plan/expressions/compile.ts'
+import { isReusable, makePlan, type Plan } from '../../sql/plan/plan.ts'
+import { checkRights } from '../../sql/plan/query-privileges.ts'
+import { PlanScope } from '../../sql/plan/scope.ts'
+import type { Expr, Query, Target } from '../../sql/query.ts'
+import type { QueryContext } from '../../sql/session/contexts.ts'
+import { PlanRun } from '../../sql/session/portals/run-plan.ts'
+import { bindQueryNode } from '../../sql/session/statements/statements.ts'
+import { int8Oid, textOid, unknownOid } from '../../sql/types/oids.ts'
+import type { Type, Value } from '../../sql/types/type.ts'
+import { rerunStatement, type Transaction } from '../../transaction/index.ts'
+import { Dependencies } from './dependencies.ts'
+
+export interface RowConsumer {
+  /** Called before the first row, and again if the run starts over. */
+  start(): void
+  row(values: Value[]): void
+}
+
+export const targetOf = (expr: Expr): Target => ({ expr, name: '', junk: false })
+export const countOf = (count: number): Expr => ({ kind: 'const', text: String(count), type: int8Oid, typmod: -1 })
+
+export class BoundQuery {
+  readonly session: QueryContext
+  readonly query: Query
+  readonly outputs: readonly Target[]
+  readonly values: readonly Value[]
+  readonly dependencies: Dependencies
+  readonly #context: BindContext
+  readonly #outputTypes: readonly Type[]
+  readonly #role: number
+  /** The newest catalog in which the binding is known to hold. */
+  #catalog: Catalog
+
+  /** @param parameters in text form */
+  constructor(session: QueryContext, text: string, parameters: readonly (string | null)[]) {
+    const [statement, ...others] = parse(text)
+    const { node } = statement ?? {}
+    if (node === undefined || others.length > 0 || !('SelectStmt' in node) || node.SelectStmt.intoClause)
+      throw new DbError('feature_not_supported', 'a live query must be a single SELECT', {
+        hint: 'Run other statements with query().',
+      })
+    this.session = session
+    this.#role = session.role
+    this.#catalog = session.catalog
+    const context = (this.#context = session.bindContext(text, new ParameterTypes([])))
+    const query = (this.query = bindQueryNode(context, node))
+    const { oids } = context.parameters
+    if (oids.length !== parameters.length)
+      throw new DbError(
+        'protocol_violation',
+        `the live query takes ${oids.length} parameters, not ${parameters.length}`,
+      )
+    this.values = parameters.map((value, i) =>
+      value === null ? null : this.typeOf(oids[i] === unknownOid ? textOid : oids[i]).parse(value, -1, session.types),
+    )
+    this.outputs = query.targets.filter(({ junk }) => !junk)
+    this.#outputTypes = this.outputs.map(({ expr }) => this.typeOf(expr.type))
+    checkRights(session.rights, query)
+    this.dependencies = bounded(context, () => new Dependencies(session.planBuilder(context), query))
+  }
+
+  /** Whether its names, tables, functions and privileges are still those that it was bound with. */
+  get isCurrent(): boolean {
+    const { catalog, role } = this.session
+    const before = this.#catalog
+    if (role !== this.#role) return false
+    if (catalog === before) return true
+    if (!before.sameRoles(catalog) || !before.sameRoutines(catalog)) return false
+    for (const [oid, relation] of this.dependencies.relations) {
+      if (catalog.relation(oid) !== relation) return false
+      if (relation.indexes.some((index) => catalog.relation(index) !== before.relation(index))) return false
+    }
+    const { names } = this.session
+    if (this.#context.dependencies.some(({ schema, name, oid }) => findRelation(names, schema, name)?.oid !== oid))
+      return false
+    this.#catalog = catalog
+    return true
+  }
+
+  typeOf(oid: number): Type {
+    return this.session.types.types.type(oid)
+  }
+
+  /** The name and base type OID of each result column. */
+  get columns(): [string, number][] {
+    const baseOf = (type: Type): number => (type.kind === 'd' ? baseOf(this.typeOf(type.base)) : type.oid)
+    return this.outputs.map(({ name }, i) => [name, baseOf(this.#outputTypes[i])])
+  }
+
+  /** Formats the result columns, which come first in `values`, as a JSON array of texts. */
+  format(values: readonly Value[]): string {
+    const { types } = this.session
+    return JSON.stringify(
+      this.#outputTypes.map((type, i) => (values[i] === null ? null : type.format(values[i], types))),
+    )
+  }
+
+  /** Returns a scope in which to compile the query's own expressions. */
+  scope(): PlanScope {
+    return new PlanScope(this.session.planBuilder(this.#contextWith([])), this.query, undefined)
+  }
+
+  /** Returns registers for the expressions that were compiled in the scope. */
+  execution({ builder }: PlanScope): Execution {
+    const x = new Execution(builder.registers, this.values, this.session.transaction(), this.session)
+    builder.running = x
+    for (const reset of builder.resets) reset(x)
+    x.startSlice()
+    return x
+  }
+
+  /** Evaluates a literal or a parameter, with its casts. */
+  constant(expr: Expr): Value {
+    const scope = this.scope()
+    return compile(scope, expr).eval(this.execution(scope))
+  }
+
+  /**
+   * Returns a function that plans a variant of the query, with its privilege checks, and keeps the plan while it may.
+   * @param added the types of the parameters that follow the query's own
+   */
+  planner(query: Query, added: readonly number[] = []): () => Plan {
+    const { session } = this
+    let plan: Plan | undefined
+    return () => {
+      const isKept = plan?.catalog === session.catalog && isReusable(plan, session.clock)
+      if (!isKept || plan!.builder.observed.isOutdated()) {
+        const context = this.#contextWith(added)
+        if (added.length === 0) context.parameters.values = this.values
+        plan = makePlan(context, query, session.tables, session.tableRows)
+        isReusable(plan, session.clock)
+      }
+      return plan!
+    }
+  }
+
+  /** Runs a plan, whose tables are locked, at a new snapshot. Returns that snapshot. */
+  *readLatest(plan: Plan, consumer: RowConsumer): Writing<Timestamp> {
+    const tx = this.session.transaction()
+    tx.startStatement()
+    yield* this.read(plan, [], tx, consumer)
+    return tx.snapshot
+  }
+
+  *read(plan: Plan, added: readonly Value[], tx: Transaction, consumer: RowConsumer): Writing {
+    const run = new PlanRun(this.session, plan, [...this.values, ...added], Number.POSITIVE_INFINITY, tx)
+    try {
+      consumer.start()
+      for (let step: Step = ROW; step !== END; ) {
+        try {
+          step = run.next()
+        } catch (error) {
+          if (error !== rerunStatement) throw error
+          run.restart()
+          consumer.start()
+          continue
+        }
+        if (step === ROW) consumer.row(plan.fields!.map(({ slot }) => run.x.r[slot]))
+        else if (step !== END) yield step
+      }
+    } finally {
+      run.close()
+    }
+  }
+
+  #contextWith(added: readonly number[]): BindContext {
+    const { text, parameters } = this.#context
+    return this.session.bindContext(text, new ParameterTypes([...parameters.oids, ...added]))
+  }
+}
+
+export function* evaluateAll(x: Execution, exprs: readonly Compiled[]): Writing<Value[]> {
+  const values: Value[] = []
+  for (const expr of exprs) values.push(expr.suspends ? yield* patiently(x, expr.eval) : expr.eval(x))
+  return values
+}
+
+/** Evaluates the conditions in order, up to the first that does not hold. */
+export function* holdsAll(x: Execution, conditions: readonly Compiled[]): Writing<boolean> {
+  for (const { suspends, eval: test } of conditions)
+    if ((suspends ? yield* patiently(x, test) : test(x)) !== true) return false
+  return true
+}

@@ -1,0 +1,199 @@
+/** Finds what a live query's result depends on, through views and policies, and rejects what no commit would announce. */
+
+import { DbError } from '../../base/index.ts'
+import { functionRow } from '../../sql/bind/calls.ts'
+import { conjuncts, forEachChild, forEachQueryExpr, forEachSubquery } from '../../sql/bind/scope.ts'
+import { isNondeterministic } from '../../sql/catalog/collations.ts'
+import type { FunctionDescriptor, RelationDescriptor } from '../../sql/catalog/descriptors.ts'
+import { liveColumn, tablesNamed } from '../../sql/catalog/inheritance.ts'
+import { withParts } from '../../sql/catalog/partitions.ts'
+import { isSecured } from '../../sql/catalog/privileges.ts'
+import { systemRelation } from '../../sql/catalog/system-schema.ts'
+import { requireCapability } from '../../sql/catalog/table-traits.ts'
+import { functionsByName, operatorByOid } from '../../sql/functions/registry.ts'
+import { parse } from '../../sql/parse/parser.ts'
+import type { PlanBuilder } from '../../sql/plan/scope.ts'
+import { tablePlanners } from '../../sql/plan/table-planner.ts'
+import type { Expr, Query, Var } from '../../sql/query.ts'
+import type { Type } from '../../sql/types/type.ts'
+
+const clockNames =
+  /^(now|age|(transaction|statement)_timestamp|(svfop_)?(current_(date|time|timestamp)|localtime(stamp)?)(_n)?)$/i
+/** Types whose values share `Type.key` across the types of one list. */
+const keyFamilies = [
+  [20, 21, 23],
+  [25, 1043],
+]
+
+export interface TableRead {
+  readonly table: RelationDescriptor
+  /** Only rows with this value in the column can affect the result. The expression is a constant of the query. */
+  readonly guard?: { readonly column: number; readonly value: Expr }
+}
+
+/** The operands of a built-in `=` whose result is that of comparing `Type.key`, in both orders. Otherwise empty. */
+export function hashedOperands(builder: PlanBuilder, expr: Expr): (readonly [Expr, Expr])[] {
+  if (expr.kind !== 'func' || operatorByOid(expr.operator ?? 0)?.name !== '=') return []
+  const { types } = builder.context.types
+  const operands = expr.args.map((arg) => (arg.kind === 'relabel' && arg.typmod < 0 ? arg.arg : arg))
+  const familyOf = ({ oid }: Type): number => keyFamilies.find((family) => family.includes(oid))?.[0] ?? oid
+  const [left, right] = operands.map(({ type }) => types.type(type))
+  const compared = types.type(expr.args[0].type)
+  if (!left.hashable || familyOf(left) !== familyOf(right)) return []
+  if (familyOf(compared) !== familyOf(left) && compared.kind !== 'p') return []
+  return [
+    [operands[0], operands[1]],
+    [operands[1], operands[0]],
+  ]
+}
+
+export function isColumn(expr: Expr, entry?: number): expr is Var {
+  return expr.kind === 'var' && expr.up === 0 && expr.column > 0 && (entry ?? expr.entry) === expr.entry
+}
+
+export class Dependencies {
+  readonly reads: TableRead[] = []
+  /** Every relation whose definition matters, by OID. */
+  readonly relations = new Map<number, RelationDescriptor>()
+  /** Whether it calls a function that may read any table. */
+  readsAnyTable = false
+  /** Whether its expressions depend only on the current row and the session: no subquery, clock or hidden rows. */
+  isRowLocal = true
+  readonly #builder: PlanBuilder
+  readonly #opened = new Set<object>()
+  /** Above 0 within views, policies and function bodies, which may read with another role's privileges. */
+  #nesting = 0
+  /** Above 0 within policies and function bodies, whose parameters and volatility are not the query's. */
+  #foreign = 0
+
+  /** Throws feature_not_supported, naming the table, function or clause. */
+  constructor(builder: PlanBuilder, query: Query) {
+    this.#builder = builder
+    this.#query(query)
+  }
+
+  #query(query: Query): void {
+    if (query.modify !== undefined) throw unsupported(`cannot run ${query.command.toUpperCase()}`, 'Use a SELECT.')
+    if (query.marks.length > 0) throw unsupported('cannot lock rows', 'Remove FOR UPDATE or FOR SHARE.')
+    query.entries.forEach((entry, index) => {
+      if (entry.kind !== 'relation') return
+      if (entry.sample !== undefined)
+        throw unsupported('cannot use TABLESAMPLE', 'Filter by a hash of the key instead.')
+      this.#relation(query, index, entry.relation, entry.only === true)
+    })
+    forEachQueryExpr(query, (expr) => this.#expr(expr))
+    forEachSubquery(query, (inner) => this.#query(inner))
+  }
+
+  #relation(query: Query, entry: number, oid: number, only: boolean): void {
+    const { names } = this.#builder.context
+    const system = systemRelation(oid)?.descriptor
+    const relation = system ?? names.catalog.relationOf(oid)
+    const kind = system ? 'system relation' : relation.relkind === 'S' ? 'sequence' : undefined
+    if (kind !== undefined || relation.persistence === 't')
+      throw unsupported(
+        `cannot read the ${kind ?? 'temporary relation'} "${relation.name}"`,
+        'Live queries follow consensus and stream tables, and views of them.',
+      )
+    for (const part of withParts(names.catalog, oid)) this.relations.set(part.oid, part)
+    if (relation.relkind === 'v') return this.#within(relation, false, () => this.#query(relation.view!))
+    // Incremental views match keys by their bytes.
+    if (relation.columns.some((column) => this.#isFolding(column))) this.isRowLocal = false
+    const guard = this.#foreign > 0 ? undefined : this.#guardOf(query, entry)
+    for (const table of tablesNamed(names, relation, only)) {
+      requireCapability(table, 'changeFeed', 'a live query')
+      this.relations.set(table.oid, table)
+      if (tablePlanners.of(table).visibleRows?.(table, entry, this.#builder) !== undefined) this.isRowLocal = false
+      const column = guard && liveColumn(table, relation.columns[guard.column - 1].name)!.number
+      this.reads.push({ table, guard: guard && { column: column!, value: guard.value } })
+    }
+    if (relation.rowSecurity !== true || (this.#nesting === 0 && !isSecured(names.rights, relation))) return
+    for (const policy of relation.policies ?? [])
+      if (policy.using !== undefined && '*r'.includes(policy.command))
+        this.#within(policy, true, () => this.#expr(policy.using!))
+  }
+
+  #within(object: object, isForeign: boolean, visit: () => void): void {
+    if (this.#opened.has(object)) return
+    this.#opened.add(object)
+    this.#nesting++
+    if (isForeign) this.#foreign++
+    visit()
+    if (isForeign) this.#foreign--
+    this.#nesting--
+  }
+
+  /** A strict condition of WHERE also holds for the nullable side of an outer join. */
+  #guardOf({ where, entries }: Query, entry: number): TableRead['guard'] {
+    for (const condition of conjuncts(where))
+      for (const [column, value] of hashedOperands(this.#builder, condition))
+        if (
+          isColumn(column, entry) &&
+          !this.#isFolding(entries[entry].columns[column.column - 1]) &&
+          (value.kind === 'const' || value.kind === 'param')
+        )
+          return { column: column.column, value }
+    return undefined
+  }
+
+  #isFolding({ collation = 0 }: { readonly collation?: number }): boolean {
+    return isNondeterministic(this.#builder.context.names.catalog, collation)
+  }
+
+  #expr(expr: Expr): void {
+    if (expr.kind === 'collate' && this.#isFolding(expr)) this.isRowLocal = false
+    if (expr.kind === 'sublink') {
+      this.isRowLocal = false
+      this.#query(expr.query)
+    }
+    if (expr.kind === 'sqlvalue' && clockNames.test(expr.name)) this.isRowLocal = false
+    if ('func' in expr) this.#call(expr.func)
+    forEachChild(expr, (child) => this.#expr(child))
+  }
+
+  #call(oid: number): void {
+    const { context } = this.#builder
+    const row = functionRow(context, oid)
+    if (row === undefined || row.volatility === 'i') return
+    const routine = context.names.catalog.function(oid)
+    if (routine?.prokind === 'a') return
+    if (row.volatility === 'v' && this.#foreign === 0)
+      throw unsupported(
+        `cannot call the volatile function ${row.name}()`,
+        routine
+          ? 'Declare it STABLE if it only reads.'
+          : 'Compute the value in the program and pass it as a parameter.',
+      )
+    if (routine === undefined) this.isRowLocal &&= row.volatility === 's' && !clockNames.test(row.name)
+    else this.#within(routine, true, () => this.#routine(routine))
+  }
+
+  #routine({ sqlBody, language, body }: FunctionDescriptor): void {
+    if (sqlBody !== undefined) {
+      if (sqlBody.statements.some(({ entries }) => entries.some(({ kind }) => kind === 'relation')))
+        this.isRowLocal = false
+      for (const statement of sqlBody.statements) this.#query(statement)
+    } else if (language !== 'sql' || !this.#isSelfContained(parse(body))) {
+      this.isRowLocal = false
+      this.readsAnyTable = true
+    }
+  }
+
+  /** Whether a parse tree names no table, and no function but the built-in ones that ignore the clock. */
+  #isSelfContained(tree: unknown): boolean {
+    if (typeof tree === 'string') return !/^SVFOP_/.test(tree) || !clockNames.test(tree)
+    if (typeof tree !== 'object' || tree === null) return true
+    if ('relname' in tree) return false
+    if ('funcname' in tree) {
+      const name = (tree.funcname as { String: { sval: string } }[]).at(-1)!.String.sval
+      const rows = functionsByName(name, 11)
+      if (this.#builder.context.names.catalog.functionsNamed(name).length > 0 || clockNames.test(name)) return false
+      if (rows.length === 0 || rows.some(({ volatility }) => volatility === 'v')) return false
+    }
+    return Object.values(tree).every((part) => this.#isSelfContained(part))
+  }
+}
+
+function unsupported(problem: string, hint: string): DbError {
+  return new DbError('feature_not_supported', `a live query ${problem}`, { hint })
+}

@@ -1,0 +1,99 @@
+/**
+ * Live queries: `lattice_subscribe()`, `lattice_live_results()` and `lattice_unsubscribe()`, which the client's `live()` calls.
+ *
+ *   change feed ─► ChangeRouter (a database) ─► LiveQuery's queue ─► notification ─► client asks ─► view ─► edits
+ */
+import { DbError } from '../../base/index.ts'
+import { registerSetCode } from '../../sql/functions/registry.ts'
+import type { WorkerContext } from '../../sql/session/contexts.ts'
+import { type Database, superuser } from '../../sql/session/database/database.ts'
+import { ownSession } from '../../sql/session/database/internal-sessions.ts'
+import type { DatabaseService } from '../../sql/session/modules.ts'
+import { sessionOf } from '../../sql/session/session-lookup.ts'
+import { sessionFunction } from '../../sql/system/functions/session-functions.ts'
+import { lsnAfter } from '../../sql/types/commit-lsn.ts'
+import type { SqlArray } from '../../sql/types/container/array.ts'
+import { SqlRecord } from '../../sql/types/container/record.ts'
+import { int4Oid, textOid } from '../../sql/types/oids.ts'
+import { builtinType } from '../../sql/types/registry.ts'
+import { suspendThrough } from '../cdc/waits.ts'
+import { ChangeRouter } from './change-router.ts'
+import { type RoleUsage, Subscriber, type SubscriberHost } from './subscriber.ts'
+
+export class LiveQueries implements DatabaseService, SubscriberHost {
+  loads = 0
+  readonly #database: Database
+  /** By database OID, while the database has subscribers. */
+  readonly #routers = new Map<number, ChangeRouter>()
+  readonly #subscribers = new Map<WorkerContext, Subscriber>()
+  readonly #usage = new Map<number, RoleUsage>()
+
+  constructor(database: Database) {
+    this.#database = database
+  }
+
+  usageOf(role: number): RoleUsage {
+    if (!this.#usage.has(role)) this.#usage.set(role, { queries: 0, bytes: 0 })
+    return this.#usage.get(role)!
+  }
+
+  subscriberOf(session: WorkerContext): Subscriber {
+    const known = this.#subscribers.get(session)
+    if (known !== undefined) return known
+    const { databaseOid } = session
+    const router =
+      this.#routers.get(databaseOid) ?? new ChangeRouter(ownSession(this.#database, databaseOid, superuser))
+    const subscriber = new Subscriber(this, session, router)
+    this.#routers.set(databaseOid, router)
+    this.#subscribers.set(session, subscriber)
+    session.onClose(() => {
+      subscriber.close()
+      this.#subscribers.delete(session)
+      if (![...this.#subscribers.values()].some((other) => other.router === router)) this.#routers.delete(databaseOid)
+    })
+    return subscriber
+  }
+
+  catalogChanged(_before: unknown, database: number): void {
+    for (const [{ databaseOid }, subscriber] of this.#subscribers) if (databaseOid === database) subscriber.notify()
+  }
+
+  sharedChanged(): void {
+    for (const subscriber of this.#subscribers.values()) subscriber.notify()
+  }
+
+  async stop(): Promise<void> {
+    for (const router of this.#routers.values()) router.failAll(new DbError('admin_shutdown', 'the node is stopping'))
+  }
+}
+
+/** Each load takes a new snapshot in the caller's transaction, which must show neither past nor uncommitted rows. */
+function subscriberOf(session: WorkerContext): Subscriber {
+  const tx = session.transaction()
+  if (session.asOf.catalog !== undefined)
+    throw new DbError('feature_not_supported', 'a live query cannot read the past', { hint: 'Reset lattice.as_of.' })
+  if (session.inBlock || tx.hasWritten || tx.isolation !== 'read committed')
+    throw new DbError('active_sql_transaction', 'live queries need a READ COMMITTED statement of their own', {
+      hint: 'Call the function outside transaction blocks and routines.',
+    })
+  tx.readOnly = true
+  return session.service(LiveQueries).subscriberOf(session)
+}
+
+export function registerLiveQueries(): void {
+  sessionFunction('lattice_subscribe', (session, text: string, parameters: SqlArray) =>
+    subscriberOf(session).subscribe(text, parameters.items),
+  )
+  sessionFunction('lattice_unsubscribe', (session, id: number) => subscriberOf(session).unsubscribe(id))
+  registerSetCode('lattice_live_results', (site, context) => {
+    const types = [int4Oid, textOid, textOid].map(builtinType)
+    const names = ['subscription', 'position', 'message']
+    return () => {
+      const session = sessionOf(context)
+      return suspendThrough(session, site, () => subscriberOf(session).results()).map(
+        ({ id, position, json }) =>
+          new SqlRecord(types, [id, position === undefined ? null : lsnAfter(position), json], names),
+      )
+    }
+  })
+}

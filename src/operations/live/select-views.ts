@@ -1,0 +1,193 @@
+/**
+ * Incremental views of filters and joins, with ORDER BY and LIMIT. A row of the result is identified by the row keys of its
+ * tables. A filter evaluates each changed row itself. A join runs again for the changed key only.
+ */
+import { type Timestamp, YIELD } from '../../base/index.ts'
+import { operatorCall } from '../../sql/bind/calls.ts'
+import { conjuncts, rowKey } from '../../sql/bind/scope.ts'
+import { conjunction } from '../../sql/bind/view-target.ts'
+import type { RelationDescriptor } from '../../sql/catalog/descriptors.ts'
+import type { Writing } from '../../sql/execute/modify/row-writer.ts'
+import type { Compiled } from '../../sql/plan/expressions/compile.ts'
+import type { Plan } from '../../sql/plan/plan.ts'
+import type { Expr, Query } from '../../sql/query.ts'
+import { byteaOid } from '../../sql/types/oids.ts'
+import type { Type, Value } from '../../sql/types/type.ts'
+import { keyText } from '../../transaction/buffer/key-text.ts'
+import { LockOwner } from '../../transaction/index.ts'
+import type { RowChange } from '../cdc/row-changes.ts'
+import { type BoundQuery, countOf, evaluateAll, targetOf } from './bound-query.ts'
+import { OrderedRows } from './ordered-rows.ts'
+import { ResultRow, type ResultView } from './result-view.ts'
+import { RowFilter } from './row-filter.ts'
+
+/** A join with more changed keys than this, and than a quarter of its rows, is loaded again. */
+const minProbes = 64
+
+/** The result rows that a table's row can affect are those whose `exprs` equal its `columns`. */
+export interface Link {
+  readonly table: RelationDescriptor
+  readonly columns: readonly number[]
+  readonly exprs: readonly Expr[]
+}
+
+const idOf = (key: Uint8Array | null): string => (key === null ? '' : keyText(key, 0, key.length))
+
+abstract class SelectView implements ResultView {
+  readonly plan: () => Plan
+  protected readonly bound: BoundQuery
+  protected readonly ordered: OrderedRows
+  /** The query without OFFSET. Its columns are the result's, the sort keys, the row keys and the added expressions. */
+  protected readonly core: Query
+  protected readonly sortEnd: number
+
+  /** @param identifying the entries whose row keys identify a row of the result */
+  constructor(bound: BoundQuery, identifying: readonly number[], added: readonly Expr[]) {
+    const { query, outputs } = bound
+    const keys = identifying.map(
+      (entry): Expr => ({ kind: 'var', up: 0, entry, column: rowKey, type: byteaOid, typmod: -1 }),
+    )
+    const targets = [...outputs, ...[...query.orderBy.map(({ expr }) => expr), ...keys, ...added].map(targetOf)]
+    this.bound = bound
+    this.ordered = new OrderedRows(bound, false)
+    const { capacity } = this.ordered
+    const limit = Number.isSafeInteger(capacity) ? countOf(capacity) : undefined
+    this.core = { ...query, targets, offset: undefined, limit }
+    this.sortEnd = outputs.length + query.orderBy.length
+    this.plan = bound.planner(this.core)
+  }
+
+  get rows(): readonly ResultRow[] {
+    return this.ordered.visible
+  }
+
+  get bytes(): number {
+    return this.ordered.bytes
+  }
+
+  *load(plan: Plan): Writing<Timestamp> {
+    const { ordered } = this
+    const consumer = { start: () => ordered.clear(), row: (values: Value[]) => ordered.put(this.rowOf(values)) }
+    const at = yield* this.bound.readLatest(plan, consumer)
+    ordered.settle()
+    return at
+  }
+
+  protected sortOf(values: readonly Value[]): Value[] {
+    return values.slice(this.bound.outputs.length, this.sortEnd)
+  }
+
+  /** Converts a row of `core`. */
+  protected abstract rowOf(values: readonly Value[]): ResultRow
+}
+
+export class FilterView extends SelectView {
+  readonly #filter: RowFilter
+  readonly #columns: readonly Compiled[]
+
+  constructor(bound: BoundQuery, table: RelationDescriptor) {
+    super(bound, [0], [])
+    this.#filter = new RowFilter(bound, table)
+    this.#columns = this.#filter.compile(this.core.targets.slice(0, this.sortEnd).map(({ expr }) => expr))
+  }
+
+  *apply(changes: readonly RowChange[]): Writing<boolean> {
+    const x = this.bound.execution(this.#filter.scope)
+    for (const { key, row } of changes) {
+      if (row !== undefined && (yield* this.#filter.selects(x, row))) {
+        const values = yield* evaluateAll(x, this.#columns)
+        values.push(key)
+        this.ordered.put(this.rowOf(values))
+      } else this.ordered.remove(idOf(key!))
+      if (!x.tick()) continue
+      yield YIELD
+      x.startSlice()
+    }
+    return this.ordered.settle()
+  }
+
+  protected rowOf(values: readonly Value[]): ResultRow {
+    return new ResultRow(idOf(values[this.sortEnd]), this.bound.format(values), this.sortOf(values))
+  }
+}
+
+interface Probe extends Link {
+  readonly types: readonly Type[]
+  /** Plans `core` for one value of the link. */
+  readonly plan: () => Plan
+}
+
+export class JoinView extends SelectView {
+  readonly #keysEnd: number
+  readonly #probes: readonly Probe[]
+
+  constructor(bound: BoundQuery, identifying: readonly number[], links: readonly Link[]) {
+    super(
+      bound,
+      identifying,
+      links.flatMap(({ exprs }) => exprs),
+    )
+    this.#keysEnd = this.sortEnd + identifying.length
+    const { context } = bound.scope().builder
+    this.#probes = links.map((link) => {
+      const oids = link.columns.map((column) => link.table.columns[column - 1].type)
+      const tests = link.exprs.map((expr, i) => {
+        const value: Expr = { kind: 'param', number: bound.values.length + i + 1, type: oids[i], typmod: -1 }
+        return operatorCall(context, ['='], expr, value)
+      })
+      const query = { ...this.core, where: conjunction([...tests, ...conjuncts(this.core.where)]), orderBy: [] }
+      return { ...link, types: oids.map((oid) => bound.typeOf(oid)), plan: bound.planner(query, oids) }
+    })
+  }
+
+  *apply(changes: readonly RowChange[], at: Timestamp): Writing<boolean> {
+    const { bound, ordered } = this
+    const changed = this.#probes.map((probe) => changedValues(probe, changes))
+    if (changed.reduce((sum, { size }) => sum + size, 0) > Math.max(minProbes, ordered.kept.length / 4)) return false
+    for (const { id, links } of ordered.kept) if (links.some((key, i) => changed[i].has(key!))) ordered.remove(id)
+    const tx = bound.session.database.store.beginAt(new LockOwner(0), at)
+    let count = 0
+    const start = (): void => void (count = 0)
+    const row = (values: Value[]): void => {
+      count++
+      ordered.put(this.rowOf(values))
+    }
+    try {
+      for (const [i, { plan }] of this.#probes.entries())
+        for (const values of changed[i].values()) {
+          yield* bound.read(plan(), values, tx, { start, row })
+          if (count >= ordered.capacity) return false
+        }
+    } finally {
+      tx.rollback()
+    }
+    return ordered.settle()
+  }
+
+  protected rowOf(values: readonly Value[]): ResultRow {
+    let at = this.#keysEnd
+    const links = this.#probes.map(({ types }) => linkKey(types, values.slice(at, (at += types.length))))
+    // Row keys are Latin-1, so the separator occurs in none.
+    const id = values.slice(this.sortEnd, this.#keysEnd).map(idOf).join('\u0100')
+    return new ResultRow(id, this.bound.format(values), this.sortOf(values), links)
+  }
+}
+
+/** The values that the link's columns had before and after the changes, by their key. */
+function changedValues({ table, columns, types }: Probe, changes: readonly RowChange[]): Map<string, Value[]> {
+  const changed = new Map<string, Value[]>()
+  for (const change of changes) {
+    if (change.table.descriptor.oid !== table.oid) continue
+    for (const row of [change.old, change.row]) {
+      const values = row && columns.map((column) => row[column - 1])
+      const key = values && linkKey(types, values)
+      if (key !== undefined) changed.set(key, values!)
+    }
+  }
+  return changed
+}
+
+/** Undefined for NULL, which joins nothing. */
+function linkKey(types: readonly Type[], values: readonly Value[]): string | undefined {
+  return values.includes(null) ? undefined : JSON.stringify(values.map((value, i) => String(types[i].key(value))))
+}

@@ -1,0 +1,203 @@
+/**
+ * The live queries of one session. They are evaluated in that session, with its role and settings, when the client asks for
+ * results. A notification tells the idle client when to ask, so a slow client holds back only its own queries.
+ */
+import { asDbError, DbError, type Timestamp } from '../../base/index.ts'
+import type { Timer } from '../../io/index.ts'
+import type { Catalog } from '../../sql/catalog/catalog.ts'
+import { awaited } from '../../sql/execute/awaited.ts'
+import type { Writing } from '../../sql/execute/modify/row-writer.ts'
+import type { Identity, QueryContext } from '../../sql/session/contexts.ts'
+import type { ChangeRouter } from './change-router.ts'
+import { LiveQuery, type QueryHost } from './live-query.ts'
+import { Pacer } from './pacer.ts'
+
+export const maxQueriesPerRole = 10_000
+const maxBytesPerRole = 512 * 1024 * 1024
+/** One call for results ends after this much time or output. */
+const callMicros = 10_000
+const callBytes = 4 * 1024 * 1024
+/** A session reruns its queries for at most this share of the time. */
+const rerunShare = 0.5
+const maxRerunPauseMs = 10_000
+/** The estimated cost of sending a result, which is not measured here. */
+const deliveryMicros = 30
+
+/** What a role's live queries hold on this node. */
+export interface RoleUsage {
+  queries: number
+  bytes: number
+}
+
+export interface SubscriberHost {
+  usageOf(role: number): RoleUsage
+  /** How often a query of this node has read its whole result. */
+  loads: number
+}
+
+export interface LiveMessage {
+  readonly id: number
+  /** Undefined for an error, which ends the query. */
+  readonly position: Timestamp | undefined
+  readonly json: string
+}
+
+interface Entry {
+  readonly query: LiveQuery
+  readonly usage: RoleUsage
+  /** The query's part of `usage.bytes`. */
+  bytes: number
+}
+
+export class Subscriber implements QueryHost {
+  readonly session: QueryContext & Identity
+  readonly router: ChangeRouter
+  queuedBytes = 0
+  readonly #host: SubscriberHost
+  readonly #entries = new Map<number, Entry>()
+  /** Queries that may have work, longest waiting first. */
+  readonly #due = new Set<LiveQuery>()
+  readonly #reruns: Pacer
+  #catalog: Catalog | undefined
+  #lastId = 0
+  /** Whether the client has been notified since it last asked. */
+  #notified = false
+  #timer: Timer | undefined
+  /** The call in flight. It stays if its statement is abandoned, which leaves the views in an unknown state. */
+  #running: Writing<LiveMessage[]> | undefined
+
+  constructor(host: SubscriberHost, session: QueryContext & Identity, router: ChangeRouter) {
+    this.#host = host
+    this.session = session
+    this.router = router
+    this.#reruns = new Pacer(session.clock, rerunShare, maxRerunPauseMs)
+  }
+
+  subscribe(text: string, parameters: readonly (string | null)[]): number {
+    const usage = this.#host.usageOf(this.session.role)
+    if (usage.queries >= maxQueriesPerRole) throw this.#overLimit(`${maxQueriesPerRole} live queries`)
+    const query = new LiveQuery(this, ++this.#lastId, text, parameters)
+    usage.queries++
+    this.#entries.set(query.id, { query, usage, bytes: 0 })
+    this.wake(query)
+    return query.id
+  }
+
+  unsubscribe(id: number): boolean {
+    const entry = this.#entries.get(id)
+    if (entry === undefined) return false
+    this.#entries.delete(id)
+    this.#due.delete(entry.query)
+    entry.query.close()
+    entry.usage.queries--
+    entry.usage.bytes -= entry.bytes
+    return true
+  }
+
+  close(): void {
+    this.#running?.return([])
+    this.#timer?.cancel()
+    for (const id of [...this.#entries.keys()]) this.unsubscribe(id)
+  }
+
+  wake(query: LiveQuery): void {
+    this.#due.add(query)
+    if (this.#running === undefined && !(this.#timer !== undefined && this.#pauseOf(query) > 0)) this.notify()
+  }
+
+  notify(): void {
+    if (this.#notified || this.#entries.size === 0) return
+    this.#notified = true
+    this.session.notifications.receive(this.session.processId, { channel: 'lattice_live', payload: '' })
+  }
+
+  /** Brings the queries up to date, as far as one call may, and returns a message for each whose result has changed. */
+  results(): Writing<LiveMessage[]> {
+    if (this.#running !== undefined) {
+      this.#running.return([])
+      const error = new DbError('serialization_failure', 'the previous call for live results was interrupted')
+      for (const { query } of this.#entries.values()) query.fail(error)
+    }
+    return (this.#running = this.#results())
+  }
+
+  *#results(): Writing<LiveMessage[]> {
+    const { session } = this
+    const messages: LiveMessage[] = []
+    this.#notified = false
+    this.#timer?.cancel()
+    this.#timer = undefined
+    const { sync } = session.database
+    // Without a lease the catalog may lack a REVOKE.
+    while (sync !== undefined && !sync.isCurrent()) yield* awaited(session, sync.renew())
+    if (session.catalog !== this.#catalog)
+      for (const { query } of this.#entries.values()) if (!query.isCurrent) this.#due.add(query)
+    this.#catalog = session.catalog
+    const deadline = session.clock.monotonicMicros() + callMicros
+    let bytes = 0
+    for (const query of [...this.#due]) {
+      if (this.#pauseOf(query) > 0) continue
+      this.#due.delete(query)
+      const message = yield* this.#refresh(query)
+      if (message !== undefined) messages.push(message)
+      bytes += message?.json.length ?? 0
+      if (bytes > callBytes || session.clock.monotonicMicros() > deadline) break
+    }
+    this.#running = undefined
+    this.#schedule()
+    return messages
+  }
+
+  *#refresh(query: LiveQuery): Writing<LiveMessage | undefined> {
+    const { session } = this
+    const { id, needsLoad } = query
+    const began = session.clock.monotonicMicros()
+    const isFirst = query.position < 0
+    try {
+      const json = (yield* query.advance()) ? query.message() : undefined
+      this.#account(this.#entries.get(id)!)
+      if (query.hasWork) this.#due.add(query)
+      return json === undefined ? undefined : { id, position: query.position, json }
+    } catch (thrown) {
+      if (session.cancelled === thrown) session.cancelled = undefined
+      session.procedures.abandon()
+      this.unsubscribe(id)
+      const { sqlstate, message, detail, hint } = asDbError(thrown)
+      return { id, position: undefined, json: JSON.stringify({ error: { sqlstate, message, detail, hint } }) }
+    } finally {
+      const micros = session.clock.monotonicMicros() - began
+      if (!needsLoad) this.router.pacer.charge(micros + deliveryMicros)
+      else if (!isFirst) this.#reruns.charge(micros)
+      if (needsLoad) this.#host.loads++
+    }
+  }
+
+  #account(entry: Entry): void {
+    const { usage, query } = entry
+    const growth = query.bytes - entry.bytes
+    usage.bytes += growth
+    entry.bytes += growth
+    if (growth > 0 && usage.bytes > maxBytesPerRole)
+      throw this.#overLimit(`${maxBytesPerRole >> 20} MiB of live results`)
+  }
+
+  /** A first result, a change of privileges and an incremental update do not wait for the reruns' budget. */
+  #pauseOf(query: LiveQuery): number {
+    return query.position >= 0 && query.needsLoad && query.isCurrent ? this.#reruns.pauseMs : 0
+  }
+
+  /** A timer rather than a notification at once, so that an embedded client cannot starve the event loop. */
+  #schedule(): void {
+    let pauseMs = Number.POSITIVE_INFINITY
+    for (const query of this.#due) {
+      if (query.hasWork) pauseMs = Math.min(pauseMs, this.#pauseOf(query))
+      else this.#due.delete(query)
+    }
+    if (this.#due.size > 0) this.#timer = this.session.database.io.tasks.after(pauseMs, () => this.notify())
+  }
+
+  #overLimit(limit: string): DbError {
+    const message = `role "${this.session.currentUser}" has reached the limit of ${limit} on this node`
+    return new DbError('program_limit_exceeded', message, { hint: 'Close the live queries that nobody reads.' })
+  }
+}
